@@ -22,6 +22,5 @@ mod prom;
 mod reading;
 mod record;
 mod rpc;
-mod serf_library;
 mod terminal;
 mod writing;

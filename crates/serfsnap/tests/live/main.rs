@@ -1,6 +1,7 @@
-//! Tests with real agents of Serf and Consul on loopback.
+//! Tests with other programs: agents of Serf and Consul on loopback, Serf's library, and Chromium.
 //!
-//! Without `serf` or `consul` on the PATH each test prints that it was skipped and passes.
+//! They share one test program, so that some use the processor while the others wait for agents.
+//! If its program is not on the PATH, a test prints that it was skipped and passes.
 //! The agents contact nothing outside this machine, and end with their test even if it fails or is killed.
 #![forbid(unsafe_code)]
 #![expect(clippy::unwrap_used, reason = "a panic is how a test fails, also in its helpers")]
@@ -14,6 +15,7 @@ mod halves;
 #[allow(dead_code, reason = "only the tests of the reference agent mount file systems")]
 mod namespace;
 
+mod browser;
 mod cluster;
 mod consul;
 mod crashes;
@@ -25,4 +27,5 @@ mod guarded_serf;
 mod recording;
 mod runbook;
 mod serf;
+mod serf_library;
 mod start_order;

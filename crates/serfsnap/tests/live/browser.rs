@@ -1,19 +1,15 @@
 //! Loads the pages of `report` in a real browser.
 //!
 //! Without Chromium each test prints that it was skipped and passes.
-#![forbid(unsafe_code)]
-#![expect(clippy::unwrap_used, reason = "a panic is how a test fails, also in its helpers")]
-#![expect(clippy::print_stdout, reason = "skips are printed")]
-
-mod common;
 
 use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use common::{assert_code, corpus, run_with_input, serfsnap};
 use tempfile::TempDir;
+
+use crate::common::{assert_code, corpus, run_with_input, serfsnap};
 
 /// Time limit for a page, in seconds.
 const LIMIT_SECONDS: &str = "60";
