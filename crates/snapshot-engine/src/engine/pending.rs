@@ -38,11 +38,10 @@ impl Pending {
         let start = self.open.len();
         record.encode(&mut self.open);
         if start > 0 && self.open.len() + MAX_SEAL_LINE > PIECE {
-            let mut next = self.spare.pop().unwrap_or_else(|| Vec::with_capacity(PIECE));
-            next.extend_from_slice(&self.open[start..]);
             self.open.truncate(start);
             self.seal(wall);
-            self.open = next;
+            self.open.reserve(PIECE);
+            record.encode(&mut self.open);
         }
         self.open_end = end;
     }
@@ -70,7 +69,8 @@ impl Pending {
     /// Seals the open piece.
     pub(super) fn seal(&mut self, wall: UnixMillis) {
         if !self.open.is_empty() {
-            let bytes = seal(core::mem::take(&mut self.open), wall);
+            let next = self.spare.pop().unwrap_or_default();
+            let bytes = seal(core::mem::replace(&mut self.open, next), wall);
             self.put_back(Piece { bytes, end: self.open_end }, false);
         }
     }

@@ -4,7 +4,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::mem::swap;
 
-use snapshot_format::{MAX_BATCH, Record, Sealer, UnixMillis};
+use snapshot_format::{MAX_BATCH, MAX_SEAL_LINE, Record, Sealer, UnixMillis};
 
 use crate::State;
 
@@ -48,7 +48,10 @@ impl Cursor {
     pub(super) fn new(state: &mut State) -> Self {
         let failed = state.failed.last().map(|last| FailedCursor { after: None, last });
         state.alive.arena_mut().begin_scan();
-        Self { failed, lines: Vec::new(), sealer: Sealer::new() }
+        // A buffer that grows is copied while the state is locked.
+        let bytes = usize::try_from(state.live_bytes()).unwrap_or(usize::MAX);
+        let lines = Vec::with_capacity(bytes.saturating_add(MAX_SEAL_LINE).min(MAX_BATCH));
+        Self { failed, lines, sealer: Sealer::new() }
     }
 
     /// Returns whether a slice is partly read.
