@@ -1,48 +1,53 @@
-//! Bytes from the operating system, in large pages if it has them. Without `std` they come from the allocator.
+//! Bytes from the operating system, in large pages if it has them. Few bytes, and all without `std`, come from the
+//! allocator.
 
-#[cfg(not(feature = "std"))]
 use alloc::boxed::Box;
 use core::ops::{Deref, DerefMut};
 
 /// The size of a large page.
 pub(super) const HUGE: usize = 2 * 1024 * 1024;
 
-/// Zeroed bytes, aligned to a cache line.
-#[derive(Debug)]
-pub(in crate::nodes) struct Memory(Bytes);
-
+/// The maximum number of bytes from the allocator, enough for an empty table. Mapping them would take longer than the
+/// replay of a small file, and stops the other threads of the process.
 #[cfg(feature = "std")]
-type Bytes = memmap2::MmapMut;
-#[cfg(not(feature = "std"))]
-type Bytes = Box<[u8]>;
+const MAX_ALLOCATED: usize = 64 * 1024;
+
+/// Zeroed bytes.
+#[derive(Debug)]
+pub(in crate::nodes) enum Memory {
+    Allocated(Box<[u8]>),
+    /// Aligned to a cache line. Pages that are never written take no memory.
+    #[cfg(feature = "std")]
+    Mapped(memmap2::MmapMut),
+}
 
 impl Memory {
-    /// Allocates `len` bytes. Those that are never written take no memory.
+    /// Allocates `len` bytes.
     ///
     /// # Panics
     /// Panics if there is no memory.
-    #[cfg(feature = "std")]
     pub(in crate::nodes) fn new(len: usize) -> Self {
-        Self(Bytes::map_anon(len).expect("there is memory"))
-    }
-
-    #[cfg(not(feature = "std"))]
-    pub(in crate::nodes) fn new(len: usize) -> Self {
-        Self(alloc::vec![0; len].into())
+        #[cfg(feature = "std")]
+        if len > MAX_ALLOCATED {
+            return Self::Mapped(memmap2::MmapMut::map_anon(len).expect("there is memory"));
+        }
+        Self::Allocated(alloc::vec![0; len].into())
     }
 
     /// Allocates bytes that will mostly be used.
     pub(in crate::nodes) fn huge(len: usize) -> Self {
         #[cfg(feature = "std")]
-        if len < HUGE {
+        if len > MAX_ALLOCATED && len < HUGE {
             // Allocate all pages at once: page faults one by one take several times as long.
-            let memory = memmap2::MmapOptions::new().len(len).populate().map_anon();
-            return Self(memory.expect("there is memory"));
+            let pages = memmap2::MmapOptions::new().len(len).populate().map_anon();
+            return Self::Mapped(pages.expect("there is memory"));
         }
         let memory = Self::new(len);
         #[cfg(all(feature = "std", target_os = "linux"))]
-        // A kernel without large pages returns an error, and small pages work as well.
-        let _ = memory.0.advise(memmap2::Advice::HugePage);
+        if let Self::Mapped(pages) = &memory {
+            // A kernel without large pages returns an error, and small pages work as well.
+            let _ = pages.advise(memmap2::Advice::HugePage);
+        }
         memory
     }
 }
@@ -52,13 +57,21 @@ impl Deref for Memory {
 
     #[inline]
     fn deref(&self) -> &[u8] {
-        &self.0
+        match self {
+            Self::Allocated(bytes) => bytes,
+            #[cfg(feature = "std")]
+            Self::Mapped(pages) => pages,
+        }
     }
 }
 
 impl DerefMut for Memory {
     #[inline]
     fn deref_mut(&mut self) -> &mut [u8] {
-        &mut self.0
+        match self {
+            Self::Allocated(bytes) => bytes,
+            #[cfg(feature = "std")]
+            Self::Mapped(pages) => pages,
+        }
     }
 }
