@@ -67,15 +67,19 @@ impl Graph {
 
     /// Returns the graph with all edges reversed.
     pub(crate) fn reversed(&self) -> Self {
-        /// Number of rows built at once. A row under construction has four bytes per edge, a finished one often a bit.
-        const AT_ONCE: usize = 1024;
+        /// Number of passes, each of which builds a part of the rows. A row under construction has 32 bits per edge, a
+        /// finished one often a single bit.
+        const PASSES: usize = 32;
+        let at_once = self.len().div_ceil(PASSES).max(1);
+        let mut unread: Vec<_> =
+            (0..).zip(self.rows.iter().map(|row| row.iter().peekable())).collect();
         let mut rows = Vec::with_capacity(self.len());
-        for first in (0..self.len()).step_by(AT_ONCE) {
-            let mut some: Vec<Vec<u32>> = vec![Vec::new(); AT_ONCE.min(self.len() - first)];
-            for (agent, row) in (0..).zip(&self.rows) {
-                for other in row.iter().skip_while(|other| *other < first) {
-                    let Some(row) = some.get_mut(other - first) else { break };
-                    row.push(agent);
+        for first in (0..self.len()).step_by(at_once) {
+            let end = self.len().min(first + at_once);
+            let mut some: Vec<Vec<u32>> = vec![Vec::new(); end - first];
+            for (agent, row) in &mut unread {
+                while let Some(other) = row.next_if(|other| *other < end) {
+                    some[other - first].push(*agent);
                 }
             }
             rows.extend(some.into_iter().map(Ids::new));
