@@ -115,7 +115,7 @@ impl Tail {
 fn held(decoder: &Decoder) -> Option<(Line<'_>, usize)> {
     // Of a line that is too long, the decoder keeps only the first bytes, which have no newline.
     let held = decoder.torn()?;
-    let whole = held.bytes.iter().rposition(|&byte| byte == b'\n')?;
+    let whole = memchr::memrchr(b'\n', held.bytes)?;
     Some((held, whole + 1))
 }
 
