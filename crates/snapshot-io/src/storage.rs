@@ -177,6 +177,18 @@ pub trait StorageFile: Debug + Send {
     fn modified(&self) -> io::Result<Option<SystemTime>> {
         Ok(None)
     }
+
+    /// Sets the time of the last write back by the smallest step that the file system stores.
+    ///
+    /// The clock of a file system advances in ticks of up to seconds. After this call, even a write within the same tick
+    /// changes [`modified`](StorageFile::modified). The default does nothing.
+    ///
+    /// # Errors
+    ///
+    /// The error of the operating system, for example if another user owns the file.
+    fn backdate(&self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// The result of [`StorageFile::compare`].

@@ -2,7 +2,7 @@
 
 use std::fs::{self, OpenOptions};
 use std::io::Write;
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
 use snapshot_model::Model;
@@ -99,6 +99,38 @@ fn foreign_changes_are_noticed_by_an_idle_recorder() {
         assert_eq!(&read_model(&path), workload.model(), "{name}");
     }
     case.proof(&format!("checks={}", CHANGES.len()));
+}
+
+#[test]
+fn an_edit_in_the_clock_tick_of_our_write_is_noticed() {
+    const TEST: &str = "foreign_writes::an_edit_in_the_clock_tick_of_our_write_is_noticed";
+    /// A new second may begin between the write and the edit, but hardly in every round.
+    const ROUNDS: u64 = 5;
+    Case("coarse-times").in_namespace(TEST, &["mkfs.ext4", "umount"], |case| {
+        let image = tempfile::NamedTempFile::new().unwrap();
+        image.as_file().set_len(8 << 20).unwrap();
+        let image = image.path().to_str().unwrap();
+        // Inodes of 128 bytes store times in whole seconds.
+        let formatted = run("mkfs.ext4", &["-q", "-F", "-I", "128", image]);
+        let disk = match formatted.and_then(|_| Mount::new(&["-o", "loop", image])) {
+            Ok(disk) => disk,
+            Err(why) => return case.skip(&why),
+        };
+        for round in 0..ROUNDS {
+            let path = disk.at.join(format!("{round}.snap"));
+            let workload = Workload::random(&Model::default(), 40, &mut Rng::new(round));
+            let mut recorder = start(&path, "always");
+            recorder.send(&workload.input[..20]);
+            recorder.wait_acked(20);
+            let file = OpenOptions::new().write(true).open(&path).unwrap();
+            file.write_all_at(b"edited", file.metadata().unwrap().len() / 2).unwrap();
+            recorder.send(&workload.input[20..]);
+            let ended = recorder.close();
+            assert!(ended.stderr.contains("stale: another program"), "{round}: {}", ended.stderr);
+            assert_eq!(&read_model(&path), workload.model());
+        }
+        case.proof(&format!("checks={ROUNDS}"));
+    });
 }
 
 #[test]

@@ -34,6 +34,8 @@ impl OpenFile {
     /// Writes as much as one call accepts and returns the rest.
     pub(super) fn write<'a>(&mut self, bytes: &'a [u8]) -> io::Result<&'a [u8]> {
         let written = self.file.write(bytes)?;
+        // If this fails, only an edit within this clock tick goes unnoticed.
+        let _ = self.file.backdate();
         self.left = Left { len: self.left.len + written as u64, modified: modified(&*self.file) };
         Ok(bytes.get(written..).unwrap_or_default())
     }

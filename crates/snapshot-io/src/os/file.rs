@@ -87,6 +87,15 @@ impl StorageFile for OsFile {
     fn modified(&self) -> io::Result<Option<SystemTime>> {
         self.file.metadata()?.modified().map(Some)
     }
+
+    // On Windows, later writes through this handle might no longer set the time.
+    #[cfg(unix)]
+    fn backdate(&self) -> io::Result<()> {
+        let modified = self.file.metadata()?.modified()?;
+        // The system rounds down to a time that it can store.
+        let earlier = modified.checked_sub(std::time::Duration::from_nanos(1));
+        self.file.set_modified(earlier.unwrap_or(modified))
+    }
 }
 
 /// Repeats a call that a signal interrupted before it had an effect. Fails if this happens every time.
