@@ -12,8 +12,7 @@ use crate::storage::{Storage, StorageFile};
 mod lock;
 mod open_file;
 
-use lock::Lock;
-pub(crate) use lock::lock_path;
+pub(crate) use lock::{Lock, lock_path};
 use open_file::OpenFile;
 
 /// Suffix of a new file until it replaces the old one.

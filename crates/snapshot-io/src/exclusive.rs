@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use snapshot_engine::{Document, DocumentReader, Report};
 
-use crate::disk::Disk;
+use crate::disk::{Disk, Lock};
 use crate::offline::read_document;
 use crate::open::{Reader, failed, keep_aside, lock};
 use crate::os::OsStorage;
-use crate::storage::{Access, Storage, StorageFile};
+use crate::storage::{Access, Storage};
 use crate::{OpenError, time};
 
 /// A snapshot that is locked for offline work, so that no snapshotter can open it.
@@ -22,7 +22,7 @@ pub struct Exclusive {
     path: PathBuf,
     /// The file whose owner and mode a new file gets.
     model: PathBuf,
-    lock: Option<Box<dyn StorageFile>>,
+    lock: Lock,
 }
 
 /// The mode of a new file if there is no file to copy it from.
@@ -48,7 +48,7 @@ impl Exclusive {
         let storage: Arc<dyn Storage> = Arc::new(storage);
         let path = path.as_ref();
         let path = storage.resolve(path).map_err(failed("find", path))?;
-        let lock = lock(&storage, &path, &path, MODE)?;
+        let lock = Lock::new(lock(&storage, &path, &path, MODE)?);
         Ok(Self { storage, model: path.clone(), path, lock })
     }
 
@@ -75,14 +75,22 @@ impl Exclusive {
         let path = storage.resolve(path).map_err(failed("find", path))?;
         let exists = storage.open(&path, Access::Read).is_ok();
         let model = if exists { path.clone() } else { model.as_ref().to_owned() };
-        let lock = lock(&storage, &path, &model, MODE)?;
+        let lock = Lock::new(lock(&storage, &path, &model, MODE)?);
         Ok(Self { storage, path, model, lock })
     }
 
     /// Returns whether the path is locked. Without a lock, other snapshotters are not noticed.
     #[must_use]
     pub fn is_locked(&self) -> bool {
-        self.lock.is_some()
+        self.lock.is_held()
+    }
+
+    /// Takes the lock again if it is missing, for example because the directory was removed and created again.
+    ///
+    /// A program that keeps the snapshot for long calls this regularly. [`is_locked`](Self::is_locked) has the result.
+    pub fn renew_lock(&mut self) {
+        self.lock.keep();
+        self.lock.renew(&self.storage, &self.path, &self.model, MODE);
     }
 
     /// Returns the resolved path.

@@ -52,7 +52,7 @@ impl cluster_guard::Journal for Journal {
 
     fn progress(&mut self, guard: &Guard) {
         self.missing = guard.list().map(|_| guard.missing().count());
-        self.store.save_again(guard.record());
+        self.store.maintain(guard.record());
         self.metrics.update(guard);
     }
 }

@@ -20,6 +20,7 @@ use crate::read::reading::random_seed;
 pub(super) struct Store {
     file: Exclusive,
     path: PathBuf,
+    /// Whether the file was missing at the start, and has not been saved since.
     is_new: bool,
     /// The content as it was written last. It also has the clocks and comments of others.
     document: Option<Document>,
@@ -78,8 +79,10 @@ impl Store {
         })
     }
 
-    /// Replaces the file. After an error, [`save_again`](Self::save_again) repeats it.
+    /// Replaces the file. After an error, [`maintain`](Self::maintain) repeats it.
     pub(super) fn save(&mut self, record: &Record) {
+        self.renew_lock();
+        self.is_new = false;
         let document = self.document.take().unwrap_or_else(|| reader().finish(None).0);
         let identity = Identity::new(None, record.own()).unwrap_or_default();
         let document = record.write_to(document).with_identity(identity);
@@ -93,10 +96,21 @@ impl Store {
         self.complaint = why;
     }
 
-    /// Writes the record if that failed the last time.
-    pub(super) fn save_again(&mut self, record: &Record) {
-        if !self.complaint.is_empty() {
+    /// Keeps the lock, and writes the record if that failed the last time or the file has disappeared.
+    pub(super) fn maintain(&mut self, record: &Record) {
+        let is_lost = !self.is_new && !self.file.path().exists();
+        if is_lost || !self.complaint.is_empty() {
             self.save(record);
+        }
+        self.renew_lock();
+    }
+
+    /// Takes a lost lock again, and warns once if that fails.
+    fn renew_lock(&mut self) {
+        let was_locked = self.file.is_locked();
+        self.file.renew_lock();
+        if was_locked {
+            warn_if_unlocked(&self.path, &self.file);
         }
     }
 

@@ -8,8 +8,10 @@ use std::process::Output;
 use std::sync::{Arc, Mutex};
 use std::thread;
 
+use snapshot_io::{Exclusive, OpenError};
+
 use crate::common::gossip_agent::closed;
-use crate::common::{assert_code, inspect, nodes, serfsnap, stderr};
+use crate::common::{KillOnDrop, assert_code, inspect, nodes, serfsnap, stderr, wait_until};
 
 /// The ids of the agent and of the other node.
 const OWN: &str = "11111111";
@@ -239,4 +241,46 @@ fn only_a_file_of_its_own_is_written() {
     fs::write(&notes, "buy milk\n").unwrap();
     assert_code(&agent.guard(&notes, &[]), 2);
     assert_eq!(fs::read_to_string(&notes).unwrap(), "buy milk\n");
+}
+
+/// Starts a guard of a whole cluster that prints to `log`, and waits until it has written its file.
+fn idle_guard(state: &Path, log: &Path) -> KillOnDrop {
+    let members = [("s1", "127.0.0.1:8301", OWN), ("s2", "127.0.0.2:8301", OTHER)];
+    let members = members.map(|(name, addr, id)| member(name, addr.parse().unwrap(), id, 1));
+    let agent = Agent::start(move |request| match request {
+        "GET /v1/agent/self" => (200, itself()),
+        _ => (200, format!("[{}]", members.join(","))),
+    });
+    let mut command = serfsnap();
+    command.args(["guard", "--consul", &agent.addr.to_string(), "--state"]).arg(state);
+    let guard = KillOnDrop(command.stderr(fs::File::create(log).unwrap()).spawn().unwrap());
+    wait_until("the guard has written its file", || state.exists());
+    guard
+}
+
+#[test]
+fn the_lock_and_the_file_return_in_a_new_directory() {
+    let root = tempfile::tempdir().unwrap();
+    let [directory, old, state, log] =
+        ["d", "old", "d/f", "log"].map(|name| root.path().join(name));
+    fs::create_dir(&directory).unwrap();
+    let _guard = idle_guard(&state, &log);
+    fs::rename(&directory, old).unwrap();
+    fs::create_dir(&directory).unwrap();
+    wait_until("both files are back", || state.exists() && state.with_extension("lock").exists());
+    assert!(matches!(Exclusive::lock(&state), Err(OpenError::Locked { .. })));
+    assert_eq!(nodes(&inspect(&state, &[]).unwrap(), "alive").len(), 2);
+}
+
+#[test]
+fn a_lock_that_another_process_has_taken_is_a_warning() {
+    let root = tempfile::tempdir().unwrap();
+    let [state, other, log] = ["f", "other", "log"].map(|name| root.path().join(name));
+    let _guard = idle_guard(&state, &log);
+    // A rename leaves no moment in which the guard could take the lock itself.
+    let _lock = Exclusive::lock(&other).unwrap();
+    fs::rename(other.with_extension("lock"), state.with_extension("lock")).unwrap();
+    wait_until("the guard warns", || {
+        fs::read_to_string(&log).unwrap().contains("cannot be locked")
+    });
 }

@@ -6,22 +6,22 @@ use super::beside;
 use crate::storage::{Storage, StorageFile};
 
 #[derive(Debug)]
-pub(super) struct Lock {
+pub(crate) struct Lock {
     file: Option<Box<dyn StorageFile>>,
     /// Whether a missing lock is taken again.
     is_kept: bool,
 }
 
 impl Lock {
-    pub(super) const fn new(file: Option<Box<dyn StorageFile>>) -> Self {
+    pub(crate) const fn new(file: Option<Box<dyn StorageFile>>) -> Self {
         Self { file, is_kept: false }
     }
 
-    pub(super) const fn keep(&mut self) {
+    pub(crate) const fn keep(&mut self) {
         self.is_kept = true;
     }
 
-    pub(super) const fn is_held(&self) -> bool {
+    pub(crate) const fn is_held(&self) -> bool {
         self.file.is_some()
     }
 
@@ -29,7 +29,7 @@ impl Lock {
     ///
     /// Another process can lock the path once the lock file was removed, for example together with its directory. A new
     /// lock file gets the owner and mode of `like`.
-    pub(super) fn renew(&mut self, storage: &dyn Storage, path: &Path, like: &Path, mode: u32) {
+    pub(crate) fn renew(&mut self, storage: &dyn Storage, path: &Path, like: &Path, mode: u32) {
         if !self.is_kept {
             return;
         }
