@@ -60,8 +60,14 @@ impl Departures {
     /// Passes the next line to the reader, and remembers the node that it removes.
     pub(super) fn line(&mut self, reader: &mut DocumentReader, line: Line<'_>, trust: Trust) {
         let is_sealed = matches!(trust, Trust::Sealed(_));
-        let knows = |name: Name<'_>| {
+        let is_alive = |name: Name<'_>| {
             [false, true].iter().any(|rejoins| reader.state(*rejoins).addr_of(name).is_some())
+        };
+        // A space in the name of a removed node is no typing mistake, unless the reader takes it for one.
+        let knows = |name: Name<'_>| {
+            is_alive(name)
+                || self.rejoining.nodes.contains_key(name.as_bytes())
+                    && !Name::new(name.as_bytes().trim_ascii()).is_ok_and(is_alive)
         };
         let record = line.record();
         let meant = if is_sealed { None } else { typos::meant(&line, &record, knows) };
@@ -226,6 +232,16 @@ mod tests {
         let failed: &[_] = &[("a", 1, How::Failed)];
         check("#@failed: a 1.1.1.1:1 5\n", [failed, failed]);
         check("#@failed: a 1.1.1.1:1 5\nnot-alive: a\n", [&[], &[]]);
+    }
+
+    #[test]
+    fn a_second_removal_counts_with_spaces_around_the_name() {
+        for (name, again) in [("a ", "a "), (" a", " a"), ("a\r", "a\r"), ("a", "a ")] {
+            check(
+                &format!("alive: {name} 1.1.1.1:1\nnot-alive: {name}\nnot-alive: {again}\n"),
+                [&[], &[]],
+            );
+        }
     }
 
     #[test]

@@ -172,7 +172,11 @@ fn check_purpose(command: &[String], file: &[u8], before: &Model, after: &Model)
             };
             file.split(|byte| *byte == b'\n').any(|line| is_of_another_node(&line))
         };
-        let is_left = after.failed.iter().any(|(name, (addr, _))| !is_taken(name, addr));
+        // The only node of an agent that has left is the agent itself.
+        let rejoining = model_of(file, true).alive;
+        let is_own = |addr: &Vec<u8>| rejoining.values().eq([addr]);
+        let is_left =
+            after.failed.iter().any(|(name, (addr, _))| !is_taken(name, addr) && !is_own(addr));
         assert!(!is("revive --with-failed") || !is_left);
         check_revived(file, before, after, command.len() == 1);
     } else if command[0] == "prune" && command[1] == "--name" {
@@ -220,8 +224,11 @@ fn check_revived(file: &[u8], before: &Model, after: &Model, all: bool) {
         let last = lines[..lines.len() - 1].iter().rposition(|line| line.starts_with(&alive));
         let times = last.map_or(0, |at| lines[at..].iter().filter(|line| **line == gone).count());
         let addr = last.map_or(&[][..], |at| &lines[at][alive.len()..]);
-        let is_taken =
-            after.alive.iter().any(|(other, at)| other.as_slice() != name && at.as_slice() == addr);
+        // A `#@failed` line may have a second address.
+        let failed_at = before.failed.get(name).map(|(addr, _)| addr.as_slice());
+        let is_taken = failed_at.into_iter().chain([addr]).all(|addr| {
+            after.alive.iter().any(|(other, at)| other.as_slice() != name && at.as_slice() == addr)
+        });
         let is_back = last.is_some() && (times == 0 || times == 1 && !is_taken);
         assert_eq!(after.alive.contains_key(name), is_back, "{}", name.escape_ascii());
     }
@@ -284,6 +291,18 @@ fn check_after(before: &[u8], after: &[u8], shown: &Value) -> TestCaseResult {
     prop_assert_eq!(warnings(after), 0);
     prop_assert_eq!(comments(after), comments(before));
     Ok(())
+}
+
+#[test]
+fn rare_files_are_revived_by_the_same_rules() {
+    for file in [
+        "alive: d\r 10.0.0.1:1\nnot-alive: d\r\nnot-alive: d\r\n",
+        "alive: a 10.0.0.1:1\nalive: b 10.0.0.1:1\nnot-alive: b\n#@failed: b 10.0.0.2:1 0\n",
+        "alive: a 10.0.0.1:1\nleave\n#@failed: a 10.0.0.1:1 0\n",
+    ] {
+        check(file.as_bytes(), &["revive".to_owned()]).unwrap();
+        check(file.as_bytes(), &["revive", "--with-failed"].map(str::to_owned)).unwrap();
+    }
 }
 
 proptest! {
