@@ -16,6 +16,9 @@ use std::time::{Duration, Instant};
 
 /// Limit for every wait. It is generous, so that only a failing test reaches it.
 const TIMEOUT: Duration = Duration::from_secs(60);
+/// Limits of the time between two polls of a condition.
+const SHORTEST_POLL: Duration = Duration::from_millis(5);
+const LONGEST_POLL: Duration = Duration::from_millis(200);
 
 /// A process that is killed at the end of the test, even if the test fails.
 #[derive(Debug)]
@@ -85,7 +88,8 @@ pub fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
     let start = Instant::now();
     while !holds() {
         assert!(start.elapsed() < TIMEOUT, "timed out: {what}");
-        std::thread::sleep(Duration::from_millis(5));
+        // Many conditions start a process, so a long wait polls less often and leaves the processor to other tests.
+        std::thread::sleep((start.elapsed() / 4).clamp(SHORTEST_POLL, LONGEST_POLL));
     }
 }
 

@@ -6,10 +6,18 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+use std::sync::LazyLock;
 
 use tempfile::TempDir;
 
 use crate::common::{assert_code, corpus, run_with_input, serfsnap};
+
+/// The installed browser. The shell is Chromium without its user interface, and starts in a tenth of the time.
+static CHROMIUM: LazyLock<Option<&str>> = LazyLock::new(|| {
+    ["chromium-headless-shell", "chromium"].into_iter().find(|program| {
+        Command::new(program).arg("--version").output().is_ok_and(|output| output.status.success())
+    })
+});
 
 /// Time limit for a page, in seconds.
 const LIMIT_SECONDS: &str = "60";
@@ -53,7 +61,8 @@ frame.addEventListener('load', async () => {
             arrows.push(arrow);
             const own = [arrow.dataset.from, arrow.dataset.to];
             const foreign = boxes.filter((box) => !own.includes(box.dataset.island)).map((box) => box.getBBox());
-            const places = Array.from({ length: 501 }, (_, at) => arrow.getPointAtLength(arrow.getTotalLength() * at / 500));
+            const total = arrow.getTotalLength();
+            const places = Array.from({ length: 501 }, (_, at) => arrow.getPointAtLength(total * at / 500));
             const isIn = (box) => places.some(({ x, y }) =>
                 x > box.x && x < box.x + box.width && y > box.y && y < box.y + box.height);
             if (foreign.some(isIn)) wrong.push(own.join());
@@ -89,9 +98,11 @@ impl Loaded {
     fn new(page: &Path, hash: &str) -> Self {
         let profile = tempfile::tempdir().unwrap();
         let mut chromium = Command::new("timeout");
-        chromium.args(["--kill-after=5", LIMIT_SECONDS, "chromium", "--headless=new"]);
-        // Tests may run as root, where Chromium's sandbox does not work. It loads only our own pages.
-        chromium.args(["--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage"]);
+        chromium.args(["--kill-after=5", LIMIT_SECONDS, CHROMIUM.unwrap(), "--headless"]);
+        // Chromium's sandbox does not work for root. It loads only our own pages.
+        chromium.args(rustix::process::geteuid().is_root().then_some("--no-sandbox"));
+        chromium.args(["--disable-gpu", "--disable-dev-shm-usage", "--no-first-run"]);
+        chromium.args(["--disable-background-networking", "--disable-component-update"]);
         chromium.args(["--enable-logging=stderr", "--virtual-time-budget=5000", "--dump-dom"]);
         // The narrowest possible window, which also shows most faults on phones.
         chromium.arg("--window-size=500,900");
@@ -138,8 +149,7 @@ impl Loaded {
 
 /// Returns a directory for pages, or `None` if there is no browser.
 fn directory_for_pages(test: &str) -> Option<TempDir> {
-    let version = Command::new("chromium").arg("--version").output();
-    if !version.is_ok_and(|output| output.status.success()) {
+    if CHROMIUM.is_none() {
         println!("skipped: {test}: chromium is not installed");
         return None;
     }

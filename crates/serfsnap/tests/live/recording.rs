@@ -12,10 +12,13 @@ use crate::common::{inspect, nodes};
 #[track_caller]
 fn wait_equal(case: &Case, what: &str, agent: &Agent, ours: &Path, alive: &[String]) {
     case.wait(&format!("{what}, in our snapshot"), || SnapshotState::of(ours).alive == alive);
-    case.wait(&format!("{what}, in both snapshots"), || {
+    case.wait(&format!("{what}, in the agent's snapshot"), || {
         agent.serf("event", &["-coalesce=false", "tick"]).unwrap();
-        let their_state = SnapshotState::of(&agent.snapshot);
-        their_state.alive == alive && SnapshotState::of(ours).is_at_least(&their_state)
+        SnapshotState::of(&agent.snapshot).alive == alive
+    });
+    // Without further events, which would keep the agent's clock ahead of ours.
+    case.wait(&format!("{what}, in both snapshots"), || {
+        SnapshotState::of(ours).is_at_least(&SnapshotState::of(&agent.snapshot))
     });
 }
 

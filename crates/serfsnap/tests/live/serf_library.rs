@@ -85,17 +85,26 @@ impl SerfLibrary {
         (recovered(&object), object["warnings"].clone())
     }
 
+    /// Returns the state of a file without and with `rejoin_after_leave`. Only the oracle knows the failed nodes.
+    fn states_of(&self, file: &[u8]) -> [Model; 2] {
+        let copy = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&copy, file).unwrap();
+        [false, true].map(|rejoins| Model {
+            failed: model_of(file, rejoins).failed,
+            ..self.replay(copy.path(), rejoins).0
+        })
+    }
+
     /// Tries every edit on each file. Returns the number of edits that have written it, and of readings after that.
     fn check_edits(&self, files: &[Vec<u8>]) -> (usize, usize) {
         let (mut written, mut readings) = (0, 0);
-        for (file, edit) in files.iter().flat_map(|file| EDITS.map(|edit| (file, edit))) {
+        let files: Vec<_> = files.iter().map(|file| (file, self.states_of(file))).collect();
+        for (&(file, ref before), edit) in
+            files.iter().flat_map(|file| EDITS.map(|edit| (file, edit)))
+        {
             let dir = tempfile::tempdir().unwrap();
             let path = dir.path().join("edited.snap");
             fs::write(&path, file).unwrap();
-            let before = [false, true].map(|rejoins| Model {
-                failed: model_of(file, rejoins).failed,
-                ..self.replay(&path, rejoins).0
-            });
             let mut command = serfsnap();
             command.args(edit).args(["--yes", "--format", "json"]).arg(&path);
             let output = command.stdin(Stdio::null()).output().unwrap();
@@ -107,7 +116,7 @@ impl SerfLibrary {
                 continue;
             }
             written += 1;
-            for (before, rejoins) in before.into_iter().zip([false, true]) {
+            for (before, rejoins) in before.iter().cloned().zip([false, true]) {
                 let mut expect = apply_changes(before, &shown, rejoins);
                 expect.failed.clear();
                 let (found, warned) = self.replay(&path, rejoins);
