@@ -126,7 +126,8 @@ fn search<'a>(
     message: &str,
 ) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for file in files {
+    // Searching is much faster than scanning, and most files lack the word.
+    for file in files.filter(|file| file.text.contains(needle)) {
         let code = Code::new(&file.text);
         for offset in code.occurrences(needle).filter(|&offset| counts(&code, offset)) {
             findings.push(file.finding(code.line_of(offset), message));
