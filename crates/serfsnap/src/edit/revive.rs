@@ -69,11 +69,7 @@ impl Edit for Args {
         let mut document = original.document.clone();
         let mut omitted = BTreeMap::new();
         for rejoins in [false, true] {
-            let choice = Choice::new(self, original, rejoins);
-            for (name, addr) in &choice.revived {
-                revive(&mut document, rejoins, *name, *addr);
-            }
-            omitted.extend(choice.omitted);
+            omitted.extend(self.restore(original, &mut document, rejoins));
         }
         Ok(Edited { document: Some(document), notes: self.notes(original, &omitted) })
     }
@@ -96,37 +92,39 @@ impl Edit for Args {
     }
 }
 
-/// The nodes to restore under one setting of `rejoin_after_leave`, and the omitted ones.
-struct Choice<'a> {
-    revived: Vec<(Name<'a>, Addr<'a>)>,
-    /// The reason for each omitted node.
-    omitted: BTreeMap<Name<'a>, String>,
-}
-
-impl<'a> Choice<'a> {
-    fn new(args: &Args, original: &'a Original, rejoins: bool) -> Self {
+impl Args {
+    /// Restores the nodes for one setting of `rejoin_after_leave`. Returns the reason for each omitted node.
+    fn restore<'a>(
+        &self,
+        original: &'a Original,
+        document: &mut Document,
+        rejoins: bool,
+    ) -> BTreeMap<Name<'a>, String> {
         let state = original.document.state(rejoins);
         let failed: BTreeMap<_, _> = state.failed().map(|(name, addr, _)| (name, addr)).collect();
-        let mut choice = Self { revived: Vec::new(), omitted: BTreeMap::new() };
-        let mut taken: HashMap<Addr<'_>, String> = state
+        let mut omitted = BTreeMap::new();
+        let mut taken: HashMap<Box<[u8]>, String> = state
             .alive()
-            .map(|(name, addr)| (addr, format!("{name} has its address {addr} now")))
+            .map(|(name, addr)| {
+                (addr.as_bytes().into(), format!("{name} has its address {addr} now"))
+            })
             .collect();
         if let Some(addr) = original.owner.own_addr().and_then(|addr| Addr::new(addr).ok()) {
-            taken.insert(addr, format!("the agent itself has its address {addr}"));
+            taken
+                .insert(addr.as_bytes().into(), format!("the agent itself has its address {addr}"));
         }
         // If several nodes had the same address, the latest one is restored.
         let mut departures: Vec<_> = original.departures.all(rejoins).collect();
         departures.reverse();
         for (name, departure) in departures {
-            if departure.line < args.since_line {
+            if departure.line < self.since_line {
                 continue;
             }
             let is_wanted = match departure.how {
                 How::Gone => true,
                 // The state keeps a limited number of failed nodes, and drops the oldest ones.
-                How::Failed => args.with_failed && failed.contains_key(&name),
-                How::Removed => args.with_removed,
+                How::Failed => self.with_failed && failed.contains_key(&name),
+                How::Removed => self.with_removed,
                 How::Left => false,
             };
             if !is_wanted {
@@ -137,24 +135,27 @@ impl<'a> Choice<'a> {
                     How::Left => "it left",
                     _ => continue,
                 };
-                choice.omitted.insert(name, why.to_owned());
+                omitted.insert(name, why.to_owned());
                 continue;
             }
             // The address in the `#@failed` line is newer.
             let addrs = [failed.get(&name).copied(), departure.addr()];
             let addrs = || addrs.into_iter().flatten();
-            if let Some(addr) = addrs().find(|addr| !taken.contains_key(addr)) {
-                taken.insert(addr, format!("{name} was at {addr} later"));
-                choice.revived.push((name, addr));
-            } else if let Some(why) = addrs().find_map(|addr| taken.get(&addr)) {
-                choice.omitted.insert(name, why.clone());
+            if let Some(addr) = addrs().find(|addr| !taken.contains_key(addr.as_bytes())) {
+                revive(document, rejoins, name, addr);
+            }
+            // The other setting may have restored the node already, or know it at another address.
+            if let Some(addr) = document.state(rejoins).addr_of(name) {
+                taken
+                    .entry(addr.as_bytes().into())
+                    .or_insert_with(|| format!("{name} was at {addr} later"));
+            } else if let Some(why) = addrs().find_map(|addr| taken.get(addr.as_bytes())) {
+                omitted.insert(name, why.clone());
             }
         }
-        choice
+        omitted
     }
-}
 
-impl Args {
     fn notes(&self, original: &Original, omitted: &BTreeMap<Name<'_>, String>) -> Vec<String> {
         /// The maximum number of omitted nodes that are listed by name.
         const MAX_LISTED: usize = 20;

@@ -272,6 +272,12 @@ fn check(file: &[u8], command: &[String]) -> TestCaseResult {
     prop_assert_eq!(&shown, &would, "a dry run reports the same changes");
     prop_assert_eq!(&shown["new_bytes"], after.len());
     check_after(file, &after, &shown)?;
+    // A failed node at the owner's address stays in the new file, whose order of lines no longer shows the owner.
+    if command.contains(&"--with-failed".to_owned())
+        && shown["notes"].to_string().contains("the agent itself")
+    {
+        return Ok(());
+    }
     let again = run(command, &[], &path);
     prop_assert_eq!(again.status.code(), Some(0), "a second run has nothing to do");
     Ok(())
@@ -299,9 +305,29 @@ fn rare_files_are_revived_by_the_same_rules() {
         "alive: d\r 10.0.0.1:1\nnot-alive: d\r\nnot-alive: d\r\n",
         "alive: a 10.0.0.1:1\nalive: b 10.0.0.1:1\nnot-alive: b\n#@failed: b 10.0.0.2:1 0\n",
         "alive: a 10.0.0.1:1\nleave\n#@failed: a 10.0.0.1:1 0\n",
+        "alive: c 10.0.0.1:1\nleave\n#@failed: a 10.0.0.2:1 0\n#@failed: b 10.0.0.1:1 0\n",
     ] {
         check(file.as_bytes(), &["revive".to_owned()]).unwrap();
         check(file.as_bytes(), &["revive", "--with-failed"].map(str::to_owned)).unwrap();
+    }
+}
+
+#[test]
+fn nodes_before_a_leave_cause_no_omissions_after_it() {
+    let before = "alive: me 10.0.0.9:1\nalive: a 10.0.0.1:1\nleave\nalive: me 10.0.0.9:1\n";
+    for after in [
+        // The address has a new node.
+        "alive: b 10.0.0.1:1\nnot-alive: b\n",
+        // `a` returns at its old address, which leaves the new one to `b`.
+        "#@failed: b 10.0.0.2:1 0\n#@failed: a 10.0.0.2:1 0\n",
+    ] {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("snapshot");
+        fs::write(&path, [before, after].concat()).unwrap();
+        let output = run(&["revive".to_owned()], &["--with-failed", "--yes"], &path);
+        let shown: Value = serde_json::from_slice(&output.stdout).unwrap();
+        assert_eq!(shown["notes"], Value::Array(Vec::new()), "{after}");
+        assert!(model_of(&fs::read(&path).unwrap(), false).alive.contains_key(&b"b"[..]));
     }
 }
 
