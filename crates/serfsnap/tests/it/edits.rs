@@ -172,9 +172,9 @@ fn check_purpose(command: &[String], file: &[u8], before: &Model, after: &Model)
             };
             file.split(|byte| *byte == b'\n').any(|line| is_of_another_node(&line))
         };
-        // The only node of an agent that has left is the agent itself.
+        // A node that was alive before a `leave` may be the agent itself.
         let rejoining = model_of(file, true).alive;
-        let is_own = |addr: &Vec<u8>| rejoining.values().eq([addr]);
+        let is_own = |addr: &Vec<u8>| rejoining.values().any(|own| own == addr);
         let is_left =
             after.failed.iter().any(|(name, (addr, _))| !is_taken(name, addr) && !is_own(addr));
         assert!(!is("revive --with-failed") || !is_left);
@@ -304,7 +304,7 @@ fn rare_files_are_revived_by_the_same_rules() {
     for file in [
         "alive: d\r 10.0.0.1:1\nnot-alive: d\r\nnot-alive: d\r\n",
         "alive: a 10.0.0.1:1\nalive: b 10.0.0.1:1\nnot-alive: b\n#@failed: b 10.0.0.2:1 0\n",
-        "alive: a 10.0.0.1:1\nleave\n#@failed: a 10.0.0.1:1 0\n",
+        "alive: a 10.0.0.1:1\nalive: b 10.0.0.2:1\nleave\n#@failed: a 10.0.0.1:1 0\n",
         "alive: c 10.0.0.1:1\nleave\n#@failed: a 10.0.0.2:1 0\n#@failed: b 10.0.0.1:1 0\n",
     ] {
         check(file.as_bytes(), &["revive".to_owned()]).unwrap();
