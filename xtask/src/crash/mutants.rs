@@ -213,7 +213,8 @@ impl Tree {
             command.current_dir(&self.path).env("CARGO_TARGET_DIR", &self.build);
             command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
             // Most of a crate stays the same from one mutant to the next.
-            command.env("CARGO_INCREMENTAL", "1").process_group(0);
+            command.env("CARGO_INCREMENTAL", "1").env("CARGO_PROFILE_DEV_CODEGEN_UNITS", "256");
+            command.process_group(0);
             command
         };
         let built = cargo(&["--no-run", "--quiet"]).output()?;
