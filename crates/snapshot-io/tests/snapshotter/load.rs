@@ -93,9 +93,11 @@ fn a_million_events_never_block_and_use_little_memory() {
         let number = said.lines().find_map(|line| line.split("grown by ").nth(1)).unwrap();
         number.parse::<u64>().unwrap()
     };
-    // The memory of the state alone, after the same events.
-    let alone = growth("in memory");
-    let stuck = growth("on a stuck disk");
+    let (stuck, alone) = thread::scope(|scope| {
+        // The memory of the state alone, after the same events.
+        let alone = scope.spawn(|| growth("in memory"));
+        (growth("on a stuck disk"), alone.join().unwrap())
+    });
     let pending = snapshot_io::Policy::default().max_pending as u64;
     println!("{alone} bytes for the state alone, {stuck} on a stuck disk");
     // The last term is the memory that any process needs to read, write and wait.
