@@ -6,7 +6,7 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::LazyLock;
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -104,6 +104,15 @@ impl Agent {
             event["event"] == "member-join" && members.is_some_and(|all| all[0]["name"] == name)
         };
         self.events_until(is_it);
+    }
+
+    /// Asks the agent until its next user event would have at least this Lamport time.
+    #[track_caller]
+    pub(crate) fn wait_for_event_clock(&self, time: u64) {
+        let start = Instant::now();
+        while self.get_json("/v1/health")["event_clock"].as_u64().unwrap() < time {
+            assert!(start.elapsed() < TIMEOUT, "the event clock has not reached {time}");
+        }
     }
 
     /// Returns the payloads of the user events up to this one.

@@ -112,6 +112,8 @@ fn advance(a: &Agent, after: u64) -> Agent {
     let c = Agent::start("c", &[&"--snapshot", &file, &"--join", &a.addr]);
     c.wait_for_join("a");
     a.wait_for_join("c");
+    // The engine reports a new member before it takes its clocks.
+    a.wait_for_event_clock(after + PLACES);
     c
 }
 
