@@ -25,7 +25,7 @@ use serf::tokio::TokioTcp;
 use serf::types::MemberStatus;
 use tokio::sync::mpsc::Receiver;
 use tokio::sync::{Notify, Semaphore, watch};
-use tokio::time::{interval, sleep, timeout};
+use tokio::time::{Instant, interval, sleep, timeout, timeout_at};
 use tracing::debug;
 
 use self::load::Load;
@@ -50,6 +50,8 @@ const MAX_RUNNING: usize = 16;
 const MAX_QUEUED: usize = 256;
 /// Maximum time that an exchange waits until this agent has joined its cluster.
 const JOIN: Duration = Duration::from_secs(1);
+/// Time after the start in which new events wait for the first join. Later, an agent without peers is its own cluster.
+const FIRST_JOIN: Duration = Duration::from_secs(3);
 /// Maximum time to pass on the last events before a leave.
 const FAREWELL: Duration = Duration::from_secs(2);
 
@@ -66,6 +68,7 @@ pub(crate) struct Exchange {
     needs_engine: AtomicBool,
     /// The name of the cluster.
     label: Vec<u8>,
+    started: Instant,
 }
 
 /// Why an event was not sent.
@@ -87,6 +90,7 @@ impl Exchange {
             has_joined: watch::Sender::new(has_joined),
             needs_engine: AtomicBool::new(false),
             label: label.as_bytes().to_vec(),
+            started: Instant::now(),
         }
     }
 
@@ -124,6 +128,7 @@ pub(crate) async fn post(
     payload: Vec<u8>,
     coalesce: bool,
 ) -> Result<(), Refusal> {
+    wait_for_first_join(agent).await;
     let stats = agent.engine.stats().await;
     if agent.exchange.load().is_full() {
         return Err(Refusal::Busy);
@@ -143,6 +148,17 @@ pub(crate) async fn post(
     }
     announce(agent).await;
     Ok(())
+}
+
+/// Waits until a new agent has the clock of its cluster. The join discards all events with an earlier time.
+async fn wait_for_first_join(agent: &Agent) {
+    let mut has_joined = agent.exchange.has_joined.subscribe();
+    let deadline = agent.exchange.started + FIRST_JOIN;
+    let is_late =
+        timeout_at(deadline, has_joined.wait_for(|has_joined| *has_joined)).await.is_err();
+    if is_late && agent.alive().await > 1 {
+        agent.exchange.joined().await;
+    }
 }
 
 /// Takes events from other agents. Those that are new are recorded and delivered.

@@ -1,7 +1,10 @@
-//! Tests user events under load.
+//! Tests that accepted user events arrive, under load and during a join.
 
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpStream;
 use std::thread;
 
+use rustix::process::Signal;
 use serde_json::json;
 
 use crate::agent::{Agent, client, read};
@@ -54,4 +57,31 @@ fn every_accepted_event_reaches_every_agent() {
         delivered.sort_unstable();
         assert_eq!(delivered, accepted, "agent {}", agent.name);
     }
+}
+
+#[test]
+fn an_event_during_the_first_join_reaches_the_cluster() {
+    let a = Agent::start("a", &[]);
+    a.send("before");
+    a.signal(Signal::STOP);
+    let b = Agent::start("b", &[&"--join", &a.addr]);
+    let body = json!({ "name": "deploy", "payload": "early" }).to_string();
+    let head = "POST /v1/event HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json";
+    let mut stream = TcpStream::connect(b.url("").trim_start_matches("http://")).unwrap();
+    write!(stream, "{head}\r\nContent-Length: {}\r\n\r\n{body}", body.len()).unwrap();
+    // The agent answers a later request, so it has received the event before its seed answers.
+    b.get("/v1/health");
+    a.signal(Signal::CONT);
+    assert_eq!(BufReader::new(stream).lines().next().unwrap().unwrap(), "HTTP/1.1 200 OK");
+    assert_eq!(a.user_events("early"), ["before", "early"]);
+    assert_eq!(b.user_events("early"), ["early"]);
+}
+
+#[test]
+fn an_agent_whose_seed_is_down_accepts_events() {
+    let a = Agent::start("a", &[]);
+    a.signal(Signal::STOP);
+    let b = Agent::start("b", &[&"--join", &a.addr]);
+    b.send("alone");
+    assert_eq!(b.user_events("alone"), ["alone"]);
 }
