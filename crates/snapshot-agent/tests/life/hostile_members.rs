@@ -54,6 +54,7 @@ fn clusters_of_different_names_do_not_meet() {
     b.log_line("could not contact a node");
     let c = Agent::start("c", &[&"--cluster", &"red", &"--join", &a.addr]);
     c.wait_for_join("a");
+    a.wait_for_join("c");
     let members = a.get_json("/v1/members")["members"].as_array().unwrap().len();
     assert_eq!(members, 2, "b is none of them");
 }

@@ -17,11 +17,12 @@ const CLIENTS: usize = 8;
 #[test]
 fn every_accepted_event_reaches_every_agent() {
     let first = Agent::start("0", &[]);
-    let others = ["1", "2", "3"].map(|name| Agent::start(name, &[&"--join", &first.addr]));
+    let others = ["1", "2", "3"].map(|name| {
+        let agent = Agent::start(name, &[&"--join", &first.addr]);
+        first.wait_for_join(name);
+        agent
+    });
     let agents: Vec<Agent> = [first].into_iter().chain(others).collect();
-    for agent in &agents[1..] {
-        agents[0].wait_for_join(&agent.name);
-    }
     let post = |agent: &str, url: &str, client_number: usize| {
         let event = |event| format!("{agent} {client_number} {event}");
         let is_accepted = |payload: &String| {
