@@ -111,6 +111,11 @@ impl Demo {
     fn start(&mut self, order: &[usize], seeds: &[SocketAddr]) -> Outcome<Duration> {
         let started = Instant::now();
         for &node in order {
+            if self.cluster.nodes[node].give_up_taken_port() {
+                let name = NAMES[node];
+                self.screen
+                    .say(&format!("  The port of {name} is in use, so it gets another one."));
+            }
             self.cluster.start(node, seeds)?;
         }
         self.cluster.wait_whole()?;

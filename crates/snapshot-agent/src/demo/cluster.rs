@@ -3,8 +3,8 @@
 //! The demo and the process tests share this. It never sleeps: the output of the agents ends each wait.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::fs::{self, File};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
@@ -231,14 +231,26 @@ impl Cluster {
 }
 
 impl Node {
+    /// Lets the system choose another port for the next start, if the last one is in use. Returns whether it is.
+    ///
+    /// Any program may get the port of a killed agent, and Wine sometimes never closes the sockets of a killed process.
+    pub(crate) fn give_up_taken_port(&mut self) -> bool {
+        let is_taken = self.bind.port() != 0
+            && (UdpSocket::bind(self.bind).is_err() || TcpListener::bind(self.bind).is_err());
+        if is_taken {
+            self.bind.set_port(0);
+        }
+        is_taken
+    }
+
     fn handle(&mut self, event: Option<Event>) -> Outcome {
         match event {
             None => {
                 (self.talks, self.http) = (false, None);
                 self.knows.clear();
                 if self.process.is_some() {
-                    let log = self.snapshot.with_extension("log");
-                    return Err(format!("{} has ended; see {}", self.name, log.display()).into());
+                    let (name, log) = (&self.name, self.end_of_log()?);
+                    return Err(format!("{name} has ended; its log ends with:\n{log}").into());
                 }
             }
             Some(Event::Ready { addr, http }) => {
@@ -257,6 +269,15 @@ impl Node {
             Some(Event::Other) => {}
         }
         Ok(())
+    }
+
+    /// Returns the last lines of the log. Its directory is temporary, so an error cannot refer to the file.
+    fn end_of_log(&self) -> Outcome<String> {
+        const LINES: usize = 10;
+        let log = fs::read(self.snapshot.with_extension("log"))?;
+        let log = String::from_utf8_lossy(&log);
+        let lines: Vec<_> = log.lines().collect();
+        Ok(lines[lines.len().saturating_sub(LINES)..].join("\n"))
     }
 }
 

@@ -21,4 +21,5 @@ mod halves;
 mod many;
 mod namespace;
 mod network;
+mod ports;
 mod soak;
