@@ -5,7 +5,7 @@
 use std::future::poll_fn;
 use std::io::{self, Read};
 use std::net::TcpStream;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Barrier, Condvar, Mutex, MutexGuard, PoisonError};
 use std::task::Poll;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -60,7 +60,7 @@ impl Signals {
         let (mut close, mut shutdown) = (ctrl_close()?, ctrl_shutdown()?);
         let runtime = tokio::runtime::Builder::new_current_thread().build()?;
         let raised = signals.clone();
-        thread::Builder::new().name("signals".to_owned()).spawn(move || {
+        start_thread("signals", move || {
             runtime.block_on(poll_fn(|context| {
                 let is_raised = c.poll_recv(context).is_ready()
                     || key.poll_recv(context).is_ready()
@@ -168,7 +168,7 @@ impl Signals {
 impl Pipe {
     pub(crate) fn new(input: impl Read + Send + 'static, signals: &Signals) -> io::Result<Self> {
         let reader = signals.clone();
-        thread::Builder::new().name("input".to_owned()).spawn(move || reader.read_pipe(input))?;
+        start_thread("input", move || reader.read_pipe(input))?;
         Ok(Self(signals.clone()))
     }
 
@@ -196,6 +196,18 @@ impl Pipe {
         self.0.0.changed.notify_all();
         Ok(len)
     }
+}
+
+/// Starts a thread and waits until it runs. Wine prints an error if a process ends while one of its threads is starting.
+fn start_thread(name: &str, work: impl FnOnce() + Send + 'static) -> io::Result<()> {
+    let started = Arc::new(Barrier::new(2));
+    let theirs = Arc::clone(&started);
+    thread::Builder::new().name(name.to_owned()).spawn(move || {
+        theirs.wait();
+        work();
+    })?;
+    started.wait();
+    Ok(())
 }
 
 /// Raises signals in tests.
