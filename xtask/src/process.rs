@@ -34,9 +34,15 @@ pub(crate) fn build_serfsnap() -> Outcome<PathBuf> {
 
 /// Runs `rustup`, which does not notice another one that installs something at the same time.
 pub(crate) fn rustup<'a>(arguments: impl IntoIterator<Item = &'a str>) -> Outcome {
-    let lock = File::create(root().join("target/rustup.lock"))?;
-    lock.lock()?;
+    let _turn = lock("rustup")?;
     run(Command::new("rustup").args(arguments))
+}
+
+/// Waits until no other step holds the lock with this name. Dropping the file releases it.
+pub(crate) fn lock(name: &str) -> Outcome<File> {
+    let file = File::create(root().join("target").join(name).with_extension("lock"))?;
+    file.lock()?;
+    Ok(file)
 }
 
 /// Prints the command line, runs it and fails unless it exits with 0.

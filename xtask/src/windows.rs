@@ -13,7 +13,7 @@ pub(crate) const COMMAND: Command = Command {
     name: "windows",
     arguments: "",
     about: "Run the tests for Windows under Wine.\n\
-            Needs Debian's packages mingw-w64 and wine64.",
+            Needs Debian's packages mingw-w64, wine64 and wine64-preloader.",
     run: |_| test(),
 };
 

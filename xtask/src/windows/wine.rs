@@ -1,11 +1,11 @@
 //! Wine with its own directory in `target`, kept running while the tests run.
 
-use std::fs;
+use std::fs::{self, File};
 use std::path::PathBuf;
 use std::process::{Command as Process, Stdio};
 
 use crate::Outcome;
-use crate::process::{root, run};
+use crate::process::{lock, root, run};
 
 /// The programs that are needed, with their Debian packages.
 const PROGRAMS: [(&str, &str); 3] =
@@ -19,11 +19,13 @@ const STAND_IN: &str = "xtask/src/windows/bcryptprimitives.c";
 /// A running Wine. Dropping it ends Wine and all its programs.
 pub(crate) struct Wine {
     prefix: PathBuf,
+    /// Steps take turns, because the first one to finish would end the programs of the others.
+    _turn: File,
 }
 
 impl Wine {
     pub(crate) fn start() -> Outcome<Self> {
-        let wine = Self { prefix: root().join("target/wine") };
+        let wine = Self { prefix: root().join("target/wine"), _turn: lock("wine")? };
         fs::create_dir_all(&wine.prefix)?;
         // Without this, a new server is started for each program, which takes longer than most tests. It fails if an
         // interrupted run has left a server, which is then used.
