@@ -64,7 +64,6 @@ fn in_order(steps: &[&Step], options: &Options) -> Vec<Option<Done>> {
 
 /// Runs each step in a process of its own, and prints its output when it has ended.
 fn at_once(steps: &[&Step], options: &Options) -> Outcome<Vec<Option<Done>>> {
-    fs::create_dir_all(root().join(LOGS))?;
     // Some steps build another version of this program, which replaces the file but knows the same steps.
     let program = env::current_exe()?;
     let done = Mutex::new(steps.iter().map(|_| None).collect::<Vec<_>>());
@@ -93,12 +92,19 @@ fn at_once(steps: &[&Step], options: &Options) -> Outcome<Vec<Option<Done>>> {
 }
 
 /// Runs a command, and prints its output at once at its end.
+///
+/// The output of a failure is in the error instead. So it comes last, where a shortened log still has it.
 fn quietly(command: &mut Command, name: &str) -> Outcome {
+    fs::create_dir_all(root().join(LOGS))?;
     let path = root().join(LOGS).join(name);
     let log = File::create(&path)?;
     let status = command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).status()?;
-    io::stdout().lock().write_all(&fs::read(&path)?)?;
-    if status.success() { Ok(()) } else { Err(format!("it ended with {status}").into()) }
+    let output = fs::read(&path)?;
+    if !status.success() {
+        let output = String::from_utf8_lossy(&output);
+        return Err(format!("it ended with {status}, and printed:\n{}", output.trim()).into());
+    }
+    Ok(io::stdout().lock().write_all(&output)?)
 }
 
 /// Formats one line per step, and for several steps a line of totals.
@@ -140,6 +146,15 @@ mod tests {
         assert_eq!(done.iter().map(Option::is_some).collect::<Vec<_>>(), [true, true, false]);
         let error = run(&[&bad], &[&good, &good], &options).unwrap_err();
         assert_eq!(error.to_string(), "step fmt failed: why");
+    }
+
+    #[test]
+    fn the_error_of_a_step_has_its_output() {
+        let mut command = Command::new("sh");
+        command.args(["-c", "echo what; echo why >&2; exit 3"]);
+        let error = quietly(&mut command, "failing-example").unwrap_err();
+        fs::remove_file(root().join(LOGS).join("failing-example")).unwrap();
+        assert_eq!(error.to_string(), "it ended with exit status: 3, and printed:\nwhat\nwhy");
     }
 
     #[test]
