@@ -16,6 +16,8 @@ use super::agent::{Event, Outcome, Process, health, send};
 
 /// Time between checks for an interrupt by the user, or for a change of a file.
 const LOOK: Duration = Duration::from_millis(100);
+/// Number of log lines in the error about an agent that has ended.
+const LOG_LINES: usize = 10;
 
 /// A group of agents that are killed on drop.
 pub(crate) struct Cluster {
@@ -233,7 +235,7 @@ impl Cluster {
 impl Node {
     /// Lets the system choose another port for the next start, if the last one is in use. Returns whether it is.
     ///
-    /// Any program may get the port of a killed agent, and Wine sometimes never closes the sockets of a killed process.
+    /// Any program may get the port of a killed agent, and Wine sometimes keeps the sockets of a killed process open.
     pub(crate) fn give_up_taken_port(&mut self) -> bool {
         let is_taken = self.bind.port() != 0
             && (UdpSocket::bind(self.bind).is_err() || TcpListener::bind(self.bind).is_err());
@@ -249,7 +251,7 @@ impl Node {
                 (self.talks, self.http) = (false, None);
                 self.knows.clear();
                 if self.process.is_some() {
-                    let (name, log) = (&self.name, self.end_of_log()?);
+                    let (name, log) = (&self.name, self.end_of_log(LOG_LINES)?);
                     return Err(format!("{name} has ended; its log ends with:\n{log}").into());
                 }
             }
@@ -272,12 +274,11 @@ impl Node {
     }
 
     /// Returns the last lines of the log. Its directory is temporary, so an error cannot refer to the file.
-    fn end_of_log(&self) -> Outcome<String> {
-        const LINES: usize = 10;
+    pub(crate) fn end_of_log(&self, count: usize) -> Outcome<String> {
         let log = fs::read(self.snapshot.with_extension("log"))?;
         let log = String::from_utf8_lossy(&log);
         let lines: Vec<_> = log.lines().collect();
-        Ok(lines[lines.len().saturating_sub(LINES)..].join("\n"))
+        Ok(lines[lines.len().saturating_sub(count)..].join("\n"))
     }
 }
 

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::env;
-use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::rc::Rc;
@@ -133,10 +132,9 @@ impl Drop for Fixture {
             return;
         }
         for node in &self.cluster.nodes {
-            let log = fs::read_to_string(node.snapshot.with_extension("log")).unwrap_or_default();
-            let lines: Vec<&str> = log.lines().rev().take(LINES).collect();
+            let log = node.end_of_log(LINES).unwrap_or_default();
             println!("{} logged last:", node.name);
-            lines.iter().rev().for_each(|line| println!("  {line}"));
+            log.lines().for_each(|line| println!("  {line}"));
         }
     }
 }
