@@ -8,16 +8,18 @@ const IO: &str = "snapshot-io";
 const MODEL: &str = "snapshot-model";
 const AGENT_CLIENT: &str = "agent-client";
 const CLUSTER_GUARD: &str = "cluster-guard";
+const TEST_SUPPORT: &str = "test-support";
 
 /// The crates of this project, each with those that it may depend on.
 ///
-/// Tests may also use the oracle, and the crate itself with more features.
+/// Tests may also use the oracle, test-support, and the crate itself with more features.
 const LAYERS: &[(&str, &[&str])] = &[
     (FORMAT, &[]),
     (ENGINE, &[FORMAT]),
     (IO, &[FORMAT, ENGINE]),
     // The oracle must share no code with the crates that it checks.
     (MODEL, &[]),
+    (TEST_SUPPORT, &[]),
     (AGENT_CLIENT, &[]),
     (CLUSTER_GUARD, &[FORMAT, ENGINE]),
     ("serfsnap", &[FORMAT, ENGINE, IO, AGENT_CLIENT, CLUSTER_GUARD]),
@@ -68,7 +70,7 @@ pub(super) fn direction(tree: &Tree) -> Vec<Finding> {
             let name = dependency.name;
             let (owner, below) = layer(file)?;
             let may = below.contains(&name)
-                || (dependency.only_for_tests && (name == MODEL || name == owner))
+                || (dependency.only_for_tests && [MODEL, TEST_SUPPORT, owner].contains(&name))
                 || (!is_ours(name) && (owner != MODEL || dependency.only_for_tests));
             (!may).then(|| {
                 file.finding(dependency.line, format!("`{owner}` must not depend on `{name}`"))

@@ -31,7 +31,7 @@ const MAY_SLEEP: &[&str] = &[
     // Waits between two connections to an agent that does not answer.
     "crates/serfsnap/src/guard/serf.rs",
     // Polls the state of another process, which offers nothing to wait for.
-    "crates/serfsnap/tests/common/mod.rs",
+    "crates/test-support/src/wait.rs",
     // Shows what a file contains after an idle time.
     "xtask/src/tour.rs",
 ];

@@ -12,24 +12,9 @@ use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
-use std::time::{Duration, Instant};
 
-/// Limit for every wait. It is generous, so that only a failing test reaches it.
-const TIMEOUT: Duration = Duration::from_secs(60);
-/// Limits of the time between two polls of a condition.
-const SHORTEST_POLL: Duration = Duration::from_millis(5);
-const LONGEST_POLL: Duration = Duration::from_millis(200);
-
-/// A process that is killed at the end of the test, even if the test fails.
-#[derive(Debug)]
-pub struct KillOnDrop(pub Child);
-
-impl Drop for KillOnDrop {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
+#[allow(unused_imports, reason = "each test file uses some of them")]
+pub use test_support::{KillOnDrop, pause, spin_until, wait_until};
 
 pub fn serfsnap() -> Command {
     let mut command = program::command();
@@ -80,34 +65,6 @@ pub fn stderr(output: &Output) -> String {
 pub fn assert_code(output: &Output, code: i32) {
     let (printed, errors) = (stdout(output), stderr(output));
     assert_eq!(output.status.code(), Some(code), "{printed}\n{errors}");
-}
-
-/// Polls a condition until it is true; panics after a minute.
-#[track_caller]
-pub fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
-    let start = Instant::now();
-    while !holds() {
-        assert!(start.elapsed() < TIMEOUT, "timed out: {what}");
-        // Many conditions start a process, so a long wait polls less often and leaves the processor to other tests.
-        std::thread::sleep((start.elapsed() / 4).clamp(SHORTEST_POLL, LONGEST_POLL));
-    }
-}
-
-/// Polls a condition without sleeping, to notice states that last only a moment.
-#[track_caller]
-pub fn spin_until(what: &str, mut holds: impl FnMut() -> bool) {
-    let start = Instant::now();
-    while !holds() {
-        assert!(start.elapsed() < TIMEOUT, "timed out: {what}");
-        std::thread::yield_now();
-    }
-}
-
-/// Sleeps to reach a random moment, or before the next attempt; no test may depend on the duration.
-pub fn pause(time: Duration) {
-    if !time.is_zero() {
-        std::thread::sleep(time);
-    }
 }
 
 pub fn corpus(name: &str) -> PathBuf {

@@ -45,7 +45,7 @@ pub fn is_same(one: &str, other: &str) -> bool {
 pub fn command() -> Command {
     let line = command_line();
     let mut words = line.split(' ');
-    let mut command = Command::new(words.next().unwrap());
+    let mut command = test_support::command(words.next().unwrap());
     command.args(words);
     command
 }

@@ -1,0 +1,34 @@
+//! What the tests of several crates share: real agents of Serf, Consul and Nomad, transcripts, waits and skips.
+//!
+//! Agents listen on loopback, contact only each other, and end with the thread that started them.
+//! A function that cannot do its work panics, which fails the test.
+#![forbid(unsafe_code)]
+#![expect(clippy::unwrap_used, clippy::missing_panics_doc, reason = "a panic is how a test fails")]
+#![expect(clippy::print_stdout, reason = "skips and logs are part of a test's output")]
+#![expect(clippy::must_use_candidate, reason = "tests make many calls only for their effect")]
+
+#[cfg(unix)]
+mod agent;
+#[cfg(unix)]
+mod cluster;
+#[cfg(unix)]
+mod daemon;
+pub mod http;
+mod loopback;
+mod process;
+mod skip;
+mod wait;
+mod watchdog;
+
+pub use loopback::unused_host;
+pub use process::{KillOnDrop, command, wait_for_exit};
+pub use skip::{REQUIRE_PROGRAMS, has_programs, skip, skip_missing};
+pub use wait::{TIMEOUT, holds_within, pause, spin_until, wait_until};
+pub use watchdog::{watch, watch_for};
+#[cfg(unix)]
+pub use {
+    agent::{Agent, Pool, Product},
+    cluster::{Cluster, OLD_KEYS, assert_serves, serves, write_old_keys},
+    daemon::{Daemon, print_logs_on_failure},
+    rustix::process::Signal,
+};
