@@ -7,7 +7,7 @@ use crate::diagnosis::owner::{Clues, Owner, Shared, States};
 use crate::diagnosis::peers::{Dialling, Peers};
 use crate::diagnosis::pool::Pool;
 use crate::output::escape::{count, cut, shown_name};
-use crate::output::shell;
+use crate::output::shell::{Command, Sentence};
 use crate::read::reading::Reading;
 use crate::read::rules::Rules;
 use crate::read::self_records::SelfRecords;
@@ -83,17 +83,17 @@ impl Outlook {
     }
 
     /// Returns the next step, if the file needs one.
-    pub(crate) fn next(&self, subject: Subject<'_>, report: &Report) -> Option<String> {
-        let (command, shows) = if !report.is_snapshot() {
-            return Some("name another file; this one has no records".to_owned());
+    pub(crate) fn next(&self, subject: Subject<'_>, report: &Report) -> Option<Sentence> {
+        if !report.is_snapshot() {
+            Some("name another file; this one has no records".to_owned().into())
         } else if report.verdict() == Verdict::Damaged {
-            return Some(repair(subject));
+            Some(repair(subject))
         } else if self.may_revive {
-            ("revive", "which peers can be restored from the log")
+            let revive = Command::new("serfsnap revive").file(subject.path);
+            Some(Sentence::new("", revive, " shows which peers can be restored from the log"))
         } else {
-            return None;
-        };
-        Some(format!("`serfsnap {command} {}` shows {shows}", file(subject)))
+            None
+        }
     }
 
     /// Describes the peers in a sentence.
@@ -156,7 +156,7 @@ impl Outlook {
     /// Describes the owner and how it is known.
     pub(crate) fn whose(&self, subject: Subject<'_>) -> String {
         if !self.knows_owner() {
-            return format!("unknown; name it with NODE={}", file(subject));
+            return format!("unknown; name it with {}", Command::naming_owner(subject.path));
         }
         format!("{}, {}", shown_name(&self.owner.name), self.owner.by.reason())
     }
@@ -168,12 +168,6 @@ pub(crate) fn owner(subject: Subject<'_>, shared: &Shared, reading: &Reading) ->
     let clues = Clues { subject, shared, named: report.identity.node.as_deref() };
     let members = States([Some(state), rejoining.as_ref()].into_iter().flatten().collect());
     Owner::new(&clues, &members, || itself.clone().or_else(|| SelfRecords::read(subject)))
-}
-
-/// Returns the path as a word of a command, or `FILE` for a pipe.
-fn file(subject: Subject<'_>) -> String {
-    let path = subject.path();
-    shell::word(path).filter(|_| path != "-").unwrap_or_else(|| "FILE".to_owned())
 }
 
 fn last_resort(peers: &Peers) -> String {
@@ -188,12 +182,12 @@ fn holds(state: &State, name: &[u8]) -> bool {
 }
 
 /// Returns the next step for a damaged file.
-pub(crate) fn repair(subject: Subject<'_>) -> String {
-    format!("{} shows what can be recovered", repair_command(subject))
+pub(crate) fn repair(subject: Subject<'_>) -> Sentence {
+    Sentence::new("", repair_command(subject), " shows what can be recovered")
 }
 
-pub(crate) fn repair_command(subject: Subject<'_>) -> String {
-    format!("`serfsnap repair {}`", file(subject))
+pub(crate) fn repair_command(subject: Subject<'_>) -> Command {
+    Command::new("serfsnap repair").file(subject.path)
 }
 
 #[cfg(test)]
@@ -256,7 +250,9 @@ mod tests {
         let check = |path: &str, file: &str, expect: Option<&str>| {
             let (outlook, report) = read(path, file, "");
             let subject = Subject::new(OsStr::new(path));
-            assert_eq!(outlook.next(subject, &report).as_deref(), expect, "{file:?}");
+            let next =
+                outlook.next(subject, &report).map(|next| next.to_string().replace('"', "'"));
+            assert_eq!(next.as_deref(), expect, "{file:?}");
         };
         let damaged = format!("{AB}odd\n");
         check("a b", &damaged, Some("`serfsnap repair 'a b'` shows what can be recovered"));

@@ -7,6 +7,7 @@ use std::fmt;
 use std::path::Path;
 
 use crate::output::escape::shown_name;
+use crate::output::shell::Command;
 use crate::read::rules::Reader;
 
 /// A gossip pool, as far as a file shows it.
@@ -79,13 +80,14 @@ impl Pool {
     }
 
     /// Returns the command that makes a running agent join the node at an address.
-    pub(crate) fn join(&self, addr: &str) -> String {
-        match self {
-            Self::Lan | Self::Datacenter(_) | Self::Segment(_) => format!("consul join {addr}"),
-            Self::Wan => format!("consul join -wan {addr}"),
-            Self::Nomad => format!("nomad server join {addr}"),
-            Self::Serf => format!("serf join {addr}"),
-        }
+    pub(crate) fn join(&self, addr: &[u8]) -> Command {
+        let join = match self {
+            Self::Lan | Self::Datacenter(_) | Self::Segment(_) => "consul join",
+            Self::Wan => "consul join -wan",
+            Self::Nomad => "nomad server join",
+            Self::Serf => "serf join",
+        };
+        Command::new(join).address(addr)
     }
 
     /// Returns the text in JSON.

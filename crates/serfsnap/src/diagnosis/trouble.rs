@@ -1,7 +1,6 @@
 //! Finds faults in an agent's view of its cluster that are not damage to the file.
 
 use std::collections::HashMap;
-use std::ffi::OsStr;
 use std::hash::BuildHasher;
 use std::ops::ControlFlow;
 
@@ -11,10 +10,10 @@ use snapshot_engine::{Clocks, FindingKind, State};
 use snapshot_format::Record;
 
 use crate::diagnosis::known::Replaced;
-use crate::diagnosis::outlook::Outlook;
+use crate::diagnosis::outlook::{Outlook, repair_command};
 use crate::diagnosis::probe::Answers;
 use crate::output::escape::{count, shown_name};
-use crate::output::shell;
+use crate::output::shell::Command;
 use crate::read::from_end;
 use crate::read::input::Input;
 use crate::read::reading::{Reading, for_each_block, random_seed};
@@ -29,7 +28,7 @@ pub(crate) struct Trouble {
     /// A sentence in which all text from files is escaped.
     pub(crate) text: String,
     /// A shell command, or `None` if a person must decide.
-    pub(crate) fix: Option<String>,
+    pub(crate) fix: Option<Command>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -91,7 +90,7 @@ pub(crate) fn of_probed_file(
 pub(crate) fn poisoned(subject: Subject<'_>, rules: Rules, reading: &Reading) -> Option<Trouble> {
     let highest = rules.policy().max_clock;
     let clocks = named(reading.state.clocks());
-    let trouble = |name: &str, time: &str, good: Option<u64>| Trouble {
+    let trouble = |name, time: &str, good: Option<u64>| Trouble {
         kind: Kind::PoisonedClock,
         text: format!("{name} {time} is poisoned: this agent ignores new events"),
         fix: set_clock(subject, name, good),
@@ -116,9 +115,12 @@ pub(crate) fn named(clocks: Clocks) -> [(&'static str, u64); 3] {
 }
 
 /// Returns the command that lowers a clock. Without a valid time, it has `N` as a placeholder.
-pub(crate) fn set_clock(subject: Subject<'_>, name: &str, good: Option<u64>) -> Option<String> {
-    let time = good.map_or_else(|| "N".to_owned(), |good| good.to_string());
-    Some(format!("serfsnap set-clock --{name} {time} {}", word(subject)?))
+pub(crate) fn set_clock(
+    subject: Subject<'_>,
+    name: &'static str,
+    good: Option<u64>,
+) -> Option<Command> {
+    Command::new("serfsnap set-clock").number(name, good).file(subject.path).exact()
 }
 
 fn own_address(subject: Subject<'_>, outlook: &Outlook) -> Option<Trouble> {
@@ -138,19 +140,10 @@ fn own_address(subject: Subject<'_>, outlook: &Outlook) -> Option<Trouble> {
 pub(crate) fn prune<'a>(
     subject: Subject<'_>,
     names: impl Iterator<Item = &'a [u8]>,
-) -> Option<String> {
-    /// The longest name that the hardened reader accepts. A command line has room for a few of them.
-    const LONGEST: usize = 16 * 1024;
-    let flag = |name: &'a [u8]| {
-        if name.len() > LONGEST {
-            return None;
-        }
-        let name = shell::word(OsStr::new(str::from_utf8(name).ok()?))?;
-        // `word` quotes paths, so it writes `./` before a dash, which would change the name.
-        (!name.starts_with("./")).then(|| format!("--name={name}"))
-    };
-    let flags: Vec<_> = names.map(flag).collect::<Option<_>>()?;
-    Some(format!("serfsnap prune {} {}", flags.join(" "), word(subject)?))
+) -> Option<Command> {
+    let prune =
+        names.fold(Command::new("serfsnap prune"), |prune, name| prune.option("name", name));
+    prune.file(subject.path).exact()
 }
 
 fn carriage_return(subject: Subject<'_>, outlook: &Outlook) -> Option<Trouble> {
@@ -163,7 +156,7 @@ fn carriage_return(subject: Subject<'_>, outlook: &Outlook) -> Option<Trouble> {
             shown_name(name),
             shown_name(addr)
         ),
-        fix: word(subject).map(|file| format!("serfsnap repair {file}")),
+        fix: repair_command(subject).exact(),
     })
 }
 
@@ -307,11 +300,6 @@ pub(crate) fn last_at(subject: Subject<'_>, addrs: &[&[u8]]) -> HashMap<Vec<u8>,
         files::open(subject.path()).and_then(|mut file| from_end::lines(&mut file, each)).is_ok()
     };
     if read { last } else { HashMap::new() }
-}
-
-/// Returns the path as a word of a command, or `None` for a pipe.
-pub(crate) fn word(subject: Subject<'_>) -> Option<String> {
-    shell::word(subject.path()).filter(|_| subject.path() != "-")
 }
 
 #[cfg(test)]

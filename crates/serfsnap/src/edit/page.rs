@@ -8,6 +8,7 @@ use snapshot_engine::{State, Verdict};
 use crate::edit::change::{Changes, ClockEdit, NodeChange, Seen};
 use crate::edit::plan::{Edit, Plan};
 use crate::output::escape::{count, shown_path};
+use crate::output::shell::Command;
 use crate::output::stdio::{Out, Tone};
 use crate::output::table::{Column, Table};
 use crate::output::time::utc;
@@ -23,6 +24,7 @@ pub(super) fn print(
     path: &OsStr,
     backup: Option<&OsStr>,
 ) -> io::Result<()> {
+    let dump = Command::new("serfsnap dump").file(path);
     let path = shown_path(path);
     if !edit.is_needed(plan) {
         writeln!(out, "{path}: {}", edit.nothing(plan))?;
@@ -40,7 +42,7 @@ pub(super) fn print(
     if plan.report().verdict() == Verdict::Damaged {
         findings(out, plan.report())?;
         if plan.report().findings_total > plan.report().findings.len() as u64 {
-            writeln!(out, "  `serfsnap dump {path}` shows all of them, line by line")?;
+            writeln!(out, "  `{dump}` shows all of them, line by line")?;
         }
         writeln!(out)?;
     }

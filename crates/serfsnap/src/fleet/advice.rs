@@ -5,7 +5,7 @@ use crate::fleet::hints::{Hint, Revive};
 use crate::fleet::order::Join;
 use crate::fleet::survey::Survey;
 use crate::output::escape::{count, shown_name};
-use crate::output::shell;
+use crate::output::shell::{Command, Sentence};
 
 /// Returns the verdict with the number of faults, files and nodes.
 pub(crate) fn headline(survey: &Survey) -> String {
@@ -54,27 +54,35 @@ pub(crate) fn sentence(fleet: &Fleet) -> String {
 }
 
 /// Returns what to know before starting or joining agents, one sentence per line.
-pub(crate) fn advice(fleet: &Fleet) -> Vec<String> {
+pub(crate) fn advice(fleet: &Fleet) -> Vec<Sentence> {
     let mut lines = Vec::new();
     let average = fleet.islands_in_random_order();
     if !fleet.assumptions.retrying && average > 1.005 && fleet.owners.len() > 1 {
-        lines.push(format!("In a random start order, they form {average:.1} clusters on average."));
+        lines.push(
+            format!("In a random start order, they form {average:.1} clusters on average.").into(),
+        );
     }
     if fleet.without_file > 0 && fleet.verdict() != Connectivity::Whole {
         let (have, them) = if fleet.without_file == 1 { ("has", "it") } else { ("have", "them") };
-        lines.push(format!(
-            "{} {have} no file here; more agents may find each other through {them}.",
-            count(fleet.without_file, "node")
-        ));
+        lines.push(
+            format!(
+                "{} {have} no file here; more agents may find each other through {them}.",
+                count(fleet.without_file, "node")
+            )
+            .into(),
+        );
     }
     if fleet.is_mixed && fleet.verdict() != Connectivity::Whole {
         lines.push(
-            "These files seem to belong to several clusters, so no join is suggested.".to_owned(),
+            "These files seem to belong to several clusters, so no join is suggested."
+                .to_owned()
+                .into(),
         );
-    } else if let Some(addr) = meeting_point(fleet) {
-        lines.push(format!(
-            "If the agents already run, do not restart them: run `{}` on one agent of each cluster.",
-            fleet.join(&addr)
+    } else if let Some(join) = common_join(fleet) {
+        lines.push(Sentence::new(
+            "If the agents already run, do not restart them: run ",
+            join,
+            " on one agent of each cluster.",
         ));
     }
     lines
@@ -86,11 +94,10 @@ pub(crate) fn knows_all(fleet: &Fleet) -> bool {
     (0..agents).all(|agent| fleet.graph.successors(agent).count() + 1 == agents)
 }
 
-/// Returns the address of the first agent in the start order, which all clusters can join.
-fn meeting_point(fleet: &Fleet) -> Option<String> {
-    let wanted = fleet.verdict() != Connectivity::Whole;
-    let addr = fleet.order.iter().find_map(|agent| fleet.owners[*agent].addr.as_deref())?;
-    wanted.then(|| shown_name(addr))
+/// Returns the command that joins all clusters to the first agent in the start order that has an address.
+fn common_join(fleet: &Fleet) -> Option<Command> {
+    let join = fleet.order.iter().find_map(|agent| fleet.join(*agent).exact());
+    join.filter(|_| fleet.verdict() != Connectivity::Whole)
 }
 
 /// Describes the address that an agent lacks, and how to add it unless [`revive_command`] does.
@@ -103,7 +110,7 @@ pub(crate) fn hint_text(fleet: &Fleet, hint: &Hint) -> String {
             "{name} no longer knows {of} at {addr}, but its log still has the address:"
         );
     }
-    let join = fleet.join(&addr);
+    let join = fleet.join(hint.of);
     if agent.left_at.is_some() {
         return format!(
             "{name} left on purpose: start it with rejoin_after_leave, or run `{join}` on it once it runs"
@@ -115,18 +122,16 @@ pub(crate) fn hint_text(fleet: &Fleet, hint: &Hint) -> String {
 }
 
 /// Returns the command that adds the address of a hint, if the agent's log still has it.
-pub(crate) fn revive_command(fleet: &Fleet, hint: &Hint) -> Option<String> {
-    let path = shell::word(fleet.owners[hint.agent].path.as_os_str())?;
-    let flag = match hint.revive? {
-        Revive::Alive => "",
-        Revive::WithFailed => " --with-failed",
-        Revive::WithRemoved => " --with-removed",
+pub(crate) fn revive_command(fleet: &Fleet, hint: &Hint) -> Option<Command> {
+    let revive = match hint.revive? {
+        Revive::Alive => "serfsnap revive --yes",
+        Revive::WithFailed => "serfsnap revive --yes --with-failed",
+        Revive::WithRemoved => "serfsnap revive --yes --with-removed",
     };
-    Some(format!("serfsnap revive --yes{flag} {path}"))
+    Command::new(revive).file(&fleet.owners[hint.agent].path).exact()
 }
 
 /// Returns the command for a join that is needed although the agents start in the common order.
-pub(crate) fn join_command(survey: &Survey, join: &Join) -> String {
-    let fleet = &survey.pools[join.pool];
-    fleet.pool.join(&shown_name(fleet.owners[join.to].addr.as_deref().unwrap_or_default()))
+pub(crate) fn join_command(survey: &Survey, join: &Join) -> Command {
+    survey.pools[join.pool].join(join.to)
 }

@@ -16,6 +16,7 @@ use crate::fleet::images::clones;
 use crate::fleet::nodes::Nodes;
 use crate::fleet::probes::{self, Probed};
 use crate::fleet::troubles::{Evidence, Outlier};
+use crate::output::shell::Command;
 use crate::read::rules::Rules;
 
 /// How the agents read their files and rejoin.
@@ -156,8 +157,9 @@ impl Fleet {
         self.graph.in_random_order()
     }
 
-    /// Returns the command that joins an agent to the one at this address.
-    pub(crate) fn join(&self, addr: &str) -> String {
+    /// Returns the command that joins another agent to this one.
+    pub(crate) fn join(&self, agent: usize) -> Command {
+        let addr = self.owners[agent].addr.as_deref().unwrap_or_default();
         self.pool.clone().or_of(self.assumptions.rules.reader).join(addr)
     }
 

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use crate::fleet::agent::Agent;
 use crate::fleet::paths::Sources;
 use crate::output::escape::{count, shown_name, shown_path};
+use crate::output::shell::Sentence;
 
 /// A problem with a file, or with its place among the others.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -14,7 +15,7 @@ pub(crate) struct Finding {
     pub(crate) path: PathBuf,
     pub(crate) node: Option<Vec<u8>>,
     /// A sentence for people; parts from a file are escaped.
-    pub(crate) text: String,
+    pub(crate) text: Sentence,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,8 +48,13 @@ impl Kind {
 }
 
 impl Finding {
-    pub(crate) fn new(kind: Kind, path: &Path, node: Option<Vec<u8>>, text: String) -> Self {
-        Self { kind, path: path.to_owned(), node, text }
+    pub(crate) fn new(
+        kind: Kind,
+        path: &Path,
+        node: Option<Vec<u8>>,
+        text: impl Into<Sentence>,
+    ) -> Self {
+        Self { kind, path: path.to_owned(), node, text: text.into() }
     }
 }
 

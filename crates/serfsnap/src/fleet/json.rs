@@ -15,6 +15,7 @@ use crate::fleet::probes::Probed;
 use crate::fleet::survey::Survey;
 use crate::fleet::troubles::Outlier;
 use crate::output::json;
+use crate::output::shell::Command;
 
 /// The fields of a pool, in an order that programs may rely on; new fields are added at the end.
 #[derive(Serialize)]
@@ -65,7 +66,7 @@ struct Pool<'a> {
 struct Join<'a> {
     pool: String,
     node: Cow<'a, str>,
-    command: String,
+    command: Command,
 }
 
 #[derive(Serialize)]
@@ -74,7 +75,7 @@ struct Hint<'a> {
     add: Cow<'a, str>,
     of: Cow<'a, str>,
     /// The command that adds the address; null if the log no longer has it.
-    revive: Option<String>,
+    revive: Option<Command>,
 }
 
 #[derive(Serialize)]
@@ -103,7 +104,7 @@ struct Finding<'a> {
     kind: &'static str,
     node: Option<Cow<'a, str>>,
     path: Cow<'a, str>,
-    text: &'a str,
+    text: String,
 }
 
 #[derive(Serialize)]
@@ -250,7 +251,7 @@ fn findings<'a>(findings: impl Iterator<Item = &'a findings::Finding>) -> Vec<Fi
         kind: finding.kind.as_str(),
         node: finding.node.as_deref().map(String::from_utf8_lossy),
         path: finding.path.to_string_lossy(),
-        text: &finding.text,
+        text: finding.text.to_string(),
     };
     findings.map(row).collect()
 }

@@ -11,7 +11,8 @@ use crate::fleet::findings::{Finding, Kind};
 use crate::fleet::nodes::Nodes;
 use crate::fleet::paths::Source;
 use crate::fleet::read::Facts;
-use crate::output::escape::{count, shown_name, shown_path};
+use crate::output::escape::{count, shown_name};
+use crate::output::shell::{Command, Sentence};
 
 /// Returns the agents with a readable file and a known name, and reports the other files.
 pub(crate) fn agents(
@@ -65,8 +66,8 @@ fn agent(
         findings.push(Finding::new(Kind::Left, &source.path, name.clone(), text));
     }
     if name.is_none() {
-        let path = shown_path(source.path.as_os_str());
-        let text = format!("left out because its owner is unknown: name it as NODE={path}");
+        let named = Command::naming_owner(&source.path);
+        let text = format!("left out because its owner is unknown: name it as {named}");
         findings.push(Finding::new(Kind::UnknownOwner, &source.path, None, text));
         return None;
     }
@@ -90,11 +91,12 @@ fn agent(
     })
 }
 
-fn damage(report: &Report) -> Option<String> {
+fn damage(report: &Report) -> Option<Sentence> {
     let first = report.findings.first()?;
     let (line, kind) = (first.line, first.kind);
     let total = count(report.findings_total, "finding");
-    Some(format!("{total}, first at line {line}: {kind}; `serfsnap inspect` shows all"))
+    let command = Command::new("serfsnap inspect");
+    Some(Sentence::new(format!("{total}, first at line {line}: {kind}; "), command, " shows all"))
 }
 
 /// Sorts the agents of one pool, makes their names unique, and takes missing addresses from other files.
@@ -111,9 +113,9 @@ pub(crate) fn complete(agents: &mut [Agent], nodes: &Nodes, findings: &mut Vec<F
         if agent.addr.is_none() {
             let why = format!(
                 "address unknown: no file lists {}, so no agent is assumed to know it; if the node has another name, \
-                 use NODE={}",
+                 use {}",
                 shown_name(&agent.node),
-                shown_path(agent.path.as_os_str())
+                Command::naming_owner(&agent.path)
             );
             let name = Some(agent.name.clone());
             findings.push(Finding::new(Kind::NoAddress, &agent.path, name, why));

@@ -102,7 +102,7 @@ fn no_agents(findings: &[Finding], others: u64) -> Failure {
             let path = crate::output::escape::shown_path(finding.path.as_os_str());
             Failure::told(format!("{path}: {}", finding.text))
         }
-        Some(finding) => Failure::told(finding.text.clone()),
+        Some(finding) => Failure::told(finding.text.to_string()),
         None if others > 0 => Failure::told(format!(
             "no snapshots found in {}; backups, locks and temporary files are not read",
             count(others, "file")

@@ -270,7 +270,8 @@ fn findings(out: &mut Out, survey: &Survey) -> io::Result<()> {
     section(out, "Findings", &findings.len())?;
     for finding in findings.iter().take(MAX_LISTED) {
         let path = shown_path(finding.path.as_os_str());
-        let text = finding.text.strip_prefix(&format!("{path}: ")).unwrap_or(&finding.text);
+        let text = finding.text.to_string();
+        let text = text.strip_prefix(&format!("{path}: ")).unwrap_or(&text);
         writeln!(out, "  {path}: {text}")?;
     }
     more(out, findings.len(), ".findings")

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use crate::diagnosis::probe::Answers;
-use crate::diagnosis::trouble::{Kind, Trouble, last_at, prune, set_clock, word};
+use crate::diagnosis::trouble::{Kind, Trouble, last_at, prune, set_clock};
 use crate::fleet::agent::Agent;
 use crate::fleet::contacts::Reused;
 use crate::fleet::ids::Bits;
@@ -11,6 +11,7 @@ use crate::fleet::images::Image;
 use crate::fleet::nodes::Nodes;
 use crate::fleet::probes::Answered;
 use crate::output::escape::{count, shown_name};
+use crate::output::shell::Command;
 
 /// A clock that is far ahead of the other agents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,14 +69,18 @@ impl Evidence<'_> {
 
     fn clock(&self, outlier: &Outlier) -> Trouble {
         let agent = &self.agents[outlier.agent];
-        let clock = outlier.clock.replace('_', "-");
+        let clock = match outlier.clock {
+            "event_clock" => "event-clock",
+            "query_clock" => "query-clock",
+            clock => clock,
+        };
         let (name, time, median) = (shown_name(&agent.name), outlier.time, outlier.median);
         Trouble {
             kind: Kind::PoisonedClock,
             text: format!(
                 "{name}: {clock} {time} is far ahead of the median {median}, so this agent ignores new events"
             ),
-            fix: set_clock(agent.subject(), &clock, Some(median)),
+            fix: set_clock(agent.subject(), clock, Some(median)),
         }
     }
 
@@ -86,13 +91,11 @@ impl Evidence<'_> {
         let all = clones.iter().map(|at| &self.agents[*at]);
         let (originals, agents): (Vec<_>, Vec<_>) = all.partition(is_original);
         let remove = |agent: &&Agent| {
-            let file = word(agent.subject())?;
             // The image also contained the node ID of the Consul agent, which must be unique.
             let id =
                 agent.path.parent().and_then(|serf| serf.parent()).map(|data| data.join("node-id"));
             let id = id.filter(|_| agent.path.ends_with("serf/local.snapshot"));
-            let id = id.and_then(|id| crate::output::shell::word(id.as_os_str()));
-            Some(format!("rm {file}{}", id.map_or_else(String::new, |id| format!(" {id}"))))
+            Command::remove([&*agent.path].into_iter().chain(id.as_deref()))
         };
         let names = listed(agents.iter().map(|agent| agent.name.as_slice()));
         let (are, each) =
@@ -203,7 +206,6 @@ fn listed<'a>(names: impl ExactSizeIterator<Item = &'a [u8]>) -> String {
 }
 
 /// Joins commands into one line; `None` if one of them cannot be written for a shell.
-fn joined(commands: impl Iterator<Item = Option<String>>) -> Option<String> {
-    let commands: Vec<_> = commands.take(MAX_COMMANDS).collect::<Option<_>>()?;
-    (!commands.is_empty()).then(|| commands.join(" && "))
+fn joined(commands: impl Iterator<Item = Option<Command>>) -> Option<Command> {
+    Command::all(commands.take(MAX_COMMANDS))
 }

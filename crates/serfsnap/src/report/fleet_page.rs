@@ -23,14 +23,13 @@ pub(super) fn report(survey: &Survey) -> Report {
     };
     let title = headline(survey);
     let troubles = || survey.troubles().take(MAX_LISTED);
-    let mut said = Vec::new();
+    let mut said: Vec<crate::output::shell::Sentence> = Vec::new();
     for fleet in &survey.pools {
         let of = if survey.pools.len() > 1 { format!("{}: ", fleet.pool) } else { String::new() };
-        said.push(format!("{of}{}", sentence(fleet)));
+        said.push(format!("{of}{}", sentence(fleet)).into());
         said.extend(advice(fleet));
     }
-    let sentences: Vec<_> =
-        troubles().map(trouble).chain(said.iter().map(|line| code(line))).collect();
+    let sentences: Vec<_> = troubles().map(trouble).chain(said.iter().map(code)).collect();
     let owners = survey.pools.iter().flat_map(|pool| &pool.owners);
     let dates: Vec<_> = owners.filter_map(|owner| changed(&owner.path)).collect();
     let mut page = Page::new(&title, tone, word, &sentences, &dates);
@@ -44,7 +43,7 @@ pub(super) fn report(survey: &Survey) -> Report {
         pool(&mut page, fleet);
     }
     findings(&mut page, survey);
-    let first = troubles().next().map_or_else(|| said[0].clone(), Trouble::sentence);
+    let first = troubles().next().map_or_else(|| said[0].to_string(), Trouble::sentence);
     Report { page: page.finish(), summary: vec![title, first] }
 }
 
@@ -86,8 +85,8 @@ fn hints(page: &mut Page, fleet: &Fleet) {
         let how = match revive_command(fleet, hint) {
             Some(command) => html::command(&command),
             None => match &of.addr {
-                Some(addr) => {
-                    let join = html::command(&fleet.pool.join(&shown(addr)));
+                Some(_) => {
+                    let join = html::command(&fleet.join(hint.of));
                     format!("{join} on {}, or add it to <code>retry_join</code>", name(&agent.name))
                 }
                 None => "join it, or add it to <code>retry_join</code>".to_owned(),

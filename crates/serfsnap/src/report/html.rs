@@ -7,6 +7,7 @@ use snapshot_engine::UnixMillis;
 
 use crate::output::escape::shown_name;
 use crate::output::json;
+use crate::output::shell::{Command, Sentence};
 use crate::output::time::utc;
 
 /// Escapes text for an element or a quoted attribute.
@@ -30,27 +31,19 @@ pub(super) fn bytes(bytes: &[u8]) -> String {
     text(&shown_name(bytes))
 }
 
-/// Escapes text, and formats parts in backticks as code. Commands get a button that copies them.
-pub(super) fn code(line: &str) -> String {
-    let parts = line.split('`').enumerate().map(|(at, part)| match at % 2 {
-        1 if is_command(part) => command(part),
-        1 => format!("<code>{}</code>", text(part)),
-        _ => text(part),
-    });
-    parts.collect()
-}
-
-fn is_command(code: &str) -> bool {
-    let programs = ["serfsnap", "serf", "consul", "nomad"];
-    code.split_once(' ').is_some_and(|(program, _)| programs.contains(&program))
+/// Escapes a sentence. Its command gets a button that copies it.
+pub(super) fn code(line: &Sentence) -> String {
+    text(&line.before)
+        + &line.command.as_ref().map_or_else(String::new, command)
+        + &text(line.after)
 }
 
 /// Formats a shell command with a button that copies it.
-pub(super) fn command(command: &str) -> String {
+pub(super) fn command(command: &Command) -> String {
     format!(
         "<span class=\"command\"><code>{}</code><button type=\"button\" class=\"copy\" \
          aria-label=\"Copy this command\">Copy</button></span>",
-        text(command)
+        text(&command.to_string())
     )
 }
 
@@ -111,12 +104,10 @@ mod tests {
 
     #[test]
     fn commands_can_be_copied_and_other_code_cannot() {
-        let buttons = |line: &str| code(line).matches("<button").count();
-        assert_eq!(buttons("run `serf join 10.0.0.1:1` on `web-1`, or set `retry_join`"), 1);
-        assert!(
-            command("serfsnap repair 'a&b'")
-                .contains("<code>serfsnap repair &#39;a&amp;b&#39;</code>")
-        );
+        let sentence = Sentence::new("on `serf x` run ", Command::new("a && b"), " or `serf y`");
+        let html = code(&sentence);
+        assert_eq!(html.matches("<button").count(), 1);
+        assert!(html.contains("<code>a &amp;&amp; b</code>"));
     }
 
     #[test]

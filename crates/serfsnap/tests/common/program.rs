@@ -39,7 +39,10 @@ pub fn needs_unix(command: &str) -> bool {
 /// Returns whether two outputs are equal. On Windows, `\` and `/` are the same in paths, and JSON doubles the first.
 pub fn is_same(one: &str, other: &str) -> bool {
     let paths = |text: &str| text.replace(r"\\", "/").replace('\\', "/");
-    one == other || is_windows() && paths(one) == paths(other)
+    // Suggested commands have double quotes there, and one `del` for each file.
+    let commands = [("/\"", "'"), ("\"", "'"), (" && del ", " "), ("  del ", "  rm ")];
+    let unix = |text| commands.iter().fold(paths(text), |text, (from, to)| text.replace(from, to));
+    one == other || is_windows() && unix(one) == unix(other)
 }
 
 pub fn command() -> Command {

@@ -22,5 +22,6 @@ mod prom;
 mod reading;
 mod record;
 mod rpc;
+mod suggestions;
 mod terminal;
 mod writing;

@@ -3,7 +3,7 @@
 use snapshot_engine::Verdict;
 
 use crate::diagnosis::known::{Known, Overlap};
-use crate::diagnosis::outlook::Outlook;
+use crate::diagnosis::outlook::{Outlook, repair_command};
 use crate::diagnosis::trouble::{self, Trouble};
 use crate::output::escape::count;
 use crate::read::reading::Reading;
@@ -26,9 +26,9 @@ pub(super) fn reasons(
     reasons.extend(held.and_then(|held| held.reason(args.min_share)));
     let report = &reading.report;
     if report.ends_in_zeros {
-        let file = trouble::word(subject).unwrap_or_else(|| "FILE".to_owned());
+        let repair = repair_command(subject);
         reasons.push(format!(
-            "zeros at the end: the agent appends its next record to them, and it is lost; fix: serfsnap repair {file}"
+            "zeros at the end: the agent appends its next record to them, and it is lost; fix: {repair}"
         ));
     }
     if report.verdict() == Verdict::Damaged

@@ -57,7 +57,7 @@ impl Page<'_> {
             section(
                 out,
                 "Last line",
-                &format_args!("`{}`: {why}; {repair} keeps it", quoted(line)),
+                &format_args!("`{}`: {why}; `{repair}` keeps it", quoted(line)),
             )?;
         }
         size(out, state, report)?;
