@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::path::Path;
 
+use maud::{Markup, Render, html};
 use snapshot_engine::{UnixMillis, Verdict};
 use snapshot_format::Name;
 
@@ -11,7 +12,7 @@ use crate::output::escape::{count, meaning, quoted, shown_path};
 use crate::read::rules::Rules;
 use crate::read::subject::Subject;
 use crate::report::axis::Axis;
-use crate::report::html::{bytes, code, number, size, text, time};
+use crate::report::html::{key, name, number, size, time};
 use crate::report::page::{Page, Report, Tone, changed, trouble};
 use crate::report::plots;
 use crate::report::tables::{Cell, Rows, small};
@@ -31,9 +32,9 @@ pub(super) fn report(subject: Subject<'_>, rules: Rules) -> Result<Report, Failu
         Verdict::Damaged => ("Damaged", Tone::Bad),
     };
     let verdict = page::verdict(&file.report);
-    let sentence = format!("If this agent starts now, it {}.", text(&file.outlook.sentence()));
+    let sentence = html! { "If this agent starts now, it " (file.outlook.sentence()) "." };
     let next = file.outlook.next(subject, &file.report);
-    let next = next.map(|next| format!("{}.", code(&next)));
+    let next = next.map(|next| html! { (next) "." });
     let said = [about(&file, &verdict), sentence].into_iter().chain(next);
     let sentences: Vec<_> = file.troubles.iter().map(trouble).chain(said).collect();
     let changed: Vec<_> = changed(Path::new(path)).into_iter().collect();
@@ -52,7 +53,7 @@ pub(super) fn report(subject: Subject<'_>, rules: Rules) -> Result<Report, Failu
     Ok(Report { page: page.finish(), summary })
 }
 
-fn about(file: &Timeline, verdict: &str) -> String {
+fn about(file: &Timeline, verdict: &str) -> Markup {
     let report = &file.report;
     let lines = count(report.lines, "line");
     let of = match (report.first_seal, report.last_seal) {
@@ -62,14 +63,13 @@ fn about(file: &Timeline, verdict: &str) -> String {
         _ => "no seals (Serf, Consul and Nomad write none)".to_owned(),
     };
     let identity = [("Node", &report.identity.node), ("Cluster", &report.identity.cluster)];
-    let identity = identity.into_iter().filter_map(|(what, name)| {
-        Some(format!(" {what}: <span class=\"name\">{}</span>.", bytes(name.as_deref()?)))
-    });
-    let verdict = verdict
-        .split_once(", ")
-        .map_or(String::new(), |(_, why)| format!("{}. ", capitalized(why)));
-    let verdict = text(&verdict);
-    format!("{verdict}{}, {of}.{}", capitalized(&lines), identity.collect::<String>())
+    html! {
+        @if let Some((_, why)) = verdict.split_once(", ") { (capitalized(why)) ". " }
+        (lines) ", " (of) "."
+        @for (what, text) in identity {
+            @if let Some(text) = text { " " (what) ": " (name(text)) "." }
+        }
+    }
 }
 
 fn capitalized(text: &str) -> String {
@@ -106,20 +106,24 @@ fn curves(page: &mut Page, file: &Timeline) {
         Axis::Lines => "By line, because the file has no times",
         Axis::Time => "By time, from the seals",
     };
-    let failed = if file.points.iter().any(|point| point.failed > 0) {
-        " and <span class=\"key\" style=\"--c:var(--failed)\">failed</span>."
-    } else {
-        ". The file has no failed nodes; Serf, Consul and Nomad remove them."
+    let about = html! {
+        (over) ": " (key("alive", "alive"))
+        @if file.points.iter().any(|point| point.failed > 0) {
+            " and " (key("failed", "failed")) "."
+        } @else {
+            ". The file has no failed nodes; Serf, Consul and Nomad remove them."
+        }
     };
-    let about =
-        format!("{over}: <span class=\"key\" style=\"--c:var(--alive)\">alive</span>{failed}");
-    page.section("Alive and failed nodes", &about, &plots::nodes(&file.points));
-    let clock = |which: usize, title: &str| {
-        format!("<div><h3>{title}</h3>{}</div>", plots::clock(&file.points, which, title))
+    page.section("Alive and failed nodes", &about, plots::nodes(&file.points));
+    let clocks = html! {
+        div.three {
+            @for (which, title) in ["clock", "event clock", "query clock"].into_iter().enumerate() {
+                div { h3 { (title) } (plots::clock(&file.points, which, title)) }
+            }
+        }
     };
-    let clocks = clock(0, "clock") + &clock(1, "event clock") + &clock(2, "query clock");
     let about = "Lamport clocks of membership, user events and queries.";
-    page.section("Clocks", about, &format!("<div class=\"three\">{clocks}</div>"));
+    page.section("Clocks", about, clocks);
 }
 
 fn flapping(page: &mut Page, file: &Timeline) {
@@ -140,24 +144,19 @@ fn flapping(page: &mut Page, file: &Timeline) {
         "{} came back after a failure or a leave. The bars count the losses of each.{first}",
         count(total as u64, "node")
     );
-    page.section("Flapping nodes", &about, &plots::flapping(&flapping));
+    page.section("Flapping nodes", &about, plots::flapping(&flapping));
 }
 
 fn space(page: &mut Page, file: &Timeline) {
     if file.report.bytes == 0 {
         return;
     }
-    let key = |colour: &str, what: &str| {
-        format!("<span class=\"key\" style=\"--c:var(--{colour})\">{what}</span>")
+    let about = html! {
+        (key("alive", "Live")) " bytes hold the current state, "
+        (key("dead", "dead")) " ones were replaced by later lines, and "
+        (key("frame", "others")) " are seals and comments. "
+        (key("bad", "Marks")) " below the axis show findings."
     };
-    let about = format!(
-        "{} bytes hold the current state, {} ones were replaced by later lines, and {} are seals and comments. {} \
-         below the axis show findings.",
-        key("alive", "Live"),
-        key("dead", "dead"),
-        key("frame", "others"),
-        key("bad", "Marks")
-    );
     let plot = plots::bytes(&file.bytes, file.report.bytes);
     page.section("Live and dead bytes", &about, &plot);
 }
@@ -167,24 +166,22 @@ fn findings(page: &mut Page, file: &Timeline) {
     if report.findings.is_empty() {
         return page.section("Findings", "None.", "");
     }
-    let row = |finding: &snapshot_engine::Finding| {
-        let quote = text(&quoted(&finding.excerpt));
-        vec![
-            number(finding.line),
-            number(finding.offset),
-            format!("<span class=\"keep\">{}</span>", text(&finding.kind.to_string())),
-            format!("<span class=\"say\">{}</span>", text(&meaning(finding))),
-            format!("<code>{quote}</code>"),
+    let rows = report.findings.iter().map(|finding| {
+        [
+            finding.line.render(),
+            finding.offset.render(),
+            html! { span.keep { (finding.kind.as_str()) } },
+            html! { span.say { (meaning(finding)) } },
+            html! { code { (quoted(&finding.excerpt)) } },
         ]
-    };
-    let rows: Vec<_> = report.findings.iter().map(row).collect();
+    });
     let listed = rows.len() as u64;
     let about = if report.findings_total > listed {
         format!("The first {listed} of {}.", number(report.findings_total))
     } else {
         String::new()
     };
-    let table = small(&["Line", "Byte", "Kind", "Meaning", "Text"], &rows);
+    let table = small(["Line", "Byte", "Kind", "Meaning", "Text"], rows);
     page.section("Findings", &about, &table);
 }
 
@@ -238,6 +235,6 @@ fn nodes(page: &mut Page, file: &Timeline) {
     page.section(
         "All nodes",
         "Every node in the file, including those that are gone.",
-        &rows.section("names and addresses"),
+        rows.section("names and addresses"),
     );
 }

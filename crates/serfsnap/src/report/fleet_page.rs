@@ -2,10 +2,13 @@
 
 use std::collections::HashMap;
 
+use maud::{Render, html};
+
 use crate::diagnosis::trouble::Trouble;
 use crate::fleet::{Connectivity, Fleet, Survey, advice, headline, revive_command, sentence};
-use crate::output::escape::{shown, shown_path};
-use crate::report::html::{self, bytes, code, number, text};
+use crate::output::escape::{shown, shown_name, shown_path};
+use crate::output::shell::Sentence;
+use crate::report::html::{key, name, names, number, time};
 use crate::report::page::{Page, Report, Tone, changed, trouble};
 use crate::report::tables::{Cell, MAX_LISTED, Rows, more, small};
 use crate::report::{graph, matrix, order};
@@ -23,13 +26,14 @@ pub(super) fn report(survey: &Survey) -> Report {
     };
     let title = headline(survey);
     let troubles = || survey.troubles().take(MAX_LISTED);
-    let mut said: Vec<crate::output::shell::Sentence> = Vec::new();
+    let mut said: Vec<Sentence> = Vec::new();
     for fleet in &survey.pools {
         let of = if survey.pools.len() > 1 { format!("{}: ", fleet.pool) } else { String::new() };
         said.push(format!("{of}{}", sentence(fleet)).into());
         said.extend(advice(fleet));
     }
-    let sentences: Vec<_> = troubles().map(trouble).chain(said.iter().map(code)).collect();
+    let sentences: Vec<_> =
+        troubles().map(trouble).chain(said.iter().map(Render::render)).collect();
     let owners = survey.pools.iter().flat_map(|pool| &pool.owners);
     let dates: Vec<_> = owners.filter_map(|owner| changed(&owner.path)).collect();
     let mut page = Page::new(&title, tone, word, &sentences, &dates);
@@ -38,7 +42,7 @@ pub(super) fn report(survey: &Survey) -> Report {
     }
     for fleet in &survey.pools {
         if survey.pools.len() > 1 {
-            page.section(&fleet.pool.to_string(), &text(&sentence(fleet)), "");
+            page.section(&fleet.pool.to_string(), sentence(fleet), "");
         }
         pool(&mut page, fleet);
     }
@@ -79,24 +83,19 @@ fn hints(page: &mut Page, fleet: &Fleet) {
     if fleet.hints.is_empty() {
         return;
     }
-    let name = |bytes: &[u8]| format!("<span class=\"name\">{}</span>", html::bytes(bytes));
     let rows = fleet.hints.iter().take(MAX_LISTED).map(|hint| {
         let (agent, of) = (&fleet.owners[hint.agent], &fleet.owners[hint.of]);
-        let how = match revive_command(fleet, hint) {
-            Some(command) => html::command(&command),
-            None => match &of.addr {
-                Some(_) => {
-                    let join = html::command(&fleet.join(hint.of));
-                    format!("{join} on {}, or add it to <code>retry_join</code>", name(&agent.name))
-                }
-                None => "join it, or add it to <code>retry_join</code>".to_owned(),
-            },
+        let how = html! {
+            @if let Some(revive) = revive_command(fleet, hint) {
+                (revive)
+            } @else {
+                @if let Some(join) = fleet.join(hint.of).exact() { (join) " on " (name(&agent.name)) } @else { "join it" }
+                ", or add it to " code { "retry_join" }
+            }
         };
-        let addr = bytes(of.addr.as_deref().unwrap_or_default());
-        let addr = format!("<span class=\"name keep\">{addr}</span>");
-        vec![name(&agent.name), name(&of.name), addr, how]
+        let addr = shown_name(of.addr.as_deref().unwrap_or_default());
+        [name(&agent.name), name(&of.name), html! { span.name.keep { (addr) } }, how]
     });
-    let rows: Vec<_> = rows.collect();
     let about = match fleet.verdict() {
         Connectivity::Split if fleet.assumptions.retrying => {
             "With these, the agents form one cluster."
@@ -104,13 +103,15 @@ fn hints(page: &mut Page, fleet: &Fleet) {
         Connectivity::Split => "With these and the start order, the agents form one cluster.",
         _ => "Not needed if you follow the start order.",
     };
-    let stopped = if fleet.hints.iter().any(|hint| hint.revive.is_some()) {
-        " Stop an agent before you run <code>serfsnap revive</code>, which takes the address from the log in its file."
-    } else {
-        ""
+    let about = html! {
+        (about)
+        @if fleet.hints.iter().any(|hint| hint.revive.is_some()) {
+            " Stop an agent before you run " code { "serfsnap revive" }
+            ", which takes the address from the log in its file."
+        }
+        (more(fleet.hints.len()))
     };
-    let about = format!("{about}{stopped}{}", more(fleet.hints.len()));
-    let table = small(&["Agent", "Missing peer", "Address", "Fix"], &rows);
+    let table = small(["Agent", "Missing peer", "Address", "Fix"], rows);
     page.section("Fixes", &about, &table);
 }
 
@@ -118,35 +119,27 @@ fn contacts(page: &mut Page, fleet: &Fleet) {
     if fleet.owners.len() < 2 {
         return;
     }
-    let key = |colour: &str, what: &str| {
-        format!("<span class=\"key\" style=\"--c:var(--{colour})\">{what}</span>")
-    };
     let picture = graph::both(fleet);
     if let Some((_, picture)) = &picture {
-        let about = format!(
-            "An arrow leads from an agent to a peer that it knows. All agents in a box can find each other. {} know no \
-             agent outside, so each begins a cluster.",
-            key("failed", "Boxes of this colour")
-        );
+        let about = html! {
+            "An arrow leads from an agent to a peer that it knows. All agents in a box can find each other. "
+            (key("failed", "Boxes of this colour")) " know no agent outside, so each begins a cluster."
+        };
         page.section("Contact graph", &about, picture);
     }
     if picture.is_some_and(|(detail, _)| detail == graph::Detail::Agents) {
         return;
     }
-    let about = if fleet.assumptions.retrying {
-        format!(
-            "Each row is an agent, and each column a peer that it may know: {}.",
-            key("alive", "known")
-        )
-    } else {
-        format!(
-            "Each row is an agent, and each column a peer that it may know, both in start order. A known peer {} or {} \
-             the agent. An agent without a peer of the first colour begins a cluster.",
-            key("alive", "starts before"),
-            key("dead", "after")
-        )
+    let about = html! {
+        "Each row is an agent, and each column a peer that it may know"
+        @if fleet.assumptions.retrying {
+            ": " (key("alive", "known")) "."
+        } @else {
+            ", both in start order. A known peer " (key("alive", "starts before")) " or " (key("dead", "after"))
+            " the agent. An agent without a peer of the first colour begins a cluster."
+        }
     };
-    page.section("Contact matrix", &about, &matrix::both(fleet));
+    page.section("Contact matrix", &about, matrix::both(fleet));
 }
 
 fn islands(page: &mut Page, fleet: &Fleet) {
@@ -155,67 +148,54 @@ fn islands(page: &mut Page, fleet: &Fleet) {
     }
     let row = |at: usize| {
         let members = &fleet.islands.members[at];
-        let others = |any: bool| if any { "others" } else { "none" }.to_owned();
-        let mut names: Vec<_> =
-            members.iter().take(6).map(|agent| bytes(&fleet.owners[*agent].name)).collect();
-        if members.len() > 6 {
-            names.push(format!("{} more", number(members.len() as u64 - 6)));
-        }
-        vec![
-            number(members.len() as u64),
+        let others = |any: bool| if any { "others" } else { "none" }.render();
+        let first = names(members.iter().take(6).map(|agent| &fleet.owners[*agent].name));
+        [
+            members.len().render(),
             others(fleet.islands.leads_out[at]),
             others(fleet.islands.is_known[at]),
-            format!("<span class=\"name\">{}</span>", names.join(", ")),
+            html! { (first) @if members.len() > 6 { ", " (members.len() - 6) " more" } },
         ]
     };
-    let rows: Vec<_> = fleet.by_size().into_iter().take(MAX_LISTED).map(row).collect();
-    let table = small(&["Agents", "Know", "Known by", "Names"], &rows);
+    let rows = fleet.by_size().into_iter().take(MAX_LISTED).map(row);
+    let table = small(["Agents", "Know", "Known by", "Names"], rows);
     let about =
         format!("Groups of agents that can all find each other.{}", more(fleet.islands.len()));
     page.section("Islands", &about, &table);
 }
 
 fn anomalies(page: &mut Page, fleet: &Fleet) {
-    let name = |name: &[u8]| format!("<span class=\"name\">{}</span>", bytes(name));
     if !fleet.stale.is_empty() {
         let rows = fleet.stale.iter().take(MAX_LISTED).map(|stale| {
             let is_current = |addr: &&Vec<u8>| stale.current.as_ref() == Some(*addr);
-            let others: Vec<_> = stale.addrs.iter().filter(|addr| !is_current(addr)).collect();
-            let others: Vec<_> = others.into_iter().take(8).map(|addr| name(addr)).collect();
-            let current = stale.current.as_deref().map_or_else(|| "unknown".to_owned(), name);
-            vec![name(&stale.name), current, others.join(", ")]
+            let others = stale.addrs.iter().filter(|addr| !is_current(addr));
+            let current = stale.current.as_deref().map_or_else(|| "unknown".render(), name);
+            [name(&stale.name), current, names(others.take(8))]
         });
-        let rows: Vec<_> = rows.collect();
         let about =
             format!("Nodes that are known at more than one address.{}", more(fleet.stale.len()));
-        page.section(
-            "Stale addresses",
-            &about,
-            &small(&["Node", "Current", "Also known at"], &rows),
-        );
+        page.section("Stale addresses", &about, small(["Node", "Current", "Also known at"], rows));
     }
     if !fleet.clones.is_empty() {
         let rows = fleet.clones.iter().take(MAX_LISTED).map(|clones| {
-            let names = clones.iter().take(12).map(|agent| name(&fleet.owners[*agent].name));
-            vec![number(clones.len() as u64), names.collect::<Vec<_>>().join(", ")]
+            let first = clones.iter().take(12).map(|agent| &fleet.owners[*agent].name);
+            [clones.len().render(), names(first)]
         });
-        let rows: Vec<_> = rows.collect();
         let about = "Agents whose files begin with the same lines, because their disks come from one image.";
-        page.section("Clones", about, &small(&["Files", "Agents"], &rows));
+        page.section("Clones", about, small(["Files", "Agents"], rows));
     }
     if !fleet.outliers.is_empty() {
         let rows = fleet.outliers.iter().take(MAX_LISTED).map(|outlier| {
-            vec![
+            [
                 name(&fleet.owners[outlier.agent].name),
-                outlier.clock.replace('_', " "),
-                number(outlier.time),
-                number(outlier.median),
+                outlier.clock.replace('_', " ").render(),
+                outlier.time.render(),
+                outlier.median.render(),
             ]
         });
-        let rows: Vec<_> = rows.collect();
         let about =
             "Clocks that are far ahead of the median, so that their agents ignore new events.";
-        page.section("Clocks", about, &small(&["Node", "Clock", "Time", "Median"], &rows));
+        page.section("Clocks", about, small(["Node", "Clock", "Time", "Median"], rows));
     }
 }
 
@@ -225,16 +205,14 @@ fn findings(page: &mut Page, survey: &Survey) {
         return;
     }
     let rows = findings.iter().take(MAX_LISTED).map(|finding| {
-        let path = text(&shown_path(finding.path.as_os_str()));
-        vec![
-            format!("<span class=\"keep\">{}</span>", finding.kind.as_str()),
-            format!("<span class=\"name\">{path}</span>"),
-            code(&finding.text),
+        [
+            html! { span.keep { (finding.kind.as_str()) } },
+            html! { span.name { (shown_path(finding.path.as_os_str())) } },
+            finding.text.render(),
         ]
     });
-    let rows: Vec<_> = rows.collect();
     let about = more(findings.len());
-    page.section("Findings", about.trim_start(), &small(&["Kind", "File", "Meaning"], &rows));
+    page.section("Findings", about.trim_start(), small(["Kind", "File", "Meaning"], rows));
 }
 
 fn all(page: &mut Page, fleet: &Fleet) {
@@ -263,9 +241,9 @@ fn all(page: &mut Page, fleet: &Fleet) {
                 Cell::Number(owner.alive.len() as u64),
                 Cell::text(owner.verdict.as_str()),
                 Cell::bytes(owner.path.as_os_str().as_encoded_bytes()),
-                Cell::text(changed(&owner.path).map_or_else(String::new, html::time)),
+                Cell::text(changed(&owner.path).map_or_else(String::new, time)),
             ]
         });
     }
-    page.section("All agents", "", &rows.section("names, addresses and files"));
+    page.section("All agents", "", rows.section("names, addresses and files"));
 }

@@ -8,13 +8,15 @@ mod links;
 mod picture;
 mod route;
 
+use maud::{Markup, html};
+
 pub(super) use self::picture::Detail;
 use crate::fleet::Fleet;
 use crate::output::escape::{cut, shown};
 use crate::report::graph::layout::{Layout, Place, ring};
 use crate::report::graph::picture::{DOT, Label, Picture};
 use crate::report::graph::route::{At, Route};
-use crate::report::html;
+use crate::report::html::tenths;
 
 /// Maximum number of agents, and of islands, in a graph. For larger fleets, islands are drawn without their agents.
 const MAX_AGENTS: usize = 12;
@@ -24,7 +26,7 @@ const MAX_ARROWS: usize = 40;
 const MAX_WIDTH: f64 = 1000.0;
 
 /// Draws the graph for wide pages and for phones, with as much detail as is legible.
-pub(super) fn both(fleet: &Fleet) -> Option<(Detail, String)> {
+pub(super) fn both(fleet: &Fleet) -> Option<(Detail, Markup)> {
     let agents = fleet.owners.len() <= MAX_AGENTS;
     let agents = agents.then(|| Picture::new(fleet, Detail::Agents)).filter(Picture::is_legible);
     let picture = agents.or_else(|| {
@@ -32,7 +34,7 @@ pub(super) fn both(fleet: &Fleet) -> Option<(Detail, String)> {
         let islands = (2..=MAX_AGENTS).contains(&fleet.islands.len());
         islands.then(|| Picture::new(fleet, Detail::Islands)).filter(Picture::is_legible)
     })?;
-    Some((picture.detail, picture.draw("wide", true) + &picture.draw("narrow", false)))
+    Some((picture.detail, html! { (picture.draw("wide", true)) (picture.draw("narrow", false)) }))
 }
 
 impl Picture<'_> {
@@ -45,7 +47,7 @@ impl Picture<'_> {
         arrows <= MAX_ARROWS && self.layout(true).width <= MAX_WIDTH
     }
 
-    fn draw(&self, class: &str, across: bool) -> String {
+    fn draw(&self, class: &str, across: bool) -> Markup {
         let layout = self.layout(across);
         let dots = self.dots(&layout);
         let links = self.links(&layout, &dots);
@@ -58,49 +60,38 @@ impl Picture<'_> {
         };
         let (left, width) = extent(layout.width, |at| at.0);
         let (top, height) = extent(layout.height, |at| at.1);
-        let mut svg = format!(
-            "<svg class=\"plot {class} graph\" role=\"img\" aria-label=\"contacts between agents\" viewBox=\"{left:.0} \
-             {top:.0} {width:.0} {height:.0}\" font-size=\"13\"><defs><marker id=\"to-{class}\" viewBox=\"0 0 8 8\" \
-             refX=\"7\" refY=\"4\" markerWidth=\"7\" markerHeight=\"7\" orient=\"auto-start-reverse\"><path \
-             d=\"M0 .8 7.4 4 0 7.2z\" fill=\"var(--muted)\"/></marker></defs>\n"
-        );
-        for (island, place) in layout.places.iter().enumerate() {
-            self.island(&mut svg, *place, island);
+        html! {
+            svg class={ "plot " (class) " graph" } role="img" aria-label="contacts between agents"
+                viewBox=(format!("{left:.0} {top:.0} {width:.0} {height:.0}")) font-size="13" {
+                defs {
+                    marker id={ "to-" (class) } viewBox="0 0 8 8" refX="7" refY="4" markerWidth="7" markerHeight="7"
+                        orient="auto-start-reverse" {
+                        path d="M0 .8 7.4 4 0 7.2z" fill="var(--muted)" {}
+                    }
+                }
+                @for (island, place) in layout.places.iter().enumerate() { (self.island(*place, island)) }
+                @for (from, to, route) in &links { (arrow(class, &path(&layout, route), Some((*from, *to)), false)) }
+                @if self.detail == Detail::Agents { (self.agents(class, &dots)) }
+            }
         }
-        for (from, to, route) in &links {
-            let data = format!(" data-from=\"{from}\" data-to=\"{to}\"");
-            arrow(&mut svg, class, &path(&layout, route), &data);
-        }
-        if self.detail == Detail::Agents {
-            self.agents(&mut svg, class, &dots);
-        }
-        svg + "</svg>\n"
     }
 
-    fn island(&self, svg: &mut String, place: Place, island: usize) {
+    fn island(&self, place: Place, island: usize) -> Markup {
         let Place { x, y, width, height } = place;
         let alone = !self.fleet.islands.leads_out[island] && self.fleet.islands.len() > 1;
         let stroke = if alone { "--failed" } else { "--rule" };
-        html::push(
-            svg,
-            format_args!(
-                "<rect data-island=\"{island}\" x=\"{x:.1}\" y=\"{y:.1}\" width=\"{width:.1}\" height=\"{height:.1}\" rx=\"10\" \
-                 fill=\"var(--card)\" stroke=\"var({stroke})\"/>\n"
-            ),
-        );
-        if self.detail == Detail::Agents {
-            return;
-        }
         let members = &self.fleet.islands.members[island];
-        let (middle, y) = (x + width / 2.0, y + 22.0);
         let name = cut(&shown(&self.fleet.owners[members[0]].name), 18).into_owned();
         let more = match members.len() {
             1 => "alone".to_owned(),
-            agents => format!("and {} more", html::number(agents as u64 - 1)),
+            agents => format!("and {} more", agents - 1),
         };
-        let at = |y| Label { at: (middle, y), anchor: "middle" };
-        label(svg, at(y), &name, "--ink");
-        label(svg, at(y + 18.0), &more, "--muted");
+        let at = |below| Label { at: (x + width / 2.0, y + below), anchor: "middle" };
+        html! {
+            rect data-island=(island) x=(tenths(x)) y=(tenths(y)) width=(tenths(width)) height=(tenths(height)) rx="10"
+                fill="var(--card)" stroke={ "var(" (stroke) ")" } {}
+            @if self.detail == Detail::Islands { (label(at(22.0), &name, "--ink")) (label(at(40.0), &more, "--muted")) }
+        }
     }
 
     /// Returns the position of the dot and of the name of each agent.
@@ -132,22 +123,17 @@ impl Picture<'_> {
     }
 
     /// Draws the agents, and the arrows between agents of one island.
-    fn agents(&self, svg: &mut String, class: &str, dots: &[(At, Label)]) {
+    fn agents(&self, class: &str, dots: &[(At, Label)]) -> Markup {
         let of = &self.fleet.islands.of;
-        for (from, to, back) in self.contacts().filter(|(from, to, _)| of[*from] == of[*to]) {
-            let (from, to) = (dots[from].0, dots[to].0);
-            let start =
-                if back { format!(" marker-start=\"url(#to-{class})\"") } else { String::new() };
-            arrow(svg, class, &bent(short_of(to, from), short_of(from, to)), &start);
-        }
-        for (owner, ((x, y), name)) in self.fleet.owners.iter().zip(dots) {
-            html::push(
-                svg,
-                format_args!(
-                    "<circle cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"{DOT}\" fill=\"var(--alive)\"/>\n"
-                ),
-            );
-            label(svg, *name, &cut(&shown(&owner.name), 14), "--ink");
+        html! {
+            @for (from, to, back) in self.contacts().filter(|(from, to, _)| of[*from] == of[*to]) {
+                @let (from, to) = (dots[from].0, dots[to].0);
+                (arrow(class, &bent(short_of(to, from), short_of(from, to)), None, back))
+            }
+            @for (owner, ((x, y), name)) in self.fleet.owners.iter().zip(dots) {
+                circle cx=(tenths(*x)) cy=(tenths(*y)) r=(DOT) fill="var(--alive)" {}
+                (label(*name, &cut(&shown(&owner.name), 14), "--ink"))
+            }
         }
     }
 }
@@ -169,37 +155,28 @@ fn bent((x1, y1): At, (x2, y2): At) -> String {
 }
 
 fn path(layout: &Layout, route: &Route) -> String {
-    let (x, y) = layout.turn(route.start);
-    let mut path = format!("M{x:.1} {y:.1}");
-    for curve in &route.curves {
-        let [one, two, to] = curve.map(|at| layout.turn(at));
-        let curve = format_args!(
-            "C{:.1} {:.1} {:.1} {:.1} {:.1} {:.1}",
-            one.0, one.1, two.0, two.1, to.0, to.1
-        );
-        html::push(&mut path, curve);
-    }
-    path
+    let point = |at| {
+        let (x, y) = layout.turn(at);
+        format!("{x:.1} {y:.1}")
+    };
+    let curves = route.curves.iter().map(|curve| curve.map(point).join(" "));
+    curves.fold(format!("M{}", point(route.start)), |path, curve| path + "C" + &curve)
 }
 
-fn arrow(svg: &mut String, class: &str, path: &str, more: &str) {
-    html::push(
-        svg,
-        format_args!(
-            "<path d=\"{path}\" fill=\"none\" stroke=\"var(--muted)\" stroke-opacity=\".7\" \
-             marker-end=\"url(#to-{class})\"{more}/>\n"
-        ),
-    );
+/// Draws an arrow inside an island or between two islands, with a second head if it also leads back.
+fn arrow(class: &str, path: &str, islands: Option<(usize, usize)>, back: bool) -> Markup {
+    let head = format!("url(#to-{class})");
+    let (from, to) = islands.unzip();
+    html! {
+        path d=(path) fill="none" stroke="var(--muted)" stroke-opacity=".7" marker-end=(head)
+            marker-start=[back.then_some(&head)] data-from=[from] data-to=[to] {}
+    }
 }
 
 /// Draws a text with an outline in the background colour, so that it is legible on top of an arrow.
-fn label(svg: &mut String, Label { at: (x, y), anchor }: Label, text: &str, colour: &str) {
-    let text = html::text(text);
-    html::push(
-        svg,
-        format_args!(
-            "<text x=\"{x:.1}\" y=\"{y:.1}\" text-anchor=\"{anchor}\" fill=\"var({colour})\" paint-order=\"stroke\" \
-             stroke=\"var(--card)\" stroke-width=\"4\" stroke-linejoin=\"round\">{text}</text>\n"
-        ),
-    );
+fn label(Label { at: (x, y), anchor }: Label, text: &str, colour: &str) -> Markup {
+    html! {
+        text x=(tenths(x)) y=(tenths(y)) text-anchor=(anchor) fill={ "var(" (colour) ")" } paint-order="stroke"
+            stroke="var(--card)" stroke-width="4" stroke-linejoin="round" { (text) }
+    }
 }

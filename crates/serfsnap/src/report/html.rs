@@ -1,7 +1,6 @@
-//! Escapes and formats text for the page.
+//! Formats values for the page. The templates escape them.
 
-use std::fmt::{self, Display, Write as _};
-
+use maud::{Markup, PreEscaped, Render, html};
 use serde::Serialize;
 use snapshot_engine::UnixMillis;
 
@@ -10,41 +9,37 @@ use crate::output::json;
 use crate::output::shell::{Command, Sentence};
 use crate::output::time::utc;
 
-/// Escapes text for an element or a quoted attribute.
-pub(super) fn text(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for character in text.chars() {
-        match character {
-            '&' => escaped.push_str("&amp;"),
-            '<' => escaped.push_str("&lt;"),
-            '>' => escaped.push_str("&gt;"),
-            '"' => escaped.push_str("&quot;"),
-            '\'' => escaped.push_str("&#39;"),
-            other => escaped.push(other),
+/// A command has a button that copies it.
+impl Render for Command {
+    fn render(&self) -> Markup {
+        html! {
+            span.command {
+                code { (self.to_string()) }
+                button.copy type="button" aria-label="Copy this command" { "Copy" }
+            }
         }
     }
-    escaped
 }
 
-/// Escapes bytes from a file; unprintable ones become escape sequences.
-pub(super) fn bytes(bytes: &[u8]) -> String {
-    text(&shown_name(bytes))
+impl Render for Sentence {
+    fn render(&self) -> Markup {
+        html! { (self.before) @if let Some(command) = &self.command { (command) } (self.after) }
+    }
 }
 
-/// Escapes a sentence. Its command gets a button that copies it.
-pub(super) fn code(line: &Sentence) -> String {
-    text(&line.before)
-        + &line.command.as_ref().map_or_else(String::new, command)
-        + &text(line.after)
+/// Formats a name or an address from a file; unprintable bytes become escape sequences.
+pub(super) fn name(name: &[u8]) -> Markup {
+    html! { span.name { (shown_name(name)) } }
 }
 
-/// Formats a shell command with a button that copies it.
-pub(super) fn command(command: &Command) -> String {
-    format!(
-        "<span class=\"command\"><code>{}</code><button type=\"button\" class=\"copy\" \
-         aria-label=\"Copy this command\">Copy</button></span>",
-        text(&command.to_string())
-    )
+/// Formats names or addresses with commas between them.
+pub(super) fn names<'a>(names: impl Iterator<Item = &'a Vec<u8>>) -> Markup {
+    html! { @for (at, one) in names.enumerate() { @if at > 0 { ", " } (name(one)) } }
+}
+
+/// Formats the words that explain a colour of a plot.
+pub(super) fn key(colour: &'static str, words: &str) -> Markup {
+    html! { span.key style={ "--c:var(--" (colour) ")" } { (words) } }
 }
 
 /// Formats a time, such as `2025-11-23 03:03:20 UTC`.
@@ -53,18 +48,23 @@ pub(super) fn time(at: UnixMillis) -> String {
 }
 
 /// Serializes a value for a script element, so that it cannot close the element.
-pub(super) fn data(value: &impl Serialize) -> String {
+pub(super) fn data(value: &impl Serialize) -> Markup {
     let mut out = Vec::new();
     // Writing to memory cannot fail, and the values hold nothing that JSON lacks.
     let _ = json::piece(&mut out, value);
     // JSON has these characters only in strings, so they can be escaped.
     let text = String::from_utf8_lossy(&out);
-    text.replace('<', "\\u003c").replace('>', "\\u003e").replace('&', "\\u0026")
+    PreEscaped(text.replace('<', "\\u003c").replace('>', "\\u003e").replace('&', "\\u0026"))
 }
 
 /// Formats a number without separators, so that it can be copied into a command or a search.
 pub(super) fn number(number: u64) -> String {
     number.to_string()
+}
+
+/// Formats a coordinate in a picture; more digits would only enlarge the page.
+pub(super) fn tenths(pixels: f64) -> String {
+    format!("{pixels:.1}")
 }
 
 /// Formats a size, such as `129 MiB` or `1.5 KiB`.
@@ -81,12 +81,6 @@ pub(super) fn size(bytes: u64) -> String {
     format!("{} {name}", number(whole))
 }
 
-/// Appends a value to the page.
-pub(super) fn push(page: &mut String, what: impl Display) {
-    // Writing to a string cannot fail.
-    let _: fmt::Result = write!(page, "{what}");
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -94,10 +88,11 @@ mod tests {
     #[test]
     fn hostile_text_stays_text() {
         let name = b"</script><img src=x onerror='a(\"b\")'>&\x1b[2J\xff\n";
-        let shown = "&lt;/script&gt;&lt;img src=x onerror=&#39;a(&quot;b&quot;)&#39;&gt;&amp;\\u{1b}[2J\\xff\\n";
-        assert_eq!(bytes(name), shown);
+        let shown =
+            "&lt;/script&gt;&lt;img src=x onerror='a(&quot;b&quot;)'&gt;&amp;\\u{1b}[2J\\xff\\n";
+        assert_eq!(super::name(name).0, format!("<span class=\"name\">{shown}</span>"));
         let value = String::from_utf8_lossy(name);
-        let json = data(&value);
+        let json = data(&value).0;
         assert!(!json.contains(['<', '>', '&']), "{json}");
         assert_eq!(serde_json::from_str::<String>(&json).unwrap(), value);
     }
@@ -105,7 +100,7 @@ mod tests {
     #[test]
     fn commands_can_be_copied_and_other_code_cannot() {
         let sentence = Sentence::new("on `serf x` run ", Command::new("a && b"), " or `serf y`");
-        let html = code(&sentence);
+        let html = sentence.render().0;
         assert_eq!(html.matches("<button").count(), 1);
         assert!(html.contains("<code>a &amp;&amp; b</code>"));
     }

@@ -3,9 +3,11 @@
 //! Rows are agents and columns are the peers that they would contact, both in start order.
 //! So peers to the left of the diagonal already run when the agent starts.
 
+use maud::{Markup, html};
+
 use crate::fleet::Fleet;
 use crate::output::escape::{cut, shown};
-use crate::report::html;
+use crate::report::html::tenths;
 
 /// Maximum number of rows, limited by the pixels of a phone. In larger fleets, a row covers several agents.
 const MAX_ROWS: usize = 180;
@@ -19,9 +21,9 @@ const SHADES: [&str; 3] = [".4", ".7", "1"];
 const TITLES: u32 = 24;
 
 /// Draws the matrix for wide pages and for phones.
-pub(super) fn both(fleet: &Fleet) -> String {
+pub(super) fn both(fleet: &Fleet) -> Markup {
     let matrix = Matrix::new(fleet);
-    matrix.draw("wide", 920, 620) + &matrix.draw("narrow", 360, 352)
+    html! { (matrix.draw("wide", 920, 620)) (matrix.draw("narrow", 360, 352)) }
 }
 
 struct Matrix<'a> {
@@ -53,7 +55,7 @@ impl<'a> Matrix<'a> {
 
     /// Returns one path for all fields of a colour, because thousands of elements would slow the page down.
     fn path(&self, wanted: impl Fn(usize, usize, usize) -> bool) -> String {
-        let mut path = String::new();
+        let mut runs = Vec::new();
         for (row, fields) in self.fields.chunks(self.rows).enumerate() {
             let shade = |column: usize| self.shade(fields[column]);
             let is_wanted =
@@ -62,12 +64,12 @@ impl<'a> Matrix<'a> {
             while column < self.rows {
                 let run = (column..self.rows).take_while(|column| is_wanted(*column)).count();
                 if run > 0 {
-                    html::push(&mut path, format_args!("M{column} {row}h{run}v1h-{run}z"));
+                    runs.push(format!("M{column} {row}h{run}v1h-{run}z"));
                 }
                 column += run + 1;
             }
         }
-        path
+        runs.concat()
     }
 
     /// Returns the index in [`SHADES`] for a number of contacts.
@@ -76,67 +78,54 @@ impl<'a> Matrix<'a> {
         (known > 0).then(|| (known.saturating_mul(3) / all).min(2) as usize)
     }
 
-    fn draw(&self, class: &str, width: u32, side: u32) -> String {
+    fn draw(&self, class: &str, width: u32, side: u32) -> Markup {
         // A small matrix is only as large as its names need.
         let rows = u32::try_from(self.rows).unwrap_or(u32::MAX).max(1);
         let side = side.min(rows.saturating_mul(22));
         let unit = f64::from(side) / f64::from(rows);
         let left = f64::from(width - side) / 2.0;
-        let mut svg = format!(
-            "<svg class=\"plot {class} matrix\" role=\"img\" aria-label=\"contact matrix in start order\" \
-             viewBox=\"0 0 {width} {}\" font-size=\"13\">\n<text x=\"{left:.1}\" y=\"14\" fill=\"var(--muted)\">\u{2193} agent \u{2002}\u{2192} \
-             peer that it knows</text>\n<g transform=\"translate({left:.1} {TITLES}) \
-             scale({unit:.4})\"><rect width=\"{rows}\" height=\"{rows}\" fill=\"var(--card)\"/>\n",
-            side + TITLES + 4
-        );
+        // Grid lines lead to the names; with more rows, they would cover the fields.
+        let lines = (1..rows).filter(|_| rows <= MAX_NAMED);
+        let lines: Vec<_> = lines.map(|at| format!("M0 {at}h{rows}M{at} 0v{rows}")).collect();
+        html! {
+            svg class={ "plot " (class) " matrix" } role="img" aria-label="contact matrix in start order"
+                viewBox={ "0 0 " (width) " " (side + TITLES + 4) } font-size="13" {
+                text x=(tenths(left)) y="14" fill="var(--muted)" { "\u{2193} agent \u{2002}\u{2192} peer that it knows" }
+                g transform=(format!("translate({left:.1} {TITLES}) scale({unit:.4})")) {
+                    rect width=(rows) height=(rows) fill="var(--card)" {}
+                    (self.contacts())
+                    g fill="none" stroke="var(--card)" {
+                        path d=(lines.concat()) vector-effect="non-scaling-stroke" {}
+                        path d=(format!("M0 0H{rows}V{rows}H0zL{rows} {rows}")) stroke="var(--rule)"
+                            vector-effect="non-scaling-stroke" {}
+                    }
+                }
+                @if rows <= MAX_NAMED && class == "wide" { (self.names(left - 10.0, unit)) }
+            }
+        }
+    }
+
+    fn contacts(&self) -> Markup {
         let retrying = self.fleet.assumptions.retrying;
-        for (shade, opacity) in SHADES.iter().enumerate() {
-            for (found, colour) in [(true, "--alive"), (false, "--dead")] {
-                let path = self.path(|row, column, of| {
-                    of == shade
-                        && found == (retrying || column < row || self.step > 1 && column == row)
-                });
-                if !path.is_empty() {
-                    html::push(
-                        &mut svg,
-                        format_args!(
-                            "<path d=\"{path}\" fill=\"var({colour})\" fill-opacity=\"{opacity}\"/>\n"
-                        ),
-                    );
+        let finds = |row, column| retrying || column < row || self.step > 1 && column == row;
+        html! {
+            @for (shade, opacity) in SHADES.iter().enumerate() {
+                @for (found, colour) in [(true, "var(--alive)"), (false, "var(--dead)")] {
+                    @let path = self.path(|row, column, of| of == shade && found == finds(row, column));
+                    @if !path.is_empty() { path d=(path) fill=(colour) fill-opacity=(opacity) {} }
                 }
             }
         }
-        // Grid lines lead to the names; with more rows, they would cover the fields.
-        let mut lines = String::new();
-        for at in (1..rows).filter(|_| rows <= MAX_NAMED) {
-            html::push(&mut lines, format_args!("M0 {at}h{rows}M{at} 0v{rows}"));
-        }
-        html::push(
-            &mut svg,
-            format_args!(
-                "<g fill=\"none\" stroke=\"var(--card)\"><path d=\"{lines}\" vector-effect=\"non-scaling-stroke\"/>\
-                 <path d=\"M0 0H{rows}V{rows}H0zL{rows} {rows}\" stroke=\"var(--rule)\" \
-                 vector-effect=\"non-scaling-stroke\"/></g></g>\n"
-            ),
-        );
-        if rows <= MAX_NAMED && class == "wide" {
-            self.names(&mut svg, left - 10.0, unit);
-        }
-        svg + "</svg>\n"
     }
 
-    fn names(&self, svg: &mut String, right: f64, unit: f64) {
-        let mut middle = f64::from(TITLES) + unit / 2.0;
-        for agent in &self.fleet.order {
-            let name = html::text(&cut(&shown(&self.fleet.owners[*agent].name), 18));
-            html::push(
-                svg,
-                format_args!(
-                    "<text x=\"{right:.1}\" y=\"{:.1}\" text-anchor=\"end\" fill=\"var(--muted)\">{name}</text>\n",
-                    middle + 4.5
-                ),
-            );
-            middle += unit;
+    fn names(&self, right: f64, unit: f64) -> Markup {
+        html! {
+            @for (row, agent) in (0_u32..).zip(&self.fleet.order) {
+                @let middle = f64::from(TITLES) + unit * (f64::from(row) + 0.5);
+                text x=(tenths(right)) y=(tenths(middle + 4.5)) text-anchor="end" fill="var(--muted)" {
+                    (cut(&shown(&self.fleet.owners[*agent].name), 18))
+                }
+            }
         }
     }
 }

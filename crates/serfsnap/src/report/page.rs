@@ -3,19 +3,24 @@
 use std::fs;
 use std::path::Path;
 
+use maud::{Markup, PreEscaped, Render, html};
 use snapshot_engine::UnixMillis;
 
 use crate::diagnosis::trouble::Trouble;
 use crate::output::time::{modified, now};
-use crate::report::html;
+use crate::report::html::time;
 
 const STYLE: &str = include_str!("page.css");
 const SCRIPT: &str = include_str!("page.js");
 
+/// Forbids the page to load anything from the network.
+const POLICY: &str =
+    "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; img-src data:";
+
 /// A page under construction.
 pub(super) struct Page {
     title: String,
-    body: String,
+    parts: Vec<Markup>,
 }
 
 /// A finished page, and its summary for the terminal.
@@ -33,12 +38,8 @@ pub(super) enum Tone {
 }
 
 /// Formats a fault and the command that fixes it.
-pub(super) fn trouble(trouble: &Trouble) -> String {
-    let text = html::text(&trouble.text);
-    match &trouble.fix {
-        Some(fix) => format!("{text}. Fix: {}", html::command(fix)),
-        None => format!("{text}."),
-    }
+pub(super) fn trouble(trouble: &Trouble) -> Markup {
+    html! { (trouble.text) "." @if let Some(fix) = &trouble.fix { " Fix: " (fix) } }
 }
 
 /// Returns when a file was last modified; `None` for a pipe.
@@ -47,30 +48,28 @@ pub(super) fn changed(path: &Path) -> Option<UnixMillis> {
 }
 
 fn dates(changed: &[UnixMillis]) -> String {
-    let created = html::time(now());
+    let created = time(now());
     let times = (changed.iter().min(), changed.iter().max());
     let files = match times {
-        (Some(first), Some(last))
-            if changed.len() > 1 && html::time(*first) != html::time(*last) =>
-        {
-            format!("; files last changed between {} and {}", html::time(*first), html::time(*last))
+        (Some(first), Some(last)) if changed.len() > 1 && time(*first) != time(*last) => {
+            format!("; files last changed between {} and {}", time(*first), time(*last))
         }
         (Some(first), _) if changed.len() > 1 => {
-            format!("; files last changed {}", html::time(*first))
+            format!("; files last changed {}", time(*first))
         }
-        (Some(first), _) => format!("; file last changed {}", html::time(*first)),
+        (Some(first), _) => format!("; file last changed {}", time(*first)),
         _ => String::new(),
     };
     format!("Page created {created}{files}.")
 }
 
 impl Page {
-    /// Starts a page with its verdict, sentences that are already escaped, and the modification times of the files.
+    /// Starts a page with its verdict, the sentences below it, and the modification times of the files.
     pub(super) fn new(
         title: &str,
         tone: Tone,
         word: &str,
-        sentences: &[String],
+        sentences: &[Markup],
         changed: &[UnixMillis],
     ) -> Self {
         let class = match tone {
@@ -78,60 +77,68 @@ impl Page {
             Tone::Notable => "notable",
             Tone::Bad => "bad",
         };
-        let title = html::text(title);
-        let mut body = format!(
-            "<header><p class=\"path\">{title}</p><h1 class=\"{class}\">{}</h1>\n",
-            html::text(word)
-        );
-        for sentence in sentences {
-            html::push(&mut body, format_args!("<p class=\"lead\">{sentence}</p>\n"));
-        }
-        html::push(
-            &mut body,
-            format_args!("<p class=\"dates\">{}</p>\n</header>\n", dates(changed)),
-        );
-        Self { title, body }
+        let header = html! {
+            header {
+                p.path { (title) }
+                h1 class=(class) { (word) }
+                @for sentence in sentences { p.lead { (sentence) } }
+                p.dates { (dates(changed)) }
+            }
+        };
+        Self { title: title.to_owned(), parts: vec![header] }
     }
 
     /// Adds a row of figures: pairs of a value and its description.
     pub(super) fn figures(&mut self, figures: &[(String, String)]) {
-        let six = if figures.len() == 6 { " six" } else { "" };
-        html::push(&mut self.body, format_args!("<dl class=\"figures{six}\">"));
-        for (figure, what) in figures {
-            html::push(&mut self.body, format_args!("<div><dd>{figure}</dd><dt>{what}</dt></div>"));
-        }
-        self.body.push_str("</dl>\n");
+        self.parts.push(html! {
+            dl.figures.six[figures.len() == 6] {
+                @for (figure, what) in figures { div { dd { (figure) } dt { (what) } } }
+            }
+        });
     }
 
-    /// Adds a section. All arguments must already be escaped.
-    pub(super) fn section(&mut self, title: &str, about: &str, content: &str) {
-        let about = if about.is_empty() {
-            String::new()
-        } else {
-            format!("<p class=\"about\">{about}</p>\n")
-        };
-        html::push(
-            &mut self.body,
-            format_args!("<section><h2>{title}</h2>\n{about}{content}</section>\n"),
-        );
+    /// Adds a section. Strings are escaped, and markup is taken as it is.
+    pub(super) fn section(&mut self, title: &str, about: impl Render, content: impl Render) {
+        let about = about.render();
+        self.parts.push(html! {
+            section {
+                h2 { (title) }
+                @if !about.0.is_empty() { p.about { (about) } }
+                (content)
+            }
+        });
     }
 
     pub(super) fn finish(self) -> String {
-        let Self { title, body } = self;
-        let version = env!("CARGO_PKG_VERSION");
-        format!(
-            "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
-             <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
-             <meta name=\"color-scheme\" content=\"light dark\">\n\
-             <meta name=\"referrer\" content=\"no-referrer\">\n\
-             <meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; style-src 'unsafe-inline'; \
-             script-src 'unsafe-inline'; img-src data:\">\n<link rel=\"icon\" href=\"data:,\">\n\
-             <title>{title}</title>\n<style>\n{STYLE}</style>\n</head>\n<body>\n\
-             <button id=\"theme\" type=\"button\" title=\"Switch light and dark\" aria-label=\"Switch light and dark\">\
-             <svg viewBox=\"0 0 16 16\" aria-hidden=\"true\"><circle cx=\"8\" cy=\"8\" r=\"6.2\" fill=\"none\" \
-             stroke=\"currentColor\" stroke-width=\"1.4\"/><path d=\"M8 1.8a6.2 6.2 0 0 1 0 12.4z\" \
-             fill=\"currentColor\"/></svg></button>\n<main>\n{body}</main>\n\
-             <footer>serfsnap {version}</footer>\n<script>\n{SCRIPT}</script>\n</body>\n</html>\n"
-        )
+        let switch = "Switch light and dark";
+        let page = html! {
+            // Scripts recognise a report by this spelling; maud's constant has capitals.
+            (PreEscaped("<!doctype html>\n"))
+            html lang="en" {
+                head {
+                    meta charset="utf-8";
+                    meta name="viewport" content="width=device-width, initial-scale=1";
+                    meta name="color-scheme" content="light dark";
+                    meta name="referrer" content="no-referrer";
+                    meta http-equiv="Content-Security-Policy" content=(POLICY);
+                    link rel="icon" href="data:,";
+                    title { (self.title) }
+                    style { (PreEscaped(STYLE)) }
+                }
+                body {
+                    button id="theme" type="button" title=(switch) aria-label=(switch) {
+                        svg viewBox="0 0 16 16" aria-hidden="true" {
+                            circle cx="8" cy="8" r="6.2" fill="none" stroke="currentColor" stroke-width="1.4" {}
+                            path d="M8 1.8a6.2 6.2 0 0 1 0 12.4z" fill="currentColor" {}
+                        }
+                    }
+                    main { @for part in &self.parts { (part) "\n" } }
+                    footer { "serfsnap " (env!("CARGO_PKG_VERSION")) }
+                    script { (PreEscaped(SCRIPT)) }
+                }
+            }
+            "\n"
+        };
+        page.into_string()
     }
 }

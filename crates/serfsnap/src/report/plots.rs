@@ -7,6 +7,7 @@ use std::error::Error;
 use std::fmt::Display;
 use std::ops::Range;
 
+use maud::{Markup, PreEscaped, html};
 use plotters::coord::Shift;
 use plotters::prelude::{
     AreaSeries, ChartBuilder, ChartContext, DrawingArea, IntoDrawingArea, IntoFont, LineSeries,
@@ -49,25 +50,26 @@ type Area<'a> = DrawingArea<SVGBackend<'a>, Shift>;
 type Drawn = Result<(), Box<dyn Error>>;
 
 /// Draws a plot for wide pages and one for phones; the style sheet shows the one that fits.
-fn both(title: &str, height: u32, draw: impl Fn(&Area<'_>, bool) -> Drawn) -> String {
-    one(title, "plot wide", (920, height), |area| draw(area, false))
-        + &one(title, "plot narrow", (360, height), |area| draw(area, true))
+fn both(title: &str, height: u32, draw: impl Fn(&Area<'_>, bool) -> Drawn) -> Markup {
+    html! {
+        (one(title, "plot wide", (920, height), |area| draw(area, false)))
+        (one(title, "plot narrow", (360, height), |area| draw(area, true)))
+    }
 }
 
-fn one(title: &str, class: &str, size: (u32, u32), draw: impl Fn(&Area<'_>) -> Drawn) -> String {
+fn one(title: &str, class: &str, size: (u32, u32), draw: impl Fn(&Area<'_>) -> Drawn) -> Markup {
     let mut svg = String::new();
     let area = SVGBackend::with_string(&mut svg, size).into_drawing_area();
     let drawn = draw(&area).and_then(|()| Ok(area.present()?));
     drop(area);
     // Drawing to memory should not fail, and the tables have the same data.
     if drawn.is_err() {
-        return String::new();
+        return Markup::default();
     }
-    let ((width, height), title) = (size, super::html::text(title));
-    let begin = format!(
-        "<svg class=\"{class}\" role=\"img\" aria-label=\"{title}\" viewBox=\"0 0 {width} {height}\">"
-    );
-    themed(&(begin + svg.split_once('>').map_or("", |(_, inner)| inner)))
+    let inner = svg.split_once('>').and_then(|(_, rest)| rest.rsplit_once("</svg>"));
+    // Plotters has escaped its texts.
+    let inner = PreEscaped(themed(inner.map_or("", |(inner, _)| inner)));
+    html! { svg class=(class) role="img" aria-label=(title) viewBox={ "0 0 " (size.0) " " (size.1) } { (inner) } }
 }
 
 fn themed(svg: &str) -> String {
@@ -136,7 +138,7 @@ fn chart<'a, 'b>(
 }
 
 /// Plots the numbers of alive and failed nodes.
-pub(super) fn nodes(points: &[Point]) -> String {
+pub(super) fn nodes(points: &[Point]) -> Markup {
     both("alive and failed nodes", 300, |area, narrow| {
         let x_axis = XAxis::new(points, if narrow { 4 } else { 8 });
         let alive = x_axis.curve(points, |point| point.alive);
@@ -159,7 +161,7 @@ pub(super) fn nodes(points: &[Point]) -> String {
 }
 
 /// Plots one of the clocks.
-pub(super) fn clock(points: &[Point], which: usize, title: &str) -> String {
+pub(super) fn clock(points: &[Point], which: usize, title: &str) -> Markup {
     one(title, "plot", (360, 210), |area| {
         let x_axis = XAxis::new(points, 4);
         let times = x_axis.curve(points, |point| point.clocks[which]);
@@ -179,7 +181,7 @@ fn if_whole(value: f64, label: impl Fn(u64) -> String) -> String {
 }
 
 /// Plots which bytes are live, and which have findings.
-pub(super) fn bytes(bytes: &Bytes, end: u64) -> String {
+pub(super) fn bytes(bytes: &Bytes, end: u64) -> Markup {
     both("live and dead bytes", 230, |area, narrow| {
         let powers = (0..50).map(|power| 1 << power);
         let scale = Scale::new(end.max(1), if narrow { 4 } else { 9 }, powers);
@@ -215,7 +217,7 @@ pub(super) fn bytes(bytes: &Bytes, end: u64) -> String {
 }
 
 /// Plots how often each flapping node was lost.
-pub(super) fn flapping(nodes: &[(&[u8], u32)]) -> String {
+pub(super) fn flapping(nodes: &[(&[u8], u32)]) -> Markup {
     const ROW: u32 = 26;
     const TITLES: u32 = 24;
     let rows = u32::try_from(nodes.len()).unwrap_or(u32::MAX);
@@ -257,7 +259,8 @@ mod tests {
     fn all_colours_follow_the_theme() {
         let point = |line| Point { line, alive: line % 7, clocks: [line; 3], ..Point::default() };
         let points: Vec<_> = (1..500).map(point).collect();
-        let svg = nodes(&points) + &clock(&points, 1, "x") + &flapping(&[(b"<a>", 3), (b"b", 1)]);
+        let svg =
+            nodes(&points).0 + &clock(&points, 1, "x").0 + &flapping(&[(b"<a>", 3), (b"b", 1)]).0;
         assert!(!svg.contains("\"#"), "{}", &svg[svg.find("\"#").unwrap_or(0)..][..60]);
         assert!(svg.contains("var(--alive)") && svg.contains("&lt;a&gt;"));
         assert_eq!(svg.matches("<svg").count(), svg.matches("</svg>").count());
@@ -266,7 +269,7 @@ mod tests {
 
     #[test]
     fn empty_plots_are_drawn() {
-        assert!(nodes(&[]).contains("<svg"));
-        assert!(flapping(&[]).contains("<svg"));
+        assert!(nodes(&[]).0.contains("<svg"));
+        assert!(flapping(&[]).0.contains("<svg"));
     }
 }

@@ -1,9 +1,10 @@
 //! Tables: short ones as HTML, and long ones as data that the page can search and sort.
 
+use maud::{Markup, html};
 use serde::Serialize;
 
 use crate::output::escape::shown_name;
-use crate::report::html;
+use crate::report::html::data;
 
 /// Maximum number of rows in the page, because the browser must keep all in memory.
 pub(super) const MAX_ROWS: usize = 50_000;
@@ -61,34 +62,36 @@ impl Rows {
     }
 
     /// Returns the search box, an empty table, and the data from which the script fills it.
-    pub(super) fn section(&self, what: &str) -> String {
-        let what = html::text(what);
-        format!(
-            "<div class=\"search\"><input id=\"q\" type=\"search\" placeholder=\"Search {what}\" \
-             aria-label=\"Search {what}\" autocomplete=\"off\" spellcheck=\"false\"><span id=\"found\" \
-             role=\"status\"></span></div>\n<div class=\"scroll\"><table id=\"rows\"></table></div>\n\
-             <script type=\"application/json\" id=\"data\">{}</script>\n",
-            html::data(self)
-        )
+    pub(super) fn section(&self, what: &str) -> Markup {
+        let search = format!("Search {what}");
+        html! {
+            div.search {
+                input id="q" type="search" placeholder=(search) aria-label=(search) autocomplete="off" spellcheck="false";
+                span id="found" role="status" {}
+            }
+            div.scroll { table id="rows" {} }
+            script type="application/json" id="data" { (data(self)) }
+        }
     }
 }
 
-/// Returns a short table; cells are HTML. On a phone, the cells of a row are below each other, each with its title.
-pub(super) fn small(titles: &[&str], rows: &[Vec<String>]) -> String {
-    let mut table = "<div class=\"scroll\"><table class=\"small\"><thead><tr>".to_owned();
-    for title in titles {
-        html::push(&mut table, format_args!("<th>{title}</th>"));
-    }
-    table.push_str("</tr></thead><tbody>");
-    for row in rows {
-        table.push_str("<tr>");
-        for (title, cell) in titles.iter().zip(row) {
-            let cell = format_args!("<td data-title=\"{title}\"><div>{cell}</div></td>");
-            html::push(&mut table, cell);
+/// Returns a short table. On a phone, the cells of a row are below each other, each with its title.
+pub(super) fn small<const N: usize>(
+    titles: [&str; N],
+    rows: impl Iterator<Item = [Markup; N]>,
+) -> Markup {
+    html! {
+        div.scroll {
+            table.small {
+                thead { tr { @for title in titles { th { (title) } } } }
+                tbody {
+                    @for row in rows {
+                        tr { @for (title, cell) in titles.iter().zip(row) { td data-title=(title) { div { (cell) } } } }
+                    }
+                }
+            }
         }
-        table.push_str("</tr>\n");
     }
-    table + "</tbody></table></div>\n"
 }
 
 /// Returns the total number of rows if a short table does not list all.
@@ -96,5 +99,5 @@ pub(super) fn more(total: usize) -> String {
     if total <= MAX_LISTED {
         return String::new();
     }
-    format!(" The first {MAX_LISTED} of {}.", html::number(total as u64))
+    format!(" The first {MAX_LISTED} of {total}.")
 }
