@@ -6,7 +6,7 @@ use std::ops::ControlFlow;
 
 use foldhash::fast::FixedState;
 use serde::Serialize;
-use snapshot_engine::{Clocks, FindingKind, State};
+use snapshot_engine::{Clocks, State};
 use snapshot_format::Record;
 
 use crate::diagnosis::known::Replaced;
@@ -89,20 +89,18 @@ pub(crate) fn of_probed_file(
 /// By Serf's rules, the state has this clock. The hardened reader reports it and keeps the last valid one.
 pub(crate) fn poisoned(subject: Subject<'_>, rules: Rules, reading: &Reading) -> Option<Trouble> {
     let highest = rules.policy().max_clock;
-    let clocks = named(reading.state.clocks());
-    let trouble = |name, time: &str, good: Option<u64>| Trouble {
-        kind: Kind::PoisonedClock,
-        text: format!("{name} {time} is poisoned: this agent ignores new events"),
-        fix: set_clock(subject, name, good),
+    let (clocks, report) = (named(reading.state.clocks()), &reading.report);
+    let mut clocks = clocks.into_iter().zip(named(report.poisoned_clocks));
+    let ((name, kept), (_, ignored)) =
+        clocks.find(|((_, kept), (_, ignored))| *kept.max(ignored) > highest.0)?;
+    // `set-clock` refuses other damage, and `repair` removes poisoned clocks, too.
+    let fix = if report.has_damage_besides_poison() {
+        repair_command(subject).exact()
+    } else {
+        set_clock(subject, name, (kept <= highest.0).then_some(kept))
     };
-    if let Some((name, time)) = clocks.into_iter().find(|(_, time)| *time > highest.0) {
-        return Some(trouble(name, &time.to_string(), None));
-    }
-    let high = |finding: &&snapshot_engine::Finding| finding.kind == FindingKind::ClockTooHigh;
-    let line = reading.report.findings.iter().rev().find(high)?;
-    let (name, time) = str::from_utf8(&line.excerpt).ok()?.split_once(": ")?;
-    let (name, good) = clocks.into_iter().find(|(clock, _)| *clock == name)?;
-    Some(trouble(name, &shown_name(time.as_bytes()), Some(good)))
+    let text = format!("{name} {} is poisoned: this agent ignores new events", kept.max(ignored));
+    Some(Trouble { kind: Kind::PoisonedClock, text, fix })
 }
 
 /// Returns the clocks with their names in the file.

@@ -1,6 +1,6 @@
 //! `set-clock`: lowers a poisoned clock.
 
-use snapshot_engine::{Clocks, FindingKind, LamportTime, Report};
+use snapshot_engine::{Clocks, LamportTime, Report};
 use snapshot_format::Record;
 
 use crate::edit::original::{Needs, Original};
@@ -71,8 +71,7 @@ impl Edit for Args {
 
     /// This command repairs clocks that are too high, but no other damage.
     fn takes_damage(&self, report: &Report) -> bool {
-        report.findings_total == report.findings.len() as u64
-            && report.findings.iter().all(|finding| finding.kind == FindingKind::ClockTooHigh)
+        !report.has_damage_besides_poison()
     }
 
     fn edit(&self, original: &Original) -> Result<Edited, String> {

@@ -95,7 +95,8 @@ fn damage(report: &Report) -> Option<Sentence> {
     let first = report.findings.first()?;
     let (line, kind) = (first.line, first.kind);
     let total = count(report.findings_total, "finding");
-    let command = Command::new("serfsnap inspect");
+    let is_listed = report.findings_total == report.findings.len() as u64;
+    let command = Command::new(if is_listed { "serfsnap inspect" } else { "serfsnap dump" });
     Some(Sentence::new(format!("{total}, first at line {line}: {kind}; "), command, " shows all"))
 }
 

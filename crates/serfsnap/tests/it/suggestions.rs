@@ -47,7 +47,7 @@ fn between<'a>(text: &'a str, before: &str, after: &str) -> &'a str {
 
 /// Returns what the buttons of a report copy.
 fn copied(page: &str) -> Vec<String> {
-    let entities = [("&lt;", "<"), ("&gt;", ">"), ("&quot;", "\""), ("&#39;", "'"), ("&amp;", "&")];
+    let entities = [("&lt;", "<"), ("&gt;", ">"), ("&quot;", "\""), ("&amp;", "&")];
     let text = |html: &str| {
         let code = between(html, "<code>", "</code>").to_owned();
         entities.iter().fold(code, |code, (entity, text)| code.replace(entity, text))

@@ -187,6 +187,8 @@ impl Replay {
         };
         if refused.is_none() {
             self.state.apply(record);
+        } else if refused == Some(FindingKind::ClockTooHigh) {
+            self.report.count_poisoned(record);
         }
         refused
     }

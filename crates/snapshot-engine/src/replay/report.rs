@@ -4,9 +4,9 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::ops::Range;
 
-use snapshot_format::UnixMillis;
+use snapshot_format::{Record, UnixMillis};
 
-use crate::Finding;
+use crate::{Clocks, Finding};
 
 /// Maximum number of findings in a report. All of them are counted.
 pub const MAX_FINDINGS: usize = 64;
@@ -29,7 +29,8 @@ pub struct Report {
     pub first_seal: Option<UnixMillis>,
     /// The time of the last valid seal.
     pub last_seal: Option<UnixMillis>,
-    /// The first findings, at most [`MAX_FINDINGS`].
+    /// The first findings, at most [`MAX_FINDINGS`]. They are for people: later ones may be of any kind, so base
+    /// decisions on the other fields.
     pub findings: Vec<Finding>,
     /// The number of all findings.
     pub findings_total: u64,
@@ -47,6 +48,10 @@ pub struct Report {
     /// Whether the file of an unmodified agent ends with zeros, as after a power failure. The agent would append its
     /// next record to them, and lose it.
     pub ends_in_zeros: bool,
+    /// The number of all findings of the kind [`ClockTooHigh`](crate::FindingKind::ClockTooHigh).
+    pub poisoned_lines: u64,
+    /// For each clock, the last time that was ignored because it is too high, or 0.
+    pub poisoned_clocks: Clocks,
     pub(crate) has_format_line: bool,
     pub(crate) damaged_seals: u64,
     pub(crate) unrecognized: u64,
@@ -102,6 +107,23 @@ impl Report {
             Verdict::Torn
         } else {
             Verdict::Clean
+        }
+    }
+
+    /// Returns whether the file has other damage than clocks that are too high.
+    #[must_use]
+    pub const fn has_damage_besides_poison(&self) -> bool {
+        self.findings_total > self.blank + self.poisoned_lines || self.ends_in_zeros
+    }
+
+    /// Counts a clock that is too high.
+    pub(crate) const fn count_poisoned(&mut self, record: &Record<'_>) {
+        self.poisoned_lines += 1;
+        match *record {
+            Record::Clock(time) => self.poisoned_clocks.clock = time,
+            Record::EventClock(time) => self.poisoned_clocks.event_clock = time,
+            Record::QueryClock(time) => self.poisoned_clocks.query_clock = time,
+            _ => {}
         }
     }
 

@@ -1,0 +1,44 @@
+//! The fix that `check` suggests for a poisoned clock works, however many findings a file has.
+
+use std::fs;
+
+use snapshot_engine::MAX_FINDINGS;
+
+use crate::common::{assert_code, inspect, run_with_input, serfsnap, stdout};
+
+const HEALTHY: &str = "alive: a 10.0.0.1:1\nalive: b 10.0.0.2:1\nevent-clock: 7\n";
+const POISON: &str = "event-clock: 18446744073709551615\n";
+const SET_CLOCK: &str = "set-clock --event-clock 7";
+
+#[track_caller]
+fn check(lines: &str, fix: &str) {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("a");
+    fs::write(&path, format!("{HEALTHY}{lines}")).unwrap();
+    let run =
+        |line: &str| run_with_input(serfsnap().args(line.split(' ')).current_dir(&directory), b"");
+    for command in ["check a", "inspect a", "fleet a"] {
+        let text = stdout(&run(command));
+        assert!(text.contains("event-clock 18446744073709551615 is poisoned"), "{text}");
+        assert!(text.contains(&format!("serfsnap {fix} a")), "{text}");
+    }
+    assert_code(&run(&format!("{SET_CLOCK} a")), if fix == SET_CLOCK { 1 } else { 2 });
+    assert_code(&run(&format!("{fix} a --yes")), 0);
+    assert_code(&run("check a"), 0);
+    assert_eq!(inspect(&path, &["--as", "serf"]).unwrap()["event_clock"], 7);
+}
+
+#[test]
+fn set_clock_takes_any_number_of_poisoned_lines() {
+    for lines in [1, MAX_FINDINGS, MAX_FINDINGS + 1, 10_000] {
+        check(&POISON.repeat(lines), SET_CLOCK);
+    }
+    check(&("query-clock: 9999999999999999\n".repeat(MAX_FINDINGS) + POISON), SET_CLOCK);
+}
+
+#[test]
+fn findings_after_the_listed_ones_count() {
+    check(&("odd\n".repeat(MAX_FINDINGS) + POISON), "repair");
+    check(&(POISON.repeat(MAX_FINDINGS) + "odd\n"), "repair");
+    check(&(POISON.repeat(MAX_FINDINGS) + "\0\0\0\0\0\0\0\0"), "repair");
+}
