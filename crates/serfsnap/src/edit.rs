@@ -9,7 +9,6 @@ pub(crate) mod prune;
 pub(crate) mod readdress;
 pub(crate) mod repair;
 pub(crate) mod revive;
-pub(crate) mod rewrite;
 pub(crate) mod set_clock;
 
 mod change;
@@ -22,6 +21,7 @@ mod row;
 mod target;
 
 use std::io::Write;
+use std::path::Path;
 
 use crate::edit::plan::{Edit, Plan};
 use crate::edit::target::Target;
@@ -29,21 +29,25 @@ use crate::failure::{self, Outcome};
 use crate::output::format::Format;
 use crate::output::json;
 use crate::output::stdio::Out;
-use crate::read::input;
 use crate::read::subject::Subject;
+use crate::write::AgentFile;
 
 /// Shows the changes of an edit, and writes them with --yes.
 fn run(edit: &impl Edit, target: &Target) -> Outcome {
     let subject = Subject::new(&target.file);
     let path = subject.path();
-    input::refuse_to_write(subject.path)?;
+    AgentFile::check(subject.path)?;
     let mut plan = Plan::new(edit, subject, target.allow_empty)?;
     let mut backup = None;
     if target.yes && edit.is_needed(&plan) {
-        (plan, backup) = rewrite::rewrite(edit, subject, target)?;
+        let file = AgentFile::lock(subject.path, subject.path, target.assume_stopped)?;
+        plan = Plan::new(edit, subject, target.allow_empty)?;
+        if edit.is_needed(&plan) {
+            backup = file.replace(plan.document())?;
+        }
     }
     let mut out = Out::new();
-    let backup = backup.as_deref();
+    let backup = backup.as_deref().map(Path::as_os_str);
     let written = match target.format {
         Format::Table => page::print(&mut out, edit, &plan, path, backup),
         Format::Json | Format::Jsonl => {

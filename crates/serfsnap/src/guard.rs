@@ -65,7 +65,7 @@ pub(crate) struct Args {
     #[arg(long)]
     once: bool,
 
-    /// Print which nodes would be joined, and join none
+    /// Print which nodes would be joined, join none, and leave FILE as it is
     #[arg(long)]
     dry_run: bool,
 
@@ -96,7 +96,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let signals = Signals::receive();
     let signals = signals.map_err(|error| Failure::told(format!("signals: {error}")))?;
     let api = args.connection.api()?;
-    let mut store = Store::open(&args.state)?;
+    let mut store = Store::open(&args.state, args.dry_run)?;
     let Some(itself) = args.wait_for(&api, &signals)? else { return Ok(0) };
     store.refuse_agents_file(&itself)?;
     let keys = Keys::new(args.keyring.clone(), &itself)?;

@@ -3,6 +3,8 @@
 //! Data goes to stdout, diagnostics to stderr.
 //! Agents do not need this tool; they link `snapshot-io`.
 #![forbid(unsafe_code)]
+// Only the module `write` changes files.
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 mod cli;
 mod diagnosis;
@@ -19,6 +21,7 @@ mod report;
 mod state;
 mod system;
 mod view;
+mod write;
 
 use std::env;
 use std::ffi::OsString;

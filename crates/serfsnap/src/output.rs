@@ -1,6 +1,5 @@
 //! Output: tables, JSON, escaped names and progress bars.
 
-pub(crate) mod destination;
 pub(crate) mod escape;
 pub(crate) mod format;
 pub(crate) mod json;

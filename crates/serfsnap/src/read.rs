@@ -3,7 +3,6 @@
 pub(crate) mod file_type;
 pub(crate) mod from_end;
 pub(crate) mod gossip;
-pub(crate) mod holders;
 pub(crate) mod input;
 pub(crate) mod last_line;
 pub(crate) mod reading;

@@ -16,13 +16,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use clap::ValueEnum;
-use snapshot_engine::{Durability, Identity, Mode, Policy, Replay};
+use snapshot_engine::{Durability, Identity, Policy};
 
-use crate::failure::{self, Failure, Outcome};
-use crate::read::holders;
-use crate::read::input::{self, Input};
-use crate::read::reading::random_seed;
-use crate::read::rules::Reader;
+use crate::failure::{Failure, Outcome};
+use crate::read::input;
 use crate::read::text::stdin::Stdin;
 use crate::read::text::units;
 use crate::record::rpc::Agent;
@@ -148,28 +145,11 @@ const AUTH_VARIABLE: &str = "SERF_RPC_AUTH";
 
 pub(crate) fn run(args: &Args) -> Outcome {
     let path = Path::new(&args.file);
-    input::refuse_to_write(path)?;
-    refuse_text(path)?;
-    if !args.assume_stopped {
-        holders::refuse_if_open(path)?;
-    }
     let signals = Signals::receive();
     let signals = signals.map_err(|error| Failure::told(format!("signals: {error}")))?;
-    let mut session = Session::open(path, args.policy()?)?;
+    let mut session = Session::open(path, args.policy()?, args.assume_stopped)?;
     let recorded = args.record_input(signals, &mut session);
     session.close(recorded)
-}
-
-/// Refuses a text file before a lock file is created beside it.
-fn refuse_text(path: &Path) -> Result<(), Failure> {
-    if !path.exists() {
-        return Ok(());
-    }
-    let mut input = Input::open(path.as_os_str(), Reader::Ours)?;
-    let replay = Replay::new(Mode::Hardened, &Policy::default(), random_seed());
-    let read = snapshot_io::replay(&mut input, replay);
-    let (_, report) = read.map_err(|error| input.failure(&error))?;
-    if report.is_snapshot() { Ok(()) } else { Err(failure::no_snapshot(path.as_os_str())) }
 }
 
 impl Args {

@@ -13,18 +13,17 @@ mod samples;
 mod tables;
 mod timeline;
 
-use std::ffi::{OsStr, OsString};
-use std::fs::{self, File};
-use std::io::{self, Read, Write};
+use std::ffi::OsString;
+use std::io::Write;
 use std::path::Path;
 
-use crate::failure::{Failure, Outcome, printed};
+use crate::failure::{Outcome, printed};
 use crate::fleet::{Behaviour, Survey};
 use crate::output::escape::shown_path;
 use crate::output::stdio::Out;
-use crate::read::input::refuse_homeless;
 use crate::read::rules::Rules;
 use crate::read::subject::Subject;
+use crate::write::{Generated, Output};
 
 /// Write an HTML report about one snapshot or a whole fleet.
 ///
@@ -61,50 +60,21 @@ Exit codes: 0 the page was written, 2 it was not. To test for problems in the fi
 
 pub(crate) fn run(args: &Args) -> Outcome {
     // Checked first, because reading many files can take long.
-    refuse_to_replace(&args.output)?;
+    let output = Output::new(Path::new(&args.output), Generated::Report)?;
+    args.files.iter().try_for_each(|file| output.refuse_input(Subject::new(file).path))?;
     let report = match args.files.as_slice() {
         [file] if !Path::new(file).is_dir() => file_page::report(Subject::new(file), args.rules)?,
         files => fleet_page::report(&Survey::read(files, args.behaviour.assumptions(args.rules))?),
     };
-    let mut out = Out::new();
-    if args.output == "-" {
-        return printed(out.write_all(report.page.as_bytes()).and_then(|()| out.flush()), 0);
+    output.write(|out| out.write_all(report.page.as_bytes()))?;
+    if output.is_stdout() {
+        return Ok(0);
     }
-    let cannot = |error: io::Error| {
-        let path = shown_path(&args.output);
-        Failure::told(format!("{path}: cannot write the page: {error}"))
-    };
-    fs::write(&args.output, &report.page).map_err(cannot)?;
+    let mut out = Out::new();
     let (path, bytes) = (shown_path(&args.output), report.page.len());
     let written = report.summary.iter().try_for_each(|line| writeln!(out, "{line}"));
     let written = written.and_then(|()| writeln!(out, "{path}: {} KiB", bytes.div_ceil(1024)));
     printed(written.and_then(|()| out.flush()), 0)
-}
-
-/// Refuses to replace a file that is not an HTML page, because it could be a snapshot.
-fn refuse_to_replace(path: &OsStr) -> Result<(), Failure> {
-    if path == "-" {
-        return Ok(());
-    }
-    let shown = shown_path(path);
-    let mut head = Vec::new();
-    match File::open(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return refuse_homeless(path),
-        opened => {
-            let read = opened.and_then(|file| file.take(64).read_to_end(&mut head));
-            read.map_err(|error| {
-                Failure::told(format!("{shown}: cannot write the page: {error}"))
-            })?;
-        }
-    }
-    let is_page = head.to_ascii_lowercase().starts_with(b"<!doctype html");
-    let is_free = head.is_empty() || is_page || !Path::new(path).is_file();
-    if is_free {
-        return Ok(());
-    }
-    Err(Failure::told(format!(
-        "{shown}: not replaced, because it is not an HTML page; choose another OUT"
-    )))
 }
 
 #[cfg(test)]

@@ -54,7 +54,8 @@ pub trait Storage: Debug + Send + Sync {
     /// Creates an empty file at `path` for appending. It gets the owner and mode of the regular file at `like`, or
     /// `mode` minus the umask if there is none.
     ///
-    /// Execute and set-id bits, access lists and labels are not copied. Owner, group and mode are copied as far as
+    /// [`OsStorage`](crate::OsStorage) also copies a POSIX access list and, within one directory, extended attributes.
+    /// Execute and set-id bits are not copied. Owner, group and mode are copied as far as
     /// permissions and the file system allow; if the group cannot be kept, the new group gets no more access than all
     /// users. Until then, only the owner can open the file. The name is not durable before
     /// [`sync_dir`](Storage::sync_dir).

@@ -27,7 +27,7 @@ const MAY_SLEEP: &[&str] = &[
     // Reads a file with a torn end again after 50 ms, in which its writer may complete the line.
     "crates/serfsnap/src/view/check.rs",
     // Gives a program that only reads the file the time to close it.
-    "crates/serfsnap/src/read/holders.rs",
+    "crates/serfsnap/src/write/holders.rs",
     // Waits between two connections to an agent that does not answer.
     "crates/serfsnap/src/guard/serf.rs",
     // Polls the state of another process, which offers nothing to wait for.

@@ -1,7 +1,6 @@
 //! `man`: manual pages, generated from the help texts.
 
-use std::fs;
-use std::io::{self, Write};
+use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use clap::Command;
@@ -9,8 +8,9 @@ use clap_mangen::Man;
 use clap_mangen::roff::Roff;
 
 use crate::failure::{Failure, Outcome, printed};
-use crate::output::escape::{shown, shown_path};
+use crate::output::escape::shown;
 use crate::output::stdio::Out;
+use crate::write::{Generated, Output};
 
 /// Print a manual page, or write all of them to a directory.
 #[derive(clap::Args)]
@@ -58,15 +58,12 @@ fn completed(command_line: Command) -> Command {
 }
 
 fn write_all(main: &Command, dir: &Path) -> Result<(), Failure> {
-    let told = |path: &Path, error: &io::Error| {
-        Failure::told(format!("{}: cannot be written: {error}", shown_path(path.as_os_str())))
-    };
-    fs::create_dir_all(dir).map_err(|error| told(dir, &error))?;
     let commands =
         main.get_subcommands().map(|command| (command, format!("serfsnap-{}", command.get_name())));
     for (command, title) in std::iter::once((main, "serfsnap".to_owned())).chain(commands) {
-        let path = dir.join(format!("{title}.1"));
-        fs::write(&path, page(command, &title)?).map_err(|error| told(&path, &error))?;
+        let page = page(command, &title)?;
+        let output = Output::inside(dir, &format!("{title}.1"), Generated::ManualPage)?;
+        output.write(|out| out.write_all(&page))?;
     }
     Ok(())
 }

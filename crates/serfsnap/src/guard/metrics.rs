@@ -1,6 +1,5 @@
 //! Metrics for the textfile collector of Prometheus.
 
-use std::ffi::OsStr;
 use std::fmt::Write as _;
 use std::path::Path;
 use std::sync::Arc;
@@ -10,15 +9,15 @@ use std::time::{Duration, Instant};
 use cluster_guard::{Guard, Notice, OwnList, Status};
 
 use crate::failure::Failure;
-use crate::output::destination::Destination;
 use crate::output::stdio::complain;
+use crate::write::{Generated, Output};
 
 /// How often the file is written if nothing but the time has changed.
 const INTERVAL: Duration = Duration::from_secs(15);
 
 /// Counts events, and writes the file.
 pub(super) struct Metrics {
-    file: Option<Destination>,
+    file: Option<Output>,
     last_answer: Arc<AtomicU64>,
     refused: u64,
     /// What was written last, and when.
@@ -28,7 +27,7 @@ pub(super) struct Metrics {
 
 impl Metrics {
     pub(super) fn new(path: Option<&Path>, last_answer: Arc<AtomicU64>) -> Result<Self, Failure> {
-        let file = path.map(|path| Destination::new(path, OsStr::new("-"))).transpose()?;
+        let file = path.map(|path| Output::new(path, Generated::Metrics)).transpose()?;
         Ok(Self { file, last_answer, refused: 0, written: None, has_failed: false })
     }
 
@@ -38,7 +37,7 @@ impl Metrics {
 
     /// Writes the file if a value has changed, or after a while.
     pub(super) fn update(&mut self, guard: &Guard) {
-        let Some(file) = &mut self.file else { return };
+        let Some(file) = &self.file else { return };
         let list = guard.list();
         let is_isolated = list.is_some_and(|list| !list.has_company());
         let alive = |list: &OwnList| list.members.alive().count();

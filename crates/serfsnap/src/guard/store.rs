@@ -1,24 +1,26 @@
 //! The file in which the guard records the members.
 
+use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use cluster_guard::Record;
-use snapshot_engine::{Document, DocumentReader, Identity, Mode, Policy};
+use snapshot_engine::{Document, DocumentReader, Identity, Mode, Policy, Report};
 use snapshot_format::UnixMillis;
-use snapshot_io::Exclusive;
+use snapshot_io::{OsStorage, Storage};
 
 use super::api::Itself;
 use crate::failure::{self, Failure};
 use crate::output::escape::shown_path;
 use crate::output::stdio::complain;
-use crate::read::holders::warn_if_unlocked;
-use crate::read::input::{refuse_to_write, why_not_open};
+use crate::read::input::why_not_open;
 use crate::read::reading::random_seed;
+use crate::write::AgentFile;
 
 /// The file, locked as long as the guard runs.
 pub(super) struct Store {
-    file: Exclusive,
+    /// `None` in a dry run, which changes nothing.
+    file: Option<AgentFile>,
     path: PathBuf,
     /// Whether the file was missing at the start, and has not been saved since.
     is_new: bool,
@@ -30,19 +32,14 @@ pub(super) struct Store {
 }
 
 impl Store {
-    pub(super) fn open(path: &Path) -> Result<Self, Failure> {
-        refuse_to_write(path)?;
-        let file = Exclusive::lock(path).map_err(|error| failure::of_open(path, &error))?;
-        warn_if_unlocked(path, &file);
-        let (is_new, read) = match file.read(reader()) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => (true, reader().finish(None)),
-            Err(error) => return Err(Failure::told(why_not_open(path.as_os_str(), &error))),
-            Ok(read) => (false, read),
-        };
-        let (document, report) = read;
-        if !is_new && !report.is_snapshot() {
-            return Err(failure::no_snapshot(path.as_os_str()));
-        }
+    pub(super) fn open(path: &Path, dry_run: bool) -> Result<Self, Failure> {
+        // A file of an agent is refused before a lock file is created beside it.
+        AgentFile::check(path)?;
+        refuse_others(path)?;
+        let file = (!dry_run).then(|| AgentFile::lock_record(path)).transpose()?;
+        let found = read(path)?;
+        let is_new = found.is_none();
+        let (document, report) = found.unwrap_or_else(|| reader().finish(None));
         if report.findings_total > 0 {
             let shown = shown_path(path.as_os_str());
             complain(&format_args!("{shown}: damaged; continues with what can be recovered"));
@@ -59,8 +56,9 @@ impl Store {
 
     /// Refuses to write to the snapshot of the agent.
     pub(super) fn refuse_agents_file(&self, itself: &Itself) -> Result<(), Failure> {
-        if !itself.owns(self.file.path()) {
-            return Ok(());
+        if !OsStorage.resolve(&self.path).is_ok_and(|path| itself.owns(&path)) {
+            // The agent may have created the file while the guard waited for it.
+            return if self.is_new { refuse_others(&self.path) } else { Ok(()) };
         }
         let path = shown_path(self.path.as_os_str());
         Err(Failure::told(format!(
@@ -81,12 +79,13 @@ impl Store {
 
     /// Replaces the file. After an error, [`maintain`](Self::maintain) repeats it.
     pub(super) fn save(&mut self, record: &Record) {
-        self.renew_lock();
+        let Some(file) = &mut self.file else { return };
+        file.renew_lock();
         self.is_new = false;
         let document = self.document.take().unwrap_or_else(|| reader().finish(None).0);
         let identity = Identity::new(None, record.own()).unwrap_or_default();
         let document = record.write_to(document).with_identity(identity);
-        let why = self.file.replace(&document).err().map(|error| error.to_string());
+        let why = file.replace_record(&document).err().map(|error| error.to_string());
         self.document = Some(document);
         let why = why.unwrap_or_default();
         if why != self.complaint && !why.is_empty() {
@@ -98,32 +97,42 @@ impl Store {
 
     /// Keeps the lock, and writes the record if that failed the last time or the file has disappeared.
     pub(super) fn maintain(&mut self, record: &Record) {
-        let is_lost = !self.is_new && !self.file.path().exists();
+        let is_lost = !self.is_new && !self.path.exists();
         if is_lost || !self.complaint.is_empty() {
             self.save(record);
         }
-        self.renew_lock();
-    }
-
-    /// Takes a lost lock again, and warns once if that fails.
-    fn renew_lock(&mut self) {
-        let was_locked = self.file.is_locked();
-        self.file.renew_lock();
-        if was_locked {
-            warn_if_unlocked(&self.path, &self.file);
+        if let Some(file) = &mut self.file {
+            file.renew_lock();
         }
     }
 
     /// Keeps the file under another name, and begins a new one.
     pub(super) fn set_aside(&mut self) {
+        let Some(file) = &self.file else { return };
         let path = shown_path(self.path.as_os_str());
-        match self.file.back_up(".other-cluster") {
+        match file.keep_as(".other-cluster") {
             Ok(kept) => {
                 complain(&format_args!("{path}: kept as {}", shown_path(kept.as_os_str())));
             }
             Err(error) => complain(&format_args!("{path}: cannot be kept: {error}")),
         }
         self.document = None;
+    }
+}
+
+/// Refuses a file that is not the record of a guard.
+fn refuse_others(path: &Path) -> Result<(), Failure> {
+    let (document, _) = read(path)?.unwrap_or_else(|| reader().finish(None));
+    AgentFile::check_record(path, &document)
+}
+
+/// Reads the file, if it exists.
+fn read(path: &Path) -> Result<Option<(Document, Report)>, Failure> {
+    match File::open(path).and_then(|file| snapshot_io::read_document(file, reader())) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(Failure::told(why_not_open(path.as_os_str(), &error))),
+        Ok((_, report)) if !report.is_snapshot() => Err(failure::no_snapshot(path.as_os_str())),
+        Ok(found) => Ok(Some(found)),
     }
 }
 

@@ -1,21 +1,14 @@
 //! Writes OUT, or replaces it with `--yes`.
 
-use std::ffi::{OsStr, OsString};
-use std::fs;
+use std::ffi::OsString;
 use std::path::Path;
 
-use snapshot_engine::{Document, Mode, Replay};
-use snapshot_io::Exclusive;
+use snapshot_engine::Document;
 
-use crate::edit::rewrite::replace;
-use crate::failure::{self, Failure};
+use crate::failure::Failure;
 use crate::import::args::Args;
 use crate::output::escape::shown_path;
-use crate::read::holders;
-use crate::read::input::{self, Input};
-use crate::read::reading::{for_each_block, random_seed};
-use crate::read::rules::{Reader, policy};
-use crate::system::files::Identity;
+use crate::write::{AgentFile, is_same, refuse_if_open};
 
 /// What happened to OUT.
 #[derive(Debug)]
@@ -35,63 +28,31 @@ pub(super) fn refuse(out: &Path, args: &Args) -> Result<(), Failure> {
             "OUT cannot be standard output, because it is synced to disk; for a file named `-`, write ./-",
         ));
     }
-    let identity = |path: &OsStr| Identity::at(path).map(|(identity, _)| identity).ok();
-    if file != "-" && identity(file).is_some_and(|file| identity(out.as_os_str()) == Some(file)) {
+    if file != "-" && is_same(Path::new(file), out) {
         let out = shown_path(out.as_os_str());
         return Err(Failure::told(format!(
             "{out}: this is FILE itself, which an import does not change; name another file"
         )));
     }
-    input::refuse_to_write(out)?;
+    AgentFile::check(out)?;
     // Events that the agent records after an early import would be missing, and be handled twice after a start.
     if file != "-" && !args.assume_stopped {
-        holders::refuse_if_open(Path::new(file))?;
+        refuse_if_open(Path::new(file))?;
     }
     Ok(())
 }
 
 /// Writes OUT. Replaces a snapshot only with `--yes`, and any other file never.
 pub(super) fn write(out: &Path, args: &Args, document: &Document) -> Result<Written, Failure> {
-    let existing = alive_in(out)?;
-    if let (Some(alive), false) = (existing, args.yes) {
+    if let (Some(alive), false) = (AgentFile::alive_in(out)?, args.yes) {
         return Ok(Written::Kept(alive));
-    }
-    if !args.assume_stopped {
-        holders::refuse_if_open(out)?;
     }
     // After an import by root, the agent must still be able to open the file.
     let model = if args.file == "-" { out } else { Path::new(&args.file) };
-    let exclusive = Exclusive::lock_like(out, model);
-    let exclusive = exclusive.map_err(|error| failure::of_open(out, &error))?;
-    holders::warn_if_unlocked(out, &exclusive);
+    let file = AgentFile::lock(out, model, args.assume_stopped)?;
     // Another recorder may have created it before the lock was taken.
-    if let Some(alive) = alive_in(out)? {
-        if !args.yes {
-            return Ok(Written::Kept(alive));
-        }
-        return replace(&exclusive, out, document).map(Written::Replaced);
+    if let (Some(alive), false) = (AgentFile::alive_in(out)?, args.yes) {
+        return Ok(Written::Kept(alive));
     }
-    exclusive.replace(document).map_err(|error| {
-        let out = shown_path(out.as_os_str());
-        Failure::told(format!("{out}: cannot be written: {error}"))
-    })?;
-    Ok(Written::Created)
-}
-
-/// Returns the number of alive nodes in an existing snapshot, or `None` if there is no file.
-fn alive_in(out: &Path) -> Result<Option<usize>, Failure> {
-    if !fs::exists(out).unwrap_or(true) {
-        return Ok(None);
-    }
-    let mut input = Input::open(out.as_os_str(), Reader::Ours)?;
-    let mut replay = Replay::new(Mode::Hardened, &policy(false), random_seed());
-    let decoder = for_each_block(&mut input, |block| {
-        replay.block(block);
-        Ok(())
-    })?;
-    let (state, report) = replay.finish(decoder.torn());
-    if !report.is_snapshot() {
-        return Err(failure::no_snapshot(out.as_os_str()));
-    }
-    Ok(Some(state.len()))
+    Ok(file.replace(document)?.map_or(Written::Created, |backup| Written::Replaced(backup.into())))
 }

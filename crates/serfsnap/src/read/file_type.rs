@@ -110,7 +110,7 @@ fn is_bzip2(head: &[u8]) -> bool {
 }
 
 /// Checks the magic number, which follows 16 bytes of header in the byte order of the machine.
-fn is_bolt(head: &[u8]) -> bool {
+pub(crate) fn is_bolt(head: &[u8]) -> bool {
     let magic = 0xed0c_daed_u32;
     head.get(16..20).is_some_and(|at| at == magic.to_le_bytes() || at == magic.to_be_bytes())
 }

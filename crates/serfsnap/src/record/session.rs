@@ -13,7 +13,6 @@ use snapshot_io::{Health, Options, Recovery, Snapshotter};
 use crate::failure::{self, Failure, Outcome};
 use crate::output::escape::{count, names, shown, shown_path};
 use crate::output::stdio::complain;
-use crate::read::holders;
 use crate::read::text::members::{MemberList, MemberLists, Next};
 use crate::read::text::stdin::Stdin;
 use crate::read::text::stream::{Piece, Stream};
@@ -23,6 +22,7 @@ use crate::record::events::objects::{Found, Objects};
 use crate::record::member::Recorder;
 use crate::record::roster::{self, Missing};
 use crate::record::rpc::Log;
+use crate::write::AgentFile;
 
 /// The maximum length of an event in bytes: enough for some ten thousand members.
 const MAX_LINE: usize = 4 * 1024 * 1024;
@@ -43,8 +43,8 @@ pub(crate) struct Session {
 }
 
 impl Session {
-    pub(crate) fn open(path: &Path, policy: Policy) -> Result<Self, Failure> {
-        let log = open(path, &policy)?;
+    pub(crate) fn open(path: &Path, policy: Policy, assume_stopped: bool) -> Result<Self, Failure> {
+        let log = open(path, &policy, assume_stopped)?;
         Ok(Self {
             path: path.to_owned(),
             policy,
@@ -185,7 +185,8 @@ impl Log for Session {
         // Any handle that remains would keep the file locked.
         let log = std::mem::replace(&mut self.log, Snapshotter::disabled());
         close(&self.path, log)?;
-        self.log = open(&self.path, &self.policy)?;
+        // The check for a running agent was made at the start.
+        self.log = open(&self.path, &self.policy, true)?;
         Ok(())
     }
 }
@@ -208,11 +209,11 @@ fn close(path: &Path, log: Snapshotter) -> Result<(), Failure> {
     })
 }
 
-fn open(path: &Path, policy: &Policy) -> Result<Snapshotter, Failure> {
+fn open(path: &Path, policy: &Policy, assume_stopped: bool) -> Result<Snapshotter, Failure> {
     let shown = shown_path(path.as_os_str());
     let had_problem = AtomicBool::new(false);
     let report_health = move |health: Health| {
-        // Good health is reported only after a problem. A missing lock is reported below, and lasts.
+        // Good health is reported only after a problem. A missing lock is reported at the start, and lasts.
         let is_good =
             health.stale.is_none() && health.warnings().all(|warning| warning == Warning::Unlocked);
         if had_problem.swap(!is_good, Ordering::Relaxed) || !is_good {
@@ -220,14 +221,11 @@ fn open(path: &Path, policy: &Policy) -> Result<Snapshotter, Failure> {
         }
     };
     let options = Options::new().policy(policy.clone()).on_health(report_health);
-    let (log, recovery) = options.open(path).map_err(|error| failure::of_open(path, &error))?;
+    let (log, recovery) = AgentFile::continue_log(path, options, assume_stopped)?;
     report_recovery(path, &recovery);
     let shown = shown_path(path.as_os_str());
-    for warning in log.health().warnings() {
-        match warning {
-            Warning::Unlocked => holders::warn_unlocked(path),
-            warning => complain(&format_args!("{shown}: {warning}")),
-        }
+    for warning in log.health().warnings().filter(|warning| *warning != Warning::Unlocked) {
+        complain(&format_args!("{shown}: {warning}"));
     }
     Ok(log)
 }

@@ -1,4 +1,5 @@
 use std::fmt::Write as _;
+use std::fs;
 
 use clap::Parser;
 
@@ -159,10 +160,10 @@ fn only_html_pages_are_replaced() {
     let path = directory.path().join("out");
     let check = |text: &str| {
         fs::write(&path, text).unwrap();
-        refuse_to_replace(path.as_os_str()).is_ok()
+        Output::new(&path, Generated::Report).is_ok()
     };
-    assert!(refuse_to_replace(path.as_os_str()).is_ok(), "nothing is there");
+    assert!(Output::new(&path, Generated::Report).is_ok(), "nothing is there");
     assert!(check("") && check("<!DOCTYPE html>\n<p>"));
     assert!(!check("alive: a 10.0.0.1:1\n") && !check("<p>notes"));
-    assert!(refuse_to_replace(directory.path().as_os_str()).is_err(), "a directory");
+    assert!(Output::new(directory.path(), Generated::Report).is_err(), "a directory");
 }

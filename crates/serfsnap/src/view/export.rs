@@ -15,7 +15,6 @@ use crate::diagnosis::outlook::Outlook;
 use crate::diagnosis::owner::Shared;
 use crate::diagnosis::peers::{Dialling, host_and_port};
 use crate::failure::Outcome;
-use crate::output::destination::Destination;
 use crate::output::escape::shown;
 use crate::output::json;
 use crate::read::input::Input;
@@ -24,6 +23,7 @@ use crate::read::rules::Rules;
 use crate::read::subject::Subject;
 use crate::state::content::sorted;
 use crate::state::node_status::NodeStatus;
+use crate::write::{Generated, Output};
 
 /// Write the nodes of a snapshot for other programs.
 ///
@@ -36,6 +36,7 @@ use crate::state::node_status::NodeStatus;
 /// In CSV, control characters in `name` are escaped. If `name` then differs from the real name, `name_hex` has the real
 /// bytes in hexadecimal.
 /// OUT is replaced in one step, so other programs never read an incomplete file.
+/// A file of an agent is refused as OUT. Any other file that is not an export is kept as OUT.bak-TIME.
 #[derive(clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Args {
@@ -76,7 +77,8 @@ Exit codes: 0 written, 2 if FILE cannot be read or OUT cannot be written.";
 
 pub(crate) fn run(args: &Args) -> Outcome {
     let subject = Subject::new(&args.file);
-    let mut destination = Destination::new(&args.output, subject.path())?;
+    let destination = Output::new(&args.output, Generated::Export)?;
+    destination.refuse_input(subject.path)?;
     let mut input = Input::open(subject.path(), args.rules.reader)?;
     let reading = Reading::new(&mut input, args.rules)?;
     let outlook = Outlook::new(subject, &Shared::default(), args.rules, &reading);

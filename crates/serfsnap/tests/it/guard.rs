@@ -15,10 +15,10 @@ use crate::common::{KillOnDrop, assert_code, inspect, nodes, serfsnap, stderr, w
 
 /// The ids of the agent and of the other node.
 const OWN: &str = "11111111";
-const OTHER: &str = "22222222";
+pub(crate) const OTHER: &str = "22222222";
 
 /// A server that answers the requests to an agent, and records them.
-struct Agent {
+pub(crate) struct Agent {
     addr: SocketAddr,
     requests: Arc<Mutex<Vec<String>>>,
 }
@@ -60,7 +60,7 @@ impl Agent {
     }
 
     /// Runs a guard that ends when no node is missing.
-    fn guard(&self, state: &Path, options: &[&str]) -> Output {
+    pub(crate) fn guard(&self, state: &Path, options: &[&str]) -> Output {
         let mut command = serfsnap();
         command.args(["guard", "--once", "--consul", &self.addr.to_string()]).args(options);
         command.arg("--state").arg(state).output().unwrap()
@@ -115,7 +115,7 @@ fn answer(id: &'static str) -> impl Fn(SocketAddr) -> Vec<u8> {
 }
 
 /// Starts an agent that lists `s2` as failed until it has joined it. The server at the address of `s2` has this id.
-fn agent_with_missing_node(id: &'static str) -> Agent {
+pub(crate) fn agent_with_missing_node(id: &'static str) -> Agent {
     let other = crate::common::gossip_agent::start_with(answer(id));
     let has_joined = Mutex::new(false);
     Agent::start(move |request| {

@@ -17,6 +17,7 @@ mod import;
 mod kills;
 mod large_inputs;
 mod members;
+mod overwriting;
 mod poisoned_clocks;
 mod probe;
 mod prom;

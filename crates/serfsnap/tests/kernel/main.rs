@@ -18,3 +18,4 @@ mod faults;
 mod foreign_writes;
 mod permissions;
 mod power_cuts;
+mod replacing;

@@ -63,7 +63,7 @@ impl StorageFile for OsFile {
         self.waiting = 0;
         // `sync_data` is not enough: the mode and owner of a new file must be durable, too. It would not be faster,
         // since every append changes the length.
-        self.file.sync_all()
+        system::sync(&self.file)
     }
 
     fn size(&self) -> io::Result<u64> {

@@ -2,6 +2,8 @@
 //!
 //! The module `system` has the rest: there is one file for each kind of system, with the same functions.
 
+#[cfg(unix)]
+mod attributes;
 mod file;
 mod lock;
 #[cfg_attr(unix, path = "unix.rs")]

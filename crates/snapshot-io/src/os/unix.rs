@@ -7,6 +7,7 @@ use std::os::unix::fs::{
 };
 use std::path::{Path, PathBuf};
 
+use super::attributes;
 use crate::storage::not_regular;
 
 /// The error for a path with too many links.
@@ -74,7 +75,7 @@ pub(super) fn open_regular(path: &Path, options: &mut OpenOptions) -> io::Result
     if kind.is_file() { opened } else { Err(not_regular(noun(kind))) }
 }
 
-/// Creates a file with the owner and mode of `like`, or with `mode` if there is no such file.
+/// Creates a file with the owner, mode and attributes of `like`, or with `mode` if there is no such file.
 pub(super) fn create_like(
     path: &Path,
     options: &mut OpenOptions,
@@ -88,7 +89,10 @@ pub(super) fn create_like(
         return options.mode(mode).open(path);
     };
     let file = options.mode(PRIVATE).open(path)?;
-    if let Err(error) = take_after(&file, &model) {
+    // The labels of a file in another directory may be wrong for this one.
+    let copied =
+        if path.parent() == like.parent() { attributes::copy(like, &file) } else { Ok(()) };
+    if let Err(error) = copied.and_then(|()| take_after(&file, like, &model)) {
         // This may fail: the next rewrite removes leftovers, too.
         let _ = fs::remove_file(path);
         return Err(error);
@@ -96,10 +100,29 @@ pub(super) fn create_like(
     Ok(file)
 }
 
+/// Makes the contents and the metadata of a file durable.
+pub(super) fn sync(file: &File) -> io::Result<()> {
+    let synced = file.sync_all();
+    // There, std calls `F_FULLFSYNC`, which SMB, FUSE and other file systems refuse.
+    if cfg!(target_vendor = "apple") { or_fsync(synced, file) } else { synced }
+}
+
+/// Calls `fsync` if a full sync is not supported. Other errors stay, because a second sync could hide lost data.
+pub(super) fn or_fsync(full_sync: io::Result<()>, file: &File) -> io::Result<()> {
+    const REFUSED: [i32; 5] =
+        [libc::EINVAL, libc::ENOSYS, libc::ENOTSUP, libc::ENOTTY, libc::EOPNOTSUPP];
+    match full_sync {
+        Err(error) if is_any_of(&error, &REFUSED) => {
+            Ok(rustix::io::retry_on_intr(|| rustix::fs::fsync(file))?)
+        }
+        result => result,
+    }
+}
+
 /// Makes the names in a directory durable.
 pub(super) fn sync_dir(dir: &Path) -> io::Result<()> {
     let dir = OpenOptions::new().read(true).custom_flags(libc::O_DIRECTORY).open(dir)?;
-    match dir.sync_all() {
+    match sync(&dir) {
         // Some network file systems do not support this call. The log there must not stay stale forever.
         Err(error) if is_any_of(&error, &[libc::EINVAL, libc::ENOTSUP, libc::EOPNOTSUPP]) => Ok(()),
         result => result,
@@ -119,11 +142,14 @@ pub(super) fn start_writing(file: &File, len: u64) {
     let _ = (file, len);
 }
 
-/// Sets group, mode and owner in this order. The mode must not give access to the wrong group, and once the file has
-/// another owner, changing its mode may need a privilege.
-fn take_after(file: &File, model: &Metadata) -> io::Result<()> {
+/// Sets group, access list, mode and owner in this order. The mode must not give access to the wrong group, and once the
+/// file has another owner, changing its mode may need a privilege.
+fn take_after(file: &File, like: &Path, model: &Metadata) -> io::Result<()> {
     let mut mode = model.mode() & 0o666;
-    if !kept(fchown(file, None, Some(model.gid())))? {
+    let has_group = kept(fchown(file, None, Some(model.gid())))?;
+    let of_group = if has_group { 0o7 } else { (mode & 0o006) as u8 };
+    // With an access list, the middle bits of the mode limit its entries. Without the list, the group would get them.
+    if !attributes::copy_access_list(like, file, of_group)?.unwrap_or(has_group) {
         mode = (mode & 0o606) | ((mode & 0o006) << 3);
     }
     kept(file.set_permissions(fs::Permissions::from_mode(mode)))?;
@@ -133,13 +159,14 @@ fn take_after(file: &File, model: &Metadata) -> io::Result<()> {
 
 /// Returns `false` if the process lacks the permission or the file system the support. Neither is a reason to work
 /// without a log.
-fn kept(result: io::Result<()>) -> io::Result<bool> {
+pub(super) fn kept(result: io::Result<()>) -> io::Result<bool> {
     match result {
         Ok(()) => Ok(true),
+        Err(error) if error.kind() == io::ErrorKind::Unsupported => Ok(false),
         Err(error)
             if is_any_of(
                 &error,
-                &[libc::EPERM, libc::EINVAL, libc::ENOSYS, libc::ENOTSUP, libc::EOPNOTSUPP],
+                &[libc::EACCES, libc::EPERM, libc::EINVAL, libc::ENOTSUP, libc::EOPNOTSUPP],
             ) =>
         {
             Ok(false)

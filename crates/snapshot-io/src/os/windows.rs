@@ -95,6 +95,11 @@ pub(super) fn create_like(
     options.create_new(true).open(path)
 }
 
+/// Makes the contents and the metadata of a file durable.
+pub(super) fn sync(file: &File) -> io::Result<()> {
+    file.sync_all()
+}
+
 /// Makes the names in a directory durable.
 pub(super) fn sync_dir(dir: &Path) -> io::Result<()> {
     /// `ERROR_INVALID_FUNCTION`, `ERROR_ACCESS_DENIED`, `ERROR_INVALID_HANDLE`, `ERROR_NOT_SUPPORTED` and

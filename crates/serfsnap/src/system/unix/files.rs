@@ -4,8 +4,11 @@ pub(crate) use std::fs::canonicalize;
 
 use std::fs::{self, File, Metadata};
 use std::io;
+use std::os::fd::AsFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
+
+use crate::output::escape::shown_path;
 
 /// The device and inode of a file. Two paths with the same ones lead to the same file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,9 +35,25 @@ pub(crate) fn is_missing(error: &io::Error) -> bool {
     error.kind() == io::ErrorKind::NotFound
 }
 
-/// Returns whether this is the name of a device without a file. Here every device has one.
-pub(crate) const fn is_device(_path: &Path) -> bool {
-    false
+/// Returns whether this is the name of a descriptor of this process, which may lead to a regular file.
+pub(crate) fn is_device(path: &Path) -> bool {
+    ["/dev/stdout", "/dev/stderr"].iter().any(|name| path == Path::new(name))
+        || ["/dev/fd", "/proc/self/fd"].iter().any(|name| path.parent() == Some(Path::new(name)))
+}
+
+/// Returns whether the path leads to what standard output writes to.
+pub(crate) fn is_stdout(path: &Path) -> bool {
+    let out = io::stdout().as_fd().try_clone_to_owned().and_then(|out| File::from(out).metadata());
+    out.is_ok_and(|out| Identity::at(path).is_ok_and(|(there, _)| there == Identity::of(&out)))
+}
+
+/// Names the owner, the group and the extended attributes of a file, as far as they can be read.
+pub(crate) fn rights(path: &Path) -> Vec<String> {
+    let Ok(file) = fs::metadata(path) else { return Vec::new() };
+    let mut rights = vec![format!("owner {}", file.uid()), format!("group {}", file.gid())];
+    let names = xattr::list(path).into_iter().flatten();
+    rights.extend(names.map(|name| format!("attribute {}", shown_path(&name))));
+    rights
 }
 
 /// Completes the sentence "permission denied", with what to do next.

@@ -1,143 +1,148 @@
-//! Finds processes that have a file open, in `/proc`.
+//! Finds processes that have a file open.
+//!
+//! `/proc` names them, but only root on the host sees all processes. Otherwise a lease shows whether there is a writer.
 
-use std::fs::{self, Metadata};
+#[cfg_attr(target_os = "linux", path = "lease.rs")]
+#[cfg_attr(not(target_os = "linux"), path = "no_lease.rs")]
+mod lease;
+
+use std::fs::{self, File, Metadata};
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
-use std::process;
 
+use rustix::fs::OFlags;
+
+use super::files::Identity;
 use crate::output::escape::shown;
 
 const PROC: &str = "/proc";
+/// The PID namespace that contains all others. Linux gives it a fixed number.
+const HOST_NAMESPACE: &str = "pid:[4026531836]";
 
 /// Describes the other processes that have the file open, or says why they cannot be found.
 ///
-/// It does not find agents in another PID namespace or on other machines that share the file system.
-pub(crate) fn find(_path: &Path, file: &Metadata) -> Result<Vec<String>, String> {
-    let holders = search(Path::new(PROC), file, rustix::process::geteuid().as_raw());
-    let holders =
-        holders.map_err(|why| format!("{why}; run this as root or as user {}", file.uid()))?;
-    Ok(holders.iter().map(Holder::shown).collect())
+/// With `only_logs`, processes are left out that are known not to append to it, as agents do.
+pub(crate) fn find(path: &Path, only_logs: bool) -> Result<Vec<String>, String> {
+    let file = File::open(path).map_err(|error| error.to_string())?;
+    let metadata = file.metadata().map_err(|error| error.to_string())?;
+    let mut holders = Vec::new();
+    let searched = search(Path::new(PROC), &metadata, &mut holders);
+    let sees_writer =
+        holders.iter().any(|held| held.flags.intersects(OFlags::WRONLY | OFlags::RDWR));
+    holders.retain(|held| !only_logs || held.flags.contains(OFlags::APPEND));
+    if !holders.is_empty() {
+        return Ok(holders.into_iter().map(|held| held.name).collect());
+    }
+    if lease::is_remote(&file) {
+        return Err("other machines share its file system; use a local copy".to_owned());
+    }
+    let Err(gap) = searched else { return Ok(Vec::new()) };
+    let (user, owner) = (rustix::process::geteuid().as_raw(), metadata.uid());
+    match lease::has_writer(&file) {
+        Ok(true) if !sees_writer => Ok(vec!["a process of another container or user".to_owned()]),
+        Ok(_) => Ok(Vec::new()),
+        Err(_) if user != 0 && user != owner => Err(format!(
+            "this user is neither root nor the owner of the file; run this as root or as user {owner}"
+        )),
+        Err(error) => Err(format!(
+            "{gap}, and the file cannot be leased ({error}); run this as root on a Linux host"
+        )),
+    }
 }
 
 /// A process that has the file open.
 #[derive(Debug)]
 struct Holder {
-    pid: u32,
-    program: String,
+    name: String,
+    /// The flags of all its descriptors for the file.
+    flags: OFlags,
 }
 
-impl Holder {
-    fn new(proc: &Path, pid: u32) -> Self {
-        let program = fs::read(proc.join(pid.to_string()).join("comm")).unwrap_or_default();
-        Self { pid, program: shown(program.trim_ascii_end()) }
-    }
-
-    fn shown(&self) -> String {
-        format!("process {} ({})", self.pid, self.program)
-    }
-}
-
-/// Returns the other processes that have the file open, or why they cannot be found.
-fn search(proc: &Path, file: &Metadata, user: u32) -> Result<Vec<Holder>, String> {
-    if user != 0 && user != file.uid() {
-        return Err("this user is neither root nor the owner of the file".to_owned());
-    }
+/// Collects the other processes that have the file open. An error says why there may be more.
+fn search(proc: &Path, file: &Metadata, holders: &mut Vec<Holder>) -> Result<(), String> {
     let cannot = |error: io::Error| format!("{} cannot be read: {error}", proc.display());
-    let mut holders = Vec::new();
+    let link = |name| fs::read_link(proc.join(name)).unwrap_or_default();
+    let own = link("self");
+    let mut gap = (link("self/ns/pid") != Path::new(HOST_NAMESPACE) || !proc.join("1").exists())
+        .then(|| format!("{} does not show all processes", proc.display()));
     for entry in fs::read_dir(proc).map_err(cannot)? {
-        let name = entry.map_err(cannot)?.file_name();
-        let Some(pid) = name.to_str().and_then(|name| name.parse().ok()) else { continue };
-        if pid == process::id() {
-            continue;
-        }
-        match has_open(&proc.join(&name), file) {
-            Ok(true) => holders.push(Holder::new(proc, pid)),
-            Err(error)
-                if error.kind() == io::ErrorKind::PermissionDenied
-                    && may_be_owner(proc, pid, file, user) =>
-            {
-                let holder = Holder::new(proc, pid).shown();
-                return Err(format!("the open files of {holder} cannot be listed"));
+        let entry = entry.map_err(cannot)?.file_name();
+        let pid = entry.to_str().and_then(|name| name.parse::<u32>().ok());
+        let Some(pid) = pid.filter(|_| own != entry) else { continue };
+        let process = proc.join(entry);
+        let name = || {
+            let program = fs::read(process.join("comm")).unwrap_or_default();
+            format!("process {pid} ({})", shown(program.trim_ascii_end()))
+        };
+        match open_flags(&process, file) {
+            Ok(Some(flags)) => holders.push(Holder { name: name(), flags }),
+            Err(_) if gap.is_none() && process.exists() => {
+                gap = Some(format!("the open files of {} cannot be listed", name()));
             }
-            // The process has ended, or it belongs to another user.
-            Ok(false) | Err(_) => {}
+            Ok(None) | Err(_) => {}
         }
     }
-    Ok(holders)
+    gap.map_or(Ok(()), Err)
 }
 
-fn has_open(process: &Path, file: &Metadata) -> io::Result<bool> {
+/// Returns how a process has opened the file, or `None` if it has not.
+fn open_flags(process: &Path, file: &Metadata) -> io::Result<Option<OFlags>> {
+    let mut all = None;
     for entry in fs::read_dir(process.join("fd"))? {
+        let entry = entry?;
         // The link leads to the open file even if its path was removed.
-        let Ok(open) = fs::metadata(entry?.path()) else { continue };
-        if (open.dev(), open.ino()) == (file.dev(), file.ino()) {
-            return Ok(true);
+        match fs::metadata(entry.path()) {
+            Ok(open) if Identity::of(&open) == Identity::of(file) => {}
+            // Without `CAP_SYS_PTRACE`, root can list the links but not read them.
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+                fs::read_link(entry.path())?;
+                continue;
+            }
+            _ => continue,
         }
+        let info = fs::read_to_string(process.join("fdinfo").join(entry.file_name()));
+        let flags = info.ok().and_then(|info| {
+            let octal = info.lines().find_map(|line| line.strip_prefix("flags:"))?;
+            u32::from_str_radix(octal.trim(), 8).ok()
+        });
+        let flags = flags.map_or(OFlags::all(), OFlags::from_bits_retain);
+        *all.get_or_insert(flags) |= flags;
     }
-    Ok(false)
-}
-
-/// Returns whether a process whose files cannot be listed may be the agent.
-///
-/// Agents run as the owner of the file or as root. Processes of root count only if this process is root, too.
-fn may_be_owner(proc: &Path, pid: u32, file: &Metadata, user: u32) -> bool {
-    let status = fs::read_to_string(proc.join(pid.to_string()).join("status")).unwrap_or_default();
-    // A process that has ended has no files, but its entry stays until its parent has read how it ended.
-    if status.lines().any(|line| line.starts_with("State:\tZ") || line.starts_with("State:\tX")) {
-        return false;
-    }
-    let uids = status.lines().find_map(|line| line.strip_prefix("Uid:")).unwrap_or_default();
-    let mut uids = uids.split_whitespace().filter_map(|uid| uid.parse::<u32>().ok());
-    uids.any(|uid| uid == file.uid() || (uid == 0 && user == 0))
+    Ok(all)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::symlink;
+
     use super::*;
-    use std::fs::File;
 
     #[test]
-    fn a_missing_proc_is_an_error() {
+    fn only_a_complete_proc_proves_that_a_file_is_closed() {
         let directory = tempfile::tempdir().unwrap();
-        let file = File::create(directory.path().join("snapshot")).unwrap().metadata().unwrap();
-        let missing = directory.path().join("proc");
-        assert!(search(&missing, &file, file.uid()).unwrap_err().contains("cannot be read"));
-    }
-
-    #[test]
-    fn other_users_cannot_check() {
-        let directory = tempfile::tempdir().unwrap();
-        let file = File::create(directory.path().join("snapshot")).unwrap().metadata().unwrap();
-        let why = search(Path::new(PROC), &file, file.uid() + 1).unwrap_err();
-        assert!(why.contains("neither root nor the owner"), "{why}");
-    }
-
-    #[test]
-    fn this_process_is_not_reported() {
-        let directory = tempfile::tempdir().unwrap();
-        let open = File::create(directory.path().join("snapshot")).unwrap();
-        let file = open.metadata().unwrap();
-        assert!(search(Path::new(PROC), &file, file.uid()).unwrap().is_empty());
-    }
-
-    #[test]
-    fn a_process_with_hidden_files_may_be_the_agent() {
-        let proc = tempfile::tempdir().unwrap();
-        let process = proc.path().join("4000000000");
-        fs::create_dir(&process).unwrap();
-        let file = File::create(process.join("status")).unwrap().metadata().unwrap();
-        let check_in_state = |state: &str, uids: &str, user, expect| {
-            let status = format!("Name:\tx\nState:\t{state}\nUid:\t{uids}\nGid:\t0\n");
-            fs::write(process.join("status"), status).unwrap();
-            let found = may_be_owner(proc.path(), 4_000_000_000, &file, user);
-            assert_eq!(found, expect, "{state} {uids} checked by {user}");
+        let (path, proc) = (directory.path().join("snapshot"), directory.path().join("proc"));
+        let file = File::create(&path).unwrap().metadata().unwrap();
+        let check = |count: usize, gap: &str| {
+            let mut holders = Vec::new();
+            let why = search(&proc, &file, &mut holders).err().unwrap_or_default();
+            assert!(why.contains(gap) && why.is_empty() == gap.is_empty(), "{why}");
+            assert_eq!(holders.len(), count);
         };
-        let check = |uids: &str, user, expect| check_in_state("S (sleeping)", uids, user, expect);
-        let owner = file.uid();
-        check(&format!("{0}\t{0}\t{0}\t{0}", owner + 7), owner + 1, false);
-        check(&format!("{}\t{owner}\t{owner}\t{owner}", owner + 7), owner, true);
-        check("0\t0\t0\t0", 0, true);
-        check_in_state("Z (zombie)", "0\t0\t0\t0", 0, false);
+        let create = |name| fs::create_dir_all(proc.join(name)).unwrap();
+        check(0, "cannot be read");
+        create("");
+        check(0, "does not show all processes");
+        ["1/fd", "7/fd", "7/ns"].into_iter().for_each(create);
+        symlink("7", proc.join("self")).unwrap();
+        check(0, "does not show all processes");
+        symlink(HOST_NAMESPACE, proc.join("7/ns/pid")).unwrap();
+        // This process is not reported.
+        symlink(&path, proc.join("7/fd/3")).unwrap();
+        check(0, "");
+        symlink(&path, proc.join("1/fd/3")).unwrap();
+        check(1, "");
+        create("8");
+        check(1, "the open files of process 8");
     }
 }

@@ -50,6 +50,16 @@ pub(crate) fn is_device(path: &Path) -> bool {
     ["NUL", "CON"].iter().any(|device| path.as_os_str().eq_ignore_ascii_case(device))
 }
 
+/// Returns whether the path leads to what standard output writes to. Here it has no name.
+pub(crate) const fn is_stdout(_path: &Path) -> bool {
+    false
+}
+
+/// Names the rights that a new file takes from the old one. Here it inherits those of its directory.
+pub(crate) const fn rights(_path: &Path) -> Vec<String> {
+    Vec::new()
+}
+
 /// Completes the sentence "permission denied", with what to do next.
 pub(crate) fn why_denied(_path: &Path) -> String {
     "; run this as the agent's user or as administrator".to_owned()

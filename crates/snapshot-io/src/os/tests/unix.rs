@@ -204,3 +204,20 @@ fn a_full_disk_is_reported() {
         Err(error) => println!("skipped: no /dev/full: {error}"),
     }
 }
+
+#[test]
+fn a_refused_full_sync_falls_back_to_fsync() {
+    let after = |code, file: &File| {
+        let synced = crate::os::system::or_fsync(Err(io::Error::from_raw_os_error(code)), file);
+        synced.err().and_then(|error| error.raw_os_error())
+    };
+    let file = tempfile::tempfile().unwrap();
+    for code in [libc::ENOTSUP, libc::ENOTTY, libc::EINVAL] {
+        assert_eq!(after(code, &file), None);
+    }
+    for code in [libc::EIO, libc::ENOSPC] {
+        assert_eq!(after(code, &file), Some(code));
+    }
+    let pipe = File::from(std::os::fd::OwnedFd::from(io::pipe().unwrap().1));
+    assert!(after(libc::ENOTTY, &pipe).is_some_and(|code| code != libc::ENOTTY), "fsync is called");
+}

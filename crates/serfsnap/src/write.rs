@@ -1,0 +1,20 @@
+//! The only module that changes files. Clippy refuses the calls for it everywhere else, see `clippy.toml`.
+//!
+//! - [`AgentFile`] replaces a file that an agent or a guard starts from.
+//! - [`Output`] writes what a command has generated, and never over a file of an agent.
+//!
+//! Both follow symbolic links, and keep the owner, mode, access list and extended attributes of the old file.
+#![cfg_attr(not(test), expect(clippy::disallowed_methods, reason = "this module makes the checks"))]
+
+mod agent_file;
+mod atomic;
+mod existing;
+mod generated;
+mod holders;
+mod output;
+
+pub(crate) use agent_file::AgentFile;
+pub(crate) use existing::is_same;
+pub(crate) use generated::Generated;
+pub(crate) use holders::refuse_if_open;
+pub(crate) use output::Output;

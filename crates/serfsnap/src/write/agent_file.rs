@@ -1,0 +1,161 @@
+//! Replaces a file that an agent or a guard starts from.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use snapshot_engine::{Document, Mode, Policy, Replay, Warning};
+use snapshot_io::{Exclusive, OpenError, Options, Recovery, Snapshotter};
+
+use super::existing::{Existing, Role};
+use super::{atomic, holders};
+use crate::failure::{self, Failure};
+use crate::output::escape::shown_path;
+use crate::output::stdio::complain;
+use crate::read::input::{self, Input};
+use crate::read::reading::random_seed;
+use crate::read::rules::Reader;
+
+/// A locked file that no running agent uses.
+pub(crate) struct AgentFile {
+    /// The path as it was given.
+    path: PathBuf,
+    lock: Exclusive,
+    assume_stopped: bool,
+}
+
+impl AgentFile {
+    /// Refuses a path at which no snapshot may be written. It reads only the beginning of the file.
+    pub(crate) fn check(path: &Path) -> Result<(), Failure> {
+        look_at(path).map(drop)
+    }
+
+    /// Returns the number of alive nodes, or `None` if there is no file. Refuses a file without records.
+    pub(crate) fn alive_in(path: &Path) -> Result<Option<usize>, Failure> {
+        if !path.try_exists().unwrap_or(true) {
+            return Ok(None);
+        }
+        let mut input = Input::open(path.as_os_str(), Reader::Ours)?;
+        let replay = Replay::new(Mode::Hardened, &Policy::default(), random_seed());
+        let read = snapshot_io::replay(&mut input, replay);
+        let (state, report) = read.map_err(|error| input.failure(&error))?;
+        if !report.is_snapshot() {
+            return Err(failure::no_snapshot(path.as_os_str()));
+        }
+        Ok(Some(state.len()))
+    }
+
+    /// Locks the file of a stopped agent. A missing file will get the owner and the rights of `model`.
+    pub(crate) fn lock(path: &Path, model: &Path, assume_stopped: bool) -> Result<Self, Failure> {
+        Self::check(path)?;
+        if !assume_stopped {
+            holders::refuse_if_open(path)?;
+        }
+        let lock = Exclusive::lock_like(path, model);
+        let lock = lock.map_err(|error| failure::of_open(path, &error))?;
+        if !lock.is_locked() {
+            warn_unlocked(path);
+        }
+        Ok(Self { path: path.to_owned(), lock, assume_stopped })
+    }
+
+    /// Opens the snapshot of a stopped agent to continue it.
+    pub(crate) fn continue_log(
+        path: &Path,
+        options: Options,
+        assume_stopped: bool,
+    ) -> Result<(Snapshotter, Recovery), Failure> {
+        Self::check(path)?;
+        // A text file is refused before a lock file is created beside it.
+        Self::alive_in(path)?;
+        if !assume_stopped {
+            holders::refuse_if_open(path)?;
+        }
+        let (log, recovery) = options.open(path).map_err(|error| failure::of_open(path, &error))?;
+        if log.health().warnings().any(|warning| warning == Warning::Unlocked) {
+            warn_unlocked(path);
+        }
+        Ok((log, recovery))
+    }
+
+    /// Replaces or creates the file. Returns the path of the backup, if there was a file.
+    pub(crate) fn replace(&self, document: &Document) -> Result<Option<PathBuf>, Failure> {
+        let path = self.lock.path();
+        let backup =
+            atomic::with_backup(&self.path, path, || self.lock.replace(document).map(drop))?;
+        // An agent that has started since the check writes to the old file, which is now the backup.
+        if let Some(backup) = backup.as_ref().filter(|_| !self.assume_stopped)
+            && let Ok(Some(holders)) = holders::appending(backup)
+        {
+            return Err(Failure::told(format!(
+                "{}: replaced, but {holders} opened the old file meanwhile and can undo the change; stop the agent, \
+                 and look at the file with `serfsnap inspect`; the old file is {}",
+                shown_path(self.path.as_os_str()),
+                shown_path(backup.as_os_str())
+            )));
+        }
+        Ok(backup)
+    }
+}
+
+/// The record of a guard: a snapshot that is replaced at every change, and that no agent may use.
+impl AgentFile {
+    /// Refuses a snapshot that belongs to an agent, running or stopped. `document` is what the file contains.
+    pub(crate) fn check_record(path: &Path, document: &Document) -> Result<(), Failure> {
+        let existing = look_at(path)?;
+        // A guard seals its file, and writes such a comment for each node.
+        let is_record = document.comments().any(|text| text.starts_with(b" member: "))
+            || document.state(true).is_empty() && existing.head.starts_with(b"#@format: ");
+        let why = if existing.by_place.is_some() {
+            "this is the snapshot of the agent itself, or of another agent or pool"
+        } else if existing.by_content.is_some() && !is_record {
+            "no guard has written this snapshot, so it may be that of an agent"
+        } else {
+            return holders::refuse_log(path, is_record);
+        };
+        Err(Failure::told(format!(
+            "{}: {why}; name a new file with --state, and this one with --seed-from to begin with its nodes",
+            shown_path(path.as_os_str())
+        )))
+    }
+
+    /// Locks a record that has passed [`check_record`](Self::check_record). Other programs may be reading it.
+    pub(crate) fn lock_record(path: &Path) -> Result<Self, Failure> {
+        Self::lock(path, path, true)
+    }
+
+    /// Replaces the record without a backup.
+    pub(crate) fn replace_record(&self, document: &Document) -> io::Result<()> {
+        self.lock.replace(document).map(drop)
+    }
+
+    /// Keeps the record under a second name with this suffix.
+    pub(crate) fn keep_as(&self, suffix: &str) -> Result<PathBuf, OpenError> {
+        self.lock.back_up(suffix)
+    }
+
+    /// Takes a lost lock again, and warns once if that fails.
+    pub(crate) fn renew_lock(&mut self) {
+        let was_locked = self.lock.is_locked();
+        self.lock.renew_lock();
+        if was_locked && !self.lock.is_locked() {
+            warn_unlocked(&self.path);
+        }
+    }
+}
+
+fn look_at(path: &Path) -> Result<Existing, Failure> {
+    input::refuse_to_write(path)?;
+    let existing = Existing::at(path)?;
+    match existing.role() {
+        None | Some(Role::Snapshot) => Ok(existing),
+        Some(role) => Err(role.refusal(path)),
+    }
+}
+
+fn warn_unlocked(path: &Path) {
+    let path = shown_path(path.as_os_str());
+    complain(&format_args!(
+        "{path}: the path cannot be locked, so a second recorder would not be noticed; check whether this user may \
+         create and read {path}.lock"
+    ));
+}
