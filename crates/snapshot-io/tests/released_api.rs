@@ -393,6 +393,14 @@ impl StorageFile for FullFile {
     fn modified(&self) -> io::Result<Option<SystemTime>> {
         self.0.modified()
     }
+
+    fn backdate(&self) -> io::Result<()> {
+        self.0.backdate()
+    }
+}
+
+fn renewed_locks(file: &mut Exclusive) {
+    let (): () = file.renew_lock();
 }
 
 fn locks_and_open_files(file: &Exclusive, disk: &SimStorage) {
