@@ -4,6 +4,7 @@ use std::fs;
 use std::process::Command as Process;
 
 use crate::process::{cargo, root, run};
+use crate::skip::skip_missing;
 use crate::{Command, Outcome, dist, interop};
 
 pub(crate) const COMMAND: Command = Command {
@@ -27,7 +28,7 @@ fn bench(arguments: &[String]) -> Outcome {
     fs::copy(released, serfsnap)?;
     let mut measure = Process::new(directory.join("snapshot-bench"));
     if let Some(missing) = interop::missing() {
-        println!("Serf is not measured: {missing}");
+        skip_missing(&format!("measuring Serf: {missing}"))?;
     } else {
         interop::build_judge()?;
         measure.args(["--judge", interop::JUDGE]);
@@ -42,7 +43,7 @@ pub(crate) fn build() -> Outcome {
     if sqlite.is_ok_and(|status| status.success()) {
         build.args(["--features", "databases"]);
     } else {
-        println!("Databases need `apt-get install libsqlite3-dev pkg-config`");
+        skip_missing("measuring databases needs `apt-get install libsqlite3-dev pkg-config`")?;
     }
     run(&mut build)
 }

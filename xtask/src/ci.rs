@@ -5,6 +5,7 @@ mod run;
 use std::process;
 
 use crate::process::{cargo, run, rustup};
+use crate::skip::skip_missing;
 use crate::{
     Command, Outcome, bench, crash, demo, dist, fleet, fuzz, instructions, interop, package,
     readme, semver, soak, tidy, windows,
@@ -210,8 +211,7 @@ fn interop(_: &Options) -> Outcome {
     /// Takes half a minute. `cargo xtask interop` compares ten times as many files.
     const FILES: u64 = 20_000;
     if let Some(missing) = interop::missing() {
-        println!("skipped: {missing}");
-        return Ok(());
+        return skip_missing(&missing);
     }
     interop::interop(FILES, interop::SEED)
 }
@@ -222,8 +222,7 @@ fn large_fleet(_: &Options) -> Outcome {
 
 fn instructions(_: &Options) -> Outcome {
     if let Some(missing) = instructions::missing() {
-        println!("skipped: {missing}");
-        return Ok(());
+        return skip_missing(&missing);
     }
     instructions::count(false)
 }

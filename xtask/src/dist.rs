@@ -32,7 +32,7 @@ pub(crate) const COMMAND: Command = Command {
               .deb     Debian and Ubuntu\n  \
               .rpm     Fedora and openSUSE; needs rpmbuild\n  \
               .zip     Windows; needs mingw-w64 and the Rust target x86_64-pc-windows-gnu\n\
-            A package whose tools are missing is skipped.\n\
+            A package whose tools are missing is skipped, except in CI.\n\
             SOURCE_DATE_EPOCH sets the time of all files (default: that of the commit).",
     run: from_arguments,
 };
@@ -56,6 +56,8 @@ fn dist() -> Outcome {
 fn dist() -> Outcome {
     use std::fs;
 
+    use crate::skip::skip_missing;
+
     use crate::process::output;
 
     let binary = build()?;
@@ -76,11 +78,11 @@ fn dist() -> Outcome {
     save(debian::package(&contents)?)?;
     match rpm::missing() {
         None => save(rpm::package(&contents)?)?,
-        Some(missing) => println!("skipped the RPM package: {missing}"),
+        Some(missing) => skip_missing(&format!("the RPM package: {missing}"))?,
     }
     match windows::missing()? {
         None => save(windows::package(&contents)?)?,
-        Some(missing) => println!("skipped the archive for Windows: {missing}"),
+        Some(missing) => skip_missing(&format!("the archive for Windows: {missing}"))?,
     }
     let sums = output(
         std::process::Command::new("sh")

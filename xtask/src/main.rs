@@ -20,6 +20,7 @@ mod package;
 mod process;
 mod readme;
 mod semver;
+mod skip;
 mod soak;
 mod tidy;
 mod tour;

@@ -3,6 +3,7 @@
 use std::process::Command as Process;
 
 use crate::process::{cargo, root, run, rustup};
+use crate::skip::skip_missing;
 use crate::{Command, Outcome, package};
 
 pub(crate) mod wine;
@@ -46,8 +47,7 @@ const OTHERS: &[(&str, [&str; 2])] = &[
 /// Runs the tests for Windows under Wine.
 pub(crate) fn test() -> Outcome {
     if let Some(missing) = wine::missing() {
-        println!("skipped: {missing}");
-        return Ok(());
+        return skip_missing(&missing);
     }
     rustup(["target", "add", WINDOWS])?;
     // Before Wine starts, since building takes longer than all tests.

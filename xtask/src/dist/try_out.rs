@@ -12,6 +12,7 @@ use std::process::{self, Command};
 use crate::Outcome;
 use crate::dist::{directory, dist, has};
 use crate::process::{output, run};
+use crate::skip::skip_missing;
 
 /// The installed files that are checked.
 const BINARY: &str = "usr/bin/serfsnap";
@@ -61,8 +62,7 @@ fn debian(package: &Path, system: &Path) -> Outcome {
     let Some(why) = why_not_install() else { return install(package) };
     println!("unpacked instead of installed: {why}");
     if !has("dpkg-deb") {
-        println!("skipped: unpacking the package needs dpkg-deb");
-        return Ok(());
+        return skip_missing("unpacking the package needs dpkg-deb");
     }
     run(Command::new("dpkg-deb").arg("-x").arg(package).arg(system))?;
     check_binary(&system.join(BINARY))?;
@@ -140,8 +140,7 @@ fn check_page(page: &Path) -> Outcome {
         man.args(["--warnings", "-l"]);
         man
     } else {
-        println!("skipped: checking the manual page needs mandoc or man");
-        return Ok(());
+        return skip_missing("checking the manual page needs mandoc or man");
     };
     let shown = formatter.arg(page).env("MANWIDTH", "80").env("LC_ALL", "C.UTF-8").output()?;
     let warnings = String::from_utf8_lossy(&shown.stderr);
@@ -155,8 +154,7 @@ fn check_page(page: &Path) -> Outcome {
 /// Checks that systemd accepts the service without warnings.
 fn check_service(unpacked: &Path, scratch: &Path) -> Outcome {
     if !has("systemd-analyze") {
-        println!("skipped: checking the service needs systemd-analyze");
-        return Ok(());
+        return skip_missing("checking the service needs systemd-analyze");
     }
     let service = fs::read_to_string(unpacked.join("systemd/serfsnap-guard@.service"))?;
     // The program must exist, but the package is not installed yet.

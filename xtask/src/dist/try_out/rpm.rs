@@ -8,12 +8,12 @@ use crate::Outcome;
 use crate::dist::has;
 use crate::dist::try_out::{BINARY, PAGE, check_binary, check_page, is_root};
 use crate::process::{output, run};
+use crate::skip::skip_missing;
 
 /// Installs the package, checks it and removes it.
 pub(super) fn try_out(package: &Path, system: &Path) -> Outcome {
     if !has("rpm") {
-        println!("skipped: testing the RPM package needs rpm");
-        return Ok(());
+        return skip_missing("testing the RPM package needs rpm");
     }
     let needs = output(Command::new("rpm").args(["-qp", "--requires"]).arg(package))?;
     // The remaining ones are abilities of rpm itself.
