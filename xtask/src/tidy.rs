@@ -30,6 +30,7 @@ const RULES: &[fn(&Tree) -> Vec<Finding>] = &[
     sources::no_ignored_tests,
     sources::no_sleeping,
     sources::no_allowing,
+    sources::no_modules_of_other_crates,
     sources::crate_roots,
     sources::no_std_in_the_core,
     sources::storage_only,

@@ -98,6 +98,7 @@ fn dead_members_that_left_according_to_serf_have_left() {
 
 #[test]
 fn an_agent_is_identified_by_its_own_address() {
+    test_support::watch();
     let member = |name: u8, port: u16, state: u8| {
         let fields = b"\x85\xa4Addr\xa4\x7f\0\0\x01\xabIncarnation\x01\xa4Port\xcd";
         [fields, &port.to_be_bytes()[..], b"\xa5State", &[state], b"\xa4Name\xa1", &[name]].concat()
@@ -229,6 +230,7 @@ fn a_port_without_a_program_refuses() {
 #[test]
 fn a_slow_agent_meets_the_time_limit() {
     const LIMIT: Duration = Duration::from_millis(200);
+    test_support::watch();
     // The second agent sends a byte each millisecond, so no single read takes long.
     for (begun, pause) in [(&b""[..], 60_000), (b"", 1), (&PLAIN[..100], 60_000)] {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -259,6 +261,7 @@ fn a_slow_agent_meets_the_time_limit() {
 
 #[test]
 fn another_protocol_is_noticed_at_its_first_byte() {
+    test_support::watch();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let addr = listener.local_addr().unwrap();
     let server = thread::spawn(move || {
@@ -274,6 +277,7 @@ fn another_protocol_is_noticed_at_its_first_byte() {
 
 #[test]
 fn an_endless_answer_is_an_error() {
+    test_support::watch();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let addr = listener.local_addr().unwrap();
     let agent = thread::spawn(move || {
@@ -332,6 +336,7 @@ struct Agent {
 
 impl Agent {
     fn start(answers: &[&[u8]]) -> Self {
+        test_support::watch();
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let addr = listener.local_addr().unwrap();
         let answers: Vec<_> = answers.iter().map(|answer| answer.to_vec()).collect();
@@ -341,6 +346,7 @@ impl Agent {
 
     /// Waits until all answers are sent, and returns the requests.
     fn end(self) -> Vec<Vec<u8>> {
+        test_support::watch();
         self.thread.join().unwrap()
     }
 }

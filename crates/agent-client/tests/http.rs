@@ -4,7 +4,6 @@
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener};
-use std::process::Command;
 use std::sync::mpsc::{self, Receiver};
 use std::thread;
 use std::time::Duration;
@@ -32,6 +31,7 @@ enum Reply {
 
 /// Starts a server for one request, which it passes on.
 fn server(reply: Reply) -> (SocketAddr, Receiver<String>) {
+    test_support::watch();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let addr = listener.local_addr().unwrap();
     let (sender, receiver) = mpsc::channel();
@@ -96,7 +96,7 @@ fn consul_lists_members() {
         ["id", "dc", "role"].map(|tag| member.tags.get(tag).unwrap()),
         ["1-2", "dc1", "consul"]
     );
-    let request = request.recv().unwrap().to_lowercase();
+    let request = request.recv_timeout(test_support::TIMEOUT).unwrap().to_lowercase();
     assert!(request.starts_with("get /v1/agent/members?wan=1 http/1.1\r\n"), "{request}");
     assert!(request.contains("x-consul-token: secret\r\n"), "{request}");
 }
@@ -106,7 +106,7 @@ fn consul_joins() {
     let join = |reply| {
         let (addr, request) = server(Reply::Send(reply));
         let joined = consul::Client::new(&options(&addr)).unwrap().join("[::1]:8301", Pool::Lan);
-        (joined, request.recv().unwrap())
+        (joined, request.recv_timeout(test_support::TIMEOUT).unwrap())
     };
     let (joined, request) = join(http("200 OK", "", ""));
     joined.unwrap();
@@ -122,7 +122,7 @@ fn nomad_joins_only_if_it_says_so() {
     let join = |body: &str| {
         let (addr, request) = server(Reply::Send(http("200 OK", "", body)));
         let joined = nomad::Client::new(&options(&addr)).unwrap().join("10.0.0.2:4648");
-        let request = request.recv().unwrap();
+        let request = request.recv_timeout(test_support::TIMEOUT).unwrap();
         assert!(request.starts_with("PUT /v1/agent/join?address=10.0.0.2:4648 "), "{request}");
         assert!(request.to_lowercase().contains("x-nomad-token: secret\r\n"), "{request}");
         joined
@@ -197,7 +197,7 @@ fn proxies_are_not_used() {
     let proxy = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", proxy.local_addr().unwrap());
     // The environment of this process cannot be changed safely, so another process repeats a test.
-    let mut command = Command::new(std::env::current_exe().unwrap());
+    let mut command = test_support::command(std::env::current_exe().unwrap());
     command.args(["--exact", "consul_lists_members"]).env_remove("NO_PROXY").env_remove("no_proxy");
     for name in ["HTTP_PROXY", "http_proxy", "ALL_PROXY", "all_proxy"] {
         command.env(name, &url);
@@ -245,6 +245,7 @@ fn a_closed_port_is_reported() {
 fn unix_sockets_are_used_like_ports() {
     use std::os::unix::net::UnixListener;
 
+    test_support::watch();
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("consul.sock");
     let ask = |timeout| {

@@ -1,15 +1,12 @@
 //! Requests to real agents of Serf and Consul on loopback.
 //!
-//! Each test needs `serf` or `consul` on the PATH. Otherwise it prints that it was skipped, and passes.
+//! Each test needs `serf` or `consul` on the PATH. Otherwise it is skipped.
+#![cfg(unix)]
 #![forbid(unsafe_code)]
 #![expect(clippy::unwrap_used, reason = "a panic is how a test fails, also in its helpers")]
-#![expect(clippy::print_stdout, reason = "skips are printed")]
 
 use std::fs;
-use std::io::{BufRead, BufReader, Lines};
-use std::net::{Ipv4Addr, SocketAddr};
-use std::process::{Child, ChildStdout, Command, Stdio};
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use agent_client::consul::{self, Pool};
@@ -17,14 +14,13 @@ use agent_client::gossip::{Cause, Client, Keyring, State};
 use agent_client::http::{self, Options};
 use agent_client::members::Status;
 use agent_client::rpc::{self, Change};
+use serde_json::json;
+use tempfile::TempDir;
+use test_support::{Cluster, Product, serf};
 
 const KEY: &str = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
 const OTHER_KEY: &str = "/////////////////////w==";
 
-const SERF_PORT: u16 = 17946;
-const SERF_RPC_PORT: u16 = 17373;
-const CONSUL_PORT: u16 = 18301;
-const CONSUL_HTTP_PORT: u16 = 18500;
 const CONSUL_HTTPS_PORT: u16 = 18501;
 
 /// The time limit for answers, which take milliseconds.
@@ -32,76 +28,71 @@ const LONG: Duration = Duration::from_secs(60);
 
 #[test]
 fn a_request_leaves_no_trace_in_the_members_of_serf() {
-    if !is_installed("a_request_leaves_no_trace_in_the_members_of_serf", "serf") {
-        return;
-    }
-    let mut first = Agent::serf("s1", &["-tag=role=web"]);
-    let mut second = Agent::serf("s2", &[&format!("-join={}", first.addr)]);
-    first.wait_for("EventMemberJoin: s2");
-    second.wait_for("EventMemberJoin: s1");
-    let before = [first.listed(), second.listed()];
+    let Some(directory) = serf_directory() else { return };
+    let first = start_serf(&directory, "s1", &["-tag=role=web"]);
+    let second = start_serf(&directory, "s2", &[&format!("-join={}", first.addresses.bind)]);
+    first.daemon.wait_for_log("EventMemberJoin: s2");
+    second.daemon.wait_for_log("EventMemberJoin: s1");
+    let before = [listed(&first), listed(&second)];
     assert_eq!(before[0].len(), 2, "{before:?}");
 
     for _ in 0..2 {
-        let mut members = Client::new().members(first.addr).unwrap();
+        let mut members = Client::new().members(first.addresses.bind.into()).unwrap();
         members.sort_by(|one, other| one.name.cmp(&other.name));
         let [s1, s2] = &members[..] else { panic!("{members:?}") };
         assert_eq!((&s1.name[..], &s2.name[..]), (&b"s1"[..], &b"s2"[..]));
-        assert_eq!(SocketAddr::from((s1.addr, s1.port)), first.addr);
-        assert_eq!(SocketAddr::from((s2.addr, s2.port)), second.addr);
+        assert_eq!(SocketAddr::from((s1.addr, s1.port)), first.addresses.bind.into());
+        assert_eq!(SocketAddr::from((s2.addr, s2.port)), second.addresses.bind.into());
         assert_eq!([s1.state, s2.state], [State::Alive; 2]);
         assert_eq!((s1.tag("role"), s2.tag("role")), (Some(&b"web"[..]), None));
     }
     let with_key = Client::new().keyring(Keyring::new([KEY]).unwrap());
-    let cause = with_key.members(first.addr).unwrap_err().cause;
+    let cause = with_key.members(first.addresses.bind.into()).unwrap_err().cause;
     assert!(matches!(cause, Cause::NotEncrypted), "{cause:?}");
-    let cause = Client::new().label("blue").members(first.addr).unwrap_err().cause;
+    let cause = Client::new().label("blue").members(first.addresses.bind.into()).unwrap_err().cause;
     assert!(matches!(cause, Cause::NoAnswer | Cause::Rejected(_)), "{cause:?}");
 
-    assert_eq!([first.listed(), second.listed()], before);
+    assert_eq!([listed(&first), listed(&second)], before);
 
-    second.leave();
-    first.wait_for("EventMemberLeave: s2");
-    let members = Client::new().members(first.addr).unwrap();
+    second.serf("leave", &[]).unwrap();
+    first.daemon.wait_for_log("EventMemberLeave: s2");
+    let members = Client::new().members(first.addresses.bind.into()).unwrap();
     let second = members.iter().find(|member| member.name == b"s2").unwrap();
     assert_eq!(second.state, State::Left);
 }
 
 #[test]
 fn an_encrypted_serf_answers_with_its_key() {
-    if !is_installed("an_encrypted_serf_answers_with_its_key", "serf") {
-        return;
-    }
-    let agent = Agent::serf("s1", &[&format!("-encrypt={KEY}")]);
-    let before = agent.listed();
-    let ask =
-        |keys: &[&str]| Client::new().keyring(Keyring::new(keys).unwrap()).members(agent.addr);
+    let Some(directory) = serf_directory() else { return };
+    let agent = start_serf(&directory, "s1", &[&format!("-encrypt={KEY}")]);
+    let before = listed(&agent);
+    let ask = |keys: &[&str]| {
+        Client::new().keyring(Keyring::new(keys).unwrap()).members(agent.addresses.bind.into())
+    };
     assert_eq!(ask(&[KEY]).unwrap().len(), 1);
     assert_eq!(ask(&[OTHER_KEY, KEY]).unwrap().len(), 1);
     let cause = ask(&[OTHER_KEY]).unwrap_err().cause;
     assert!(matches!(cause, Cause::WrongKey), "{cause:?}");
-    let cause = Client::new().members(agent.addr).unwrap_err().cause;
+    let cause = Client::new().members(agent.addresses.bind.into()).unwrap_err().cause;
     assert!(matches!(cause, Cause::KeyNeeded), "{cause:?}");
-    assert_eq!(agent.listed(), before);
+    assert_eq!(listed(&agent), before);
 }
 
 #[test]
 fn the_rpc_of_serf_joins_agents_and_reports_changes() {
-    if !is_installed("the_rpc_of_serf_joins_agents_and_reports_changes", "serf") {
-        return;
-    }
-    let first = Agent::serf("s1", &["-tag=role=web"]);
-    let second = Agent::serf("s2", &[]);
+    let Some(directory) = serf_directory() else { return };
+    let first = start_serf(&directory, "s1", &["-tag=role=web"]);
+    let second = start_serf(&directory, "s2", &[]);
     let mut client = rpc::Client::connect(&first.rpc(), None, LONG).unwrap();
     client.subscribe().unwrap();
     let stats = client.stats().unwrap();
     assert_eq!((&stats.node[..], stats.is_encrypted), (&b"s1"[..], false));
 
     // Nothing listens at this port of the agent's own address.
-    let closed = SocketAddr::new(first.addr.ip(), SERF_PORT + 1).to_string();
+    let closed = format!("{}:1", first.addresses.bind.ip());
     let error = client.join(&[&closed]).unwrap_err();
     assert!(matches!(error, rpc::Error::NotJoined(_)), "{error}");
-    assert_eq!(client.join(&[&second.addr.to_string()]), Ok(1));
+    assert_eq!(client.join(&[&second.addresses.bind.to_string()]), Ok(1));
     let mut wait_for = |name: &[u8], change| {
         loop {
             let (next, members) = client.next_change(LONG).unwrap().unwrap();
@@ -111,32 +102,32 @@ fn the_rpc_of_serf_joins_agents_and_reports_changes() {
         }
     };
     wait_for(b"s2", Change::Join);
-    second.leave();
+    second.serf("leave", &[]).unwrap();
     wait_for(b"s2", Change::Leave);
     let mut members = client.members().unwrap();
     members.sort_by(|one, other| one.name.cmp(&other.name));
     let [s1, s2] = &members[..] else { panic!("{members:?}") };
     assert_eq!((&s1.status, &s2.status), (&Status::Alive, &Status::Left));
-    assert_eq!((s1.socket_addr(), s1.tags.get("role")), (Some(first.addr), Some("web")));
+    assert_eq!(
+        (s1.socket_addr(), s1.tags.get("role")),
+        (Some(first.addresses.bind.into()), Some("web"))
+    );
 }
 
 #[test]
 fn the_rpc_of_serf_needs_its_key() {
-    if !is_installed("the_rpc_of_serf_needs_its_key", "serf") {
-        return;
-    }
-    let directory = tempfile::tempdir().unwrap();
+    let Some(directory) = serf_directory() else { return };
     let file = directory.path().join("serf.json");
     fs::write(&file, r#"{"rpc_auth": "secret"}"#).unwrap();
     let file = format!("-config-file={}", file.display());
-    let agent = Agent::serf("s1", &[&file, &format!("-encrypt={KEY}")]);
+    let agent = start_serf(&directory, "s1", &[&file, &format!("-encrypt={KEY}")]);
     let connect =
         |key: Option<&str>| rpc::Client::connect(&agent.rpc(), key.map(str::to_owned), LONG);
     assert!(connect(Some("secret")).unwrap().stats().unwrap().is_encrypted);
     for error in [
         connect(Some("wrong")).unwrap_err(),
         connect(None).unwrap().members().unwrap_err(),
-        connect(None).unwrap().join(&[&agent.addr.to_string()]).unwrap_err(),
+        connect(None).unwrap().join(&[&agent.addresses.bind.to_string()]).unwrap_err(),
     ] {
         assert!(matches!(error, rpc::Error::Refused { .. }), "{error}");
     }
@@ -144,49 +135,42 @@ fn the_rpc_of_serf_needs_its_key() {
 
 #[test]
 fn consul_answers_with_the_key_in_its_data_directory() {
-    if !is_installed("consul_answers_with_the_key_in_its_data_directory", "consul") {
-        return;
-    }
-    let data = tempfile::tempdir().unwrap();
-    let data_dir = format!("-data-dir={}", data.path().display());
-    let agent = Agent::consul("c1", &[&data_dir, &format!("-encrypt={KEY}")]);
-    let before = agent.listed();
+    let Some(mut cluster) = Cluster::new(Product::Consul, 0, 1) else { return };
+    let agent = &mut cluster["c1"];
+    agent.configure(&json!({ "encrypt": KEY }));
+    agent.start();
+    let listed = || agent.ask("GET", "/v1/agent/members").unwrap();
+    let before = listed();
 
-    let keyring = Keyring::read_file(data.path().join("serf/local.keyring")).unwrap();
-    let members = Client::new().keyring(keyring).members(agent.addr).unwrap();
+    let keyring = Keyring::read_file(agent.dir.join("serf/local.keyring")).unwrap();
+    let members = Client::new().keyring(keyring).members(agent.gossip_addr()).unwrap();
     let [member] = &members[..] else { panic!("{members:?}") };
     assert_eq!(member.name, b"c1");
     assert_eq!(member.tag("dc"), Some(&b"dc1"[..]));
     assert_eq!(member.tag("role"), Some(&b"node"[..]));
-    let id = fs::read(data.path().join("node-id")).unwrap();
+    let id = fs::read(agent.dir.join("node-id")).unwrap();
     assert_eq!(member.tag("id"), Some(id.trim_ascii()));
 
-    let http = SocketAddr::new(agent.addr.ip(), CONSUL_HTTP_PORT);
-    let cause = Client::new().members(http).unwrap_err().cause;
+    let cause = Client::new().members(agent.http_addr()).unwrap_err().cause;
     assert!(matches!(cause, Cause::NotGossip), "{cause:?}");
-    assert_eq!(agent.listed(), before);
+    assert_eq!(listed(), before);
 }
 
 #[test]
 fn the_http_api_of_consul_describes_and_joins_agents() {
-    if !is_installed("the_http_api_of_consul_describes_and_joins_agents", "consul") {
-        return;
-    }
-    let data = tempfile::tempdir().unwrap();
-    let flag = |name| format!("-data-dir={}", data.path().join(name).display());
-    let mut server = Agent::consul("s1", &[&flag("s1"), "-server", "-bootstrap-expect=1"]);
-    let client = Agent::consul("c1", &[&flag("c1"), &format!("-encrypt={KEY}")]);
+    let Some(mut cluster) = Cluster::new(Product::Consul, 1, 2) else { return };
+    cluster["c1"].configure(&json!({ "encrypt": KEY }));
+    cluster.start(&["s1", "c1", "c2"]);
+    let (server, client) = (&cluster["s1"], &cluster["c1"]);
     // The other agent has no key, so it cannot be joined.
-    let from_client = consul::Client::new(&Options::new(client.http())).unwrap();
-    let error = from_client.join(&server.addr.to_string(), Pool::Lan).unwrap_err();
+    let from_client = consul::Client::new(&Options::new(client.http_addr().to_string())).unwrap();
+    let error = from_client.join(&server.gossip_addr().to_string(), Pool::Lan).unwrap_err();
     assert!(matches!(error.cause, http::Cause::NotJoined(_)), "{error}");
     let agent = from_client.agent().unwrap();
     assert_eq!((agent.is_server, agent.is_encrypted), (false, Some(true)));
-    drop(client);
-    let client = Agent::consul("c2", &[&flag("c2")]);
 
-    let consul = consul::Client::new(&Options::new(server.http())).unwrap();
-    consul.join(&client.addr.to_string(), Pool::Lan).unwrap();
+    let consul = consul::Client::new(&Options::new(server.http_addr().to_string())).unwrap();
+    consul.join(&cluster["c2"].gossip_addr().to_string(), Pool::Lan).unwrap();
     let names = |pool| {
         let members = consul.members(pool).unwrap().members;
         let mut names: Vec<_> = members.into_iter().map(|member| member.name).collect();
@@ -199,41 +183,33 @@ fn the_http_api_of_consul_describes_and_joins_agents() {
     assert_eq!((&*agent.name, &*agent.datacenter), ("s1", "dc1"));
     assert_eq!((agent.is_server, agent.is_encrypted), (true, Some(false)));
     assert_eq!((agent.segment, agent.partition), (None, None));
-    assert_eq!(agent.data_dir, Some(data.path().join("s1")));
-    let id = fs::read_to_string(data.path().join("s1/node-id")).unwrap();
-    assert_eq!(agent.id, id.trim());
-    server.wait_for("Synced node info");
+    assert_eq!(agent.data_dir, Some(server.dir.clone()));
+    assert_eq!(agent.id, server.node_id());
+    server.daemon().wait_for_log("Synced node info");
     let nodes = consul.nodes().unwrap();
     assert!(nodes.iter().any(|node| node.name == "s1" && node.id == agent.id), "{nodes:?}");
 }
 
 #[test]
 fn the_http_api_of_consul_checks_certificates_and_tokens() {
-    if !is_installed("the_http_api_of_consul_checks_certificates_and_tokens", "consul") {
-        return;
-    }
-    let directory = tempfile::tempdir().unwrap();
-    let file = |name: &str| directory.path().join(name);
-    for arguments in
-        [&["ca", "create"][..], &["cert", "create", "-server"], &["cert", "create", "-client"]]
-    {
-        let mut command = Command::new("consul");
-        let output = command.arg("tls").args(arguments).current_dir(&directory).output().unwrap();
-        assert!(output.status.success(), "{output:?}");
-    }
-    let (ca, cert, key) =
-        ("consul-agent-ca.pem", "dc1-server-consul-0.pem", "dc1-server-consul-0-key.pem");
-    let tls = format!(
-        "-hcl=ca_file = {:?} cert_file = {:?} key_file = {:?} verify_incoming_https = true",
-        file(ca),
-        file(cert),
-        file(key)
-    );
-    let acl = "-hcl=acl { enabled = true default_policy = \"deny\" tokens { agent_master = \"recovery\" } }";
-    let port = format!("-https-port={CONSUL_HTTPS_PORT}");
-    let data_dir = format!("-data-dir={}", file("data").display());
-    let agent = Agent::consul("c1", &[&data_dir, &tls, acl, &port]);
-    let host = agent.addr.ip();
+    let Some(mut cluster) = Cluster::new(Product::Consul, 0, 1) else { return };
+    let agent = &mut cluster["c1"];
+    let directory = agent.dir.clone();
+    let file = |name: &str| directory.join(name);
+    agent.run(&["tls", "ca", "create"]);
+    agent.run(&["tls", "cert", "create", "-server"]);
+    agent.run(&["tls", "cert", "create", "-client"]);
+    let ca = "consul-agent-ca.pem";
+    agent.configure(&json!({
+        "ca_file": file(ca),
+        "cert_file": file("dc1-server-consul-0.pem"),
+        "key_file": file("dc1-server-consul-0-key.pem"),
+        "verify_incoming_https": true,
+        "ports": { "https": CONSUL_HTTPS_PORT },
+        "acl": { "enabled": true, "default_policy": "deny", "tokens": { "agent_master": "recovery" } },
+    }));
+    agent.start();
+    let host = &agent.addr;
     let cause =
         |options: &Options| consul::Client::new(options).unwrap().agent().unwrap_err().cause;
 
@@ -255,131 +231,33 @@ fn the_http_api_of_consul_checks_certificates_and_tokens() {
 
     let needs_https = cause(&Options::new(format!("{host}:{CONSUL_HTTPS_PORT}")));
     assert!(matches!(needs_https, http::Cause::HttpsNeeded), "{needs_https:?}");
-    let forbidden = cause(&Options::new(agent.http()));
+    let forbidden = cause(&Options::new(agent.http_addr().to_string()));
     assert!(
         matches!(forbidden, http::Cause::Forbidden { right: "agent:read", .. }),
         "{forbidden:?}"
     );
 }
 
-fn is_installed(test: &str, program: &str) -> bool {
-    for (program, argument) in [(program, "version"), ("setpriv", "--version")] {
-        if !Command::new(program).arg(argument).output().is_ok_and(|out| out.status.success()) {
-            println!("skipped: {test}: {program} is not installed");
-            return false;
-        }
-    }
-    true
+/// Returns a directory for agents of Serf, or `None` if the test is skipped.
+fn serf_directory() -> Option<TempDir> {
+    serf::can_run().then(|| tempfile::tempdir().unwrap())
 }
 
-/// A running agent, which is killed at the end of its test.
-struct Agent {
-    child: Child,
-    /// Stays open, because an agent ends if it cannot print.
-    output: Lines<BufReader<ChildStdout>>,
-    addr: SocketAddr,
-    /// The program with the arguments that list its members.
-    list: [String; 4],
+#[track_caller]
+fn start_serf(directory: &TempDir, name: &str, flags: &[&str]) -> serf::Agent {
+    let snapshot = directory.path().join(name);
+    let flags: Vec<_> = flags.iter().map(|&flag| flag.to_owned()).collect();
+    let log = snapshot.with_extension("log");
+    serf::Agent::start(&[], name, &snapshot, serf::Addresses::unused(), &flags, &log)
 }
 
-impl Agent {
-    /// Starts an agent of Serf.
-    #[track_caller]
-    fn serf(name: &str, flags: &[&str]) -> Self {
-        let host = own_host();
-        let rpc = format!("-rpc-addr={host}:{SERF_RPC_PORT}");
-        let mut command = command("serf");
-        command.arg(format!("-node={name}")).arg(format!("-bind={host}:{SERF_PORT}"));
-        command.arg(&rpc).args(flags);
-        let list = ["serf", "members", "-detailed", &rpc].map(str::to_owned);
-        Self::start(&mut command, (host, SERF_PORT).into(), list, "Serf agent running!")
-    }
-
-    /// Starts a Consul client that contacts no other agent.
-    #[track_caller]
-    fn consul(name: &str, flags: &[&str]) -> Self {
-        let host = own_host();
-        let mut command = command("consul");
-        command.arg(format!("-node={name}")).arg(format!("-bind={host}"));
-        command.arg(format!("-client={host}")).arg(format!("-serf-lan-port={CONSUL_PORT}"));
-        command.arg(format!("-http-port={CONSUL_HTTP_PORT}")).arg("-dns-port=-1");
-        command.arg("-disable-host-node-id").arg("-hcl=disable_update_check=true").args(flags);
-        let http = format!("-http-addr=http://{host}:{CONSUL_HTTP_PORT}");
-        let list = ["consul", "members", "-detailed", &http].map(str::to_owned);
-        Self::start(&mut command, (host, CONSUL_PORT).into(), list, "Consul agent running!")
-    }
-
-    #[track_caller]
-    fn start(command: &mut Command, addr: SocketAddr, list: [String; 4], running: &str) -> Self {
-        let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().unwrap();
-        let output = BufReader::new(child.stdout.take().unwrap()).lines();
-        let mut agent = Self { child, output, addr, list };
-        agent.wait_for(running);
-        agent
-    }
-
-    /// Waits until the agent prints these words.
-    #[track_caller]
-    fn wait_for(&mut self, words: &str) {
-        let mut printed = Vec::new();
-        for line in self.output.by_ref() {
-            printed.push(line.unwrap());
-            if printed.last().unwrap().contains(words) {
-                return;
-            }
-        }
-        panic!("the agent ended without {words:?}: {printed:#?}");
-    }
-
-    /// Returns the HTTP address of an agent of Consul.
-    fn http(&self) -> String {
-        SocketAddr::new(self.addr.ip(), CONSUL_HTTP_PORT).to_string()
-    }
-
-    /// Returns the RPC address of an agent of Serf.
-    fn rpc(&self) -> String {
-        SocketAddr::new(self.addr.ip(), SERF_RPC_PORT).to_string()
-    }
-
-    /// Lets the agent of Serf leave its cluster.
-    #[track_caller]
-    fn leave(&self) {
-        let output = Command::new("serf").args(["leave", &self.list[3]]).output().unwrap();
-        assert!(output.status.success(), "{output:?}");
-    }
-
-    /// Returns the members in the agent's own list, one a line, with addresses, states and tags.
-    #[track_caller]
-    fn listed(&self) -> Vec<String> {
-        let [program, arguments @ ..] = &self.list;
-        let output = Command::new(program).args(arguments).stdin(Stdio::null()).output().unwrap();
-        assert!(output.status.success(), "{output:?}");
-        let lines = String::from_utf8(output.stdout).unwrap();
-        let mut members: Vec<_> =
-            lines.lines().filter(|line| line.contains("127.")).map(str::to_owned).collect();
-        members.sort();
-        assert!(!members.is_empty(), "{lines}");
-        members
-    }
-}
-
-impl Drop for Agent {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
-
-/// Returns a command whose agent ends with the thread that starts it, even if this process is killed.
-fn command(program: &str) -> Command {
-    let mut command = Command::new("setpriv");
-    command.args(["--pdeathsig", "KILL", program, "agent"]);
-    command
-}
-
-/// Returns a loopback address that no other agent of this process has, nor one of a process with a similar number.
-fn own_host() -> Ipv4Addr {
-    static HOSTS: AtomicU8 = AtomicU8::new(1);
-    let [_, _, high, low] = std::process::id().to_be_bytes();
-    Ipv4Addr::new(127, high | 0x80, low, HOSTS.fetch_add(1, Ordering::Relaxed))
+/// Returns the members in the agent's own list, one a line, with addresses, states and tags.
+#[track_caller]
+fn listed(agent: &serf::Agent) -> Vec<String> {
+    let lines = agent.serf("members", &["-detailed"]).unwrap();
+    let mut members: Vec<_> =
+        lines.lines().filter(|line| line.contains("127.")).map(str::to_owned).collect();
+    members.sort();
+    assert!(!members.is_empty(), "{lines}");
+    members
 }

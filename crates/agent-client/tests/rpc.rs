@@ -14,6 +14,7 @@ const LONG: Duration = Duration::from_secs(60);
 
 /// Starts a server that sends each answer after it has received something, and then waits for the end.
 fn server(answers: Vec<Vec<u8>>) -> SocketAddr {
+    test_support::watch();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let addr = listener.local_addr().unwrap();
     thread::spawn(move || {

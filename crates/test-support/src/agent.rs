@@ -210,10 +210,10 @@ impl Agent {
 }
 
 fn merge(target: &mut Value, changes: &Value) {
-    let (Some(fields), Some(changed)) = (target.as_object_mut(), changes.as_object()) else {
+    let (Some(fields), Some(updates)) = (target.as_object_mut(), changes.as_object()) else {
         return target.clone_from(changes);
     };
-    for (name, value) in changed {
+    for (name, value) in updates {
         if value.is_null() {
             fields.remove(name);
         } else {

@@ -11,17 +11,29 @@
 mod agent;
 #[cfg(unix)]
 mod cluster;
+mod contained;
 #[cfg(unix)]
 mod daemon;
+#[cfg(target_os = "linux")]
+mod halves;
 pub mod http;
+#[cfg(feature = "ledger")]
+pub mod ledger;
 mod loopback;
+#[cfg(target_os = "linux")]
+mod namespace;
 mod process;
+#[cfg(unix)]
+pub mod serf;
 mod skip;
+#[cfg(unix)]
+pub mod transcript;
 mod wait;
 mod watchdog;
 
+pub use contained::contained;
 pub use loopback::unused_host;
-pub use process::{KillOnDrop, command, wait_for_exit};
+pub use process::{KillOnDrop, command, wait_for_exit, wait_with_output};
 pub use skip::{REQUIRE_PROGRAMS, has_programs, skip, skip_missing};
 pub use wait::{TIMEOUT, holds_within, pause, spin_until, wait_until};
 pub use watchdog::{watch, watch_for};
@@ -32,3 +44,5 @@ pub use {
     daemon::{Daemon, print_logs_on_failure},
     rustix::process::Signal,
 };
+#[cfg(target_os = "linux")]
+pub use {halves::Halves, namespace::Namespace};

@@ -1,9 +1,11 @@
 //! Starts and ends the children of tests.
 
 use std::ffi::OsStr;
-use std::process::{Child, Command, ExitStatus};
+use std::io::Read;
+use std::process::{Child, Command, ExitStatus, Output};
+use std::thread::{self, JoinHandle};
 
-use crate::{TIMEOUT, holds_within, watch};
+use crate::{TIMEOUT, holds_within, wait_until, watch};
 
 /// A process that is killed at the end of the test, even if the test fails.
 #[derive(Debug)]
@@ -38,6 +40,26 @@ pub fn wait_for_exit(child: &mut Child) -> ExitStatus {
     let status = child.wait().unwrap();
     assert!(has_exited, "timed out: process {} exits", child.id());
     status
+}
+
+/// Calls [`wait_for_exit`], and collects what the process writes to its pipes.
+#[track_caller]
+pub fn wait_with_output(mut child: Child) -> Output {
+    let readers = [read_to_end(child.stdout.take()), read_to_end(child.stderr.take())];
+    let status = wait_for_exit(&mut child);
+    wait_until("the pipes are closed", || readers.iter().all(JoinHandle::is_finished));
+    let [stdout, stderr] = readers.map(|reader| reader.join().unwrap());
+    Output { status, stdout, stderr }
+}
+
+fn read_to_end(pipe: Option<impl Read + Send + 'static>) -> JoinHandle<Vec<u8>> {
+    thread::spawn(|| {
+        let mut bytes = Vec::new();
+        if let Some(mut pipe) = pipe {
+            pipe.read_to_end(&mut bytes).unwrap();
+        }
+        bytes
+    })
 }
 
 /// Gives each ignored signal a handler without effect.

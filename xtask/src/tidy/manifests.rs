@@ -19,7 +19,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     (IO, &[FORMAT, ENGINE]),
     // The oracle must share no code with the crates that it checks.
     (MODEL, &[]),
-    (TEST_SUPPORT, &[]),
+    (TEST_SUPPORT, &[ENGINE, MODEL]),
     (AGENT_CLIENT, &[]),
     (CLUSTER_GUARD, &[FORMAT, ENGINE]),
     ("serfsnap", &[FORMAT, ENGINE, IO, AGENT_CLIENT, CLUSTER_GUARD]),

@@ -49,6 +49,19 @@ pub(super) fn no_allowing(tree: &Tree) -> Vec<Finding> {
     search(files, "[allow(", |_, _| true, "`allow`: use `expect` with a reason")
 }
 
+/// Finds `#[path]` attributes that leave their crate, and so hide a dependency from Cargo.
+pub(super) fn no_modules_of_other_crates(tree: &Tree) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for file in tree.with_extension("rs") {
+        let depth = file.path.trim_start_matches("crates/").matches('/').count();
+        let outside = format!("#[path = \"{}", "../".repeat(depth));
+        for (line, _) in file.lines().filter(|(_, text)| text.trim_start().starts_with(&outside)) {
+            findings.push(file.finding(line, "a module of another crate: move it to test-support"));
+        }
+    }
+    findings
+}
+
 /// Finds items in the root of a public library, which has only documentation, modules and re-exports.
 pub(super) fn crate_roots(tree: &Tree) -> Vec<Finding> {
     let roots: Vec<&File> = tree
@@ -147,7 +160,7 @@ fn is_test_file(path: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::super::tests::check;
-    use super::{ORACLE_LINES, storage_only};
+    use super::{ORACLE_LINES, no_modules_of_other_crates, storage_only};
     use super::{crate_roots, is_test_file, no_allowing, small_oracle};
     use super::{no_ignored_tests, no_sleeping, no_std_in_the_core};
 
@@ -158,6 +171,13 @@ mod tests {
         let sleeping = "fn a() {\n    std::thread::sleep(b);\n    \"thread::sleep\";\n}\n";
         check(no_sleeping, &[("a.rs", sleeping)], &[("a.rs:2", "sleep")]);
         check(no_sleeping, &[("xtask/src/tour.rs", sleeping)], &[]);
+    }
+
+    #[test]
+    fn modules_of_other_crates_are_found() {
+        let text = "#[path = \"../src/a.rs\"]\nmod a;\n#[path = \"../../b/b.rs\"]\nmod b;\n";
+        let found = [("crates/a/tests/it.rs:3", "another crate")];
+        check(no_modules_of_other_crates, &[("crates/a/tests/it.rs", text)], &found);
     }
 
     #[test]

@@ -64,6 +64,7 @@ impl Journal for Reporter {
 
 #[test]
 fn a_lost_member_is_joined_again() {
+    test_support::watch();
     let knows_b = Arc::new(AtomicBool::new(true));
     let (joined, joins) = channel();
     let (recorded, records) = channel();

@@ -27,7 +27,7 @@ pub fn serfsnap() -> Command {
 /// A separate `cp` process writes the copy. If this process did, a child forked by another test could inherit the open
 /// file, and Linux does not execute files that are open for writing.
 pub fn copy_program(to: &Path) {
-    let copied = Command::new("cp").arg(env!("CARGO_BIN_EXE_serfsnap")).arg(to).status();
+    let copied = test_support::command("cp").arg(env!("CARGO_BIN_EXE_serfsnap")).arg(to).status();
     assert!(copied.unwrap().success());
 }
 
@@ -48,7 +48,7 @@ pub fn run_with_input(command: &mut Command, input: &[u8]) -> Output {
     let input = input.to_vec();
     // The command may exit before it has read everything.
     let writer = std::thread::spawn(move || drop(stdin.write_all(&input)));
-    let output = child.wait_with_output().unwrap();
+    let output = test_support::wait_with_output(child);
     writer.join().unwrap();
     output
 }

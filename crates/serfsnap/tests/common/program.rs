@@ -3,7 +3,6 @@
 //! The variable `SERFSNAP_PROGRAM` replaces it by another one, with the arguments that begin its command line:
 //! `wine64 /absolute/path/serfsnap.exe` tests the Windows program with the shell and the signals of Unix.
 #![allow(dead_code, unreachable_pub, reason = "each test file uses some of it")]
-#![allow(clippy::print_stdout, reason = "a skipped test says so")]
 
 use std::env;
 use std::path::Path;
@@ -24,7 +23,7 @@ pub fn is_windows() -> bool {
 /// Returns whether a test needs a Unix program and must be skipped, and prints that.
 pub fn lacks(what: &str) -> bool {
     if is_windows() {
-        println!("skipped: Windows has no {what}");
+        test_support::skip(format!("Windows has no {what}"));
     }
     is_windows()
 }
@@ -60,7 +59,7 @@ pub fn directory() -> TempDir {
     // not execute files that are open for writing.
     let script =
         r#"printf '#!/bin/sh\nexec %s "$@"\n' "$1" > "$0/serfsnap" && chmod +x "$0/serfsnap""#;
-    let mut shell = Command::new("sh");
+    let mut shell = test_support::command("sh");
     shell.args(["-c", script]).arg(directory.path()).arg(command_line());
     assert!(shell.status().unwrap().success());
     directory

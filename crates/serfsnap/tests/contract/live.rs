@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
+use test_support::contained;
 
 use crate::common::{KillOnDrop, inspect, serfsnap};
-use crate::contained::contained;
 
 /// Limit for the next line; only a hang reaches it.
 const DEADLINE: Duration = Duration::from_secs(60);
@@ -56,5 +56,5 @@ fn follow_continues_in_a_new_file_and_exits_on_a_signal() {
     check(&json!({ "event": "alive", "name": "b", "addr": "10.0.0.2:1" }), &row());
     check(&json!({ "event": "clock", "clock": "clock", "value": 2, "before": 1 }), &row());
     kill_process(Pid::from_child(&child.0), Signal::TERM).unwrap();
-    assert_eq!(child.0.wait().unwrap().code(), Some(0));
+    assert_eq!(test_support::wait_for_exit(&mut child.0).code(), Some(0));
 }

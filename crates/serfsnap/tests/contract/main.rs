@@ -7,8 +7,6 @@
 
 #[path = "../common/mod.rs"]
 mod common;
-mod comparison;
-mod contained;
 mod live;
 mod session;
 

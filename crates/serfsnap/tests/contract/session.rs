@@ -2,46 +2,31 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use serde_json::Value;
 use tempfile::TempDir;
+use test_support::{contained, transcript};
 
 use crate::common::corpus;
-use crate::contained::contained;
-
-/// A command with its promised result.
-struct Step<'a> {
-    command: &'a str,
-    output: Vec<&'a str>,
-    code: i32,
-}
 
 /// Runs the commands of a file, and returns the promises that no longer hold.
 pub(crate) fn check(path: &Path) -> Vec<String> {
     let text = fs::read_to_string(path).unwrap();
     let release = path.parent().unwrap().file_name().unwrap();
     let directory = create_directory(release.to_str().unwrap());
-    let program = Path::new(env!("CARGO_BIN_EXE_serfsnap"));
-    let mut paths = vec![program.parent().unwrap().to_owned()];
-    paths.extend(std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()));
+    let programs = Path::new(env!("CARGO_BIN_EXE_serfsnap")).parent().unwrap();
     let mut broken = Vec::new();
-    for step in steps(&text) {
-        let output = Command::new("sh")
-            .args(["-c", step.command])
-            .current_dir(&directory)
-            .env("PATH", std::env::join_paths(&paths).unwrap())
-            .output()
-            .unwrap();
-        let found = String::from_utf8(output.stdout).unwrap();
+    for step in transcript::steps(&text).iter().filter(|step| step.can_run()) {
+        let (promised, code) = step.lines_and_code();
+        let output =
+            transcript::run(&mut transcript::shell(step.command, directory.path(), programs));
         let mut differ = |why: &str| {
             broken.push(format!("{}: $ {}\n  {why}", path.display(), step.command));
         };
-        if output.status.code() != Some(step.code) {
-            let printed = String::from_utf8_lossy(&output.stderr);
-            differ(&format!("exit code was {}, is {}: {printed}", step.code, output.status));
+        if output.status.code() != Some(code) {
+            differ(&format!("exit code was {code}, is {}: {}", output.status, output.stderr));
         }
-        if let Err(why) = compare(&step.output, &found) {
+        if let Err(why) = compare(&promised, &output.stdout) {
             differ(&why);
         }
     }
@@ -63,22 +48,6 @@ fn create_directory(release: &str) -> TempDir {
         }
     }
     directory
-}
-
-fn steps(text: &str) -> Vec<Step<'_>> {
-    let mut steps: Vec<Step<'_>> = Vec::new();
-    for line in text.lines().filter(|line| !line.is_empty()) {
-        if let Some(command) = line.strip_prefix("$ ") {
-            steps.push(Step { command, output: Vec::new(), code: 0 });
-            continue;
-        }
-        let step = steps.last_mut().unwrap();
-        match line.strip_prefix("? ") {
-            Some(code) => step.code = code.parse().unwrap(),
-            None => step.output.push(line),
-        }
-    }
-    steps
 }
 
 /// Compares JSON line by line. Any other line only has to be present, and may have additional columns.

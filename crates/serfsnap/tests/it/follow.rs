@@ -64,7 +64,7 @@ impl Follow {
         if let Some(signal) = signal {
             kill_process(Pid::from_child(&self.child.0), signal).unwrap();
         }
-        assert_eq!(self.child.0.wait().unwrap().code(), Some(0));
+        assert_eq!(test_support::wait_for_exit(&mut self.child.0).code(), Some(0));
         self.nodes()
     }
 }
@@ -348,7 +348,7 @@ fn an_endless_line_needs_little_memory() {
         let script = format!(
             "ulimit -v {LIMIT_KIB} && head -c 104857600 /dev/zero | tr '\\0' x | {program} {command}"
         );
-        let output = std::process::Command::new("sh").args(["-c", &script]).output().unwrap();
+        let output = test_support::command("sh").args(["-c", &script]).output().unwrap();
         assert_code(&output, 0);
         assert!(output.stdout.len() < 64 * 1024, "{command} prints the line");
     }

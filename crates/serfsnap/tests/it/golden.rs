@@ -8,11 +8,11 @@
 use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::Mutex;
 use std::thread;
 
 use tempfile::TempDir;
+use test_support::transcript;
 
 use crate::common::{gossip_agent, program};
 
@@ -97,36 +97,24 @@ fn run(
     corpus: &TempDir,
     agents: &[(&str, String)],
 ) -> String {
-    let path = format!("{}:{}", programs.display(), std::env::var("PATH").unwrap_or_default());
     let mut found = String::new();
-    for step in session.trim_start_matches("$ ").split("\n$ ") {
-        let command = step.lines().next().unwrap_or_default();
-        let separator = if found.is_empty() { "" } else { "\n" };
-        if program::needs_unix(command) {
-            let _ = write!(found, "{separator}$ {step}");
+    let steps = transcript::steps(session);
+    for (at, step) in steps.iter().enumerate() {
+        let _ = writeln!(found, "$ {}", step.command);
+        if program::needs_unix(step.command) || !step.can_run() {
+            found += &step.expected;
             continue;
         }
-        let output = Command::new("sh")
-            .args(["-c", &format!("exec 2>&1; {command}")])
-            .current_dir(corpus)
-            .env("PATH", &path)
-            .env_remove("NO_COLOR")
-            .env("COLUMNS", "100")
-            .env("CORPUS", corpus_of(package))
-            .envs(agents.iter().map(|(name, addr)| (name, addr)))
-            .output()
-            .unwrap();
-        let text = String::from_utf8(output.stdout).expect("the output is text");
-        let text = program::as_on_unix(&text, corpus.path());
+        let line = format!("exec 2>&1; {}", step.command);
+        let mut shell = transcript::shell(&line, corpus.path(), programs);
+        shell.env("CORPUS", corpus_of(package)).envs(agents.iter().cloned());
+        let outcome = transcript::run(&mut shell);
+        let text = program::as_on_unix(&outcome.stdout, corpus.path());
         // Their ports differ in each run.
         let text =
             agents.iter().fold(text, |text, (name, addr)| text.replace(addr, &format!("${name}")));
-        let _ = write!(found, "{separator}$ {command}\n{text}");
-        match output.status.code() {
-            Some(0) => {}
-            Some(code) => writeln!(found, "? {code}").unwrap(),
-            None => writeln!(found, "? {}", output.status).unwrap(),
-        }
+        let separator = if at + 1 < steps.len() { "\n" } else { "" };
+        let _ = write!(found, "{text}{}{separator}", outcome.status_line());
     }
     found
 }

@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
+use std::process::{Output, Stdio};
 
 use crate::common::{
     KillOnDrop, assert_code, contents, corpus, inspect, serfsnap, start, stderr, stdout, wait_until,
@@ -70,7 +70,7 @@ fn the_new_file_and_its_lock_have_the_owner_of_the_old_file() {
     if is_root {
         chown(&file, Some(65_534), Some(65_533)).unwrap();
     } else {
-        println!("skipped: only root can give files to another user");
+        test_support::skip("only root can give files to another user");
     }
     // The `serf` crate creates executable files.
     fs::set_permissions(&file, PermissionsExt::from_mode(0o750)).unwrap();
@@ -142,7 +142,7 @@ fn files_of_100_mebibytes_need_little_memory() {
             "ulimit -v {LIMIT_KIB} && (printf '{begin}'; head -c {MEBIBYTES} /dev/zero | tr '\\0' '{byte}') | \
              {program} import - --format json"
         );
-        let output = Command::new("sh").args(["-c", &script]).output().unwrap();
+        let output = test_support::command("sh").args(["-c", &script]).output().unwrap();
         assert_code(&output, 0);
         let shown: Value = serde_json::from_slice(&output.stdout).unwrap();
         assert_eq!((&shown["verdict"], &shown["records"]), (&verdict.into(), &records.into()));

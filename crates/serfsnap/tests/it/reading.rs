@@ -68,7 +68,7 @@ fn a_line_of_100_mebibytes_needs_little_memory() {
         let script = format!(
             "ulimit -v {LIMIT_KIB} && head -c 104857600 /dev/zero | tr '\\0' x | {program} {command} -"
         );
-        let output = std::process::Command::new("sh").args(["-c", &script]).output().unwrap();
+        let output = test_support::command("sh").args(["-c", &script]).output().unwrap();
         let code = i32::from(command == "check");
         assert_code(&output, code);
         assert!(output.stdout.len() < 64 * 1024, "{command} prints the line");
@@ -100,7 +100,7 @@ fn commands_exit_quietly_when_their_output_is_closed() {
         let mut child = start(&mut command_line);
         let mut first = [0; 10];
         child.stdout.take().unwrap().read_exact(&mut first).unwrap();
-        let output = child.wait_with_output().unwrap();
+        let output = test_support::wait_with_output(child);
         assert_code(&output, 0);
         // A join list comes with a message about its owner.
         let printed = stderr(&output);
@@ -118,7 +118,8 @@ fn a_closed_pipe_does_not_change_the_verdict() {
         let (reader, writer) = std::io::pipe().unwrap();
         drop(reader);
         command.args(["check", "--format", format]).arg(&path).stdout(writer);
-        let output = command.stderr(Stdio::piped()).spawn().unwrap().wait_with_output().unwrap();
+        let output =
+            test_support::wait_with_output(command.stderr(Stdio::piped()).spawn().unwrap());
         assert_code(&output, 1);
         assert_eq!(stderr(&output), "");
     }
@@ -130,7 +131,7 @@ fn a_failed_write_of_the_output_is_an_error() {
         let full = OpenOptions::new().write(true).open("/dev/full").unwrap();
         let mut line = serfsnap();
         line.args(command.split(' ')).arg(corpus("02-c-after-kill9-idle.snap")).stdout(full);
-        let output = line.stderr(Stdio::piped()).spawn().unwrap().wait_with_output().unwrap();
+        let output = test_support::wait_with_output(line.stderr(Stdio::piped()).spawn().unwrap());
         assert_code(&output, 2);
         assert!(stderr(&output).contains("the output cannot be written"), "{}", stderr(&output));
     }
@@ -183,10 +184,10 @@ fn the_progress_bar_is_only_for_terminals() {
     let program = env!("CARGO_BIN_EXE_serfsnap");
     let bar = |line: &str| line.contains(" of ") && line.contains("MiB");
     let line = format!("{program} check {} > /dev/null", path.display());
-    let mut script = std::process::Command::new("script");
+    let mut script = test_support::command("script");
     script.args(["-q", "-c", &line, "/dev/null"]).stdin(Stdio::null());
     match script.output() {
-        Err(error) => println!("skipped: no terminal without script(1): {error}"),
+        Err(error) => test_support::skip_missing(format!("no terminal without script(1): {error}")),
         Ok(output) => assert!(bar(&stdout(&output)), "{}", stdout(&output)),
     }
     let output = run(["check", path.to_str().unwrap()]);
@@ -202,18 +203,18 @@ fn a_permission_error_names_the_owner() {
     fs::set_permissions(directory.path(), fs::Permissions::from_mode(0o755)).unwrap();
     let owner = fs::metadata(&path).unwrap().uid();
     if owner != 0 {
-        println!("skipped: only root can become another user");
+        test_support::skip("only root can become another user");
         return;
     }
     // Other users may have no access to the original program, so the test copies it.
     let program = directory.path().join("serfsnap");
     copy_program(&program);
-    let mut command = std::process::Command::new(&program);
+    let mut command = test_support::command(&program);
     command.arg("inspect").arg(&path).current_dir("/").uid(65_534).gid(65_534);
     let output = match command.output() {
         Ok(output) => output,
         Err(error) => {
-            println!("skipped: cannot run as another user here: {error}");
+            test_support::skip(format!("cannot run as another user here: {error}"));
             return;
         }
     };
@@ -229,7 +230,7 @@ fn a_permission_error_names_the_owner() {
 fn a_read_error_is_not_an_end_of_file() {
     // Reading the memory of a process at address 0 fails with EIO.
     if File::open("/proc/self/mem").is_err() {
-        println!("skipped: no /proc/self/mem");
+        test_support::skip("no /proc/self/mem");
         return;
     }
     for command in COMMANDS {

@@ -50,7 +50,7 @@ fn recorded_events_survive_a_kill_of_an_idle_recorder() {
         fs::read_to_string(&path).is_ok_and(|file| file.contains("alive: c [::1]:7946\n"))
     });
     send(&child, Signal::KILL);
-    assert_eq!(child.wait().unwrap().code(), None);
+    assert_eq!(test_support::wait_for_exit(&mut child).code(), None);
     drop(stdin);
     assert_eq!(names(&path), ["a", "b", "c"]);
 }
@@ -70,7 +70,7 @@ fn signals_close_the_snapshot() {
         stdin.write_all(JOINS.as_bytes()).unwrap();
         stdin.write_all(br#"{"event":"user","ltime":5"#).unwrap();
         send(&child, signal);
-        let output = child.wait_with_output().unwrap();
+        let output = test_support::wait_with_output(child);
         assert_code(&output, 0);
         assert_eq!(stderr(&output), "");
         assert_eq!(names(&path), ["a", "b", "c"], "events that are still in the pipe are recorded");
@@ -87,7 +87,7 @@ fn a_recorder_under_nohup_survives_a_hangup() {
     }
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("nohup.snap");
-    let mut command = Command::new("nohup");
+    let mut command = test_support::command("nohup");
     command
         .arg(program::command_line())
         .args(["record", "--ack", "--durability", "always"])
@@ -102,7 +102,7 @@ fn a_recorder_under_nohup_survives_a_hangup() {
     stdin.write_all(second.as_bytes()).unwrap();
     assert_eq!(acks.next().unwrap().unwrap(), "{\"acked\":2}");
     drop(stdin);
-    assert_eq!(child.wait().unwrap().code(), Some(0));
+    assert_eq!(test_support::wait_for_exit(&mut child).code(), Some(0));
     assert_eq!(names(&path), ["a", "b", "c"]);
 }
 
@@ -119,7 +119,7 @@ fn a_lack_of_memory_is_an_error_and_loses_no_record() {
         let script = format!(
             "ulimit -v {limit_kib} && {{ cat; {long}; }} | {program} record --members - short.snap"
         );
-        let mut command = Command::new("sh");
+        let mut command = test_support::command("sh");
         command.args(["-c", &script]).current_dir(&directory);
         let list = b"[{\"Name\":\"a\",\"Addr\":\"10.0.0.1\",\"Port\":7946,\"Status\":1}]\n";
         let output = run_with_input(&mut command, list);
@@ -169,7 +169,7 @@ fn acknowledged_events_survive_a_kill() {
         let last = acks.by_ref().map(Result::unwrap).find(|ack| ack == "{\"acked\":2}");
         assert!(last.is_some(), "{level}");
         send(&child, Signal::KILL);
-        child.wait().unwrap();
+        test_support::wait_for_exit(&mut child);
         assert_eq!(names(&path), ["a", "b", "c"], "{level}");
     }
 }
@@ -209,7 +209,7 @@ fn recording_continues_when_acknowledgements_are_not_read() {
     });
     stdin.write_all(second.as_bytes()).unwrap();
     drop(stdin);
-    let output = child.wait_with_output().unwrap();
+    let output = test_support::wait_with_output(child);
     assert_code(&output, 0);
     assert_eq!(stderr(&output), "");
     assert_eq!(names(&path), ["a", "b", "c"]);
@@ -247,7 +247,7 @@ fn a_long_line_needs_little_memory() {
     let script = format!(
         "ulimit -v {LIMIT_KIB} && {{ head -c 268435456 /dev/zero | tr '\\0' x; echo; cat; }} | {program} record long.snap"
     );
-    let mut command = Command::new("sh");
+    let mut command = test_support::command("sh");
     let output =
         run_with_input(command.args(["-c", &script]).current_dir(&directory), JOINS.as_bytes());
     assert_code(&output, 1);
@@ -286,7 +286,7 @@ fn a_second_recorder_names_the_process_that_uses_the_file() {
     }
     assert!(contents(directory.path()) == before);
     drop(stdin);
-    assert_code(&first.wait_with_output().unwrap(), 0);
+    assert_code(&test_support::wait_with_output(first), 0);
 }
 
 #[test]
@@ -355,7 +355,7 @@ fn a_file_size_limit_is_an_error_and_not_a_crash() {
     let limited = |input: &str| {
         let program = program::command_line();
         let script = format!("ulimit -f 16 && exec {program} record limited.snap");
-        let mut command = Command::new("sh");
+        let mut command = test_support::command("sh");
         let output =
             run_with_input(command.args(["-c", &script]).current_dir(&directory), input.as_bytes());
         assert_code(&output, 2);

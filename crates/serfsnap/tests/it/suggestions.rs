@@ -3,7 +3,6 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use serde_json::Value;
 
@@ -69,7 +68,7 @@ fn check(line: &str, words: &[&str]) {
         fs::write(directory.path().join(name), "").unwrap();
     }
     for shell in [&["sh"][..], &["bash"], &["zsh", "-f"], &["fish", "-N"]] {
-        let mut command = Command::new(shell[0]);
+        let mut command = test_support::command(shell[0]);
         command.args(&shell[1..]).arg("-c").arg(format!("printf '%s\\n' {line}"));
         match command.current_dir(&directory).output() {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound && shell != ["sh"] => {}

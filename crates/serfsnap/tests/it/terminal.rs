@@ -31,7 +31,7 @@ fn on_terminal(command: &mut Command, columns: u16) -> String {
     while let Ok(read @ 1..) = master.read(&mut chunk) {
         printed.extend_from_slice(&chunk[..read]);
     }
-    child.wait().unwrap();
+    test_support::wait_for_exit(&mut child);
     String::from_utf8(printed).unwrap()
 }
 
@@ -267,10 +267,10 @@ fn long_lines_are_shortened_in_text_output() {
 fn the_progress_of_a_pipe_has_its_speed() {
     let comment = [b"# ".as_slice(), &[b'x'; 1022], b"\n"].concat();
     let (_file, input) = file(&comment.repeat(20 * 1024));
-    let mut cat = Command::new("cat").stdin(input).stdout(Stdio::piped()).spawn().unwrap();
+    let mut cat = test_support::command("cat").stdin(input).stdout(Stdio::piped()).spawn().unwrap();
     let mut command = serfsnap();
     command.args(["inspect", "-"]).stdin(cat.stdout.take().unwrap());
     let printed = on_terminal(&mut command, 80);
-    cat.wait().unwrap();
+    test_support::wait_for_exit(&mut cat);
     assert!(printed.contains(" MiB read, ") && printed.contains("iB/s"), "{printed:?}");
 }

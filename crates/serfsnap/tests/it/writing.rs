@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
+use std::process::{Output, Stdio};
 
 use crate::common::{
     KillOnDrop, assert_code, contents, copy_program, corpus, serfsnap, stderr, stdout,
@@ -82,7 +82,11 @@ fn a_file_in_use_is_refused() {
     let path = directory.path().join("live.snap");
     fs::copy(corpus("06-c-graceful-leave.snap"), &path).unwrap();
     let before = contents(directory.path());
-    let sleep = Command::new("sleep").arg("600").stdin(File::open(&path).unwrap()).spawn().unwrap();
+    let sleep = test_support::command("sleep")
+        .arg("600")
+        .stdin(File::open(&path).unwrap())
+        .spawn()
+        .unwrap();
     let holder = KillOnDrop(sleep);
     for command in [WRITERS[0], WRITERS[2]] {
         let output = run(command, &path);
@@ -101,7 +105,7 @@ fn a_file_in_use_is_refused() {
 fn users_who_cannot_check_for_other_processes_are_refused() {
     let directory = tempfile::tempdir().unwrap();
     if fs::metadata(directory.path()).unwrap().uid() != 0 {
-        println!("skipped: only root can become another user");
+        test_support::skip("only root can become another user");
         return;
     }
     let path = directory.path().join("other.snap");
@@ -114,12 +118,12 @@ fn users_who_cannot_check_for_other_processes_are_refused() {
     let program = directory.path().join("serfsnap");
     copy_program(&program);
     let as_nobody = |command: &[&str]| {
-        let mut line = Command::new(&program);
+        let mut line = test_support::command(&program);
         line.args(command).arg(&path).current_dir("/").stdin(Stdio::null());
         line.uid(65_534).gid(65_534).output()
     };
     let Ok(output) = as_nobody(&["compact", "--yes"]) else {
-        println!("skipped: cannot run as another user here");
+        test_support::skip("cannot run as another user here");
         return;
     };
     assert_code(&output, 2);
@@ -158,7 +162,7 @@ fn a_closed_pipe_does_not_change_the_exit_code() {
     drop(reader);
     let mut compact = serfsnap();
     compact.arg("compact").arg(&path).stdout(writer).stderr(Stdio::piped());
-    let output = compact.spawn().unwrap().wait_with_output().unwrap();
+    let output = test_support::wait_with_output(compact.spawn().unwrap());
     assert_code(&output, 1);
     assert_eq!(stderr(&output), "");
 }

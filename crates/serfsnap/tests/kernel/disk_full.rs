@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use snapshot_model::Model;
 
@@ -205,7 +205,7 @@ impl Tmpfs {
         const LOOP: &str =
             "while [ -e go ]; do dd if=/dev/zero of=hog bs=4096 2>/dev/null; rm -f hog; done";
         fs::write(self.at().join("go"), "").unwrap();
-        let mut filler = Command::new("sh");
+        let mut filler = test_support::command("sh");
         filler.args(["-c", LOOP]).current_dir(self.at()).stdin(Stdio::null());
         KillOnDrop(filler.spawn().unwrap())
     }

@@ -4,7 +4,7 @@ use std::fs::{self, File, Permissions};
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
+use std::process::{Output, Stdio};
 
 use crate::common::recorder::{Recorder, command};
 use crate::common::{KillOnDrop, assert_code, contents, copy_program, serfsnap, stderr};
@@ -104,7 +104,7 @@ fn an_edit_by_root_keeps_the_owner_of_the_file() {
             }
             assert_eq!(names(&dir).len(), 3, "{what:?}: {:?}", names(&dir));
             // At its next start the agent takes the lock, appends, and replaces the file.
-            let mut next = Command::new(&program);
+            let mut next = test_support::command(&program);
             next.args(["record", "--ack", "--durability", "always"]).arg(&path);
             next.uid(NOBODY).gid(NOBODY).current_dir("/");
             let mut recorder = Recorder::start(&mut next);
@@ -115,7 +115,7 @@ fn an_edit_by_root_keeps_the_owner_of_the_file() {
             let ended = recorder.close();
             ended.assert_code(0);
             assert!(ended.stderr.is_empty(), "{what:?}: {}", ended.stderr);
-            let mut compact = Command::new(&program);
+            let mut compact = test_support::command(&program);
             compact.args(["revive", "--yes"]).arg(&path).uid(NOBODY).gid(NOBODY).current_dir("/");
             assert_code(&compact.stdin(Stdio::null()).output().unwrap(), 0);
         }
@@ -130,7 +130,11 @@ fn an_edit_refuses_a_file_in_use() {
     let path = dir.path().join("used.snap");
     fs::write(&path, FILE).unwrap();
     let before = contents(dir.path());
-    let sleep = Command::new("sleep").arg("600").stdin(File::open(&path).unwrap()).spawn().unwrap();
+    let sleep = test_support::command("sleep")
+        .arg("600")
+        .stdin(File::open(&path).unwrap())
+        .spawn()
+        .unwrap();
     let holder = KillOnDrop(sleep);
     for what in EDITS {
         let output = edit(what, &path);

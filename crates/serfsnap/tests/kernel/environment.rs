@@ -44,7 +44,9 @@ impl Case {
     pub(crate) fn has(&self, programs: &[&str]) -> bool {
         let lacks = programs.iter().find(|program| !is_program(program));
         if let Some(program) = lacks {
-            self.skip(&format!("{program} is not installed"));
+            let why = format!("{program} is not installed");
+            test_support::skip_missing(&why);
+            self.skip(&why);
         }
         lacks.is_none()
     }

@@ -176,7 +176,7 @@ impl Fault {
     fn traced(&self, dirs: &Directories, level: &str) -> Command {
         let path = dirs.path();
         let recorder = command(&path, &["--durability", level, "--sync-interval", "5ms"]);
-        let mut strace = Command::new("strace");
+        let mut strace = test_support::command("strace");
         strace.args(["-f", "-qq", "-o"]).arg(dirs.log());
         for suffix in ["", ".rewrite", ".lock"] {
             strace.arg("-P").arg(format!("{}{suffix}", path.display()));

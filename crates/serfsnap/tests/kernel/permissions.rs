@@ -23,7 +23,7 @@ fn workload(base: &Model) -> Workload {
 /// Returns a recorder that runs as an unprivileged user. The program is a copy, because that user may have no access to
 /// the original.
 fn as_nobody(program: &Path, path: &Path, options: &[&str]) -> Command {
-    let mut command = Command::new(program);
+    let mut command = test_support::command(program);
     command.args(["record", "--ack", "--durability", "always"]).args(options).arg(path);
     command.uid(NOBODY).gid(NOBODY).current_dir("/");
     command
@@ -42,14 +42,14 @@ fn a_process_that_has_ended_is_no_agent() {
     fs::write(&path, "").unwrap();
     chown(&path, Some(NOBODY), Some(NOBODY)).unwrap();
     // Its entry in /proc stays until `wait`, and no other user than root can list its files.
-    let mut ended = Command::new("true").uid(NOBODY).gid(NOBODY).spawn().unwrap();
+    let mut ended = test_support::command("true").uid(NOBODY).gid(NOBODY).spawn().unwrap();
     let status = format!("/proc/{}/status", ended.id());
     wait_until("the process has ended", || {
         fs::read_to_string(&status).unwrap().contains("State:\tZ")
     });
     let found = Recorder::start(&mut as_nobody(&program, &path, &[])).close();
     found.assert_code(0);
-    ended.wait().unwrap();
+    test_support::wait_for_exit(&mut ended);
     case.proof("checks=1");
 }
 

@@ -7,7 +7,7 @@
 use std::fs;
 use std::io::Write;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::time::Duration;
 
 use snapshot_model::Model;
@@ -201,14 +201,14 @@ impl PowerSwitch {
             Journal::Flushed => "1",
             Journal::Lost => "2",
         };
-        let mut perl = Command::new("timeout");
+        let mut perl = test_support::command("timeout");
         perl.args(["--kill-after=5", "60", "perl", "-e", SHUTDOWN]).arg(at).arg(flags);
         Self(perl.stdin(Stdio::piped()).spawn().unwrap())
     }
 
     fn cut(mut self) {
         self.0.stdin.take().unwrap().write_all(b"\n").unwrap();
-        assert!(self.0.wait().unwrap().success());
+        assert!(test_support::wait_for_exit(&mut self.0).success());
     }
 }
 

@@ -5,7 +5,6 @@
 use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 use std::sync::LazyLock;
 
 use tempfile::TempDir;
@@ -15,7 +14,10 @@ use crate::common::{assert_code, corpus, run_with_input, serfsnap};
 /// The installed browser. The shell is Chromium without its user interface, and starts in a tenth of the time.
 static CHROMIUM: LazyLock<Option<&str>> = LazyLock::new(|| {
     ["chromium-headless-shell", "chromium"].into_iter().find(|program| {
-        Command::new(program).arg("--version").output().is_ok_and(|output| output.status.success())
+        test_support::command(program)
+            .arg("--version")
+            .output()
+            .is_ok_and(|output| output.status.success())
     })
 });
 
@@ -97,7 +99,7 @@ impl Loaded {
     /// Loads a page; `hash` is the part of the URL after `#`.
     fn new(page: &Path, hash: &str) -> Self {
         let profile = tempfile::tempdir().unwrap();
-        let mut chromium = Command::new("timeout");
+        let mut chromium = test_support::command("timeout");
         chromium.args(["--kill-after=5", LIMIT_SECONDS, CHROMIUM.unwrap(), "--headless"]);
         // Chromium's sandbox does not work for root. It loads only our own pages.
         chromium.args(rustix::process::geteuid().is_root().then_some("--no-sandbox"));
@@ -148,9 +150,9 @@ impl Loaded {
 }
 
 /// Returns a directory for pages, or `None` if there is no browser.
-fn directory_for_pages(test: &str) -> Option<TempDir> {
+fn directory_for_pages() -> Option<TempDir> {
     if CHROMIUM.is_none() {
-        println!("skipped: {test}: chromium is not installed");
+        test_support::skip_missing("chromium is not installed");
         return None;
     }
     Some(tempfile::tempdir().unwrap())
@@ -166,7 +168,7 @@ fn report(directory: &TempDir, files: &[&Path]) -> std::path::PathBuf {
 
 #[test]
 fn script_errors_are_detected() {
-    let Some(directory) = directory_for_pages("a broken page") else { return };
+    let Some(directory) = directory_for_pages() else { return };
     let page = directory.path().join("broken.html");
     fs::write(&page, "<!doctype html><script>missing()</script><table id=\"rows\">").unwrap();
     let loaded = Loaded::new(&page, "");
@@ -176,7 +178,7 @@ fn script_errors_are_detected() {
 
 #[test]
 fn the_page_of_a_file_has_plots_and_a_search() {
-    let Some(directory) = directory_for_pages("a page about a file") else { return };
+    let Some(directory) = directory_for_pages() else { return };
     let file = directory.path().join("web-1.snap");
     let mut text = String::new();
     for node in 1..=12_000 {
@@ -206,7 +208,7 @@ fn the_page_of_a_file_has_plots_and_a_search() {
 
 #[test]
 fn the_page_of_a_fleet_has_graphs_and_a_search() {
-    let Some(directory) = directory_for_pages("a page about a fleet") else { return };
+    let Some(directory) = directory_for_pages() else { return };
     let files =
         ["q1", "q2", "q3"].map(|name| corpus(&format!("60-{name}-sequential-shutdown.snap")));
     let files = files.each_ref().map(std::path::PathBuf::as_path);
@@ -222,7 +224,7 @@ fn the_page_of_a_fleet_has_graphs_and_a_search() {
 
 #[test]
 fn a_narrow_page_does_not_scroll_sideways() {
-    let Some(directory) = directory_for_pages("a narrow page") else { return };
+    let Some(directory) = directory_for_pages() else { return };
     let files = ["amsterdam", "frankfurt", "stockholm"].map(|place| {
         let path = directory.path().join(format!("database-{place}.snap"));
         fs::write(
@@ -245,7 +247,7 @@ fn a_narrow_page_does_not_scroll_sideways() {
 
 #[test]
 fn commands_are_visible_and_copied_on_a_phone() {
-    let Some(directory) = directory_for_pages("a phone") else { return };
+    let Some(directory) = directory_for_pages() else { return };
     let files =
         ["q1", "q2", "q3"].map(|name| corpus(&format!("60-{name}-sequential-shutdown.snap")));
     let fleet =
@@ -279,7 +281,7 @@ fn commands_are_visible_and_copied_on_a_phone() {
 /// Checks the arrows between agents, of which `knows` says whether one knows another.
 #[track_caller]
 fn check_arrows(agents: usize, knows: impl Fn(usize, usize) -> bool, arrows: &str) {
-    let Some(directory) = directory_for_pages("arrows") else { return };
+    let Some(directory) = directory_for_pages() else { return };
     let alive = |agent: usize| format!("alive: n{agent:02} 10.0.0.{agent}:7946\n");
     let file = |agent: usize| {
         let path = directory.path().join(format!("n{agent:02}.snap"));

@@ -1,8 +1,7 @@
 //! Clusters of real Consul agents on loopback: servers and clients, LAN and WAN.
 //!
-//! Without Consul 1.8 on the PATH each test prints that it was skipped and passes; `.ci/run` unpacks one.
+//! Without Consul 1.8 on the PATH each test is skipped; `.ci/run` unpacks one.
 
-mod api;
 mod foreign_nodes;
 mod guard;
 mod host;

@@ -89,7 +89,7 @@ fn the_snapshot_of_a_running_agent_is_refused() {
         let mut command = serfsnap();
         command.args(arguments).arg(&path).stdin(Stdio::null());
         let output = command.output().unwrap();
-        let expect = format!("process {} (serf) has it open", agent.id());
+        let expect = format!("process {} (serf) has it open", agent.daemon.id());
         let printed = stderr(&output);
         let refused = output.status.code() == Some(2) && printed.contains(&expect);
         case.check(&format!("{arguments:?}: {printed}"), refused);

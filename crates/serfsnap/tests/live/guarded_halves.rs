@@ -4,10 +4,11 @@ use std::fs;
 use std::net::SocketAddrV4;
 use std::time::{Duration, Instant};
 
+use test_support::Halves;
+
 use crate::cluster::{Agent, Case};
 use crate::common::{serfsnap, stdout};
 use crate::guarded_serf::guard;
-use crate::halves::Halves;
 
 const PORT: u16 = 17946;
 /// Agents with the profile `local` send gossip to a failed node for this time, and others for longer. An answer would
@@ -23,7 +24,7 @@ fn guards_reunite_halves_that_forgot_each_other() {
     let Some(case) = Case::begin(TEST) else { return };
     let halves = match Halves::new() {
         Ok(halves) => halves,
-        Err(why) => return println!("skipped: {TEST}: {why}"),
+        Err(why) => return test_support::skip(why),
     };
     // Serf forgets a failed node after this time, at the next of its checks every 15 seconds.
     let settings = case.path("settings.json");

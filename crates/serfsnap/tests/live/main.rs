@@ -1,19 +1,14 @@
 //! Tests with other programs: agents of Serf and Consul on loopback, Serf's library, and Chromium.
 //!
 //! They share one test program, so that some use the processor while the others wait for agents.
-//! If its program is not on the PATH, a test prints that it was skipped and passes.
+//! If its program is not on the PATH, a test is skipped, which is a failure only in CI.
 //! The agents contact nothing outside this machine, and end with their test even if it fails or is killed.
 #![forbid(unsafe_code)]
 #![expect(clippy::unwrap_used, reason = "a panic is how a test fails, also in its helpers")]
-#![expect(clippy::print_stdout, reason = "skips and statistics are printed")]
+#![expect(clippy::print_stdout, reason = "logs and statistics are printed")]
 
 #[path = "../common/mod.rs"]
 mod common;
-#[path = "../../../snapshot-agent/tests/processes/halves.rs"]
-mod halves;
-#[path = "../../../snapshot-agent/tests/processes/namespace.rs"]
-#[allow(dead_code, reason = "only the tests of the reference agent mount file systems")]
-mod namespace;
 
 mod browser;
 mod cluster;
@@ -26,6 +21,5 @@ mod guarded_halves;
 mod guarded_serf;
 mod recording;
 mod runbook;
-mod serf;
 mod serf_library;
 mod start_order;

@@ -1,11 +1,11 @@
 //! Checks that the real Serf library recovers exactly the state that an edit or an import has reported.
 //!
 //! The Go program `xtask/judge` calls the library.
-//! If it cannot be built, the tests print why and pass.
+//! If it cannot be built, the tests are skipped.
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 
@@ -51,7 +51,7 @@ impl SerfLibrary {
     fn build() -> Result<Self, &'static str> {
         /// Two builds at once would both compile Go's standard library; so the second one has it from the cache.
         static ALONE: Mutex<()> = Mutex::new(());
-        let go = Command::new("go").arg("version").stdout(Stdio::null()).status();
+        let go = test_support::command("go").arg("version").stdout(Stdio::null()).status();
         if !go.is_ok_and(|status| status.success()) {
             return Err("go is not installed");
         }
@@ -62,7 +62,7 @@ impl SerfLibrary {
         let root = root.canonicalize().unwrap();
         let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
         let library = Self { dir: tempfile::tempdir().unwrap() };
-        let mut build = Command::new("go");
+        let mut build = test_support::command("go");
         build.args(["build", "-o"]).arg(library.program()).arg("./xtask/judge");
         // Uses only the packages of the distribution, not the user's configuration or the network.
         build.env("GO111MODULE", "off").env("GOPATH", GOPATH).env("GOFLAGS", "");
@@ -77,7 +77,7 @@ impl SerfLibrary {
 
     /// Returns the state that the library recovers, and the number of its warnings.
     fn replay(&self, path: &Path, rejoins: bool) -> (Model, Value) {
-        let mut command = Command::new(self.program());
+        let mut command = test_support::command(self.program());
         command.arg("replay").arg(format!("--rejoin-after-leave={rejoins}")).arg(path);
         let output = command.output().unwrap();
         assert_code(&output, 0);
@@ -158,7 +158,7 @@ fn files() -> Vec<Vec<u8>> {
 fn the_library_recovers_the_result_of_every_edit() {
     let library = match SerfLibrary::build() {
         Ok(library) => library,
-        Err(why) => return println!("skipped: {why}"),
+        Err(why) => return test_support::skip_missing(why),
     };
     let files = files();
     let (written, readings) = thread::scope(|scope| {
@@ -175,7 +175,7 @@ fn the_library_recovers_the_result_of_every_edit() {
 fn the_library_recovers_the_result_of_every_import() {
     let library = match SerfLibrary::build() {
         Ok(library) => library,
-        Err(why) => return println!("skipped: {why}"),
+        Err(why) => return test_support::skip_missing(why),
     };
     let dir = tempfile::tempdir().unwrap();
     let mut readings = 0;

@@ -65,7 +65,7 @@ fn with_members(arguments: &str, list: &str) -> (i32, String) {
     let path = directory.path().join("members");
     std::fs::write(&path, list).unwrap();
     let files = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/operators/files");
-    let output = std::process::Command::new(env!("CARGO_BIN_EXE_serfsnap"))
+    let output = test_support::command(env!("CARGO_BIN_EXE_serfsnap"))
         .args(arguments.split(' '))
         .current_dir(files)
         .stdin(std::fs::File::open(path).unwrap())

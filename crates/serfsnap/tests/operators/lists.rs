@@ -43,7 +43,7 @@ fn events_may_be_an_array_or_pretty_printed() {
   { "event": "user", "ltime": 42, "name": "deploy" }
 ]"#;
     std::fs::write(&events, text).unwrap();
-    let mut record = std::process::Command::new(env!("CARGO_BIN_EXE_serfsnap"));
+    let mut record = test_support::command(env!("CARGO_BIN_EXE_serfsnap"));
     let record = record.arg("record").arg(&snapshot).stdin(std::fs::File::open(&events).unwrap());
     assert!(record.status().unwrap().success());
     check(

@@ -11,14 +11,13 @@ mod hand_edits;
 mod lists;
 
 use std::path::Path;
-use std::process::Command;
 
 use serde_json::Value;
 
 /// Runs the tool in the directory of the files; spaces separate the arguments.
 fn serfsnap(arguments: &str) -> (i32, String) {
     let files = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/operators/files");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_serfsnap"));
+    let mut command = test_support::command(env!("CARGO_BIN_EXE_serfsnap"));
     let output = command.args(arguments.split(' ')).current_dir(files).output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap() + &String::from_utf8_lossy(&output.stderr);
     (output.status.code().unwrap(), text)

@@ -25,7 +25,7 @@ pub(crate) struct Agent {
 
 /// Returns a command that starts an agent on a free port, with little logging.
 pub(crate) fn program() -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_snapshot-agent"));
+    let mut command = test_support::command(env!("CARGO_BIN_EXE_snapshot-agent"));
     command.args(["run", "--profile", "local", "--bind", "127.0.0.1:0", "--http", "127.0.0.1:0"]);
     command
 }
@@ -33,7 +33,7 @@ pub(crate) fn program() -> Command {
 /// Returns a command that starts an agent after this line of shell code.
 pub(crate) fn program_after(line: &str) -> Command {
     let program = program();
-    let mut command = Command::new("sh");
+    let mut command = test_support::command("sh");
     command.args(["-c", &format!("{line}; exec \"$0\" \"$@\"")]);
     command.arg(program.get_program()).args(program.get_args());
     command
@@ -45,11 +45,11 @@ pub(crate) fn refused(command: &mut Command) -> (Option<i32>, String) {
     let command = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().unwrap();
     // It ends without output, or reports that it is ready.
-    if let Ok(line) = lines(child.stdout.take()).recv() {
+    if let Ok(line) = lines(child.stdout.take()).recv_timeout(test_support::TIMEOUT) {
         child.kill().unwrap();
         panic!("it runs: {line}");
     }
-    let output = child.wait_with_output().unwrap();
+    let output = test_support::wait_with_output(child);
     (output.status.code(), String::from_utf8(output.stderr).unwrap())
 }
 
@@ -170,7 +170,7 @@ impl Agent {
     /// Kills the agent with SIGKILL.
     pub(crate) fn kill(mut self) {
         self.child.kill().unwrap();
-        self.child.wait().unwrap();
+        test_support::wait_for_exit(&mut self.child);
     }
 
     pub(crate) fn terminate(&self) {
@@ -186,7 +186,7 @@ impl Agent {
     pub(crate) fn end(mut self) -> ExitStatus {
         // Its output ends with it.
         while self.out.recv_timeout(TIMEOUT).is_ok() {}
-        self.child.wait().unwrap()
+        test_support::wait_for_exit(&mut self.child)
     }
 }
 

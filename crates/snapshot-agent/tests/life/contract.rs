@@ -8,9 +8,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::{Value, json};
+use test_support::contained;
 
 use crate::agent::{Agent, client};
-use crate::contained::contained;
 
 /// Returns the text of this file for each release that has it. A release repeats no promise of an earlier one.
 fn promises(name: &str) -> Vec<String> {
@@ -24,7 +24,7 @@ fn promises(name: &str) -> Vec<String> {
 }
 
 fn command() -> Command {
-    Command::new(env!("CARGO_BIN_EXE_snapshot-agent"))
+    test_support::command(env!("CARGO_BIN_EXE_snapshot-agent"))
 }
 
 #[track_caller]

@@ -3,8 +3,6 @@
 #![expect(clippy::unwrap_used, reason = "a panic is how a test fails, also in its helpers")]
 
 mod agent;
-#[path = "../../../serfsnap/tests/contract/contained.rs"]
-mod contained;
 mod contract;
 mod hostile_members;
 mod http;

@@ -10,12 +10,12 @@ use rand::rngs::SmallRng;
 use rand::seq::IteratorRandom;
 use rand::{RngExt, SeedableRng};
 use serde_json::json;
+use test_support::Halves;
 
 use crate::agent::health;
 use crate::cluster::Cluster;
 use crate::files::Disk;
 use crate::fixture::{Fixture, seed, skip, volume};
-use crate::halves::Halves;
 
 const CASE: &str = "endurance";
 const AGENTS: usize = 10;

@@ -4,10 +4,11 @@ use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
+use test_support::Namespace;
+
 use crate::agent::health;
 use crate::cluster::Cluster;
 use crate::fixture::{Fixture, skip};
-use crate::namespace::Namespace;
 
 #[test]
 fn a_damaged_snapshot_is_used_and_its_findings_are_logged() {

@@ -10,10 +10,10 @@ use std::thread;
 use std::time::{Duration, Instant, SystemTime};
 
 use tempfile::TempDir;
+use test_support::Namespace;
 
 use crate::agent::send;
 use crate::cluster::Cluster;
-use crate::namespace::Namespace;
 
 /// Longer than any late duplicate takes.
 const SILENCE: Duration = Duration::from_secs(1);

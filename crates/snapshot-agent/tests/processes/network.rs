@@ -3,9 +3,10 @@
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
+use test_support::Halves;
+
 use crate::cluster::Cluster;
 use crate::fixture::{Fixture, skip};
-use crate::halves::Halves;
 
 #[test]
 fn an_agent_with_a_new_address_rejoins() {

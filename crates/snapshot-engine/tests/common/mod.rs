@@ -3,11 +3,11 @@
 
 pub mod disk;
 pub mod driver;
-pub mod ledger;
 
 use snapshot_engine::{Document, DocumentReader, Mode, Policy, Replay, Report, State, UnixMillis};
 use snapshot_format::{Block, Decoder, Record, Sealer};
-use snapshot_model::{Model, Rules};
+use snapshot_model::Model;
+pub use test_support::ledger::{self, rules_of};
 
 /// Returns the default policy with some changes.
 pub fn policy(change: impl FnOnce(&mut Policy)) -> Policy {
@@ -87,15 +87,6 @@ pub fn model_of(state: &State) -> Model {
         clock: clocks.clock.0,
         event_clock: clocks.event_clock.0,
         query_clock: clocks.query_clock.0,
-    }
-}
-
-/// Returns the rules of the oracle for this policy.
-pub fn rules_of(policy: &Policy) -> Rules {
-    Rules {
-        max_clock: policy.max_clock.0,
-        max_failed: policy.max_failed,
-        ..Rules::hardened(policy.rejoin_after_leave)
     }
 }
 

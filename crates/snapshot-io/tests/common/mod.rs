@@ -15,7 +15,7 @@ use snapshot_io::{Event, Health, Member, Options, Policy, Recovery, State, UnixM
 use snapshot_model::{Model, Rules};
 
 /// Only a hanging test reaches this.
-pub const DEADLINE: Duration = Duration::from_secs(60);
+pub const DEADLINE: Duration = test_support::TIMEOUT;
 
 /// The wall clock time at which every simulated process starts.
 pub const START: UnixMillis = UnixMillis(1_763_867_000_000);

@@ -40,6 +40,7 @@ fn survives(storage: &SimStorage, durability: Durability) -> Model {
 
 #[test]
 fn acknowledged_events_survive() {
+    test_support::watch();
     for durability in LEVELS {
         let storage = SimStorage::new();
         let options = Options::new().storage(storage.clone()).durability(durability);
@@ -116,6 +117,7 @@ fn record_and_wait(
 
 #[test]
 fn nothing_follows_a_concurrent_leave() {
+    test_support::watch();
     for round in 0..20 {
         let storage = SimStorage::new();
         let options = Options::new().storage(storage.clone()).rejoin_after_leave(round % 2 == 0);

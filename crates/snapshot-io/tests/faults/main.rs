@@ -9,9 +9,6 @@
 
 #[path = "../common/mod.rs"]
 mod common;
-#[path = "../../../snapshot-engine/tests/common/ledger.rs"]
-#[expect(unreachable_pub, reason = "the engine's own tests use it as a module of theirs")]
-mod ledger;
 mod lines;
 mod plan;
 mod run;
@@ -19,21 +16,10 @@ mod workloads;
 
 use std::time::Duration;
 
-use snapshot_engine::Policy;
 use snapshot_io::sim::{SimStorage, Stepper};
 use snapshot_io::{Event, Member, Options, UnixMillis, Warning};
-use snapshot_model::Rules;
 
 use plan::{Tally, each_call, pairs};
-
-/// Returns the oracle's rules for this policy.
-fn rules_of(policy: &Policy) -> Rules {
-    Rules {
-        max_clock: policy.max_clock.0,
-        max_failed: policy.max_failed,
-        ..Rules::hardened(policy.rejoin_after_leave)
-    }
-}
 
 fn report(tallies: impl IntoIterator<Item = (&'static str, Tally)>) {
     for (workload, tally) in tallies {

@@ -12,11 +12,10 @@ use snapshot_io::{
     Cause, Durability, Event, Health, LamportTime, Member, OpenError, Options, Position, Warning,
 };
 use snapshot_model::Model;
+use test_support::ledger::{Ledger, rules_of};
 
 use crate::common::{START, model_of};
-use crate::ledger::Ledger;
 use crate::plan::{self, Plan};
-use crate::rules_of;
 use crate::workloads::Workload;
 
 pub(crate) const PATH: &str = "/data/snapshot";

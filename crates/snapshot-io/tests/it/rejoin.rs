@@ -29,6 +29,7 @@ fn a_run_ends_when_every_node_is_a_member_or_has_left() {
 
 #[test]
 fn a_waiting_run_can_be_cancelled() {
+    test_support::watch();
     let rejoiner = log_of(&["a"]).rejoin();
     let (sender, tried) = mpsc::channel();
     let other = rejoiner.clone();
@@ -38,13 +39,14 @@ fn a_waiting_run_can_be_cancelled() {
             false
         });
     });
-    tried.recv().unwrap();
+    tried.recv_timeout(test_support::TIMEOUT).unwrap();
     rejoiner.cancel();
     thread.join().unwrap();
 }
 
 #[test]
 fn a_member_event_ends_a_waiting_run() {
+    test_support::watch();
     let rejoiner = log_of(&["a"]).rejoin();
     let (sender, tried) = mpsc::channel();
     let other = rejoiner.clone();
@@ -54,7 +56,7 @@ fn a_member_event_ends_a_waiting_run() {
             true
         });
     });
-    tried.recv().unwrap();
+    tried.recv_timeout(test_support::TIMEOUT).unwrap();
     rejoiner.member(b"a", Membership::Alive);
     thread.join().unwrap();
     assert_eq!(rejoiner.wanted(), 0);

@@ -14,6 +14,7 @@ use crate::{open, place};
 
 #[test]
 fn the_last_drop_writes_and_syncs() {
+    test_support::watch();
     let storage = SimStorage::new();
     let options = Options::new().storage(storage.clone()).durability(Durability::Os);
     let (log, _) = options.open("/snapshot").unwrap();
@@ -142,6 +143,7 @@ fn a_close_reports_a_failed_attempt() {
 
 #[test]
 fn a_failed_rewrite_does_not_affect_the_close_of_a_good_log() {
+    test_support::watch();
     // The snapshot is closed during a rewrite: buffered events must still reach the log.
     for fail in [Call::Create, Call::Write] {
         let (storage, gate) = (SimStorage::new(), Gate::default());
@@ -167,6 +169,7 @@ fn a_failed_rewrite_does_not_affect_the_close_of_a_good_log() {
 
 #[test]
 fn a_close_leaves_no_temporary_file() {
+    test_support::watch();
     for steps in 0..6 {
         let (storage, gate) = (SimStorage::new(), Gate::default());
         let (log, _) =

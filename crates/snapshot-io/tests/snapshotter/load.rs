@@ -80,13 +80,14 @@ const BLOCKED: Duration = Duration::from_secs(5);
 #[test]
 fn a_million_events_never_block_and_use_little_memory() {
     const TEST: &str = "load::a_million_events_never_block_and_use_little_memory";
+    test_support::watch();
     match child::given().as_deref() {
         Some("in memory") => return report_growth(|| burst(&Snapshotter::disabled(), BURST)),
         Some("on a stuck disk") => return report_growth(burst_on_a_stuck_disk),
         _ => {}
     }
     if child::peak_memory().is_none() {
-        return println!("skipped: this system does not report peak memory");
+        return test_support::skip("this system does not report peak memory");
     }
     let growth = |what: &str| {
         let said = child::passed(&child::command(TEST, what).output().unwrap());
@@ -158,6 +159,7 @@ fn burst_on_a_stuck_disk() {
 
 #[test]
 fn recording_continues_if_the_disk_stops_during_a_rewrite() {
+    test_support::watch();
     // The disk stops before each call of a rewrite in turn, while the write buffer overflows.
     for calls in 0..7 {
         let (storage, gate) = (SimStorage::new(), Gate::default());

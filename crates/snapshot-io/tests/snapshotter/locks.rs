@@ -83,7 +83,7 @@ fn a_killed_process_leaves_its_file_unlocked_and_complete() {
         assert!(said.any(|line| line.unwrap().ends_with("idle")), "the child ended");
         assert!(matches!(Options::new().open(&path), Err(OpenError::Locked { .. })));
         child.kill().unwrap();
-        child.wait().unwrap();
+        test_support::wait_for_exit(&mut child);
         let (log, recovery) = open(&path);
         assert_eq!(recovery.alive, 10 + round, "{:?}", recovery.report);
         log.record(join(&format!("between-{round}")));

@@ -68,7 +68,7 @@ fn mode_and_owner_are_kept_through_rewrites() {
         )
     };
     if !is_root {
-        println!("skipped: other owners, only root may give files away");
+        test_support::skip("other owners, only root may give files away");
     }
     for (before, after) in cases {
         let (_dir, path) = place();
@@ -127,7 +127,7 @@ fn appending_works_without_write_access_to_the_directory() {
     }
     let (dir, path) = place();
     if fs::metadata(dir.path()).unwrap().uid() != 0 {
-        return println!("skipped: only root can run this test as another user");
+        return test_support::skip("only root can run this test as another user");
     }
     let (log, _) = open(&path);
     log.record(join("a"));
@@ -138,7 +138,9 @@ fn appending_works_without_write_access_to_the_directory() {
     let mut child = child::command(TEST, path.to_str().unwrap());
     match child.uid(NOBODY).gid(NOBODY).output() {
         Ok(output) => drop(child::passed(&output)),
-        Err(error) => return println!("skipped: the user `nobody` cannot run this test: {error}"),
+        Err(error) => {
+            return test_support::skip(format!("the user `nobody` cannot run this test: {error}"));
+        }
     }
     let (log, recovery) = open(&path);
     assert_eq!(recovery.alive, 2);

@@ -57,6 +57,7 @@ fn stuck(gate: &Gate) -> (SimStorage, Snapshotter) {
 
 #[test]
 fn a_request_can_be_awaited_without_a_runtime() {
+    test_support::watch();
     let gate = Gate::default();
     let (_storage, log) = stuck(&gate);
     let position = log.record(join("b"));
@@ -76,6 +77,7 @@ fn a_request_can_be_awaited_without_a_runtime() {
 
 #[test]
 fn the_last_waker_is_woken_once() {
+    test_support::watch();
     let gate = Gate::default();
     let (_storage, log) = stuck(&gate);
     let mut promise = pin!(log.sync());
@@ -116,6 +118,7 @@ impl Wake for Host {
 
 #[test]
 fn a_waker_may_use_the_snapshot() {
+    test_support::watch();
     let gate = Gate::default();
     let (_storage, log) = stuck(&gate);
     let (said, heard) = mpsc::sync_channel(2);
@@ -130,6 +133,7 @@ fn a_waker_may_use_the_snapshot() {
 
 #[test]
 fn a_wait_can_be_repeated_after_a_timeout() {
+    test_support::watch();
     let gate = Gate::default();
     let (_storage, log) = stuck(&gate);
     let promise = log.sync();
@@ -146,6 +150,7 @@ fn a_wait_can_be_repeated_after_a_timeout() {
 #[test]
 fn dropped_requests_do_not_accumulate() {
     const KEPT: usize = 100;
+    test_support::watch();
     let gate = Gate::default();
     let (_storage, log) = stuck(&gate);
     // Each open request holds a waker, so their number shows how many there are.
@@ -174,6 +179,7 @@ fn dropped_requests_do_not_accumulate() {
 
 #[test]
 fn many_requests_can_wait_together() {
+    test_support::watch();
     let gate = Gate::default();
     let (_storage, log) = stuck(&gate);
     let promises: Vec<_> = (1..=20_000)
@@ -190,6 +196,7 @@ fn many_requests_can_wait_together() {
 
 #[test]
 fn waiting_threads_share_syncs() {
+    test_support::watch();
     let gate = Gate::default();
     let (storage, log) = stuck(&gate);
     let before = storage.journal().count(Call::Sync);
@@ -217,6 +224,7 @@ fn waiting_threads_share_syncs() {
 
 #[test]
 fn a_failed_attempt_ends_every_request_and_the_next_one_counts() {
+    test_support::watch();
     let gate = Gate::default();
     let (storage, log) = stuck(&gate);
     let position = log.record(join("b"));

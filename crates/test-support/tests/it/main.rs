@@ -1,5 +1,9 @@
 //! Checks that the helpers can fail a test, and only when they should.
 #![cfg(unix)]
 #![forbid(unsafe_code)]
+#![expect(clippy::unwrap_used, reason = "a panic is how a test fails, also in its helpers")]
 
 mod clusters;
+mod comparison;
+mod processes;
+mod transcripts;

@@ -2,6 +2,9 @@
 
 use std::fs;
 
+use serde_json::json;
+use test_support::write_old_keys;
+
 use crate::common::wait_until;
 use crate::consul::host::Pool;
 use crate::runbook::scenario::{Machine, Scenario};
@@ -20,22 +23,23 @@ fn consul_clusters_that_merged() {
     // When two Raft groups merge, either may lose its data. Ours wins if it has had more elections and the others are
     // slow to start another one.
     for name in THEIRS {
-        scenario.host(name).raft_multiplier = 10;
+        scenario.host(name).configure(&json!({ "performance": { "raft_multiplier": 10 } }));
     }
     scenario.start_agents(&THEIRS);
     scenario.start_agents(&OURS);
     for cluster in [OURS, THEIRS] {
         scenario.wait_for_all_members(&cluster);
-        scenario.host(cluster[0]).consul(&["kv", "put", "owner", cluster[0]]);
+        write_old_keys(&scenario.servers(&cluster));
+        scenario.host(cluster[0]).run(&["kv", "put", "owner", cluster[0]]);
     }
-    scenario.host("x1").consul(&["snapshot", "save", "backup.snap"]);
+    scenario.host("x1").run(&["snapshot", "save", "backup.snap"]);
     while scenario.host("s1").raft().1 <= scenario.host("x1").raft().1 {
         let leader = scenario.leader(&OURS);
         scenario.host(leader).stop();
         let others = OURS.into_iter().filter(|name| *name != leader).collect::<Vec<_>>();
         scenario.leader(&others);
         scenario.host(leader).start();
-        scenario.wait_for_all_members(&OURS);
+        scenario.assert_serves(&OURS);
     }
     let address = scenario.host("x1").addr.clone();
     // Our leader learns of the others first, so that it adds them before they start an election.
@@ -43,17 +47,17 @@ fn consul_clusters_that_merged() {
     scenario.host(leader).ask("PUT", &format!("/v1/agent/join/{address}"));
     scenario.wait_for_all_members(&names);
     wait_until("their data is replaced", || {
-        scenario.host("x1").consul(&["kv", "get", "owner"]) == "s1\n"
+        scenario.host("x1").run(&["kv", "get", "owner"]) == "s1\n"
     });
     for name in THEIRS {
-        scenario.host(name).raft_multiplier = 2;
+        scenario.host(name).configure(&json!({ "performance": { "raft_multiplier": 2 } }));
     }
     scenario.run_next_block();
     scenario.run_next_block();
     scenario.run_next_block();
     scenario.run_next_block();
-    scenario.wait_for_all_members(&OURS);
-    scenario.wait_for_all_members(&THEIRS);
+    scenario.assert_serves(&OURS);
+    scenario.assert_serves(&THEIRS);
     scenario.finish();
 }
 
@@ -72,6 +76,6 @@ fn a_cloned_consul_client() {
     scenario.host("c2").start();
     scenario.run_next_block();
     scenario.run_next_block();
-    scenario.wait_for_all_members(&["c1", "c2", "s1"]);
+    scenario.assert_serves(&["c1", "c2", "s1"]);
     scenario.finish();
 }

@@ -5,6 +5,8 @@
 use std::fs;
 
 use rustix::process::Signal;
+use serde_json::json;
+use test_support::{assert_serves, write_old_keys};
 
 use crate::common::wait_until;
 use crate::consul::host::{Host, Pool};
@@ -41,7 +43,7 @@ fn guards_connect_islands() {
     // It never ran before, and begins with the snapshot of its agent.
     scenario.run_next_block();
     let _guards = OURS.map(|name| scenario.host(name).guard(&[]));
-    scenario.wait_for_all_members(&OURS);
+    scenario.assert_serves(&OURS);
     scenario.run_next_block();
 
     // The same with guards that run throughout.
@@ -56,7 +58,7 @@ fn guards_connect_islands() {
     for name in OURS {
         scenario.host(name).start();
     }
-    scenario.wait_for_all_members(&OURS);
+    scenario.assert_serves(&OURS);
     scenario.finish();
 }
 
@@ -69,7 +71,7 @@ fn guards_connect_servers_and_clients_that_are_all_alone() {
     start_guarded_clusters(&mut scenario, &[&NAMES]);
     start_alone(&mut scenario, &NAMES);
     let _guards = NAMES.map(|name| scenario.host(name).guard(&[]));
-    scenario.wait_for_all_members(&NAMES);
+    scenario.assert_serves(&NAMES);
 }
 
 /// For 30 seconds after a failure, the others refuse a node that has another address, although its join succeeds.
@@ -99,6 +101,7 @@ fn a_node_that_moves_after_its_failure_is_joined_until_the_others_accept_it() {
     for name in OURS {
         scenario.host(name).wait_alive(Pool::Lan, &OURS);
     }
+    assert_serves(&scenario.servers(&OURS));
 }
 
 #[test]
@@ -112,7 +115,7 @@ fn an_agent_that_left_stays_alone_until_it_is_joined() {
     for guard in &guards {
         guard.wait_for("no node is missing");
     }
-    scenario.host("s2").consul(&["leave"]);
+    scenario.host("s2").run(&["leave"]);
     guards[1].wait_for("the agent left on purpose");
     scenario.host("s2").end(Signal::KILL);
     scenario.host("s2").start();
@@ -122,8 +125,8 @@ fn an_agent_that_left_stays_alone_until_it_is_joined() {
     });
     assert_eq!(scenario.host("s2").alive(Pool::Lan), ["s2"]);
     let address = scenario.host("s1").addr.clone();
-    scenario.host("s2").consul(&["join", &address]);
-    scenario.wait_for_all_members(&names);
+    scenario.host("s2").run(&["join", &address]);
+    scenario.assert_serves(&names);
 }
 
 /// Two clusters with equal names, whose servers `s3` exchange their addresses.
@@ -145,6 +148,7 @@ fn clusters_that_exchange_an_address_are_not_merged() {
     for name in THEIRS {
         scenario.host(name).wait_alive(Pool::Lan, &OURS);
     }
+    assert_serves(&scenario.servers(&THEIRS));
     // Only one member of our cluster runs, so nothing that it lists contradicts the other s3.
     let guard = start_with_guard(&mut scenario, "s1");
     guard.wait_for("the node there has another id than before");
@@ -181,6 +185,7 @@ fn a_cloned_disk_does_not_join_the_original_cluster() {
     "s1".clone_into(&mut scenario.host("x1").node_name);
     let guard = start_with_guard(&mut scenario, "x1");
     guard.wait_for("its cluster has another s1, at ");
+    assert_serves(&scenario.servers(&["s1", "s2"]));
     stays_alone_unless_it_trusts_names(&mut scenario, "x1", "s2");
 }
 
@@ -190,17 +195,18 @@ fn guards_use_the_gossip_key_of_their_agent() {
     let scenario = Scenario::with_consul("guards_use_the_gossip_key_of_their_agent", 211, &names);
     let Some(mut scenario) = scenario else { return };
     for name in names {
-        scenario.host(name).gossip_key = Some("cg8StVXbQJ0gPvMd9o7yrg==");
+        scenario.host(name).configure(&json!({ "encrypt": "cg8StVXbQJ0gPvMd9o7yrg==" }));
     }
     start_guarded_clusters(&mut scenario, &[&names]);
     // s3 gets another key, and so belongs to another cluster.
-    scenario.host("s3").gossip_key = Some("3q2+7wABAgMEBQYHCAkKCw==");
+    scenario.host("s3").configure(&json!({ "encrypt": "3q2+7wABAgMEBQYHCAkKCw==" }));
     fs::remove_file(scenario.host("s3").dir.join("serf/local.keyring")).unwrap();
     fs::remove_file(scenario.host("s3").dir.join("serf/remote.keyring")).unwrap();
     let guards = names.map(|name| start_with_guard(&mut scenario, name));
     for name in ["s1", "s2"] {
         scenario.host(name).wait_alive(Pool::Lan, &["s1", "s2"]);
     }
+    assert_serves(&scenario.servers(&["s1", "s2"]));
     guards[2].wait_for("nodes are missing");
     assert_eq!(scenario.host("s3").alive(Pool::Lan), ["s3"]);
     assert!(!guards[2].printed().contains("joined"));
@@ -228,6 +234,7 @@ fn start_guarded_clusters(scenario: &mut Scenario<Host>, clusters: &[&[&str]]) {
             });
             guard.stop();
         }
+        write_old_keys(&scenario.servers(cluster));
     }
     for name in clusters.concat() {
         let host = scenario.host(name);
@@ -250,6 +257,6 @@ fn stays_alone_unless_it_trusts_names(scenario: &mut Scenario<Host>, name: &str,
     let own = scenario.host(name).node_name.clone();
     assert_eq!(scenario.host(name).alive(Pool::Lan), [own]);
     let address = scenario.host(other).addr.clone();
-    scenario.host(name).consul(&["join", &address]);
+    scenario.host(name).run(&["join", &address]);
     wait_until("the clusters are merged", || scenario.host(name).alive(Pool::Lan).len() > 1);
 }

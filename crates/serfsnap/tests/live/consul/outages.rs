@@ -3,7 +3,7 @@
 use std::fs;
 
 use rustix::process::Signal;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::common::{serfsnap, stdout, wait_until};
 use crate::consul::host::{Host, Pool};
@@ -25,7 +25,7 @@ fn consul_has_two_files_to_flush() {
     for name in names {
         scenario.host(name).start();
     }
-    scenario.wait_for_all_members(&names);
+    scenario.assert_serves(&names);
     scenario.finish();
 }
 
@@ -36,17 +36,20 @@ fn a_consul_client_leaves_when_it_is_stopped() {
     let Some(mut scenario) = scenario else { return };
     scenario.start_consul();
     scenario.run_next_block();
-    scenario.wait_for_all_members(&names);
+    scenario.assert_serves(&names);
     // Either setting brings the client back by itself; the first one counts before the stop.
-    scenario.host("c1").settings =
-        vec![("rejoin_after_leave", true), ("leave_on_terminate", false)];
+    scenario
+        .host("c1")
+        .configure(&json!({ "rejoin_after_leave": true, "leave_on_terminate": false }));
     scenario.host("c1").stop();
     scenario.host("c1").start();
-    scenario.wait_for_all_members(&names);
-    scenario.host("c1").settings = Vec::new();
+    scenario.assert_serves(&names);
+    scenario
+        .host("c1")
+        .configure(&json!({ "rejoin_after_leave": null, "leave_on_terminate": null }));
     scenario.host("c1").stop();
     scenario.host("c1").start();
-    scenario.wait_for_all_members(&names);
+    scenario.assert_serves(&names);
     scenario.finish();
 }
 
@@ -68,7 +71,7 @@ fn consul_islands_are_joined_by_hand() {
     });
     scenario.run_next_block();
     scenario.run_next_block();
-    scenario.wait_for_all_members(&SERVERS);
+    scenario.assert_serves(&SERVERS);
     wait_until("all return to the catalog", || scenario.host("s1").catalog() == SERVERS);
     scenario.finish();
 }
@@ -83,7 +86,7 @@ fn consul_servers_start_in_the_order_of_fleet() {
     assert_eq!(order(&scenario), ["s3", "s2", "s1"]);
     scenario.run_next_block();
     scenario.run_next_block();
-    scenario.wait_for_all_members(&SERVERS);
+    scenario.assert_serves(&SERVERS);
     scenario.run_next_block();
     scenario.finish();
 }
@@ -109,7 +112,7 @@ fn a_server_that_autopilot_removed() {
     }
     assert_eq!(order(&scenario).last().unwrap(), "s1", "the others do not know it");
     scenario.run_next_block();
-    scenario.wait_for_all_members(&names);
+    scenario.assert_serves(&names);
     scenario.finish();
 }
 
@@ -124,7 +127,7 @@ fn a_consul_network_that_moved() {
         scenario.host(name).addr = format!("127.0.66.{last}");
     }
     scenario.run_next_block();
-    scenario.wait_for_all_members(&SERVERS);
+    scenario.assert_serves(&SERVERS);
     scenario.run_next_block();
     scenario.finish();
 }
@@ -139,7 +142,7 @@ fn a_poisoned_consul_clock() {
     scenario.host("s2").stop();
     append(&scenario.host("s2").snapshot(Pool::Lan), "event-clock: 18446744073709551614\n");
     scenario.host("s2").start();
-    scenario.wait_for_all_members(&names);
+    scenario.assert_serves(&names);
     // These take the last times that the clock has; Consul may have sent events of its own. An agent whose clock overflowed
     // by an exchange of states has not recorded the last time.
     for _ in 0..3 {
@@ -147,6 +150,7 @@ fn a_poisoned_consul_clock() {
     }
     scenario.run_next_block();
     scenario.run_next_block();
+    scenario.assert_serves(&names);
     scenario.finish();
 }
 

@@ -1,6 +1,8 @@
 //! Agents that keep trying the peers of their snapshots, which are in `retry_join` of their configuration.
 
 use rustix::process::Signal;
+use serde_json::json;
+use test_support::{assert_serves, write_old_keys};
 
 use crate::common::wait_until;
 use crate::consul::host::{Host, Pool};
@@ -18,7 +20,7 @@ fn consul_servers_keep_trying_their_peers() {
     start_isolated(&mut scenario, &SERVERS, Pool::Lan);
     scenario.run_next_block();
     scenario.run_next_block();
-    scenario.wait_for_all_members(&SERVERS);
+    scenario.assert_serves(&SERVERS);
     scenario.finish();
 }
 
@@ -28,9 +30,12 @@ fn consul_datacenters_keep_trying_each_other() {
     let both = ["s1.dc1", "x1.dc2"];
     let scenario = Scenario::with_consul("consul_datacenters_keep_trying_each_other", 97, &names);
     let Some(mut scenario) = scenario else { return };
-    scenario.host("x1").datacenter = "dc2";
+    scenario.host("x1").configure(&json!({ "datacenter": "dc2" }));
     scenario.start_agents(&["s1"]);
     scenario.start_agents(&["x1"]);
+    for name in names {
+        write_old_keys(&scenario.servers(&[name]));
+    }
     let addr = scenario.host("x1").addr.clone();
     wait_until("the snapshot of the first server has both", || {
         scenario.host("s1").ask("PUT", &format!("/v1/agent/join/{addr}?wan=1"));
@@ -45,6 +50,7 @@ fn consul_datacenters_keep_trying_each_other() {
     scenario.run_next_block();
     for name in names {
         scenario.host(name).wait_alive(Pool::Wan, &both);
+        assert_serves(&scenario.servers(&[name]));
     }
     scenario.finish();
 }

@@ -1,42 +1,20 @@
 //! Scenarios with Consul servers and clients.
 
 use std::fs;
-use std::process::Command;
 
-use rustix::process::Signal;
+use test_support::{Agent, Product, Signal, assert_serves, write_old_keys};
 
 use crate::cluster::reserve_network;
 use crate::common::wait_until;
 use crate::consul::host::{Host, Pool};
 use crate::runbook::scenario::Scenario;
 
-/// Version whose output the runbook shows.
-const VERSION: &str = "Consul v1.8.";
-
-/// Returns whether agents can run here; if not, prints why the test is skipped.
-fn can_run(test: &str) -> bool {
-    let version = Command::new("consul").arg("version").output();
-    let version = version.map(|output| String::from_utf8_lossy(&output.stdout).into_owned());
-    let reason = match version {
-        Ok(version) if version.starts_with(VERSION) => {
-            if Command::new("setpriv").arg("--version").output().is_ok() {
-                return true;
-            }
-            "setpriv is not installed".to_owned()
-        }
-        Ok(version) => format!("needs {VERSION}x, found {}", version.lines().next().unwrap_or("")),
-        Err(_) => "consul is not on the PATH".to_owned(),
-    };
-    println!("skipped: {test}: {reason}");
-    false
-}
-
 impl Scenario<Host> {
     /// Returns machines at `127.0.66.first` and on, or `None` if agents cannot run here.
     ///
     /// The names of clients begin with `c`; the servers of a cluster begin with the same other letter.
     pub(crate) fn with_consul(test: &'static str, first: u8, names: &[&str]) -> Option<Self> {
-        if !can_run(test) {
+        if !Product::Consul.can_run() {
             return None;
         }
         reserve_network();
@@ -51,7 +29,7 @@ impl Scenario<Host> {
         Some(scenario)
     }
 
-    /// Starts all agents as one cluster, and waits until all know each other and there is a leader.
+    /// Starts all agents as one cluster, and waits until all know each other and the servers have the old keys.
     #[track_caller]
     pub(crate) fn start_consul(&mut self) {
         let names: Vec<_> = self.hosts.iter().map(|host| host.name.clone()).collect();
@@ -62,6 +40,7 @@ impl Scenario<Host> {
     pub(crate) fn start_consul_of(&mut self, names: &[&str]) {
         self.start_agents(names);
         self.wait_for_all_members(names);
+        write_old_keys(&self.servers(names));
         let mut names = names.to_vec();
         names.sort_unstable();
         // A later leader removes a lost node from the catalog only if it has this check.
@@ -80,6 +59,19 @@ impl Scenario<Host> {
         }
     }
 
+    /// Waits until these agents are one cluster that serves.
+    #[track_caller]
+    pub(crate) fn assert_serves(&mut self, names: &[&str]) {
+        self.wait_for_all_members(names);
+        assert_serves(&self.servers(names));
+    }
+
+    /// Returns the servers among these machines.
+    pub(crate) fn servers(&self, names: &[&str]) -> Vec<&Agent> {
+        let hosts = self.hosts.iter().filter(|host| names.contains(&host.name.as_str()));
+        hosts.map(|host| &**host).filter(|agent| agent.is_server()).collect()
+    }
+
     /// Waits until these agents are one cluster: on the LAN, among the servers on the WAN, and in Raft.
     #[track_caller]
     pub(crate) fn wait_for_all_members(&mut self, names: &[&str]) {
@@ -94,7 +86,7 @@ impl Scenario<Host> {
             host.wait_alive(Pool::Lan, &names);
             if host.is_server() {
                 host.wait_alive(Pool::Wan, &wan);
-                wait_until("all servers are voters", || host.voters() == servers);
+                wait_until("all servers are voters", || host.voter_names() == servers);
             }
         }
     }

@@ -1,7 +1,7 @@
 //! Entries about snapshots that are damaged or have wrong contents.
 
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use rustix::process::Signal;
 
@@ -85,7 +85,7 @@ fn the_disk_was_full() {
     let Some(mut scenario) = Scenario::with_hosts(name, 81, &["n1", "n2", "n3"]) else { return };
     let disk = scenario.host("n3").dir.clone();
     let mount = ["-t", "tmpfs", "-o", "size=1m", "tmpfs"];
-    let status = Command::new("mount").args(mount).arg(&disk).status().unwrap();
+    let status = test_support::command("mount").args(mount).arg(&disk).status().unwrap();
     assert!(status.success(), "a tmpfs is mounted");
     // Fills the last block almost completely, because an agent can still write to it when the disk is full.
     scenario.host("n3").add_event_history(235);
@@ -111,33 +111,36 @@ fn the_disk_was_full() {
 
 fn truncate(path: &Path, bytes: u64) {
     let size = format!("--size=-{bytes}");
-    assert!(Command::new("truncate").arg(size).arg(path).status().unwrap().success());
+    assert!(test_support::command("truncate").arg(size).arg(path).status().unwrap().success());
 }
 
 pub(crate) fn append(path: &Path, text: &str) {
     let script = "printf %s \"$1\" >> \"$2\"";
-    let status = Command::new("sh").args(["-c", script, "sh", text]).arg(path).status();
+    let status = test_support::command("sh").args(["-c", script, "sh", text]).arg(path).status();
     assert!(status.unwrap().success());
 }
 
 /// Fills the disk.
 fn fill(disk: &Path) {
     let of = format!("of={}", disk.join("hog").display());
-    let mut dd = Command::new("dd");
+    let mut dd = test_support::command("dd");
     let output = dd.args(["if=/dev/zero", &of, "bs=512"]).output().unwrap();
     assert!(!output.status.success(), "the disk is full");
 }
 
 /// Runs the test in its own mount namespace, as the only test of a child process.
 fn in_namespace(test: &str) {
-    reserve_network();
-    let unshare = ["--mount", "--propagation", "private"];
-    let can = Command::new("unshare").args(unshare).arg("true").output();
-    if !can.is_ok_and(|output| output.status.success()) {
-        println!("skipped: {test}: mounting is not allowed here");
+    if !test_support::has_programs(&["unshare", "mount"]) {
         return;
     }
-    let mut child = Command::new("unshare");
+    reserve_network();
+    let unshare = ["--mount", "--propagation", "private"];
+    let can = test_support::command("unshare").args(unshare).arg("true").output();
+    if !can.is_ok_and(|output| output.status.success()) {
+        test_support::skip("mounting is not allowed here");
+        return;
+    }
+    let mut child = test_support::command("unshare");
     child.args(unshare).arg(std::env::current_exe().unwrap());
     child.args(["--exact", &format!("runbook::damage::{test}"), "--nocapture"]).env(CHILD, "1");
     let output = child.stdin(Stdio::null()).output().unwrap();

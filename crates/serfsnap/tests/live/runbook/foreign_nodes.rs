@@ -1,7 +1,5 @@
 //! Entries about agents that find nodes of other clusters.
 
-use std::process::Command;
-
 use rustix::process::Signal;
 
 use crate::runbook::damage::append;
@@ -62,5 +60,5 @@ fn a_cloned_image() {
 
 fn copy(scenario: &mut Scenario, from: &str, to: &str) {
     let (from, to) = (scenario.host(from).snapshot(), scenario.host(to).snapshot());
-    assert!(Command::new("cp").args([from, to]).status().unwrap().success());
+    assert!(test_support::command("cp").args([from, to]).status().unwrap().success());
 }

@@ -4,19 +4,17 @@ use std::fmt::Write as _;
 use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 use std::time::{Duration, Instant, SystemTime};
 
 use tempfile::TempDir;
+use test_support::transcript::{self, Step};
+use test_support::{TIMEOUT, print_logs_on_failure, serf};
 
 use crate::cluster::reserve_network;
 use crate::common::{pause, wait_until};
 use crate::runbook::code_blocks;
 use crate::runbook::host::Host;
-use crate::serf;
 
-/// Limit for a command to print the expected output.
-const TIMEOUT: Duration = Duration::from_secs(60);
 /// Delay between two attempts, which leaves the processor to the agents.
 const POLL: Duration = Duration::from_millis(50);
 
@@ -79,7 +77,7 @@ impl Scenario {
 
     /// Returns a scenario with machines at `127.0.65.first` and on, or `None` if agents cannot run here.
     pub(crate) fn with_hosts(test: &'static str, first: u8, names: &[&str]) -> Option<Self> {
-        if !serf::can_run(test) {
+        if !serf::can_run() {
             return None;
         }
         reserve_network();
@@ -149,7 +147,8 @@ impl<M: Machine> Scenario<M> {
     pub(crate) fn begin(test: &'static str) -> Self {
         let root = tempfile::tempdir().unwrap();
         let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../corpus");
-        let copied = Command::new("cp").arg("-r").arg(corpus).arg(root.path()).status().unwrap();
+        let copied =
+            test_support::command("cp").arg("-r").arg(corpus).arg(root.path()).status().unwrap();
         assert!(copied.success());
         let blocks = code_blocks::blocks(test);
         let started = Instant::now();
@@ -173,15 +172,9 @@ impl<M: Machine> Scenario<M> {
         let at = self.outputs.len();
         let expect = self.blocks.get(at).expect("the page has a further code block").clone();
         let mut found = String::new();
-        let mut lines = expect.lines().peekable();
-        while let Some(line) = lines.next() {
-            let (prompt, command) = prompt(line).expect("a code block begins with a command");
-            let mut expected = String::new();
-            while let Some(line) = lines.next_if(|line| self::prompt(line).is_none()) {
-                let _ = writeln!(expected, "{line}");
-            }
-            let output = self.run_until(prompt, command, expected.trim_end());
-            let _ = writeln!(found, "{line}\n{}", output.trim_end());
+        for Step { machines, command, expected } in transcript::steps_on_machines(&expect) {
+            let output = self.run_until(machines, command, expected.trim_end());
+            let _ = writeln!(found, "{machines}$ {command}\n{}", output.trim_end());
             if output.trim_end().is_empty() {
                 found.pop();
             }
@@ -248,54 +241,37 @@ impl<M: Machine> Scenario<M> {
     fn shell(&self, command: &str, host: Option<&str>) -> String {
         let root = self.root.path();
         let program = Path::new(env!("CARGO_BIN_EXE_serfsnap")).parent().unwrap();
-        let path = std::env::var("PATH").unwrap_or_default();
-        let path = format!("{}:{path}", program.display());
-        let mut timeout = Command::new("timeout");
-        timeout.args(["--kill-after=5", "60", "sh", "-c"]).env("PATH", path).env("ROOT", root);
-        timeout.env("HOME_OF_AGENT", M::HOME);
-        timeout.env_remove("NO_COLOR").env("COLUMNS", "100").env("TZ", "UTC");
         let host = host.map(|name| self.hosts.iter().find(|host| host.name() == name).unwrap());
         let home = host.map_or(root, Machine::dir).to_str().unwrap();
         let etc = format!("{home}/etc");
+        let command = match host {
+            Some(_) => command.replace(M::HOME, home).replace(M::CONFIGURATION, &etc),
+            None => command.to_owned(),
+        };
+        let line = format!("exec 2>&1; {PROGRAMS}; {command}");
+        let mut shell = transcript::shell(&line, Path::new(home), program);
+        shell.env("ROOT", root).env("HOME_OF_AGENT", M::HOME);
         if let Some(host) = host {
-            let (variable, address) = host.agent_address();
-            timeout.env(variable, address).env("JOURNAL", host.journal());
-            let command = command.replace(M::HOME, home).replace(M::CONFIGURATION, &etc);
-            timeout.arg(format!("exec 2>&1; {PROGRAMS}; {command}"));
-        } else {
-            timeout.arg(format!("exec 2>&1; {PROGRAMS}; {command}"));
+            shell.envs([host.agent_address()]).env("JOURNAL", host.journal());
         }
-        let output = timeout.current_dir(home).stdin(Stdio::null()).output().unwrap();
-        let text = String::from_utf8(output.stdout).expect("the output is text");
+        let outcome = transcript::run_within(TIMEOUT, &mut shell);
         let shown_home = if host.is_some() { M::HOME } else { "~" };
         let mut text = code_blocks::normalized(
-            &text.replace(&etc, M::CONFIGURATION).replace(home, shown_home),
+            &outcome.stdout.replace(&etc, M::CONFIGURATION).replace(home, shown_home),
         );
         if host.is_some() {
             // An agent may write the same line repeatedly, so the number of lines in the output of an edit varies.
             text =
                 text.split_inclusive('\n').filter(|line| !line.starts_with("  lines ")).collect();
         }
-        match output.status.code() {
-            Some(0) => {}
-            Some(code) => writeln!(text, "? {code}").unwrap(),
-            None => writeln!(text, "? {}", output.status).unwrap(),
-        }
-        text
+        text + &outcome.status_line()
     }
 }
 
 impl<M: Machine> Drop for Scenario<M> {
     fn drop(&mut self) {
-        serf::print_logs_on_failure(&self.root.path().join("disks"));
+        print_logs_on_failure(&self.root.path().join("disks"));
     }
-}
-
-/// Returns the machines before the prompt, and the command after it.
-fn prompt(line: &str) -> Option<(&str, &str)> {
-    let (prompt, command) = line.split_once("$ ")?;
-    let is_name = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == ' ';
-    prompt.chars().all(is_name).then_some((prompt, command))
 }
 
 #[test]
@@ -308,7 +284,8 @@ fn journalctl_separates_messages_that_share_a_line() {
     ];
     fs::write(&journal, format!("{first}{second}\n\n{first}\n")).unwrap();
     let script = format!("{PROGRAMS}; journalctl -u serf");
-    let output = Command::new("sh").args(["-c", &script]).env("JOURNAL", &journal).output();
+    let output =
+        test_support::command("sh").args(["-c", &script]).env("JOURNAL", &journal).output();
     let printed = String::from_utf8(output.unwrap().stdout).unwrap();
     assert_eq!(printed, format!("{first}\n{second}\n\n{first}\n"));
 }

@@ -6,7 +6,6 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
 use std::os::unix::net::UnixListener;
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
-use std::process::Command;
 
 use snapshot_io::{OpenError, Options};
 
@@ -31,10 +30,11 @@ fn an_invalid_path_is_named_in_the_error() {
         (PathBuf::new(), "the path names no file"),
         (PathBuf::from("/"), "the path names no file"),
     ];
-    if Command::new("mkfifo").arg(at("fifo")).status().is_ok_and(|status| status.success()) {
+    if test_support::command("mkfifo").arg(at("fifo")).status().is_ok_and(|status| status.success())
+    {
         cases.push((at("fifo"), "a FIFO"));
     } else {
-        println!("skipped: FIFOs, there is no mkfifo here");
+        test_support::skip_missing("FIFOs, there is no mkfifo here");
     }
     for (path, says) in cases {
         // This would hang if opening waited for the other end of a FIFO.
@@ -73,7 +73,9 @@ fn an_unreadable_file_is_an_error_and_unchanged() {
     let child = if is_root { child.uid(NOBODY).gid(NOBODY) } else { &mut child };
     match child.output() {
         Ok(output) => drop(child::passed(&output)),
-        Err(error) => return println!("skipped: the user `nobody` cannot run this test: {error}"),
+        Err(error) => {
+            return test_support::skip(format!("the user `nobody` cannot run this test: {error}"));
+        }
     }
     fs::set_permissions(&path, Permissions::from_mode(0o600)).unwrap();
     assert_eq!(fs::read(&path).unwrap(), b"alive: a 10.0.0.1:1\n");

@@ -9,7 +9,7 @@ use serde_json::Value;
 ///
 /// # Errors
 /// Describes the first difference and its place.
-pub(crate) fn contained(promised: &Value, found: &Value) -> Result<(), String> {
+pub fn contained(promised: &Value, found: &Value) -> Result<(), String> {
     let holds = match (promised, found) {
         (Value::Object(promised), Value::Object(found)) => {
             for (key, value) in promised {

@@ -3,9 +3,8 @@
 use snapshot_engine::{Coordinate, Event, LamportTime, Member, Policy, Position, UnixMillis};
 use snapshot_model::{Model, Rules};
 
-use super::rules_of;
-
 /// Every accepted record, and the state after each. The retention of failed nodes is not modelled.
+#[derive(Debug)]
 pub struct Ledger {
     rules: Rules,
     coordinate: Option<Coordinate>,
@@ -15,12 +14,14 @@ pub struct Ledger {
 }
 
 impl Ledger {
+    /// Begins with the state that the engine has recovered.
     pub fn new(policy: &Policy, recovered: Model, position: Position) -> Self {
         let folds = vec![(position, recovered)];
         Self { rules: rules_of(policy), coordinate: None, left: false, folds }
     }
 
     /// Sets the recovered coordinate.
+    #[must_use]
     pub fn at(self, coordinate: Option<Coordinate>) -> Self {
         Self { coordinate, ..self }
     }
@@ -62,6 +63,7 @@ impl Ledger {
         }
     }
 
+    /// Adds the lines of an event that the engine has accepted.
     pub fn accept(&mut self, event: &Event<'_>, lines: &[Vec<u8>], position: Position) {
         if !lines.is_empty() {
             match *event {
@@ -83,6 +85,7 @@ impl Ledger {
     }
 
     /// Returns the number of accepted records.
+    #[expect(clippy::len_without_is_empty, reason = "tests only compare the number")]
     pub fn len(&self) -> usize {
         self.folds.len() - 1
     }
@@ -126,6 +129,15 @@ impl Ledger {
         lines.push([b"#@failed: ", name, b" ", addr, b" ", at.as_bytes()].concat());
         lines.extend(own.into_iter().map(|name| [b"not-alive: ", name].concat()));
         lines
+    }
+}
+
+/// Returns the rules of the oracle for this policy.
+pub fn rules_of(policy: &Policy) -> Rules {
+    Rules {
+        max_clock: policy.max_clock.0,
+        max_failed: policy.max_failed,
+        ..Rules::hardened(policy.rejoin_after_leave)
     }
 }
 

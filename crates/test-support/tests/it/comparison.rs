@@ -1,8 +1,7 @@
 //! The comparison must find every change that breaks a program, and accept all others.
 
 use serde_json::{Value, json};
-
-use crate::contained::contained;
+use test_support::contained;
 
 fn check(promised: &Value, found: &Value, expect: &str) {
     let difference = contained(promised, found).err().unwrap_or_default();

@@ -3,14 +3,16 @@
 use std::net::Ipv4Addr;
 use std::rc::Rc;
 
-use crate::namespace::Namespace;
+use crate::namespace::{Namespace, require};
 
 /// The number of addresses in each network.
 const HOSTS: u8 = 5;
 
+/// Two networks that reach only each other.
 #[derive(Debug)]
-pub(crate) struct Halves {
-    pub(crate) networks: [Rc<Namespace>; 2],
+pub struct Halves {
+    /// The namespace of each side.
+    pub networks: [Rc<Namespace>; 2],
 }
 
 impl Halves {
@@ -18,8 +20,9 @@ impl Halves {
     ///
     /// # Errors
     /// The error message of the system's programs.
-    pub(crate) fn new() -> Result<Self, String> {
+    pub fn new() -> Result<Self, String> {
         let networks = [Namespace::with_network()?, Namespace::with_network()?];
+        require(&["tc"])?;
         let other = networks[1].id().to_string();
         let ends = ["cable", "type", "veth", "peer", "name", "cable", "netns", &other];
         networks[0].run("ip", &[&["link", "add"], &ends[..]].concat())?;
@@ -34,7 +37,7 @@ impl Halves {
     }
 
     /// Returns an address of a network. Hosts count from 1.
-    pub(crate) fn addr(side: usize, host: u8) -> Ipv4Addr {
+    pub fn addr(side: usize, host: u8) -> Ipv4Addr {
         Ipv4Addr::new(10, 77, u8::try_from(side).unwrap(), host)
     }
 
@@ -42,7 +45,7 @@ impl Halves {
     ///
     /// # Errors
     /// The error message of `tc`.
-    pub(crate) fn cut(&self) -> Result<(), String> {
+    pub fn cut(&self) -> Result<(), String> {
         // A queue without space.
         self.each(&["qdisc", "add", "dev", "cable", "root", "pfifo", "limit", "0"])
     }
@@ -51,7 +54,7 @@ impl Halves {
     ///
     /// # Errors
     /// The error message of `tc`.
-    pub(crate) fn heal(&self) -> Result<(), String> {
+    pub fn heal(&self) -> Result<(), String> {
         self.each(&["qdisc", "del", "dev", "cable", "root"])
     }
 
