@@ -23,7 +23,7 @@ use crate::{command, has_programs};
 const LIMIT: Duration = Duration::from_secs(300);
 
 /// Programs that transcripts may use, although a system may lack them.
-const OPTIONAL_PROGRAMS: [&str; 1] = ["jq"];
+const OPTIONAL_PROGRAMS: [&str; 2] = ["jq", "man"];
 
 /// A command with its expected result.
 #[derive(Debug, PartialEq, Eq)]
@@ -47,7 +47,8 @@ impl Step<'_> {
     /// Returns whether the programs of the command are installed; if not, calls [`skip_missing`](crate::skip_missing).
     #[must_use]
     pub fn can_run(&self) -> bool {
-        let words = self.command.split([' ', '|', '(']);
+        let parts = self.command.split([';', '|', '&', '(']);
+        let words = parts.filter_map(|part| part.split_whitespace().next());
         has_programs(&words.filter(|word| OPTIONAL_PROGRAMS.contains(word)).collect::<Vec<_>>())
     }
 }

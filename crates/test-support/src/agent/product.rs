@@ -109,8 +109,7 @@ impl Product {
                 "gossip_lan": gossip,
                 "gossip_wan": gossip,
             }),
-            // Its Raft is at its fastest by default. Its gossip has no settings, and takes about 40 seconds to notice a
-            // failure.
+            // Its Raft is at its fastest by default. Its gossip has no settings, and is slow to notice a failure.
             Self::Nomad => json!({
                 "leave_on_terminate": true,
                 "autopilot": { "server_stabilization_time": "1s" },
