@@ -45,9 +45,14 @@ impl Output {
             let shown = shown_path(path.as_os_str());
             return Err(Failure::told(format!("{shown}: this is a directory; name a file in it")));
         }
-        // Streams are never read: that would wait for this process's own output.
+        // Pipes are never read: that would wait for this process's own output.
         if is_device(path) || fs::metadata(path).is_ok_and(|found| !found.is_file()) {
-            return Ok(output(if files::is_stdout(path) { Sink::Stdout } else { Sink::Stream }));
+            if files::is_stdout(path) {
+                return Ok(output(Sink::Stdout));
+            }
+            // A descriptor can lead to a file of an agent, even one that the shell has opened only for reading.
+            let role = path.is_file().then(|| Existing::at(path).ok()?.role()).flatten();
+            return role.map_or_else(|| Ok(output(Sink::Stream)), |role| Err(role.refusal(path)));
         }
         let output = output(Sink::File);
         // The guard must start although the directory for its metrics appears only later.
@@ -108,7 +113,7 @@ impl Output {
             holders::refuse_log(&self.path, false)?;
         }
         if is_ours || head.is_empty() {
-            let written = if self.kind.is_page() && path.exists() {
+            let written = if self.kind.is_page() && files::has_one_name(&path) {
                 // This also works for a mounted file, and in a directory that may not be written.
                 File::create(&path).and_then(|file| fill(file, body))
             } else {

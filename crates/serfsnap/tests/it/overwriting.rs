@@ -83,6 +83,10 @@ fn generated_output_never_replaces_a_file_of_an_agent() {
         assert_eq!(fs::read(path(name)).ok(), before, "{name}");
         fs::remove_file(path("serfsnap.1")).unwrap();
     }
+    // Nothing shows whose file this is, so only the second name gets the page.
+    fs::hard_link(path("consul/serf/remote.snapshot"), path("empty")).unwrap();
+    assert_code(&run(&directory, "report in -o empty"), 0);
+    assert_eq!(fs::read(path("consul/serf/remote.snapshot")).unwrap(), b"");
     for harmless in ["peers.json", "consul/nodes.csv", "consul/serf/nodes.csv", "consul/raft/../a"]
     {
         assert_code(&run(&directory, &format!("export --to csv in -o {harmless}")), 0);
@@ -165,6 +169,8 @@ fn descriptors_are_written_and_never_read_or_replaced() {
     let export = |out| command(&directory, &format!("export --to csv in -o {out}"));
     assert_code(&export("/dev/stdout").stdout(log()).output().unwrap(), 0);
     assert_code(&export("/dev/stderr").stderr(log()).output().unwrap(), 0);
+    let snapshot = File::open(directory.path().join("in")).unwrap();
+    assert_code(&export("/dev/fd/0").stdin(snapshot).output().unwrap(), 2);
     let csv = stdout(&export("-").output().unwrap());
     assert_eq!(fs::read_to_string(&path).unwrap(), format!("earlier\n{csv}{csv}"));
 }

@@ -56,6 +56,11 @@ pub(crate) fn rights(path: &Path) -> Vec<String> {
     rights
 }
 
+/// Returns whether the file exists and has no other hard link.
+pub(crate) fn has_one_name(path: &Path) -> bool {
+    fs::metadata(path).is_ok_and(|file| file.nlink() == 1)
+}
+
 /// Completes the sentence "permission denied", with what to do next.
 pub(crate) fn why_denied(path: &Path) -> String {
     match fs::metadata(path) {

@@ -60,6 +60,11 @@ pub(crate) const fn rights(_path: &Path) -> Vec<String> {
     Vec::new()
 }
 
+/// Returns whether the file exists and has no other hard link.
+pub(crate) fn has_one_name(path: &Path) -> bool {
+    open(path).and_then(information).is_ok_and(|file| file.number_of_links() == 1)
+}
+
 /// Completes the sentence "permission denied", with what to do next.
 pub(crate) fn why_denied(_path: &Path) -> String {
     "; run this as the agent's user or as administrator".to_owned()

@@ -208,7 +208,7 @@ fn a_full_disk_is_reported() {
 #[test]
 fn a_refused_full_sync_falls_back_to_fsync() {
     let after = |code, file: &File| {
-        let synced = crate::os::system::or_fsync(Err(io::Error::from_raw_os_error(code)), file);
+        let synced = system::or_fsync(Err(io::Error::from_raw_os_error(code)), file);
         synced.err().and_then(|error| error.raw_os_error())
     };
     let file = tempfile::tempfile().unwrap();
