@@ -43,7 +43,7 @@ pub(crate) fn run(config: Config) -> ExitCode {
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(message) => {
-            error!("{message}");
+            error!(target: log::FATAL, "{message}");
             ExitCode::FAILURE
         }
     }

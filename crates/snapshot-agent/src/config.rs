@@ -10,7 +10,7 @@ use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use snapshot_io::{Durability, OnForeignCluster};
-use tracing_subscriber::EnvFilter;
+use tracing_subscriber::filter::{EnvFilter, LevelFilter};
 
 use crate::file;
 use crate::system::process::host_name;
@@ -263,6 +263,32 @@ fn endpoint(text: &str) -> Result<Endpoint, String> {
         .ok_or_else(|| "only loopback addresses are allowed".to_owned())
 }
 
-fn filter(text: &str) -> Result<String, tracing_subscriber::filter::ParseError> {
-    EnvFilter::try_new(text).map(|_| text.to_owned())
+/// Checks a log filter, and translates the levels of other programs.
+///
+/// `EnvFilter` takes any unknown word for a module, and then logs nothing of the others.
+fn filter(text: &str) -> Result<String, String> {
+    /// The beginnings of the crates that log.
+    const MODULES: [&str; 7] =
+        ["snapshot", "serf", "memberlist", "agnostic", "axum", "hyper", "tokio"];
+    // A later level replaces this one.
+    let mut directives = vec!["error".to_owned()];
+    for directive in text.split(',').map(str::trim).filter(|directive| !directive.is_empty()) {
+        let (module, word) = directive.split_at(directive.rfind('=').map_or(0, |at| at + 1));
+        let level = match &*word.to_ascii_lowercase() {
+            "warning" => "warn",
+            "err" | "fatal" | "critical" => "error",
+            _ => word,
+        };
+        let has_module = directive.contains(['=', '[', ']'])
+            || MODULES.iter().any(|start| word.starts_with(start));
+        if !has_module && level.parse::<LevelFilter>().is_err() {
+            return Err(format!(
+                "`{word}` is not a level; use off, error, warn, info, debug, trace, or MODULE=LEVEL"
+            ));
+        }
+        directives.push(format!("{module}{level}"));
+    }
+    let filter = directives.join(",");
+    EnvFilter::try_new(&filter).map_err(|error| error.to_string())?;
+    Ok(filter)
 }

@@ -7,14 +7,30 @@ use std::path::Path;
 use snapshot_io::FromUtf16;
 use toml::de::{DeTable, DeValue};
 
+/// The maximum length of the settings, enough for ten thousands of addresses to join.
+const SETTINGS_BYTES: u64 = 1 << 20;
+/// The maximum length of a token file. A token must fit into a header of HTTP.
+pub(crate) const TOKEN_BYTES: u64 = 64 << 10;
+
 /// The settings of a file, a list as one setting for each of its values.
 ///
 /// An error says on which line and what to do.
 pub(crate) fn read(file: &Path, known: &[&str]) -> Result<Vec<(String, String)>, String> {
+    parse(&read_text(file, SETTINGS_BYTES)?, known)
+}
+
+/// Reads a file in UTF-8 or UTF-16, and fails at the limit.
+pub(crate) fn read_text(file: &Path, max_bytes: u64) -> Result<String, String> {
+    let mut source = File::open(file).map_err(|error| error.to_string())?.take(max_bytes + 1);
     let mut bytes = Vec::new();
-    let read = File::open(file).and_then(|file| FromUtf16::new(file).read_to_end(&mut bytes));
-    read.map_err(|error| error.to_string())?;
-    parse(text(&bytes)?, known)
+    FromUtf16::new(&mut source).read_to_end(&mut bytes).map_err(|error| error.to_string())?;
+    if source.limit() == 0 {
+        return Err(format!(
+            "it has more than {} KiB; check that this is the right file",
+            max_bytes >> 10
+        ));
+    }
+    text(&bytes).map(str::to_owned)
 }
 
 /// Returns the text without an editor's byte-order mark.
@@ -29,7 +45,7 @@ fn text(bytes: &[u8]) -> Result<&str, String> {
 }
 
 fn parse(text: &str, known: &[&str]) -> Result<Vec<(String, String)>, String> {
-    let table = DeTable::parse(text).map_err(|error| error.to_string().trim_end().to_owned())?;
+    let table = DeTable::parse(text).map_err(|error| syntax_error(text, &error))?;
     let mut settings = Vec::new();
     for (key, value) in table.get_ref() {
         let name = key.get_ref().as_ref();
@@ -48,6 +64,17 @@ fn parse(text: &str, known: &[&str]) -> Result<Vec<(String, String)>, String> {
         settings.extend(values.into_iter().map(|value| (name.to_owned(), value)));
     }
     Ok(settings)
+}
+
+/// Describes an error without the text of its line, which may have the token.
+fn syntax_error(text: &str, error: &toml::de::Error) -> String {
+    let why = error.message();
+    let Some(before) = error.span().and_then(|span| text.get(..span.start)) else {
+        return why.to_owned();
+    };
+    let line = before.matches('\n').count() + 1;
+    let column = before.chars().rev().take_while(|character| *character != '\n').count() + 1;
+    format!("line {line}, column {column}: {why}")
 }
 
 /// As one would write it behind a flag.

@@ -6,9 +6,12 @@ use tracing_subscriber::EnvFilter;
 
 use crate::config::{Config, LogFormat};
 
+/// The target of the error that ends the agent. No filter hides it.
+pub(crate) const FATAL: &str = "snapshot_agent::fatal";
+
 pub(crate) fn start(config: &Config) {
     // The engine cannot append to its snapshot, which is sealed: see `clock_file`.
-    let filter = EnvFilter::new(format!("{},serf_core::snapshot=off", config.log));
+    let filter = EnvFilter::new(format!("{},serf_core::snapshot=off,{FATAL}=error", config.log));
     let log = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_ansi(false)

@@ -15,6 +15,7 @@ use subtle::ConstantTimeEq;
 
 use super::Failure;
 use crate::config::{Config, Token};
+use crate::file::{TOKEN_BYTES, read_text};
 
 /// Maximum time until a client has sent the body of a request. Loopback needs milliseconds.
 const BODY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -130,8 +131,8 @@ fn has_token(headers: &HeaderMap, token: &Token) -> bool {
     })
 }
 
-fn read(file: &Path) -> std::io::Result<Token> {
-    std::fs::read_to_string(file).map(|text| Token(text.trim().to_owned()))
+fn read(file: &Path) -> Result<Token, String> {
+    read_text(file, TOKEN_BYTES).map(|text| Token(text.trim().to_owned()))
 }
 
 #[cfg(test)]

@@ -7,5 +7,6 @@ mod contract;
 mod hostile_members;
 mod http;
 mod load;
+mod mistakes;
 mod restarts;
 mod settings;
