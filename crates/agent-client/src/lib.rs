@@ -12,6 +12,7 @@
 #![forbid(unsafe_code)]
 
 pub mod consul;
+mod file;
 pub mod gossip;
 pub mod http;
 pub mod members;

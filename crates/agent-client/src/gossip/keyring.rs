@@ -1,17 +1,15 @@
 //! The keys of an encrypted cluster.
 
 use std::fs::File;
-use std::io::Read;
+use std::io::{ErrorKind, Read};
 use std::path::Path;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
+use crate::file;
 use crate::gossip::KeyringError;
 use crate::gossip::cipher::Key;
-
-/// Length of a keyring file. A cluster has a few keys, and each takes less than 50 bytes.
-const MAX_FILE_BYTES: u64 = 64 << 10;
 
 /// The keys with which the agents of a cluster encrypt their gossip.
 ///
@@ -64,12 +62,11 @@ impl Keyring {
     ///
     /// The text must be as [`read_file`](Self::read_file) describes.
     pub fn read(source: impl Read) -> Result<Self, KeyringError> {
-        let mut text = Vec::new();
-        source.take(MAX_FILE_BYTES + 1).read_to_end(&mut text).map_err(KeyringError::Io)?;
-        if text.len() as u64 > MAX_FILE_BYTES {
-            return Err(KeyringError::NotAKeyring);
-        }
-        match text.trim_ascii() {
+        let text = file::text(source, file::KEYRING_BYTES).map_err(|error| match error.kind() {
+            ErrorKind::FileTooLarge => KeyringError::NotAKeyring,
+            _ => KeyringError::Io(error),
+        })?;
+        match text.trim().as_bytes() {
             b"" => Err(KeyringError::Empty),
             json @ [b'[', ..] => {
                 let keys: Vec<String> =

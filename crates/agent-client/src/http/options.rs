@@ -2,11 +2,11 @@
 
 use std::ffi::OsString;
 use std::fmt;
-use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use super::OptionsError;
+use crate::file;
 
 /// Agents answered after 12 s at most during an election, so a longer wait gains nothing.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -60,6 +60,15 @@ impl Options {
     pub fn token(mut self, token: impl Into<String>) -> Self {
         self.token = Some(Token(token.into()));
         self
+    }
+
+    /// Reads the token from a file in UTF-8 or UTF-16, and sends it with each request.
+    ///
+    /// # Errors
+    ///
+    /// [`OptionsError::File`] if the file cannot be read, has more than 64 KiB, or is not one line of text.
+    pub fn token_file(self, path: impl Into<PathBuf>) -> Result<Self, OptionsError> {
+        read_token(path.into()).map(|token| self.token(token))
     }
 
     /// Trusts only the certificate authorities in this PEM file, instead of those of the system.
@@ -162,11 +171,9 @@ impl Variables<'_> {
     /// Sets the token from the file that a variable names. An empty file does not count.
     pub(crate) fn token_file(&self, name: &str, options: &mut Options) -> Result<(), OptionsError> {
         if let Some(path) = self.path(name) {
-            let token = fs::read_to_string(&path)
-                .map_err(|error| OptionsError::File { path, why: error.to_string() })?;
-            let token = token.trim();
+            let token = read_token(path)?;
             if !token.is_empty() {
-                options.token = Some(Token(token.to_owned()));
+                options.token = Some(Token(token));
             }
         }
         Ok(())
@@ -204,4 +211,15 @@ impl Variables<'_> {
     fn invalid(&self, name: &str, expected: &'static str) -> OptionsError {
         OptionsError::Variable { name: format!("{}_{name}", self.prefix), expected }
     }
+}
+
+fn read_token(path: PathBuf) -> Result<String, OptionsError> {
+    let is_wrong =
+        |character: char| character.is_control() || character == char::REPLACEMENT_CHARACTER;
+    let why = match file::read(&path, file::TOKEN_BYTES) {
+        Ok(text) if !text.trim().contains(is_wrong) => return Ok(text.trim().to_owned()),
+        Ok(_) => "it is not one line of text; save only the token in it".to_owned(),
+        Err(why) => why,
+    };
+    Err(OptionsError::File { path, why })
 }

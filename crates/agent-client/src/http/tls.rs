@@ -1,7 +1,7 @@
 //! Certificates and keys for HTTPS.
 
+use std::env;
 use std::fs;
-use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -12,6 +12,7 @@ use rustls::sign::CertifiedKey;
 use ureq::tls::{Certificate, ClientCert, PrivateKey, RootCerts, TlsConfig};
 
 use super::{Options, OptionsError};
+use crate::file::{PEM_BYTES, too_large};
 
 /// Reads all certificates and keys, so that a later request cannot fail because of them.
 pub(super) fn config(options: &Options) -> Result<TlsConfig, OptionsError> {
@@ -38,18 +39,32 @@ fn roots(options: &Options) -> Result<Vec<CertificateDer<'static>>, OptionsError
         return certificates(path);
     }
     let Some(directory) = &options.ca_path else {
-        let found = rustls_native_certs::load_native_certs();
-        return if found.certs.is_empty() {
-            Err(OptionsError::NoSystemRoots)
-        } else {
-            Ok(found.certs)
-        };
+        let roots = system_roots()?;
+        return if roots.is_empty() { Err(OptionsError::NoSystemRoots) } else { Ok(roots) };
     };
-    let mut roots = Vec::new();
+    let (mut roots, mut bytes) = (Vec::new(), 0);
     for path in files(directory)? {
-        roots.extend(certificates(&path)?);
+        let found = certificates(&path)?;
+        bytes += found.iter().map(|cert| cert.len()).sum::<usize>();
+        if bytes > PEM_BYTES {
+            return Err(file(directory, &too_large(PEM_BYTES).to_string()));
+        }
+        roots.extend(found);
     }
     if roots.is_empty() { Err(file(directory, "it has no certificates")) } else { Ok(roots) }
+}
+
+/// Returns the authorities of the system. The file of `SSL_CERT_FILE` is read here, because the crate has no limit.
+fn system_roots() -> Result<Vec<CertificateDer<'static>>, OptionsError> {
+    let Some(path) = env::var_os("SSL_CERT_FILE").map(PathBuf::from).filter(|path| path.exists())
+    else {
+        return Ok(rustls_native_certs::load_native_certs().certs);
+    };
+    let mut roots: Vec<_> = CertificateDer::pem_slice_iter(&read(&path)?).flatten().collect();
+    for directory in env::var_os("SSL_CERT_DIR").iter().flat_map(env::split_paths) {
+        roots.extend(rustls_native_certs::load_certs_from_paths(None, Some(&directory)).certs);
+    }
+    Ok(roots)
 }
 
 /// Returns the regular files of a directory, not of those below it.
@@ -88,10 +103,7 @@ fn client_cert(
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, OptionsError> {
-    fs::read(path).map_err(|error| match error.kind() {
-        ErrorKind::NotFound => file(path, "there is no such file"),
-        _ => file(path, &error.to_string()),
-    })
+    crate::file::read(path, PEM_BYTES).map(String::into_bytes).map_err(|why| file(path, &why))
 }
 
 fn file(path: &Path, why: &str) -> OptionsError {
