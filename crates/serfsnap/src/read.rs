@@ -5,6 +5,7 @@ pub(crate) mod from_end;
 pub(crate) mod gossip;
 pub(crate) mod input;
 pub(crate) mod last_line;
+pub(crate) mod limits;
 pub(crate) mod reading;
 pub(crate) mod rules;
 pub(crate) mod self_records;

@@ -1,6 +1,6 @@
 //! `prune`: removes nodes that an agent must not rejoin.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::ffi::OsString;
 
 use clap::ArgGroup;
@@ -15,9 +15,9 @@ use crate::edit::original::Original;
 use crate::edit::plan::{Edit, Edited};
 use crate::edit::target::Target;
 use crate::failure::{Failure, Outcome};
-use crate::output::escape::{count, shown};
+use crate::output::escape::{count, shown_name};
 use crate::read::text::list::List;
-use crate::read::text::names::{Nodes, Selection};
+use crate::read::text::names::{Nodes, Selection, refuse_doubts};
 
 /// Remove nodes that the agent must not rejoin.
 ///
@@ -57,10 +57,17 @@ pub(crate) struct Args {
     #[arg(long, value_name = "CIDR", value_parser = host::network, value_delimiter = ',')]
     keep_cidr: Vec<IpNet>,
 
-    /// Remove nodes that are not in this list: a file of names, one per line or separated by commas; `-` is standard
+    /// Remove nodes that are not in this list: names, a table, JSON, or the output of `consul members`; `-` is standard
     /// input
+    ///
+    /// The list is refused if an entry that matches no node is not a plain name, or contains or resembles a node that
+    /// would be removed.
     #[arg(long, value_name = "LIST")]
     keep_names: Option<OsString>,
+
+    /// Ignore all entries of --keep-names that match no node
+    #[arg(long, requires = "keep_names")]
+    trust_list: bool,
 
     #[command(flatten)]
     target: Target,
@@ -71,7 +78,7 @@ Examples:
   serfsnap prune /var/lib/serf/snapshot --name old-1 --name old-2
       Show the changes without writing them.
   serfsnap prune --yes /var/lib/consul/serf/remote.snapshot --cidr 10.2.0.0/16
-  consul members | awk 'NR>1 {print $1}' | serfsnap prune --keep-names - /var/lib/consul/serf/local.snapshot
+  consul members | serfsnap prune --keep-names - /var/lib/consul/serf/local.snapshot
       Remove all nodes that are not in the list.
 
 Exit codes: 0 pruned, or nothing to remove; 1 without --yes if there are changes; 2 failed.";
@@ -105,15 +112,16 @@ struct Choice<'a> {
 impl Prune<'_> {
     fn choose(&self, document: &Document) -> Result<Choice<'_>, String> {
         let states = [false, true].map(|rejoins| document.state(rejoins));
-        let failed = states.iter().flat_map(|state| state.failed().map(|(name, ..)| name));
-        let alive = states.iter().flat_map(|state| state.alive().map(|(name, _)| name));
-        let all: Vec<_> = alive.chain(failed).collect();
-        let nodes = Nodes::new(all.iter().map(Name::as_bytes));
+        let failed =
+            states.iter().flat_map(|state| state.failed().map(|(name, addr, _)| (name, addr)));
+        let all: Vec<_> = states.iter().flat_map(|state| state.alive()).chain(failed).collect();
+        let nodes = Nodes::new(all.iter().map(|(name, _)| name.as_bytes()));
         let mut names = Selection::default();
         for name in &self.args.name {
-            nodes.select_one(name.as_encoded_bytes(), &mut names)?;
+            names.add(name.as_encoded_bytes(), &nodes)?;
         }
-        let keep_names = self.keep_names.as_ref().map(|list| nodes.select(list)).transpose()?;
+        let keep_names = self.keep_names.as_ref().map(|list| self.kept(list, &nodes, &all));
+        let keep_names = keep_names.transpose().map_err(|why| format!("--keep-names: {why}"))?;
         let Args { cidr, keep_cidr, port, .. } = self.args;
         Ok(Choice {
             args: self.args,
@@ -123,6 +131,32 @@ impl Prune<'_> {
             names,
             keep_names,
         })
+    }
+
+    /// Returns the nodes of a list, unless it may mean others, too.
+    fn kept(
+        &self,
+        list: &List,
+        nodes: &Nodes<'_>,
+        all: &[(Name<'_>, Addr<'_>)],
+    ) -> Result<Selection, String> {
+        let kept = Selection::of_list(list, nodes)?;
+        if self.args.trust_list {
+            return Ok(kept);
+        }
+        let ip = |addr: &Addr<'_>| host::split(*addr)?.0.ip();
+        let (listed, others): (Vec<&_>, Vec<&_>) =
+            all.iter().partition(|(name, _)| kept.names.contains(name.as_bytes()));
+        let removed: BTreeSet<_> = others.iter().map(|(name, _)| name.as_bytes()).collect();
+        let mut addresses: HashMap<_, _> =
+            others.iter().filter_map(|(name, addr)| Some((ip(addr)?, name.as_bytes()))).collect();
+        for shared in listed.iter().filter_map(|(_, addr)| ip(addr)) {
+            addresses.remove(&shared);
+        }
+        refuse_doubts(list, nodes, &removed, &addresses).map_err(|why| {
+            format!("{why}; write the exact names, or ignore such entries with --trust-list")
+        })?;
+        Ok(kept)
     }
 }
 
@@ -157,8 +191,8 @@ impl Choice<'_> {
         let alive = || states.iter().flat_map(|state| state.alive().map(|(name, _)| name));
         let similar = |wanted: &[u8]| alive().find(|name| is_same_node(name.as_bytes(), wanted));
         let missing = |name: &Vec<u8>| match similar(name) {
-            Some(other) => format!("no node is called {}; there is {other}", shown(name)),
-            None => format!("no node is called {}", shown(name)),
+            Some(other) => format!("no node is called {}; there is {other}", shown_name(name)),
+            None => format!("no node is called {}", shown_name(name)),
         };
         let mut notes = Vec::new();
         for selection in [Some(&self.names), self.keep_names.as_ref()].into_iter().flatten() {
@@ -179,6 +213,10 @@ impl Edit for Prune<'_> {
     fn edit(&self, original: &Original) -> Result<Edited, String> {
         let before = &original.document;
         let choice = self.choose(before)?;
+        let keeps_none = choice.keep_names.as_ref().is_some_and(|kept| kept.names.is_empty());
+        if keeps_none && !before.state(true).is_empty() && !self.args.target.allow_empty {
+            return Err("no name of --keep-names is in the file; check the list, or remove every node with --allow-empty".to_owned());
+        }
         let mut after = before.clone();
         for rejoins in [false, true] {
             for name in choice.selected(before.state(rejoins)) {

@@ -1,7 +1,9 @@
 //! `readdress`: changes the addresses of nodes that have moved.
 
+mod columns;
 mod listed;
 mod map;
+mod map_file;
 mod relocation;
 
 use std::ffi::OsString;
@@ -43,6 +45,8 @@ pub(crate) struct Args {
 
     /// Read the addresses from a file, one pair per line as `OLD=NEW`, `OLD -> NEW` or two columns; `-` is standard
     /// input
+    ///
+    /// A table with more columns needs the titles `old` and `new`, and may have `old_port` and `new_port`.
     #[arg(long, value_name = "FILE")]
     map_file: Option<OsString>,
 
@@ -52,6 +56,10 @@ pub(crate) struct Args {
     /// Only alive members give an address.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["map", "map_file"])]
     members: Option<OsString>,
+
+    /// Accept new host names that look like a remark, such as `TBD`
+    #[arg(long, conflicts_with = "members")]
+    trust_list: bool,
 
     #[command(flatten)]
     target: Target,
@@ -72,10 +80,13 @@ pub(crate) fn run(args: &Args) -> Outcome {
     if let Some(path) = &args.members {
         return super::run(&Listed::new(MemberList::read_file(path)?), &args.target);
     }
+    if !args.trust_list {
+        args.map.iter().try_for_each(Map::refuse_placeholder).map_err(Failure::told)?;
+    }
     let mut maps = args.map.clone();
     if let Some(path) = &args.map_file {
         let shown = shown_path(path);
-        let read = map::parse_file(&List::read_file(path)?);
+        let read = map_file::parse(&List::read_file(path)?, args.trust_list);
         maps.extend(read.map_err(|why| Failure::told(format!("{shown}: {why}")))?);
     }
     let moves = Moves::new(maps).map_err(Failure::told)?;

@@ -86,10 +86,7 @@ impl Connection {
             options = options.addr(addr);
         }
         if let Some(path) = &self.token_file {
-            let token = std::fs::read_to_string(path).map_err(|error| {
-                Failure::told(crate::read::input::why_not_open(path.as_os_str(), &error))
-            })?;
-            options = options.token(token.trim());
+            options = options.token_file(path).map_err(|error| Failure::told(error.to_string()))?;
         }
         if let Some(path) = &self.ca_file {
             options = options.ca_file(path);

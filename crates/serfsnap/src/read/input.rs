@@ -12,6 +12,7 @@ use crate::failure::Failure;
 use crate::output::escape::shown_path;
 use crate::output::progress::Progress;
 use crate::read::file_type;
+use crate::read::limits::{Bounded, PIPED_SNAPSHOT};
 use crate::read::rules::Reader;
 use crate::system::files;
 
@@ -73,6 +74,7 @@ impl Input {
             (Box::new(file), metadata)
         };
         let regular = metadata.as_ref().is_some_and(Metadata::is_file);
+        let source = if regular { source } else { Box::new(Bounded::new(source, PIPED_SNAPSHOT)) };
         let total = metadata.filter(|_| regular).map(|metadata| metadata.len());
         let progress = Progress::new(total);
         let (path, source) = (path.to_owned(), wrap(source));

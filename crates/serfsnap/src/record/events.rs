@@ -10,6 +10,7 @@ use snapshot_engine::{Coordinate, Event, LamportTime};
 use snapshot_format::Addr;
 
 use crate::output::escape::quote;
+use crate::read::limits::check_memory_to_parse;
 use crate::record::member::{Recorder, Refused, record_change};
 
 /// Records the events of an object; an error says in a sentence what is wrong with it.
@@ -20,6 +21,7 @@ pub(crate) fn record_object(line: &[u8], recorder: &mut impl Recorder) -> Result
     if !line.trim_ascii_start().starts_with(b"{") {
         return Err("not a JSON object".to_owned());
     }
+    check_memory_to_parse(line).map_err(|error| error.to_string())?;
     let line: Line = serde_json::from_slice(line).map_err(|error| why(&error))?;
     let number = |value: Option<u64>, key| value.map(LamportTime).ok_or_else(|| needs(&line, key));
     let event = match &*line.event {

@@ -13,6 +13,7 @@ use snapshot_io::{Health, Options, Recovery, Snapshotter};
 use crate::failure::{self, Failure, Outcome};
 use crate::output::escape::{count, names, shown, shown_path};
 use crate::output::stdio::complain;
+use crate::read::limits::EVENT_BYTES;
 use crate::read::text::members::{MemberList, MemberLists, Next};
 use crate::read::text::stdin::Stdin;
 use crate::read::text::stream::{Piece, Stream};
@@ -24,8 +25,6 @@ use crate::record::roster::{self, Missing};
 use crate::record::rpc::Log;
 use crate::write::AgentFile;
 
-/// The maximum length of an event in bytes: enough for some ten thousand members.
-const MAX_LINE: usize = 4 * 1024 * 1024;
 /// Time limit for writing the last records.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -58,8 +57,8 @@ impl Session {
 
     /// Records events until the input ends. Several objects may share a line, and one may span several lines.
     pub(crate) fn record_events(&mut self, stdin: Stdin) -> Result<(), Failure> {
-        let mut lines = Stream::new(stdin, MAX_LINE);
-        let mut objects = Objects::new(MAX_LINE);
+        let mut lines = Stream::new(stdin, EVENT_BYTES);
+        let mut objects = Objects::new();
         loop {
             let piece = lines.line().map_err(|error| unreadable(&error))?;
             let is_end = piece == Piece::End;
@@ -85,7 +84,7 @@ impl Session {
         let (line, outcome) = match found {
             Found::Object(line, text) => (line, events::record_object(text, self)),
             Found::Other(line, _) => (line, Err("not a JSON object".to_owned())),
-            Found::TooLarge(line) => (line, Err(format!("longer than {MAX_LINE} bytes"))),
+            Found::TooLarge(line) => (line, Err(format!("longer than {EVENT_BYTES} bytes"))),
         };
         self.note(&place(line), false, outcome);
     }

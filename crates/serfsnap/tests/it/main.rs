@@ -16,6 +16,8 @@ mod guard;
 mod import;
 mod kills;
 mod large_inputs;
+mod limits;
+mod lists;
 mod members;
 mod overwriting;
 mod poisoned_clocks;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 use std::fmt;
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::Ipv6Addr;
 use std::str::FromStr;
 
 use ipnet::IpNet;
@@ -10,9 +10,15 @@ use prefix_trie::joint::JointPrefixMap;
 use snapshot_format::Addr;
 
 use crate::edit::host::{self, Host};
-use crate::read::text::list::{List, without_comment};
+use crate::output::escape::quoted;
 
-const WANTED: &str = "expected OLD=NEW, such as 10.0.0.1=10.9.0.1";
+/// What people and programs write for an address that they do not have.
+const PLACEHOLDERS: &str = "tbd tba tbc todo fixme changeme pending unknown unassigned undefined missing none null nil \
+    na n-a nan empty true false yes no same unchanged keep skip dhcp gone removed deleted retired decommissioned";
+/// The maximum length of an address: a host name of 253 bytes, its root dot and a port.
+const MAX_ADDRESS_BYTES: usize = 260;
+
+pub(super) const WANTED: &str = "expected OLD=NEW, such as 10.0.0.1=10.9.0.1";
 
 /// A single `OLD=NEW`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,7 +58,17 @@ impl FromStr for Map {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let (old, new) = text.split_once('=').ok_or(WANTED)?;
+        Self::new(old, new)
+    }
+}
+
+impl Map {
+    pub(super) fn new(old: &str, new: &str) -> Result<Self, String> {
+        // A snapshot may have a wrong address, so only the new one is checked.
         match (old.parse()?, new.parse()?) {
+            (_, Side::Address(host, _) | Side::Host(host)) if !can_exist(&host) => Err(format!(
+                "{new:?} is neither the IP address nor the name of a host; correct or remove the entry"
+            )),
             (Side::Address(old, from), Side::Address(new, to)) => {
                 Ok(Self::Address((old, from), (new, to)))
             }
@@ -73,12 +89,39 @@ impl FromStr for Map {
             )),
         }
     }
+
+    /// Returns the new host if it is not an IP address.
+    pub(super) fn new_name(&self) -> Option<&str> {
+        match self {
+            Self::Address(_, (Host::Name(name), _)) | Self::Host(_, Host::Name(name)) => Some(name),
+            _ => None,
+        }
+    }
+
+    pub(super) fn refuse_placeholder(&self) -> Result<(), String> {
+        let is_placeholder = |name: &&str| PLACEHOLDERS.split(' ').any(|word| word == *name);
+        let found = self.new_name().filter(is_placeholder);
+        found.map_or(Ok(()), |name| {
+            Err(doubt(&name.to_ascii_uppercase(), "looks like a placeholder"))
+        })
+    }
+
+    fn old(&self) -> Old {
+        Old(match self {
+            Self::Address((host, port), _) => format!("{host}:{port}"),
+            Self::Host(host, _) => host.to_string(),
+            Self::Net(net, _) => net.to_string(),
+        })
+    }
 }
 
 impl FromStr for Side {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
+        if text.len() > MAX_ADDRESS_BYTES {
+            return Err(format!("`{}` is too long for an address", quoted(text.as_bytes())));
+        }
         if text.contains('/') {
             return host::network(text).map(Self::Net).map_err(|why| format!("{text:?}: {why}"));
         }
@@ -102,16 +145,6 @@ impl Side {
             Self::Host(_) => "a host",
             Self::Net(_) => "a network",
         }
-    }
-}
-
-impl Map {
-    fn old(&self) -> Old {
-        Old(match self {
-            Self::Address((host, port), _) => format!("{host}:{port}"),
-            Self::Host(host, _) => host.to_string(),
-            Self::Net(net, _) => net.to_string(),
-        })
     }
 }
 
@@ -190,94 +223,39 @@ impl Moves {
     }
 }
 
-/// Parses one entry per line: `OLD=NEW`, `OLD -> NEW`, or a table whose columns are separated by a space, a tab, a
-/// comma or a semicolon.
-pub(super) fn parse_file(list: &List) -> Result<Vec<Map>, String> {
-    let mut maps = Vec::new();
-    let mut columns = Columns::default();
-    for (number, line) in list.lines() {
-        let at_line = |why: String| format!("line {number}: {why}");
-        let line = str::from_utf8(without_comment(line))
-            .map_err(|_| at_line("not UTF-8 text".to_owned()))?;
-        let cells = cells(line);
-        if cells.iter().all(|cell| cell.is_empty()) || line.starts_with("sep=") {
-            continue;
-        }
-        if maps.is_empty() && cells.len() > 1 && !line.contains(|c: char| c.is_ascii_digit()) {
-            // The heading of a table.
-            columns = Columns::titled(&cells);
-            continue;
-        }
-        let (old, new) = columns.choose(&cells).map_err(at_line)?;
-        maps.push(format!("{old}={new}").parse().map_err(at_line)?);
-    }
-    Ok(maps)
-}
-
-/// The columns with the old and the new addresses.
-#[derive(Clone, Copy, Debug)]
-struct Columns {
-    old: usize,
-    new: usize,
-    is_titled: bool,
-}
-
-impl Default for Columns {
-    fn default() -> Self {
-        Self { old: 0, new: 1, is_titled: false }
-    }
-}
-
-impl Columns {
-    /// Finds the columns by their titles; uses the first two if the titles are not known.
-    fn titled(titles: &[&str]) -> Self {
-        let find = |words: [&str; 3]| {
-            let is_it = |title: &&str| {
-                words.iter().any(|word| title.to_ascii_lowercase().starts_with(word))
-            };
-            titles.iter().position(is_it)
-        };
-        let old = find(["old", "from", "before"]);
-        let new = find(["new", "to", "after"]);
-        old.zip(new).map_or_else(Self::default, |(old, new)| Self { old, new, is_titled: true })
-    }
-
-    fn choose<'a>(&self, cells: &[&'a str]) -> Result<(&'a str, &'a str), String> {
-        let (Some(old), Some(new)) = (cells.get(self.old), cells.get(self.new)) else {
-            return Err(WANTED.to_owned());
-        };
-        let is_addr = |cell: &&&str| cell.contains(':') || cell.parse::<IpAddr>().is_ok();
-        if !self.is_titled
-            && let Some(third) = cells.iter().skip(2).find(is_addr)
-        {
-            return Err(format!(
-                "{third:?} is a third address; name the columns `old` and `new`, or remove the others"
-            ));
-        }
-        Ok((old, new))
-    }
-}
-
-/// Splits a line into its cells, without spaces and quotes.
-fn cells(line: &str) -> Vec<&str> {
-    let between = ["=", "->", ",", ";", "\t"].into_iter().find(|between| line.contains(between));
-    between.map_or_else(
-        || line.split_whitespace().map(side).collect(),
-        |between| line.split(between).map(side).collect(),
+/// Explains why a valid host name is refused, and what to do.
+pub(super) fn doubt(name: &str, why: &str) -> String {
+    format!(
+        "the new address `{name}` {why}; correct or remove the entry, or use --trust-list if it is a host"
     )
 }
 
-/// Removes spaces and quotes.
-fn side(text: &str) -> &str {
-    let text = text.trim();
-    text.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(text)
+/// Returns whether a node can have this address. Mistyped IP addresses have the characters of a host name.
+fn can_exist(host: &Host) -> bool {
+    let name = match host {
+        Host::Ip(ip, _) => return !ip.is_unspecified() && !ip.is_multicast(),
+        Host::Name(name) => name.strip_suffix('.').unwrap_or(name),
+    };
+    let labels: Vec<_> = name.split('.').collect();
+    let is_label =
+        |label: &&str| label.contains(char::is_alphanumeric) && label.trim_matches('-') == *label;
+    let is_number = |label: &&str| {
+        label.chars().all(|c| c.is_ascii_digit() || c == '-') || label.chars().all(|c| c == 'x')
+    };
+    let is_like_ip = labels.last().is_some_and(is_number)
+        || (labels.len() == 4 && labels[..3].iter().all(is_number));
+    labels.iter().all(is_label) && !is_like_ip
 }
 
 #[cfg(test)]
 mod tests {
+    use std::net::IpAddr;
+
     use proptest::prelude::*;
 
     use super::*;
+    use crate::edit::readdress::map_file;
+    use crate::read::text::list::List;
 
     fn moves(maps: &[&str]) -> Result<Moves, String> {
         Moves::new(maps.iter().map(|map| map.parse()).collect::<Result<_, _>>()?)
@@ -407,7 +385,8 @@ mod tests {
 
     #[test]
     fn files_from_editors_and_spreadsheets() {
-        let parse = |text: &str| parse_file(&List::read(text.as_bytes(), "list").unwrap());
+        let parse =
+            |text: &str| map_file::parse(&List::read(text.as_bytes(), "list").unwrap(), false);
         let expect = ["10.0.0.1=10.9.0.1", "10.0.0.2=10.9.0.2"].map(|map| map.parse().unwrap());
         for text in [
             "# moved\n\n 10.0.0.1=10.9.0.1\r\n10.0.0.2=10.9.0.2",

@@ -3,7 +3,7 @@
 mod json;
 mod list;
 mod sequence;
-mod table;
+pub(super) mod table;
 
 use std::ffi::OsStr;
 use std::fmt;
@@ -14,6 +14,7 @@ use self::list::USE;
 pub(crate) use self::sequence::{MemberLists, Next};
 use crate::failure::Failure;
 use crate::output::escape::shown_path;
+use crate::read::limits::{self, Bounded};
 use crate::read::text::file;
 use crate::read::text::source::Whole;
 
@@ -35,11 +36,16 @@ impl MemberList {
     pub(crate) fn read(text: impl Read, place: &str) -> Result<Self, Failure> {
         let told = |why: &dyn fmt::Display| Failure::told(format!("{place}: {why}"));
         let unreadable = |error: io::Error| told(&format_args!("cannot be read: {error}"));
-        let mut lists = MemberLists::new(Whole(text));
-        let mut newest = None;
+        let mut lists =
+            MemberLists::new(Whole(Bounded::new(text, limits::LIST))).without_skipping();
+        let (mut newest, mut count) = (None, 0);
         while let Some(next) = lists.next().map_err(unreadable)? {
             match next {
-                Next::List(_, list) => newest = Some(list),
+                // Lists in JSON need no line ends between them.
+                Next::List(..) if count == limits::LIST.lines => {
+                    return Err(told(&format_args!("it has more than {count} lists; {USE}")));
+                }
+                Next::List(_, list) => (newest, count) = (Some(list), count + 1),
                 Next::Bad(problem) => return Err(told(&problem)),
                 Next::Nothing => {}
             }

@@ -2,20 +2,22 @@
 //!
 //! An exact match has priority, because names can have spaces, commas and number signs.
 //! Otherwise surrounding spaces, quotes, comments and letter case are ignored, and a line can list several names.
+//! No reader knows all forms of lists, so [`refuse_doubts`] checks the text that has matched nothing.
 
+mod entries;
+mod nodes;
+mod similar;
+
+use std::cell::LazyCell;
 use std::collections::{BTreeSet, HashMap};
+use std::net::{IpAddr, SocketAddr};
 
-use csv::ByteRecord;
-
-use super::encoding::from_windows;
-use super::list::{List, without_comment};
-use crate::output::escape::shown;
-
-/// The nodes of a file, by their names.
-pub(crate) struct Nodes<'n> {
-    exact: BTreeSet<&'n [u8]>,
-    folded: HashMap<Vec<u8>, Vec<&'n [u8]>>,
-}
+use self::entries::Entry;
+pub(crate) use self::nodes::Nodes;
+use self::similar::Similar;
+use super::list::List;
+use super::pasted::visible;
+use crate::output::escape::{quoted, shown_name};
 
 /// The nodes that a list names.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -29,136 +31,97 @@ pub(crate) struct Selection {
 /// The maximum number of unknown names that are kept; the others are counted.
 const MAX_LISTED: usize = 20;
 
-impl<'n> Nodes<'n> {
-    pub(crate) fn new(names: impl Iterator<Item = &'n [u8]>) -> Self {
-        let exact: BTreeSet<_> = names.collect();
-        let mut folded: HashMap<Vec<u8>, Vec<&[u8]>> = HashMap::new();
-        for name in &exact {
-            folded.entry(name.to_ascii_lowercase()).or_default().push(name);
-        }
-        Self { exact, folded }
-    }
-
+impl Selection {
     /// Selects the nodes of a list. An entry that can mean several nodes is an error.
-    pub(crate) fn select(&self, list: &List) -> Result<Selection, String> {
-        let mut selection = Selection::default();
-        let (rows, column) = self.title(list);
-        for (number, line) in list.lines().skip(rows) {
-            let outcome = match column {
-                None => self.take_line(line, &mut selection),
-                Some((column, separator)) => {
-                    let cells = cells(line, separator);
-                    self.take_name(cells.get(column).unwrap_or_default(), &mut selection)
-                }
-            };
-            outcome.map_err(|why| format!("line {number}: {why}"))?;
-        }
+    pub(crate) fn of_list(list: &List, nodes: &Nodes<'_>) -> Result<Self, String> {
+        let mut selection = Self::default();
+        entries::for_each(list, nodes, |entry| {
+            selection.take(entry);
+            Ok(())
+        })?;
         Ok(selection)
     }
 
-    /// Finds the titles of a table.
-    ///
-    /// Returns the number of lines to skip, and the column of the names with the separator if there are several columns.
-    fn title(&self, list: &List) -> (usize, Option<(usize, u8)>) {
-        const TITLES: [&[u8]; 5] = [b"name", b"node", b"node name", b"node_name", b"hostname"];
-        let is_title = |cell: &[u8]| {
-            let cell = cell.trim_ascii();
-            !self.exact.contains(cell) && TITLES.contains(&&*cell.to_ascii_lowercase())
-        };
-        // Excel writes the separator in an extra first line.
-        let rows = list.lines().take(2).take_while(|(_, line)| line.starts_with(b"sep=")).count();
-        let Some((_, titles)) = list.lines().nth(rows) else { return (rows, None) };
-        // Names can have commas, so a tab is the separator of a table that has both.
-        let separator = b"\t;,".iter().copied().find(|separator| titles.contains(separator));
-        let column = cells(titles, separator.unwrap_or(b',')).iter().position(is_title);
-        (rows + usize::from(column.is_some()), column.zip(separator))
-    }
-
     /// Selects one node by a name from the command line.
-    pub(crate) fn select_one(&self, name: &[u8], selection: &mut Selection) -> Result<(), String> {
-        match self.find(name)? {
-            Some(found) => _ = selection.names.insert(found.to_vec()),
-            None => selection.miss(name),
-        }
+    pub(crate) fn add(&mut self, name: &[u8], nodes: &Nodes<'_>) -> Result<(), String> {
+        self.take(nodes.find(name)?.map_or(Entry::Unknown(name), Entry::Node));
         Ok(())
     }
 
-    /// Selects the node of a cell, which may have a comment.
-    fn take_name(&self, cell: &[u8], selection: &mut Selection) -> Result<(), String> {
-        let name = if self.exact.contains(cell) { cell } else { without_comment(cell) };
-        if name.is_empty() { Ok(()) } else { self.select_one(name, selection) }
-    }
-
-    fn take_line(&self, line: &[u8], selection: &mut Selection) -> Result<(), String> {
-        if self.exact.contains(line) {
-            selection.names.insert(line.to_vec());
-            return Ok(());
-        }
-        let text = without_comment(line);
-        if text.is_empty() {
-            return Ok(());
-        }
-        let is_list = text.iter().any(|byte| b",;\t".contains(byte));
-        if !is_list || self.find(text)?.is_some() {
-            return self.select_one(text, selection);
-        }
-        let parts = text.split(|byte| b",;\t".contains(byte)).map(<[u8]>::trim_ascii);
-        parts.filter(|part| !part.is_empty()).try_for_each(|part| self.select_one(part, selection))
-    }
-
-    fn find(&self, name: &[u8]) -> Result<Option<&'n [u8]>, String> {
-        let trimmed = name.trim_ascii();
-        let plain = unquoted(trimmed);
-        let decoded = from_windows(plain).unwrap_or_default();
-        let spellings = [name, trimmed, plain, &decoded];
-        if let Some(found) = spellings.iter().find_map(|name| self.exact.get(*name)) {
-            return Ok(Some(found));
-        }
-        match self.folded.get(&plain.to_ascii_lowercase()).map(Vec::as_slice) {
-            None | Some([]) => Ok(None),
-            Some([found]) => Ok(Some(found)),
-            Some([one, other, ..]) => Err(format!(
-                "{} can mean {} or {}; use the exact spelling",
-                shown(plain),
-                shown(one),
-                shown(other)
-            )),
+    fn take(&mut self, entry: Entry<'_>) {
+        match entry {
+            Entry::Node(name) => _ = self.names.insert(name.to_vec()),
+            Entry::Unknown(name) => {
+                self.unknown_total += 1;
+                if self.unknown.len() < MAX_LISTED {
+                    self.unknown.push(name.to_vec());
+                }
+            }
+            Entry::Skipped(_) | Entry::Split(_) => {}
         }
     }
 }
 
-/// Returns the cells of a row without quotes.
-fn cells(line: &[u8], separator: u8) -> ByteRecord {
-    let mut rows = csv::ReaderBuilder::new();
-    rows.has_headers(false).delimiter(separator).buffer_capacity(line.len().max(1));
-    let mut cells = ByteRecord::new();
-    // Reading from memory succeeds, and a single row has no other length to differ from.
-    let _ = rows.from_reader(line).read_byte_record(&mut cells);
-    cells
+/// Refuses a list that may mean a node which is removed because no entry has matched it.
+///
+/// `addresses` are those that only removed nodes have.
+pub(crate) fn refuse_doubts(
+    list: &List,
+    nodes: &Nodes<'_>,
+    removed: &BTreeSet<&[u8]>,
+    addresses: &HashMap<IpAddr, &[u8]>,
+) -> Result<(), String> {
+    let Some(first) = removed.first() else { return Ok(()) };
+    let similar = LazyCell::new(|| Similar::new(removed.iter().copied()));
+    // Splitting a line can cut only such names apart.
+    let unusual = Similar::new(removed.iter().copied().filter(|name| !is_plain(name)));
+    entries::for_each(list, nodes, |entry| {
+        let (text, meant) = match entry {
+            Entry::Node(_) => return Ok(()),
+            Entry::Split(text) => (text, unusual.contained(&visible(text))),
+            Entry::Skipped(text) => (text, similar.contained(&visible(text))),
+            Entry::Unknown(text) => {
+                let name = visible(text);
+                let ip =
+                    name.parse().or_else(|_| name.parse().map(|addr: SocketAddr| addr.ip())).ok();
+                let meant = ip
+                    .and_then(|ip| addresses.get(&ip).copied())
+                    .or_else(|| similar.resembled(&name));
+                if meant.is_none() && ip.is_none() && !is_plain(text) {
+                    let (text, node) = (quoted(text), shown_name(first));
+                    return Err(format!(
+                        "`{text}` is not a plain name, and {node} would be removed"
+                    ));
+                }
+                (text, meant)
+            }
+        };
+        meant.map_or(Ok(()), |node| {
+            Err(format!("`{}` may mean {}, which would be removed", quoted(text), shown_name(node)))
+        })
+    })
 }
 
-fn unquoted(text: &[u8]) -> &[u8] {
-    text.strip_prefix(b"\"").and_then(|rest| rest.strip_suffix(b"\"")).unwrap_or(text)
-}
-
-impl Selection {
-    fn miss(&mut self, name: &[u8]) {
-        self.unknown_total += 1;
-        if self.unknown.len() < MAX_LISTED {
-            self.unknown.push(name.to_vec());
-        }
-    }
+/// Returns whether a text looks like a host name, and not like a pattern, a range or the syntax of some format.
+fn is_plain(name: &[u8]) -> bool {
+    name.iter().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(byte))
+        && [name.first(), name.last()]
+            .into_iter()
+            .all(|end| end.is_some_and(u8::is_ascii_alphanumeric))
+        && !name.windows(2).any(|pair| pair == b"..")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::output::escape::shown;
 
     /// Compares the nodes that a list selects. Unknown names have a question mark before them.
     #[track_caller]
     fn check(nodes: &[&str], list: &[u8], expect: Result<&str, &str>) {
         let list = List::read(list, "list").unwrap();
-        let found = Nodes::new(nodes.iter().map(|name| name.as_bytes())).select(&list);
+        let found =
+            Selection::of_list(&list, &Nodes::new(nodes.iter().map(|name| name.as_bytes())));
         let found = found.map(|selection| {
             let known = selection.names.iter().map(|name| shown(name));
             let unknown = selection.unknown.iter().map(|name| format!("?{}", shown(name)));
@@ -207,7 +170,7 @@ mod tests {
     #[test]
     fn windows_1252_is_decoded_if_a_node_has_the_name() {
         check(&["z\u{fc}rich"], b"z\xfcrich\n", Ok("z\u{fc}rich"));
-        check(&["zurich"], b"z\xfcrich\n", Ok("?z\\xfcrich"));
+        check(&["zurich"], b"z\xfcrich\n", Ok("?z\u{fc}rich"));
     }
 
     #[test]

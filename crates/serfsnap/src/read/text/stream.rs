@@ -9,17 +9,13 @@ use super::encoding::Decoder;
 use super::json::{self, Extent};
 use super::source::{Arrived, Source};
 use crate::read::file_type;
+use crate::read::limits::{self, MIB, SKIPPED_BYTES};
 
 /// The maximum number of bytes per read.
 const CHUNK: usize = 64 * 1024;
 /// How much longer a text can become when it is decoded: two bytes of UTF-16 are up to three of UTF-8, and the decoder
 /// needs some room in addition.
 const MAX_GROWTH: usize = 4;
-const MIB: usize = 1024 * 1024;
-/// The length from which a piece is parsed only if there is enough memory.
-const LONG: usize = MIB;
-/// How much memory the parsed piece and its copies need, as a multiple of its length. Members with tags need less.
-const COPIES: usize = 4;
 /// The mark at the beginning of a saved text. Joined files have it in the middle, too.
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
@@ -44,6 +40,8 @@ pub(crate) struct Stream<S> {
     after_cr: bool,
     /// The rest of the line is dropped.
     dropping: Option<Dropping>,
+    /// The number of bytes that were dropped from this line, or `None` if no piece is read after a long one.
+    skipped: Option<usize>,
     state: State,
     lines: u64,
     first_line: u64,
@@ -99,10 +97,17 @@ impl<S: Source> Stream<S> {
             searched: 0,
             after_cr: false,
             dropping: None,
+            skipped: Some(0),
             state: State::Open,
             lines: 0,
             first_line: 0,
         }
+    }
+
+    /// Reports a long line without waiting for its end, for callers that stop there.
+    pub(crate) const fn without_skipping(mut self) -> Self {
+        self.skipped = None;
+        self
     }
 
     /// Returns whether a signal has ended the text, so that its end may be missing.
@@ -137,17 +142,21 @@ impl<S: Source> Stream<S> {
             self.end_crlf();
             let rest = &self.text[self.start..];
             let indent = rest.iter().position(|byte| !b" \t\xef\xbb\xbf".contains(byte));
-            match indent.map(|at| (at, rest[at])) {
-                Some((at, b'[' | b'{')) => {
+            let is_open = self.state == State::Open;
+            match indent.map(|at| (at, &rest[at..])) {
+                // The next byte shows whether this is a prompt, such as `[root@s1 ~]#`.
+                Some((_, b"[")) if is_open => {}
+                Some((_, [b'[', next, ..])) if next.is_ascii_alphabetic() => break,
+                Some((at, [b'[' | b'{', ..])) => {
                     self.start += at;
                     return self.json();
                 }
-                Some(_) => break,
-                None if self.state != State::Open => break,
-                None if !self.fill(patience.filter(|_| rest.is_empty()))? => {
-                    return Ok(Piece::Quiet);
-                }
-                None => {}
+                // Endless spaces are read as a line, which has a limit.
+                None if is_open && rest.len() < CHUNK => {}
+                _ => break,
+            }
+            if !self.fill(patience.filter(|_| rest.is_empty()))? {
+                return Ok(Piece::Quiet);
             }
         }
         self.line_within(patience)
@@ -158,13 +167,20 @@ impl<S: Source> Stream<S> {
         loop {
             match self.find_line() {
                 Found::Line(start, end) => {
-                    self.check_memory(end - start)?;
                     let line = &self.text[start..end];
+                    self.check_memory(line)?;
                     return Ok(Piece::Line(line.strip_prefix(BYTE_ORDER_MARK).unwrap_or(line)));
                 }
                 Found::TooLong => return Ok(Piece::TooLong),
                 Found::Nothing if self.state != State::Open => return Ok(Piece::End),
                 Found::Nothing => {}
+            }
+            if self.skipped > Some(SKIPPED_BYTES) {
+                let (line, limit) = (self.first_line, SKIPPED_BYTES / MIB);
+                let why = format!(
+                    "line {line} has more than {limit} MiB; check the program that writes it"
+                );
+                return Err(io::Error::other(why));
             }
             // The rest of an unfinished line will arrive, unless it belongs to a broken document.
             let is_between =
@@ -185,6 +201,8 @@ impl<S: Source> Stream<S> {
                 self.dropping.get_or_insert(Dropping::TooLong);
             }
             if self.dropping.is_some() {
+                let Some(skipped) = &mut self.skipped else { return Found::TooLong };
+                *skipped += self.searched;
                 self.start = self.text.len();
                 self.searched = 0;
             }
@@ -206,6 +224,7 @@ impl<S: Source> Stream<S> {
         let start = self.start;
         self.start += len + end;
         self.searched = 0;
+        self.skipped = self.skipped.and(Some(0));
         self.lines += 1;
         match self.dropping.take() {
             Some(Dropping::BadJson) => Found::Line(start, start),
@@ -233,7 +252,7 @@ impl<S: Source> Stream<S> {
         let taken = ahead.taken;
         match extent {
             Extent::Whole(len) => {
-                self.check_memory(len)?;
+                self.check_memory(&self.text[self.start..][..len])?;
                 let begin = self.start;
                 self.start += len;
                 self.lines += line_ends(&self.text[begin..self.start]);
@@ -274,19 +293,14 @@ impl<S: Source> Stream<S> {
         let len = len * MAX_GROWTH;
         // Asks for less if the system cannot double the buffer.
         let reserved = self.text.try_reserve(len).or_else(|_| self.text.try_reserve_exact(len));
-        reserved.map_err(|_| out_of_memory(self.max_len))
+        // The error and the last records need some memory, too.
+        let has_room = self.text.len() < MIB || limits::check_memory(MIB).is_ok();
+        if reserved.is_ok() && has_room { Ok(()) } else { Err(out_of_memory(self.max_len)) }
     }
 
     /// Fails if there is no memory to parse a long piece.
-    fn check_memory(&self, len: usize) -> io::Result<()> {
-        if len < LONG {
-            return Ok(());
-        }
-        // The compiler would remove an allocation that nothing uses.
-        let mut copies = std::hint::black_box(Vec::<u8>::new());
-        let reserved = copies.try_reserve_exact(len * COPIES);
-        std::hint::black_box(&copies);
-        reserved.map_err(|_| out_of_memory(self.max_len))
+    fn check_memory(&self, piece: &[u8]) -> io::Result<()> {
+        limits::check_memory_to_parse(piece).map_err(|_| out_of_memory(self.max_len))
     }
 
     /// Waits for more text. Returns `false` if nothing arrived in time.

@@ -1,5 +1,7 @@
 //! JSON objects in lines of text: one a line, one over several lines, or the elements of an array.
 
+use crate::read::limits::EVENT_BYTES;
+
 /// Finds objects in text that arrives line by line.
 #[derive(Debug)]
 pub(crate) struct Objects {
@@ -24,8 +26,8 @@ pub(crate) enum Found<'a> {
 }
 
 impl Objects {
-    pub(crate) const fn new(max_len: usize) -> Self {
-        Self { open: Vec::new(), first_line: 0, depth: 0, max_len, is_skipping: false }
+    pub(crate) const fn new() -> Self {
+        Self { open: Vec::new(), first_line: 0, depth: 0, max_len: EVENT_BYTES, is_skipping: false }
     }
 
     /// Returns whether an object continues in the next line.
@@ -133,7 +135,7 @@ mod tests {
                 Found::TooLarge(line) => format!("{line} too large"),
             });
         };
-        let mut objects = Objects::new(30);
+        let mut objects = Objects { max_len: 30, ..Objects::new() };
         for (number, line) in (1..).zip(text.split('\n')) {
             objects.line(number, line.as_bytes(), &mut note);
         }

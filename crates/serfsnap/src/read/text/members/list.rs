@@ -4,8 +4,6 @@ use std::fmt;
 
 use agent_client::members::{Member, Product};
 
-/// The maximum length of a list in bytes, enough for forty thousand members with Consul's tags.
-pub(super) const MAX_LIST: usize = 32 * 1024 * 1024;
 /// What to do next, for all messages about other text.
 pub(super) const USE: &str = "use the output of `consul members`, `nomad server members` or `serf members`, \
     or the JSON of `/v1/agent/members`";

@@ -7,9 +7,11 @@ use std::time::Duration;
 use agent_client::members::{Member, Product};
 
 use super::json;
-use super::list::{MAX_LIST, MemberList, Problem, USE};
+use super::list::{MemberList, Problem, USE};
 use super::table::{self, Titles};
 use crate::output::escape::quoted;
+use crate::read::limits::{self, DOCUMENT_BYTES, LINE_BYTES, MIB};
+use crate::read::text::pasted::{is_prompt, visible};
 use crate::read::text::source::Source;
 use crate::read::text::stream::{Piece, Stream};
 
@@ -17,6 +19,9 @@ use crate::read::text::stream::{Piece, Stream};
 ///
 /// A table has no end mark, but programs print it without pauses, so after this time it is complete.
 const PAUSE: Duration = Duration::from_millis(500);
+
+/// The memory for a member of a table besides its text: in the list, in the set of names, and in the results.
+const MEMBER_BYTES: usize = 512;
 
 /// The member lists of a text, in JSON or as tables.
 pub(crate) struct MemberLists<S> {
@@ -46,6 +51,8 @@ pub(crate) enum Next {
 struct Table {
     first_line: u64,
     bytes: usize,
+    /// The memory that was available at the last check.
+    checked_bytes: usize,
     titles: Option<Titles>,
     list: MemberList,
     /// The names in a table without titles. A repeated name begins the next table.
@@ -60,6 +67,8 @@ enum Step {
     Titles(Titles),
     Row(usize, Member),
     Blank,
+    /// The prompt of a shell, which was copied with the output of its command.
+    Prompt,
     /// Not a member list. The line is given if it is not the first of the piece.
     Bad(Option<u64>, String),
     Quiet,
@@ -69,13 +78,18 @@ enum Step {
 impl<S: Source> MemberLists<S> {
     pub(crate) fn new(source: S) -> Self {
         Self {
-            stream: Stream::new(source, MAX_LIST),
+            stream: Stream::new(source, DOCUMENT_BYTES),
             table: None,
             found: VecDeque::new(),
             settled: 0,
             is_lost: false,
             has_titles: false,
         }
+    }
+
+    /// Reports a long line without waiting for its end, for callers that stop at the first problem.
+    pub(super) fn without_skipping(self) -> Self {
+        Self { stream: self.stream.without_skipping(), ..self }
     }
 
     /// Returns the number of lines whose results were all returned.
@@ -93,6 +107,7 @@ impl<S: Source> MemberLists<S> {
             let step = self.step()?;
             let is_end = matches!(step, Step::End);
             self.take(step);
+            self.table.as_mut().map_or(Ok(()), Table::check_memory)?;
             if is_end && self.found.is_empty() {
                 return Ok(None);
             }
@@ -108,15 +123,17 @@ impl<S: Source> MemberLists<S> {
             Piece::BadJson(line, why) => {
                 Step::Bad(Some(line), format!("broken JSON at {why}; create the list again"))
             }
-            Piece::TooLong => Step::Bad(None, format!("longer than {MAX_LIST} bytes; {USE}")),
+            Piece::TooLong => Step::Bad(None, too_long(DOCUMENT_BYTES)),
+            Piece::Line(line) if line.len() > LINE_BYTES => Step::Bad(None, too_long(LINE_BYTES)),
             Piece::Quiet => Step::Quiet,
             Piece::End => Step::End,
-            Piece::Line(line) if line.trim_ascii().is_empty() => Step::Blank,
-            Piece::Line(line) => match (Titles::parse(line), table::row(line, titles)) {
-                (_, Some(row)) => Step::Row(line.len(), row),
-                (Some(titles), None) => Step::Titles(titles),
-                (None, None) => Step::Bad(None, why_no_member(line)),
-            },
+            Piece::Line(line) => {
+                // A name may have any bytes, so a line is cleaned only if it is no row as it is.
+                match table::row(line, titles) {
+                    Some(row) => Step::Row(line.len(), row),
+                    None => Step::of_text(&visible(line), titles),
+                }
+            }
         })
     }
 
@@ -153,6 +170,10 @@ impl<S: Source> MemberLists<S> {
                 Some(table) => table.after_blank = true,
                 None => self.found(Next::Nothing),
             },
+            Step::Prompt => {
+                self.end_table(line - 1);
+                self.found(Next::Nothing);
+            }
             Step::Bad(at, why) => self.lose(Problem { line: at.unwrap_or(line), why }),
             Step::Quiet => {
                 self.end_table(self.stream.lines());
@@ -188,8 +209,8 @@ impl<S: Source> MemberLists<S> {
             table.names.insert(row.name.clone());
         }
         table.list.members.push(row);
-        if table.bytes > MAX_LIST {
-            self.lose(Problem { line, why: format!("the table is longer than {MAX_LIST} bytes") });
+        if table.bytes > DOCUMENT_BYTES {
+            self.lose(Problem { line, why: format!("the table is {}", too_long(DOCUMENT_BYTES)) });
         }
     }
 
@@ -214,6 +235,35 @@ impl<S: Source> MemberLists<S> {
     fn found(&mut self, next: Next) {
         self.found.push_back((self.stream.lines(), next));
     }
+}
+
+impl Step {
+    fn of_text(text: &str, titles: &Titles) -> Self {
+        let line = text.as_bytes();
+        match (Titles::parse(line), table::row(line, titles)) {
+            (_, Some(row)) => Self::Row(line.len(), row),
+            (Some(titles), None) => Self::Titles(titles),
+            (None, None) if text.trim().is_empty() => Self::Blank,
+            (None, None) if is_prompt(text) => Self::Prompt,
+            (None, None) => Self::Bad(None, why_no_member(line)),
+        }
+    }
+}
+
+impl Table {
+    /// Fails if there is no memory for the table to double.
+    fn check_memory(&mut self) -> io::Result<()> {
+        let used = 2 * self.bytes + MEMBER_BYTES * self.list.members.len();
+        if used <= self.checked_bytes {
+            return Ok(());
+        }
+        self.checked_bytes = 2 * used;
+        limits::check_memory(self.checked_bytes)
+    }
+}
+
+fn too_long(max_bytes: usize) -> String {
+    format!("longer than {} MiB; {USE}", max_bytes / MIB)
 }
 
 fn why_no_member(line: &[u8]) -> String {

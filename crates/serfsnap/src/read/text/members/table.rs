@@ -7,7 +7,7 @@ use snapshot_format::Addr;
 
 /// The titles of a table of Consul or Nomad; Serf's tables have none.
 #[derive(Debug, Default)]
-pub(super) struct Titles {
+pub(crate) struct Titles {
     pub(super) product: Option<Product>,
     /// The titles after `Status`, if there is such a column.
     after_status: Option<Vec<String>>,
@@ -60,7 +60,7 @@ impl Titles {
 }
 
 /// Parses a row: the name, which can have spaces, the address, the status and perhaps tags.
-pub(super) fn row(line: &[u8], titles: &Titles) -> Option<Member> {
+pub(crate) fn row(line: &[u8], titles: &Titles) -> Option<Member> {
     let words: Vec<_> =
         line.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty()).collect();
     (1..words.len()).find_map(|at| {

@@ -1,0 +1,55 @@
+//! Recognises what terminals, web pages and editors add to text.
+
+use super::encoding::from_windows;
+
+/// Returns text as it looks: without colour codes and invisible characters, and with ordinary spaces.
+pub(crate) fn visible(text: &[u8]) -> String {
+    let decoded = from_windows(text);
+    let mut text = String::from_utf8_lossy(decoded.as_deref().unwrap_or(text)).into_owned();
+    // Other escape sequences stay, because an unfinished one would hide the names after it.
+    let is_colour = |code: &str| {
+        let end =
+            code.strip_prefix('[').map(|code| code.trim_start_matches(|c| matches!(c, '0'..=';')));
+        end.is_some_and(|end| end.starts_with(['m', 'K'])) || code.starts_with("(B")
+    };
+    if text.contains('\x1b') && text.split('\x1b').skip(1).all(is_colour) {
+        text = anstream::adapter::strip_str(&text).to_string();
+    }
+    if text.is_ascii() {
+        return text;
+    }
+    let plain = |character: char| match character {
+        '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}' => None,
+        _ if character.is_whitespace() && !character.is_ascii() => Some(' '),
+        _ => Some(character),
+    };
+    text.chars().filter_map(plain).collect()
+}
+
+/// Removes spaces, and a pair of quotes around the whole text.
+pub(crate) fn unquoted(text: &str) -> &str {
+    const PAIRS: [[char; 2]; 5] =
+        [['"', '"'], ['\'', '\''], ['`', '`'], ['\u{2018}', '\u{2019}'], ['\u{201c}', '\u{201d}']];
+    let text = text.trim();
+    let inside = |[open, close]: [char; 2]| {
+        text.strip_prefix(open)?.strip_suffix(close).filter(|inside| !inside.contains(close))
+    };
+    PAIRS.into_iter().find_map(inside).map_or(text, str::trim)
+}
+
+/// Returns whether a line is the prompt of a shell, with or without a command.
+pub(super) fn is_prompt(line: &str) -> bool {
+    let line = line.trim();
+    let Some((place, command)) = line.split_once(['$', '#', '%', '>', '\u{276f}']) else {
+        return false;
+    };
+    let is_place = place.contains('@')
+        || ["/", "~", "PS ", "sh-", "bash-"].iter().any(|start| place.starts_with(start))
+        || (place.is_empty() && !line.starts_with('#'));
+    let lists_members = ["consul members", "serf members", "server members"]
+        .iter()
+        .any(|words| command.contains(words));
+    (is_place && (command.is_empty() || command.starts_with(' ')))
+        || (lists_members && !place.ends_with([' ', '\t']))
+        || (place.get(1..3) == Some(":\\") && !place.contains(": "))
+}

@@ -1,0 +1,224 @@
+//! Lists and tokens in the forms that operators have at hand: each is read as it was meant, or refused.
+
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::net::TcpListener;
+use std::sync::mpsc;
+use std::thread;
+use std::time::Duration;
+
+use crate::common::{KillOnDrop, run_with_input, serfsnap, start, stderr};
+
+const SNAPSHOT: &str = "alive: web-1 10.0.0.1:8301\nalive: web-2 10.0.0.2:8301\n\
+    alive: web-3 10.0.0.3:8301\nalive: db-1 10.0.0.4:8301\n";
+const MEMBERS: &str = "Node   Address        Status  Type    Build  Protocol  DC   Segment\n\
+    web-1  10.0.0.1:8301  alive   server  1.8.7  2         dc1  <all>\n\
+    web-2  10.0.0.2:8301  alive   server  1.8.7  2         dc1  <all>\n\
+    web-3  10.0.0.3:8301  failed  client  1.8.7  2         dc1  <default>\n";
+
+/// Runs a command with a list. `expect` is the snapshot afterwards, or a part of the refusal.
+#[track_caller]
+fn check(snapshot: &str, command: &str, list: &str, expect: Result<&str, &str>) {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("snapshot");
+    fs::write(&path, snapshot).unwrap();
+    let output =
+        run_with_input(serfsnap().args(command.split(' ')).arg("-").arg(&path), list.as_bytes());
+    let (after, message) = (fs::read_to_string(path).unwrap(), stderr(&output));
+    assert_eq!(
+        output.status.code(),
+        Some(if expect.is_ok() { 0 } else { 2 }),
+        "{list:?}: {message}"
+    );
+    assert!(message.contains(expect.err().unwrap_or_default()), "{list:?}: {message}");
+    assert_eq!(alive(&after), alive(expect.unwrap_or(snapshot)), "{list:?}");
+}
+
+fn alive(snapshot: &str) -> std::collections::BTreeSet<&str> {
+    snapshot.lines().filter(|line| line.starts_with("alive: ")).collect()
+}
+
+const PRUNE: &str = "prune --yes --assume-stopped --keep-names";
+const READDRESS: &str = "readdress --yes --assume-stopped --map-file";
+
+#[test]
+fn named_nodes_are_kept() {
+    let webs = SNAPSHOT.split("alive: db-1").next().unwrap();
+    for list in [
+        r#"["web-1","web-2","web-3"]"#,
+        "[\n  \"web-1\",\n  \"web-2\",\n  \"web\\u002d3\"\n]",
+        r#"{"Members":[{"Name":"web-1"},{"Name":"web-2"}]} {"Node":"web-3","Address":"10.0.0.3"}"#,
+        "web-1 web-2\nweb-3",
+        "[web]\nweb-1\nweb-2 ansible_host=10.0.0.2\nweb-3\n#db-1",
+        "'web-1'\nweb-2\u{a0}\n\x1b[01;31m\x1b[Kweb\x1b[m-3",
+        "\u{201c}web-1\u{201d}, web-2\u{200b}\u{a0}web-3",
+        "---\n- web-1\n- web-2\n- web-3",
+        "role,name\n\"a,b\",web-1\n\"two\nlines\",web-2\n\"rack #1\",web-3",
+        "name,note\nweb-1,\"open\nweb-2,x\nweb-3,\"open",
+        "name,hostname\nweb-1,web-1.example.com\nweb-2,\nweb-3,web-3",
+        "| Name | DC |\n|---|---|\n| web-1 | a |\n| web-2 | a |\n| web-3 | a |",
+        "ID  Node Pool  Name\n1   a b        web-1\n2   a b        web-2\n3   a b        web-3",
+        "id,name\n#1,web-1\n# old, and gone\n#2,web-2\n#3,web-3",
+        "web-1 10.0.0.1:1 alive web-2 10.0.0.2:1 alive web-3 10.0.0.3:1 alive",
+        // These are other nodes than db-1.
+        "web-1,web-2,web-3,db-2,db-10,lb-1,cache",
+        MEMBERS,
+        MEMBERS.split_once('\n').unwrap().1,
+        &format!("[root@s1 ~]# consul members\n{MEMBERS}[root@s1 ~]# "),
+    ] {
+        check(SNAPSHOT, PRUNE, list, Ok(webs));
+    }
+    check(SNAPSHOT, PRUNE, r#"["web-1","web-2","web-3","db-1"]"#, Ok(SNAPSHOT));
+    check(SNAPSHOT, PRUNE, "web-1 web-2 web-3\ndb-1\n(all)", Ok(SNAPSHOT));
+    check(SNAPSHOT, "prune --yes --trust-list --keep-names", "web-1 web-2 web-3 db-*", Ok(webs));
+}
+
+#[test]
+fn a_list_that_may_mean_a_removed_node_is_refused() {
+    let entries = "web-* web-1.example.com web-[1:3] WEB_01 web1 web wbe-1 web-l w\u{435}b-1 web\u{2013}1 \
+        prod-web-1 <li>web-1</li> name=web-1 web-1web-2 10.0.0.1 10.0.0.1:8301";
+    for entry in entries.split(' ').chain(["web 1", "[web-1]"]) {
+        let why = format!("line 2: `{entry}` may mean web-1");
+        let why = why.replace("`web 1`", "`web`");
+        check(SNAPSHOT, PRUNE, &format!("db-1\n{entry}"), Err(&why));
+    }
+    for (list, why) in [
+        ("db-1\n*", "`*` is not a plain name"),
+        ("other", "no name of --keep-names is in the file"),
+        ("web-1 - web-3", "`-` is not a plain name"),
+        ("web-1..3 web-1 db-1", "is not a plain name"),
+        ("db-1\nfront ansible_host=web-2", "may mean web-2"),
+        ("name,host\ndb-1,a\nfront,web-2", "line 3: `web-2` may mean web-2"),
+        ("name,note\ndb-1,\"a\nweb-2,b\"", "may mean web-2"),
+        ("name,hostname\ndb-1,web-1", "both `name` and `hostname`"),
+        (r#"["web-1","web-2""#, "broken JSON"),
+        (r#"["web-1",null]"#, "`null` instead of a name"),
+        (r#"{"names":["web-1"],"names":["db-1"]}"#, "`names` is repeated"),
+        (r#"{"names":["web-1"],"more":["db-1"]}"#, "may mean db-1"),
+    ] {
+        check(SNAPSHOT, PRUNE, list, Err(why));
+    }
+    check("alive: s1.dc1 h:1\nalive: b h:2\n", PRUNE, "s1\nb", Err("`s1` may mean s1.dc1"));
+    check("alive: a b h:1\nalive: a h:2\n", PRUNE, "a b c", Err("may mean a b"));
+}
+
+#[test]
+fn new_addresses_come_from_the_right_column() {
+    let moves = |list: &str, to| {
+        check(SNAPSHOT, READDRESS, list, Ok(&SNAPSHOT.replace("10.0.0.2:8301", to)));
+    };
+    for list in [
+        "old,role,new\n10.0.0.2,\"web,front,eu\",10.9.0.2",
+        "old;note;new\n10.0.0.2;\"a=b, #1\nc\";10.9.0.2",
+        "old ip,topology,new ip\n10.0.0.2,rack1,10.9.0.2",
+        "old_ip,new_name,new_ip\n10.0.0.2,web-9,10.9.0.2",
+        "NewIPv4,rack 1,IP (old)\n10.9.0.2,x,10.0.0.2",
+        "note\told\tnew\n\t10.0.0.2\t10.9.0.2",
+        "old ip    role   new ip\n10.0.0.2  a b    10.9.0.2",
+        "old  new  note\n10.0.0.2 10.9.0.2",
+        "| old | new |\n|---|---|\n| 10.0.0.2 | 10.9.0.2 |",
+        "'10.0.0.2'\u{a0}=> '10.9.0.2'",
+        r#"{"10.0.0.2":"10.9.0.2"}"#,
+        r#"[{"old":"10.0.0.2","new":"10.9.0.2"}]"#,
+    ] {
+        moves(list, "10.9.0.2:8301");
+    }
+    moves("old_ip,old_port,new_ip,new_port\n10.0.0.2,8301,10.9.0.2,9301", "10.9.0.2:9301");
+    moves("old_ip,old_port,new_ip,new_port\n10.0.0.2,8301,fd00::2,", "[fd00::2]:8301");
+    moves("10.0.0.2=web-2.example.com", "web-2.example.com:8301");
+    moves("10.0.0.2=web-2\n10.0.0.9=10.9.0.9", "web-2:8301");
+    moves("old,new\n10.0.0.2,consul", "consul:8301");
+    check("alive: a alpha:1\n", READDRESS, "alpha=beta", Ok("alive: a beta:1"));
+    check(
+        "alive: a h:1\n",
+        "readdress --yes --trust-list --map-file",
+        "h=tbd",
+        Ok("alive: a tbd:1"),
+    );
+}
+
+#[test]
+fn a_new_address_is_never_guessed() {
+    for new in [
+        "10.9.0.256",
+        "10.9.0",
+        "10.9.0.x",
+        "10.9.0.2a",
+        "010.9.0.2",
+        "0.0.0.0",
+        "9301",
+        "-",
+        "TBD",
+        "n/a",
+        "",
+    ] {
+        check(SNAPSHOT, READDRESS, &format!("old,new\n10.0.0.2,{new}"), Err("line 2: "));
+    }
+    for (list, why) in [
+        ("10.0.0.2,later\n10.0.0.3,10.9.0.3", "line 1: the new address `later`"),
+        ("10.0.0.2,rack1,web.example.com", "`rack1` is in one of several columns"),
+        ("ip,rack\n10.0.0.2,rack1", "`ip`, `rack` are ambiguous"),
+        ("old_ip,new_rack\n10.0.0.2,rack1", "`old_ip`, `new_rack` are ambiguous"),
+        ("new,current\n10.0.0.2,10.0.0.9", "`new`, `current` are ambiguous"),
+        ("old,new lan ip,new wan ip\n10.0.0.2,10.9.0.2,10.8.0.2", "`new lan ip`, `new wan ip` are"),
+        ("old,role,new\n10.0.0.2,web,front1,10.9.0.2", "more cells"),
+        ("old role new rack\n10.0.0.2 10.9.0.2 rack1", "fewer cells"),
+        ("old,new,new_port\n10.0.0.2,10.9.0.2,1", "no old one"),
+    ] {
+        check(SNAPSHOT, READDRESS, list, Err(why));
+    }
+}
+
+#[test]
+fn prompts_around_a_member_list_are_skipped() {
+    for prompt in ["[root@s1 ~]# ", "me@s1:~$ ", "$ ", "/ # ", "PS C:\\> ", "C:\\>"] {
+        let list = format!("{prompt}consul members\n{MEMBERS}{prompt}");
+        check(SNAPSHOT, "check --members", &list, Ok(SNAPSHOT));
+    }
+    check(
+        SNAPSHOT,
+        "check --members",
+        &MEMBERS.replace("alive", "\x1b[32malive\x1b[0m"),
+        Ok(SNAPSHOT),
+    );
+    check(SNAPSHOT, "check --members", "[ERROR] no leader", Err("line 1: not a member"));
+}
+
+#[test]
+fn a_token_is_sent_however_it_was_saved() {
+    let text = "\u{feff}example-token\r\n";
+    let utf16 =
+        |skip, unit: fn(u16) -> [u8; 2]| text.encode_utf16().skip(skip).flat_map(unit).collect();
+    let files: [Vec<u8>; 4] = [
+        text.into(),
+        utf16(0, u16::to_le_bytes),
+        utf16(0, u16::to_be_bytes),
+        utf16(1, u16::to_le_bytes),
+    ];
+    for file in files {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let addr = listener.local_addr().unwrap().to_string();
+        let (sender, requests) = mpsc::channel::<Vec<_>>();
+        thread::spawn(move || {
+            let (stream, _) = listener.accept().unwrap();
+            let lines = BufReader::new(&stream).lines().map(Result::unwrap);
+            sender.send(lines.take_while(|line| !line.is_empty()).collect()).unwrap();
+        });
+        let directory = tempfile::tempdir().unwrap();
+        fs::write(directory.path().join("token"), file).unwrap();
+        let mut guard = serfsnap();
+        guard.args([
+            "guard",
+            "--once",
+            "--consul",
+            &addr,
+            "--token-file",
+            "token",
+            "--state",
+            "state",
+        ]);
+        let _guard = KillOnDrop(start(guard.current_dir(&directory)));
+        let headers = requests.recv_timeout(Duration::from_secs(60)).unwrap();
+        assert!(headers.iter().any(|header| header.ends_with(": example-token")), "{headers:?}");
+    }
+}
