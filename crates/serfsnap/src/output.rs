@@ -1,5 +1,6 @@
 //! Output: tables, JSON, escaped names and progress bars.
 
+pub(crate) mod cell;
 pub(crate) mod escape;
 pub(crate) mod format;
 pub(crate) mod json;

@@ -15,7 +15,7 @@ use crate::diagnosis::outlook::Outlook;
 use crate::diagnosis::owner::Shared;
 use crate::diagnosis::peers::{Dialling, host_and_port};
 use crate::failure::Outcome;
-use crate::output::escape::shown;
+use crate::output::cell::{cell, without_formula};
 use crate::output::json;
 use crate::read::input::Input;
 use crate::read::reading::Reading;
@@ -33,8 +33,8 @@ use crate::write::{Generated, Output};
 /// Serf and Consul, `retry_join_wan` for Consul's WAN, and a `server_join` block for a Nomad server.
 /// The agent itself is not in the list, because it would join itself and stop trying. NODE=FILE names the node that the
 /// file belongs to.
-/// In CSV, control characters in `name` are escaped. If `name` then differs from the real name, `name_hex` has the real
-/// bytes in hexadecimal.
+/// In CSV, control characters are escaped, and text that a spreadsheet would run as a formula gets a `'` before it. If
+/// `name` then differs from the real name, `name_hex` has the real bytes in hexadecimal.
 /// OUT is replaced in one step, so other programs never read an incomplete file.
 /// A file of an agent is refused as OUT. Any other file that is not an export is kept as OUT.bak-TIME.
 #[derive(clap::Args)]
@@ -152,8 +152,8 @@ fn csv(out: &mut dyn Write, state: &State, dialling: &Dialling<'_>) -> io::Resul
         let (addr, addr_hex) = cell(addr.as_bytes());
         let port = port.map(|port| port.to_string()).unwrap_or_default();
         let failed_at = status.failed_at().map(|at| at.0.to_string()).unwrap_or_default();
-        let (host, status) = (host.unwrap_or_default(), status.word());
-        record([&name, &name_hex, &addr, &addr_hex, host, &port, status, &failed_at, peer])?;
+        let (host, status) = (without_formula(host.unwrap_or_default()), status.word());
+        record([&name, &name_hex, &addr, &addr_hex, &host, &port, status, &failed_at, peer])?;
     }
     csv.flush()
 }
@@ -163,28 +163,5 @@ fn of_csv(error: csv::Error) -> io::Error {
     match error.into_kind() {
         csv::ErrorKind::Io(error) => error,
         kind => io::Error::other(format!("{kind:?}")),
-    }
-}
-
-/// Returns bytes as text without control characters, and in hexadecimal if the text differs.
-fn cell(bytes: &[u8]) -> (String, String) {
-    let text = shown(bytes);
-    let hex = if text.as_bytes() == bytes { String::new() } else { json::hex(bytes) };
-    (text, hex)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn cells_have_the_exact_bytes_as_text_or_in_hexadecimal() {
-        let check = |bytes: &[u8], text: &str, hex: &str| {
-            assert_eq!(cell(bytes), (text.to_owned(), hex.to_owned()));
-        };
-        check("web-\u{e4}".as_bytes(), "web-\u{e4}", "");
-        check(b"a\xff", "a\\xff", "61ff");
-        check(b"a\x1b", "a\\u{1b}", "611b");
-        check(b"a\\u{1b}", "a\\u{1b}", "");
     }
 }

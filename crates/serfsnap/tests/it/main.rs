@@ -9,6 +9,7 @@ mod common;
 
 mod command_line;
 mod edits;
+mod exports;
 mod follow;
 mod golden;
 mod gossip;

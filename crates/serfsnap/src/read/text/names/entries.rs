@@ -4,6 +4,7 @@ use agent_client::members::Status;
 use serde_json::{Map, Value};
 
 use super::nodes::Nodes;
+use crate::output::cell::restored;
 use crate::output::escape::quoted;
 use crate::read::text::cells::{Cells, Separator, is_layout};
 use crate::read::text::list::{List, without_comment};
@@ -111,7 +112,7 @@ impl<F: FnMut(Entry<'_>) -> Outcome> Reader<'_, F> {
     }
 
     fn table_row(&mut self, row: &[u8], table: &Table) -> Outcome {
-        let cells = self.cells.split(row, table.separator)?;
+        let cells = restored(self.cells.split(row, table.separator)?, table.names[0].0);
         let is_node = |cell: &[u8]| self.nodes.has(cell) || self.nodes.has(cell.trim_ascii());
         let names = table.names.iter().filter_map(|(at, title)| {
             let cell = cells.get(*at)?;
