@@ -11,6 +11,7 @@ use rand::{RngExt, SeedableRng};
 use snapshot_engine::{Instant, Now};
 
 use self::target::{FIRST_CONFIRMATION, Purpose, Target};
+use crate::raft::Report;
 use crate::{Members, Notice, OwnList, Record, Settings, State, Status, rules};
 
 mod answers;
@@ -77,6 +78,7 @@ pub struct Run {
 pub struct Guard {
     settings: Settings,
     run: Run,
+    has_raft_rule: bool,
     record: Record,
     /// The last complete list of the agent, and when it came.
     list: Option<(Instant, OwnList)>,
@@ -127,12 +129,18 @@ enum LastList {
 struct Verified {
     name: Vec<u8>,
     there: Members,
+    /// What the servers said just before, if they were asked.
+    reports: Option<Vec<Report>>,
     at: Instant,
 }
 
 #[derive(Clone, Debug)]
 enum Asked {
-    Node(Vec<u8>),
+    Node {
+        name: Vec<u8>,
+        servers: Vec<SocketAddr>,
+        reports: Vec<Report>,
+    },
     /// The guarded agent itself, about servers that left.
     Own(Vec<Vec<u8>>),
     /// The answer no longer matters.
@@ -146,6 +154,7 @@ impl Guard {
         Self {
             settings,
             run,
+            has_raft_rule: false,
             record,
             list: None,
             targets: BTreeMap::new(),
@@ -163,6 +172,15 @@ impl Guard {
             set_aside: false,
             joins: 0,
         }
+    }
+
+    /// Switches on the [rule against joining two Raft groups](crate::raft), which every guard of Consul or Nomad needs.
+    ///
+    /// Before each [question](Next::Ask), the host must then ask the [`servers_to_ask`](Self::servers_to_ask).
+    #[must_use]
+    pub const fn with_raft_rule(mut self) -> Self {
+        self.has_raft_rule = true;
+        self
     }
 
     /// Returns what to do next.
@@ -230,10 +248,20 @@ impl Guard {
         }
     }
 
+    /// Handles the reports of those [`servers_to_ask`](Self::servers_to_ask) that run. Call it before
+    /// [`handle_answer`](Self::handle_answer).
+    pub fn handle_reports(&mut self, question: Question, new: Vec<Report>) {
+        if let Some(Asked::Node { reports, .. }) = self.questions.get_mut(&question) {
+            reports.extend(new);
+        }
+    }
+
     /// Handles the answer to a question, or `None` if there was none.
     pub fn handle_answer(&mut self, now: Instant, question: Question, there: Option<Members>) {
         match self.questions.remove(&question) {
-            Some(Asked::Node(name)) => self.handle_node(now, name, there),
+            Some(Asked::Node { name, servers, reports }) => {
+                self.handle_node(now, name, there, (!servers.is_empty()).then_some(reports));
+            }
             Some(Asked::Own(left)) => {
                 let there = there.unwrap_or_default();
                 let is_dead = |name: &&Vec<u8>| {
@@ -286,6 +314,23 @@ impl Guard {
         }
     }
 
+    /// Stops looking for a node that an operator has removed, until the agent lists it as alive.
+    pub fn handle_removal(&mut self, name: &[u8]) {
+        if !self.record.forget(name) {
+            return;
+        }
+        self.is_changed = true;
+        self.targets.remove(name);
+        self.notices.push_back(Notice::Forgotten { name: name.to_vec() });
+        // The node that is about to be joined may be this one, or in its company.
+        if let Agent::Ready(next) = &self.agent {
+            if let Some(target) = self.targets.get_mut(next) {
+                (target.was_asked, target.due) = (false, Some(self.list_at));
+            }
+            self.agent = Agent::Idle;
+        }
+    }
+
     /// Returns the next notice for the operator.
     pub fn poll_notice(&mut self) -> Option<Notice> {
         self.notices.pop_front()
@@ -294,6 +339,17 @@ impl Guard {
     /// Returns whether the record has changed since the last call, so that the host should write it.
     pub fn take_changed(&mut self) -> bool {
         core::mem::take(&mut self.is_changed)
+    }
+
+    /// Returns the gossip addresses of the servers whose [reports](Self::handle_reports) a question needs.
+    ///
+    /// Ask them first and the node last, because its answer must be recent.
+    #[must_use]
+    pub fn servers_to_ask(&self, question: Question) -> &[SocketAddr] {
+        match self.questions.get(&question) {
+            Some(Asked::Node { servers, .. }) => servers,
+            _ => &[],
+        }
     }
 
     /// Returns what is known of the nodes.

@@ -9,6 +9,7 @@
 //! | run a guard in an event loop of your own | [`Guard`]: results in, the next call out |
 //! | know which nodes are to be found again | [`Record`] |
 //! | check whether a node belongs to the cluster | [`rules`] |
+//! | keep two leaders of Consul or Nomad apart | [`raft`], which a host must [switch on](Guard::with_raft_rule) |
 //! | tell the operator | [`Notice`] and [`Refusal`] |
 //!
 //! ```
@@ -82,6 +83,7 @@ mod file;
 mod guard;
 mod member;
 mod notice;
+pub mod raft;
 mod record;
 mod refusal;
 pub mod rules;

@@ -64,6 +64,11 @@ pub enum Notice {
         /// The name of the node.
         name: Vec<u8>,
     },
+    /// An operator has removed a node. It is not looked for until it is a member again.
+    Forgotten {
+        /// The name of the node.
+        name: Vec<u8>,
+    },
 }
 
 impl fmt::Display for Notice {
@@ -100,6 +105,9 @@ impl fmt::Display for Notice {
             Self::Moved => f.write_str(
                 "the agent is in another cluster than before; the record of the old one is set aside",
             ),
+            Self::Forgotten { name } => {
+                write!(f, "{} was removed by an operator; it is no longer looked for", Shown(name))
+            }
             Self::NewId { name } => write!(
                 f,
                 "{} has a new node id; unless its disk is new, two clusters may be merging",

@@ -50,7 +50,7 @@ pub enum Status {
     Left,
     /// It is a server that was removed by force after a failure, usually by autopilot.
     Removed,
-    /// It is gone for good: it was found in another cluster.
+    /// It is gone for good: it was found in another cluster, or an operator wants it [forgotten](Record::forget).
     Gone,
 }
 
@@ -73,6 +73,7 @@ impl Status {
 /// | failed, then left: any other node | left | no |
 /// | alive, then left: a server | left, until the guard knows the reason | if it was removed |
 /// | not at all | failed | for 72 hours |
+/// | not as alive, after it was [forgotten](Self::forget) | gone | no |
 ///
 /// Autopilot of Consul and Nomad removes a failed server as an operator does, and only servers.
 #[derive(Clone, Debug, Default)]
@@ -196,9 +197,16 @@ impl Record {
         }
     }
 
-    /// Records that a node was found in another cluster. It is gone until the agent lists it as alive.
-    pub(crate) fn set_gone(&mut self, name: &[u8]) {
-        self.set_status(name, Status::Gone);
+    /// Records that a node no longer belongs to the cluster. It is gone until the agent lists it as alive.
+    ///
+    /// Returns whether that is new. The guarded agent itself cannot be forgotten.
+    pub fn forget(&mut self, name: &[u8]) -> bool {
+        let is_new = self.own() != Some(name)
+            && self.node(name).is_some_and(|node| node.status != Status::Gone);
+        if is_new {
+            self.set_status(name, Status::Gone);
+        }
+        is_new
     }
 
     /// Records that a server that left did so by force. Returns whether that is new.
@@ -256,7 +264,7 @@ impl Record {
         let status = match (member.state, old_status) {
             (State::Alive, _) => Status::Member,
             // The agent lists a node of another cluster as failed until it forgets it.
-            (State::Failed | State::Left, Some(Status::Gone)) => Status::Gone,
+            (_, Some(Status::Gone)) => Status::Gone,
             (State::Failed, _) => Status::Failed,
             (State::Left, Some(Status::Removed)) => Status::Removed,
             (State::Left, _) if had_failed && member.is_server => Status::Removed,

@@ -7,6 +7,10 @@ use core::net::SocketAddr;
 
 use crate::{Node, Pool};
 
+/// What an operator can do about two Raft groups.
+const SPLIT_ADVICE: &str = "a join could corrupt their data, so let the guard forget the other half, \
+    or restart the servers of one half without their `raft` directory";
+
 /// Why a node is not joined. Displays a sentence with the reason, and the command that joins the node nevertheless.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -64,6 +68,27 @@ pub enum Reason {
     },
     /// The agent already lists the node as alive.
     AlreadyMember,
+    /// Two servers of one datacentre or region follow different leaders.
+    TwoLeaders {
+        /// The names of the servers.
+        servers: [Vec<u8>; 2],
+        /// The Raft address of the leader of each.
+        leaders: [String; 2],
+    },
+    /// Two servers of one datacentre or region could each elect a leader.
+    TwoQuorums {
+        /// The names of the servers.
+        servers: [Vec<u8>; 2],
+        /// The Raft addresses of the peers of each.
+        peers: [Vec<String>; 2],
+    },
+    /// The leader and the peers of a server cannot be read, so a split cannot be excluded.
+    RaftUnknown {
+        /// The name of the server.
+        server: Vec<u8>,
+        /// What went wrong.
+        why: String,
+    },
 }
 
 impl Reason {
@@ -84,7 +109,12 @@ impl Refusal {
     pub(crate) fn new(pool: Pool, node: &Node, reason: Reason) -> Self {
         let can_help = !matches!(
             reason,
-            Reason::ListIsCut | Reason::NotThere | Reason::OtherArea { .. } | Reason::AlreadyMember
+            Reason::ListIsCut
+                | Reason::NotThere
+                | Reason::OtherArea { .. }
+                | Reason::AlreadyMember
+                | Reason::TwoLeaders { .. }
+                | Reason::TwoQuorums { .. }
         );
         Self {
             name: node.name.clone(),
@@ -99,6 +129,9 @@ impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} at {} is not joined: {}", Shown(&self.name), self.addr, self.reason)?;
         match &self.command {
+            Some(command) if matches!(self.reason, Reason::RaftUnknown { .. }) => {
+                write!(f, "; if no server was recovered with peers.json, run `{command}`")
+            }
             Some(command) => write!(f, "; if it belongs to this cluster, run `{command}`"),
             None => Ok(()),
         }
@@ -134,6 +167,20 @@ impl fmt::Display for Reason {
                 Shown(member)
             ),
             Self::AlreadyMember => f.write_str("it is already a member"),
+            Self::TwoLeaders { servers: [one, other], leaders } => {
+                let [first, second] = leaders.each_ref().map(|leader| leader.escape_debug());
+                let (one, other) = (Shown(one), Shown(other));
+                write!(f, "the cluster is split: {one} follows the leader {first}, and {other} follows {second}; {SPLIT_ADVICE}")
+            }
+            Self::TwoQuorums { servers: [one, other], peers } => {
+                let peers = peers.each_ref().map(|peers| peers.join(", "));
+                let [first, second] = peers.each_ref().map(|peers| peers.escape_debug());
+                let (one, other) = (Shown(one), Shown(other));
+                write!(f, "the cluster may be split: {one} (peers {first}) and {other} (peers {second}) could each elect a leader; {SPLIT_ADVICE}")
+            }
+            Self::RaftUnknown { server, why } => {
+                write!(f, "a split cannot be excluded, because the Raft peers of {} are unknown: {why}", Shown(server))
+            }
         }
     }
 }

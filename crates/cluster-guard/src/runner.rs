@@ -1,8 +1,9 @@
 //! Runs a guard with the clocks of the system, and with a thread for each call.
 
+use alloc::vec::Vec;
 use core::net::SocketAddr;
 use std::hash::{BuildHasher, RandomState};
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::thread;
@@ -11,6 +12,7 @@ use std::time::{Instant, SystemTime, UNIX_EPOCH};
 use snapshot_engine::Now;
 use snapshot_format::UnixMillis;
 
+use crate::raft::Report;
 use crate::{Guard, Members, Next, Notice, OwnList, Question, Record, Run, Settings};
 
 /// The calls to the agents. Each runs in a thread of its own, so it may block.
@@ -23,6 +25,14 @@ pub trait Agents: Send + Sync + 'static {
 
     /// Lets the guarded agent join this address, and returns whether it did.
     fn join(&self, addr: SocketAddr) -> bool;
+
+    /// Asks the server at this gossip address about its Raft group, and returns `None` if no server runs there.
+    ///
+    /// Only a runner [with the Raft rule](Runner::with_raft_rule) calls it.
+    fn ask_raft(&self, addr: SocketAddr) -> Option<Report> {
+        let _ = addr;
+        None
+    }
 }
 
 /// Keeps what the guard finds out. The methods are called in the thread of [`Runner::run`].
@@ -39,6 +49,12 @@ pub trait Journal {
     /// Is called after each result, for example to update metrics.
     fn progress(&mut self, guard: &Guard) {
         let _ = guard;
+    }
+
+    /// Returns the names of the nodes that an operator wants forgotten. Is called with each list, whose alive members
+    /// are not forgotten.
+    fn nodes_to_forget(&mut self) -> Vec<Vec<u8>> {
+        Vec::new()
     }
 }
 
@@ -90,37 +106,53 @@ pub struct Handle(Sender<Input>);
 #[derive(Debug)]
 enum Input {
     List(Option<OwnList>),
-    Answer(Question, Option<Members>),
+    Answer(Question, Vec<Report>, Option<Members>),
     Joined(bool),
     Changed,
     Left,
+    Removed(Vec<u8>),
     Stop,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 enum Call {
     List,
-    Ask(Question, SocketAddr),
+    Ask { question: Question, addr: SocketAddr, servers: Vec<SocketAddr> },
     Join(SocketAddr),
 }
 
 impl Call {
-    fn make(self, agents: &impl Agents) -> Input {
-        match self {
+    fn make(&self, agents: &impl Agents) -> Input {
+        match *self {
             Self::List => Input::List(agents.list()),
-            Self::Ask(question, addr) => Input::Answer(question, agents.ask(addr)),
+            Self::Ask { question, addr, ref servers } => {
+                let reports = ask_servers(agents, servers);
+                Input::Answer(question, reports, agents.ask(addr))
+            }
             Self::Join(addr) => Input::Joined(agents.join(addr)),
         }
     }
 
     /// Returns the result of a call that could not be made.
-    const fn failed(self) -> Input {
-        match self {
+    const fn failed(&self) -> Input {
+        match *self {
             Self::List => Input::List(None),
-            Self::Ask(question, _) => Input::Answer(question, None),
+            Self::Ask { question, .. } => Input::Answer(question, Vec::new(), None),
             Self::Join(_) => Input::Joined(false),
         }
     }
+}
+
+/// Asks all servers at the same time, so that dead ones cost one time limit together.
+fn ask_servers(agents: &impl Agents, servers: &[SocketAddr]) -> Vec<Report> {
+    thread::scope(|scope| {
+        let calls: Vec<_> =
+            servers.iter().map(|addr| scope.spawn(|| agents.ask_raft(*addr))).collect();
+        calls
+            .into_iter()
+            .filter_map(|call| call.join().unwrap_or_else(|panic| resume_unwind(panic)))
+            .collect()
+    })
 }
 
 impl Handle {
@@ -139,6 +171,11 @@ impl Handle {
         self.send(Input::Left);
     }
 
+    /// Tells the guard that an operator has removed a node, see [`Guard::handle_removal`].
+    pub fn node_removed(&self, name: Vec<u8>) {
+        self.send(Input::Removed(name));
+    }
+
     fn send(&self, input: Input) {
         // If the guard has ended, there is nothing to tell.
         let _ = self.0.send(input);
@@ -153,6 +190,12 @@ impl Runner {
         let guard = Guard::new(settings, run, record, seed, snapshot_engine::Instant::default());
         let (sender, inputs) = mpsc::channel();
         Self { guard, origin: Instant::now(), sender, inputs }
+    }
+
+    /// Switches on the [rule against joining two Raft groups](crate::raft), which needs [`Agents::ask_raft`].
+    #[must_use]
+    pub fn with_raft_rule(self) -> Self {
+        Self { guard: self.guard.with_raft_rule(), ..self }
     }
 
     /// Returns a handle for other threads.
@@ -171,13 +214,16 @@ impl Runner {
             }
             match next {
                 Next::List => self.begin(&agents, Call::List),
-                Next::Ask { question, addr } => self.begin(&agents, Call::Ask(question, addr)),
+                Next::Ask { question, addr } => {
+                    let servers = self.guard.servers_to_ask(question).to_vec();
+                    self.begin(&agents, Call::Ask { question, addr, servers });
+                }
                 Next::Join { addr } => self.begin(&agents, Call::Join(addr)),
                 Next::SetAside => journal.set_aside(),
                 Next::Wait(until) => {
                     self.save(journal);
                     journal.progress(&self.guard);
-                    if !self.wait(until) {
+                    if !self.wait(until, journal) {
                         return;
                     }
                 }
@@ -195,7 +241,11 @@ impl Runner {
     }
 
     /// Waits for the next input until this time, and passes it to the guard. Returns false if the guard is stopped.
-    fn wait(&mut self, until: Option<snapshot_engine::Instant>) -> bool {
+    fn wait(
+        &mut self,
+        until: Option<snapshot_engine::Instant>,
+        journal: &mut impl Journal,
+    ) -> bool {
         let input = match until {
             // The runner has a sender itself, so the channel stays open.
             None => self.inputs.recv().ok(),
@@ -208,13 +258,22 @@ impl Runner {
         };
         let now = self.now();
         match input {
-            Some(Input::List(list)) => self.guard.handle_list(now, list),
-            Some(Input::Answer(question, there)) => {
+            Some(Input::List(list)) => {
+                for name in journal.nodes_to_forget() {
+                    if list.as_ref().is_none_or(|list| list.members.named_alive(&name).is_none()) {
+                        self.guard.handle_removal(&name);
+                    }
+                }
+                self.guard.handle_list(now, list);
+            }
+            Some(Input::Answer(question, reports, there)) => {
+                self.guard.handle_reports(question, reports);
                 self.guard.handle_answer(now.instant, question, there);
             }
             Some(Input::Joined(success)) => self.guard.handle_join(now.instant, success),
             Some(Input::Changed) => self.guard.handle_change(now.instant),
             Some(Input::Left) => self.guard.handle_leave(now.instant),
+            Some(Input::Removed(name)) => self.guard.handle_removal(&name),
             Some(Input::Stop) | None => return false,
         }
         true
@@ -223,13 +282,14 @@ impl Runner {
     /// Makes a call in a thread of its own.
     fn begin(&self, agents: &Arc<impl Agents>, call: Call) {
         let (agents, sender) = (Arc::clone(agents), self.sender.clone());
+        let failed = call.failed();
         let begun = thread::Builder::new().name("guard".into()).spawn(move || {
             let result = catch_unwind(AssertUnwindSafe(|| call.make(&*agents)));
             // If the runner has ended, nobody needs the result.
             let _ = sender.send(result.unwrap_or_else(|_| call.failed()));
         });
         if begun.is_err() {
-            let _ = self.sender.send(call.failed());
+            let _ = self.sender.send(failed);
         }
     }
 

@@ -53,6 +53,7 @@ impl Pool {
             Self::Nomad => "nomad server join",
             Self::Serf => "serf join",
         };
-        format!("{program} {addr}")
+        // A shell takes the brackets of an IPv6 address for a pattern. All shells, `cmd` too, know double quotes.
+        if addr.is_ipv6() { format!("{program} \"{addr}\"") } else { format!("{program} {addr}") }
     }
 }

@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use cluster_guard::{Encryption, Guard, Next, Notice, Record, Run, Settings, Status};
-use common::{CONSUL, addr, at, members, own_list, record};
+use common::{CONSUL, addr, at, members, own_list, record, reports};
 use snapshot_engine::{Instant, Now};
 
 /// A guard with an agent that answers at once.
@@ -22,6 +22,8 @@ struct Bench {
     joined: Option<&'static str>,
     /// The lists of the agents that run, by the last number of their address.
     answers: BTreeMap<&'static str, &'static str>,
+    /// What the servers say about Raft.
+    raft: &'static str,
     /// The calls that are no lists, with their second.
     calls: Vec<(f64, String)>,
     lists: usize,
@@ -35,6 +37,7 @@ impl Bench {
             list: None,
             joined: None,
             answers: BTreeMap::new(),
+            raft: "",
             calls: Vec::new(),
             lists: 0,
         }
@@ -58,6 +61,12 @@ impl Bench {
                     self.guard.handle_list(clocks, self.list.map(own_list));
                 }
                 Next::Ask { question, addr: asked } => {
+                    for server in self.guard.servers_to_ask(question).to_vec() {
+                        self.note("raft", server);
+                        let mut reports = reports(self.raft);
+                        reports.retain(|report| report.server.addr == server);
+                        self.guard.handle_reports(question, reports);
+                    }
                     self.note("ask", asked);
                     let there = self.answers.iter().find(|(number, _)| addr(number) == asked);
                     let there = there.map(|(_, there)| members(there));
@@ -347,4 +356,65 @@ fn without_the_key_no_node_is_asked() {
     assert_eq!(bench.calls(), "");
     let mut notices = std::iter::from_fn(|| bench.guard.poll_notice());
     assert_eq!(notices.by_ref().filter(|notice| matches!(notice, Notice::Refused(_))).count(), 1);
+}
+
+#[test]
+fn servers_are_asked_about_raft_after_all_other_rules_and_before_each_join() {
+    let check =
+        |dry_run: bool, there: &'static str, raft: &'static str, calls: &str, notice: &str| {
+            let mut bench =
+                Bench::new(CONSUL, Run { once: true, dry_run }, record(CONSUL.pool, &["s1 s2"]));
+            bench.guard = bench.guard.with_raft_rule();
+            (bench.list, bench.answers, bench.raft) = (Some("s1"), [("2", there)].into(), raft);
+            assert!(bench.run(100));
+            assert_eq!(bench.calls(), calls);
+            let notices = bench.notices();
+            assert!(notices[1].contains(notice), "{notices:?}");
+        };
+    let asked = "ask 2, raft 1, raft 2, ask 2";
+    check(true, "s2", "s1=12 s2=12", asked, "would join");
+    for dry_run in [false, true] {
+        check(dry_run, "s2", "s1=1>1 s2=2>2", asked, "s1 follows the leader 1, and s2 follows 2");
+        check(dry_run, "s2", "s1=1 s2=2", asked, "could each elect a leader");
+        check(dry_run, "s2", "", asked, "a split cannot be excluded");
+        check(dry_run, "s2 s9", "", "ask 2", "does not belong to this one");
+    }
+}
+
+#[test]
+fn a_split_is_reported_once_and_heals_when_one_half_gives_up_its_data() {
+    let mut bench = Bench::with("s1 s2 s3", "s1");
+    bench.guard = bench.guard.with_raft_rule();
+    (bench.answers, bench.raft) =
+        ([("2", "s2 s3"), ("3", "s2 s3")].into(), "s1=1>1 s2=23>2 s3=23>2");
+    bench.run(600);
+    let notices = bench.notices();
+    assert_eq!((bench.guard.joins(), notices.len()), (0, 2), "{notices:?}");
+    assert!(!notices[1].contains("consul join"), "{notices:?}");
+    bench.raft = "s1= s2=23>2 s3=23>2";
+    bench.run(31);
+    assert!(bench.guard.joins() > 0);
+}
+
+#[test]
+fn a_removed_node_is_not_looked_for_until_it_is_a_member_again() {
+    let mut bench = Bench::with("s1 s2 s3", "s1 s2 s3:failed");
+    bench.run(10);
+    bench.calls();
+    for name in [b"s3", b"s3", b"s1", b"s9"] {
+        bench.guard.handle_removal(name);
+    }
+    bench.answers = [("3", "s3")].into();
+    for list in ["s1 s2 s3:failed", "s1 s2 s3:leaving", "s1 s2 s3:failed", "s1 s2 s3:left", "s1 s2"]
+    {
+        bench.list = Some(list);
+        bench.run(100);
+    }
+    assert_eq!(bench.calls(), "");
+    assert_eq!(bench.notices().len(), 3, "missing, removed, whole");
+    for list in ["s1 s2 s3", "s1 s2"] {
+        bench.list = Some(list);
+        bench.run(10);
+    }
+    assert!(bench.calls().contains("join 3"));
 }

@@ -7,6 +7,7 @@ use snapshot_engine::Instant;
 
 use super::target::{FIRST_WAIT, Purpose};
 use super::{Agent, Guard, LIST_AFTER_JOIN, Verified};
+use crate::raft::{self, Report};
 use crate::refusal::{Reason, Refusal};
 use crate::{Members, Node, Notice, State, Status, rules};
 
@@ -19,7 +20,13 @@ const CONFLICT_SETTLES: Duration = Duration::from_secs(120);
 
 impl Guard {
     /// Handles the answer of a missing or joined node.
-    pub(super) fn handle_node(&mut self, now: Instant, name: Vec<u8>, there: Option<Members>) {
+    pub(super) fn handle_node(
+        &mut self,
+        now: Instant,
+        name: Vec<u8>,
+        there: Option<Members>,
+        reports: Option<Vec<Report>>,
+    ) {
         let (Some(node), Some((_, list))) = (self.record.node(&name).cloned(), &self.list) else {
             return;
         };
@@ -61,12 +68,12 @@ impl Guard {
             }
             (Purpose::Find, _) => {}
         }
-        self.join_if_fresh(now, Verified { name, there, at: now });
+        self.join_if_fresh(now, Verified { name, there, reports, at: now });
     }
 
     /// Joins a node if all rules hold with a list and an answer that are both recent. Otherwise, gets a new one.
     pub(super) fn join_if_fresh(&mut self, now: Instant, verified: Verified) {
-        let Verified { name, there, at } = &verified;
+        let Verified { name, there, reports, at } = &verified;
         let (Some(node), Some((listed_at, list))) = (self.record.node(name), &self.list) else {
             return;
         };
@@ -75,7 +82,20 @@ impl Guard {
         let is_repeated = target.purpose == Purpose::Confirm;
         let reason = rules::check_cluster(self.settings, list, &self.record, node, there);
         let is_member = node.status == Status::Member && !is_repeated;
-        if let Some(reason) = reason.or(is_member.then_some(Reason::AlreadyMember)) {
+        let mut reason = reason.or(is_member.then_some(Reason::AlreadyMember));
+        if reason.is_none() && self.has_raft_rule {
+            if let Some(reports) = reports {
+                reason = raft::check(&self.record, &list.members, there, reports);
+            } else {
+                // Only now is it certain that the servers there are ours, and may be contacted.
+                target.servers_to_ask = raft::servers_to_ask(&self.record, &list.members, there);
+                if !target.servers_to_ask.is_empty() {
+                    (target.was_asked, target.due) = (false, Some(now));
+                    return;
+                }
+            }
+        }
+        if let Some(reason) = reason {
             let (node, there) = (node.clone(), there.clone());
             self.refuse(now, &node, reason, &there);
         } else if self.run.dry_run {
@@ -129,7 +149,7 @@ impl Guard {
                     && matches!(node.status, Status::Failed | Status::Removed)
             });
             if is_missing {
-                self.record.set_gone(&member.name);
+                self.record.forget(&member.name);
                 self.targets.remove(&member.name);
                 self.is_changed = true;
             }

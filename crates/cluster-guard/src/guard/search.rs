@@ -1,6 +1,7 @@
 //! Which nodes the guard looks for, and when it asks each.
 
 use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
 use core::net::SocketAddr;
 
 use snapshot_engine::Instant;
@@ -67,10 +68,10 @@ impl Guard {
                 self.refuse(now, &node, reason, &Members::default());
                 continue;
             }
-            if let Some(target) = self.targets.get_mut(&name) {
-                target.due = None;
-            }
-            return Some(self.ask(node.addr, Asked::Node(name)));
+            let target = self.targets.get_mut(&name)?;
+            target.due = None;
+            let servers = core::mem::take(&mut target.servers_to_ask);
+            return Some(self.ask(node.addr, Asked::Node { name, servers, reports: Vec::new() }));
         }
     }
 

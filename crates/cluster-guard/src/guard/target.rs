@@ -1,6 +1,8 @@
 //! A node that the guard looks for.
 
 use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+use core::net::SocketAddr;
 use core::time::Duration;
 
 use snapshot_engine::Instant;
@@ -28,6 +30,8 @@ pub(super) struct Target {
     reported: Option<Notice>,
     /// Since when a member has two addresses.
     pub(super) conflict_since: Option<Instant>,
+    /// The servers that are asked about Raft with the next question.
+    pub(super) servers_to_ask: Vec<SocketAddr>,
 }
 
 /// Why a node is asked.
@@ -51,6 +55,7 @@ impl Target {
             was_asked: false,
             reported: None,
             conflict_since: None,
+            servers_to_ask: Vec::new(),
         }
     }
 

@@ -3,6 +3,7 @@
 
 use std::net::SocketAddr;
 
+use cluster_guard::raft::{Report, View};
 use cluster_guard::{Encryption, Member, Members, OwnList, Pool, Record, Settings, State};
 use snapshot_engine::{Instant, Now, UnixMillis};
 use std::time::Duration;
@@ -42,6 +43,28 @@ pub(crate) fn at(seconds: u64) -> Now {
 
 pub(crate) fn addr(number: &str) -> SocketAddr {
     format!("10.0.0.{number}:8301").parse().unwrap()
+}
+
+/// Parses the reports of servers, such as `s1=123>2 s2= s3=?`.
+///
+/// Each digit after `=` is a peer, and the one after `>` the leader. `?` is a server that does not tell them.
+pub(crate) fn reports(text: &str) -> Vec<Report> {
+    let report = |text: &str| {
+        let (server, view) = text.split_once('=').unwrap();
+        let (peers, leader) = view
+            .split_once('>')
+            .map_or((view, None), |(peers, leader)| (peers, Some(leader.to_owned())));
+        let view = View {
+            own: server[1..2].to_owned(),
+            leader,
+            peers: peers.chars().map(String::from).collect(),
+        };
+        Report {
+            server: member(server),
+            view: if peers == "?" { Err("no TLS".to_owned()) } else { Ok(view) },
+        }
+    };
+    text.split_whitespace().map(report).collect()
 }
 
 fn member(text: &str) -> Member {

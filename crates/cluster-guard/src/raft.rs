@@ -1,0 +1,182 @@
+//! The rule that prevents a join from connecting two Raft groups.
+//!
+//! Servers keep their ids when an operator splits a cluster with `peers.json`, so the other [rules](crate::rules) take
+//! both halves for one cluster. After a join, one leader adds the servers of the other. Raft compares only the index and
+//! the term of log entries, so the servers then keep different data at equal indexes, and nothing reports it.
+//!
+//! Two servers of one datacentre or region are *split* in these cases:
+//!
+//! 1. They follow different leaders.
+//! 2. They have no peer in common.
+//! 3. Each could be elected, and one of them without any peer of the other.
+//!
+//! A server that autopilot removed also has other peers than the rest. But it cannot be elected, because a majority of
+//! its peers has stored the removal. So a peer counts as a vote unless it answers and lacks a peer of the candidate.
+//! A silent peer counts, because it may return at any time.
+
+use alloc::collections::BTreeSet;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::SocketAddr;
+
+use crate::{Member, Members, Node, Reason, Record};
+
+/// What a running server says about itself.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs, reason = "the host creates it from the answers of a server")]
+pub struct Report {
+    /// The server, as it lists itself.
+    pub server: Member,
+    /// Its view of its Raft group, or why that could not be read.
+    pub view: Result<View, String>,
+}
+
+/// A Raft group as one server knows it. Servers are named by their Raft addresses, such as `10.0.0.1:8300`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs, reason = "the host creates it from the answers of a server")]
+pub struct View {
+    /// The server itself.
+    pub own: String,
+    /// The leader that it follows, which may be itself.
+    pub leader: Option<String>,
+    /// The servers in its latest configuration. A server without Raft data has none.
+    pub peers: BTreeSet<String>,
+}
+
+/// Returns the gossip addresses of the servers whose reports [`check`] needs.
+///
+/// A datacentre needs none if all its servers are together already, as when only a client is missing.
+#[must_use]
+pub fn servers_to_ask(record: &Record, here: &Members, there: &Members) -> Vec<SocketAddr> {
+    if servers(here).chain(servers(there)).next().is_none() {
+        return Vec::new();
+    }
+    let mut addrs: BTreeSet<_> = elsewhere(record, here, there).map(|node| node.addr).collect();
+    if addrs.is_empty() {
+        addrs.extend(new_pairs(here, there).flat_map(|(ours, theirs)| [ours.addr, theirs.addr]));
+    } else {
+        addrs.extend(servers(here).chain(servers(there)).map(|server| server.addr));
+    }
+    addrs.into_iter().collect()
+}
+
+/// Returns why the members `here` must not join those `there`, or `None` if they may.
+///
+/// - No server here may be split from one there. Missing evidence is a refusal, unless one side already lists both.
+/// - A running server of the record that is on neither side must be split from both sides or from none. Otherwise its
+///   guard could join one side at the same moment. This keeps a lone client from becoming a bridge between two halves.
+#[must_use]
+pub fn check(
+    record: &Record,
+    here: &Members,
+    there: &Members,
+    reports: &[Report],
+) -> Option<Reason> {
+    let reports = Reports(reports);
+    let between_sides = new_pairs(here, there).find_map(|(ours, theirs)| {
+        let are_together = has(here, theirs) || has(there, ours);
+        let reason = reports.compare(ours, theirs)?;
+        (!are_together || !matches!(reason, Reason::RaftUnknown { .. })).then_some(reason)
+    });
+    between_sides.or_else(|| {
+        elsewhere(record, here, there).find_map(|node| {
+            let third = &reports.find(node.addr, node.id.as_deref())?.server;
+            let against = |side| {
+                let mut same_area = servers(side).filter(|server| server.area == third.area);
+                same_area.find_map(|server| reports.compare(server, third))
+            };
+            against(here).xor(against(there))
+        })
+    })
+}
+
+struct Reports<'a>(&'a [Report]);
+
+impl Reports<'_> {
+    /// Returns why two servers are split, or may be.
+    fn compare(&self, one: &Member, other: &Member) -> Option<Reason> {
+        let (first, second) = match (self.view(one), self.view(other)) {
+            (Ok(first), Ok(second)) => (first, second),
+            (Ok(view), Err(_)) | (Err(_), Ok(view)) if view.peers.is_empty() => return None,
+            (Err(reason), _) | (_, Err(reason)) => return Some(reason),
+        };
+        let servers = [one.name.clone(), other.name.clone()];
+        if let (Some(first), Some(second)) = (&first.leader, &second.leader) {
+            let leaders = [first.clone(), second.clone()];
+            return (first != second).then_some(Reason::TwoLeaders { servers, leaders });
+        }
+        if first.peers.is_empty() || second.peers.is_empty() {
+            return None;
+        }
+        let elects_apart = |view: &View, rival: &View| {
+            self.can_elect(&one.area, view, view.peers.difference(&rival.peers))
+                && (rival.leader.is_some() || self.can_elect(&one.area, rival, rival.peers.iter()))
+        };
+        let is_split = first.peers.is_disjoint(&second.peers)
+            || elects_apart(first, second)
+            || elects_apart(second, first);
+        let peers = [first, second].map(|view| view.peers.iter().cloned().collect());
+        is_split.then_some(Reason::TwoQuorums { servers, peers })
+    }
+
+    /// Returns whether these voters could give the candidate a majority of its peers.
+    fn can_elect<'a>(
+        &self,
+        area: &str,
+        candidate: &View,
+        voters: impl Iterator<Item = &'a String>,
+    ) -> bool {
+        let would_vote = |voter: &&String| {
+            // Datacentres can use the same private addresses.
+            let reports = self.0.iter().filter(|report| report.server.area == area);
+            let mut views = reports.filter_map(|report| report.view.as_ref().ok());
+            let view = views.find(|view| view.own == **voter);
+            view.is_none_or(|view| {
+                view.peers.is_empty() || view.peers.is_superset(&candidate.peers)
+            })
+        };
+        2 * voters.filter(would_vote).count() > candidate.peers.len()
+    }
+
+    fn view(&self, server: &Member) -> Result<&View, Reason> {
+        let unknown =
+            |why: &str| Reason::RaftUnknown { server: server.name.clone(), why: why.into() };
+        let report = self.find(server.addr, server.id.as_deref());
+        let report = report.ok_or_else(|| unknown("it does not answer at its gossip address"))?;
+        report.view.as_ref().map_err(|why| unknown(why))
+    }
+
+    fn find(&self, addr: SocketAddr, id: Option<&str>) -> Option<&Report> {
+        self.0.iter().find(|report| (report.server.addr, report.server.id.as_deref()) == (addr, id))
+    }
+}
+
+/// Returns the pairs of servers of one datacentre of which at least one would learn of the other.
+fn new_pairs<'a>(
+    here: &'a Members,
+    there: &'a Members,
+) -> impl Iterator<Item = (&'a Member, &'a Member)> {
+    let pairs = servers(here).flat_map(|ours| servers(there).map(move |theirs| (ours, theirs)));
+    pairs.filter(|(ours, theirs)| {
+        ours.area == theirs.area && !(has(here, theirs) && has(there, ours))
+    })
+}
+
+/// Returns the missing servers that are on neither side.
+fn elsewhere<'a>(
+    record: &'a Record,
+    here: &'a Members,
+    there: &'a Members,
+) -> impl Iterator<Item = &'a Node> {
+    let is_listed =
+        |node: &Node| here.named_alive(&node.name).or(there.named_alive(&node.name)).is_some();
+    record.kept().filter(move |node| node.is_server && !is_listed(node))
+}
+
+fn servers(side: &Members) -> impl Iterator<Item = &Member> {
+    side.alive().filter(|member| member.is_server)
+}
+
+fn has(side: &Members, server: &Member) -> bool {
+    side.named_alive(&server.name).is_some()
+}

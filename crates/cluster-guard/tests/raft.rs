@@ -1,0 +1,129 @@
+//! Which servers belong to one Raft group.
+#![forbid(unsafe_code)]
+#![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
+
+mod common;
+
+use cluster_guard::{Pool, Reason, Record, raft};
+use common::{members, record, reports};
+
+/// Returns the record of a guard here that knew both sides and all servers with a report.
+fn known(here: &str, there: &str, raft: &str) -> Record {
+    let servers: Vec<_> = raft.split(' ').filter_map(|report| report.split('=').next()).collect();
+    record(Pool::Consul, &[&format!("{here} {there} {}", servers.join(" "))])
+}
+
+/// Returns the verdict of a guard here, which has only the reports that it asks for.
+fn verdict(here: &str, there: &str, raft: &str) -> &'static str {
+    let (record, mut reports) = (known(here, there, raft), reports(raft));
+    let (here, there) = (members(here), members(there));
+    let asked = raft::servers_to_ask(&record, &here, &there);
+    reports.retain(|report| asked.contains(&report.server.addr));
+    match raft::check(&record, &here, &there, &reports) {
+        None => "join",
+        Some(Reason::TwoLeaders { .. }) => "leaders",
+        Some(Reason::TwoQuorums { .. }) => "quorums",
+        Some(Reason::RaftUnknown { .. }) => "unknown",
+        Some(other) => panic!("{other}"),
+    }
+}
+
+/// Checks the verdicts of the guards on both sides.
+#[track_caller]
+fn check(here: &str, there: &str, raft: &str, expect: &str) {
+    let verdicts = [verdict(here, there, raft), verdict(there, here, raft)];
+    assert_eq!(verdicts, [expect; 2], "{here} | {there} | {raft}");
+}
+
+#[test]
+fn two_raft_groups_are_never_joined() {
+    check("s1", "s2 s3", "s1=1>1 s2=23>3 s3=23>3", "leaders");
+    // Before the elections, and before the second half is complete.
+    check("s1", "s2 s3", "s1=1 s2=23 s3=23", "quorums");
+    check("s1", "s2", "s1=1>1 s2=23", "quorums");
+    // One survivor was recovered, and the lost servers return with their data.
+    check("s1", "s2 s3", "s1=1>1 s2=123 s3=123", "quorums");
+    check("s1", "s2", "s1=1 s2=123", "quorums");
+    check("s1", "s2 s3", "s1=1>1 s2=123 s3=", "quorums");
+    // Both files name s3.
+    check("s1 s2", "s4 s5", "s1=123 s2=123 s4=345 s5=345", "quorums");
+    // s2 cannot be elected any more, but has the log of the other half.
+    check("s1 s3", "s2", "s1=1>1 s2=23 s3=1>1", "quorums");
+    // One side has not noticed the restart of the other.
+    check("s1", "s2 s3 s1", "s1=1>1 s2=23>3 s3=23>3", "leaders");
+}
+
+#[test]
+fn no_node_becomes_a_bridge_between_two_groups() {
+    let split = "s1=1>1 s2=23>3 s3=23>3";
+    check("c7 s1", "c8 s2 s3", split, "leaders");
+    check("c7", "s1", split, "leaders");
+    check("c7", "s2 s3", split, "leaders");
+    check("s4", "s1", &format!("{split} s4="), "leaders");
+    check("s4/dc2 s1", "s2 s3", &format!("{split} s4/dc2=4>4"), "leaders");
+    check("s4/dc2", "s2 s3", &format!("{split} s4/dc2=4>4"), "leaders");
+    // Each half still heals.
+    check("s2", "s3", split, "join");
+}
+
+#[test]
+fn one_raft_group_is_joined() {
+    check("s1", "s2", "s1=123 s2=123", "join");
+    check("s1", "s2 s3", "s1=123>2 s2=123>2 s3=123>2", "join");
+    check("s1", "s3", "s1=123 s3=23", "join");
+    check("s1", "s2 s3", "s1= s2=23>2 s3=23>2", "join");
+    // s1 was removed, and the cluster has grown since.
+    check("s1", "s2 s3 s4", "s1=123 s2=23456>4 s3=23456>4 s4=23456>4", "join");
+    // All have new addresses.
+    check("s1", "s2", "s1=789 s2=789", "join");
+    check("s1", "s4/dc2", "s1=1>1 s4/dc2=4>4", "join");
+}
+
+#[test]
+fn missing_evidence_is_a_refusal_if_a_split_is_possible() {
+    check("s1", "s2", "s1=123 s2=?", "unknown");
+    check("s1", "s2", "s1=123", "unknown");
+    check("s1", "s2", "s1=123 s2#9=123", "unknown");
+    check("c7", "s1", "s1=? s2=?", "unknown");
+    check("c7", "s1 s2", "s1=? s2=?", "join");
+    check("s1", "s2", "s1= s2=?", "join");
+    check("s1", "s2 s1", "s1=? s2=?", "join");
+    // Only s2 or s3 can show that autopilot removed s1, and not `peers.json`.
+    check("s1", "s4 s5", "s1=12345 s4=45>4 s5=45>4", "quorums");
+    check("s1", "s4 s5", "s1=12345 s2=2345 s4=45>4 s5=45>4", "join");
+}
+
+#[test]
+fn a_missing_client_causes_no_question_about_raft() {
+    for (here, there) in [("s1 s2", "c7"), ("c7", "s1 s2"), ("c7", "c8"), ("s1 s2", "c7 s1 s2")] {
+        let record = known(here, there, "s1= s2=");
+        assert_eq!(raft::servers_to_ask(&record, &members(here), &members(there)), []);
+    }
+}
+
+/// Tries up to seven servers, each cut between them, and each pair as lone islands.
+#[test]
+fn every_series_of_removals_heals_and_no_split_does() {
+    let range =
+        |from: u8, to: u8| (from..=to).map(|number| char::from(b'0' + number)).collect::<String>();
+    for size in 2..=7 {
+        let raft = |peers: &dyn Fn(u8) -> String| {
+            (1..=size).map(|own| format!("s{own}={}", peers(own))).collect::<Vec<_>>().join(" ")
+        };
+        for cut in 2..=size {
+            let removed = raft(&|own| range(own.min(cut), size));
+            let split = raft(&|own| if own < cut { range(1, cut - 1) } else { range(cut, size) });
+            for (one, other) in (1..=size).flat_map(|other| (1..other).map(move |one| (one, other)))
+            {
+                let (here, there) = (format!("s{one}"), format!("s{other}"));
+                check(&here, &there, &removed, "join");
+                check(
+                    &here,
+                    &there,
+                    &split,
+                    if (one < cut) == (other < cut) { "join" } else { "quorums" },
+                );
+            }
+        }
+    }
+}
