@@ -134,6 +134,19 @@ impl Client {
         self.0.get::<AgentBody>("/v1/agent/self", "agent:read").map(Agent::from)
     }
 
+    /// Returns the Lamport clock that joins and leaves advance, if the agent says it. The token needs `agent:read`.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::cause`] says why there is no answer.
+    pub fn member_time(&self, pool: Pool) -> Result<Option<u64>, Error> {
+        let stats = self.0.get::<AgentBody>("/v1/agent/self", "agent:read")?.stats;
+        Ok(match pool {
+            Pool::Lan => stats.serf_lan.member_time(),
+            Pool::Wan => stats.serf_wan.member_time(),
+        })
+    }
+
     /// Lets the agent join the pool of the agent at this gossip address. The token needs `agent:write`.
     ///
     /// # Errors
@@ -165,6 +178,21 @@ impl Client {
     /// [`Error::cause`] says why there is no answer.
     pub fn raft_servers(&self) -> Result<Vec<RaftServer>, Error> {
         self.0.raft_servers()
+    }
+
+    /// Returns the leader and the peers of this server, also while there is no leader. This needs no token.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::cause`] says why there is no answer.
+    pub fn raft_status(&self) -> Result<crate::raft::Status, Error> {
+        self.0.raft_status()
+    }
+
+    /// Returns how many connections this client and its clones have opened, see [`Options::keep_connection`].
+    #[must_use]
+    pub fn connections(&self) -> u64 {
+        self.0.connections()
     }
 }
 
@@ -238,6 +266,8 @@ struct DebugBody {
 struct StatsBody {
     #[serde(default)]
     serf_lan: http::SerfStats,
+    #[serde(default)]
+    serf_wan: http::SerfStats,
 }
 
 impl From<AgentBody> for Agent {

@@ -6,6 +6,7 @@
 
 mod address;
 mod client;
+mod counter;
 mod error;
 mod options;
 mod raft;
@@ -20,3 +21,4 @@ pub use options::Options;
 pub(crate) use options::Variables;
 pub use raft::RaftServer;
 pub(crate) use stats::SerfStats;
+pub(crate) use tls::stream_config;

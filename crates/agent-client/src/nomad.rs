@@ -82,6 +82,15 @@ impl Client {
         self.0.get::<AgentBody>("/v1/agent/self", "agent:read").map(Agent::from)
     }
 
+    /// Returns the Lamport clock that joins and leaves advance, if the server says it. The token needs `agent:read`.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::cause`] says why there is no answer.
+    pub fn member_time(&self) -> Result<Option<u64>, Error> {
+        Ok(self.0.get::<AgentBody>("/v1/agent/self", "agent:read")?.stats.serf.member_time())
+    }
+
     /// Lets the server join the pool of the server at this gossip address. The token needs `agent:write`.
     ///
     /// # Errors
@@ -108,6 +117,21 @@ impl Client {
     /// [`Error::cause`] says why there is no answer.
     pub fn raft_servers(&self) -> Result<Vec<RaftServer>, Error> {
         self.0.raft_servers()
+    }
+
+    /// Returns the leader and the peers of this server, also while there is no leader. This needs no token.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::cause`] says why there is no answer.
+    pub fn raft_status(&self) -> Result<crate::raft::Status, Error> {
+        self.0.raft_status()
+    }
+
+    /// Returns how many connections this client and its clones have opened, see [`Options::keep_connection`].
+    #[must_use]
+    pub fn connections(&self) -> u64 {
+        self.0.connections()
     }
 }
 

@@ -4,7 +4,8 @@ use std::net::{SocketAddr, TcpStream};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use crate::gossip::connection::{Deadline, exchange};
+use crate::deadline::Deadline;
+use crate::gossip::connection::exchange;
 use crate::gossip::{Cause, Error, Keyring, Member, State, answer, cipher, message};
 
 /// Agents drop such a connection after 10 s by default, so a longer wait gains nothing.

@@ -2,8 +2,8 @@
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
-use std::time::{Duration, Instant};
 
+use crate::deadline::{Deadline, Stream};
 use crate::gossip::{Cause, message};
 
 /// Length of an answer as it is sent, usually compressed.
@@ -13,25 +13,6 @@ const MAX_ANSWER_BYTES: usize = 20 << 20;
 
 /// Number of bytes that are read at once.
 const CHUNK_BYTES: usize = 64 << 10;
-
-/// The time limit for all connections of a request.
-#[derive(Debug)]
-pub(crate) struct Deadline {
-    start: Instant,
-    limit: Duration,
-}
-
-impl Deadline {
-    pub(crate) fn after(limit: Duration) -> Self {
-        Self { start: Instant::now(), limit }
-    }
-
-    /// Returns the remaining time, which is never zero: sockets do not accept that.
-    fn remaining(&self) -> io::Result<Duration> {
-        let remaining = self.limit.saturating_sub(self.start.elapsed());
-        if remaining.is_zero() { Err(ErrorKind::TimedOut.into()) } else { Ok(remaining) }
-    }
-}
 
 /// Sends a request and returns all bytes that the agent sends before it closes the connection.
 ///
@@ -43,9 +24,9 @@ pub(crate) fn exchange(
     deadline: &Deadline,
 ) -> Result<Vec<u8>, Cause> {
     let mut answer = Vec::new();
-    let connect = || TcpStream::connect_timeout(&addr, deadline.remaining()?);
-    let stream = open.map_or_else(connect, Ok);
-    if let Err(error) = stream.and_then(|stream| converse(stream, request, deadline, &mut answer)) {
+    let stream =
+        open.map_or_else(|| deadline.connect(addr), |socket| Ok(Stream { socket, deadline }));
+    if let Err(error) = stream.and_then(|stream| converse(stream, request, &mut answer)) {
         match error.kind() {
             ErrorKind::ConnectionRefused => return Err(Cause::Refused),
             // Which of them a socket reports depends on the operating system.
@@ -63,23 +44,16 @@ pub(crate) fn exchange(
     Ok(answer)
 }
 
-fn converse(
-    mut stream: TcpStream,
-    request: &[u8],
-    deadline: &Deadline,
-    answer: &mut Vec<u8>,
-) -> io::Result<()> {
-    stream.set_write_timeout(Some(deadline.remaining()?))?;
+fn converse(mut stream: Stream<'_>, request: &[u8], answer: &mut Vec<u8>) -> io::Result<()> {
     stream.write_all(request)?;
     // A server with another protocol, such as HTTP, would wait for the rest of a line. Now it closes the connection.
     // This fails if the other side has closed it already; what it sent can still be read.
-    let _ = stream.shutdown(Shutdown::Write);
+    let _ = stream.socket.shutdown(Shutdown::Write);
     let mut chunk = vec![0; CHUNK_BYTES];
     // The rest of an answer that is too long or in another protocol does not matter.
     while answer.len() <= MAX_ANSWER_BYTES
         && answer.first().is_none_or(|&kind| message::is_known(kind))
     {
-        stream.set_read_timeout(Some(deadline.remaining()?))?;
         match stream.read(&mut chunk) {
             Ok(0) => break,
             Ok(len) => answer.extend_from_slice(chunk.get(..len).unwrap_or_default()),

@@ -9,10 +9,11 @@ use ureq::config::Config;
 use ureq::http::header::LOCATION;
 use ureq::http::{HeaderValue, Method, Request, Response, StatusCode, Uri};
 use ureq::unversioned::resolver::{DefaultResolver, ResolvedSocketAddrs, Resolver};
-use ureq::unversioned::transport::{DefaultConnector, NextTimeout};
+use ureq::unversioned::transport::{Connector, DefaultConnector, NextTimeout};
 use ureq::{Agent, Body};
 
 use super::address::Address;
+use super::counter::Counter;
 use super::{Cause, Error, Options, OptionsError, tls, unix};
 use crate::members::{Member, parse_json};
 use crate::text::excerpt;
@@ -21,6 +22,8 @@ use crate::text::excerpt;
 const MAX_ANSWER_BYTES: u64 = 64 << 20;
 /// The text of an error is shorter.
 const MAX_ERROR_BYTES: u64 = 4096;
+/// How long a kept connection may be idle: longer than a slow request on another one.
+const MAX_IDLE: Duration = Duration::from_secs(120);
 
 /// The differences between the APIs.
 #[derive(Clone, Copy, Debug)]
@@ -39,6 +42,7 @@ pub(crate) struct Client {
     shown: String,
     token: Option<(&'static str, HeaderValue)>,
     timeout: Duration,
+    connections: Counter,
 }
 
 /// A successful answer.
@@ -56,14 +60,19 @@ impl Client {
             .proxy(None)
             .max_redirects(0)
             .max_redirects_will_error(false)
-            // An idle connection may belong to an agent that has ended.
-            .max_idle_connections(0)
+            .max_idle_connections(options.keep_connection.into())
+            .max_idle_age(MAX_IDLE)
             .timeout_global(Some(options.timeout));
+        let connections = Counter::default();
         let address = Address::parse(&options.addr, options.use_tls)?;
         let (agent, base, shown) = match address {
             Address::Socket(path) => {
                 let shown = format!("unix://{}", path.display());
-                (unix::agent(config.build(), path)?, "http://localhost".to_owned(), shown)
+                (
+                    unix::agent(config.build(), path, connections.clone())?,
+                    "http://localhost".to_owned(),
+                    shown,
+                )
             }
             Address::Url(uri) => {
                 let is_https = uri.scheme_str() == Some("https");
@@ -74,7 +83,7 @@ impl Client {
                     Some(name) if is_https => renamed(&uri, name)?,
                     _ => shown.clone(),
                 };
-                let connector = DefaultConnector::default();
+                let connector = DefaultConnector::default().chain(connections.clone());
                 (Agent::with_parts(config.build(), connector, OneHost::new(uri)), base, shown)
             }
         };
@@ -83,7 +92,11 @@ impl Client {
             value.set_sensitive(true);
             (product.token, value)
         });
-        Ok(Self { agent, base, shown, token, timeout: options.timeout })
+        Ok(Self { agent, base, shown, token, timeout: options.timeout, connections })
+    }
+
+    pub(crate) fn connections(&self) -> u64 {
+        self.connections.count()
     }
 
     /// Requests JSON. `right` is what the token needs.
@@ -116,7 +129,15 @@ impl Client {
         path: &str,
         right: &'static str,
     ) -> Result<Answer, Error> {
-        self.exchange(method, path, right).map_err(|cause| self.error(method, path, cause))
+        let before = self.connections();
+        let answer = match self.exchange(method, path, right) {
+            // The agent closed a kept connection just as it was used.
+            Err(Cause::CutShort) if method == Method::GET && self.connections() == before => {
+                self.exchange(method, path, right)
+            }
+            answer => answer,
+        };
+        answer.map_err(|cause| self.error(method, path, cause))
     }
 
     /// Parses the body of an answer.

@@ -136,6 +136,9 @@ pub enum OptionsError {
         _0.display()
     )]
     NoUnixSockets(PathBuf),
+    /// The address of the own agent has no port, so that of another agent is unknown.
+    #[error("the HTTP port of other agents is unknown, because {0:?} has none")]
+    NoPort(String),
 }
 
 impl Error {

@@ -6,8 +6,13 @@ use ureq::Agent;
 use ureq::config::Config;
 
 use super::OptionsError;
+use super::counter::Counter;
 
 /// Refuses the address.
-pub(super) fn agent(_config: Config, path: PathBuf) -> Result<Agent, OptionsError> {
+pub(super) fn agent(
+    _config: Config,
+    path: PathBuf,
+    _counter: Counter,
+) -> Result<Agent, OptionsError> {
     Err(OptionsError::NoUnixSockets(path))
 }

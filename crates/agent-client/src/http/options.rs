@@ -2,10 +2,12 @@
 
 use std::ffi::OsString;
 use std::fmt;
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
 use super::OptionsError;
+use super::address::Address;
 use crate::file;
 
 /// Agents answered after 12 s at most during an election, so a longer wait gains nothing.
@@ -24,6 +26,7 @@ pub struct Options {
     pub(super) server_name: Option<String>,
     pub(super) skip_verify: bool,
     pub(super) timeout: Duration,
+    pub(super) keep_connection: bool,
 }
 
 /// A token, which messages must not contain.
@@ -45,6 +48,7 @@ impl Options {
             server_name: None,
             skip_verify: false,
             timeout: DEFAULT_TIMEOUT,
+            keep_connection: false,
         }
     }
 
@@ -111,6 +115,40 @@ impl Options {
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
         self
+    }
+
+    /// Keeps one connection open between requests. Answers on one connection come from one run of the agent, unless an
+    /// HTTP proxy is between.
+    #[must_use]
+    pub fn keep_connection(mut self) -> Self {
+        self.keep_connection = true;
+        self
+    }
+
+    pub(crate) fn without_token(self) -> Self {
+        Self { token: None, ..self }
+    }
+
+    /// Changes the host, and keeps the scheme and the port.
+    pub(crate) fn at_host(self, ip: IpAddr) -> Result<Self, OptionsError> {
+        if let Address::Url(url) = Address::parse(&self.addr, self.use_tls)?
+            && let (Some(scheme), Some(port)) = (url.scheme_str(), url.port_u16())
+        {
+            return Ok(self.addr(format!("{scheme}://{}", SocketAddr::new(ip, port))));
+        }
+        Err(OptionsError::NoPort(self.addr))
+    }
+
+    pub(crate) const fn has_certificates(&self) -> bool {
+        self.ca_file.is_some() || self.ca_path.is_some() || self.client_cert.is_some()
+    }
+
+    pub(crate) fn expected_name(&self) -> Option<&str> {
+        self.server_name.as_deref()
+    }
+
+    pub(crate) const fn time_limit(&self) -> Duration {
+        self.timeout
     }
 }
 

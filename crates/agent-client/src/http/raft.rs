@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use serde::Deserialize;
 
 use super::{Client, Error};
+use crate::raft::Status;
 
 /// A server of the Raft group that elects the leader.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -33,6 +34,12 @@ struct Configuration {
 }
 
 impl Client {
+    /// Requests what this server itself knows. Without `stale`, Nomad would ask its leader.
+    pub(crate) fn raft_status(&self) -> Result<Status, Error> {
+        let leader = self.get("/v1/status/leader?stale", "no right")?;
+        Ok(Status::new(leader, self.get("/v1/status/peers?stale", "no right")?))
+    }
+
     /// Requests the servers, also while there is no leader.
     pub(crate) fn raft_servers(&self) -> Result<Vec<RaftServer>, Error> {
         let configuration: Configuration =

@@ -9,6 +9,7 @@ use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
+use rustls::{ClientConfig, RootCertStore};
 use ureq::tls::{Certificate, ClientCert, PrivateKey, RootCerts, TlsConfig};
 
 use super::{Options, OptionsError};
@@ -16,11 +17,7 @@ use crate::file::{PEM_BYTES, too_large};
 
 /// Reads all certificates and keys, so that a later request cannot fail because of them.
 pub(super) fn config(options: &Options) -> Result<TlsConfig, OptionsError> {
-    #[expect(
-        deprecated,
-        reason = "it lacks post-quantum key exchange, which agents do not need; the alternative takes minutes to build"
-    )]
-    let provider = Arc::new(ring::default_provider());
+    let provider = provider();
     let mut config = TlsConfig::builder()
         .client_cert(client_cert(options, &provider)?)
         .unversioned_rustls_crypto_provider(provider)
@@ -31,6 +28,35 @@ pub(super) fn config(options: &Options) -> Result<TlsConfig, OptionsError> {
         config = config.root_certs(RootCerts::from(roots));
     }
     Ok(config.build())
+}
+
+/// Prepares TLS without HTTP. The certificate of the server is always verified.
+pub(crate) fn stream_config(options: &Options) -> Result<ClientConfig, OptionsError> {
+    let mut store = RootCertStore::empty();
+    store.add_parsable_certificates(roots(options)?);
+    let builder =
+        ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
+    let builder =
+        builder.expect("ring supports the default versions").with_root_certificates(store);
+    let (Some(cert), Some(path)) = (&options.client_cert, &options.client_key) else {
+        return Ok(builder.with_no_client_auth());
+    };
+    let config =
+        builder.with_client_auth_cert(certificates(cert)?, private_key(path, &read(path)?)?);
+    config.map_err(|error| file(path, &format!("not the key of the client certificate: {error}")))
+}
+
+#[expect(
+    deprecated,
+    reason = "it lacks post-quantum key exchange, which agents do not need; the alternative takes minutes to build"
+)]
+fn provider() -> Arc<CryptoProvider> {
+    Arc::new(ring::default_provider())
+}
+
+fn private_key(path: &Path, pem: &[u8]) -> Result<PrivateKeyDer<'static>, OptionsError> {
+    PrivateKeyDer::from_pem_slice(pem)
+        .map_err(|error| file(path, &format!("no private key in PEM: {error}")))
 }
 
 /// Returns the certificate authorities to trust. The agents' tools have the same order of priority.
@@ -91,8 +117,7 @@ fn client_cert(
     };
     let chain = certificates(cert_path)?;
     let pem = read(key_path)?;
-    let key = PrivateKeyDer::from_pem_slice(&pem)
-        .map_err(|error| file(key_path, &format!("no private key in PEM: {error}")))?;
+    let key = private_key(key_path, &pem)?;
     // ureq panics if they do not belong together.
     CertifiedKey::from_der(chain.clone(), key.clone_key(), provider).map_err(|error| {
         file(key_path, &format!("not the key of the client certificate: {error}"))

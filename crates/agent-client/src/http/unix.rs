@@ -13,11 +13,16 @@ use ureq::unversioned::transport::{
 use ureq::{Agent, Error};
 
 use super::OptionsError;
+use super::counter::Counter;
 
 /// Prepares requests to the socket at this path.
 #[expect(clippy::unnecessary_wraps, reason = "other systems have no unix sockets")]
-pub(super) fn agent(config: Config, path: PathBuf) -> Result<Agent, OptionsError> {
-    Ok(Agent::with_parts(config, SocketConnector(path), NoHost))
+pub(super) fn agent(
+    config: Config,
+    path: PathBuf,
+    counter: Counter,
+) -> Result<Agent, OptionsError> {
+    Ok(Agent::with_parts(config, SocketConnector(path).chain(counter), NoHost))
 }
 
 /// Connects to one socket, whatever the URL.
@@ -70,8 +75,10 @@ impl Transport for SocketTransport {
     }
 
     fn is_open(&mut self) -> bool {
-        // Each request has its own connection.
-        false
+        // An idle connection has nothing to read, not even its end.
+        self.stream.set_nonblocking(true).is_ok()
+            && self.stream.read(&mut [0]).is_err_and(|error| error.kind() == ErrorKind::WouldBlock)
+            && self.stream.set_nonblocking(false).is_ok()
     }
 }
 

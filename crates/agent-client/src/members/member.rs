@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 /// The tags that identify a member, its pool and its part of the pool.
 ///
 /// Lists have ten thousands of members with a dozen tags each, so the others are not kept.
-const TAGS: [&str; 6] = ["ap", "dc", "id", "region", "role", "segment"];
+const TAGS: [&str; 7] = ["ap", "dc", "id", "port", "region", "role", "segment"];
 
 /// The members that an agent knew at one time.
 #[derive(Debug, Default)]
@@ -48,7 +48,7 @@ pub enum Status {
 
 /// Some tags of a member, under the names that Consul and Nomad use.
 ///
-/// These are `id`, `role`, `dc`, `region`, `segment`, and `ap` for the admin partition.
+/// These are `id`, `role`, `dc`, `region`, `segment`, `ap` for the admin partition, and `port` for the RPC of a server.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tags(Vec<(&'static str, String)>);
 
