@@ -6,6 +6,8 @@ mod host;
 mod journal;
 mod keys;
 mod metrics;
+mod pruned;
+mod raft;
 mod seed;
 mod serf;
 mod store;
@@ -95,27 +97,35 @@ const RETRY: Duration = Duration::from_secs(1);
 pub(crate) fn run(args: &Args) -> Outcome {
     let signals = Signals::receive();
     let signals = signals.map_err(|error| Failure::told(format!("signals: {error}")))?;
-    let api = args.connection.api()?;
+    let clients = args.connection.clients()?;
     let mut store = Store::open(&args.state, args.dry_run)?;
-    let Some(itself) = args.wait_for(&api, &signals)? else { return Ok(0) };
+    let Some(itself) = args.wait_for(&clients.api, &signals)? else { return Ok(0) };
     store.refuse_agents_file(&itself)?;
     let keys = Keys::new(args.keyring.clone(), &itself)?;
-    let seeded =
-        if store.is_new() { seed::read(args.seed_from.as_deref(), &api, &itself)? } else { None };
+    let seeded = if store.is_new() {
+        seed::read(args.seed_from.as_deref(), &clients.api, &itself)?
+    } else {
+        None
+    };
     if let Some((record, _)) = &seeded {
         // The guard reports only later changes.
         store.save(record);
     }
     let (record, has_left) = seeded.unwrap_or_else(|| (store.record(), false));
-    let settings =
-        Settings { pool: api.pool(), encryption: keys.encryption(), trust_names: args.trust_names };
+    let settings = Settings {
+        pool: clients.api.pool(),
+        encryption: keys.encryption(),
+        trust_names: args.trust_names,
+    };
     let runner = Runner::new(settings, Run { once: args.once, dry_run: args.dry_run }, record);
+    // Serf has no Raft, even if an operator gives its agents the role `consul`.
+    let runner = if clients.servers.is_some() { runner.with_raft_rule() } else { runner };
     let handle = runner.handle();
     if has_left {
         handle.agent_leaves();
     }
     stop_at_signal(signals, handle.clone());
-    let host = Host::new(api, keys, itself, handle);
+    let host = Host::new(clients, keys, itself, handle);
     let mut journal = Journal::new(store, args.metrics.as_deref(), host.last_answer())?;
     runner.run(host, &mut journal);
     match journal.missing() {

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use agent_client::members::{Member, Status, Tags};
-use agent_client::{consul, gossip, nomad};
+use agent_client::{consul, gossip, nomad, raft};
 use cluster_guard::{Pool, State};
 
 use super::serf::Serf;
@@ -91,6 +91,35 @@ impl Api {
         .map_err(|error| error.to_string())
     }
 
+    /// Returns the Lamport clock of joins and leaves of Consul or Nomad.
+    pub(super) fn member_time(&self) -> Result<Option<u64>, String> {
+        match self {
+            Self::Consul(client, pool) => client.member_time(*pool),
+            Self::Nomad(client) => client.member_time(),
+            Self::Serf(_) => Ok(None),
+        }
+        .map_err(|error| error.to_string())
+    }
+
+    /// Returns how many HTTP connections were opened.
+    pub(super) fn connections(&self) -> u64 {
+        match self {
+            Self::Consul(client, _) => client.connections(),
+            Self::Nomad(client) => client.connections(),
+            Self::Serf(_) => 0,
+        }
+    }
+
+    /// Returns the leader and the peers of the agent, which must be a server.
+    pub(super) fn raft_status(&self) -> Result<raft::Status, String> {
+        match self {
+            Self::Consul(client, _) => client.raft_status(),
+            Self::Nomad(client) => client.raft_status(),
+            Self::Serf(_) => return Err("Serf has no Raft".to_owned()),
+        }
+        .map_err(|error| error.to_string())
+    }
+
     /// Lets the agent join the pool of the agent at this gossip address.
     pub(super) fn join(&self, addr: SocketAddr) -> Result<(), String> {
         let addr = addr.to_string();
@@ -124,14 +153,19 @@ pub(super) fn listed(member: Member) -> Option<cluster_guard::Member> {
     Some(convert(member.name, addr, state, &member.tags))
 }
 
-/// Converts a member of the answer of a gossip port.
-pub(super) fn answered(member: &gossip::Member) -> cluster_guard::Member {
+/// Returns the tags of a member of the answer of a gossip port.
+pub(super) fn tags(member: &gossip::Member) -> Tags {
     let mut tags = Tags::default();
     for (name, value) in member.tags() {
         if let (Ok(name), Ok(value)) = (str::from_utf8(name), str::from_utf8(value)) {
             tags.add(name, value);
         }
     }
+    tags
+}
+
+/// Converts a member of the answer of a gossip port.
+pub(super) fn answered(member: &gossip::Member) -> cluster_guard::Member {
     let state = match member.state {
         gossip::State::Alive | gossip::State::Suspect => State::Alive,
         // Removed by force after a failure.
@@ -139,11 +173,14 @@ pub(super) fn answered(member: &gossip::Member) -> cluster_guard::Member {
         _ => State::Failed,
     };
     let addr = SocketAddr::from((member.addr, member.port));
-    convert(member.name.clone(), addr, state, &tags)
+    convert(member.name.clone(), addr, state, &tags(member))
 }
 
 fn convert(name: Vec<u8>, addr: SocketAddr, state: State, tags: &Tags) -> cluster_guard::Member {
-    let area = ["dc", "segment", "ap"].into_iter().filter_map(|tag| tags.get(tag));
+    // The servers of all datacenters of a Nomad region elect one leader.
+    let area: &[_] =
+        if tags.get("role") == Some("nomad") { &["region"] } else { &["dc", "segment", "ap"] };
+    let area = area.iter().filter_map(|tag| tags.get(tag));
     cluster_guard::Member {
         name,
         addr,

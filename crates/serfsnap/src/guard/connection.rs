@@ -1,14 +1,19 @@
 //! The options that say how to reach the agent.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use agent_client::http::{Options, OptionsError};
-use agent_client::{consul, nomad};
+use agent_client::{consul, nomad, raft};
 use clap::ArgGroup;
 
 use super::api::Api;
+use super::pruned::Watch;
 use super::serf::Serf;
 use crate::failure::Failure;
+
+/// Time limit for a question to another node. An agent that runs answers in milliseconds.
+pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Where `serf` finds its agent.
 const SERF_ADDRESS: &str = "SERF_RPC_ADDR";
@@ -60,24 +65,51 @@ pub(super) struct Connection {
     tls_server_name: Option<String>,
 }
 
+/// The clients of a guard. Serf needs only the first.
+pub(super) struct Clients {
+    pub(super) api: Api,
+    pub(super) watch: Option<Watch>,
+    /// Asks other servers, and has no token.
+    pub(super) servers: Option<raft::Client>,
+}
+
+impl Clients {
+    fn with_http(
+        options: &Options,
+        api: impl Fn(&Options) -> Result<Api, OptionsError>,
+    ) -> Result<Self, OptionsError> {
+        Ok(Self {
+            api: api(options)?,
+            watch: Some(Watch::new(api(&options.clone().keep_connection())?)),
+            servers: Some(raft::Client::new(&options.clone().timeout(ANSWER_TIMEOUT))),
+        })
+    }
+}
+
 impl Connection {
-    /// Prepares the client. This sends nothing.
-    pub(super) fn api(&self) -> Result<Api, Failure> {
+    /// Prepares the clients. This sends nothing.
+    pub(super) fn clients(&self) -> Result<Clients, Failure> {
         let failed = |error: OptionsError| Failure::told(error.to_string());
         if let Some(addr) = &self.consul {
             let options = self.options(addr, consul::options_from_env().map_err(failed)?)?;
             let pool = if self.wan { consul::Pool::Wan } else { consul::Pool::Lan };
-            return Ok(Api::Consul(consul::Client::new(&options).map_err(failed)?, pool));
+            let api = |options: &Options| Ok(Api::Consul(consul::Client::new(options)?, pool));
+            return Clients::with_http(&options, api).map_err(failed);
         }
         if let Some(addr) = &self.nomad {
             let options = self.options(addr, nomad::options_from_env().map_err(failed)?)?;
-            return Ok(Api::Nomad(nomad::Client::new(&options).map_err(failed)?));
+            let api = |options: &Options| nomad::Client::new(options).map(Api::Nomad);
+            return Clients::with_http(&options, api).map_err(failed);
         }
         let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
         let addr = self.serf.clone().filter(|addr| !addr.is_empty());
         let addr =
             addr.or_else(|| variable(SERF_ADDRESS)).unwrap_or_else(|| SERF_DEFAULT.to_owned());
-        Ok(Api::Serf(Serf::new(addr, variable(SERF_KEY))))
+        Ok(Clients {
+            api: Api::Serf(Serf::new(addr, variable(SERF_KEY))),
+            watch: None,
+            servers: None,
+        })
     }
 
     /// Changes the options of the environment to those of the command line.

@@ -3,23 +3,28 @@
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
 
-use agent_client::gossip::Client;
+use agent_client::gossip::{self, Client};
+use agent_client::raft;
+use cluster_guard::raft::Report;
 use cluster_guard::{Agents, Handle, Members, OwnList};
 
-use super::api::{Api, Itself, answered, listed};
+use super::api::{Api, Itself, answered, listed, tags};
+use super::connection::{ANSWER_TIMEOUT, Clients};
 use super::keys::Keys;
+use super::pruned::Watch;
+use super::raft::Server;
 use super::seed;
 use crate::output::stdio::complain;
 use crate::output::time::now;
 
-/// Time limit for a question. An agent that runs answers in milliseconds.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
-
 /// Calls the guarded agent, and the gossip ports of others.
 pub(super) struct Host {
     api: Api,
+    watch: Option<Mutex<Watch>>,
+    servers: Option<raft::Client>,
+    /// The agent, as it listed itself last.
+    own: Mutex<Option<Server>>,
     keys: Keys,
     guard: Handle,
     itself: Mutex<Option<Itself>>,
@@ -29,12 +34,16 @@ pub(super) struct Host {
 }
 
 impl Host {
-    pub(super) fn new(api: Api, keys: Keys, itself: Itself, guard: Handle) -> Self {
+    pub(super) fn new(clients: Clients, keys: Keys, itself: Itself, guard: Handle) -> Self {
+        let Clients { api, watch, servers } = clients;
         if let Api::Serf(agent) = &api {
             agent.follow(itself.name.clone(), guard.clone());
         }
         Self {
             api,
+            watch: watch.map(Mutex::new),
+            servers,
+            own: Mutex::default(),
             keys,
             guard,
             itself: Mutex::new(Some(itself)),
@@ -55,8 +64,25 @@ impl Host {
             // The agent may have restarted with another name.
             None => itself.insert(self.api.itself()?).name.clone(),
         };
-        let members = self.api.members()?.into_iter().filter_map(listed).collect();
-        Ok(OwnList { name, members })
+        let remove = |name| self.guard.node_removed(name);
+        if let Api::Serf(agent) = &self.api {
+            agent.take_pruned().into_iter().for_each(remove);
+        }
+        let members = match &self.watch {
+            Some(watch) => watch.lock().unwrap_or_else(PoisonError::into_inner).members(remove)?,
+            None => self.api.members()?,
+        };
+        let own = members.iter().find(|member| member.name == name);
+        *self.own.lock().unwrap_or_else(PoisonError::into_inner) = own
+            .and_then(|own| Some(Server { member: listed(own.clone())?, tags: own.tags.clone() }));
+        Ok(OwnList { name, members: members.into_iter().filter_map(listed).collect() })
+    }
+
+    fn ask_gossip(&self, addr: SocketAddr) -> Option<Vec<gossip::Member>> {
+        let keyring =
+            self.keys.read().map_err(|error| self.complain_once(&error.to_string())).ok()?;
+        // Most missing nodes are down, so the reason is no news.
+        Client::new().keyring(keyring).timeout(ANSWER_TIMEOUT).members(addr).ok()
     }
 
     /// Forgets what the agent said about itself, and finds out whether it has left its cluster.
@@ -97,17 +123,21 @@ impl Agents for Host {
     }
 
     fn ask(&self, addr: SocketAddr) -> Option<Members> {
-        let keyring = match self.keys.read() {
-            Ok(keyring) => keyring,
-            Err(error) => {
-                self.complain_once(&error.to_string());
-                return None;
-            }
-        };
-        let client = Client::new().keyring(keyring).timeout(ANSWER_TIMEOUT);
-        // Most missing nodes are down, so the reason is no news.
-        let members = client.members(addr).ok()?;
-        Some(members.iter().map(answered).collect())
+        Some(self.ask_gossip(addr)?.iter().map(answered).collect())
+    }
+
+    fn ask_raft(&self, addr: SocketAddr) -> Option<Report> {
+        let own = self.own.lock().unwrap_or_else(PoisonError::into_inner).clone()?;
+        if addr == own.member.addr {
+            return Some(own.report(self.api.raft_status()));
+        }
+        let members = self.ask_gossip(addr)?;
+        let itself = members.iter().find(|member| {
+            SocketAddr::new(member.addr, member.port) == addr
+                && member.state == gossip::State::Alive
+        })?;
+        let server = Server { member: answered(itself), tags: tags(itself) };
+        Some(server.report(server.ask(self.servers.as_ref()?, own.member.addr)))
     }
 
     fn join(&self, addr: SocketAddr) -> bool {

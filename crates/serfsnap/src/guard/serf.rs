@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use agent_client::members::Member;
+use agent_client::members::{Member, Status};
 use agent_client::rpc::{Change, Client, Error};
 use cluster_guard::Handle;
 
@@ -26,6 +26,7 @@ pub(super) struct Serf {
     addr: String,
     key: Option<String>,
     members: Arc<Mutex<Reported>>,
+    pruned: Arc<Mutex<Vec<Vec<u8>>>>,
 }
 
 /// `None` until the agent has reported them, or why it could not.
@@ -33,7 +34,7 @@ type Reported = Option<Result<Vec<Member>, String>>;
 
 impl Serf {
     pub(super) fn new(addr: String, key: Option<String>) -> Self {
-        Self { addr, key, members: Arc::default() }
+        Self { addr, key, members: Arc::default(), pruned: Arc::default() }
     }
 
     pub(super) fn itself(&self) -> Result<Itself, String> {
@@ -51,6 +52,11 @@ impl Serf {
         })
     }
 
+    /// Returns the nodes that an operator has pruned since the last call. Later lists no longer have them.
+    pub(super) fn take_pruned(&self) -> Vec<Vec<u8>> {
+        std::mem::take(&mut self.pruned.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
     pub(super) fn join(&self, addr: &str) -> Result<(), String> {
         let joined = self.connect().and_then(|mut client| client.join(&[addr]));
         joined.map(drop).map_err(|error| explain(&self.addr, &error))
@@ -62,10 +68,10 @@ impl Serf {
 
     /// Updates the members from now on, and tells the guard about each change.
     pub(super) fn follow(&self, own: Vec<u8>, guard: Handle) {
-        let members = Arc::clone(&self.members);
+        let (members, pruned) = (Arc::clone(&self.members), Arc::clone(&self.pruned));
         let (addr, key) = (self.addr.clone(), self.key.clone());
         thread::spawn(move || {
-            let mut follower = Follower { own, members, guard };
+            let mut follower = Follower { own, members, reaped: Vec::new(), pruned, guard };
             let mut wait = RETRY.0;
             loop {
                 let begun = Instant::now();
@@ -86,6 +92,9 @@ impl Serf {
 struct Follower {
     own: Vec<u8>,
     members: Arc<Mutex<Reported>>,
+    /// Pruned nodes that `members` may still list as alive.
+    reaped: Vec<Vec<u8>>,
+    pruned: Arc<Mutex<Vec<Vec<u8>>>>,
     guard: Handle,
 }
 
@@ -102,7 +111,7 @@ impl Follower {
     }
 
     /// Waits a moment for events, and returns whether there were any.
-    fn has_changed(&self, client: &mut Client) -> Result<bool, Error> {
+    fn has_changed(&mut self, client: &mut Client) -> Result<bool, Error> {
         let mut change = client.next_change(OWN_INTERVAL)?;
         if change.is_none() && client.is_leaving(&self.own)? {
             self.guard.agent_leaves();
@@ -112,13 +121,19 @@ impl Follower {
             if kind == Change::Leave && members.iter().any(|member| member.name == self.own) {
                 self.guard.agent_leaves();
             }
+            if kind == Change::Reap {
+                // A node that the agent gives up after `reconnect_timeout` is still failed.
+                let removed = members.into_iter().filter(|member| member.status != Status::Failed);
+                self.reaped.extend(removed.map(|member| member.name));
+            }
             change = client.next_change(BURST)?;
         }
         Ok(has_changed)
     }
 
-    fn set(&self, members: Result<Vec<Member>, String>) {
+    fn set(&mut self, members: Result<Vec<Member>, String>) {
         *self.members.lock().unwrap_or_else(PoisonError::into_inner) = Some(members);
+        self.pruned.lock().unwrap_or_else(PoisonError::into_inner).append(&mut self.reaped);
         self.guard.members_changed();
     }
 }
