@@ -216,7 +216,7 @@ fn converse(mut stream: impl Read + Write, group: Group<'_>) -> io::Result<Statu
     Ok(Status::new(leader, call(&mut stream, "Status.Peers", region)?))
 }
 
-/// Makes a call of Go's `net/rpc`: a header and a body in MessagePack, in both directions.
+/// Makes a call of Go's `net/rpc`: a header and a body in `MessagePack`, in both directions.
 fn call<T: DeserializeOwned>(
     stream: &mut BufReader<impl Read + Write>,
     service_method: &str,

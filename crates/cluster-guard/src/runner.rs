@@ -172,6 +172,8 @@ impl Handle {
     }
 
     /// Tells the guard that an operator has removed a node, see [`Guard::handle_removal`].
+    ///
+    /// A node that had left keeps its status, because agents also drop such nodes by themselves.
     pub fn node_removed(&self, name: Vec<u8>) {
         self.send(Input::Removed(name));
     }
@@ -273,7 +275,11 @@ impl Runner {
             Some(Input::Joined(success)) => self.guard.handle_join(now.instant, success),
             Some(Input::Changed) => self.guard.handle_change(now.instant),
             Some(Input::Left) => self.guard.handle_leave(now.instant),
-            Some(Input::Removed(name)) => self.guard.handle_removal(&name),
+            Some(Input::Removed(name)) => {
+                if self.guard.record().node(&name).is_some_and(|node| node.status.is_kept()) {
+                    self.guard.handle_removal(&name);
+                }
+            }
             Some(Input::Stop) | None => return false,
         }
         true
