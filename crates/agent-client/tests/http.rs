@@ -12,6 +12,7 @@ use agent_client::consul::{self, Pool};
 use agent_client::http::{Cause, Error, Options, OptionsError};
 use agent_client::members::Status;
 use agent_client::nomad;
+use agent_client::raft::{self, Group};
 
 /// The time limit where an answer is expected.
 const LONG: Duration = Duration::from_secs(30);
@@ -292,4 +293,49 @@ fn unusable_options_are_reported_before_a_request() {
     check(https().skip_verify(true).client_cert(&empty, &empty), "no certificate in PEM");
     check(https().skip_verify(true).server_name("a b"), "is not a server name");
     assert!(!format!("{:?}", https()).contains("secret"));
+}
+
+#[test]
+fn no_token_goes_to_another_server() {
+    for group in [Group::Consul("dc1"), Group::Nomad("global")] {
+        let (addr, request) = server(Reply::Send(http("500 X", "", "")));
+        let own = options(&format!("127.0.63.9:{}", addr.port()));
+        raft::Client::new(&own).ask_http(addr.ip(), group).unwrap_err();
+        let request = request.recv_timeout(LONG).unwrap();
+        assert!(
+            request.starts_with("GET /v1/status/leader?stale ") && !request.contains("secret"),
+            "{request}"
+        );
+    }
+}
+
+#[test]
+fn answers_of_an_rpc_port_are_read_or_refused() {
+    let check = |answer: &[&[u8]], expect: &str| {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let (addr, answer) = (listener.local_addr().unwrap(), answer.concat());
+        let server = thread::spawn(move || {
+            let (mut stream, mut request) = (listener.accept().unwrap().0, Vec::new());
+            // The client may have closed the connection.
+            let _ = stream.write_all(&answer);
+            let _ = stream.shutdown(std::net::Shutdown::Write);
+            let _ = stream.read_to_end(&mut request);
+            request.escape_ascii().to_string()
+        });
+        let status = raft::Client::new(&options(&addr)).ask_rpc(addr, Group::Consul("dc1"));
+        let text = status.map_or_else(|error| error.to_string(), |status| format!("{status:?}"));
+        assert!(text.contains(expect), "{text}");
+        assert!(!server.join().unwrap().contains("secret"));
+    };
+    let ok = b"\x82\xa5Error\xa0\xa3Seq\0";
+    check(
+        &[ok, b"\xa3a:1", ok, b"\x92\xa3a:1\xa3b:1"],
+        r#"leader: Some("a:1"), peers: ["a:1", "b:1"]"#,
+    );
+    check(&[ok, b"\xa0", ok, b"\xc0"], "leader: None, peers: []");
+    check(&[b"\x81\xa5Error\xa4busy"], ": busy");
+    check(&[ok, b"\xa0"], "the connection was closed");
+    check(&[b"HTTP/1.1 400 Bad Request"], "not that of a server");
+    check(&[b"\x81\xa1x", &[0x91; 10_000]], "not that of a server");
+    check(&[ok, b"\xdb\xff\xff\xff\xff", &vec![b'a'; 100_000]], "too long");
 }
