@@ -2,6 +2,7 @@
 
 mod api;
 mod connection;
+mod forget;
 mod host;
 mod journal;
 mod keys;
@@ -35,6 +36,7 @@ use crate::system::signals::Signals;
 /// lets the agent join them once they are back.
 /// It never joins a node that may belong to another cluster; then it prints what it saw, and the command with which you
 /// can join the node yourself.
+/// It never joins servers that follow different leaders or could each elect one.
 /// The address of the agent, tokens and certificates are taken from the environment variables of `consul`, `nomad` and
 /// `serf`, unless there are options for them.
 /// A server that was restarted without a leader refuses ordinary tokens. Use the agent's recovery token, which is
@@ -74,6 +76,12 @@ pub(crate) struct Args {
     /// Write metrics to this file, for the textfile collector of the Prometheus `node_exporter`
     #[arg(long, value_name = "PROM")]
     metrics: Option<PathBuf>,
+
+    /// Let the guard of FILE forget these nodes, whether it runs or not, and end
+    ///
+    /// They are neither missing nor joined until the agent lists them as alive again.
+    #[arg(long, value_name = "NAME", num_args = 1.., group = "agent", conflicts_with = "dry_run")]
+    forget: Vec<String>,
 }
 
 const EXAMPLES: &str = "\
@@ -86,6 +94,8 @@ Examples:
   serfsnap guard --serf 127.0.0.1:7373 --trust-names --state /var/lib/serfsnap/serf.snapshot
   serfsnap guard --consul --once --state /var/lib/serfsnap/lan.snapshot
       In a boot script, after the agent was started.
+  serfsnap guard --state /var/lib/serfsnap/lan.snapshot --forget web-3
+      Stop looking for a node that will not return.
 
 Exit codes: 0 no node is missing, or the command was stopped by a signal; 1 nodes are missing after --once; 2 failed.";
 
@@ -97,9 +107,12 @@ const RETRY: Duration = Duration::from_secs(1);
 pub(crate) fn run(args: &Args) -> Outcome {
     let signals = Signals::receive();
     let signals = signals.map_err(|error| Failure::told(format!("signals: {error}")))?;
+    if !args.forget.is_empty() {
+        return forget::run(&args.state, &args.forget, &signals);
+    }
     let clients = args.connection.clients()?;
     let mut store = Store::open(&args.state, args.dry_run)?;
-    let Some(itself) = args.wait_for(&clients.api, &signals)? else { return Ok(0) };
+    let Some(itself) = args.wait_for(&clients.api, &mut store, &signals)? else { return Ok(0) };
     store.refuse_agents_file(&itself)?;
     let keys = Keys::new(args.keyring.clone(), &itself)?;
     let seeded = if store.is_new() {
@@ -138,7 +151,12 @@ pub(crate) fn run(args: &Args) -> Outcome {
 
 impl Args {
     /// Waits until the agent answers, and returns what it says about itself. Returns `None` after a signal.
-    fn wait_for(&self, api: &Api, signals: &Signals) -> Result<Option<Itself>, Failure> {
+    fn wait_for(
+        &self,
+        api: &Api,
+        store: &mut Store,
+        signals: &Signals,
+    ) -> Result<Option<Itself>, Failure> {
         let start = Instant::now();
         let mut last = String::new();
         loop {
@@ -146,6 +164,7 @@ impl Args {
                 Ok(itself) => return Ok(Some(itself)),
                 Err(why) => why,
             };
+            store.forget_requested();
             if self.once && start.elapsed() > PATIENCE {
                 return Err(Failure::told(why));
             }

@@ -4,6 +4,7 @@
 //! - [`Output`] writes what a command has generated, and never over a file of an agent.
 //!
 //! Both follow symbolic links, and keep the owner, mode, access list and extended attributes of the old file.
+//! A [`Request`] asks the guard that has locked an [`AgentFile`] to change it.
 #![cfg_attr(not(test), expect(clippy::disallowed_methods, reason = "this module makes the checks"))]
 
 mod agent_file;
@@ -12,9 +13,11 @@ mod existing;
 mod generated;
 mod holders;
 mod output;
+mod request;
 
 pub(crate) use agent_file::AgentFile;
 pub(crate) use existing::is_same;
 pub(crate) use generated::Generated;
 pub(crate) use holders::refuse_if_open;
 pub(crate) use output::Output;
+pub(crate) use request::Request;

@@ -50,6 +50,10 @@ impl cluster_guard::Journal for Journal {
         }
     }
 
+    fn nodes_to_forget(&mut self) -> Vec<Vec<u8>> {
+        self.store.read_request()
+    }
+
     fn progress(&mut self, guard: &Guard) {
         self.missing = guard.list().map(|_| guard.missing().count());
         self.store.maintain(guard.record());

@@ -15,7 +15,7 @@ use crate::output::escape::shown_path;
 use crate::output::stdio::complain;
 use crate::read::input::why_not_open;
 use crate::read::reading::random_seed;
-use crate::write::AgentFile;
+use crate::write::{AgentFile, Request};
 
 /// The file, locked as long as the guard runs.
 pub(super) struct Store {
@@ -29,6 +29,11 @@ pub(super) struct Store {
     own: Option<Box<[u8]>>,
     /// The last problem. It is not repeated.
     complaint: String,
+    request: Request,
+    /// Whether the request was read, and is to be removed once the record is saved.
+    has_request: bool,
+    /// The last problem with the request. It is not repeated.
+    request_complaint: String,
 }
 
 impl Store {
@@ -51,6 +56,9 @@ impl Store {
             document: Some(document),
             own: report.identity.node,
             complaint: String::new(),
+            request: Request::beside(path)?,
+            has_request: false,
+            request_complaint: String::new(),
         })
     }
 
@@ -103,6 +111,43 @@ impl Store {
         }
         if let Some(file) = &mut self.file {
             file.renew_lock();
+        }
+        if std::mem::take(&mut self.has_request)
+            && self.complaint.is_empty()
+            && let Err(error) = self.request.remove()
+        {
+            self.complain_about_request("removed", &error);
+        }
+    }
+
+    /// Returns the names that `--forget` has left. [`maintain`](Self::maintain) then confirms the request.
+    pub(super) fn read_request(&mut self) -> Vec<Vec<u8>> {
+        if self.file.is_none() || !self.request.exists() {
+            return Vec::new();
+        }
+        let names =
+            self.request.read().map_err(|error| self.complain_about_request("read", &error));
+        self.has_request = names.is_ok();
+        names.into_iter().flatten().map(String::into_bytes).collect()
+    }
+
+    /// Carries out a request of `--forget` while no guard uses the record.
+    pub(super) fn forget_requested(&mut self) {
+        let names = self.read_request();
+        if self.has_request {
+            let mut record = self.record();
+            if names.iter().filter(|name| record.forget(name)).count() > 0 {
+                self.save(&record);
+            }
+            self.maintain(&record);
+        }
+    }
+
+    fn complain_about_request(&mut self, verb: &str, error: &io::Error) {
+        let why = format!("{}: cannot be {verb}: {error}; remove it by hand", self.request);
+        if why != self.request_complaint {
+            complain(&why);
+            self.request_complaint = why;
         }
     }
 

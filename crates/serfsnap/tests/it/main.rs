@@ -14,6 +14,7 @@ mod follow;
 mod golden;
 mod gossip;
 mod guard;
+mod guard_removals;
 mod import;
 mod kills;
 mod large_inputs;

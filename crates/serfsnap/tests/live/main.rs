@@ -17,6 +17,7 @@ mod crashes;
 mod edits;
 mod files;
 mod guard;
+mod guarded;
 mod guarded_halves;
 mod guarded_serf;
 mod recording;

@@ -1,0 +1,45 @@
+//! Outages in which autopilot removes one server after another, so that each has other peers.
+
+use test_support::{Cluster, Pool, Product, TIMEOUT, holds_within, wait_until};
+
+use super::{FIVE, THREE, guards, hide_http, isolate};
+
+#[test]
+fn consul_serves_again_after_removals_by_autopilot() {
+    check(Product::Consul, &FIVE);
+}
+
+#[test]
+fn nomad_serves_again_after_a_removal_by_autopilot() {
+    check(Product::Nomad, &THREE);
+}
+
+fn check(product: Product, names: &[&str]) {
+    let Some(mut cluster) = Cluster::new(product, names.len(), 0) else { return };
+    hide_http(&mut cluster);
+    cluster.form();
+    let _guards = guards(&cluster, &[]);
+    let (removed, last) = names.split_at(names.len() - 2);
+    for (at, name) in removed.iter().enumerate() {
+        cluster[name].kill();
+        let others = &names[at + 1..];
+        let is_removed =
+            || others.iter().all(|other| cluster[other].voters().len() == others.len());
+        // Nomad needs 40 seconds on an idle machine.
+        assert!(holds_within(3 * TIMEOUT, is_removed), "autopilot removes {name}");
+    }
+    wait_until("the last two accept a write", || cluster[last[0]].put("late", "kept"));
+    cluster.kill(last);
+    cluster.agents.iter().for_each(isolate);
+    // The servers with the oldest logs start first.
+    for name in names {
+        cluster[name].start();
+    }
+    for name in names {
+        cluster[name].wait_alive(Pool::Lan, names);
+    }
+    cluster.assert_serves(names);
+    for name in names {
+        assert_eq!(cluster[name].own_copy("late").as_deref(), Some("kept"));
+    }
+}
