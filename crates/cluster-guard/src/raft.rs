@@ -11,8 +11,8 @@
 //! 3. Each could be elected, and one of them without any peer of the other.
 //!
 //! A server that autopilot removed also has other peers than the rest. But it cannot be elected, because a majority of
-//! its peers has stored the removal. So a peer counts as a vote unless it answers and lacks a peer of the candidate.
-//! A silent peer counts, because it may return at any time.
+//! its peers has stored the removal. So a peer counts as a vote unless it lacks a peer of the candidate, or has the
+//! peers of the rival. A silent peer counts, because it may return at any time.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -109,8 +109,10 @@ impl Reports<'_> {
             return None;
         }
         let elects_apart = |view: &View, rival: &View| {
-            self.can_elect(&one.area, view, view.peers.difference(&rival.peers))
-                && (rival.leader.is_some() || self.can_elect(&one.area, rival, rival.peers.iter()))
+            let apart = view.peers.difference(&rival.peers);
+            self.can_elect(&one.area, view, rival, apart)
+                && (rival.leader.is_some()
+                    || self.can_elect(&one.area, rival, view, rival.peers.iter()))
         };
         let is_split = first.peers.is_disjoint(&second.peers)
             || elects_apart(first, second)
@@ -124,6 +126,7 @@ impl Reports<'_> {
         &self,
         area: &str,
         candidate: &View,
+        rival: &View,
         voters: impl Iterator<Item = &'a String>,
     ) -> bool {
         let would_vote = |voter: &&String| {
@@ -132,7 +135,8 @@ impl Reports<'_> {
             let mut views = reports.filter_map(|report| report.view.as_ref().ok());
             let view = views.find(|view| view.own == **voter);
             view.is_none_or(|view| {
-                view.peers.is_empty() || view.peers.is_superset(&candidate.peers)
+                view.peers.is_empty()
+                    || view.peers.is_superset(&candidate.peers) && view.peers != rival.peers
             })
         };
         2 * voters.filter(would_vote).count() > candidate.peers.len()

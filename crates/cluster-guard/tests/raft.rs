@@ -127,3 +127,25 @@ fn every_series_of_removals_heals_and_no_split_does() {
         }
     }
 }
+
+/// The leader s5 has removed all others in turn. Each may still receive its own removal.
+#[test]
+fn removed_servers_return_in_any_order() {
+    let chosen = |bits: u32| (1..=5_u32).filter(move |server| (bits | 16) >> (server - 1) & 1 == 1);
+    for (returned, informed) in
+        (0..16).flat_map(|returned| (0..16).map(move |informed| (returned, informed)))
+    {
+        let is_back = |own| chosen(returned).any(|server| server == own);
+        let report = |own: u32| {
+            let first = own + u32::from(chosen(informed).any(|server| server == own));
+            let peers =
+                (1..=5).filter(|peer| if is_back(own) { is_back(*peer) } else { *peer >= first });
+            format!("s{own}={}", peers.map(|peer| peer.to_string()).collect::<String>())
+        };
+        let raft = [1, 2, 3, 4, 5].map(report).join(" ");
+        let here: Vec<_> = chosen(returned).map(|server| format!("s{server}")).collect();
+        for away in (1..5).filter(|server| !is_back(*server)) {
+            check(&here.join(" "), &format!("s{away}"), &raft, "join");
+        }
+    }
+}

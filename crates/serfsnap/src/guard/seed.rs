@@ -17,6 +17,7 @@ use crate::output::escape::{count, shown_path};
 use crate::output::stdio::complain;
 use crate::output::time::modified;
 use crate::read::input::why_not_open;
+use crate::read::limits::{Bounded, PIPED_SNAPSHOT};
 use crate::read::reading::random_seed;
 
 /// Reads the nodes of the agent's snapshot, and whether the agent has left its cluster on purpose.
@@ -52,7 +53,7 @@ pub(super) fn shows_leave(path: &Path) -> bool {
 
 fn document(path: &Path) -> io::Result<(Document, Report)> {
     let reader = DocumentReader::new(Mode::Hardened, &Policy::default(), random_seed());
-    snapshot_io::read_document(File::open(path)?, reader)
+    snapshot_io::read_document(Bounded::new(File::open(path)?, PIPED_SNAPSHOT), reader)
 }
 
 /// Returns the nodes with the ids that the servers know. Without its id, a node is recorded and not joined.

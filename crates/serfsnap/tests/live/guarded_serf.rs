@@ -59,6 +59,22 @@ fn guards_need_permission_to_trust_names() {
     }
 }
 
+#[test]
+fn a_pruned_serf_agent_is_not_missing() {
+    let Some(case) = Case::begin("a_pruned_serf_agent_is_not_missing") else { return };
+    let [first, second, third] = case.cluster();
+    let guard = guard(&case, "n1", &first, &["--trust-names"]);
+    guard.wait_for("no node is missing");
+    third.kill();
+    guard.wait_for("1 node is missing");
+    second.serf("force-leave", &["-prune", "n3"]).unwrap();
+    wait_until("no node is missing", || guard.printed().ends_with("no node is missing\n"));
+    // This one is still listed as alive.
+    second.kill();
+    first.serf("force-leave", &["-prune", "n2"]).unwrap();
+    guard.wait_for("n2 was removed by an operator");
+}
+
 /// All agents are killed, some of them after the others have forgotten the ones before, and start in another order.
 ///
 /// `OUTAGES` and `OUTAGES_SEED` change the number of outages and their course.

@@ -52,8 +52,17 @@ fn consul_clusters_that_merged() {
     for name in THEIRS {
         scenario.host(name).configure(&json!({ "performance": { "raft_multiplier": 2 } }));
     }
+    // The operator does not tell the guards about the split.
+    let guards = ["s1", "x1"].map(|name| scenario.host(name).guard(&[]));
+    for guard in &guards {
+        guard.wait_for("no node is missing");
+    }
     scenario.run_next_block();
     scenario.run_next_block();
+    scenario.run_next_block();
+    for guard in &guards {
+        guard.wait_for("split: ");
+    }
     scenario.run_next_block();
     scenario.run_next_block();
     scenario.assert_serves(&OURS);

@@ -202,14 +202,16 @@ fn guards_use_the_gossip_key_of_their_agent() {
     scenario.host("s3").configure(&json!({ "encrypt": "3q2+7wABAgMEBQYHCAkKCw==" }));
     fs::remove_file(scenario.host("s3").dir.join("serf/local.keyring")).unwrap();
     fs::remove_file(scenario.host("s3").dir.join("serf/remote.keyring")).unwrap();
-    let guards = names.map(|name| start_with_guard(&mut scenario, name));
+    let _guards = ["s1", "s2"].map(|name| start_with_guard(&mut scenario, name));
     for name in ["s1", "s2"] {
         scenario.host(name).wait_alive(Pool::Lan, &["s1", "s2"]);
     }
     assert_serves(&scenario.servers(&["s1", "s2"]));
-    guards[2].wait_for("nodes are missing");
+    // It starts last, because as the leader it would remove the servers that it does not see.
+    let guard = start_with_guard(&mut scenario, "s3");
+    guard.wait_for("nodes are missing");
     assert_eq!(scenario.host("s3").alive(Pool::Lan), ["s3"]);
-    assert!(!guards[2].printed().contains("joined"));
+    assert!(!guard.printed().contains("joined"));
 }
 
 /// Starts clusters with guards until these know all members. Then kills the agents and removes their snapshots, because

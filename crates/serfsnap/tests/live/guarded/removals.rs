@@ -31,7 +31,9 @@ fn check(product: Product, servers: usize, pruned: &str) {
     cluster[pruned].kill();
     // Nomad is not waited for, so it still lists the node as alive.
     if product == Product::Consul {
-        OTHERS.iter().for_each(|name| cluster[name].wait_alive(Pool::Lan, &OTHERS));
+        for name in OTHERS {
+            cluster[name].wait_alive(Pool::Lan, &OTHERS);
+        }
     }
     let name = gossip_name(&cluster[pruned]);
     cluster["s1"].run(&["server", "force-leave", "-prune", &name][product.choose(1, 0)..]);

@@ -52,7 +52,9 @@ fn check(product: Product, names: &[&str], cut: usize, both: bool) {
     guards[0].wait_for("could each elect a leader");
     cluster.start(&names[cut + 1..]);
     for half in [first, second] {
-        half.iter().for_each(|name| cluster[name].wait_alive(Pool::Lan, half));
+        for name in half {
+            cluster[name].wait_alive(Pool::Lan, half);
+        }
         cluster.assert_serves(half);
         wait_until("the half accepts a write", || cluster[half[0]].put("half", half[0]));
     }

@@ -2,6 +2,7 @@
 
 use rustix::process::Signal;
 
+use crate::guard::Guard;
 use crate::runbook::damage::append;
 use crate::runbook::scenario::{Machine, Scenario};
 
@@ -26,8 +27,21 @@ fn nodes_of_another_cluster_keep_coming_back() {
     scenario.run_next_block();
     // The name of a backup has the time in seconds. Within the same second it would get a number, too.
     scenario.wait_idle();
+    let guards = names.map(|name| {
+        let host = scenario.host(name);
+        Guard::start(&host.dir, &["--serf", &host.rpc()], &["--trust-names"])
+    });
+    for guard in &guards {
+        guard.wait_for("no node is missing");
+    }
     scenario.run_next_block();
     scenario.run_next_block();
+    scenario.run_next_block();
+    for guard in &guards {
+        test_support::wait_until("no node is missing", || {
+            guard.printed().ends_with("no node is missing\n")
+        });
+    }
     // The agents have tried their known nodes, so the clusters stay separate.
     scenario.host("n2").wait_alive(&["n1", "n2"]);
     scenario.host("x1").wait_alive(&["x1"]);

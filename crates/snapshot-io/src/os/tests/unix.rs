@@ -43,7 +43,7 @@ fn special_files_are_refused_without_waiting() {
     if fifo(&dir.path().join("fifo")) {
         cases.push((dir.path().join("fifo"), "a FIFO"));
     } else {
-        println!("skipped: FIFOs, there is no mkfifo here");
+        test_support::skip_missing("mkfifo is not on the PATH");
     }
     for (path, noun) in cases {
         let read = OsStorage.open(&path, Access::Read).map(drop);
