@@ -24,7 +24,8 @@ impl Machine for Host {
     const SERVICE: &str = "consul";
     const HOME: &str = "/opt/consul";
     const CONFIGURATION: &str = "/etc/consul.d";
-    const RETRIED: &[&str] = &["consul members", "consul operator raft list", "consul watch"];
+    const RETRIED: &[&str] =
+        &["consul join", "consul members", "consul operator raft list", "consul watch"];
 
     fn name(&self) -> &str {
         &self.name
