@@ -79,6 +79,8 @@ pub struct Guard {
     settings: Settings,
     run: Run,
     has_raft_rule: bool,
+    /// The reports that showed a split last. They stand in for servers that have gone down since.
+    split: Vec<Report>,
     record: Record,
     /// The last complete list of the agent, and when it came.
     list: Option<(Instant, OwnList)>,
@@ -155,6 +157,7 @@ impl Guard {
             settings,
             run,
             has_raft_rule: false,
+            split: Vec::new(),
             record,
             list: None,
             targets: BTreeMap::new(),
@@ -238,6 +241,7 @@ impl Guard {
         self.is_changed |= changes.is_changed;
         self.notices.extend(changes.new_ids.into_iter().map(|name| Notice::NewId { name }));
         self.unclear.extend(changes.unclear);
+        self.split.retain(|report| list.members.named_alive(&report.server.name).is_none());
         self.list = Some((now.instant, list));
         self.update_targets(now.instant);
         if !self.is_searching() {

@@ -19,7 +19,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 
-use crate::{Member, Members, Node, Reason, Record};
+use crate::{Member, Members, Node, Pool, Reason, Record, Status};
 
 /// What a running server says about itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,8 +65,11 @@ pub fn servers_to_ask(record: &Record, here: &Members, there: &Members) -> Vec<S
 /// - No server here may be split from one there. Missing evidence is a refusal, unless one side already lists both.
 /// - A running server of the record that is on neither side must be split from both sides or from none. Otherwise its
 ///   guard could join one side at the same moment. This keeps a lone client from becoming a bridge between two halves.
+/// - A silent server may be the other half, and dial such a client when it returns. So a side without servers joins only
+///   if each silent server is still a peer of the other side, or if the record has its removal.
 #[must_use]
 pub fn check(
+    pool: Pool,
     record: &Record,
     here: &Members,
     there: &Members,
@@ -80,7 +83,10 @@ pub fn check(
     });
     between_sides.or_else(|| {
         elsewhere(record, here, there).find_map(|node| {
-            let third = &reports.find(node.addr, node.id.as_deref())?.server;
+            let Some(Report { server: third, .. }) = reports.find(node.addr, node.id.as_deref())
+            else {
+                return reports.check_silent(pool, node, [here, there]);
+            };
             let against = |side| {
                 let mut same_area = servers(side).filter(|server| server.area == third.area);
                 same_area.find_map(|server| reports.compare(server, third))
@@ -119,6 +125,33 @@ impl Reports<'_> {
             || elects_apart(second, first);
         let peers = [first, second].map(|view| view.peers.iter().cloned().collect());
         is_split.then_some(Reason::TwoQuorums { servers, peers })
+    }
+
+    /// Returns why a server that does not answer prevents the join of two sides.
+    fn check_silent(&self, pool: Pool, silent: &Node, sides: [&Members; 2]) -> Option<Reason> {
+        let is_colleague = |server: &&Member| match pool {
+            Pool::Consul => true,
+            Pool::Nomad => silent.name.ends_with(&[b".", server.area.as_bytes()].concat()),
+            // Raft takes no servers from the WAN pool.
+            Pool::ConsulWan | Pool::Serf => false,
+        };
+        let [here, there] =
+            sides.map(|side| servers(side).filter(is_colleague).collect::<Vec<_>>());
+        if silent.status == Status::Removed || here.is_empty() == there.is_empty() {
+            return None;
+        }
+        // The record has no Raft port.
+        let is_silent = |peer: &String| {
+            peer.parse().is_ok_and(|peer: SocketAddr| peer.ip() == silent.addr.ip())
+        };
+        here.iter().chain(&there).find_map(|server| match self.view(server) {
+            Ok(view) if view.peers.is_empty() || view.peers.iter().any(is_silent) => None,
+            Ok(_) => Some(Reason::RaftUnknown {
+                server: silent.name.clone(),
+                why: "it is down, and no peer of the running servers; start it, or let the guard forget it".into(),
+            }),
+            Err(reason) => Some(reason),
+        })
     }
 
     /// Returns whether these voters could give the candidate a majority of its peers.

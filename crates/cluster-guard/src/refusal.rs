@@ -9,7 +9,7 @@ use crate::{Node, Pool};
 
 /// What an operator can do about two Raft groups.
 const SPLIT_ADVICE: &str = "a join could corrupt their data, so let the guard forget the other half, \
-    or restart the servers of one half without their `raft` directory";
+    or give up the data of one half and restart its servers without their `raft` directory";
 
 /// Why a node is not joined. Displays a sentence with the reason, and the command that joins the node nevertheless.
 #[derive(Clone, Debug, PartialEq, Eq)]

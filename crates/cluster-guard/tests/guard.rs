@@ -374,7 +374,13 @@ fn servers_are_asked_about_raft_after_all_other_rules_and_before_each_join() {
     let asked = "ask 2, raft 1, raft 2, ask 2";
     check(true, "s2", "s1=12 s2=12", asked, "would join");
     for dry_run in [false, true] {
-        check(dry_run, "s2", "s1=1>1 s2=2>2", asked, "s1 follows the leader 1, and s2 follows 2");
+        check(
+            dry_run,
+            "s2",
+            "s1=1>1 s2=2>2",
+            asked,
+            "s1 follows the leader 10.0.0.1:8300, and s2 follows 10.0.0.2:8300",
+        );
         check(dry_run, "s2", "s1=1 s2=2", asked, "could each elect a leader");
         check(dry_run, "s2", "", asked, "a split cannot be excluded");
         check(dry_run, "s2 s9", "", "ask 2", "does not belong to this one");
@@ -392,6 +398,22 @@ fn a_split_is_reported_once_and_heals_when_one_half_gives_up_its_data() {
     assert_eq!((bench.guard.joins(), notices.len()), (0, 2), "{notices:?}");
     assert!(!notices[1].contains("consul join"), "{notices:?}");
     bench.raft = "s1= s2=23>2 s3=23>2";
+    bench.run(31);
+    assert!(bench.guard.joins() > 0);
+}
+
+#[test]
+fn a_half_that_goes_down_keeps_its_clients() {
+    // Autopilot removed s3, and then an operator made it a cluster of its own.
+    let before = record(CONSUL.pool, &["s1 s2 s3 c7", "s1 s2 s3:failed", "s1 s2 s3:left"]);
+    let mut bench = Bench { list: Some("s1 s2"), ..Bench::new(CONSUL, Run::default(), before) };
+    bench.guard = bench.guard.with_raft_rule();
+    (bench.answers, bench.raft) = ([("7", "c7 s3")].into(), "s1=12>1 s2=12>1 s3=3>3");
+    bench.run(10);
+    (bench.answers, bench.raft) = ([("7", "c7")].into(), "s1=12>1 s2=12>1");
+    bench.run(600);
+    assert_eq!(bench.guard.joins(), 0);
+    bench.guard.handle_removal(b"s3");
     bench.run(31);
     assert!(bench.guard.joins() > 0);
 }

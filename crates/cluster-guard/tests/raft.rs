@@ -19,7 +19,7 @@ fn verdict(here: &str, there: &str, raft: &str) -> &'static str {
     let (here, there) = (members(here), members(there));
     let asked = raft::servers_to_ask(&record, &here, &there);
     reports.retain(|report| asked.contains(&report.server.addr));
-    match raft::check(&record, &here, &there, &reports) {
+    match raft::check(Pool::Consul, &record, &here, &there, &reports) {
         None => "join",
         Some(Reason::TwoLeaders { .. }) => "leaders",
         Some(Reason::TwoQuorums { .. }) => "quorums",
@@ -91,6 +91,21 @@ fn missing_evidence_is_a_refusal_if_a_split_is_possible() {
     // Only s2 or s3 can show that autopilot removed s1, and not `peers.json`.
     check("s1", "s4 s5", "s1=12345 s4=45>4 s5=45>4", "quorums");
     check("s1", "s4 s5", "s1=12345 s2=2345 s4=45>4 s5=45>4", "join");
+}
+
+#[test]
+fn a_lone_client_waits_for_a_silent_server_that_may_be_the_other_half() {
+    let joins = |lists: &[&str], there: &str, raft: &str| {
+        let record = record(Pool::Consul, lists);
+        raft::check(Pool::Consul, &record, &members("s1"), &members(there), &reports(raft))
+            .is_none()
+    };
+    let lost = ["s1 s2 s3 c7", "s1"];
+    assert!(!joins(&lost, "c7", "s1=1>1"));
+    assert!(!joins(&lost, "c7", "s1=?"));
+    assert!(joins(&lost, "c7", "s1=123"));
+    assert!(joins(&lost, "s2", "s1=12 s2=12"));
+    assert!(joins(&["s1 s2 s3 c7", "s1 s2 s3:failed", "s1 s2 s3:left", "s1"], "c7", "s1=12"));
 }
 
 #[test]

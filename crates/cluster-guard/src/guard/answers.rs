@@ -85,7 +85,16 @@ impl Guard {
         let mut reason = reason.or(is_member.then_some(Reason::AlreadyMember));
         if reason.is_none() && self.has_raft_rule {
             if let Some(reports) = reports {
-                reason = raft::check(&self.record, &list.members, there, reports);
+                self.split.retain(|old| {
+                    there.named_alive(&old.server.name).is_none()
+                        && reports.iter().all(|new| new.server.addr != old.server.addr)
+                });
+                let reports = [&reports[..], &self.split].concat();
+                reason =
+                    raft::check(self.settings.pool, &self.record, &list.members, there, &reports);
+                if matches!(reason, Some(Reason::TwoLeaders { .. } | Reason::TwoQuorums { .. })) {
+                    self.split = reports;
+                }
             } else {
                 // Only now is it certain that the servers there are ours, and may be contacted.
                 target.servers_to_ask = raft::servers_to_ask(&self.record, &list.members, there);

@@ -49,15 +49,16 @@ pub(crate) fn addr(number: &str) -> SocketAddr {
 ///
 /// Each digit after `=` is a peer, and the one after `>` the leader. `?` is a server that does not tell them.
 pub(crate) fn reports(text: &str) -> Vec<Report> {
+    let peer = |digit: char| format!("10.0.0.{digit}:8300");
     let report = |text: &str| {
         let (server, view) = text.split_once('=').unwrap();
         let (peers, leader) = view
             .split_once('>')
-            .map_or((view, None), |(peers, leader)| (peers, Some(leader.to_owned())));
+            .map_or((view, None), |(peers, leader)| (peers, leader.chars().next().map(peer)));
         let view = View {
-            own: server[1..2].to_owned(),
+            own: peer(server.chars().nth(1).unwrap()),
             leader,
-            peers: peers.chars().map(String::from).collect(),
+            peers: peers.chars().map(peer).collect(),
         };
         Report {
             server: member(server),

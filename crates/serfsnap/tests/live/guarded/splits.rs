@@ -93,10 +93,12 @@ fn neither_clients_nor_the_wan_pool_connect_two_halves() {
     cluster.agents.iter().for_each(isolate);
     cluster.write_peers(&["s1"]);
     cluster.write_peers(&["s2"]);
-    cluster.start(&["s1", "s2"]);
+    // c2 may belong to s2, which would dial it later.
+    cluster.start(&["s1", "c2"]);
+    assert_refuses(&cluster["c2"], &[], "the Raft peers of s2 are unknown: it is down");
+    cluster.start(&["s2", "c1"]);
     cluster.assert_serves(&["s1"]);
     cluster.assert_serves(&["s2"]);
-    cluster.start(&["c1", "c2"]);
     assert!(cluster["c1"].join(&cluster["s1"]));
     // c1 is in one half, and c2 in none.
     for client in ["c1", "c2"] {
