@@ -71,6 +71,6 @@ fn log_recovery(path: &Path, recovery: &Recovery) {
     }
     let untold = report.findings_total.saturating_sub(MAX_LOGGED_FINDINGS as u64);
     if untold > 0 {
-        warn!(untold, "snapshot: more findings; `serfsnap check` lists all of them");
+        warn!(untold, "snapshot: more findings; `serfsnap dump` lists all of them");
     }
 }
