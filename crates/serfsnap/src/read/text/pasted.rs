@@ -6,13 +6,7 @@ use super::encoding::from_windows;
 pub(crate) fn visible(text: &[u8]) -> String {
     let decoded = from_windows(text);
     let mut text = String::from_utf8_lossy(decoded.as_deref().unwrap_or(text)).into_owned();
-    // Other escape sequences stay, because an unfinished one would hide the names after it.
-    let is_colour = |code: &str| {
-        let end =
-            code.strip_prefix('[').map(|code| code.trim_start_matches(|c| matches!(c, '0'..=';')));
-        end.is_some_and(|end| end.starts_with(['m', 'K'])) || code.starts_with("(B")
-    };
-    if text.contains('\x1b') && text.split('\x1b').skip(1).all(is_colour) {
+    if has_colours(&text) {
         text = anstream::adapter::strip_str(&text).to_string();
     }
     if text.is_ascii() {
@@ -24,6 +18,17 @@ pub(crate) fn visible(text: &[u8]) -> String {
         _ => Some(character),
     };
     text.chars().filter_map(plain).collect()
+}
+
+/// Returns whether text has colour codes, and no other escape sequences.
+pub(super) fn has_colours(text: &str) -> bool {
+    // Other escape sequences stay, because an unfinished one would hide the names after it.
+    let is_colour = |code: &str| {
+        let end =
+            code.strip_prefix('[').map(|code| code.trim_start_matches(|c| matches!(c, '0'..=';')));
+        end.is_some_and(|end| end.starts_with(['m', 'K'])) || code.starts_with("(B")
+    };
+    text.contains('\x1b') && text.split('\x1b').skip(1).all(is_colour)
 }
 
 /// Removes spaces, and a pair of quotes around the whole text.

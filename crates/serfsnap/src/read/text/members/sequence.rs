@@ -11,7 +11,7 @@ use super::list::{MemberList, Problem, USE};
 use super::table::{self, Titles};
 use crate::output::escape::quoted;
 use crate::read::limits::{self, DOCUMENT_BYTES, LINE_BYTES, MIB};
-use crate::read::text::pasted::{is_prompt, visible};
+use crate::read::text::pasted::{has_colours, is_prompt, visible};
 use crate::read::text::source::Source;
 use crate::read::text::stream::{Piece, Stream};
 
@@ -128,10 +128,12 @@ impl<S: Source> MemberLists<S> {
             Piece::Quiet => Step::Quiet,
             Piece::End => Step::End,
             Piece::Line(line) => {
-                // A name may have any bytes, so a line is cleaned only if it is no row as it is.
+                // A name may have any bytes, so a line is cleaned only if it is no row as it is, or has colours.
                 match table::row(line, titles) {
-                    Some(row) => Step::Row(line.len(), row),
-                    None => Step::of_text(&visible(line), titles),
+                    Some(row) if !has_colours(&String::from_utf8_lossy(line)) => {
+                        Step::Row(line.len(), row)
+                    }
+                    _ => Step::of_text(&visible(line), titles),
                 }
             }
         })

@@ -52,6 +52,16 @@ fn tables_of_consul() {
 }
 
 #[test]
+fn colours_are_not_part_of_a_name() {
+    for name in
+        ["\x1b[32mweb-1\x1b[0m", "\x1b[01;31m\x1b[Kweb\x1b[m\x1b[K-1", "\x1b[1mweb-1 \x1b[m"]
+    {
+        check(&format!("{name} 10.0.0.1:1 alive\n"), &["1 Serf: web-1 10.0.0.1:1 Alive"]);
+    }
+    check("a\x1b]b 10.0.0.1:1 alive\n", &["1 Serf: a\x1b]b 10.0.0.1:1 Alive"]);
+}
+
+#[test]
 fn tables_of_nomad() {
     let nomad = "Name      Address   Port  Status  Leader  Raft Version  Build  Datacenter  Region\n\
         a.global  10.0.0.1  4648  alive   true    3             1.6.1  dc1         global\n\
