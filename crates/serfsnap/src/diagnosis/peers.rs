@@ -87,6 +87,9 @@ impl<'a> Dialling<'a> {
 
     /// Returns the address with its port, if it can be dialled.
     fn address<'n>(&self, name: &[u8], addr: &'n [u8]) -> Option<Cow<'n, [u8]>> {
+        if is_mistyped_ip(addr) {
+            return None;
+        }
         // The hardened reader has already skipped all other nodes.
         if self.reader == Reader::Ours {
             return Some(Cow::Borrowed(addr));
@@ -155,6 +158,22 @@ pub(crate) fn host_and_port(addr: Addr<'_>) -> Option<(&str, u16)> {
     let (host, port) = str::from_utf8(addr.as_bytes()).ok()?.rsplit_once(':')?;
     let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
     Some((host, port.parse().ok()?))
+}
+
+/// Returns whether a host of digits and dots has more than four numbers, or one above 255. No host has such a name.
+fn is_mistyped_ip(addr: &[u8]) -> bool {
+    let (mut dots, mut number, mut is_too_large) = (0_usize, 0_u32, false);
+    for &byte in addr {
+        match byte {
+            b'0'..=b'9' => number = number.min(256) * 10 + u32::from(byte - b'0'),
+            b'.' => (dots, number) = (dots + 1, 0),
+            b':' => break,
+            _ => return false,
+        }
+        is_too_large |= number > 255;
+    }
+    // Some resolvers accept shorter forms, such as `10.9.256`.
+    dots > 3 || dots == 3 && is_too_large
 }
 
 /// Splits off the port, if there is one.
@@ -229,6 +248,18 @@ mod tests {
         }
         check(SERF, "dc1/rack-2", "10.0.0.2:1", &Dial::Never);
         check(Reader::Ours, "dc1/rack-2", "10.0.0.2:1", &peer("10.0.0.2:1"));
+    }
+
+    #[test]
+    fn a_node_with_a_mistyped_ip_address_is_not_a_peer() {
+        for reader in [SERF, Reader::Ours] {
+            for addr in ["10.9.0.256:1", "1000.9.0.1", "10.9.0.1.2:1"] {
+                check(reader, "b", addr, &Dial::Never);
+            }
+            for addr in ["10.9.0.255:8301", "10.9.0.256.example:1", "[2001::1]:1"] {
+                check(reader, "b", addr, &peer(addr));
+            }
+        }
     }
 
     #[test]
