@@ -183,6 +183,8 @@ fn same_addresses(
 ) -> Vec<Trouble> {
     /// The maximum number of addresses that are reported.
     const MAX_LISTED: usize = 10;
+    /// The maximum number of names in a message and its command, which would otherwise grow with the file.
+    const MAX_NAMES: usize = 1000;
     let own = outlook.owner.own_addr();
     let mut repeated = Repeated::new(state.len());
     state.alive().for_each(|(_, addr)| repeated.add(addr.as_bytes()));
@@ -202,7 +204,11 @@ fn same_addresses(
     let last = last_at(subject, &pairs.iter().map(|(addr, _)| *addr).collect::<Vec<_>>());
     let trouble = |(addr, mut names): (&[u8], Vec<&[u8]>)| {
         names.sort_unstable();
-        let listed: Vec<_> = names.iter().map(|name| shown_name(name)).collect();
+        let mut listed: Vec<_> =
+            names.iter().take(MAX_NAMES).map(|name| shown_name(name)).collect();
+        if names.len() > MAX_NAMES {
+            listed.push(format!("{} more", names.len() - MAX_NAMES));
+        }
         let last = last.get(addr).filter(|last| names.contains(&last.as_slice()));
         let old = names.iter().copied().filter(|name| last.is_none_or(|last| last != name));
         let newest = last
@@ -210,7 +216,7 @@ fn same_addresses(
         Trouble {
             kind: Kind::SameAddress,
             text: format!("{} are both at {}{newest}", listed.join(" and "), shown_name(addr)),
-            fix: last.and_then(|_| prune(subject, old)),
+            fix: last.and_then(|_| prune(subject, old.take(MAX_NAMES))),
         }
     };
     pairs.into_iter().map(trouble).collect()

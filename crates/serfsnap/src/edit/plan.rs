@@ -8,6 +8,7 @@ use crate::edit::original::{Needs, Original};
 use crate::failure::Failure;
 use crate::output::escape::{quoted, shown_path};
 use crate::output::time::now;
+use crate::read::limits::{ROW_BYTES, check_memory_for_nodes};
 use crate::read::subject::Subject;
 
 /// A file before and after an edit.
@@ -74,6 +75,11 @@ impl Plan {
             .edit(&original)
             .map_err(|why| Failure::told(format!("{}: {why}", shown_path(subject.path()))))?;
         take_last_line::<E>(&original, &mut edited);
+        if let Some(document) = &edited.document {
+            let nodes = document.state(true).len().max(original.document.state(true).len());
+            // Changes are listed for both settings of `rejoin_after_leave`.
+            check_memory_for_nodes(subject.path(), nodes, 2 * ROW_BYTES)?;
+        }
         let mut plan = Self { original, edited, new_bytes: 0, new_lines: 0 };
         if !allow_empty && edit.is_needed(&plan) && plan.empties() {
             let path = shown_path(subject.path());

@@ -21,6 +21,7 @@ use crate::fleet::nodes::{NodeInterner, Nodes};
 use crate::fleet::paths::Source;
 use crate::output::progress::Progress;
 use crate::read::input::Input;
+use crate::read::limits::{ROW_BYTES, bytes_to_limit, check_memory_for_nodes};
 use crate::read::reading::Reading;
 use crate::read::rules::{Reader, Rules};
 use crate::read::subject::Subject;
@@ -80,6 +81,10 @@ pub(crate) fn map_in_parallel<T: Sync, R: Send>(
     items: &[T],
     work: impl Fn(&T) -> R + Sync,
 ) -> Vec<R> {
+    // The allocator reserves much address space for each thread, and their checks of memory would overlap.
+    if bytes_to_limit().is_some() {
+        return items.iter().map(work).collect();
+    }
     let next = AtomicUsize::new(0);
     let worker = || {
         let mut done = Vec::new();
@@ -131,6 +136,7 @@ fn read_one(
     let before_leave = rejoining.as_ref().unwrap_or(state);
     let pool = Pool::of_path(&source.path)
         .or_else(|| Pool::of_addrs(before_leave.alive().map(|(_, addr)| addr.as_bytes())));
+    check_memory_for_nodes(source.path.as_os_str(), state.len(), ROW_BYTES)?;
     let (alive, failed) = gather(state);
     Ok(Some(Facts {
         image: Image::new(&head, &owner),

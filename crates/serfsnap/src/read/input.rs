@@ -12,7 +12,7 @@ use crate::failure::Failure;
 use crate::output::escape::shown_path;
 use crate::output::progress::Progress;
 use crate::read::file_type;
-use crate::read::limits::{Bounded, PIPED_SNAPSHOT};
+use crate::read::limits::{Bounded, MemoryWatch, PIPED_SNAPSHOT};
 use crate::read::rules::Reader;
 use crate::system::files;
 
@@ -42,6 +42,7 @@ pub(crate) struct Input {
     returned: usize,
     regular: bool,
     progress: Progress,
+    memory: MemoryWatch,
 }
 
 impl Input {
@@ -78,7 +79,15 @@ impl Input {
         let total = metadata.filter(|_| regular).map(|metadata| metadata.len());
         let progress = Progress::new(total);
         let (path, source) = (path.to_owned(), wrap(source));
-        let mut input = Self { path, source, head: Vec::new(), returned: 0, regular, progress };
+        let mut input = Self {
+            path,
+            source,
+            head: Vec::new(),
+            returned: 0,
+            regular,
+            progress,
+            memory: MemoryWatch::if_limited(),
+        };
         input.read_head()?;
         Ok(input)
     }
@@ -151,6 +160,7 @@ impl Read for Input {
         let read = if head.is_empty() { self.source.read(space)? } else { head.read(space)? };
         self.returned = (self.returned + read).min(self.head.len());
         self.progress.advance(read);
+        self.memory.advance(read)?;
         Ok(read)
     }
 }

@@ -2,10 +2,14 @@
 //!
 //! "Limits" in `docs/COMMAND_LINE.md` lists them together with those of agent-client and the reference agent.
 
+use std::ffi::OsStr;
 use std::fs;
 use std::io::{self, ErrorKind, Read};
 
 use memchr::{memchr_iter, memchr2_iter};
+
+use crate::failure::Failure;
+use crate::output::escape::shown_path;
 
 pub(crate) const MIB: usize = 1024 * 1024;
 
@@ -15,7 +19,7 @@ pub(crate) const LINE_BYTES: usize = MIB;
 pub(crate) const DOCUMENT_BYTES: usize = 32 * MIB;
 /// An event of `record`: some ten thousand members.
 pub(crate) const EVENT_BYTES: usize = 4 * MIB;
-/// A line that `record` skips. A longer one is unlikely to end.
+/// A line that `record` or `follow` skips. A longer one is unlikely to end.
 pub(crate) const SKIPPED_BYTES: usize = 512 * MIB;
 /// A text with names, addresses or member lists: several lines for each of a million nodes.
 pub(crate) const LIST: Limit =
@@ -31,6 +35,10 @@ pub(crate) const PIPED_SNAPSHOT: Limit = Limit {
 const UNCHECKED_BYTES: usize = 128 * 1024;
 /// The memory that may be needed between two checks: each replay maps some MiB at once.
 const SPARE_BYTES: usize = 16 * MIB;
+/// The memory for a changed node in a list that has just doubled.
+pub(crate) const CHANGE_BYTES: usize = 192;
+/// The memory for a node in a table, in JSON, or in the indexes of a fleet.
+pub(crate) const ROW_BYTES: usize = 512;
 
 /// The maximum size of an input.
 #[derive(Clone, Copy)]
@@ -47,21 +55,21 @@ pub(crate) struct Bounded<R> {
     bytes: usize,
     /// The numbers of LF and of CR, because either can end the lines.
     line_ends: [usize; 2],
-    /// The memory of the process at the first check.
-    first_resident_bytes: Option<usize>,
+    memory: MemoryWatch,
 }
 
 impl<R> Bounded<R> {
     pub(crate) const fn new(source: R, limit: Limit) -> Self {
-        Self { source, limit, bytes: 0, line_ends: [0; 2], first_resident_bytes: None }
+        Self { source, limit, bytes: 0, line_ends: [0; 2], memory: MemoryWatch::ALWAYS }
     }
 }
 
 impl<R: Read> Read for Bounded<R> {
     fn read(&mut self, space: &mut [u8]) -> io::Result<usize> {
+        let read = self.source.read(space)?;
+        self.memory.advance(read)?;
         let Limit { bytes, lines, advice } = self.limit;
         let exceeds = |limit| io::Error::other(format!("it has more than {limit}; {advice}"));
-        let read = self.source.read(space)?;
         self.bytes += read;
         if self.bytes > bytes {
             return Err(exceeds(format!("{} MiB", bytes / MIB)));
@@ -72,14 +80,45 @@ impl<R: Read> Read for Bounded<R> {
                 return Err(exceeds(format!("{lines} lines")));
             }
         }
-        if self.bytes % UNCHECKED_BYTES < read
-            && let Some(now) = resident_bytes()
-        {
-            // A table that doubles needs twice its size in addition.
-            let grown = now.saturating_sub(*self.first_resident_bytes.get_or_insert(now));
-            check_memory(grown.saturating_mul(2).saturating_add(SPARE_BYTES))?;
-        }
         Ok(read)
+    }
+}
+
+/// Fails before the results of reading use up the memory. It works only on Linux.
+pub(crate) struct MemoryWatch {
+    is_on: bool,
+    unchecked_bytes: usize,
+    /// The memory of the process when the watch began.
+    first_resident_bytes: Option<usize>,
+}
+
+impl MemoryWatch {
+    const ALWAYS: Self = Self { is_on: true, unchecked_bytes: 0, first_resident_bytes: None };
+
+    /// Watches only a process with a limit, so that others read at full speed.
+    pub(crate) fn if_limited() -> Self {
+        let first_resident_bytes = bytes_to_limit().and_then(|_| used_bytes("VmRSS:"));
+        Self { is_on: first_resident_bytes.is_some(), unchecked_bytes: 0, first_resident_bytes }
+    }
+
+    /// Counts bytes of input, and checks the memory if that is due.
+    pub(crate) fn advance(&mut self, bytes: usize) -> io::Result<()> {
+        self.unchecked_bytes += bytes;
+        if self.unchecked_bytes < UNCHECKED_BYTES { Ok(()) } else { self.check() }
+    }
+
+    pub(crate) fn check(&mut self) -> io::Result<()> {
+        self.unchecked_bytes = 0;
+        let Some(now) = self.is_on.then(|| used_bytes("VmRSS:")).flatten() else { return Ok(()) };
+        // A table that doubles needs twice its size in addition.
+        let grown = now.saturating_sub(*self.first_resident_bytes.get_or_insert(now));
+        let needed = grown.saturating_mul(2).saturating_add(SPARE_BYTES);
+        // Near the limit, a trial allocation would take the memory from other threads.
+        match bytes_to_limit() {
+            Some(free) if free < needed => Err(out_of_memory()),
+            Some(_) => Ok(()),
+            None => check_memory(needed),
+        }
     }
 }
 
@@ -90,6 +129,18 @@ pub(crate) fn check_memory(bytes: usize) -> io::Result<()> {
     }
     // The allocator may keep what is freed, and the engine maps the memory for nodes itself.
     memmap2::MmapMut::map_anon(bytes).map(drop).map_err(|_| out_of_memory())
+}
+
+/// Refuses a file if the limit of the process does not leave this much memory for each of these nodes.
+pub(crate) fn check_memory_for_nodes(
+    path: &OsStr,
+    nodes: usize,
+    bytes: usize,
+) -> Result<(), Failure> {
+    if bytes_to_limit().is_some_and(|free| free / bytes < nodes) {
+        return Err(Failure::told(format!("{}: {}", shown_path(path), out_of_memory())));
+    }
+    Ok(())
 }
 
 /// Fails if there is no memory to parse this text, whose commas and brackets may each begin a value.
@@ -112,10 +163,25 @@ pub(crate) fn out_of_memory() -> io::Error {
     io::Error::new(ErrorKind::OutOfMemory, "not enough memory; shorten the input, or free memory")
 }
 
-/// Returns the memory that the process uses, if the system reports it as Linux does.
-fn resident_bytes() -> Option<usize> {
+/// Returns the memory that `ulimit -v` and `ulimit -d` leave, if one of them is set.
+pub(crate) fn bytes_to_limit() -> Option<usize> {
+    #[cfg(target_os = "linux")]
+    let limits = {
+        use rustix::process::{Resource, getrlimit};
+        [Resource::As, Resource::Data].map(|resource| getrlimit(resource).current)
+    };
+    #[cfg(not(target_os = "linux"))]
+    let limits = [None::<u64>; 2];
+    let left = limits.into_iter().zip(["VmSize:", "VmData:"]).filter_map(|(limit, field)| {
+        Some(usize::try_from(limit?).ok()?.saturating_sub(used_bytes(field)?))
+    });
+    left.min()
+}
+
+/// Returns the memory of one kind that the process uses, if the system reports it as Linux does.
+fn used_bytes(field: &str) -> Option<usize> {
     let status = fs::read_to_string("/proc/self/status").ok()?;
-    let kib = status.split_once("VmRSS:")?.1.split_whitespace().next()?;
+    let kib = status.split_once(field)?.1.split_whitespace().next()?;
     kib.parse::<usize>().ok()?.checked_mul(1024)
 }
 

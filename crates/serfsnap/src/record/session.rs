@@ -13,7 +13,7 @@ use snapshot_io::{Health, Options, Recovery, Snapshotter};
 use crate::failure::{self, Failure, Outcome};
 use crate::output::escape::{count, names, shown, shown_path};
 use crate::output::stdio::complain;
-use crate::read::limits::EVENT_BYTES;
+use crate::read::limits::{EVENT_BYTES, MemoryWatch};
 use crate::read::text::members::{MemberList, MemberLists, Next};
 use crate::read::text::stdin::Stdin;
 use crate::read::text::stream::{Piece, Stream};
@@ -39,10 +39,13 @@ pub(crate) struct Session {
     /// The last message about a list; it is not repeated.
     complaint: String,
     acks: Option<Acks>,
+    memory: MemoryWatch,
 }
 
 impl Session {
     pub(crate) fn open(path: &Path, policy: Policy, assume_stopped: bool) -> Result<Self, Failure> {
+        // The nodes that are already in the file count, too.
+        let memory = MemoryWatch::if_limited();
         let log = open(path, &policy, assume_stopped)?;
         Ok(Self {
             path: path.to_owned(),
@@ -52,6 +55,7 @@ impl Session {
             bad: 0,
             complaint: String::new(),
             acks: None,
+            memory,
         })
     }
 
@@ -65,6 +69,7 @@ impl Session {
             match piece {
                 Piece::End => objects.end(|found| self.record_event(found)),
                 Piece::Line(line) => {
+                    self.memory.advance(line.len()).map_err(|error| self.stopped(&error))?;
                     // The line number is available only after the line is no longer borrowed, hence the copy.
                     let line = line.to_vec();
                     objects.line(lines.first_line(), &line, |found| self.record_event(found));
@@ -94,7 +99,10 @@ impl Session {
         let mut lists = MemberLists::new(stdin);
         while let Some(next) = lists.next().map_err(|error| unreadable(&error))? {
             match next {
-                Next::List(line, list) => self.record_list(&place(line), &list),
+                Next::List(line, list) => {
+                    self.check_memory()?;
+                    self.record_list(&place(line), &list);
+                }
                 Next::Bad(problem) => self.note(&place(problem.line), true, Err(problem.why)),
                 Next::Nothing => {}
             }
@@ -139,6 +147,11 @@ impl Session {
         failure::printed(acked, u8::from(self.bad > 0))
     }
 
+    fn stopped(&self, error: &io::Error) -> Failure {
+        let path = shown_path(self.path.as_os_str());
+        Failure::told(format!("{path}: closed, and the rest of the input is not recorded: {error}"))
+    }
+
     /// Reports an error. Messages about lists are reported only if they differ from the last one.
     fn note(&mut self, place: &str, repeats: bool, outcome: Result<(), String>) {
         let why = outcome.err().unwrap_or_default();
@@ -178,6 +191,10 @@ impl Recorder for Session {
 impl Log for Session {
     fn note(&mut self, place: &str, repeats: bool, outcome: Result<(), String>) {
         Self::note(self, place, repeats, outcome);
+    }
+
+    fn check_memory(&mut self) -> Result<(), Failure> {
+        self.memory.check().map_err(|error| self.stopped(&error))
     }
 
     fn begin_again(&mut self) -> Result<(), Failure> {

@@ -12,6 +12,7 @@ use crate::output::json;
 use crate::output::stdio::{Out, Tone};
 use crate::output::table::{Column, Table};
 use crate::read::input::Input;
+use crate::read::limits::{CHANGE_BYTES, ROW_BYTES, check_memory_for_nodes};
 use crate::read::reading::Reading;
 use crate::read::rules::Rules;
 use crate::state::difference::{ClockChange, Difference};
@@ -54,7 +55,9 @@ pub(crate) fn run(args: &Args) -> Outcome {
     }
     let read = |path| Reading::new(&mut Input::open(path, args.rules.reader)?, args.rules);
     let (a, b) = (read(&args.a)?.state, read(&args.b)?.state);
+    check_memory_for_nodes(&args.a, a.len() + b.len(), CHANGE_BYTES)?;
     let report = Report { args, difference: Difference::between(&a, &b) };
+    check_memory_for_nodes(&args.a, report.difference.nodes.len(), ROW_BYTES)?;
     let mut out = Out::new();
     let written = match args.format {
         Format::Table => report.print(&mut out),

@@ -18,6 +18,7 @@ use crate::failure::Outcome;
 use crate::output::cell::{cell, without_formula};
 use crate::output::json;
 use crate::read::input::Input;
+use crate::read::limits::{ROW_BYTES, check_memory_for_nodes};
 use crate::read::reading::Reading;
 use crate::read::rules::Rules;
 use crate::read::subject::Subject;
@@ -82,6 +83,9 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let mut input = Input::open(subject.path(), args.rules.reader)?;
     let reading = Reading::new(&mut input, args.rules)?;
     let outlook = Outlook::new(subject, &Shared::default(), args.rules, &reading);
+    if matches!(args.to, Form::RetryJoin) {
+        check_memory_for_nodes(subject.path(), reading.state.len(), ROW_BYTES)?;
+    }
     let dialling = Dialling::new(args.rules.reader, &outlook.owner, &outlook.pool);
     let state = &reading.state;
     destination.write(|mut out| match args.to {

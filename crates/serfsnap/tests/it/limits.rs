@@ -52,9 +52,35 @@ fn short_lists_that_need_much_memory_are_refused() {
 fn endless_events_and_snapshots_are_refused() {
     check(256, "true", "record file < /dev/zero", "line 1 has more than 512 MiB");
     check(256, "true", "record --members /dev/zero file", "line 1 has more than 512 MiB");
+    check(96, "true", "follow - < /dev/zero", "line 1 has more than 512 MiB");
     check(96, "true", "inspect /dev/zero", "more than 1024 MiB");
     check(96, "true", "import - < /dev/zero", "more than 1024 MiB");
     check(96, "seq -f 'alive: %0100.0f 10.0.0.1:1' inf", "inspect -", MEMORY);
+}
+
+#[test]
+fn more_nodes_than_fit_into_memory_are_refused() {
+    let nodes = "seq -f 'alive: %0400.0f 10.0.0.1:1'";
+    check(64, &format!("{nodes} inf"), "follow - > /dev/null", MEMORY);
+    for command in ["inspect file", "compact --yes file", "follow file", "record file"] {
+        check(64, &format!("{nodes} 150000 > file && true"), command, MEMORY);
+    }
+}
+
+#[test]
+fn results_that_do_not_fit_into_memory_are_refused() {
+    let large = "seq -f 'alive: n%.0f 10.0.0.2:1' 300000 > large && true";
+    check(112, large, "diff large file", MEMORY);
+    check(112, large, "fleet large", MEMORY);
+}
+
+#[test]
+fn record_closes_its_file_if_memory_is_short() {
+    let members = r#""members":[{"name":"%0400.0f","addr":"::1","port":1}]"#;
+    let events = format!(r#"seq -f '{{"event":"member-join",{members}}}' inf"#);
+    let is_whole =
+        format!("{} check --json file | grep -q 'verdict.:.clean'", program::command_line());
+    check(64, &events, &format!("record file; code=$?; {is_whole} || exit 1; exit $code"), MEMORY);
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! The file that is followed.
 
 use std::ffi::{OsStr, OsString};
+use std::fmt::Display;
 use std::fs::{self, File};
 use std::io;
 use std::path::Path;
@@ -8,6 +9,7 @@ use std::path::Path;
 use crate::failure::Failure;
 use crate::output::escape::shown_path;
 use crate::read::input::{Input, why_not_open};
+use crate::read::limits::MemoryWatch;
 use crate::read::rules::Reader;
 use crate::system::files::Identity;
 use crate::system::growing::Growing;
@@ -28,6 +30,7 @@ pub(crate) struct Source {
     changed: bool,
     /// Space for the last bytes and the new ones after them.
     buffer: Vec<u8>,
+    memory: MemoryWatch,
 }
 
 enum From {
@@ -67,8 +70,16 @@ impl Source {
         Ok(Self::new(path.to_owned(), from))
     }
 
-    const fn new(path: OsString, from: From) -> Self {
-        Self { path, from, position: 0, last: Vec::new(), changed: false, buffer: Vec::new() }
+    fn new(path: OsString, from: From) -> Self {
+        Self {
+            path,
+            from,
+            position: 0,
+            last: Vec::new(),
+            changed: false,
+            buffer: Vec::new(),
+            memory: MemoryWatch::if_limited(),
+        }
     }
 
     /// Compares the file at the path with the open one.
@@ -139,12 +150,16 @@ impl Source {
                 read => break read,
             }
         };
-        let read = read.map_err(|error| {
-            let (path, at) = (shown_path(&self.path), self.position);
-            Failure::told(format!("{path}: cannot be read at byte {at}: {error}"))
-        })?;
+        let read = read.map_err(|error| self.failure(&error))?;
+        self.memory.advance(read).map_err(|error| self.failure(&error))?;
         self.position += read as u64;
         Ok(read)
+    }
+
+    /// Describes an error with the file and the position.
+    pub(crate) fn failure(&self, why: &dyn Display) -> Failure {
+        let (path, at) = (shown_path(&self.path), self.position);
+        Failure::told(format!("{path}: cannot be read at byte {at}: {why}"))
     }
 
     /// Reads the last bytes again and the new ones after them, in one call. Returns nothing if the last bytes have

@@ -6,6 +6,7 @@ use snapshot_engine::State;
 use snapshot_format::{Decoder, Line, Lines, Trust, UnixMillis};
 
 use crate::failure::Failure;
+use crate::read::limits::{MIB, SKIPPED_BYTES};
 use crate::read::rules::Rules;
 use crate::state::tracker::{Step, Tracker};
 use crate::view::follow::source::Source;
@@ -67,6 +68,15 @@ impl Tail {
                 for line in block.lines {
                     track(tracker, &moved(&line, lines, bytes), trust, &mut each)?;
                 }
+            }
+            if !source.is_file()
+                && let Some(line) = self.decoder.torn()
+                && line.len > SKIPPED_BYTES as u64
+            {
+                let (number, mib) = (line.number + self.lines, SKIPPED_BYTES / MIB);
+                return Err(source.failure(&format_args!(
+                    "line {number} has more than {mib} MiB; check that this is a snapshot"
+                )));
             }
             // Reading more from a pipe could block.
             if !source.is_file() || wait.is_over() {
