@@ -161,7 +161,7 @@ pub(crate) fn host_and_port(addr: Addr<'_>) -> Option<(&str, u16)> {
 }
 
 /// Returns whether a host of digits and dots has more than four numbers, or one above 255. No host has such a name.
-fn is_mistyped_ip(addr: &[u8]) -> bool {
+pub(crate) fn is_mistyped_ip(addr: &[u8]) -> bool {
     let (mut dots, mut number, mut is_too_large) = (0_usize, 0_u32, false);
     for &byte in addr {
         match byte {

@@ -21,6 +21,7 @@ mod large_inputs;
 mod limits;
 mod lists;
 mod members;
+mod mistyped;
 mod overwriting;
 mod poisoned_clocks;
 mod probe;

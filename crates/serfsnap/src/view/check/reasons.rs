@@ -4,8 +4,9 @@ use snapshot_engine::Verdict;
 
 use crate::diagnosis::known::{Known, Overlap};
 use crate::diagnosis::outlook::{Outlook, repair_command};
+use crate::diagnosis::peers::is_mistyped_ip;
 use crate::diagnosis::trouble::{self, Trouble};
-use crate::output::escape::count;
+use crate::output::escape::{count, shown_name};
 use crate::read::reading::Reading;
 use crate::read::subject::Subject;
 use crate::view::check::args::Args;
@@ -24,6 +25,15 @@ pub(super) fn reasons(
     let mut reasons: Vec<_> = troubles.iter().chain(&replaced).map(Trouble::sentence).collect();
     reasons.extend(isolation(outlook, args.min_peers));
     reasons.extend(held.and_then(|held| held.reason(args.min_share)));
+    if outlook.peers.unreachable > 0
+        && let Some((name, addr)) =
+            reading.state.alive().find(|(_, addr)| is_mistyped_ip(addr.as_bytes()))
+    {
+        let (name, addr) = (shown_name(name.as_bytes()), shown_name(addr.as_bytes()));
+        reasons.push(format!(
+            "{name} has a mistyped IP address, {addr}; correct it with `serfsnap readdress`"
+        ));
+    }
     let report = &reading.report;
     if report.ends_in_zeros {
         let repair = repair_command(subject);
