@@ -185,7 +185,7 @@ fn the_progress_bar_is_only_for_terminals() {
     let bar = |line: &str| line.contains(" of ") && line.contains("MiB");
     let line = format!("{program} check {} > /dev/null", path.display());
     let mut script = test_support::command("script");
-    script.args(["-q", "-c", &line, "/dev/null"]).stdin(Stdio::null());
+    script.args(["-q", "-c", &line, "/dev/null"]).env("TERM", "xterm").stdin(Stdio::null());
     match script.output() {
         Err(error) => test_support::skip_missing(format!("no terminal without script(1): {error}")),
         Ok(output) => assert!(bar(&stdout(&output)), "{}", stdout(&output)),
