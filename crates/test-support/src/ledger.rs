@@ -115,11 +115,10 @@ impl Ledger {
         let at = wall.0.to_string();
         // The oldest nodes are dropped, each with its own line. Those of the file failed before all others, whatever
         // the wall clock showed.
-        let in_file = &self.folds[0].1.failed;
+        let is_new = |name| self.folds.iter().any(|(_, fold)| !fold.failed.contains_key(name));
         let others = model.failed.iter();
-        let mut failed: Vec<_> = others
-            .map(|(name, last)| (in_file.get(name) != Some(last), last.1, &name[..]))
-            .collect();
+        let mut failed: Vec<_> =
+            others.map(|(name, last)| (is_new(name), last.1, &name[..])).collect();
         failed.push((true, wall.0, name));
         failed.sort_unstable();
         failed.truncate(failed.len().saturating_sub(self.rules.max_failed));

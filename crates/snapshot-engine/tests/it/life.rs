@@ -233,3 +233,17 @@ fn no_sync_is_due_after_a_complete_rewrite() {
     }
     heal(&mut driver);
 }
+
+/// The wall clock repeats itself after the restart, so the second failure of n5 has the same line as the first.
+#[test]
+fn a_repeated_failure_is_not_as_old_as_that_of_the_file() {
+    let mut policy = Policy::default();
+    policy.max_failed = 1;
+    let mut driver = start(&policy, None);
+    let (joins, fails) = (|node| Op::Event(0, node, 0), |node| Op::Event(3, node, 0));
+    for op in [fails(5), Op::Advance(5000), Op::Kill, joins(5), fails(5), fails(0)] {
+        apply(&mut driver, &op);
+    }
+    assert_eq!(driver.engine.state().failed().next().unwrap().0.as_bytes(), b"n5");
+    heal(&mut driver);
+}
