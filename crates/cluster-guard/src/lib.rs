@@ -60,6 +60,8 @@
 //! - All servers of a cluster that are alive were members of the other cluster before, and moved with their disks.
 //! - A copy of a disk runs while its original is down, or knows none of the nodes that the original knows.
 //! - Serf itself dials the last address of a failed member, whoever has it now. The guard reports the new id.
+//! - A server that autopilot removed has become a cluster of its own, and is down. A guard that has not seen this split
+//!   joins its lone clients, which the server dials when it returns.
 //! - Gossip without a key is forged.
 //!
 //! # The file
