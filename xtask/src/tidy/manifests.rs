@@ -8,6 +8,7 @@ const IO: &str = "snapshot-io";
 const MODEL: &str = "snapshot-model";
 const AGENT_CLIENT: &str = "agent-client";
 const CLUSTER_GUARD: &str = "cluster-guard";
+const CLUSTER_RECOVERY: &str = "cluster-recovery";
 const TEST_SUPPORT: &str = "test-support";
 
 /// The crates of this project, each with those that it may depend on.
@@ -22,9 +23,10 @@ const LAYERS: &[(&str, &[&str])] = &[
     (TEST_SUPPORT, &[ENGINE, MODEL]),
     (AGENT_CLIENT, &[]),
     (CLUSTER_GUARD, &[FORMAT, ENGINE]),
-    ("serfsnap", &[FORMAT, ENGINE, IO, AGENT_CLIENT, CLUSTER_GUARD]),
+    (CLUSTER_RECOVERY, &[]),
+    ("serfsnap", &[FORMAT, ENGINE, IO, AGENT_CLIENT, CLUSTER_GUARD, CLUSTER_RECOVERY]),
     ("snapshot-agent", &[FORMAT, ENGINE, IO, CLUSTER_GUARD]),
-    ("serfsnap-fuzz", &[FORMAT, ENGINE, IO, MODEL]),
+    ("serfsnap-fuzz", &[FORMAT, ENGINE, IO, MODEL, CLUSTER_RECOVERY]),
     ("snapshot-interop", &[FORMAT, ENGINE, IO, MODEL]),
     ("snapshot-bench", &[FORMAT, ENGINE, IO]),
     ("xtask", &[FORMAT, ENGINE, IO, MODEL, "serfsnap-fuzz"]),

@@ -14,9 +14,10 @@ const CORE: [&str; 3] = [
 ];
 
 /// The roots of the public libraries.
-const PUBLIC_ROOTS: [&str; 5] = [
+const PUBLIC_ROOTS: [&str; 6] = [
     "crates/agent-client/src/lib.rs",
     "crates/cluster-guard/src/lib.rs",
+    "crates/cluster-recovery/src/lib.rs",
     "crates/snapshot-format/src/lib.rs",
     "crates/snapshot-engine/src/lib.rs",
     "crates/snapshot-io/src/lib.rs",

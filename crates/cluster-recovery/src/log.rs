@@ -1,0 +1,75 @@
+//! What a Raft directory says about its server, without any stored data.
+
+use serde::{Deserialize, Serialize};
+
+/// A summary of the log and the snapshots that a server would load.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Log {
+    /// The format of the log.
+    pub store: Store,
+    /// The newest term of which the server has heard. It does not show which log is newest.
+    pub current_term: u64,
+    /// The last entry, or the newest snapshot if no entry follows it.
+    pub last: Position,
+    /// The end of the newest snapshot. All entries up to it were committed.
+    pub snapshot: Option<Position>,
+    /// The first stored entry of each of the newest terms, oldest first.
+    pub terms: Vec<Position>,
+    /// The newest configurations, the one in force first.
+    pub configurations: Vec<Configuration>,
+    /// Checksums of ranges of entries, to compare with those of other servers.
+    pub blocks: Vec<Block>,
+}
+
+/// The format in which a server keeps its log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Store {
+    /// `raft/raft.db`.
+    Bolt,
+    /// `raft/wal`.
+    Wal,
+}
+
+/// The place of an entry in a log. Positions compare as in an election: by term, then by index.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Position {
+    /// The term of the leader that wrote the entry.
+    pub term: u64,
+    /// The number of the entry, from 1.
+    pub index: u64,
+}
+
+/// The servers of a cluster at some time.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Configuration {
+    /// The entry that has this configuration, or the end of the snapshot that has it.
+    pub at: Position,
+    /// The servers, sorted by id.
+    pub servers: Vec<Server>,
+}
+
+/// A server as Raft knows it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Server {
+    /// The node id.
+    pub id: String,
+    /// The host and the RPC port.
+    pub address: String,
+    /// Whether the server votes.
+    pub is_voter: bool,
+}
+
+/// A checksum of consecutive entries.
+///
+/// Raft guarantees that two logs with the same entry at `last` are equal up to it, so their sums must be equal, too.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Block {
+    /// The index of the first entry.
+    pub first: u64,
+    /// The last entry.
+    pub last: Position,
+    /// The checksum of the index, term, type and data of the entries.
+    pub sum: u32,
+}

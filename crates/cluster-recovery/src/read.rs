@@ -1,0 +1,1 @@
+//! Readers for the files in and beside a data directory.
