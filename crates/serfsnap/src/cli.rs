@@ -2,9 +2,11 @@
 
 pub(crate) mod completions;
 pub(crate) mod man;
+mod spelling;
 
 use clap::builder::styling::AnsiColor;
 use clap::builder::{ArgPredicate, Styles, UnknownArgumentValueParser};
+use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgGroup, CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::edit::{compact, prune, readdress, repair, revive, set_clock};
@@ -88,8 +90,12 @@ impl Cli {
     /// Parses the arguments of this process.
     pub(crate) fn read() -> Result<Self, clap::Error> {
         let mut command = Self::described();
-        let arguments = crate::system::arguments::all(&command);
-        let matches = command.try_get_matches_from_mut(arguments)?;
+        let arguments = spelling::corrected(crate::system::arguments::all(&command), &command);
+        let matches = command.try_get_matches_from_mut(&arguments).map_err(|error| {
+            let first = arguments.get(1).filter(|_| error.kind() == ErrorKind::InvalidSubcommand);
+            let first = first.filter(|first| command.find_subcommand(first).is_none());
+            first.and_then(|first| spelling::missing_command(first, &mut command)).unwrap_or(error)
+        })?;
         Self::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
     }
 }

@@ -29,6 +29,7 @@ mod prom;
 mod reading;
 mod record;
 mod rpc;
+mod spellings;
 mod suggestions;
 mod terminal;
 mod writing;

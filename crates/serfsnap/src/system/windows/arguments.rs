@@ -53,7 +53,9 @@ fn expand(arguments: impl Iterator<Item = OsString>, command_line: &Command) -> 
 
 /// Returns whether the argument is this option, and its value is the next argument.
 fn takes_next(option: &Arg, argument: &str) -> bool {
-    let is_named = match argument.strip_prefix("--") {
+    // A long option may have one dash, as with Consul and Nomad.
+    let long = argument.strip_prefix("--").or(argument.get(1..).filter(|name| name.len() > 1));
+    let is_named = match long {
         Some(long) => option.get_long_and_visible_aliases().is_some_and(|all| all.contains(&long)),
         None => option.get_short().is_some_and(|short| argument[1..].chars().eq([short])),
     };
@@ -98,6 +100,7 @@ mod tests {
         check(&["serfsnap", "check", "DIR\\[?].snap"], &all[..3]);
         for literal in [
             &["serfsnap", "prune", "--name", "DIR\\*.snap", "DIR\\c.txt"][..],
+            &["serfsnap", "prune", "-name", "DIR\\*.snap", "DIR\\c.txt"],
             &["serfsnap", "prune", "--name=DIR\\*.snap", "DIR\\c.txt"],
             &["serfsnap", "check", "DIR\\none*"],
             &["serfsnap", "check", "DIR\\c.txt"],
