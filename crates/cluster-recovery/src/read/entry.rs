@@ -1,0 +1,116 @@
+//! Decodes the entries of a Raft log, and the configurations in them.
+
+use serde::Deserialize;
+
+use crate::{Position, Server};
+
+/// The depth of MessagePack that a configuration may have, which bounds the stack. It needs three levels.
+const MAX_DEPTH: usize = 8;
+
+/// An entry of the log.
+pub(super) struct Entry<'a> {
+    pub(super) at: Position,
+    pub(super) kind: u64,
+    pub(super) data: &'a [u8],
+}
+
+impl<'a> Entry<'a> {
+    /// Decodes an entry of `raft.db`.
+    ///
+    /// rmp-serde would check the data for UTF-8, because the agents store it as a string.
+    pub(super) fn from_msgpack(mut bytes: &'a [u8]) -> Option<Self> {
+        let fields = bytes.split_off_first()?.checked_sub(0x80).filter(|&count| count < 16)?;
+        let (mut index, mut term, mut kind, mut data) = (None, None, None, None);
+        for _ in 0..fields {
+            match (scalar(&mut bytes)?, scalar(&mut bytes)?) {
+                (Scalar::Bytes(b"Index"), Scalar::Number(value)) => index = Some(value),
+                (Scalar::Bytes(b"Term"), Scalar::Number(value)) => term = Some(value),
+                (Scalar::Bytes(b"Type"), Scalar::Number(value)) => kind = Some(value),
+                (Scalar::Bytes(b"Data"), Scalar::Bytes(value)) => data = Some(value),
+                _ => {}
+            }
+        }
+        Some(Self { at: Position { term: term?, index: index? }, kind: kind?, data: data? })
+    }
+
+    /// Decodes an entry of a write-ahead log.
+    pub(super) fn from_varints(mut bytes: &'a [u8]) -> Option<Self> {
+        let mut next = || varint(&mut bytes);
+        let (index, term, kind, len) = (next()?, next()?, next()?, next()?);
+        Some(Self { at: Position { term, index }, kind, data: take(&mut bytes, len)? })
+    }
+}
+
+/// A configuration as an entry or the metadata of a snapshot stores it.
+#[derive(Default, Deserialize)]
+pub(super) struct Servers {
+    #[serde(rename = "Servers")]
+    servers: Option<Vec<StoredServer>>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct StoredServer {
+    #[serde(rename = "ID")]
+    id: String,
+    address: String,
+    suffrage: u8,
+}
+
+impl Servers {
+    pub(super) fn from_msgpack(bytes: &[u8]) -> Option<Self> {
+        let mut decoder = rmp_serde::Deserializer::from_read_ref(bytes);
+        decoder.set_max_depth(MAX_DEPTH);
+        Self::deserialize(&mut decoder).ok().filter(|decoded| decoded.servers.is_some())
+    }
+
+    pub(super) fn sorted(self) -> Vec<Server> {
+        let convert =
+            |s: StoredServer| Server { id: s.id, address: s.address, is_voter: s.suffrage == 0 };
+        let mut servers: Vec<_> = self.servers.into_iter().flatten().map(convert).collect();
+        servers.sort();
+        servers
+    }
+}
+
+enum Scalar<'a> {
+    Number(u64),
+    Bytes(&'a [u8]),
+}
+
+/// Reads a MessagePack value of one of the types that the fields of an entry have.
+fn scalar<'a>(bytes: &mut &'a [u8]) -> Option<Scalar<'a>> {
+    let marker = *bytes.split_off_first()?;
+    let mut number = |len: u64| {
+        Some(take(bytes, len)?.iter().fold(0, |number, &byte| number << 8 | u64::from(byte)))
+    };
+    let len = match marker {
+        0x00..=0x7F => return Some(Scalar::Number(marker.into())),
+        0xCC..=0xD3 => return number(1 << (marker & 3)).map(Scalar::Number),
+        0xA0..=0xBF => u64::from(marker & 31),
+        0xC0 | 0xC2 | 0xC3 => 0,
+        0xC4..=0xC6 => number(1 << (marker - 0xC4))?,
+        0xD9..=0xDB => number(1 << (marker - 0xD9))?,
+        // Extensions, such as a time, begin with their type.
+        0xC7..=0xC9 => 1 + number(1 << (marker - 0xC7))?,
+        0xD4..=0xD8 => 1 + (1 << (marker - 0xD4)),
+        _ => return None,
+    };
+    take(bytes, len).map(Scalar::Bytes)
+}
+
+fn varint(bytes: &mut &[u8]) -> Option<u64> {
+    let mut number = 0;
+    for shift in (0..64).step_by(7) {
+        let byte = *bytes.split_off_first()?;
+        number |= u64::from(byte & 0x7F) << shift;
+        if byte < 0x80 {
+            return Some(number);
+        }
+    }
+    None
+}
+
+fn take<'a>(bytes: &mut &'a [u8], len: u64) -> Option<&'a [u8]> {
+    bytes.split_off(..usize::try_from(len).ok()?)
+}

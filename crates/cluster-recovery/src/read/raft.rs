@@ -1,0 +1,297 @@
+//! Reads a Raft directory as hashicorp/raft does when a server starts.
+
+use std::fs::{self, File};
+use std::io::{self, Read, Seek};
+use std::path::{Path, PathBuf};
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use crc::{CRC_64_XZ, Crc, Table};
+use serde::Deserialize;
+
+use super::bolt::Bolt;
+use super::entry::{Entry, Servers};
+use super::summary::Summary;
+use super::wal::Wal;
+use super::window::{Fault, Window, damaged, unknown};
+use crate::{Configuration, Log, Position, Store};
+
+/// The number of snapshots that Consul and Nomad keep, and try to load.
+const RETAINED_SNAPSHOTS: usize = 2;
+/// The size of the largest `meta.json` that is read. A server needs about 150 bytes in it.
+const MAX_META_BYTES: u64 = 128 << 10;
+/// The number of files in a folder that are looked at. A server has a few; the limit bounds the memory.
+const MAX_FILES: usize = 1 << 16;
+/// The number of bytes of `state.bin` that are read at once.
+const CHUNK_BYTES: u64 = 128 << 10;
+
+static CRC_64: Crc<u64, Table<16>> = Crc::<u64, Table<16>>::new(&CRC_64_XZ);
+
+/// The reason why a Raft directory gives no [`Log`]. No file was changed.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum RaftError {
+    /// The server would not start, or has lost entries.
+    #[error("{} is damaged: {cause}", path.display())]
+    Damaged {
+        /// The damaged file.
+        path: PathBuf,
+        /// What is wrong with it.
+        cause: String,
+    },
+    /// The files may be intact, but this crate does not know how the server reads them.
+    #[error("{} has an unknown layout: {cause}", path.display())]
+    UnknownLayout {
+        /// The file or folder.
+        path: PathBuf,
+        /// What is unknown about it.
+        cause: String,
+    },
+    /// The system refused to read a file, so nothing is known about its content.
+    #[error("cannot read {}: {error}", path.display())]
+    Io {
+        /// The file or folder.
+        path: PathBuf,
+        /// The error of the system.
+        error: io::Error,
+    },
+}
+
+/// Returns a summary of the log and the snapshots in `raft_dir`, or `None` if it has neither.
+///
+/// It takes no lock, and keeps one entry in memory at a time.
+///
+/// # Errors
+///
+/// Fails if a file is damaged, has an unknown layout, or cannot be read.
+pub fn raft(raft_dir: &Path) -> Result<Option<Log>, RaftError> {
+    let (bolt_path, wal_dir) = (raft_dir.join("raft.db"), raft_dir.join("wal"));
+    let Snapshots { usable, skipped } = Snapshots::read(&raft_dir.join("snapshots"))?;
+    let has_snapshot = !usable.is_empty();
+    let mut summary = Summary::new(usable);
+    let bolt = open(&bolt_path)?;
+    // Consul ignores `wal` if `raft.db` exists, but the newer entries may be in either.
+    if bolt.is_some() && list(&wal_dir)?.iter().any(|path| has_extension(path, &["wal"])) {
+        let mut other = Summary::new(Vec::new());
+        match wal(&wal_dir, &mut other) {
+            Ok(_) if !other.has_entries() => {}
+            Err(error @ RaftError::Io { .. }) => return Err(error),
+            _ => return Err(at(raft_dir)(unknown("it has both raft.db and a log in wal"))),
+        }
+    }
+    let log = if let Some(file) = bolt {
+        bolt_log(file, summary).map_err(at(&bolt_path))?
+    } else if let Some(term) = wal(&wal_dir, &mut summary)? {
+        summary.finish(Store::Wal, term).map_err(at(&wal_dir))?
+    } else if let Some(path) = list(raft_dir)?.iter().find(|path| may_be_store(path)) {
+        return Err(at(path)(unknown("it may be a log, and there is neither raft.db nor wal")));
+    } else if has_snapshot {
+        return Err(at(&bolt_path)(damaged("it is missing, but there are snapshots")));
+    } else {
+        None
+    };
+    match skipped {
+        Some((index, error)) if log.as_ref().is_none_or(|log| log.last.index < index) => Err(error),
+        _ => Ok(log),
+    }
+}
+
+/// Reads `raft.db`.
+fn bolt_log(mut file: impl Read + Seek, mut summary: Summary) -> Result<Option<Log>, Fault> {
+    // BoltDB treats an empty file as a new one.
+    if file.seek(io::SeekFrom::End(0))? == 0 {
+        return match summary.finish(Store::Bolt, 0)? {
+            Some(_) => Err(damaged("it is empty, but there are snapshots")),
+            None => Ok(None),
+        };
+    }
+    let mut bolt = Bolt::open(file)?;
+    let term = bolt.value(b"conf", b"CurrentTerm")?.map_or(Ok([0; 8]), TryInto::try_into);
+    let term = u64::from_be_bytes(term.map_err(|_| damaged("the term is invalid"))?);
+    bolt.pairs(b"logs", |key, value| {
+        let index = u64::from_be_bytes(key.try_into().map_err(|_| damaged("a key is invalid"))?);
+        let entry = Entry::from_msgpack(value).filter(|entry| entry.at.index == index);
+        summary.add(&entry.ok_or_else(|| damaged(format!("entry {index} is invalid")))?)
+    })?;
+    summary.finish(Store::Bolt, term)
+}
+
+/// Adds the entries of a write-ahead log, and returns the current term, or `None` if there is no such log.
+fn wal(wal_dir: &Path, summary: &mut Summary) -> Result<Option<u64>, RaftError> {
+    let meta_path = wal_dir.join("wal-meta.db");
+    let Some(meta) = open(&meta_path)? else {
+        let files = list(wal_dir)?;
+        // The server would delete the segments.
+        if files.iter().any(|path| has_extension(path, &["wal"])) {
+            return Err(at(&meta_path)(damaged("it is missing, but there are segments")));
+        }
+        return match files.iter().find(|path| !has_extension(path, &["tmp"])) {
+            Some(path) => Err(at(path)(unknown("it may be a log, and there is no wal-meta.db"))),
+            None => Ok(None),
+        };
+    };
+    let wal = Wal::open(meta).map_err(at(&meta_path))?;
+    for segment in &wal.segments {
+        let path = wal_dir.join(segment.file_name());
+        match open(&path)? {
+            Some(file) => segment.read(file, summary).map_err(at(&path))?,
+            None if segment.is_sealed() => return Err(at(&path)(damaged("it is missing"))),
+            None => {}
+        }
+    }
+    Ok(Some(wal.current_term))
+}
+
+/// The snapshots of a server. It skips a damaged one, which does no harm if the log has its entries.
+struct Snapshots {
+    /// The snapshot that the server loads, and then the older one.
+    usable: Vec<Configuration>,
+    /// The last index of the newest damaged snapshot, and its damage.
+    skipped: Option<(u64, RaftError)>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Meta {
+    #[serde(default)]
+    version: u64,
+    term: u64,
+    index: u64,
+    #[serde(default)]
+    configuration: Servers,
+    #[serde(rename = "CRC")]
+    crc: Option<String>,
+}
+
+impl Snapshots {
+    fn read(folder: &Path) -> Result<Self, RaftError> {
+        let mut snapshots = Self { usable: Vec::new(), skipped: None };
+        let mut newest = Vec::new();
+        for dir in list(folder)? {
+            if has_extension(&dir, &["tmp"]) || dir.is_file() {
+                continue;
+            }
+            match Meta::read(&dir.join("meta.json")) {
+                Ok(meta) => newest.push((meta, dir)),
+                Err(error) => {
+                    // The name is `TERM-INDEX-TIME`.
+                    let name = dir.file_name().unwrap_or_default().to_string_lossy();
+                    let index = name.split('-').nth(1).and_then(|index| index.parse().ok());
+                    snapshots.skip(index.unwrap_or(0), error)?;
+                }
+            }
+            newest.sort_by(|(a, x), (b, y)| (b.term, b.index, y).cmp(&(a.term, a.index, x)));
+            newest.truncate(RETAINED_SNAPSHOTS);
+        }
+        let mut refused = None;
+        for (meta, dir) in newest {
+            if snapshots.usable.is_empty() {
+                match meta.check_state(&dir.join("state.bin")) {
+                    Ok(()) => {}
+                    Err(error @ RaftError::Damaged { .. }) => {
+                        refused.get_or_insert((meta.index, error));
+                        continue;
+                    }
+                    Err(error) => return Err(error),
+                }
+            }
+            let at = Position { term: meta.term, index: meta.index };
+            snapshots.usable.push(Configuration { at, servers: meta.configuration.sorted() });
+        }
+        match refused {
+            // A server that can load none of the listed snapshots does not start.
+            Some((_, error)) if snapshots.usable.is_empty() => return Err(error),
+            Some((index, error)) => snapshots.skip(index, error)?,
+            None => {}
+        }
+        Ok(snapshots)
+    }
+
+    fn skip(&mut self, index: u64, error: RaftError) -> Result<(), RaftError> {
+        if !matches!(error, RaftError::Damaged { .. }) {
+            return Err(error);
+        }
+        if index > self.skipped.as_ref().map_or(0, |(newest, _)| *newest) {
+            self.skipped = Some((index, error));
+        }
+        Ok(())
+    }
+}
+
+impl Meta {
+    fn read(path: &Path) -> Result<Self, RaftError> {
+        let file = open(path)?.ok_or_else(|| at(path)(damaged("it is missing")))?;
+        let fault =
+            match serde_json::from_reader::<_, Self>(io::BufReader::new(file.take(MAX_META_BYTES)))
+            {
+                Ok(meta) if meta.version == 1 => return Ok(meta),
+                Ok(meta) => unknown(format!("the snapshot has version {}", meta.version)),
+                Err(error) if error.is_io() => Fault::Io(error.into()),
+                Err(_) => damaged("it is not the metadata of a snapshot"),
+            };
+        Err(at(path)(fault))
+    }
+
+    fn check_state(&self, path: &Path) -> Result<(), RaftError> {
+        let check = |file: Option<File>| {
+            let mut file = Window::new(file.ok_or_else(|| damaged("it is missing"))?)?;
+            let (mut sum, mut from) = (CRC_64.digest(), 0);
+            while from < file.file_bytes() {
+                sum.update(file.bytes(from, CHUNK_BYTES.min(file.file_bytes() - from))?);
+                from += CHUNK_BYTES;
+            }
+            if self.crc != Some(BASE64_STANDARD.encode(sum.finalize().to_be_bytes())) {
+                return Err(damaged("it is cut or changed: its checksum is not that in meta.json"));
+            }
+            Ok(())
+        };
+        check(open(path)?).map_err(at(path))
+    }
+}
+
+/// Returns whether a file or folder could be a log in a format that this crate does not know.
+fn may_be_store(path: &Path) -> bool {
+    let is_known =
+        path.ends_with("snapshots") || path.ends_with("wal") || path.ends_with("lost+found");
+    !is_known && (path.is_dir() || has_extension(path, &["db", "mdb", "wal", "log", "sst"]))
+}
+
+fn has_extension(path: &Path, extensions: &[&str]) -> bool {
+    path.extension().is_some_and(|own| extensions.iter().any(|extension| own == *extension))
+}
+
+/// Opens a regular file, if it exists. Opening a named pipe would block.
+fn open(path: &Path) -> Result<Option<File>, RaftError> {
+    match fs::metadata(path) {
+        Ok(metadata) if metadata.is_file() => File::open(path).map(Some).map_err(Fault::Io),
+        Ok(_) => Err(unknown("it is not a regular file")),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(error.into()),
+    }
+    .map_err(at(path))
+}
+
+/// Returns the sorted content of a folder, which is empty if it does not exist.
+fn list(folder: &Path) -> Result<Vec<PathBuf>, RaftError> {
+    let paths = || {
+        let files = match fs::read_dir(folder) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+            files => files?.take(MAX_FILES + 1),
+        };
+        let mut paths = files.map(|file| Ok(file?.path())).collect::<io::Result<Vec<_>>>()?;
+        if paths.len() > MAX_FILES {
+            return Err(unknown(format!("it has more than {MAX_FILES} files")));
+        }
+        paths.sort();
+        Ok(paths)
+    };
+    paths().map_err(at(folder))
+}
+
+/// Returns a function that adds the path to a fault.
+fn at(path: &Path) -> impl Fn(Fault) -> RaftError {
+    move |fault| match (path.to_owned(), fault) {
+        (path, Fault::Damaged(cause)) => RaftError::Damaged { path, cause },
+        (path, Fault::Unknown(cause)) => RaftError::UnknownLayout { path, cause },
+        (path, Fault::Io(error)) => RaftError::Io { path, error },
+    }
+}

@@ -1,0 +1,130 @@
+//! Collects the configuration of an agent from its files.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
+use super::hcl;
+
+/// The size of the largest file that is read. Configurations have a few KiB.
+const MAX_FILE_BYTES: usize = 1 << 20;
+/// The memory for the keys and values of all files. Long keys can need much more than their file.
+const MAX_STORED_BYTES: usize = 16 << 20;
+/// The memory that a value needs beside its text and its key, at most.
+const OVERHEAD_BYTES: usize = 192;
+
+/// The configuration of a Consul or Nomad agent, with flat keys such as `server.retry_join`.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct Settings {
+    values: BTreeMap<String, Vec<String>>,
+    stored_bytes: usize,
+}
+
+/// The reason why a configuration cannot be read. It never has a value, which may be a secret.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum SettingsError {
+    /// A file is neither HCL nor JSON, or exceeds a limit.
+    #[error("{}, line {line}: {cause}", path.display())]
+    Invalid {
+        /// The file.
+        path: PathBuf,
+        /// The line, from 1.
+        line: usize,
+        /// What is wrong there.
+        cause: &'static str,
+    },
+    /// The system refused to read a file or folder.
+    #[error("cannot read {}: {error}", path.display())]
+    Io {
+        /// The file or folder.
+        path: PathBuf,
+        /// The error of the system.
+        error: io::Error,
+    },
+}
+
+impl Settings {
+    /// Reads files in HCL 1 or JSON, and the `*.hcl` and `*.json` files of folders in lexical order.
+    ///
+    /// # Errors
+    ///
+    /// Fails at the first file that is invalid or cannot be read.
+    pub fn read(paths: &[PathBuf]) -> Result<Self, SettingsError> {
+        let mut settings = Self::default();
+        for path in paths {
+            for path in
+                files(path).map_err(|error| SettingsError::Io { path: path.clone(), error })?
+            {
+                let mut bytes = Vec::new();
+                File::open(&path)
+                    .and_then(|file| file.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut bytes))
+                    .map_err(|error| SettingsError::Io { path: path.clone(), error })?;
+                settings.add(&path, &bytes)?;
+            }
+        }
+        Ok(settings)
+    }
+
+    /// Adds the content of one more file. Errors name it as `path`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the content is invalid. The values before the invalid line have been added.
+    pub fn add(&mut self, path: &Path, bytes: &[u8]) -> Result<(), SettingsError> {
+        let invalid = |(line, cause)| SettingsError::Invalid { path: path.to_owned(), line, cause };
+        if bytes.len() > MAX_FILE_BYTES {
+            return Err(invalid((1, "the file is larger than 1 MiB")));
+        }
+        let mut store = |key: &str, value: String| {
+            self.stored_bytes += key.len() + value.len() + OVERHEAD_BYTES;
+            if self.stored_bytes > MAX_STORED_BYTES {
+                return Err("the configuration has too many values");
+            }
+            self.values.entry(key.to_ascii_lowercase()).or_default().push(value);
+            Ok(())
+        };
+        hcl::parse(&String::from_utf8_lossy(bytes), &mut store).map_err(invalid)
+    }
+
+    /// Returns the last value of a key, in any case. Numbers and booleans are returned as written.
+    #[must_use]
+    pub fn text(&self, key: &str) -> Option<&str> {
+        self.list(key).last().map(String::as_str)
+    }
+
+    /// Returns the values of a key, in any case, from all files. A single value counts as a list of one.
+    #[must_use]
+    pub fn list(&self, key: &str) -> &[String] {
+        self.values.get(&key.to_ascii_lowercase()).map_or(&[], Vec::as_slice)
+    }
+}
+
+impl fmt::Debug for Settings {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Settings").field("keys", &self.values.len()).finish_non_exhaustive()
+    }
+}
+
+/// Returns the file itself, or the configuration files of a folder.
+fn files(path: &Path) -> io::Result<Vec<PathBuf>> {
+    if !path.is_dir() {
+        return Ok(vec![path.to_owned()]);
+    }
+    let mut files = Vec::new();
+    for file in fs::read_dir(path)? {
+        let file = file?;
+        let (name, path) = (file.file_name(), file.path());
+        // Emacs marks a file that it edits with a link whose name begins with `.#`.
+        if path.extension().is_some_and(|extension| extension == "hcl" || extension == "json")
+            && !name.as_encoded_bytes().starts_with(b".#")
+            && fs::metadata(&path).map_or(true, |metadata| metadata.is_file())
+        {
+            files.push(path);
+        }
+    }
+    files.sort();
+    Ok(files)
+}

@@ -1,0 +1,160 @@
+//! Checks the entries of a log one by one, and keeps what a [`Log`] needs of them.
+
+use std::collections::VecDeque;
+
+use super::entry::{Entry, Servers};
+use super::window::{Fault, damaged, unknown};
+use crate::{Block, Configuration, Log, Position, Store};
+
+/// The number of configurations that are kept. It covers the replacement of five servers, and keeps facts small.
+const MAX_CONFIGURATIONS: usize = 16;
+/// The number of terms that are kept. Only an election that a server wins adds one.
+const MAX_TERMS: usize = 64;
+/// The size of the largest configuration that is decoded. A server needs about 100 bytes.
+const MAX_CONFIGURATION_BYTES: usize = 64 << 10;
+/// The types of the entries with which Raft protocol 2 and older add and remove a server.
+const OLD_CONFIGURATIONS: [u64; 2] = [2, 3];
+/// The type of an entry with a configuration, which is the highest known type.
+const CONFIGURATION: u64 = 5;
+
+/// The state of a pass over a log, oldest entry first.
+pub(super) struct Summary {
+    /// The usable snapshots, the one that the server loads first.
+    snapshots: Vec<Configuration>,
+    snapshot: Position,
+    last: Position,
+    configurations: VecDeque<Configuration>,
+    run: Run,
+}
+
+/// The newest consecutive entries.
+///
+/// A follower that is sent a snapshot keeps its old entries, which need not be those of the leader.
+/// So only the entries after the last gap can be compared with other logs.
+#[derive(Default)]
+struct Run {
+    terms: VecDeque<Position>,
+    /// The sum of the checksums of all entries so far.
+    total: u32,
+    /// For each `k`, the last three positions whose index is a multiple of `2^k`, each with the total at it.
+    marks: Vec<[Option<(Position, u32)>; 3]>,
+}
+
+impl Summary {
+    pub(super) fn new(snapshots: Vec<Configuration>) -> Self {
+        Self {
+            snapshot: snapshots.first().map(|snapshot| snapshot.at).unwrap_or_default(),
+            snapshots,
+            last: Position::default(),
+            configurations: VecDeque::new(),
+            run: Run::default(),
+        }
+    }
+
+    pub(super) fn has_entries(&self) -> bool {
+        self.last.index > 0
+    }
+
+    pub(super) fn add(&mut self, entry: &Entry<'_>) -> Result<(), Fault> {
+        let Position { term, index } = entry.at;
+        if index <= self.last.index {
+            return Err(damaged(format!("entry {index} is out of order")));
+        }
+        let known = self.last.index.max(self.snapshot.index);
+        if index - 1 > known {
+            return Err(damaged(format!("entries {} to {} are missing", known + 1, index - 1)));
+        }
+        let is_replaced = self.last.index == self.snapshot.index && self.last != self.snapshot;
+        if !self.has_entries() || index - 1 != self.last.index || is_replaced {
+            self.run = Run { marks: vec![[None; 3]; 64], ..Run::default() };
+            self.run.mark(Position { term, index: index - 1 });
+        } else if term < self.last.term {
+            return Err(damaged(format!("entry {index} has a lower term than the one before it")));
+        }
+        self.last = entry.at;
+        self.run.add(entry);
+        if entry.kind == CONFIGURATION {
+            let servers = Some(entry.data)
+                .filter(|data| data.len() <= MAX_CONFIGURATION_BYTES)
+                .and_then(Servers::from_msgpack)
+                .ok_or_else(|| damaged(format!("entry {index} has an invalid configuration")))?;
+            self.add_configuration(Configuration { at: entry.at, servers: servers.sorted() });
+        } else if OLD_CONFIGURATIONS.contains(&entry.kind) {
+            self.add_configuration(Configuration { at: entry.at, servers: Vec::new() });
+        } else if entry.kind > CONFIGURATION {
+            return Err(unknown(format!("entry {index} has the unknown type {}", entry.kind)));
+        }
+        Ok(())
+    }
+
+    fn add_configuration(&mut self, configuration: Configuration) {
+        self.configurations.push_front(configuration);
+        self.configurations.truncate(MAX_CONFIGURATIONS);
+    }
+
+    /// Returns the log, or `None` if there is neither an entry nor a snapshot.
+    pub(super) fn finish(self, store: Store, current_term: u64) -> Result<Option<Log>, Fault> {
+        let snapshot = self.snapshots.first().map(|snapshot| snapshot.at);
+        if !self.has_entries() && snapshot.is_none() {
+            return Ok(None);
+        }
+        // A server stores a term before any entry of that term.
+        if self.last.term > current_term {
+            return Err(damaged("the last entry has a higher term than the server"));
+        }
+        let last = if self.last.index > self.snapshot.index { self.last } else { self.snapshot };
+        let run = if last == self.last { self.run } else { Run::default() };
+
+        // The sort is stable, so a snapshot comes before an entry with its index.
+        let mut configurations = self.snapshots;
+        configurations.retain(|older| older.at.index <= self.snapshot.index);
+        configurations.extend(self.configurations);
+        configurations.sort_by_key(|configuration| std::cmp::Reverse(configuration.at.index));
+        configurations.dedup_by_key(|configuration| configuration.at.index);
+        let has_ids = |c: &Configuration| {
+            !c.servers.is_empty() && c.servers.iter().all(|server| server.id != server.address)
+        };
+        if !configurations.first().is_some_and(has_ids) {
+            return Err(unknown("it has no list of server ids, as with Raft protocol 2 or older"));
+        }
+        configurations.retain(|configuration| !configuration.servers.is_empty());
+        configurations.truncate(MAX_CONFIGURATIONS);
+        let (blocks, terms) = (run.blocks(), run.terms.into());
+        Ok(Some(Log { store, current_term, last, snapshot, terms, configurations, blocks }))
+    }
+}
+
+impl Run {
+    fn add(&mut self, entry: &Entry<'_>) {
+        if self.terms.back().is_none_or(|first| first.term != entry.at.term) {
+            if self.terms.len() == MAX_TERMS {
+                self.terms.pop_front();
+            }
+            self.terms.push_back(entry.at);
+        }
+        let head = [entry.at.index, entry.at.term, entry.kind].map(u64::to_le_bytes);
+        // Each server writes the first entry itself when it bootstraps, with the servers in its own order.
+        let data = if entry.at.index == 1 { &[] } else { entry.data };
+        let sum = crc32c::crc32c_append(crc32c::crc32c(head.as_flattened()), data);
+        self.total = self.total.wrapping_add(sum);
+        self.mark(entry.at);
+    }
+
+    fn mark(&mut self, at: Position) {
+        for marks in self.marks.iter_mut().take(at.index.trailing_zeros() as usize + 1) {
+            *marks = [marks[1], marks[2], Some((at, self.total))];
+        }
+    }
+
+    fn blocks(&self) -> Vec<Block> {
+        let pairs = self.marks.iter().flat_map(|marks| marks.windows(2));
+        pairs
+            .filter_map(|pair| pair[0].zip(pair[1]))
+            .map(|((before, start), (last, end))| Block {
+                first: before.index + 1,
+                last,
+                sum: end.wrapping_sub(start),
+            })
+            .collect()
+    }
+}

@@ -1,0 +1,87 @@
+//! Reads ranges of a file through one buffer, and says why a store cannot be read.
+
+use std::io::{self, Read, Seek, SeekFrom};
+
+/// The size of the largest value that is read. It is the limit of raft-wal; agents write at most a few MiB.
+const MAX_VALUE_BYTES: u64 = 64 << 20;
+/// The size up to which consecutive reads grow. Larger reads save no time, because they leave the CPU's cache.
+const MAX_READ_AHEAD_BYTES: u64 = 128 << 10;
+
+/// A file of which one range is in memory.
+pub(super) struct Window<R> {
+    file: R,
+    file_bytes: u64,
+    buffer: Vec<u8>,
+    start: u64,
+    end: u64,
+}
+
+impl<R: Read + Seek> Window<R> {
+    pub(super) fn new(mut file: R) -> Result<Self, Fault> {
+        let file_bytes = file.seek(SeekFrom::End(0))?;
+        Ok(Self { file, file_bytes, buffer: Vec::new(), start: 0, end: 0 })
+    }
+
+    pub(super) fn file_bytes(&self) -> u64 {
+        self.file_bytes
+    }
+
+    /// Returns `len` bytes from the offset `at`.
+    #[expect(clippy::cast_possible_truncation, reason = "both numbers are within the buffer")]
+    pub(super) fn bytes(&mut self, at: u64, len: u64) -> Result<&[u8], Fault> {
+        if at < self.start || at.saturating_add(len) > self.end {
+            self.load(at, len)?;
+        }
+        Ok(&self.buffer[(at - self.start) as usize..][..len as usize])
+    }
+
+    #[expect(clippy::cast_possible_truncation, reason = "the length is at most MAX_VALUE_BYTES")]
+    fn load(&mut self, at: u64, len: u64) -> Result<(), Fault> {
+        if at.saturating_add(len) > self.file_bytes {
+            return Err(damaged("the file is cut"));
+        }
+        if len > MAX_VALUE_BYTES {
+            return Err(unknown("a value is larger than 64 MiB"));
+        }
+        let is_consecutive = (self.start..=self.end).contains(&at);
+        let ahead = if is_consecutive { 2 * (self.end - self.start) } else { 0 };
+        let len = ahead.min(MAX_READ_AHEAD_BYTES).max(len).min(self.file_bytes - at) as usize;
+        self.buffer.resize(self.buffer.len().max(len), 0);
+        self.end = self.start;
+        self.file.seek(SeekFrom::Start(at))?;
+        self.file.read_exact(&mut self.buffer[..len])?;
+        (self.start, self.end) = (at, at + len as u64);
+        Ok(())
+    }
+}
+
+/// The reason why a file cannot be read. The caller adds the path.
+#[derive(Debug)]
+pub(super) enum Fault {
+    Damaged(String),
+    Unknown(String),
+    Io(io::Error),
+}
+
+impl From<io::Error> for Fault {
+    fn from(error: io::Error) -> Self {
+        Self::Io(error)
+    }
+}
+
+#[cold]
+pub(super) fn damaged(cause: impl Into<String>) -> Fault {
+    Fault::Damaged(cause.into())
+}
+
+#[cold]
+pub(super) fn unknown(cause: impl Into<String>) -> Fault {
+    Fault::Unknown(cause.into())
+}
+
+/// Returns the little-endian number of `N` bytes at `at`. The caller has checked the length.
+pub(super) fn number<const N: usize>(bytes: &[u8], at: usize) -> u64 {
+    let mut number = [0; 8];
+    number[..N].copy_from_slice(&bytes[at..at + N]);
+    u64::from_le_bytes(number)
+}
