@@ -20,6 +20,7 @@ mod guard;
 mod guarded;
 mod guarded_halves;
 mod guarded_serf;
+mod nomad;
 mod recording;
 mod runbook;
 mod serf_library;

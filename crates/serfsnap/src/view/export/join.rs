@@ -13,6 +13,10 @@ use crate::output::escape::count;
 use crate::output::stdio::complain;
 use crate::read::subject::Subject;
 
+/// `nomad config validate` accepts these combinations, so an operator would only notice them at the start.
+const NOMAD_CONFLICT: &str = "Nomad does not start if `server` also has retry_join, retry_max, retry_interval or \
+                              any start_join: remove these settings";
+
 /// Writes the address of each peer once.
 pub(super) fn write(
     out: &mut dyn Write,
@@ -34,6 +38,9 @@ pub(super) fn write(
         complain(&format_args!(
             "owner {whose}: its own address may be in this list, and an agent that joins itself stops trying"
         ));
+    }
+    if outlook.pool == Pool::Nomad {
+        complain(&NOMAD_CONFLICT);
     }
     let fragment = match outlook.pool {
         Pool::Wan => json!({ "retry_join_wan": peers }),

@@ -207,7 +207,7 @@ fn only_varying_values_are_ignored() {
 
 #[test]
 fn every_code_block_of_the_runbook_has_a_test() {
-    const TESTS: [&str; 10] = [
+    const TESTS: &[&str] = &[
         include_str!("partitions.rs"),
         include_str!("damage.rs"),
         include_str!("files.rs"),
@@ -218,6 +218,7 @@ fn every_code_block_of_the_runbook_has_a_test() {
         include_str!("../consul/foreign_nodes.rs"),
         include_str!("../consul/guard.rs"),
         include_str!("../consul/members.rs"),
+        include_str!("../nomad/outages.rs"),
     ];
     let page = read_whole();
     let (mut inside, mut seen) = (false, 0);

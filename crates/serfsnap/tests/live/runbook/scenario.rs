@@ -38,6 +38,17 @@ pub(crate) fn home(root: &Path, name: &str) -> PathBuf {
     dir
 }
 
+/// Waits until no snapshot has changed for two seconds, which is longer than Serf's flush interval.
+pub(crate) fn wait_until_unchanged(paths: &[PathBuf]) {
+    wait_until("the agents are idle", || {
+        paths.iter().all(|path| {
+            let changed = fs::metadata(path).and_then(|metadata| metadata.modified()).unwrap();
+            let idle = SystemTime::now().duration_since(changed).unwrap_or_default();
+            idle > Duration::from_secs(2)
+        })
+    });
+}
+
 /// A machine of the runbook: a directory, and an agent that can be started and stopped.
 pub(crate) trait Machine {
     /// Name of the agent's service.
@@ -115,17 +126,11 @@ impl Scenario {
         self.host(name).start_with(&[join]);
     }
 
-    /// Waits until no agent has written its snapshot for two seconds, which is longer than Serf's flush interval.
+    /// Waits until no agent writes its snapshot any more.
     pub(crate) fn wait_idle(&self) {
         let paths: Vec<_> =
             self.hosts.iter().filter(|host| host.is_running()).map(Host::snapshot).collect();
-        wait_until("the agents are idle", || {
-            paths.iter().all(|path| {
-                let changed = fs::metadata(path).and_then(|metadata| metadata.modified()).unwrap();
-                let idle = SystemTime::now().duration_since(changed).unwrap_or_default();
-                idle > Duration::from_secs(2)
-            })
-        });
+        wait_until_unchanged(&paths);
     }
 
     /// Makes every agent flush its snapshot by sending an event.
