@@ -86,12 +86,35 @@ impl Agent {
     /// Waits until a spawned agent has started.
     #[track_caller]
     pub fn wait_until_ready(&mut self) {
+        let is_ready = self.becomes_ready();
+        assert!(is_ready, "the agent has exited:\n{}", fs::read_to_string(self.log()).unwrap());
+    }
+
+    /// Waits until a spawned agent has started or exited, and returns whether it runs.
+    #[must_use]
+    #[track_caller]
+    pub fn becomes_ready(&mut self) -> bool {
         let words = self.product.choose("Consul agent running!", "Nomad agent started!");
         let mut daemon = self.daemon.take().expect("the agent is running");
-        daemon.wait_until_ready(|daemon| {
+        let runs = daemon.becomes_ready(|daemon| {
             daemon.log_text().contains(words) && self.request("GET", "/v1/", "").is_ok()
         });
-        self.daemon = Some(daemon);
+        self.daemon = runs.then_some(daemon);
+        runs
+    }
+
+    /// Returns a copy without the process, with which another thread can send requests.
+    #[must_use]
+    pub fn remote(&self) -> Self {
+        Self {
+            node_name: self.node_name.clone(),
+            addr: self.addr.clone(),
+            dir: self.dir.clone(),
+            token: self.token.clone(),
+            settings: self.settings.clone(),
+            daemon: None,
+            ..*self
+        }
     }
 
     /// Stops an agent of a [`Cluster`](crate::Cluster) cleanly. The others see it fail.
@@ -195,6 +218,12 @@ impl Agent {
     /// Returns Serf's snapshot of a pool.
     pub fn snapshot(&self, pool: Pool) -> PathBuf {
         self.dir.join(self.product.choose(pool.file(), "server/serf/snapshot"))
+    }
+
+    /// Returns the file with the gossip keys of a pool.
+    pub fn keyring(&self, pool: Pool) -> PathBuf {
+        let consul = self.snapshot(pool).with_extension("keyring");
+        self.product.choose(consul, self.dir.join("server/serf.keyring"))
     }
 
     /// Writes `peers.json`, which makes these servers the voters at the next start.

@@ -1,5 +1,7 @@
 //! Clusters of Consul or Nomad, and the check that they serve.
 
+mod security;
+
 use std::ops::{Index, IndexMut};
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -64,6 +66,7 @@ impl Cluster {
                 wait_until("the agents join", || agent.join(other));
             }
         }
+        self.bootstrap_acls();
         let servers: Vec<_> = self.agents.iter().filter(|agent| agent.is_server()).collect();
         wait_until("all agents know each other, and all servers vote", || {
             self.agents.iter().all(|agent| agent.alive(Pool::Lan).len() == self.agents.len())

@@ -57,11 +57,18 @@ impl Daemon {
     /// Waits for a condition, and fails at once if the agent exits.
     #[track_caller]
     pub(crate) fn wait_until_ready(&mut self, is_ready: impl Fn(&Self) -> bool) {
+        assert!(self.becomes_ready(is_ready), "the agent has exited:\n{}", self.log_text());
+    }
+
+    /// Waits for a condition or the exit of the agent, and returns whether the agent still runs.
+    #[track_caller]
+    pub(crate) fn becomes_ready(&mut self, is_ready: impl Fn(&Self) -> bool) -> bool {
+        let mut runs = true;
         wait_until(&format!("the agent of {} is ready", self.log.display()), || {
-            let status = self.child.0.try_wait().unwrap();
-            assert!(status.is_none(), "the agent has exited:\n{}", self.log_text());
-            is_ready(self)
+            runs = self.child.0.try_wait().unwrap().is_none();
+            !runs || is_ready(self)
         });
+        runs
     }
 
     /// Sends a signal.
@@ -78,9 +85,13 @@ impl Daemon {
 
 /// Prints the logs in this directory if the test is failing.
 pub fn print_logs_on_failure(dir: &Path) {
-    if !std::thread::panicking() {
-        return;
+    if std::thread::panicking() {
+        print_logs(dir);
     }
+}
+
+/// Prints the logs in this directory.
+pub fn print_logs(dir: &Path) {
     for path in fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path()) {
         if path.extension().unwrap_or_default().as_encoded_bytes().starts_with(b"log") {
             let printed = fs::read(&path).unwrap_or_default();

@@ -41,7 +41,7 @@ pub use watchdog::{watch, watch_for};
 pub use {
     agent::{Agent, Pool, Product},
     cluster::{Cluster, OLD_KEYS, assert_serves, serves, write_old_keys},
-    daemon::{Daemon, print_logs_on_failure},
+    daemon::{Daemon, print_logs, print_logs_on_failure},
     rustix::process::Signal,
 };
 #[cfg(target_os = "linux")]

@@ -97,6 +97,20 @@ impl Agent {
         stored["Items"]["value"].as_str().map(str::to_owned)
     }
 
+    /// Returns the sorted keys with this prefix in this server's own copy, or `None` if it does not answer.
+    pub fn own_keys(&self, prefix: &str) -> Option<Vec<String>> {
+        let consul = format!("/v1/kv/{prefix}?stale&keys");
+        let path = self.product.choose(consul, format!("/v1/vars?stale&prefix={prefix}"));
+        let list: Vec<Value> = match self.request("GET", &path, "").ok()? {
+            (200, body) => serde_json::from_str(&body).ok()?,
+            (404, _) => Vec::new(),
+            _ => return None,
+        };
+        let key =
+            |item: &Value| self.product.choose(item, &item["Path"]).as_str().map(str::to_owned);
+        list.iter().map(key).collect()
+    }
+
     fn key_path(&self, key: &str) -> String {
         format!("/v1/{}/{key}", self.product.choose("kv", "var"))
     }
