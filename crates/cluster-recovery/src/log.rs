@@ -73,3 +73,21 @@ pub struct Block {
     /// The checksum of the index, term, type and data of the entries.
     pub sum: u32,
 }
+
+impl Log {
+    /// Returns the servers of the configuration in force.
+    #[must_use]
+    pub fn servers(&self) -> &[Server] {
+        self.configurations.first().map_or(&[], |configuration| &configuration.servers)
+    }
+
+    /// Returns the servers of the configuration in force that vote.
+    pub fn voters(&self) -> impl Iterator<Item = &Server> {
+        self.servers().iter().filter(|server| server.is_voter)
+    }
+
+    /// Returns the servers of all configurations, the newest first.
+    pub fn ever_known(&self) -> impl Iterator<Item = &Server> {
+        self.configurations.iter().flat_map(|configuration| &configuration.servers)
+    }
+}

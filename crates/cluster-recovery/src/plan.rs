@@ -1,0 +1,263 @@
+//! The verdict on a cluster and the steps after which it serves, as a pure function of the facts.
+
+mod addresses;
+mod draft;
+mod election;
+mod files;
+mod gossip;
+mod ids;
+mod keys;
+mod logs;
+mod lost;
+
+use serde::Serialize;
+
+use self::draft::Draft;
+use crate::facts::{Facts, Node, Product};
+use crate::log::Server;
+
+/// What is wrong with a cluster, and how to bring it back. Agents are numbered in the order of the given facts.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Plan {
+    /// The product, unless the facts show none or both.
+    pub product: Option<Product>,
+    /// Why there is no safe plan, and what to do about it. There are no steps then.
+    pub refusal: Option<String>,
+    /// The faults that were found.
+    pub causes: Vec<Cause>,
+    /// The steps, in the order in which they must be done. Joins follow the start of the agents.
+    pub steps: Vec<Step>,
+    /// What is known of each agent, in an order that does not depend on that of the facts.
+    pub agents: Vec<Member>,
+    /// The voters of the newest log whose Raft data is not among the facts.
+    pub missing: Vec<Missing>,
+    /// Risks that remain after the steps.
+    pub warnings: Vec<String>,
+    /// What the facts do not show.
+    pub not_checked: Vec<String>,
+}
+
+/// What the operator knows besides the facts.
+#[derive(Clone, Copy)]
+pub struct Circumstances<'a> {
+    /// The servers whose Raft data is gone for good: each a node name, an id, an address or a label.
+    pub lost: &'a [String],
+    /// The Unix time, in seconds.
+    pub now: u64,
+    /// Returns the new form of `host:port`, if it has moved.
+    pub moved: &'a dyn Fn(&str) -> Option<String>,
+    /// Judges gossip: returns for each agent the agents that it would reach when it starts.
+    pub reach: &'a dyn Fn(Product, &[Contacts<'_>]) -> Vec<Vec<usize>>,
+}
+
+/// An agent, and the nodes that it would contact.
+#[derive(Clone, Debug)]
+pub struct Contacts<'a> {
+    /// Its node name, or its label.
+    pub name: &'a str,
+    /// Its gossip address.
+    pub address: Option<&'a str>,
+    /// The alive nodes of its snapshot, and the servers in its `retry_join`.
+    pub nodes: Vec<Node>,
+}
+
+/// The short answer to the question whether a cluster will serve.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Verdict {
+    /// Starting the agents is enough.
+    Serves,
+    /// Only clients were given, and they can start.
+    Starts,
+    /// Steps or a start order are needed.
+    Steps,
+    /// There is no safe plan.
+    Unknown,
+}
+
+/// A fault that keeps an agent or the cluster from serving.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Cause {
+    /// The word for programs.
+    pub kind: Kind,
+    /// A sentence for people. It quotes names from files, so escape it for a terminal.
+    pub text: String,
+}
+
+/// The kind of a [`Cause`], the most serious first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Kind {
+    /// No server can win an election and stay the leader.
+    NoQuorum,
+    /// A server has no Raft data that it can use.
+    RaftData,
+    /// A node id is missing, cut or copied.
+    NodeId,
+    /// A keyring is broken or has other keys.
+    Keyring,
+    /// A `peers.json` would be applied although it is wrong or not needed.
+    PeersFile,
+    /// Consul refuses to start because of `server_metadata.json`.
+    Metadata,
+    /// The configuration does not fit.
+    Configuration,
+    /// An agent may not find the others.
+    Gossip,
+}
+
+/// A change for one agent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Step {
+    /// The number of the agent.
+    pub agent: usize,
+    /// The change.
+    pub action: Action,
+    /// An instruction for people.
+    pub text: String,
+}
+
+/// A change. Files are named from the data directory. Doing a change twice gives the same result as doing it once.
+///
+/// A program that carries out plans must know every change, so this enum is exhaustive.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(tag = "action", rename_all = "kebab-case")]
+#[expect(missing_docs, reason = "the variants describe their fields")]
+pub enum Action {
+    /// Moves a file or folder to where the agent does not look.
+    MoveAway { file: String },
+    /// Writes `id` into the file.
+    SetId { file: String, id: String },
+    /// Copies the file `source` of the agent with the number `from`.
+    Copy {
+        file: String,
+        #[serde(skip)]
+        from: usize,
+        source: String,
+    },
+    /// Creates a file whose content does not matter.
+    Create { file: String },
+    /// Makes the nodes of `set` alive in a snapshot, and removes those named in `remove`. `owner` is the agent itself.
+    EditSnapshot { file: String, owner: Option<Node>, set: Vec<Node>, remove: Vec<String> },
+    /// Writes a `peers.json` with these servers. It cannot be undone without a copy of its folder.
+    WritePeers { file: String, servers: Vec<Server> },
+    /// Changes the configuration, which only the operator can do.
+    Configure,
+    /// Makes the running agent join this gossip address.
+    Join { address: String },
+}
+
+/// An agent as it will start.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Member {
+    /// The number of the agent.
+    pub agent: usize,
+    /// Its node name, or its label if no file has the name.
+    pub title: String,
+    /// Its RPC address.
+    pub address: Option<String>,
+    /// When to start it.
+    pub turn: Turn,
+}
+
+/// When an agent starts. Those of one turn start one after another, in any order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Turn {
+    /// A server with data.
+    First,
+    /// A server without data, which must wait for a leader because it would vote for any log.
+    Later,
+    /// A client.
+    Client,
+}
+
+/// A voter whose Raft data was not given.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Missing {
+    /// Its node id.
+    pub id: String,
+    /// Its RPC address in the log.
+    pub address: String,
+    /// Its node name, if a snapshot has it.
+    pub name: Option<String>,
+}
+
+impl Plan {
+    /// Judges the agents, each given as a label for people and its facts.
+    ///
+    /// The steps depend neither on the order nor on the labels, so every machine arrives at the same plan.
+    #[must_use]
+    pub fn new(agents: &[(&str, &Facts)], circumstances: Circumstances<'_>) -> Self {
+        match Draft::new(agents, circumstances) {
+            Ok(mut draft) => {
+                let refusal = mend(&mut draft).err();
+                draft.finish(refusal)
+            }
+            Err(refusal) => Self { refusal: Some(refusal), ..Self::default() },
+        }
+    }
+
+    /// Returns the short answer.
+    #[must_use]
+    pub fn verdict(&self) -> Verdict {
+        let has = |turn| self.agents.iter().any(|agent| agent.turn == turn);
+        if self.refusal.is_some() {
+            Verdict::Unknown
+        } else if !self.steps.is_empty() || has(Turn::Later) {
+            Verdict::Steps
+        } else if has(Turn::First) {
+            Verdict::Serves
+        } else {
+            Verdict::Starts
+        }
+    }
+}
+
+impl Action {
+    /// Returns the file or folder that changes.
+    #[must_use]
+    pub fn file(&self) -> Option<&str> {
+        match self {
+            Self::MoveAway { file }
+            | Self::SetId { file, .. }
+            | Self::Copy { file, .. }
+            | Self::Create { file }
+            | Self::EditSnapshot { file, .. }
+            | Self::WritePeers { file, .. } => Some(file),
+            Self::Configure | Self::Join { .. } => None,
+        }
+    }
+}
+
+impl std::fmt::Debug for Circumstances<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let mut shown = f.debug_struct("Circumstances");
+        shown.field("lost", &self.lost).field("now", &self.now).finish_non_exhaustive()
+    }
+}
+
+/// Lists the stages of a plan. Faults of single machines come first, so that a refusal still reports them.
+fn mend(draft: &mut Draft<'_>) -> Result<(), String> {
+    files::metadata(draft);
+    logs::check_readable(draft)?;
+    let keyrings = keys::keyrings(draft);
+    ids::restore(draft)?;
+    addresses::locate(draft)?;
+    let lost = lost::resolve(draft)?;
+    logs::settle(draft, &lost)?;
+    let peers = election::decide(draft, &lost);
+    files::peers(draft, peers.as_ref().ok().and_then(Option::as_deref));
+    let peers = peers?;
+    keyrings?;
+    ids::renew(draft, peers.as_deref());
+    logs::forbid_bootstrap(draft);
+    keys::keystore(draft);
+    gossip::connect(draft)
+}

@@ -1,0 +1,222 @@
+//! A plan under construction.
+
+use super::{Action, Cause, Circumstances, Kind, Member, Plan, Step, Turn};
+use crate::facts::{Config, Facts, Node, Product, host_of};
+use crate::log::{Log, Server};
+
+/// The maximum number of names in a sentence.
+const MAX_NAMES: usize = 7;
+
+/// The agents as the steps so far leave them.
+pub(super) struct Draft<'a> {
+    pub(super) product: Product,
+    pub(super) agents: Vec<Agent<'a>>,
+    pub(super) circumstances: Circumstances<'a>,
+    pub(super) plan: Plan,
+}
+
+#[derive(Clone)]
+pub(super) struct Agent<'a> {
+    /// Its place among the given facts.
+    pub(super) number: usize,
+    pub(super) label: &'a str,
+    pub(super) facts: &'a Facts,
+    pub(super) name: Option<String>,
+    pub(super) id: Option<String>,
+    /// The log with which it will start.
+    pub(super) log: Option<&'a Log>,
+    pub(super) rpc: Option<String>,
+    /// Whether only its gossip address suggests that the RPC address has changed.
+    pub(super) is_rpc_inferred: bool,
+    pub(super) gossip: Option<String>,
+}
+
+impl<'a> Draft<'a> {
+    pub(super) fn new(
+        given: &[(&'a str, &'a Facts)],
+        circumstances: Circumstances<'a>,
+    ) -> Result<Self, String> {
+        let mut products = given.iter().filter_map(|(_, facts)| facts.product);
+        let product = products.next().ok_or("no directory has files of an agent; check the paths")?;
+        if products.any(|other| other != product) {
+            return Err("these are directories of Consul and of Nomad; judge each alone".into());
+        }
+        let mut agents: Vec<_> = given.iter().enumerate().map(Agent::new).collect();
+        agents.sort_by_key(|agent| (&agent.facts.host, &agent.facts.directory, &agent.facts.id));
+        let plan = Plan { product: Some(product), ..Plan::default() };
+        Ok(Self { product, agents, circumstances, plan })
+    }
+
+    pub(super) fn finish(mut self, refusal: Option<String>) -> Plan {
+        let running = self.titles(|agent| agent.facts.is_running);
+        self.plan.refusal = if running.is_empty() {
+            refusal
+        } else {
+            Some(format!(
+                "an agent still runs on {running}, so its files can change; stop all servers without a leave, and \
+                 try again"
+            ))
+        };
+        if self.plan.refusal.is_some() {
+            self.plan.steps.clear();
+        }
+        self.note_limits();
+        // A server must not find a `peers.json` while a stale one still has its log.
+        self.plan.steps.sort_by_key(|step| match step.action {
+            Action::WritePeers { .. } => 1,
+            Action::Join { .. } => 2,
+            _ => 0,
+        });
+        self.plan.causes.sort_by_key(|cause| cause.kind);
+        let member = |agent: &Agent<'_>| Member {
+            agent: agent.number,
+            title: agent.title().to_owned(),
+            address: agent.rpc.clone(),
+            turn: agent.turn(),
+        };
+        Plan { agents: self.agents.iter().map(member).collect(), ..self.plan }
+    }
+
+    pub(super) fn cause(&mut self, kind: Kind, text: String) {
+        self.plan.causes.push(Cause { kind, text });
+    }
+
+    pub(super) fn step(&mut self, at: usize, action: Action, text: String) {
+        self.plan.steps.push(Step { agent: self.agents[at].number, action, text });
+    }
+
+    pub(super) fn move_away(&mut self, at: usize, file: &str) {
+        let file = self.path(at, file);
+        self.step(at, Action::MoveAway { file: file.clone() }, format!("Move {file} away"));
+    }
+
+    pub(super) fn copy(&mut self, at: usize, from: usize, file: &str) {
+        let (file, source) = (self.path(at, file), self.path(from, file));
+        let text = format!("Copy {file} from {}", self.title(from));
+        self.step(at, Action::Copy { file, from: self.agents[from].number, source }, text);
+    }
+
+    /// Lets a server start without its Raft data. Nomad's `keystore` beside it must stay.
+    pub(super) fn discard_log(&mut self, at: usize) {
+        self.agents[at].log = None;
+        self.move_away(at, "raft");
+    }
+
+    pub(super) fn path(&self, at: usize, file: &str) -> String {
+        self.agents[at].facts.path(self.product, file)
+    }
+
+    pub(super) fn title(&self, at: usize) -> String {
+        self.agents[at].title().to_owned()
+    }
+
+    /// Lists the titles of some agents for a sentence.
+    pub(super) fn titles(&self, is_meant: impl Fn(&Agent<'a>) -> bool) -> String {
+        listed(self.agents.iter().filter(|agent| is_meant(agent)).map(Agent::title))
+    }
+
+    /// Returns the servers that will start with a log.
+    pub(super) fn logs(&self) -> Vec<(usize, &'a Log)> {
+        self.agents.iter().enumerate().filter_map(|(at, agent)| Some((at, agent.log?))).collect()
+    }
+
+    /// Returns the log that wins an election. The current term does not count.
+    pub(super) fn newest(&self) -> Option<&'a Log> {
+        self.agents.iter().filter_map(|agent| agent.log).max_by_key(|log| log.last)
+    }
+
+    /// Returns the servers of every configuration in the facts, those of newer logs first.
+    pub(super) fn ever_known(&self) -> Vec<&'a Server> {
+        let mut logs: Vec<_> = self.agents.iter().filter_map(|agent| agent.facts.log()).collect();
+        logs.sort_by_key(|log| std::cmp::Reverse(log.last));
+        logs.into_iter().flat_map(Log::ever_known).collect()
+    }
+
+    /// Returns the node that the snapshots have at the host of an address, unless they have several.
+    pub(super) fn node_at(&self, address: &str) -> Option<&'a Node> {
+        let find = |with_former: bool| {
+            let lists = self.agents.iter().map(|agent| &agent.facts.gossip);
+            let nodes = lists.flat_map(|gossip| {
+                let former = gossip.former.iter().filter(|_| with_former);
+                gossip.alive.iter().chain(&gossip.owner).chain(former)
+            });
+            let mut there = nodes.filter(|node| host_of(&node.address) == host_of(address));
+            there.next().filter(|first| there.all(|other| other.name == first.name))
+        };
+        find(false).or_else(|| find(true))
+    }
+
+    pub(super) fn after_move(&self, address: &str) -> String {
+        (self.circumstances.moved)(address).unwrap_or_else(|| address.to_owned())
+    }
+
+    fn note_limits(&mut self) {
+        for agent in &self.agents {
+            let own = agent.facts.warnings.iter().map(|text| format!("{}: {text}", agent.title()));
+            self.plan.warnings.extend(own);
+        }
+        let unseen = self.titles(|agent| agent.config().is_none());
+        if !unseen.is_empty() {
+            self.plan.not_checked.push(format!(
+                "the configuration of {unseen}: an address that has changed needs --map or --config"
+            ));
+        }
+        let rest = if self.agents.iter().any(|agent| agent.facts.is_server) {
+            "the stored data, agents that were not given"
+        } else {
+            "the servers"
+        };
+        self.plan.not_checked.push(format!("{rest}, the network, certificates, ACLs and disk space"));
+    }
+}
+
+impl<'a> Agent<'a> {
+    fn new((number, &(label, facts)): (usize, &(&'a str, &'a Facts))) -> Self {
+        let config = facts.config.as_ref();
+        let recorded = facts.gossip.owner.as_ref().map(|owner| &owner.name);
+        Self {
+            number,
+            label,
+            facts,
+            name: config.and_then(|config| config.name.as_ref()).or(recorded).cloned(),
+            id: config.and_then(|config| config.id.as_ref()).or(facts.id.as_ref()).cloned(),
+            log: facts.log(),
+            rpc: None,
+            is_rpc_inferred: false,
+            gossip: None,
+        }
+    }
+
+    pub(super) fn title(&self) -> &str {
+        self.name.as_deref().unwrap_or(self.label)
+    }
+
+    pub(super) fn config(&self) -> Option<&'a Config> {
+        self.facts.config.as_ref()
+    }
+
+    pub(super) fn has_id(&self, id: &str) -> bool {
+        self.id.as_deref() == Some(id)
+    }
+
+    pub(super) fn turn(&self) -> Turn {
+        match self.log {
+            Some(_) => Turn::First,
+            None if self.facts.is_server => Turn::Later,
+            None => Turn::Client,
+        }
+    }
+}
+
+/// Joins names as in "a, b and c".
+pub(super) fn listed(names: impl IntoIterator<Item = impl AsRef<str>>) -> String {
+    let mut names: Vec<String> = names.into_iter().map(|name| name.as_ref().to_owned()).collect();
+    if names.len() > MAX_NAMES {
+        let more = names.drain(MAX_NAMES - 1..).count();
+        names.push(format!("{more} more"));
+    }
+    match names.split_last() {
+        Some((last, others)) if !others.is_empty() => format!("{} and {last}", others.join(", ")),
+        _ => names.concat(),
+    }
+}

@@ -1,0 +1,134 @@
+//! Gives each server the id under which Raft knows it, and each other agent one of its own.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::draft::{Agent, Draft};
+use super::{Action, Kind, Turn};
+use crate::facts::{host_of, is_id};
+use crate::log::{Log, Server};
+
+/// The minimum number of characters that identify an id: its first group, 32 random bits.
+pub(super) const MIN_PREFIX: usize = 8;
+
+/// Writes back the ids of servers with a log that are missing, cut, copied or newly generated.
+pub(super) fn restore(draft: &mut Draft<'_>) -> Result<(), String> {
+    let (known, before) = (draft.ever_known(), draft.agents.clone());
+    for (at, log) in draft.logs() {
+        let (agent, title) = (&before[at], draft.title(at));
+        let id = agent.id.as_deref().unwrap_or_default();
+        let is_twin = |other: &&Agent<'_>| other.number != agent.number && other.has_id(id);
+        let twin = before.iter().filter(|other| other.log.is_some() && is_id(id)).find(is_twin);
+        if twin.is_none() && known.iter().any(|server| server.id == id) {
+            continue;
+        }
+        let fault = match (twin, &agent.id) {
+            (Some(twin), _) => format!("{title} has the node id of {}", twin.title()),
+            (None, None) => format!("{title} has no node-id, and Raft would not know a new one"),
+            (None, Some(_)) if is_id(id) => format!("{title} has a node id that Raft does not know"),
+            (None, Some(_)) => format!("{title} has an empty or damaged node-id, and would exit"),
+        };
+        // A copy of a whole directory must not vote: one log would count twice.
+        let owner = &agent.facts.gossip.owner;
+        let is_copy = twin.is_some_and(|twin| owner.is_some() && twin.facts.gossip.owner == *owner);
+        let right = right_id(draft, agent, log);
+        if right.map_or(twin.is_none() && is_id(id), |right| right == id) {
+            continue;
+        }
+        draft.cause(Kind::NodeId, fault);
+        let keeps_id = |twin: &Agent<'_>| twin.log.and_then(|log| right_id(draft, twin, log)) == Some(id);
+        let has_equal = draft.logs().iter().any(|(other, new)| *other != at && new.last >= log.last);
+        match right {
+            Some(right) if !is_copy => set(draft, at, right),
+            _ if twin.is_some_and(keeps_id) && has_equal => draft.discard_log(at),
+            _ => {
+                return Err(format!(
+                    "no file shows the right node id of {title}; give its address with --config, or leave the \
+                     directory out"
+                ));
+            }
+        }
+    }
+    let mut seen = BTreeMap::new();
+    for (at, _) in draft.logs() {
+        if let Some(other) = seen.insert(&draft.agents[at].id, at) {
+            return Err(format!(
+                "{} and {} are directories of the same server; leave out the copy",
+                draft.agents[other].label, draft.agents[at].label
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Lets agents without a log generate a new id if theirs is damaged or taken. `peers` are the new voters, if any.
+pub(super) fn renew(draft: &mut Draft<'_>, peers: Option<&[Server]>) {
+    let voters = peers.or_else(|| draft.newest().map(Log::servers)).unwrap_or_default();
+    let with_log = draft.agents.iter().filter(|agent| agent.log.is_some());
+    let mut taken: BTreeSet<_> = with_log.filter_map(|agent| agent.id.clone()).collect();
+    for at in 0..draft.agents.len() {
+        let (agent, title) = (&draft.agents[at], draft.title(at));
+        let Some(id) = agent.id.clone().filter(|_| agent.turn() != Turn::First) else { continue };
+        let is_configured = agent.config().is_some_and(|config| config.id.is_some());
+        let is_voter = voters.iter().any(|voter| voter.id == id);
+        let fault = if !is_id(&id) {
+            "has an empty or damaged node-id, and would exit"
+        } else if !taken.insert(id) {
+            "has the node id of another agent"
+        } else if is_voter && !is_configured {
+            "would vote under its old node id, without the log that it had"
+        } else {
+            continue;
+        };
+        let text = format!("{title} {fault}");
+        if !draft.plan.causes.iter().any(|cause| cause.text.starts_with(&format!("{title} has the node id"))) {
+            draft.cause(Kind::NodeId, text);
+        }
+        if is_configured {
+            draft.step(at, Action::Configure, "Give it a new node_id in its configuration".into());
+        } else {
+            draft.move_away(at, "node-id");
+        }
+    }
+}
+
+fn set(draft: &mut Draft<'_>, at: usize, id: &str) {
+    draft.agents[at].id = Some(id.to_owned());
+    if draft.agents[at].config().is_some_and(|config| config.id.is_some()) {
+        return draft.step(at, Action::Configure, format!("Set node_id to {id} in its configuration"));
+    }
+    let file = draft.path(at, "node-id");
+    let text = format!("Write {id} into {file}");
+    draft.step(at, Action::SetId { file, id: id.to_owned() }, text);
+}
+
+/// Returns the id that Raft has for a server, if the rest of a cut id or the address fits exactly one.
+fn right_id<'a>(draft: &Draft<'a>, agent: &Agent<'a>, log: &'a Log) -> Option<&'a str> {
+    let servers = log.servers().iter().chain(draft.newest()?.servers());
+    let servers: BTreeMap<&str, &str> =
+        servers.map(|server| (server.id.as_str(), server.address.as_str())).collect();
+    let only = |fits: &dyn Fn(&str, &str) -> bool| {
+        let mut fitting = servers.iter().filter(|(id, address)| fits(id, address));
+        fitting.next().filter(|_| fitting.next().is_none()).map(|(id, _)| *id)
+    };
+    let at = |own: &str| {
+        let is_at_host = |address: &str| host_of(address) == host_of(own);
+        only(&|_, address| address == own)
+            .or_else(|| only(&|_, address| is_at_host(address)))
+            .or_else(|| only(&|_, address| is_at_host(&draft.after_move(address))))
+    };
+    let cut = agent.id.as_deref().filter(|id| !is_id(id)).map(|id| id.trim_end_matches('?'));
+    let configured = agent.config().and_then(|config| config.rpc_address.as_deref());
+    let by_name = || {
+        let name = agent.name.as_ref()?;
+        only(&|_, address| draft.node_at(address).is_some_and(|node| node.name == *name))
+    };
+    // A single server that never had a peer can only be itself.
+    let is_alone = draft.ever_known().iter().all(|server| servers.keys().eq([&server.id]));
+    cut.filter(|cut| cut.len() >= MIN_PREFIX)
+        .and_then(|cut| only(&|id, _| id.starts_with(cut)))
+        .or_else(|| only(&|_, address| Some(draft.after_move(address).as_str()) == configured))
+        .or_else(|| at(&agent.facts.gossip.owner.as_ref()?.address))
+        .or_else(|| at(configured?))
+        .or_else(by_name)
+        .or_else(|| only(&|_, _| is_alone))
+}

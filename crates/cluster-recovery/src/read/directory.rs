@@ -1,0 +1,201 @@
+//! Gathers the facts of a data directory.
+
+use std::fs::{self, File, TryLockError};
+use std::io::{self, ErrorKind, Read};
+use std::path::{Path, PathBuf};
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use ring::digest::{SHA256, digest};
+use serde::Deserialize;
+
+use super::{RaftError, Settings};
+use crate::facts::{Facts, Keyring, Metadata, PeersFile, Product, Raft};
+use crate::log::Server;
+
+/// The maximum size of an id, a keyring, `peers.json` and the like. Real ones have some hundred bytes.
+const MAX_BYTES: u64 = 1024 * 1024;
+/// The length of a node id.
+const ID_BYTES: usize = 36;
+
+/// Why the facts of a directory cannot be gathered.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum DirectoryError {
+    /// The directory has other files, but none of an agent.
+    #[error("it has no `node-id`, `raft`, `serf`, `server` or `client` of Consul or Nomad")]
+    NoAgent,
+    /// A file exists but cannot be read, so it may well be intact.
+    #[error("{}: {source}", path.display())]
+    Io {
+        /// The file or folder.
+        path: PathBuf,
+        /// The error of the system.
+        source: io::Error,
+    },
+    /// A file in `raft` cannot be read.
+    #[error(transparent)]
+    Raft(RaftError),
+}
+
+/// Reads a data directory of Consul or Nomad, apart from the gossip snapshots. Damaged files are facts, not errors.
+///
+/// # Errors
+///
+/// If this is no data directory, or if the system refuses to read a file.
+pub fn directory(path: &Path, settings: Option<&Settings>) -> Result<Facts, DirectoryError> {
+    let names = names(path)?;
+    let has = |files: &[&str]| files.iter().any(|file| path.join(file).exists());
+    let is_server_folder = has(&["serf/snapshot", "serf.keyring", "keystore"])
+        || path.ends_with("server")
+            && !has(&["serf/local.snapshot", "serf/local.keyring", "server"])
+        || settings.is_some_and(|settings| settings.text("server.data_dir").is_some())
+            && !has(&["server"]);
+    let found = if is_server_folder || has(&["server", "client"]) {
+        Some(Product::Nomad)
+    } else {
+        has(&["node-id", "raft", "serf"]).then_some(Product::Consul)
+    };
+    let is_trace = |name: &String| name.starts_with(['.']) || name == "lost+found";
+    if found.is_none() && !names.iter().all(|name| is_trace(name) || name.starts_with("serfsnap")) {
+        return Err(DirectoryError::NoAgent);
+    }
+    let has_server_files = has(&["raft", "server", Product::WAN_SNAPSHOT, Product::WAN_KEYRING]);
+    let is_server = settings.and_then(Settings::is_server).unwrap_or(found.is_none());
+    let mut facts = Facts {
+        product: found.or_else(|| settings?.product()),
+        is_server_folder,
+        is_server: is_server || has_server_files || is_server_folder,
+        ..Facts::default()
+    };
+    let Some(product) = facts.product else { return Ok(facts) };
+    facts.config = settings.map(|settings| settings.config(product));
+    let base = path.join(facts.path(product, ""));
+    let read = |file: &str| small_file(&base.join(file));
+    facts.is_running =
+        is_locked(&base.join("raft/raft.db"))? || is_locked(&base.join("raft/wal/wal-meta.db"))?;
+    facts.raft = raft(&base)?;
+    facts.id = read("node-id")?.as_deref().map(id);
+    facts.peers_file = read("raft/peers.json")?.as_deref().map(peers_file);
+    facts.has_peers_info = read("raft/peers.info")?.is_some();
+    facts.keyring = read(product.keyring())?.as_deref().map_or(Keyring::Missing, keyring);
+    facts.wan_keyring = read(Product::WAN_KEYRING)?.as_deref().map_or(Keyring::Missing, keyring);
+    facts.metadata = read("server_metadata.json")?.as_deref().map(metadata);
+    facts.keystore = keystore(&base.join("keystore"))?;
+    Ok(facts)
+}
+
+/// Returns the beginning of the SHA-256 of a gossip key, or `None` if agents refuse the key.
+pub(super) fn fingerprint(key: &str) -> Option<String> {
+    let key = STANDARD.decode(key).ok().filter(|key| [16, 24, 32].contains(&key.len()))?;
+    let sum = digest(&SHA256, &[b"fingerprint of a gossip key:", key.as_slice()].concat());
+    Some(format!("{:08x}", u32::from_be_bytes(*sum.as_ref().first_chunk()?)))
+}
+
+fn raft(base: &Path) -> Result<Raft, DirectoryError> {
+    // The facts must not depend on how the path was typed.
+    let relative = |error: RaftError| error.to_string().replace(&base.display().to_string(), "");
+    match super::raft(&base.join("raft")) {
+        Ok(log) => Ok(log.map_or(Raft::Empty, Raft::Log)),
+        Err(error @ RaftError::Damaged { .. }) => Ok(Raft::Damaged(relative(error))),
+        Err(error @ RaftError::UnknownLayout { .. }) => Ok(Raft::Unknown(relative(error))),
+        Err(error) => Err(DirectoryError::Raft(error)),
+    }
+}
+
+/// Returns the id, or what a cut file still has of it. Any other content might be a secret, and gives `?`.
+fn id(bytes: &[u8]) -> String {
+    let text = bytes.trim_ascii();
+    let is_digit = |byte: &&u8| byte.is_ascii_hexdigit() || **byte == b'-';
+    let (begin, rest) = text.split_at(text.iter().take(ID_BYTES).take_while(is_digit).count());
+    let mark = if rest.is_empty() { "" } else { "?" };
+    format!("{}{mark}", String::from_utf8_lossy(begin).to_ascii_lowercase())
+}
+
+fn peers_file(bytes: &[u8]) -> PeersFile {
+    #[derive(Deserialize)]
+    struct Peer {
+        id: String,
+        address: String,
+        #[serde(default)]
+        non_voter: bool,
+    }
+    match serde_json::from_slice::<Vec<Peer>>(bytes) {
+        Ok(peers) if !peers.is_empty() => {
+            let server =
+                |Peer { id, address, non_voter }| Server { id, address, is_voter: !non_voter };
+            let mut servers: Vec<_> = peers.into_iter().map(server).collect();
+            servers.sort_unstable();
+            PeersFile::Servers(servers)
+        }
+        Err(_) if serde_json::from_slice::<Vec<String>>(bytes).is_ok() => PeersFile::OldFormat,
+        _ => PeersFile::Broken,
+    }
+}
+
+fn keyring(bytes: &[u8]) -> Keyring {
+    let keys = serde_json::from_slice::<Vec<String>>(bytes).ok().filter(|keys| !keys.is_empty());
+    let prints = keys.and_then(|keys| keys.iter().map(|key| fingerprint(key)).collect());
+    prints.map_or(Keyring::Broken, Keyring::Keys)
+}
+
+fn metadata(bytes: &[u8]) -> Metadata {
+    #[derive(Deserialize)]
+    struct Content {
+        #[serde(default)]
+        last_seen_unix: u64,
+    }
+    let content = serde_json::from_slice::<Content>(bytes);
+    content.map_or(Metadata::Broken, |content| Metadata::LastSeen(content.last_seen_unix))
+}
+
+/// Returns the names of the key files that are not empty.
+fn keystore(folder: &Path) -> Result<Vec<String>, DirectoryError> {
+    let mut keys = Vec::new();
+    for name in if folder.is_dir() { names(folder)? } else { Vec::new() } {
+        let is_key = name.ends_with(".nks.json");
+        if is_key && small_file(&folder.join(&name))?.is_some_and(|bytes| !bytes.is_empty()) {
+            keys.push(name);
+        }
+    }
+    keys.sort_unstable();
+    Ok(keys)
+}
+
+/// Returns whether an agent has the lock of a BoltDB file. An agent that starts meanwhile waits for it.
+fn is_locked(path: &Path) -> Result<bool, DirectoryError> {
+    match open(path)?.map(|file| file.try_lock_shared()) {
+        None | Some(Ok(())) => Ok(false),
+        Some(Err(TryLockError::WouldBlock)) => Ok(true),
+        // No agent can run on such a file system.
+        Some(Err(TryLockError::Error(error))) if error.kind() == ErrorKind::Unsupported => {
+            Ok(false)
+        }
+        Some(Err(TryLockError::Error(error))) => Err(at(path)(error)),
+    }
+}
+
+fn names(folder: &Path) -> Result<Vec<String>, DirectoryError> {
+    let name = |entry: io::Result<fs::DirEntry>| Ok(entry?.file_name().to_string_lossy().into());
+    fs::read_dir(folder).and_then(|entries| entries.map(name).collect()).map_err(at(folder))
+}
+
+fn small_file(path: &Path) -> Result<Option<Vec<u8>>, DirectoryError> {
+    let Some(file) = open(path)? else { return Ok(None) };
+    let mut bytes = Vec::new();
+    file.take(MAX_BYTES).read_to_end(&mut bytes).map_err(at(path))?;
+    Ok(Some(bytes))
+}
+
+/// Opens a regular file. Opening a pipe would wait for its writer.
+fn open(path: &Path) -> Result<Option<File>, DirectoryError> {
+    match fs::metadata(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        Ok(found) if !found.is_file() => Err(at(path)(io::Error::other("not a regular file"))),
+        found => found.and_then(|_| File::open(path)).map(Some).map_err(at(path)),
+    }
+}
+
+fn at(path: &Path) -> impl Fn(io::Error) -> DirectoryError {
+    move |source| DirectoryError::Io { path: path.to_owned(), source }
+}
