@@ -1,5 +1,6 @@
 //! What a data directory says about its agent, without keys or stored data.
 
+use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 
 use crate::log::{Log, Server};
@@ -228,4 +229,10 @@ pub(crate) fn at_host_of(address: &str, other: &str) -> String {
 pub(crate) fn is_id(text: &str) -> bool {
     let is_digit = |byte: u8| byte == b'-' || byte.is_ascii_hexdigit();
     text.split('-').map(str::len).eq([8, 4, 4, 4, 12]) && text.bytes().all(is_digit)
+}
+
+/// Returns the first 32 bits of a SHA-256, enough to tell keys or plans apart and too few to find a key.
+pub(crate) fn short_hash(bytes: &[u8]) -> String {
+    let first = digest(&SHA256, bytes).as_ref().first_chunk().copied().unwrap_or_default();
+    format!("{:08x}", u32::from_be_bytes(first))
 }

@@ -20,6 +20,8 @@ use crate::log::Server;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Plan {
+    /// A hash of the facts and the steps, which is equal on all machines that have the same plan.
+    pub id: String,
     /// The product, unless the facts show none or both.
     pub product: Option<Product>,
     /// Why there is no safe plan, and what to do about it. There are no steps then.

@@ -1,6 +1,8 @@
 //! Readers for the files in and beside a data directory.
 
 mod bolt;
+mod config;
+mod directory;
 mod entry;
 mod hcl;
 mod raft;
@@ -9,5 +11,6 @@ mod summary;
 mod wal;
 mod window;
 
+pub use self::directory::{DirectoryError, directory};
 pub use self::raft::{RaftError, raft};
 pub use self::settings::{Settings, SettingsError};

@@ -10,6 +10,7 @@ use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgGroup, CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::edit::{compact, prune, readdress, repair, revive, set_clock};
+use crate::recovery::{doctor, facts, recover};
 use crate::view::{check, diff, dump, export, follow, history, inspect};
 use crate::{fleet, guard, import, members, record, report};
 
@@ -28,6 +29,10 @@ pub(crate) struct Cli {
 
 #[derive(Subcommand)]
 pub(crate) enum Command {
+    // Bring a cluster back.
+    Doctor(doctor::Args),
+    Recover(recover::Args),
+    Facts(facts::Args),
     // Read.
     Inspect(inspect::Args),
     Check(check::Args),
@@ -62,6 +67,8 @@ const STYLES: Styles = Styles::styled()
 
 const EXAMPLES: &str = "\
 Examples:
+  serfsnap doctor s1/ s2/ s3/
+      After an outage of Consul or Nomad, show whether the servers will serve, and the smallest fix.
   serfsnap inspect /var/lib/consul/serf/local.snapshot
       Show what it contains, what is wrong with it, and which peers the agent would contact now.
   serfsnap inspect --as consul /var/lib/consul/serf/local.snapshot
@@ -106,6 +113,7 @@ fn with_json(command: clap::Command) -> clap::Command {
     let is_format = |argument: &&Arg| ["format", "to"].contains(&argument.get_id().as_str());
     let Some(format) = command.get_arguments().find(is_format) else {
         let hint = match command.get_name() {
+            "facts" => "this command always prints JSON",
             "record" => "this command prints JSON only with `--ack`",
             "report" => {
                 "a report is a web page; use `inspect --json` or `fleet --json` for JSON about the same files"

@@ -16,6 +16,7 @@ mod owners;
 mod paths;
 mod pools;
 mod probes;
+mod reach;
 mod read;
 mod survey;
 mod table;
@@ -26,6 +27,7 @@ use std::io::Write;
 
 pub(crate) use self::advice::{advice, headline, join_command, revive_command, sentence};
 pub(crate) use self::comparison::{Assumptions, Connectivity, Fleet};
+pub(crate) use self::reach::reach;
 pub(crate) use self::survey::Survey;
 pub(crate) use self::table::finds;
 

@@ -17,6 +17,7 @@ mod members;
 mod output;
 mod read;
 mod record;
+mod recovery;
 mod report;
 mod state;
 mod system;
@@ -36,6 +37,9 @@ fn main() -> ExitCode {
         Err(error) => return usage_error(&error),
     };
     let outcome = match command {
+        Command::Doctor(args) => recovery::doctor::run(&args),
+        Command::Facts(args) => recovery::facts::run(&args),
+        Command::Recover(args) => recovery::recover::run(&args),
         Command::Inspect(args) => view::inspect::run(&args),
         Command::Check(args) => view::check::run(&args),
         Command::Dump(args) => view::dump::run(&args),

@@ -2,13 +2,15 @@
 //!
 //! - [`AgentFile`] replaces a file that an agent or a guard starts from.
 //! - [`Output`] writes what a command has generated, and never over a file of an agent.
+//! - [`DataDirectory`] changes the files of a stopped agent for a recovery, and keeps what an undo needs.
 //!
-//! Both follow symbolic links, and keep the owner, mode, access list and extended attributes of the old file.
+//! All follow symbolic links, and keep the owner, mode, access list and extended attributes of the old file.
 //! A [`Request`] asks the guard that has locked an [`AgentFile`] to change it.
 #![cfg_attr(not(test), expect(clippy::disallowed_methods, reason = "this module makes the checks"))]
 
 mod agent_file;
 mod atomic;
+mod data_directory;
 mod existing;
 mod generated;
 mod holders;
@@ -16,6 +18,7 @@ mod output;
 mod request;
 
 pub(crate) use agent_file::AgentFile;
+pub(crate) use data_directory::{DataDirectory, UNDO_FOLDER};
 pub(crate) use existing::is_same;
 pub(crate) use generated::Generated;
 pub(crate) use holders::refuse_if_open;

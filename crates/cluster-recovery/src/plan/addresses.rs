@@ -12,7 +12,9 @@ pub(super) fn locate(draft: &mut Draft<'_>) -> Result<(), String> {
         let facts = draft.agents[at].facts;
         // A compacted snapshot does not show its owner, but Raft does.
         let own = facts.gossip.owner.as_ref();
-        let own = own.or_else(|| [old, new.as_deref()].into_iter().flatten().find_map(|address| draft.node_at(address)));
+        let own = own.or_else(|| {
+            [old, new.as_deref()].into_iter().flatten().find_map(|address| draft.node_at(address))
+        });
         let recorded = own.map(|own| match &new {
             // If two servers have exchanged their addresses, a second move would undo the first.
             Some(new) if host_of(new) == host_of(&own.address) => own.address.clone(),
@@ -42,7 +44,8 @@ pub(super) fn locate(draft: &mut Draft<'_>) -> Result<(), String> {
         let agent = &mut draft.agents[at];
         agent.is_rpc_inferred = stated.is_none() && inferred.as_deref() != old;
         agent.rpc = stated.or(inferred);
-        agent.gossip = gossip.or(recorded).or_else(|| Some(at_host_of(&usual, agent.rpc.as_ref()?)));
+        agent.gossip =
+            gossip.or(recorded).or_else(|| Some(at_host_of(&usual, agent.rpc.as_ref()?)));
         agent.name = agent.name.take().or_else(|| own.map(|own| own.name.clone()));
     }
     for (at, agent) in draft.agents.iter().enumerate() {
@@ -66,10 +69,13 @@ pub(super) fn in_raft<'a>(draft: &Draft<'a>, at: usize) -> Option<&'a str> {
     let agent = &draft.agents[at];
     // An agent without a log may have copied the id of a server.
     let is_owner = |id: &str| {
-        agent.log.is_some() || !draft.logs().iter().any(|(other, _)| draft.agents[*other].has_id(id))
+        agent.log.is_some()
+            || !draft.logs().iter().any(|(other, _)| draft.agents[*other].has_id(id))
     };
     let known = draft.ever_known().into_iter().find(|server| agent.has_id(&server.id));
-    known.filter(|known| agent.facts.is_server && is_owner(&known.id)).map(|known| known.address.as_str())
+    known
+        .filter(|known| agent.facts.is_server && is_owner(&known.id))
+        .map(|known| known.address.as_str())
 }
 
 /// Returns the RPC and gossip addresses of the configuration, and asks to change them if they are from before a move.
@@ -81,7 +87,9 @@ fn configured(
 ) -> Result<(Option<String>, Option<String>), String> {
     let Some(config) = draft.agents[at].config() else { return Ok((None, None)) };
     let (rpc, gossip) = (config.rpc_address.clone(), config.gossip_address.clone());
-    let (Some(own), Some(new)) = (config.rpc_address.as_deref(), new) else { return Ok((rpc, gossip)) };
+    let (Some(own), Some(new)) = (config.rpc_address.as_deref(), new) else {
+        return Ok((rpc, gossip));
+    };
     let title = draft.title(at);
     if own == new {
         Ok((rpc, gossip))
@@ -91,6 +99,8 @@ fn configured(
         draft.step(at, Action::Configure, text);
         Ok((Some(new.to_owned()), gossip.map(|gossip| draft.after_move(&gossip))))
     } else {
-        Err(format!("{title} is at {own} by its configuration, but at {new} by --map; correct one of them"))
+        Err(format!(
+            "{title} is at {own} by its configuration, but at {new} by --map; correct one of them"
+        ))
     }
 }

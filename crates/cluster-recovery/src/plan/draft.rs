@@ -1,7 +1,7 @@
 //! A plan under construction.
 
 use super::{Action, Cause, Circumstances, Kind, Member, Plan, Step, Turn};
-use crate::facts::{Config, Facts, Node, Product, host_of};
+use crate::facts::{Config, Facts, Node, Product, host_of, short_hash};
 use crate::log::{Log, Server};
 
 /// The maximum number of names in a sentence.
@@ -37,7 +37,8 @@ impl<'a> Draft<'a> {
         circumstances: Circumstances<'a>,
     ) -> Result<Self, String> {
         let mut products = given.iter().filter_map(|(_, facts)| facts.product);
-        let product = products.next().ok_or("no directory has files of an agent; check the paths")?;
+        let product =
+            products.next().ok_or("no directory has files of an agent; check the paths")?;
         if products.any(|other| other != product) {
             return Err("these are directories of Consul and of Nomad; judge each alone".into());
         }
@@ -74,7 +75,13 @@ impl<'a> Draft<'a> {
             address: agent.rpc.clone(),
             turn: agent.turn(),
         };
-        Plan { agents: self.agents.iter().map(member).collect(), ..self.plan }
+        let with_steps = |agent: &Agent<'_>| {
+            let own = self.plan.steps.iter().filter(|step| step.agent == agent.number);
+            let actions: Vec<_> = own.map(|step| &step.action).collect();
+            serde_json::json!([agent.facts, actions]).to_string()
+        };
+        let id = short_hash(self.agents.iter().map(with_steps).collect::<String>().as_bytes());
+        Plan { id, agents: self.agents.iter().map(member).collect(), ..self.plan }
     }
 
     pub(super) fn cause(&mut self, kind: Kind, text: String) {
@@ -166,7 +173,9 @@ impl<'a> Draft<'a> {
         } else {
             "the servers"
         };
-        self.plan.not_checked.push(format!("{rest}, the network, certificates, ACLs and disk space"));
+        self.plan
+            .not_checked
+            .push(format!("{rest}, the network, certificates, ACLs and disk space"));
     }
 }
 

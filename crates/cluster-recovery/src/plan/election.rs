@@ -25,7 +25,8 @@ pub(super) fn decide(draft: &mut Draft<'_>, lost: &Lost) -> Result<Option<Vec<Se
     let is_half_applied = fresh.iter().any(|(_, log)| log.servers() != newest.servers());
     if !is_half_applied && draft.logs().iter().any(|(at, log)| can_lead(draft, *at, log)) {
         if !unnamed.is_empty() {
-            let text = format!("the Raft data of {}; the others are a majority", described(&unnamed));
+            let text =
+                format!("the Raft data of {}; the others are a majority", described(&unnamed));
             draft.plan.not_checked.push(text);
         }
         return Ok(None);
@@ -50,7 +51,8 @@ pub(super) fn decide(draft: &mut Draft<'_>, lost: &Lost) -> Result<Option<Vec<Se
             newest.last.index,
             described(&missing)
         ));
-        let text = "a lost server may return only without its raft folder, or it can erase newer writes";
+        let text =
+            "a lost server may return only without its raft folder, or it can erase newer writes";
         draft.plan.warnings.push(text.into());
     }
     for (at, log) in stale {
@@ -75,7 +77,9 @@ pub(super) fn are_rivals(draft: &Draft<'_>, one: usize, other: usize) -> bool {
         (votes.len() >= majority(log)).then_some((votes, majority(log)))
     };
     let groups = group(one, other).zip(group(other, one));
-    groups.is_some_and(|((ours, needs), (theirs, needed))| ours.union(&theirs).count() >= needs + needed)
+    groups.is_some_and(|((ours, needs), (theirs, needed))| {
+        ours.union(&theirs).count() >= needs + needed
+    })
 }
 
 /// Returns whether a server can win an election, and keeps a majority afterwards.
@@ -84,13 +88,14 @@ pub(super) fn are_rivals(draft: &Draft<'_>, one: usize, other: usize) -> bool {
 fn can_lead(draft: &Draft<'_>, at: usize, log: &Log) -> bool {
     let is_alone = log.voters().count() == 1;
     // Consul finds a voter by its id through gossip. Nomad dials the address in the log.
-    let is_reached = |voter: &Server| {
-        draft.product == Product::Consul || is_alone || !has_moved(draft, voter)
-    };
+    let is_reached =
+        |voter: &Server| draft.product == Product::Consul || is_alone || !has_moved(draft, voter);
     // Newer versions of Raft give no vote to a candidate that they do not know.
-    let is_known = |log: &Log| log.servers().iter().any(|server| draft.agents[at].has_id(&server.id));
+    let is_known =
+        |log: &Log| log.servers().iter().any(|server| draft.agents[at].has_id(&server.id));
     let votes = votes(draft, at, log, |voter, log| is_reached(voter) && is_known(log));
-    let count = |is_meant: &dyn Fn(&Server) -> bool| log.voters().filter(|voter| is_meant(voter)).count();
+    let count =
+        |is_meant: &dyn Fn(&Server) -> bool| log.voters().filter(|voter| is_meant(voter)).count();
     let (absent, moved) =
         (count(&|voter| present(draft, voter).is_none()), count(&|voter| has_moved(draft, voter)));
     let staying = count(&|_| true) - absent - moved;
@@ -175,8 +180,12 @@ fn why(draft: &Draft<'_>, newest: &Log, is_half_applied: bool) -> String {
     let moved = newest.voters().filter(|voter| has_moved(draft, voter));
     let moved: BTreeSet<_> = moved.filter_map(|voter| present(draft, voter)).collect();
     let moved = (!moved.is_empty()).then(|| {
-        let rule = draft.product.choose("a leader removes such servers first", "Nomad dials only those");
-        format!("it has old addresses for {}, and {rule}", listed(moved.iter().map(|at| draft.title(*at))))
+        let rule =
+            draft.product.choose("a leader removes such servers first", "Nomad dials only those");
+        format!(
+            "it has old addresses for {}, and {rule}",
+            listed(moved.iter().map(|at| draft.title(*at)))
+        )
     });
     let missing = &draft.plan.missing;
     let missing = (!missing.is_empty()).then(|| format!("it has lost {}", described(missing)));
@@ -188,7 +197,9 @@ fn why(draft: &Draft<'_>, newest: &Log, is_half_applied: bool) -> String {
 fn described(voters: &[Missing]) -> String {
     let mut names: Vec<_> = voters
         .iter()
-        .map(|voter| format!("{} at {}", voter.name.as_deref().unwrap_or("the voter"), voter.address))
+        .map(|voter| {
+            format!("{} at {}", voter.name.as_deref().unwrap_or("the voter"), voter.address)
+        })
         .collect();
     names.sort_unstable();
     listed(names)

@@ -37,7 +37,9 @@ pub(super) fn peers(draft: &mut Draft<'_>, peers: Option<&[Server]>) {
         }
         let fault = match &facts.peers_file {
             None => None,
-            Some(_) if !facts.has_peers_info => Some("without peers.info, and would delete it unread"),
+            Some(_) if !facts.has_peers_info => {
+                Some("without peers.info, and would delete it unread")
+            }
             Some(PeersFile::OldFormat) => Some("in the format of Raft protocol 2, and would exit"),
             Some(PeersFile::Broken) => Some("that is no list of servers, and would exit"),
             Some(_) if !has_log => Some("but no Raft data, and would exit"),

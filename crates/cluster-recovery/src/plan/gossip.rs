@@ -15,18 +15,25 @@ pub(super) fn connect(draft: &mut Draft<'_>) -> Result<(), String> {
     let mut strangers = Vec::new();
     for (at, (agent, reached)) in agents.iter().zip(&reached).enumerate() {
         if draft.product == Product::Nomad && agent.turn() == Turn::Client {
-            let text = format!("the servers in the configuration of {}, a client without gossip", agent.title());
+            let text = format!(
+                "the servers in the configuration of {}, a client without gossip",
+                agent.title()
+            );
             draft.plan.not_checked.push(text);
             continue;
         }
         let knows_none = !agent.facts.gossip.alive.iter().any(|node| !is_own(agent, node));
-        if first.is_empty() && knows_none && agent.config().is_none_or(|config| config.retry_join.is_empty()) {
+        if first.is_empty()
+            && knows_none
+            && agent.config().is_none_or(|config| config.retry_join.is_empty())
+        {
             return Err(format!(
                 "{} knows no other node; add the directories or facts of the servers",
                 agent.title()
             ));
         }
-        let mut unknown: Vec<_> = first.iter().filter(|other| **other != at && !reached.contains(other)).collect();
+        let mut unknown: Vec<_> =
+            first.iter().filter(|other| **other != at && !reached.contains(other)).collect();
         if agent.turn() != Turn::First && unknown.len() < first.len() {
             unknown.clear();
         }
@@ -42,7 +49,10 @@ pub(super) fn connect(draft: &mut Draft<'_>) -> Result<(), String> {
     }
     strangers.dedup();
     if !strangers.is_empty() {
-        let text = format!("{} would contact old addresses or too few servers, so gossip can stay split", listed(strangers));
+        let text = format!(
+            "{} would contact old addresses or too few servers, so gossip can stay split",
+            listed(strangers)
+        );
         draft.cause(Kind::Gossip, text);
     }
     Ok(())
@@ -76,7 +86,8 @@ fn edit(draft: &mut Draft<'_>, at: usize, unknown: &[&Agent<'_>]) -> bool {
         }
     }
     // A single server has no peer that its old names could hide.
-    let is_needed = !set.is_empty() || !remove.is_empty() && draft.logs().iter().any(|(other, _)| *other != at);
+    let is_needed =
+        !set.is_empty() || !remove.is_empty() && draft.logs().iter().any(|(other, _)| *other != at);
     if is_needed {
         let owner = node(agent);
         step(draft, at, draft.product.snapshot(), owner, set, remove);
@@ -88,7 +99,8 @@ fn edit(draft: &mut Draft<'_>, at: usize, unknown: &[&Agent<'_>]) -> bool {
 fn edit_wan(draft: &mut Draft<'_>, at: usize) {
     let moved = |known: &Node| {
         let short = known.name.rsplit_once('.').map(|(short, _)| short);
-        let server = draft.agents.iter().position(|agent| short.is_some() && agent.name.as_deref() == short);
+        let server =
+            draft.agents.iter().position(|agent| short.is_some() && agent.name.as_deref() == short);
         let now = server.and_then(|server| draft.agents[server].gossip.as_deref());
         let old = server.and_then(|server| super::addresses::in_raft(draft, server));
         let is_at = |address: Option<&str>| address.map(host_of) == Some(host_of(&known.address));
@@ -99,8 +111,10 @@ fn edit_wan(draft: &mut Draft<'_>, at: usize) {
         Node { name: known.name.clone(), address }
     };
     let Gossip { owner, alive, .. } = &draft.agents[at].facts.wan_gossip;
-    let others = alive.iter().filter(|known| owner.as_ref().is_none_or(|own| own.name != known.name));
-    let set: Vec<_> = others.filter_map(|known| Some(moved(known)).filter(|new| new != known)).collect();
+    let others =
+        alive.iter().filter(|known| owner.as_ref().is_none_or(|own| own.name != known.name));
+    let set: Vec<_> =
+        others.filter_map(|known| Some(moved(known)).filter(|new| new != known)).collect();
     if !set.is_empty() {
         let owner = owner.as_ref().map(moved);
         step(draft, at, Product::WAN_SNAPSHOT, owner, set, Vec::new());
@@ -110,13 +124,23 @@ fn edit_wan(draft: &mut Draft<'_>, at: usize) {
     }
 }
 
-fn step(draft: &mut Draft<'_>, at: usize, file: &str, owner: Option<Node>, mut set: Vec<Node>, remove: Vec<String>) {
+fn step(
+    draft: &mut Draft<'_>,
+    at: usize,
+    file: &str,
+    owner: Option<Node>,
+    mut set: Vec<Node>,
+    remove: Vec<String>,
+) {
     set.sort_unstable();
     set.dedup();
     let file = draft.path(at, file);
     let added = listed(set.iter().map(|node| format!("{} at {}", node.name, node.address)));
     let parts = [("know", added), ("forget", listed(&remove))];
-    let parts = parts.iter().filter(|(_, nodes)| !nodes.is_empty()).map(|(verb, nodes)| format!("{verb} {nodes}"));
+    let parts = parts
+        .iter()
+        .filter(|(_, nodes)| !nodes.is_empty())
+        .map(|(verb, nodes)| format!("{verb} {nodes}"));
     let text = format!("Let {file} {}", parts.collect::<Vec<_>>().join(", and "));
     draft.step(at, Action::EditSnapshot { file, owner, set, remove }, text);
 }

@@ -24,7 +24,9 @@ pub(super) fn restore(draft: &mut Draft<'_>) -> Result<(), String> {
         let fault = match (twin, &agent.id) {
             (Some(twin), _) => format!("{title} has the node id of {}", twin.title()),
             (None, None) => format!("{title} has no node-id, and Raft would not know a new one"),
-            (None, Some(_)) if is_id(id) => format!("{title} has a node id that Raft does not know"),
+            (None, Some(_)) if is_id(id) => {
+                format!("{title} has a node id that Raft does not know")
+            }
             (None, Some(_)) => format!("{title} has an empty or damaged node-id, and would exit"),
         };
         // A copy of a whole directory must not vote: one log would count twice.
@@ -35,8 +37,10 @@ pub(super) fn restore(draft: &mut Draft<'_>) -> Result<(), String> {
             continue;
         }
         draft.cause(Kind::NodeId, fault);
-        let keeps_id = |twin: &Agent<'_>| twin.log.and_then(|log| right_id(draft, twin, log)) == Some(id);
-        let has_equal = draft.logs().iter().any(|(other, new)| *other != at && new.last >= log.last);
+        let keeps_id =
+            |twin: &Agent<'_>| twin.log.and_then(|log| right_id(draft, twin, log)) == Some(id);
+        let has_equal =
+            draft.logs().iter().any(|(other, new)| *other != at && new.last >= log.last);
         match right {
             Some(right) if !is_copy => set(draft, at, right),
             _ if twin.is_some_and(keeps_id) && has_equal => draft.discard_log(at),
@@ -80,7 +84,12 @@ pub(super) fn renew(draft: &mut Draft<'_>, peers: Option<&[Server]>) {
             continue;
         };
         let text = format!("{title} {fault}");
-        if !draft.plan.causes.iter().any(|cause| cause.text.starts_with(&format!("{title} has the node id"))) {
+        if !draft
+            .plan
+            .causes
+            .iter()
+            .any(|cause| cause.text.starts_with(&format!("{title} has the node id")))
+        {
             draft.cause(Kind::NodeId, text);
         }
         if is_configured {
@@ -94,7 +103,11 @@ pub(super) fn renew(draft: &mut Draft<'_>, peers: Option<&[Server]>) {
 fn set(draft: &mut Draft<'_>, at: usize, id: &str) {
     draft.agents[at].id = Some(id.to_owned());
     if draft.agents[at].config().is_some_and(|config| config.id.is_some()) {
-        return draft.step(at, Action::Configure, format!("Set node_id to {id} in its configuration"));
+        return draft.step(
+            at,
+            Action::Configure,
+            format!("Set node_id to {id} in its configuration"),
+        );
     }
     let file = draft.path(at, "node-id");
     let text = format!("Write {id} into {file}");

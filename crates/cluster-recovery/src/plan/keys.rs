@@ -16,7 +16,9 @@ pub(super) fn keyrings(draft: &mut Draft<'_>) -> Result<(), String> {
     pool(draft, draft.product.keyring(), |facts| &facts.keyring, gossips)?;
     let is_in_wan = |agent: &Agent<'_>| {
         // Without a file, the WAN may be switched off. A wiped server still needs the keys of the others.
-        is_consul && agent.facts.is_server && (agent.log.is_none() || agent.facts.wan_keyring != Keyring::Missing)
+        is_consul
+            && agent.facts.is_server
+            && (agent.log.is_none() || agent.facts.wan_keyring != Keyring::Missing)
     };
     pool(draft, Product::WAN_KEYRING, |facts| &facts.wan_keyring, is_in_wan)
 }
@@ -56,26 +58,32 @@ fn pool(
     let mut undecided = false;
     for &(at, agent) in &members {
         let (ring, own) = (pick(agent.facts), keys(agent, pick));
-        if own.zip(model.as_ref().ok().copied().flatten()).is_some_and(|(own, model)| can_talk(own, model)) {
+        if own
+            .zip(model.as_ref().ok().copied().flatten())
+            .is_some_and(|(own, model)| can_talk(own, model))
+        {
             continue;
         }
         let fault = match ring {
             Keyring::Broken => format!("has an empty or damaged {file}, and would exit"),
             _ if !matches!(model, Ok(Some(_))) => continue,
             Keyring::Missing => format!("has no {file}"),
-            Keyring::Keys(keys) => format!("has other keys in {file} (fingerprint {})", keys.join(", ")),
+            Keyring::Keys(keys) => {
+                format!("has other keys in {file} (fingerprint {})", keys.join(", "))
+            }
         };
         draft.cause(Kind::Keyring, format!("{} {fault}", agent.title()));
         let Ok(model) = model else { continue };
-        let is_source = |other: &&(usize, &Agent<'_>)| {
-            matches!((pick(other.1.facts), model), (Keyring::Keys(keys), Some(model)) if keys == model)
-        };
+        let is_source = |other: &&(usize, &Agent<'_>)| matches!((pick(other.1.facts), model), (Keyring::Keys(keys), Some(model)) if keys == model);
         let configured = configured(agent);
         if let Some((from, _)) = members.iter().find(is_source) {
             draft.copy(at, *from, file);
         } else if !configured.is_empty() && model.is_none_or(|model| can_talk(configured, model)) {
             draft.move_away(at, file);
-            let text = format!("{} will use the key in its configuration, without later rotations", agent.title());
+            let text = format!(
+                "{} will use the key in its configuration, without later rotations",
+                agent.title()
+            );
             draft.plan.warnings.push(text);
         } else {
             undecided = true;
@@ -92,20 +100,26 @@ fn pool(
 /// Returns the keys with which most servers can talk. Clients and configurations decide a tie, which is an error.
 fn model<'a>(members: &[(usize, &Agent<'a>)], pick: Pick) -> Result<Option<&'a [String]>, ()> {
     // A wiped directory says nothing about encryption.
-    let has_say = |agent: &Agent<'_>| agent.turn() != Turn::Later || *pick(agent.facts) != Keyring::Missing;
+    let has_say =
+        |agent: &Agent<'_>| agent.turn() != Turn::Later || *pick(agent.facts) != Keyring::Missing;
     let rings = members.iter().filter(|(_, agent)| has_say(agent));
     let rings: Vec<_> = rings.filter_map(|(_, agent)| Some((*agent, keys(agent, pick)?))).collect();
     let support = |ring: &[String]| {
         let friends = rings.iter().filter(|(_, other)| can_talk(ring, other));
         let servers = friends.clone().filter(|(agent, _)| agent.facts.is_server).count();
-        let configs = members.iter().filter(|(_, agent)| configured(agent).iter().any(|key| ring.contains(key)));
+        let configs = members
+            .iter()
+            .filter(|(_, agent)| configured(agent).iter().any(|key| ring.contains(key)));
         (servers, friends.count() + configs.count())
     };
     let mut distinct: Vec<_> = rings.iter().map(|(_, ring)| *ring).collect();
     distinct.sort_unstable();
     distinct.dedup();
-    let Some(best) = distinct.iter().copied().max_by_key(|ring| support(ring)) else { return Ok(None) };
-    let is_tied = distinct.iter().any(|ring| !can_talk(best, ring) && support(ring) == support(best));
+    let Some(best) = distinct.iter().copied().max_by_key(|ring| support(ring)) else {
+        return Ok(None);
+    };
+    let is_tied =
+        distinct.iter().any(|ring| !can_talk(best, ring) && support(ring) == support(best));
     if is_tied { Err(()) } else { Ok(Some(best)) }
 }
 

@@ -21,23 +21,27 @@ pub(super) fn check_readable(draft: &mut Draft<'_>) -> Result<(), String> {
                 draft.discard_log(at);
             }
             Raft::Empty if facts.is_server => {
-                let text = format!("{title} has no Raft data, so it must not take part in an election");
+                let text =
+                    format!("{title} has no Raft data, so it must not take part in an election");
                 draft.cause(Kind::RaftData, text);
             }
             _ => {}
         }
     }
     if draft.newest().is_none() && draft.agents.iter().any(|agent| agent.facts.is_server) {
-        return Err("no server here has Raft data that can be read; add the directories or facts of the \
+        return Err(
+            "no server here has Raft data that can be read; add the directories or facts of the \
                     other servers, or begin a new cluster and restore a backup"
-            .into());
+                .into(),
+        );
     }
     Ok(())
 }
 
 /// Refuses logs that contradict each other, unless the operator has given up one side.
 pub(super) fn settle(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), String> {
-    let given_up: Vec<_> = lost.agents.iter().filter(|at| draft.agents[**at].log.is_some()).collect();
+    let given_up: Vec<_> =
+        lost.agents.iter().filter(|at| draft.agents[**at].log.is_some()).collect();
     if let Some(at) = given_up.first()
         && contradiction(draft).is_none()
     {
@@ -47,7 +51,10 @@ pub(super) fn settle(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), String> {
         ));
     }
     for &at in given_up {
-        let text = format!("{} is named as lost, so its writes since the split are given up", draft.title(at));
+        let text = format!(
+            "{} is named as lost, so its writes since the split are given up",
+            draft.title(at)
+        );
         draft.cause(Kind::RaftData, text);
         draft.discard_log(at);
     }
@@ -108,7 +115,8 @@ fn fork(one: &Log, other: &Log) -> Option<u64> {
     let overwrites = |entry: &Position| entry.term > end.term && entry.index <= end.index;
     let is_overwritten = other.terms.iter().chain([&other.last]).any(overwrites);
     // A `peers.json` changes the servers without an entry, and ends the log there. The other log went on without it.
-    let (ours, theirs) = (one.configurations.iter().find(|ours| ours.at == end), other.configurations.first());
+    let (ours, theirs) =
+        (one.configurations.iter().find(|ours| ours.at == end), other.configurations.first());
     let is_unlogged = ours.zip(theirs).is_some_and(|(ours, theirs)| {
         theirs.at.index <= end.index && theirs.servers != ours.servers
     });

@@ -42,7 +42,8 @@ pub(super) fn resolve(draft: &Draft<'_>) -> Result<Lost, String> {
 /// Returns the node name of a server that only Raft and the snapshots of others know.
 pub(super) fn name_of<'a>(draft: &Draft<'a>, server: &Server) -> Option<&'a str> {
     let node = draft.node_at(&server.address);
-    node.or_else(|| draft.node_at(&draft.after_move(&server.address))).map(|node| node.name.as_str())
+    node.or_else(|| draft.node_at(&draft.after_move(&server.address)))
+        .map(|node| node.name.as_str())
 }
 
 fn is_agent(word: &str, agent: &Agent<'_>) -> bool {
@@ -53,7 +54,8 @@ fn is_agent(word: &str, agent: &Agent<'_>) -> bool {
 
 fn is_server(draft: &Draft<'_>, word: &str, server: &Server) -> bool {
     let is_address = |address: &str| {
-        address == word || host_of(address).trim_matches(['[', ']']) == word.trim_matches(['[', ']'])
+        address == word
+            || host_of(address).trim_matches(['[', ']']) == word.trim_matches(['[', ']'])
     };
     word.len() >= MIN_PREFIX && server.id.starts_with(&word.to_ascii_lowercase())
         || is_address(&server.address)

@@ -6,11 +6,10 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use ring::digest::{SHA256, digest};
 use serde::Deserialize;
 
 use super::{RaftError, Settings};
-use crate::facts::{Facts, Keyring, Metadata, PeersFile, Product, Raft};
+use crate::facts::{Facts, Keyring, Metadata, PeersFile, Product, Raft, short_hash};
 use crate::log::Server;
 
 /// The maximum size of an id, a keyring, `peers.json` and the like. Real ones have some hundred bytes.
@@ -85,20 +84,22 @@ pub fn directory(path: &Path, settings: Option<&Settings>) -> Result<Facts, Dire
     Ok(facts)
 }
 
-/// Returns the beginning of the SHA-256 of a gossip key, or `None` if agents refuse the key.
+/// Returns the fingerprint of a gossip key, or `None` if agents refuse the key.
 pub(super) fn fingerprint(key: &str) -> Option<String> {
     let key = STANDARD.decode(key).ok().filter(|key| [16, 24, 32].contains(&key.len()))?;
-    let sum = digest(&SHA256, &[b"fingerprint of a gossip key:", key.as_slice()].concat());
-    Some(format!("{:08x}", u32::from_be_bytes(*sum.as_ref().first_chunk()?)))
+    Some(short_hash(&[b"fingerprint of a gossip key:", key.as_slice()].concat()))
 }
 
 fn raft(base: &Path) -> Result<Raft, DirectoryError> {
     // The facts must not depend on how the path was typed.
-    let relative = |error: RaftError| error.to_string().replace(&base.display().to_string(), "");
+    let told = |path: &Path, cause: &str| {
+        let file = path.strip_prefix(base).unwrap_or(path).to_string_lossy();
+        format!("{}: {cause}", file.replace('\\', "/"))
+    };
     match super::raft(&base.join("raft")) {
         Ok(log) => Ok(log.map_or(Raft::Empty, Raft::Log)),
-        Err(error @ RaftError::Damaged { .. }) => Ok(Raft::Damaged(relative(error))),
-        Err(error @ RaftError::UnknownLayout { .. }) => Ok(Raft::Unknown(relative(error))),
+        Err(RaftError::Damaged { path, cause }) => Ok(Raft::Damaged(told(&path, &cause))),
+        Err(RaftError::UnknownLayout { path, cause }) => Ok(Raft::Unknown(told(&path, &cause))),
         Err(error) => Err(DirectoryError::Raft(error)),
     }
 }

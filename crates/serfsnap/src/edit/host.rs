@@ -8,7 +8,7 @@ use snapshot_format::Addr;
 
 /// The host of an address. An IPv4-mapped IPv6 address counts as IPv4.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Host {
+pub(crate) enum Host {
     /// An IP address, with its zone if it is a link-local one.
     Ip(IpAddr, Option<String>),
     /// A host name in lower case. It is not resolved, so it belongs to no network.

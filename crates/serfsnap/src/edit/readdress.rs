@@ -6,14 +6,15 @@ mod map;
 mod map_file;
 mod relocation;
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 
 use snapshot_engine::Document;
+
+pub(crate) use self::map::{Map, Moves};
 
 use crate::edit::original::Original;
 use crate::edit::plan::{Edit, Edited};
 use crate::edit::readdress::listed::Listed;
-use crate::edit::readdress::map::{Map, Moves};
 use crate::edit::readdress::relocation::relocate;
 use crate::edit::target::Target;
 use crate::failure::{Failure, Outcome};
@@ -80,17 +81,25 @@ pub(crate) fn run(args: &Args) -> Outcome {
     if let Some(path) = &args.members {
         return super::run(&Listed::new(MemberList::read_file(path)?), &args.target);
     }
-    if !args.trust_list {
-        args.map.iter().try_for_each(Map::refuse_placeholder).map_err(Failure::told)?;
+    super::run(&moves(&args.map, args.map_file.as_deref(), args.trust_list)?, &args.target)
+}
+
+/// Combines the entries of `--map` and `--map-file`.
+pub(crate) fn moves(
+    maps: &[Map],
+    file: Option<&OsStr>,
+    trust_list: bool,
+) -> Result<Moves, Failure> {
+    if !trust_list {
+        maps.iter().try_for_each(Map::refuse_placeholder).map_err(Failure::told)?;
     }
-    let mut maps = args.map.clone();
-    if let Some(path) = &args.map_file {
+    let mut maps = maps.to_vec();
+    if let Some(path) = file {
         let shown = shown_path(path);
-        let read = map_file::parse(&List::read_file(path)?, args.trust_list);
+        let read = map_file::parse(&List::read_file(path)?, trust_list);
         maps.extend(read.map_err(|why| Failure::told(format!("{shown}: {why}")))?);
     }
-    let moves = Moves::new(maps).map_err(Failure::told)?;
-    super::run(&moves, &args.target)
+    Moves::new(maps).map_err(Failure::told)
 }
 
 impl Edit for Moves {

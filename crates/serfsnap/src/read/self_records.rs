@@ -26,7 +26,7 @@ pub(crate) struct LogOwner {
 /// The maximum number of bytes that are read, which is more than Serf's log of a large cluster.
 ///
 /// Later starts are not noticed.
-const MAX_BYTES: usize = 4 * 1024 * 1024;
+pub(crate) const MAX_BYTES: usize = 4 * 1024 * 1024;
 
 /// Searches a log for the lines with which its owner recorded itself.
 #[derive(Debug)]

@@ -102,7 +102,7 @@ fn back_up(path: &Path) -> io::Result<PathBuf> {
     Err(io::Error::other("there are too many backups of this second"))
 }
 
-fn sync_name(path: &Path) -> io::Result<()> {
+pub(super) fn sync_name(path: &Path) -> io::Result<()> {
     match path.parent().map_or(Ok(()), |directory| OsStorage.sync_dir(directory)) {
         // A directory that may be written but not listed cannot be opened for a sync.
         Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),

@@ -10,6 +10,7 @@ use std::path::{self, Path, PathBuf};
 use snapshot_format::Record;
 use snapshot_io::{FromUtf16, OsStorage, Storage};
 
+use super::UNDO_FOLDER;
 use super::atomic::not_written;
 use crate::failure::Failure;
 use crate::output::escape::shown_path;
@@ -25,7 +26,7 @@ const LANDMARKS: [&str; 5] =
     ["node-id", "client-id", "raft/peers.info", "raft/raft.db", "serf/local.snapshot"];
 
 /// The files and directories of the agent in a data directory. Operators keep their own files there, too.
-const DATA: [&str; 13] = [
+const DATA: [&str; 14] = [
     "acl-tokens.json",
     "auto-config.json",
     "checkpoint-signature",
@@ -36,6 +37,7 @@ const DATA: [&str; 13] = [
     "raft",
     "secret-id",
     "serf.keyring",
+    UNDO_FOLDER,
     "server_metadata.json",
     "services",
     "state.db",

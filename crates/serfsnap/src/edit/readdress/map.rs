@@ -22,7 +22,7 @@ pub(super) const WANTED: &str = "expected OLD=NEW, such as 10.0.0.1=10.9.0.1";
 
 /// A single `OLD=NEW`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Map {
+pub(crate) enum Map {
     Address((Host, u16), (Host, u16)),
     Host(Host, Host),
     Net(IpNet, IpNet),
@@ -30,7 +30,7 @@ pub(super) enum Map {
 
 /// All entries, without contradictions.
 #[derive(Debug, Default)]
-pub(super) struct Moves {
+pub(crate) struct Moves {
     addresses: HashMap<(Host, u16), (Host, u16)>,
     hosts: HashMap<Host, Host>,
     nets: JointPrefixMap<IpNet, IpNet>,
@@ -45,7 +45,7 @@ enum Side {
 
 /// The OLD of an entry, as text.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Old(String);
+pub(crate) struct Old(String);
 
 impl fmt::Display for Old {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -188,12 +188,12 @@ impl Moves {
     }
 
     /// Returns the new address, if the address has moved.
-    pub(super) fn apply(&self, addr: Addr<'_>) -> Option<String> {
+    pub(crate) fn apply(&self, addr: Addr<'_>) -> Option<String> {
         self.find(addr).map(|(_, new)| new)
     }
 
     /// Returns the entries that apply to none of these addresses.
-    pub(super) fn unused<'a>(
+    pub(crate) fn unused<'a>(
         &self,
         addrs: impl Iterator<Item = Addr<'a>>,
     ) -> impl Iterator<Item = Old> {

@@ -20,6 +20,10 @@ impl Identity {
         fs::metadata(path).map(|metadata| (Self::of(&metadata), metadata.len()))
     }
 
+    pub(crate) const fn device(self) -> u64 {
+        self.0
+    }
+
     pub(super) fn of(metadata: &Metadata) -> Self {
         Self(metadata.dev(), metadata.ino())
     }

@@ -26,6 +26,10 @@ impl Identity {
         Ok((Self::new(&found), found.file_size()))
     }
 
+    pub(crate) const fn device(self) -> u64 {
+        self.0
+    }
+
     pub(super) fn of(file: &File) -> io::Result<Self> {
         information(file).map(|found| Self::new(&found))
     }

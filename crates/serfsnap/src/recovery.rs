@@ -1,0 +1,18 @@
+//! `doctor`, `recover` and `facts`: from the data directories of Consul and Nomad to a cluster that serves.
+//!
+//! cluster-recovery reads the directories and makes the plan. This module finds the inputs, prints, and writes.
+
+pub(crate) mod doctor;
+pub(crate) mod facts;
+pub(crate) mod recover;
+
+mod case;
+mod gather;
+mod journal;
+mod json;
+mod page;
+mod places;
+mod snapshot;
+
+pub(crate) use self::case::Case;
+pub(crate) use self::page::{Section, headline, sections};

@@ -1,0 +1,237 @@
+//! The arguments that `doctor` and `recover` share, and the plan for them.
+
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+
+use cluster_recovery::{Action, Circumstances, Facts, Log, Member, Plan, Step, Verdict};
+use snapshot_format::Addr;
+
+use super::gather::{Given, gather};
+use super::journal::Journal;
+use super::places::Configs;
+use crate::edit::readdress::{self, Map, Moves};
+use crate::failure::{CODE, Failure};
+use crate::fleet;
+use crate::output::escape::shown_path;
+use crate::output::format::Format;
+use crate::output::shell::Command;
+use crate::output::time::now;
+
+/// The arguments that `doctor` and `recover` share.
+#[derive(clap::Args)]
+pub(super) struct Arguments {
+    /// Data directories, or files with the output of `serfsnap facts` (default: the agent of this machine)
+    #[arg(value_name = "DIR")]
+    paths: Vec<OsString>,
+
+    /// Old and new address, host or network, as for `readdress`; may be repeated
+    #[arg(long, value_name = "OLD=NEW", value_parser = with_text)]
+    map: Vec<(String, Map)>,
+
+    /// Read old and new addresses from a file, as `readdress` does
+    #[arg(long, value_name = "FILE")]
+    map_file: Option<OsString>,
+
+    /// A server whose Raft data is gone for good: its node name, id, address or directory; may be repeated
+    #[arg(long, value_name = "SERVER", value_delimiter = ',')]
+    lost: Vec<String>,
+
+    /// An agent's configuration, a file or a folder; it belongs to DIR, or to its data_dir; may be repeated
+    #[arg(long, value_name = "[DIR=]PATH")]
+    config: Vec<OsString>,
+
+    /// Output format
+    #[arg(long, value_enum, default_value_t = Format::Table)]
+    pub(super) format: Format,
+}
+
+/// The agents of one cluster, and the plan for them.
+pub(crate) struct Case {
+    pub(super) given: Vec<Given>,
+    pub(super) plan: Plan,
+    /// Whether a recovery has begun this plan, so that the journals have the facts from which it was made.
+    pub(super) is_begun: bool,
+    /// The command that carries out the plan.
+    pub(super) command: Command,
+}
+
+impl Arguments {
+    /// Makes a plan; without paths, one for each agent of this machine. `continues` is for `recover`.
+    pub(super) fn cases(&self, continues: bool) -> Result<Vec<Case>, Failure> {
+        let directories: Vec<_> =
+            self.paths.iter().map(Path::new).filter(|path| path.is_dir()).collect();
+        let configs = Configs::new(&self.config, &directories)?;
+        let maps: Vec<_> = self.map.iter().map(|(_, map)| map.clone()).collect();
+        let moves = readdress::moves(&maps, self.map_file.as_deref(), false)?;
+        let groups = if self.paths.is_empty() {
+            let found = configs.directories(!self.config.is_empty())?;
+            found.into_iter().map(|path| vec![PathBuf::into_os_string(path)]).collect()
+        } else {
+            vec![self.paths.clone()]
+        };
+        let case = |paths: &Vec<OsString>| {
+            let given = gather(paths, &configs, continues)?;
+            Ok(Case::new(given, &moves, &self.lost, continues, self.command(paths)))
+        };
+        groups.iter().map(case).collect()
+    }
+
+    fn command(&self, paths: &[OsString]) -> Command {
+        let maps = self.map.iter().map(|(text, _)| ("map", text.as_bytes()));
+        let file = self.map_file.iter().map(|path| ("map-file", path.as_encoded_bytes()));
+        let lost = self.lost.iter().map(|word| ("lost", word.as_bytes()));
+        let configs = self.config.iter().map(|path| ("config", path.as_encoded_bytes()));
+        let options = maps.chain(file).chain(lost).chain(configs);
+        let command = Command::new("serfsnap recover --yes");
+        paths.iter().fold(
+            options.fold(command, |command, (name, value)| command.option(name, value)),
+            Command::file,
+        )
+    }
+}
+
+impl Case {
+    /// Judges the data directories that are or contain these paths; `None` if there is no server among them.
+    pub(crate) fn around(paths: &[&Path]) -> Option<Result<Self, Failure>> {
+        let is_server =
+            |path: &Path| path.join("raft").is_dir() || path.join("server/raft").is_dir();
+        let mut found = Vec::new();
+        for path in paths {
+            let children =
+                std::fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.path());
+            // A snapshot is two folders below its directory.
+            let above = path
+                .ancestors()
+                .take(if path.is_dir() { 1 } else { 3 })
+                .find(|path| is_server(path));
+            match above {
+                Some(above) => found.push(
+                    Path::new(".")
+                        .join(above)
+                        .components()
+                        .skip(usize::from(above.is_relative() && above != Path::new("")))
+                        .collect(),
+                ),
+                None => found.extend(children.filter(|path| is_server(path))),
+            }
+        }
+        found.sort_unstable();
+        let paths: Vec<_> = found.into_iter().map(PathBuf::into_os_string).collect();
+        let arguments = Arguments {
+            paths,
+            map: Vec::new(),
+            map_file: None,
+            lost: Vec::new(),
+            config: Vec::new(),
+            format: Format::Table,
+        };
+        if arguments.paths.is_empty() {
+            return None;
+        }
+        arguments.cases(false).map(|mut cases| cases.pop()).transpose()
+    }
+
+    fn new(
+        given: Vec<Given>,
+        moves: &Moves,
+        lost: &[String],
+        continues: bool,
+        command: Command,
+    ) -> Self {
+        let moved = |address: &str| moves.apply(Addr::new(address.as_bytes()).ok()?);
+        let circumstances =
+            Circumstances { lost, now: now().0 / 1000, moved: &moved, reach: &fleet::reach };
+        let plan_for = |facts: &dyn Fn(&Given) -> &Facts| {
+            let agents: Vec<_> =
+                given.iter().map(|given| (given.label.as_str(), facts(given))).collect();
+            Plan::new(&agents, circumstances)
+        };
+        let journals = || given.iter().filter_map(|given| given.journal.as_ref());
+        let unfinished = journals().find(|journal| journal.after.is_none());
+        // Folders are named by their time, so the last name is that of the newest recovery.
+        let newest = journals().max_by_key(|journal| journal.folder.file_name());
+        let begun = unfinished.or(newest.filter(|_| continues)).and_then(|begun| {
+            let plan = plan_for(&|given| {
+                given.journal_of(&begun.plan).map_or(&given.facts, |journal| &journal.before)
+            });
+            (plan.id == begun.plan).then_some(plan)
+        });
+        let is_begun = begun.is_some();
+        let mut plan = begun.unwrap_or_else(|| plan_for(&|given| &given.facts));
+        if let Some(journal) = unfinished.filter(|_| !is_begun) {
+            plan.steps.clear();
+            plan.refusal = Some(format!(
+                "an earlier recovery was interrupted; run it again with the same arguments, or undo it with undo.sh in {}",
+                shown_path(journal.folder.as_os_str())
+            ));
+        }
+        if let Some(unused) = unused(moves, &given, &plan) {
+            plan.warnings.push(format!("no address in the files matches {unused} of the map"));
+        }
+        Self { given, plan, is_begun, command }
+    }
+
+    pub(crate) fn verdict(&self) -> Verdict {
+        self.plan.verdict()
+    }
+
+    pub(super) fn exit_code(&self) -> u8 {
+        match self.verdict() {
+            Verdict::Serves | Verdict::Starts => 0,
+            Verdict::Steps => 1,
+            _ => CODE,
+        }
+    }
+
+    /// Returns whether `recover` cannot do a step on any machine. Keys never leave a machine through this tool.
+    pub(super) fn is_by_hand(&self, step: &Step) -> bool {
+        let is_remote = |agent: usize| self.given[agent].directory.is_none();
+        let host = |agent: usize| &self.given[agent].facts.host;
+        match step.action {
+            Action::Copy { from, .. } => {
+                is_remote(from) && (!is_remote(step.agent) || host(from) != host(step.agent))
+                    || is_remote(step.agent) && !is_remote(from)
+            }
+            _ => step.action.file().is_none(),
+        }
+    }
+
+    /// Returns whether `recover` does a step on this machine.
+    pub(super) fn is_here(&self, step: &Step) -> bool {
+        self.given[step.agent].directory.is_some() && !self.is_by_hand(step)
+    }
+
+    pub(super) fn label(&self, member: &Member) -> &str {
+        &self.given[member.agent].label
+    }
+}
+
+impl Given {
+    /// Returns the journal of the directory if it is one of this plan.
+    pub(super) fn journal_of(&self, plan: &str) -> Option<&Journal> {
+        self.journal.as_ref().filter(|journal| journal.plan == plan)
+    }
+}
+
+/// Returns an entry of the map that applies to nothing, and so may be misspelt. After a recovery, that is normal.
+fn unused(moves: &Moves, given: &[Given], plan: &Plan) -> Option<String> {
+    let facts = given.iter().map(|given| &given.facts);
+    let servers = facts
+        .clone()
+        .filter_map(Facts::log)
+        .flat_map(Log::ever_known)
+        .map(|server| &server.address);
+    let nodes = facts
+        .flat_map(|facts| [&facts.gossip, &facts.wan_gossip])
+        .flat_map(|gossip| gossip.alive.iter().chain(&gossip.owner));
+    let addresses = servers.chain(nodes.map(|node| &node.address));
+    let mut unused =
+        moves.unused(addresses.filter_map(|address| Addr::new(address.as_bytes()).ok()));
+    let is_recovered = given.iter().any(|given| given.journal.is_some());
+    unused.next().filter(|_| !is_recovered && plan.product.is_some()).map(|old| old.to_string())
+}
+
+/// Parses an entry of the map, and keeps its text for the suggested command.
+fn with_text(text: &str) -> Result<(String, Map), String> {
+    Ok((text.to_owned(), text.parse()?))
+}

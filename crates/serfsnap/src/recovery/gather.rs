@@ -1,0 +1,199 @@
+//! Turns the arguments into facts: of directories on this machine, and from files for those on others.
+
+use std::ffi::{OsStr, OsString};
+use std::fs::File;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use cluster_recovery::read::{self, DirectoryError, Settings};
+use cluster_recovery::{Facts, Product};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::journal::Journal;
+use super::places::Configs;
+use super::snapshot;
+use crate::failure::Failure;
+use crate::output::escape::shown_path;
+use crate::read::input::why_not_open;
+use crate::read::text::list::List;
+use crate::system::files::canonicalize;
+
+/// The version of the JSON of `facts`. Another one is refused, because a plan must know all facts.
+const VERSION: u64 = 1;
+
+/// An agent that the command line names.
+pub(super) struct Given {
+    /// The argument.
+    pub(super) label: String,
+    pub(super) facts: Facts,
+    /// Its directory, if that is on this machine.
+    pub(super) directory: Option<PathBuf>,
+    /// The recovery that has last changed the directory, unless the agent has run since.
+    pub(super) journal: Option<Journal>,
+}
+
+/// The output of `facts`.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Sheet {
+    serfsnap_facts: u64,
+    #[serde(flatten)]
+    facts: Facts,
+}
+
+impl Sheet {
+    pub(super) const fn new(facts: Facts) -> Self {
+        Self { serfsnap_facts: VERSION, facts }
+    }
+}
+
+/// Reads directories and files of facts. Facts of a directory on this machine must still be true.
+///
+/// With `continues`, they may also be from before a recovery that has changed the directory.
+pub(super) fn gather(
+    paths: &[OsString],
+    configs: &Configs,
+    continues: bool,
+) -> Result<Vec<Given>, Failure> {
+    let (named, files): (Vec<_>, Vec<_>) = paths.iter().partition(|path| Path::new(path).is_dir());
+    let mut all = Vec::new();
+    for file in files {
+        for facts in sheets(file)? {
+            all.push(Given { label: shown_path(file), facts, directory: None, journal: None });
+        }
+    }
+    let host = host()?;
+    let mut directories: Vec<_> = named.iter().map(PathBuf::from).collect();
+    if directories.is_empty() {
+        let here = all.iter().filter(|given| given.facts.host == host);
+        directories.extend(
+            here.map(|given| PathBuf::from(&given.facts.directory)).filter(|path| path.is_dir()),
+        );
+    }
+    for path in directories {
+        let place = absolute(&path)?;
+        let is_here = |given: &Given| given.facts.host == host && given.facts.directory == place;
+        if all.iter().any(|given| is_here(given) && given.directory.is_some()) {
+            continue;
+        }
+        // Several machines can have the same name and path. Then the content decides.
+        let mut stale = None;
+        let mut found = None;
+        for (at, given) in all.iter().enumerate().filter(|(_, given)| is_here(given)) {
+            let own = directory(&path, configs.of(&path), Some(&given.facts))?;
+            let is_before = |journal: &Journal| {
+                (continues || journal.after.is_none()) && journal.before == given.facts
+            };
+            if own.facts == given.facts || own.journal.as_ref().is_some_and(is_before) {
+                found = Some((at, own));
+                break;
+            }
+            stale = Some(given.label.clone());
+        }
+        match (found, stale) {
+            (Some((at, own)), _) if named.is_empty() => {
+                all[at] = Given { label: all[at].label.clone(), ..own }
+            }
+            (Some((at, own)), _) => all[at] = own,
+            (None, None) => all.push(directory(&path, configs.of(&path), None)?),
+            (None, Some(file)) => {
+                return Err(Failure::told(format!(
+                    "{file}: these facts no longer match {}; run `serfsnap facts` again on every machine",
+                    shown_path(path.as_os_str())
+                )));
+            }
+        }
+    }
+    let mut unique: Vec<Given> = Vec::new();
+    for given in all {
+        if !unique.iter().any(|other| other.facts == given.facts) {
+            unique.push(given);
+        }
+    }
+    Ok(unique)
+}
+
+/// Reads a directory. Without `settings`, what they would show is taken from `earlier` facts.
+pub(super) fn directory(
+    path: &Path,
+    settings: Option<&Settings>,
+    earlier: Option<&Facts>,
+) -> Result<Given, Failure> {
+    let label = shown_path(path.as_os_str());
+    let mut facts = read::directory(path, settings).map_err(|error| {
+        Failure::told(match error {
+            DirectoryError::Io { path, source } => why_not_open(path.as_os_str(), &source),
+            DirectoryError::NoAgent => {
+                format!("{label}: not a data directory: {error}; name the agent's data_dir")
+            }
+            error => error.to_string(),
+        })
+    })?;
+    (facts.host, facts.directory) = (host()?, absolute(path)?);
+    if let Some(earlier) = earlier.filter(|earlier| settings.is_none() && earlier.config.is_some())
+    {
+        facts.config.clone_from(&earlier.config);
+        facts.product = facts.product.or(earlier.product);
+        facts.is_server = earlier.is_server;
+    }
+    let journal = Journal::newest(path)?;
+    if let Some(journal) = &journal {
+        journal.complete(&mut facts);
+    }
+    if let Some(product) = facts.product {
+        let mut read = |name: &str| {
+            let name = facts.path(product, name);
+            let file = path.join(&name);
+            let read = if file.is_file() {
+                File::open(&file).and_then(|file| snapshot::gossip(file, &facts))
+            } else {
+                file.try_exists().and_then(|_| snapshot::gossip(io::empty(), &facts))
+            };
+            let (gossip, is_poisoned) =
+                read.map_err(|error| Failure::told(why_not_open(file.as_os_str(), &error)))?;
+            if is_poisoned {
+                facts
+                    .warnings
+                    .push(format!("{name} has a poisoned clock; `serfsnap check` shows the fix"));
+            }
+            Ok::<_, Failure>(gossip)
+        };
+        (facts.gossip, facts.wan_gossip) =
+            (read(product.snapshot())?, read(Product::WAN_SNAPSHOT)?);
+    }
+    let journal = journal.filter(|journal| journal.explains(&facts));
+    Ok(Given { label, facts, directory: Some(path.into()), journal })
+}
+
+/// Reads a file with the output of `facts`, of one machine or of several.
+fn sheets(path: &OsStr) -> Result<Vec<Facts>, Failure> {
+    let shown = shown_path(path);
+    let refused = |why: &dyn std::fmt::Display| Failure::told(format!("{shown}: {why}"));
+    let neither = || refused(&"neither a data directory nor the output of `serfsnap facts`");
+    let values = List::read_file(path)?.json().map_err(|why| refused(&why))?;
+    let sheet = |value: Value| match value.get("serfsnap_facts").and_then(Value::as_u64) {
+        Some(VERSION) => match serde_json::from_value::<Sheet>(value) {
+            Ok(sheet) => Ok(sheet.facts),
+            Err(why) => {
+                Err(refused(&format_args!("damaged facts: {why}; run `serfsnap facts` again")))
+            }
+        },
+        Some(_) => Err(refused(
+            &"another version of serfsnap wrote these facts; use the same on all machines",
+        )),
+        None => Err(neither()),
+    };
+    values.filter(|values| !values.is_empty()).ok_or_else(neither)?.into_iter().map(sheet).collect()
+}
+
+fn host() -> Result<String, Failure> {
+    let name = hostname::get()
+        .map_err(|error| Failure::told(format!("this machine has no name: {error}")))?;
+    Ok(name.to_string_lossy().into_owned())
+}
+
+fn absolute(path: &Path) -> Result<String, Failure> {
+    let path = canonicalize(path)
+        .map_err(|error| Failure::told(why_not_open(path.as_os_str(), &error)))?;
+    Ok(path.to_string_lossy().into_owned())
+}

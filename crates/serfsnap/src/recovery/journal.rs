@@ -1,0 +1,74 @@
+//! The record of a recovery in a data directory, from which an interrupted one continues.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use cluster_recovery::{Facts, PeersFile, Raft, Server};
+use serde::{Deserialize, Serialize};
+
+use crate::failure::Failure;
+use crate::output::escape::shown_path;
+use crate::write::{DataDirectory, UNDO_FOLDER};
+
+/// The newest recovery of a directory.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Journal {
+    /// The id of the plan.
+    pub(super) plan: String,
+    /// The facts from which the plan was made.
+    pub(super) before: Facts,
+    /// The servers of the `peers.json` that the plan gives this directory.
+    pub(super) peers: Option<Vec<Server>>,
+    /// The facts after the last step; `None` until then.
+    pub(super) after: Option<Facts>,
+    /// The folder with the journal and the old files.
+    #[serde(skip)]
+    pub(super) folder: PathBuf,
+}
+
+impl Journal {
+    /// Reads the newest journal. A folder without one is from a recovery that was undone, or that changed nothing.
+    pub(super) fn newest(directory: &Path) -> Result<Option<Self>, Failure> {
+        let all = directory.join(UNDO_FOLDER);
+        let failed = |path: &Path, error: &dyn std::fmt::Display| {
+            let shown = shown_path(path.as_os_str());
+            Failure::told(format!(
+                "{shown}: cannot read the record of an earlier recovery: {error}"
+            ))
+        };
+        let entries = fs::read_dir(&all).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+        let folders = match entries {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            entries => entries.map_err(|error| failed(&all, &error))?,
+        };
+        let journals = folders.iter().map(|entry| entry.path().join(DataDirectory::JOURNAL));
+        let Some(path) = journals.filter(|path| path.is_file()).max() else { return Ok(None) };
+        let file = fs::File::open(&path).map_err(|error| failed(&path, &error))?;
+        let journal: Self = serde_json::from_reader(io::BufReader::new(file))
+            .map_err(|error| failed(&path, &error))?;
+        Ok(Some(Self { folder: path.with_file_name(""), ..journal }))
+    }
+
+    /// Adds what the files alone do not show: that a wiped directory is a server's, and whose `peers.json` it has.
+    pub(super) fn complete(&self, facts: &mut Facts) {
+        facts.is_server |= self.before.is_server && facts.raft == Raft::Empty;
+        if let Some(PeersFile::Servers(servers)) = &facts.peers_file
+            && self.peers.as_ref() == Some(servers)
+            && self.before.raft == facts.raft
+        {
+            facts.peers_file = Some(PeersFile::Planned(servers.clone()));
+        }
+    }
+
+    /// Returns whether nothing but this recovery has changed the directory since `before`.
+    pub(super) fn explains(&self, now: &Facts) -> bool {
+        let is_untouched =
+            || !now.is_running && (now.raft == self.before.raft || now.raft == Raft::Empty);
+        self.after.as_ref().map_or_else(is_untouched, |after| after == now)
+    }
+
+    pub(super) fn to_bytes(&self) -> io::Result<Vec<u8>> {
+        Ok(serde_json::to_vec(self)?)
+    }
+}

@@ -1,0 +1,141 @@
+//! Finds data directories and their configurations, on the command line and where packages put them.
+
+use std::ffi::OsString;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use cluster_recovery::read::Settings;
+
+use crate::failure::Failure;
+use crate::output::escape::shown_path;
+use crate::output::stdio::complain;
+use crate::system::arguments::split_at_equals;
+use crate::system::files::canonicalize;
+
+/// The configurations of packages and container images.
+const USUAL_CONFIGS: [&str; 6] = [
+    "/etc/consul.d",
+    "/consul/config",
+    "/usr/local/etc/consul.d",
+    "/etc/nomad.d",
+    "/etc/nomad",
+    "/usr/local/etc/nomad.d",
+];
+/// Their data directories, for agents that get `-data-dir` as a flag.
+const USUAL_DIRECTORIES: [&str; 6] = [
+    "/opt/consul",
+    "/var/lib/consul",
+    "/consul/data",
+    "/opt/nomad/data",
+    "/opt/nomad",
+    "/var/lib/nomad",
+];
+
+/// Configurations, each with the directory that it belongs to.
+pub(super) struct Configs(Vec<(PathBuf, Settings)>);
+
+impl Configs {
+    /// Reads the arguments of `--config`, and the usual places. `given` are the directories on the command line.
+    pub(super) fn new(arguments: &[OsString], given: &[&Path]) -> Result<Self, Failure> {
+        let mut groups: Vec<(Option<PathBuf>, Vec<PathBuf>)> = Vec::new();
+        for argument in arguments {
+            let named = split_at_equals(argument).filter(|_| !Path::new(argument).exists());
+            let (directory, path) = match named {
+                Some((directory, path)) => {
+                    (Some(String::from_utf8_lossy(directory).into_owned().into()), path)
+                }
+                // With one directory or none, all files are parts of one configuration.
+                None if given.len() <= 1 => (given.first().map(PathBuf::from), Path::new(argument)),
+                None => (Some(own_directory(Path::new(argument))?), Path::new(argument)),
+            };
+            match groups.iter_mut().find(|(other, _)| *other == directory) {
+                Some((_, paths)) => paths.push(path.into()),
+                None => groups.push((directory, vec![path.into()])),
+            }
+        }
+        let mut configs = Vec::new();
+        for (directory, paths) in groups {
+            let directory = directory.map_or_else(|| last_own_directory(&paths), Ok)?;
+            if !given.is_empty() && !given.iter().any(|given| is_same(given, &directory)) {
+                return Err(Failure::told(format!(
+                    "{}: it is for {}, which is none of the given directories; write --config DIR=PATH",
+                    shown_path(paths[0].as_os_str()),
+                    shown_path(directory.as_os_str())
+                )));
+            }
+            configs.push((directory, read(&paths)?));
+        }
+        if arguments.is_empty() {
+            configs.extend(USUAL_CONFIGS.iter().filter_map(|path| usual(Path::new(path))));
+        }
+        Ok(Self(configs))
+    }
+
+    pub(super) fn of(&self, directory: &Path) -> Option<&Settings> {
+        let is_for =
+            |own: &Path| is_same(own, directory) || is_same(&own.join("server"), directory);
+        self.0.iter().find(|(own, _)| is_for(own)).map(|(_, settings)| settings)
+    }
+
+    /// Returns the data directories of this machine. With `--config`, only that counts.
+    pub(super) fn directories(&self, is_explicit: bool) -> Result<Vec<PathBuf>, Failure> {
+        let has_agent = |path: &&Path| {
+            ["node-id", "serf", "server", "client"].iter().any(|name| path.join(name).exists())
+        };
+        let usual =
+            USUAL_DIRECTORIES.iter().map(Path::new).filter(|_| !is_explicit).filter(has_agent);
+        let configured = self
+            .0
+            .iter()
+            .map(|(path, _)| path.as_path())
+            .filter(|path| is_explicit || path.is_dir());
+        let mut found: Vec<PathBuf> = Vec::new();
+        for path in configured.chain(usual) {
+            if !found
+                .iter()
+                .any(|other| is_same(other, path) || is_same(other, &path.join("server")))
+            {
+                found.push(path.into());
+            }
+        }
+        if found.is_empty() {
+            return Err(Failure::told(
+                "found no data directory of Consul or Nomad in the usual places, such as /etc/consul.d and \
+                 /opt/nomad; run this as root, or name the directory",
+            ));
+        }
+        Ok(found)
+    }
+}
+
+/// Reads a configuration that nobody has named. If it cannot be read, the verdict goes without it.
+fn usual(path: &Path) -> Option<(PathBuf, Settings)> {
+    if !path.exists() {
+        return None;
+    }
+    let settings =
+        read(&[path.into()]).inspect_err(|why| complain(&format_args!("{why}; it is not used")));
+    let settings = settings.ok()?;
+    Some((settings.data_dir()?.into(), settings))
+}
+
+fn read(paths: &[PathBuf]) -> Result<Settings, Failure> {
+    Settings::read(paths).map_err(|error| Failure::told(error.to_string()))
+}
+
+fn own_directory(path: &Path) -> Result<PathBuf, Failure> {
+    last_own_directory(&[path.into()])
+}
+
+fn last_own_directory(paths: &[PathBuf]) -> Result<PathBuf, Failure> {
+    read(paths)?.data_dir().map(PathBuf::from).ok_or_else(|| {
+        let shown = shown_path(paths[0].as_os_str());
+        Failure::told(format!(
+            "{shown}: it has no data_dir; name the directory, and write --config DIR=PATH"
+        ))
+    })
+}
+
+fn is_same(one: &Path, other: &Path) -> bool {
+    fs::metadata(one).is_ok() && canonicalize(one).ok() == canonicalize(other).ok()
+}
