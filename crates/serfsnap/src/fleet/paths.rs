@@ -1,10 +1,11 @@
 //! Finds the files of a fleet from the paths on the command line.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::ffi::{OsStr, OsString};
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use crate::diagnosis::pool::Pool;
 use crate::failure::Failure;
 use crate::output::escape::shown_path;
 use crate::read::input::why_not_open;
@@ -30,9 +31,12 @@ pub(crate) struct Sources {
     pub(crate) skipped: u64,
     /// Files of interrupted compactions of Serf whose snapshots are missing.
     pub(crate) orphans: Vec<PathBuf>,
-    /// Directories that cannot be read, and why.
+    /// Directories and links that cannot be read, and why.
     pub(crate) unreadable: Vec<(PathBuf, String)>,
+    /// The real paths of the files and directories so far.
     seen: BTreeSet<PathBuf>,
+    /// Symbolic links to directories that have not been followed yet.
+    links: VecDeque<PathBuf>,
 }
 
 impl Sources {
@@ -50,15 +54,22 @@ impl Sources {
                 )));
             }
             if is_directory {
-                sources.walk(path);
+                sources.walk(path, true);
             } else {
                 sources.take(path.to_owned(), node, false);
             }
         }
+        // Links come last, because the real name of a directory is more likely to name its agent.
+        while let Some(link) = sources.links.pop_front() {
+            sources.walk(&link, false);
+        }
         Ok(sources)
     }
 
-    fn walk(&mut self, directory: &Path) {
+    fn walk(&mut self, directory: &Path, is_argument: bool) {
+        if !self.seen.insert(real(directory)) {
+            return;
+        }
         let entries = fs::read_dir(directory).and_then(Iterator::collect::<Result<Vec<_>, _>>);
         let mut entries = match entries {
             Ok(entries) => entries,
@@ -71,16 +82,37 @@ impl Sources {
         for entry in entries {
             let path = entry.path();
             match entry.file_type() {
-                // Symbolic links to directories are not followed, because they can form loops.
-                Ok(kind) if kind.is_dir() => self.walk(&path),
+                Ok(kind) if kind.is_dir() => self.walk(&path, false),
                 Ok(_) if path.is_file() => self.take(path, None, true),
+                Ok(kind) if kind.is_symlink() => self.link(directory, path, is_argument),
                 _ => {}
             }
         }
     }
 
+    /// Notes a symbolic link that does not lead to a file.
+    fn link(&mut self, directory: &Path, link: PathBuf, is_below_argument: bool) {
+        // Deeper down, broken links are usual: the directories of Nomad's tasks have many.
+        let may_hide_agent = is_below_argument || link.ends_with("serf") || has_agents_name(&link);
+        match fs::metadata(&link) {
+            // A link upwards would add everything around the named directory.
+            Ok(target) if target.is_dir() && !real(directory).starts_with(real(&link)) => {
+                self.links.push_back(link);
+            }
+            Err(error) if may_hide_agent && !is_auxiliary(&link) => {
+                let path = shown_path(link.as_os_str());
+                let why = format!(
+                    "{path}: this symbolic link cannot be followed: {error}; correct it or remove it"
+                );
+                self.unreadable.push((link, why));
+            }
+            _ => {}
+        }
+    }
+
     fn take(&mut self, path: PathBuf, node: Option<&[u8]>, found: bool) {
-        if node.is_none() && is_auxiliary(&path) {
+        let is_packed_copy = found && unpacked(&path).is_some_and(|original| original.is_file());
+        if node.is_none() && (is_auxiliary(&path) || is_packed_copy) {
             self.skipped += 1;
             let owner = path.with_extension("");
             if path.extension().is_some_and(|extension| extension == "compact") && !owner.exists() {
@@ -88,13 +120,31 @@ impl Sources {
             }
             return;
         }
-        // Fails for `-` and for missing files, which are reported when they are opened.
-        let real = fs::canonicalize(&path).unwrap_or_else(|_| path.clone());
-        if self.seen.insert(real) || node.is_some() {
+        if self.seen.insert(real(&path)) || node.is_some() {
             let size = fs::metadata(&path).map_or(0, |metadata| metadata.len());
             self.files.push(Source { path, node: node.map(<[u8]>::to_vec), found, size });
         }
     }
+}
+
+/// Returns whether a file is named as Serf, Consul or Nomad name their snapshots, also after it was compressed.
+///
+/// Such a file belongs to an agent whatever it contains, so it must not be skipped.
+pub(crate) fn has_agents_name(path: &Path) -> bool {
+    let unpacked = unpacked(path);
+    let path = unpacked.as_deref().unwrap_or(path);
+    Pool::of_path(path).is_some() || path.ends_with("serf/snapshot")
+}
+
+/// Returns the path that a file had before it was compressed.
+fn unpacked(path: &Path) -> Option<PathBuf> {
+    const EXTENSIONS: [&str; 6] = ["gz", "zst", "xz", "bz2", "lz4", "zip"];
+    EXTENSIONS.contains(&path.extension()?.to_str()?).then(|| path.with_extension(""))
+}
+
+/// Returns the path without links. It is unchanged for `-` and for missing files, which are reported when they are opened.
+fn real(path: &Path) -> PathBuf {
+    fs::canonicalize(path).unwrap_or_else(|_| path.to_owned())
 }
 
 /// Returns whether this is a backup, a lock or a temporary file, which no agent reads.

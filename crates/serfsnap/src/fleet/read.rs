@@ -18,7 +18,8 @@ use crate::failure::Failure;
 use crate::fleet::ids::Ids;
 use crate::fleet::images::{HEAD, Image};
 use crate::fleet::nodes::{NodeInterner, Nodes};
-use crate::fleet::paths::Source;
+use crate::fleet::paths::{Source, has_agents_name};
+use crate::output::escape::shown_path;
 use crate::output::progress::Progress;
 use crate::read::input::Input;
 use crate::read::limits::{ROW_BYTES, bytes_to_limit, check_memory_for_nodes};
@@ -119,17 +120,25 @@ fn read_one(
     // Serf's library reads any file. With our reader, `open` refuses files from directories that are no snapshots.
     let reader = if source.found { Reader::Ours } else { rules.reader };
     let opened = Input::open(source.path.as_os_str(), reader);
+    // Data directories contain many other files.
+    let may_skip = source.found && !has_agents_name(&source.path);
     let mut input = match opened {
-        // Data directories contain many other files.
-        Err(_) if source.found && is_readable(&source.path) => return Ok(None),
+        Err(_) if may_skip && is_readable(&source.path) => return Ok(None),
         opened => opened?,
     };
     input.silence();
     let head: Vec<u8> = input.first(HEAD)?.into();
     let reading = Reading::new(&mut input, rules)?;
     let Reading { state, report, rejoining, .. } = &reading;
-    if source.found && !(report.is_snapshot() && may_be_meant(&source.path, report)) {
+    if may_skip && !(report.is_snapshot() && may_be_meant(&source.path, report)) {
         return Ok(None);
+    }
+    if source.found && !report.is_snapshot() {
+        return Err(Failure::told(format!(
+            "{}: this file has no records, so it was probably overwritten and its agent knows no peers; restore a \
+             backup, or remove the file and join the agent to a member by hand",
+            shown_path(source.path.as_os_str())
+        )));
     }
     let subject = Subject { node: source.node.as_deref(), path: &source.path };
     let owner = outlook::owner(subject, shared, &reading);

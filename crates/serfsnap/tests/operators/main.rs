@@ -9,6 +9,7 @@ mod consul;
 mod fleets;
 mod hand_edits;
 mod lists;
+mod verdicts;
 
 use std::path::Path;
 
