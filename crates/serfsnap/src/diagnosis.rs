@@ -7,4 +7,5 @@ pub(crate) mod owner;
 pub(crate) mod peers;
 pub(crate) mod pool;
 pub(crate) mod probe;
+pub(crate) mod raft_data;
 pub(crate) mod trouble;

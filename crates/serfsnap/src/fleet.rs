@@ -1,6 +1,8 @@
 //! `fleet`: whether agents would form one cluster if all of them started now.
 
+mod advertised;
 mod advice;
+mod advised;
 mod agent;
 mod comparison;
 mod contacts;
@@ -18,6 +20,7 @@ mod pools;
 mod probes;
 mod reach;
 mod read;
+mod recreated;
 mod survey;
 mod table;
 mod troubles;
@@ -25,7 +28,9 @@ mod troubles;
 use std::ffi::OsString;
 use std::io::Write;
 
-pub(crate) use self::advice::{advice, headline, join_command, revive_command, sentence};
+pub(crate) use self::advice::{
+    advice, gaps, headline, join_command, not_checked, revive_command, sentence, verdict,
+};
 pub(crate) use self::comparison::{Assumptions, Connectivity, Fleet};
 pub(crate) use self::reach::reach;
 pub(crate) use self::survey::Survey;
@@ -43,6 +48,7 @@ use crate::read::rules::Rules;
 /// An agent of Serf, Consul or Nomad contacts the nodes in its file once, when it starts, and stops at the first that
 /// answers. So the same files can give one cluster or several, depending on which agents already run.
 /// The output has the start order that gives one cluster, and the files to edit if no order does.
+/// This judges gossip only; `serfsnap doctor` says whether servers will elect a leader.
 /// Faults come first, each with the command that fixes it: poisoned clocks, clones of one disk image, two names at one
 /// address, and addresses that now belong to another agent.
 /// Consul's LAN, Consul's WAN and Nomad's servers are separate pools. Each has its own result, but the start order is

@@ -1,6 +1,6 @@
 //! Compares a live member list with the nodes of a file.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ffi::OsStr;
 
 use snapshot_engine::State;
@@ -15,9 +15,17 @@ use crate::state::node_status::NodeStatus;
 const NO_MEMBER: &str = "no alive member, although an agent always lists itself; \
     Consul hides members that the token may not read, so give the token `node:read`";
 
-/// The names and addresses of the members that an agent knows as alive.
+/// The members that an agent knows as alive.
 #[derive(Debug, Default)]
-pub(crate) struct Known(HashMap<Vec<u8>, Vec<u8>>);
+pub(crate) struct Known {
+    /// The members of each of Consul's network segments. The default segment has no name.
+    segments: BTreeMap<String, Addrs>,
+    /// The names of Consul's servers, which are in all segments, each with another port.
+    servers: HashSet<Vec<u8>>,
+}
+
+/// The address of each member.
+type Addrs = HashMap<Vec<u8>, Vec<u8>>;
 
 /// A node of a file whose address now belongs to a member with another name.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -55,14 +63,57 @@ impl Known {
 
     /// Keeps the alive members. Returns `None` if there are none, because an agent always lists itself.
     fn new(list: &MemberList) -> Option<Self> {
-        let alive = list.members.iter().filter(|member| member.status.is_reachable());
-        let known = alive.filter_map(|member| Some((member.name.clone(), member.addr.clone()?)));
-        Some(Self(known.collect())).filter(|known| !known.0.is_empty())
+        let mut known = Self::default();
+        for member in list.members.iter().filter(|member| member.status.is_reachable()) {
+            let Some(addr) = member.addr.clone() else { continue };
+            let segment = member.tags.get("segment");
+            // `consul members -detailed` prints these words as tags.
+            let segment = segment.filter(|segment| !matches!(*segment, "<all>" | "<default>"));
+            let members = known.segments.entry(segment.unwrap_or_default().to_owned());
+            members.or_default().insert(member.name.clone(), addr);
+            if member.tags.get("role") == Some("consul") {
+                known.servers.insert(member.name.clone());
+            }
+        }
+        (!known.segments.is_empty()).then_some(known)
+    }
+
+    /// Returns the names and addresses of the members of all segments.
+    fn all(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
+        self.segments.values().flatten().map(|(name, addr)| (name.as_slice(), addr.as_slice()))
+    }
+
+    /// Returns the members of the segment that a file belongs to.
+    ///
+    /// That is the segment of its owner. For a server, it is the one of which the file has most clients, then servers.
+    fn of_segment(&self, state: &State, outlook: &Outlook) -> Vec<(&Vec<u8>, &Vec<u8>)> {
+        let found = |name: &[u8]| Some(NodeStatus::of(state, Name::new(name).ok()?)?.addr());
+        let is_held =
+            |name: &[u8], addr: &[u8]| found(name).is_some_and(|at| at.as_bytes() == addr);
+        let is_client = |name: &[u8]| !self.servers.contains(name);
+        let evidence = |(_, members): &(&String, &Addrs)| {
+            let owner = &outlook.owner.name;
+            let held = || members.iter().filter(|(name, addr)| is_held(name, addr));
+            let has_owner =
+                outlook.knows_owner() && is_client(owner) && members.contains_key(owner);
+            (has_owner, held().filter(|(name, _)| is_client(name)).count(), held().count())
+        };
+        // The last of equal segments wins, and that must be the default one.
+        let Some((segment, members)) = self.segments.iter().rev().max_by_key(evidence) else {
+            return Vec::new();
+        };
+        // A table lists each server once, with its port in one of the segments.
+        let servers = self.segments.get("").filter(|_| !segment.is_empty()).into_iter().flatten();
+        let servers = servers.filter(|(name, addr)| {
+            let is_here = found(name).is_none() || is_held(name, addr);
+            !is_client(name) && !members.contains_key(*name) && is_here
+        });
+        members.iter().chain(servers).collect()
     }
 
     /// Explains why this list cannot be compared with a file, if they belong to different pools and share no node.
     pub(crate) fn other_pool(&self, overlap: &Overlap, outlook: &Outlook) -> Option<String> {
-        let list = Pool::of_addrs(self.0.values().map(Vec::as_slice))?;
+        let list = Pool::of_addrs(self.all().map(|(_, addr)| addr))?;
         let file = &outlook.pool;
         if list == *file || *file == Pool::Serf || overlap.held + overlap.elsewhere > 0 {
             return None;
@@ -79,12 +130,12 @@ impl Known {
 
     /// Returns the nodes of a file whose addresses now belong to members with other names.
     pub(crate) fn replaced(&self, state: &State) -> Vec<Replaced> {
-        let by_addr: HashMap<&[u8], &[u8]> =
-            self.0.iter().map(|(name, addr)| (addr.as_slice(), name.as_slice())).collect();
+        let by_addr: HashMap<&[u8], &[u8]> = self.all().map(|(name, addr)| (addr, name)).collect();
         let replaced = |(name, addr): (Name<'_>, Addr<'_>)| {
             let new = *by_addr.get(addr.as_bytes())?;
-            let is_there =
-                self.0.get(name.as_bytes()).is_some_and(|known| known == addr.as_bytes());
+            let mut known =
+                self.segments.values().filter_map(|members| members.get(name.as_bytes()));
+            let is_there = known.any(|known| known == addr.as_bytes());
             let (old, addr) = (name.as_bytes().to_vec(), addr.as_bytes().to_vec());
             (new != old && !is_there).then(|| Replaced { addr, old, new: new.to_vec() })
         };
@@ -95,7 +146,8 @@ impl Known {
 
     pub(crate) fn compare(&self, state: &State, outlook: &Outlook) -> Overlap {
         let (mut held, mut elsewhere, mut owner) = (0, 0, (0, 0));
-        for (name, addr) in &self.0 {
+        let members = self.of_segment(state, outlook);
+        for &(name, addr) in &members {
             let Ok(name) = Name::new(name) else { continue };
             let found = NodeStatus::of(state, name).map(|standing| standing.addr());
             let here = u64::from(found.is_some_and(|found| found.as_bytes() == addr));
@@ -109,7 +161,7 @@ impl Known {
             // One of the nodes is probably the agent itself.
             owner = (1, u64::from(held > 0));
         }
-        let known = self.0.len() as u64;
+        let known = members.len() as u64;
         let nodes = (state.len() + state.failed_len()) as u64;
         let others = (known - owner.0, held - owner.1);
         Overlap { known, held, elsewhere, unknown: nodes - held - elsewhere, others }

@@ -297,7 +297,7 @@ mod tests {
         let sentence = "contacts no peers: the agent left in line 5; with rejoin_after_leave it contacts 3 peers";
         check("x", &file, "", (0, sentence));
         let nomad = "has 3 candidates, probably including the agent itself";
-        check("x", &file.replace('\r', ""), "--as nomad", (3, nomad));
+        check("x", &file.replace('\r', ""), "--as nomad --rejoin-after-leave", (3, nomad));
     }
 
     #[test]

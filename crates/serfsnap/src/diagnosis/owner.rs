@@ -12,6 +12,7 @@ pub(crate) use self::members::{Members, States};
 pub(crate) use self::words::{Shared, SharedByPool, Words, is_same_node};
 
 use crate::diagnosis::owner::words::parts;
+use crate::diagnosis::peers::Node;
 use crate::read::self_records::LogOwner;
 use crate::read::subject::Subject;
 
@@ -25,6 +26,8 @@ pub(crate) struct Owner {
     pub(crate) addr: Option<Vec<u8>>,
     /// The address that it recorded under its old name, if it was renamed.
     pub(crate) former: Option<Vec<u8>>,
+    /// The node that joined last, if only the log names the owner. It may be the owner under a new name.
+    pub(crate) newcomer: Option<Node>,
 }
 
 /// Information about the owner besides the nodes and the log.
@@ -51,7 +54,9 @@ impl Owner {
         let own = members.addr_of(&name).filter(|addr| !addr.is_empty()).map(<[u8]>::to_vec);
         let is_renamed = own.is_none() && matches!(by, By::Argument | By::File);
         let former = if is_renamed { log.as_ref().map(|itself| itself.addr.clone()) } else { None };
-        Self { name, by, addr: own, former }
+        let newcomer =
+            if by == By::Log { log.as_ref().and_then(|log| log.newcomer.clone()) } else { None };
+        Self { name, by, addr: own, former, newcomer }
     }
 
     /// Returns the address of the agent, if the file shows it. A renamed agent has probably kept its address.

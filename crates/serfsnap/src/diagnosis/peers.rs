@@ -36,6 +36,9 @@ pub(crate) enum Dial<'a> {
     Never,
 }
 
+/// The maximum number of names at the agent's own address that are listed. A container gets a new one at each start.
+pub(crate) const MAX_ALIASES: usize = 20;
+
 /// A name and an address.
 pub(crate) type Node = (Vec<u8>, Vec<u8>);
 
@@ -51,8 +54,10 @@ pub(crate) struct Peers {
     pub(crate) unreachable: u64,
     /// The first node whose address cannot be dialled.
     pub(crate) first_unreachable: Option<Node>,
-    /// Other names at the agent's own address.
+    /// The first other names at the agent's own address.
     pub(crate) aliases: Vec<Vec<u8>>,
+    /// The number of all such names.
+    pub(crate) aliases_total: usize,
 }
 
 impl Peers {
@@ -111,8 +116,6 @@ impl<'a> Dialling<'a> {
     pub(crate) fn count(&self, state: &State) -> Peers {
         /// The maximum number of peers that are listed by name.
         const MAX_FIRST: usize = 5;
-        /// The maximum number of aliases that are listed.
-        const MAX_ALIASES: usize = 20;
         let mut peers = Peers::default();
         let alive = state.alive().map(|(name, addr)| (name, addr, false));
         let failed = state.failed().map(|(name, addr, _)| (name, addr, true));
@@ -126,8 +129,13 @@ impl<'a> Dialling<'a> {
                     }
                 }
                 Dial::Itself => {}
-                Dial::OwnAddress if failed || peers.aliases.len() >= MAX_ALIASES => {}
-                Dial::OwnAddress => peers.aliases.push(name.to_vec()),
+                Dial::OwnAddress if failed => {}
+                Dial::OwnAddress => {
+                    peers.aliases_total += 1;
+                    if peers.aliases.len() < MAX_ALIASES {
+                        peers.aliases.push(name.to_vec());
+                    }
+                }
                 Dial::Never => {
                     peers.unreachable += 1;
                     peers.first_unreachable.get_or_insert_with(|| (name.to_vec(), addr.to_vec()));
@@ -197,7 +205,13 @@ mod tests {
     const SERF: Reader = Reader::Serf;
 
     fn owner(by: By) -> Owner {
-        Owner { name: b"a".to_vec(), by, addr: Some(b"10.0.0.1:7000".to_vec()), former: None }
+        Owner {
+            name: b"a".to_vec(),
+            by,
+            addr: Some(b"10.0.0.1:7000".to_vec()),
+            former: None,
+            newcomer: None,
+        }
     }
 
     #[track_caller]

@@ -138,6 +138,11 @@ impl Answer {
         matches!(self, Self::Connected(_, reply) if reply.is_agent())
     }
 
+    /// Returns whether an agent answers with which no key of the keyring works.
+    pub(crate) const fn has_other_key(&self) -> bool {
+        matches!(self, Self::Connected(_, Reply::WrongKey))
+    }
+
     /// Returns whether an agent with another name than this answers.
     pub(crate) fn is_other(&self, node: &[u8]) -> bool {
         self.agent().is_some_and(|name| name != node)
@@ -204,8 +209,10 @@ impl Answer {
 /// Returns how many nodes answer, and whether that is good.
 pub(crate) fn summary<'a>(nodes: impl Iterator<Item = (&'a [u8], &'a Answer)>) -> (String, bool) {
     let (mut all, mut agents, mut others) = (0, 0, 0);
+    let mut keys_fit = true;
     for (name, answer) in nodes {
         all += 1;
+        keys_fit &= !answer.has_other_key();
         agents += usize::from(answer.is_agent());
         others += usize::from(answer.is_other(name));
     }
@@ -214,7 +221,7 @@ pub(crate) fn summary<'a>(nodes: impl Iterator<Item = (&'a [u8], &'a Answer)>) -
     if all == 0 {
         return ("there is no node to ask".to_owned(), true);
     }
-    (format!("{agents} of {all} answer{under}"), others == 0 && agents > 0)
+    (format!("{agents} of {all} answer{under}"), others == 0 && agents > 0 && keys_fit)
 }
 
 fn ask(client: &Client, addr: Addr<'_>) -> Answer {

@@ -11,6 +11,7 @@ use snapshot_format::Record;
 
 use crate::diagnosis::known::Replaced;
 use crate::diagnosis::outlook::{Outlook, repair_command};
+use crate::diagnosis::peers::MAX_ALIASES;
 use crate::diagnosis::probe::Answers;
 use crate::output::escape::{count, shown_name};
 use crate::output::shell::Command;
@@ -46,6 +47,10 @@ pub(crate) enum Kind {
     ForeignAddress,
     /// An address that the agent cannot dial because of how the file was saved.
     CarriageReturn,
+    /// Several agents advertise one address.
+    AdvertiseAddress,
+    /// An agent encrypts its gossip with a key that the keyring does not have.
+    WrongKey,
 }
 
 impl Trouble {
@@ -77,7 +82,9 @@ pub(crate) fn of_probed_file(
     answers: &Answers,
 ) -> Vec<Trouble> {
     let clocks = poisoned(subject, rules, reading);
-    let own = own_address(subject, outlook);
+    let Outlook { owner, peers, .. } = outlook;
+    let itself = (owner.name.as_slice(), owner.own_addr().unwrap_or_default());
+    let own = own_address(subject, itself, &peers.aliases, peers.aliases_total);
     let returns = carriage_return(subject, outlook);
     let replaced = replaced(subject, &answers.replaced(&reading.state));
     let same = same_addresses(subject, &reading.state, outlook, answers);
@@ -121,17 +128,45 @@ pub(crate) fn set_clock(
     Command::new("serfsnap set-clock").number(name, good).file(subject.path).exact()
 }
 
-fn own_address(subject: Subject<'_>, outlook: &Outlook) -> Option<Trouble> {
-    let first = outlook.peers.aliases.first()?;
-    let addr = outlook.owner.own_addr().unwrap_or_default();
-    let (other, own, addr) = (shown_name(first), shown_name(&outlook.owner.name), shown_name(addr));
+/// Reports other names at the agent's own address. `aliases` may be only the first of `total` names.
+pub(crate) fn own_address(
+    subject: Subject<'_>,
+    (own, addr): (&[u8], &[u8]),
+    aliases: &[Vec<u8>],
+    total: usize,
+) -> Option<Trouble> {
+    let first = shown_name(aliases.first()?);
+    let (own, addr) = (shown_name(own), shown_name(addr));
+    let others = match total {
+        1 => format!("{first} has"),
+        _ => format!("{first} and {} have", count(total as u64 - 1, "other name")),
+    };
+    let rest = if total > MAX_ALIASES {
+        format!(" (the command removes {MAX_ALIASES} of them, so check again afterwards)")
+    } else {
+        String::new()
+    };
     Some(Trouble {
         kind: Kind::OwnAddress,
         text: format!(
-            "{other} has the address of {own} itself, {addr}: this agent may join itself and contact no peers"
+            "{others} the address of {own} itself, {addr}: this agent may join itself and contact no peers{rest}"
         ),
-        fix: prune(subject, outlook.peers.aliases.iter().map(Vec::as_slice)),
+        fix: prune(subject, aliases.iter().take(MAX_ALIASES).map(Vec::as_slice)),
     })
+}
+
+/// Lists names for a sentence, such as `a, b, c, d and 3 others`.
+pub(crate) fn listed<'a>(names: impl ExactSizeIterator<Item = &'a [u8]>) -> String {
+    const MAX_NAMES: usize = 4;
+    let total = names.len();
+    let mut listed: Vec<_> = names.take(MAX_NAMES).map(shown_name).collect();
+    if total > MAX_NAMES {
+        listed.push(count((total - MAX_NAMES) as u64, "other"));
+    }
+    match listed.pop() {
+        Some(last) if !listed.is_empty() => format!("{} and {last}", listed.join(", ")),
+        last => last.unwrap_or_default(),
+    }
 }
 
 /// Returns the command that removes nodes by name.
@@ -183,7 +218,7 @@ fn same_addresses(
 ) -> Vec<Trouble> {
     /// The maximum number of addresses that are reported.
     const MAX_LISTED: usize = 10;
-    /// The maximum number of names in a message and its command, which would otherwise grow with the file.
+    /// The maximum number of names in a command, which would otherwise grow with the file.
     const MAX_NAMES: usize = 1000;
     let own = outlook.owner.own_addr();
     let mut repeated = Repeated::new(state.len());
@@ -204,18 +239,15 @@ fn same_addresses(
     let last = last_at(subject, &pairs.iter().map(|(addr, _)| *addr).collect::<Vec<_>>());
     let trouble = |(addr, mut names): (&[u8], Vec<&[u8]>)| {
         names.sort_unstable();
-        let mut listed: Vec<_> =
-            names.iter().take(MAX_NAMES).map(|name| shown_name(name)).collect();
-        if names.len() > MAX_NAMES {
-            listed.push(format!("{} more", names.len() - MAX_NAMES));
-        }
+        let (listed, all) =
+            (listed(names.iter().copied()), if names.len() == 2 { "both" } else { "all" });
         let last = last.get(addr).filter(|last| names.contains(&last.as_slice()));
         let old = names.iter().copied().filter(|name| last.is_none_or(|last| last != name));
         let newest = last
             .map_or_else(String::new, |last| format!(" ({} was recorded last)", shown_name(last)));
         Trouble {
             kind: Kind::SameAddress,
-            text: format!("{} are both at {}{newest}", listed.join(" and "), shown_name(addr)),
+            text: format!("{listed} are {all} at {}{newest}", shown_name(addr)),
             fix: last.and_then(|_| prune(subject, old.take(MAX_NAMES))),
         }
     };

@@ -1,5 +1,6 @@
 //! The result for a fleet in sentences and commands, shared by the terminal and the HTML report.
 
+use crate::diagnosis::pool::Pool;
 use crate::fleet::comparison::{Connectivity, Fleet};
 use crate::fleet::hints::{Hint, Revive};
 use crate::fleet::order::Join;
@@ -12,15 +13,55 @@ pub(crate) fn headline(survey: &Survey) -> String {
     let troubles = survey.troubles().count() as u64;
     let faults =
         if troubles > 0 { format!(", {} to fix", count(troubles, "fault")) } else { String::new() };
-    let verdict = match survey.verdict() {
-        Connectivity::Whole => "Whole",
-        Connectivity::Order => "Start order matters",
-        Connectivity::Split => "Split",
-    };
+    let verdict = [vec![verdict(survey).to_owned()], gaps(survey)].concat().join(", ");
     let (files, nodes) = (count(survey.files() as u64, "file"), count(survey.nodes(), "node"));
     let pools = survey.pools.len() as u64;
     let pools = if pools > 1 { format!(", {}", count(pools, "pool")) } else { String::new() };
     format!("{verdict}{faults} ({files}, {nodes}{pools})")
+}
+
+/// Returns the first words of the headline.
+pub(crate) fn verdict(survey: &Survey) -> &'static str {
+    match survey.verdict() {
+        Connectivity::Whole if gaps(survey).is_empty() => "Whole",
+        Connectivity::Whole => "Partly checked",
+        Connectivity::Order => "Start order matters",
+        Connectivity::Split => "Split",
+    }
+}
+
+/// Returns what is missing to call a fleet whole, if the agents that were compared find each other.
+pub(crate) fn gaps(survey: &Survey) -> Vec<String> {
+    let mut gaps = Vec::new();
+    if survey.verdict() != Connectivity::Whole {
+        return gaps;
+    }
+    if survey.is_partial() {
+        gaps.push(format!("{} left out", count(survey.left_out() as u64, "file")));
+    }
+    let is_deserted = |fleet: &Fleet| matches!(&fleet.owners[..], [only] if only.has_lost_peers);
+    match survey.pools.iter().map(|fleet| fleet.without_file).sum() {
+        0 if survey.pools.iter().any(is_deserted) => {
+            gaps.push("former peers have no file".to_owned())
+        }
+        0 => {}
+        1 => gaps.push("1 node has no file".to_owned()),
+        nodes => gaps.push(format!("{} have no file", count(nodes, "node"))),
+    }
+    gaps
+}
+
+/// Says that the result is about gossip only, if the files are of Consul or Nomad.
+pub(crate) fn not_checked(survey: &Survey) -> Option<Sentence> {
+    const GOSSIP: &str = "Raft, because this command judges gossip only";
+    if let Some(doctor) = survey.doctor_command() {
+        let after = " says whether the servers will elect a leader";
+        return Some(Sentence::new(format!("{GOSSIP}; "), doctor, after));
+    }
+    let has_raft =
+        |fleet: &Fleet| fleet.pool.clone().or_of(fleet.assumptions.rules.reader) != Pool::Serf;
+    let text = format!("{GOSSIP}; servers that find each other may still elect no leader");
+    survey.pools.iter().any(has_raft).then(|| text.into())
 }
 
 /// Returns a sentence about how many clusters the agents of a pool would form.
@@ -55,6 +96,13 @@ pub(crate) fn sentence(fleet: &Fleet) -> String {
 
 /// Returns what to know before starting or joining agents, one sentence per line.
 pub(crate) fn advice(fleet: &Fleet) -> Vec<Sentence> {
+    if fleet.has_wrong_address {
+        return vec![
+            "No start order and no edit helps until the advertise address is corrected."
+                .to_owned()
+                .into(),
+        ];
+    }
     let mut lines = Vec::new();
     let average = fleet.islands_in_random_order();
     if !fleet.assumptions.retrying && average > 1.005 && fleet.owners.len() > 1 {
@@ -111,7 +159,7 @@ pub(crate) fn hint_text(fleet: &Fleet, hint: &Hint) -> String {
         );
     }
     let join = fleet.join(hint.of);
-    if agent.left_at.is_some() {
+    if fleet.can_rejoin(hint) {
         return format!(
             "{name} left on purpose: start it with rejoin_after_leave, or run `{join}` on it once it runs"
         );

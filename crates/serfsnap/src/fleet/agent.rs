@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use snapshot_engine::{Clocks, Verdict};
 
 use crate::diagnosis::owner::By;
+use crate::diagnosis::peers::Node;
 use crate::diagnosis::pool::Pool;
 use crate::diagnosis::trouble::Trouble;
 use crate::fleet::ids::Ids;
@@ -28,6 +29,14 @@ pub(crate) struct Agent {
     /// The nodes that it would contact, possibly including itself.
     pub(crate) alive: Ids,
     pub(crate) failed: Ids,
+    /// The nodes that it would contact with `rejoin_after_leave`, if it left and does not have that setting.
+    pub(crate) rejoining: Option<Ids>,
+    /// Whether its log has removed a node.
+    pub(crate) has_lost_peers: bool,
+    /// The node that joined last, which may be the agent itself under a new name.
+    pub(crate) newcomer: Option<Node>,
+    /// Its name before it was recreated, if only the other files show that.
+    pub(crate) old_name: Option<Vec<u8>>,
     pub(crate) clocks: Clocks,
     pub(crate) verdict: Verdict,
     pub(crate) image: Option<Image>,

@@ -1,16 +1,18 @@
 //! Compares the files of one pool.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::net::SocketAddr;
 
 use crate::diagnosis::pool::Pool;
 use crate::diagnosis::probe::Answers;
 use crate::diagnosis::trouble::Trouble;
+use crate::fleet::advertised;
+use crate::fleet::advised::{Advised, Situation};
 use crate::fleet::agent::Agent;
-use crate::fleet::contacts::{Contacts, contacts};
+use crate::fleet::contacts::{Contacts, contacts, rejoined};
 use crate::fleet::findings::{self, Finding, Kind};
 use crate::fleet::graph::{Graph, Islands};
-use crate::fleet::hints::{self, Hint};
+use crate::fleet::hints::Hint;
 use crate::fleet::ids::Bits;
 use crate::fleet::images::clones;
 use crate::fleet::nodes::Nodes;
@@ -36,6 +38,11 @@ pub(crate) struct Fleet {
     pub(crate) assumptions: Assumptions,
     pub(crate) graph: Graph,
     pub(crate) islands: Islands,
+    /// The contacts if all agents that left are started with `rejoin_after_leave`, unless they are the same.
+    rejoined: Option<Graph>,
+    /// The contacts after the hints, if `order` relies on them.
+    fixed: Option<(Graph, Islands)>,
+    /// The start order. For a split, it assumes that the hints are applied.
     pub(crate) order: Vec<usize>,
     pub(crate) hints: Vec<Hint>,
     pub(crate) stale: Vec<Stale>,
@@ -45,10 +52,12 @@ pub(crate) struct Fleet {
     pub(crate) findings: Vec<Finding>,
     /// Number of different nodes in the files.
     pub(crate) nodes: u64,
-    /// Number of nodes without a file.
+    /// Number of nodes without a file. Old names of the agents do not count.
     pub(crate) without_file: u64,
     /// Whether the files belong to more than one cluster.
     pub(crate) is_mixed: bool,
+    /// Whether several agents advertise one address, so that no join can help.
+    pub(crate) has_wrong_address: bool,
     /// Faults to fix, regardless of the verdict.
     pub(crate) troubles: Vec<Trouble>,
     /// What answers at the addresses of the nodes, if requested.
@@ -96,21 +105,30 @@ impl Fleet {
         answers: Option<&Answers>,
     ) -> Self {
         crate::fleet::owners::complete(&mut owners, nodes, &mut findings);
-        findings.extend(findings::of_agents(&owners));
+        let advertised = advertised::wrong(&owners);
+        findings.extend(findings::of_agents(&owners, &advertised));
         findings::sort(&mut findings);
-        let Contacts { graph, reused } = contacts(&owners, nodes, &pool, assumptions.rules.reader);
-        let islands = if assumptions.retrying { graph.connected() } else { graph.islands() };
-        let order =
-            if assumptions.retrying { islands.members.concat() } else { graph.order(&islands) };
-        let (none, is_probed) = (Answers::default(), answers.is_some());
+        let Assumptions { rules: Rules { reader, .. }, retrying, .. } = assumptions;
+        let Contacts { graph, reused, aliases } = contacts(&owners, nodes, &pool, reader);
+        let rejoined = rejoined(&owners, nodes, &pool, reader);
+        let islands = if retrying { graph.connected() } else { graph.islands() };
+        let probed = answers.map(|answers| probes::of_pool(&owners, nodes, answers));
+        let none = Answers::default();
         let answers = answers.unwrap_or(&none);
         let answered = probes::answered(&owners, nodes, answers, &reused);
         // A join would merge two clusters for good, so none is suggested for mixed files.
         let is_mixed = reused.iter().any(|reused| reused.is_foreign)
             || answered.iter().any(|answered| answered.is_foreign)
             || findings.iter().any(|finding| finding.kind == Kind::OtherCluster);
-        let mut hints = hints::hints(&owners, &graph, &islands, assumptions.retrying);
-        hints.retain(|hint| !is_mixed || hint.revive.is_some());
+        let has_wrong_address = !advertised.is_empty();
+        let situation = Situation {
+            agents: &owners,
+            graph: &graph,
+            islands: &islands,
+            rejoined: rejoined.as_ref(),
+            retrying,
+        };
+        let Advised { hints, order, fixed } = situation.advise(is_mixed, has_wrong_address);
         let Names { all, without_file, stale } = Names::new(&owners, nodes);
         let (clones, outliers) =
             (clones(owners.iter().map(|owner| owner.image.as_ref())), outliers(&owners));
@@ -120,18 +138,25 @@ impl Fleet {
             outliers: &outliers,
             clones: &clones,
             reused: &reused,
+            aliases: &aliases,
+            advertised: &advertised,
+            pool: &pool.clone().or_of(reader),
+            probed: probed.as_deref().unwrap_or_default(),
             answers,
             answered: &answered,
         };
         Self {
             troubles: evidence.troubles(),
-            probed: is_probed.then(|| probes::of_pool(&owners, nodes, answers)),
+            probed,
             clones,
             outliers,
             nodes: all,
             without_file,
             pool,
             is_mixed,
+            has_wrong_address,
+            rejoined,
+            fixed,
             owners,
             assumptions,
             graph,
@@ -143,7 +168,25 @@ impl Fleet {
         }
     }
 
-    /// Returns the number of clusters if the agents start in `order`.
+    /// Returns the contacts and islands for which `order` was computed.
+    pub(crate) fn at_start(&self) -> (&Graph, &Islands) {
+        self.fixed
+            .as_ref()
+            .map_or((&self.graph, &self.islands), |(graph, islands)| (graph, islands))
+    }
+
+    /// Returns whether `order` works only after the hints are applied.
+    pub(crate) const fn order_needs_fixes(&self) -> bool {
+        self.fixed.is_some()
+    }
+
+    /// Returns whether `rejoin_after_leave` is enough to give the agent of a hint its address.
+    pub(crate) fn can_rejoin(&self, hint: &Hint) -> bool {
+        let knows = |graph: &Graph| graph.successors(hint.agent).any(|other| other == hint.of);
+        self.owners[hint.agent].left_at.is_some() && self.rejoined.as_ref().is_some_and(knows)
+    }
+
+    /// Returns the fewest clusters that a start order gives without the hints.
     pub(crate) fn islands_in_order(&self) -> usize {
         self.islands.sinks().count()
     }
@@ -193,6 +236,8 @@ impl Names {
     fn new(agents: &[Agent], nodes: &Nodes) -> Self {
         let owners: HashMap<&[u8], &Agent> =
             agents.iter().map(|owner| (owner.node.as_slice(), owner)).collect();
+        let addrs: HashSet<_> = agents.iter().filter_map(|agent| agent.addr.as_deref()).collect();
+        let old: HashSet<_> = agents.iter().filter_map(|agent| agent.old_name.as_deref()).collect();
         let mut present = Bits::new(nodes.len());
         for owner in agents {
             let ids = owner.alive.iter().chain(owner.failed.iter());
@@ -206,7 +251,9 @@ impl Names {
             let name = nodes.name(same[0] as usize);
             let owner = owners.get(name);
             names.all += 1;
-            names.without_file += u64::from(owner.is_none());
+            let is_replaced = |number: &u32| addrs.contains(nodes.addr(*number as usize));
+            let is_old = old.contains(name) || same.iter().all(is_replaced);
+            names.without_file += u64::from(owner.is_none() && !is_old);
             if same.len() < 2 {
                 continue;
             }

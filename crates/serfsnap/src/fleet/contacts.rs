@@ -17,6 +17,8 @@ use crate::read::rules::Reader;
 pub(crate) struct Contacts {
     pub(crate) graph: Graph,
     pub(crate) reused: Vec<Reused>,
+    /// Pairs of an agent and a node with another name that it knows at its own address.
+    pub(crate) aliases: Vec<(usize, usize)>,
 }
 
 /// A node that agents know at an address which now belongs to another agent.
@@ -33,6 +35,32 @@ pub(crate) struct Reused {
 }
 
 pub(crate) fn contacts(agents: &[Agent], nodes: &Nodes, pool: &Pool, reader: Reader) -> Contacts {
+    connect(agents, nodes, pool, reader, |agent| &agent.alive)
+}
+
+/// Returns the graph for agents with `rejoin_after_leave`, or `None` if that setting gives no agent a contact.
+pub(crate) fn rejoined(
+    agents: &[Agent],
+    nodes: &Nodes,
+    pool: &Pool,
+    reader: Reader,
+) -> Option<Graph> {
+    let mut left = (0..agents.len()).filter(|at| agents[*at].rejoining.is_some()).peekable();
+    left.peek()?;
+    let Contacts { graph, .. } = connect(agents, nodes, pool, reader, |agent| {
+        agent.rejoining.as_ref().unwrap_or(&agent.alive)
+    });
+    left.any(|at| graph.successors(at).next().is_some()).then_some(graph)
+}
+
+fn connect(
+    agents: &[Agent],
+    nodes: &Nodes,
+    pool: &Pool,
+    reader: Reader,
+    alive: fn(&Agent) -> &Ids,
+) -> Contacts {
+    let mut aliases = Vec::new();
     let places = Places::new(agents, nodes, reader);
     let mut clusters = None;
     let mut reused: HashMap<(usize, usize), Reused> = HashMap::new();
@@ -40,12 +68,17 @@ pub(crate) fn contacts(agents: &[Agent], nodes: &Nodes, pool: &Pool, reader: Rea
     for (at, agent) in agents.iter().enumerate() {
         let mut row = Vec::new();
         let (name, addr) = (agent.node.clone(), agent.addr.clone());
-        let owner = Owner { name, by: By::Path, addr, former: None };
+        let owner = Owner { name, by: By::Path, addr, former: None, newcomer: None };
         let dialling = Dialling::new(reader, &owner, pool);
-        for number in agent.alive.iter().chain(agent.failed.iter()) {
+        for number in alive(agent).iter().chain(agent.failed.iter()) {
             let found = places.of(number, nodes, &dialling);
             // An agent skips itself, by name and by address.
             if found.iter().any(|other| places.are_same_node(*other, at)) {
+                let is_there =
+                    |other: &u32| is_same_node(nodes.name(number), &agents[*other as usize].node);
+                if !found.iter().any(is_there) {
+                    aliases.push((at, number));
+                }
                 continue;
             }
             if !places.renamed.has(number) {
@@ -77,7 +110,7 @@ pub(crate) fn contacts(agents: &[Agent], nodes: &Nodes, pool: &Pool, reader: Rea
     // Node numbers depend on which file was read first, so the output is sorted by name.
     let key = |reused: &Reused| (nodes.name(reused.node), nodes.addr(reused.node), reused.now);
     reused.sort_unstable_by(|one, other| key(one).cmp(&key(other)));
-    Contacts { graph: Graph::new(rows), reused }
+    Contacts { graph: Graph::new(rows), reused, aliases }
 }
 
 /// The agents at the address of each node, computed once per node instead of once per file.
@@ -144,7 +177,9 @@ impl Clusters {
     fn new(agents: &[Agent], nodes: &Nodes) -> Self {
         let mut by_name: HashMap<&[u8], Vec<usize>> = HashMap::new();
         for (at, agent) in agents.iter().enumerate() {
-            by_name.entry(&agent.node).or_default().push(at);
+            for name in [&agent.node].into_iter().chain(&agent.old_name) {
+                by_name.entry(name).or_default().push(at);
+            }
         }
         let mut parents: Vec<usize> = (0..agents.len()).collect();
         for (at, agent) in agents.iter().enumerate() {

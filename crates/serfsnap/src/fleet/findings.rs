@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use crate::fleet::advertised::Advertised;
 use crate::fleet::agent::Agent;
 use crate::fleet::paths::Sources;
 use crate::output::escape::{count, shown_name, shown_path};
@@ -29,6 +30,7 @@ pub(crate) enum Kind {
     OtherCluster,
     UnknownOwner,
     Left,
+    Renamed,
 }
 
 impl Kind {
@@ -43,6 +45,7 @@ impl Kind {
             Self::OtherCluster => "other-cluster",
             Self::UnknownOwner => "unknown-owner",
             Self::Left => "left",
+            Self::Renamed => "renamed",
         }
     }
 }
@@ -81,7 +84,9 @@ pub(crate) fn of_paths(sources: &Sources) -> Vec<Finding> {
 }
 
 /// Reports agents with the same address, and files of several clusters.
-pub(crate) fn of_agents(owners: &[Agent]) -> Vec<Finding> {
+///
+/// Addresses in `advertised` are left out, because they are reported as faults.
+pub(crate) fn of_agents(owners: &[Agent], advertised: &[Advertised<'_>]) -> Vec<Finding> {
     let mut findings = Vec::new();
     let mut by_addr: BTreeMap<&[u8], Vec<&Agent>> = BTreeMap::new();
     let mut by_cluster: BTreeMap<&[u8], Vec<&Agent>> = BTreeMap::new();
@@ -92,6 +97,9 @@ pub(crate) fn of_agents(owners: &[Agent]) -> Vec<Finding> {
         if let Some(cluster) = &owner.cluster {
             by_cluster.entry(cluster).or_default().push(owner);
         }
+    }
+    for wrong in advertised {
+        by_addr.remove(wrong.addr);
     }
     for (addr, same) in by_addr.into_iter().filter(|(_, same)| same.len() > 1) {
         let (agents, addr) = (count(same.len() as u64, "agent"), shown_name(addr));

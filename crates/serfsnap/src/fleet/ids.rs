@@ -50,7 +50,7 @@ impl Ids {
         sorted.iter().copied().filter(|id| self.has(*id)).collect()
     }
 
-    fn has(&self, id: usize) -> bool {
+    pub(crate) fn has(&self, id: usize) -> bool {
         match self {
             Self::Few(ids) => ids.binary_search_by_key(&id, |id| *id as usize).is_ok(),
             Self::Many(words) => {

@@ -86,7 +86,8 @@ mod tests {
             None => line.to_owned(),
         };
         let text = lines.split(", ").map(line).collect::<Vec<_>>().join("\n") + "\n";
-        let owner = Owner { name: name.into(), by: By::Path, addr: None, former: None };
+        let owner =
+            Owner { name: name.into(), by: By::Path, addr: None, former: None, newcomer: None };
         Image::new(text.as_bytes(), &owner)
     }
 

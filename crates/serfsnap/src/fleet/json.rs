@@ -53,6 +53,9 @@ struct Whole<'a> {
     /// Joins that are needed after the agents have started in this order.
     joins: Vec<Join<'a>>,
     pools: Vec<Pool<'a>>,
+    /// The command that judges the Raft data beside the files.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    doctor: Option<Command>,
 }
 
 #[derive(Serialize)]
@@ -138,7 +141,10 @@ pub(crate) fn print<'a>(out: &mut impl Write, survey: &'a Survey) -> io::Result<
         node: String::from_utf8_lossy(&survey.pools[join.pool].owners[join.agent].name),
         command: join_command(survey, join),
     });
-    json::line(out, &Whole { all: all(survey), joins: joins.collect(), pools })
+    json::line(
+        out,
+        &Whole { all: all(survey), joins: joins.collect(), pools, doctor: survey.doctor_command() },
+    )
 }
 
 /// Returns the totals over all pools.

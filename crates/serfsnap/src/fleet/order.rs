@@ -125,9 +125,9 @@ impl<'a> Planner<'a> {
         Self {
             pools,
             agents,
-            reversed: pools.iter().map(|pool| pool.graph.reversed()).collect(),
+            reversed: pools.iter().map(|pool| pool.at_start().0.reversed()).collect(),
             ready: pools.iter().map(|pool| Bits::new(pool.owners.len())).collect(),
-            begun: pools.iter().map(|pool| vec![false; pool.islands.len()]).collect(),
+            begun: pools.iter().map(|pool| vec![false; pool.at_start().1.len()]).collect(),
             first: vec![None; pools.len()],
             step_of,
             started: vec![false; agents.len()],
@@ -169,19 +169,21 @@ impl<'a> Planner<'a> {
         if fleet.assumptions.retrying || self.ready[pool].has(agent) {
             return true;
         }
-        let island = fleet.islands.of[agent];
-        !fleet.islands.leads_out[island] && !self.begun[pool][island]
+        let (_, islands) = fleet.at_start();
+        let island = islands.of[agent];
+        !islands.leads_out[island] && !self.begun[pool][island]
     }
 
     fn start(&mut self, step: usize) {
         for &(pool, agent) in &self.agents[step].places {
             if !self.is_free(pool, agent)
+                && !self.pools[pool].has_wrong_address
                 && let Some(to) = self.first[pool]
             {
                 self.plan.joins.push(Join { pool, agent, to });
             }
             self.first[pool].get_or_insert(agent);
-            self.begun[pool][self.pools[pool].islands.of[agent]] = true;
+            self.begun[pool][self.pools[pool].at_start().1.of[agent]] = true;
             for other in self.reversed[pool].successors(agent) {
                 if self.ready[pool].add(other) {
                     self.next.push(Reverse(self.step_of[pool][other]));

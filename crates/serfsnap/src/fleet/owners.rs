@@ -11,6 +11,7 @@ use crate::fleet::findings::{Finding, Kind};
 use crate::fleet::nodes::Nodes;
 use crate::fleet::paths::Source;
 use crate::fleet::read::Facts;
+use crate::fleet::recreated;
 use crate::output::escape::{count, shown_name};
 use crate::output::shell::{Command, Sentence};
 
@@ -81,6 +82,10 @@ fn agent(
         pool: facts.pool,
         alive: facts.alive,
         failed: facts.failed,
+        rejoining: facts.rejoining,
+        has_lost_peers: facts.has_lost_peers,
+        newcomer: owner.newcomer.filter(|_| owner.by == By::Log),
+        old_name: None,
         clocks: facts.clocks,
         verdict: facts.report.verdict(),
         image: facts.image,
@@ -102,9 +107,10 @@ fn damage(report: &Report) -> Option<Sentence> {
 
 /// Sorts the agents of one pool, makes their names unique, and takes missing addresses from other files.
 pub(crate) fn complete(agents: &mut [Agent], nodes: &Nodes, findings: &mut Vec<Finding>) {
+    let counts = counts(agents, nodes);
+    recreated::rename(agents, nodes, &counts, findings);
     agents.sort_by(|a, b| (&a.name, &a.path).cmp(&(&b.name, &b.path)));
     make_names_unique(agents, findings);
-    let counts = counts(agents, nodes);
     let own: HashSet<_> = agents.iter().filter_map(|agent| agent.addr.clone()).collect();
     for agent in agents {
         if agent.addr.is_none() {

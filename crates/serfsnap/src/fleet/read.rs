@@ -45,6 +45,10 @@ pub(crate) struct Facts {
     pub(crate) alive: Ids,
     /// Empty unless agents contact failed nodes.
     pub(crate) failed: Ids,
+    /// The alive nodes with `rejoin_after_leave`, if the agent left and does not have that setting.
+    pub(crate) rejoining: Option<Ids>,
+    /// Whether the log has removed a node.
+    pub(crate) has_lost_peers: bool,
     pub(crate) clocks: Clocks,
     pub(crate) report: Report,
     /// The line of its leave, if the agent does not rejoin afterwards.
@@ -115,7 +119,7 @@ fn read_one(
     source: &Source,
     shared: &Shared,
     rules: Rules,
-    gather: impl FnOnce(&State) -> (Ids, Ids),
+    gather: impl Fn(&State) -> (Ids, Ids),
 ) -> Result<Option<Facts>, Failure> {
     // Serf's library reads any file. With our reader, `open` refuses files from directories that are no snapshots.
     let reader = if source.found { Reader::Ours } else { rules.reader };
@@ -147,6 +151,7 @@ fn read_one(
         .or_else(|| Pool::of_addrs(before_leave.alive().map(|(_, addr)| addr.as_bytes())));
     check_memory_for_nodes(source.path.as_os_str(), state.len(), ROW_BYTES)?;
     let (alive, failed) = gather(state);
+    let left_at = report.left_at.filter(|_| report.left && !rules.rejoins());
     Ok(Some(Facts {
         image: Image::new(&head, &owner),
         poisoned: trouble::poisoned(subject, rules, &reading),
@@ -155,7 +160,9 @@ fn read_one(
         alive,
         failed,
         clocks: state.clocks(),
-        left_at: report.left_at.filter(|_| report.left && !rules.rejoins()),
+        rejoining: left_at.map(|_| gather(before_leave).0),
+        has_lost_peers: reading.strikes_out,
+        left_at,
         is_regular: input.is_regular(),
         report: reading.report,
     }))

@@ -1,10 +1,12 @@
 //! Reads a fleet, compares the files of each pool, and plans one start order for all pools.
 
 use std::ffi::OsString;
+use std::path::PathBuf;
 
 use agent_client::gossip::Client;
 
 use crate::diagnosis::owner::SharedByPool;
+use crate::diagnosis::raft_data::doctor_command;
 use crate::diagnosis::trouble::Trouble;
 use crate::failure::Failure;
 use crate::fleet::comparison::{Assumptions, Connectivity, Fleet};
@@ -15,6 +17,7 @@ use crate::fleet::paths::Sources;
 use crate::fleet::pools::group;
 use crate::fleet::{probes, read};
 use crate::output::escape::count;
+use crate::output::shell::Command;
 
 /// The result for a fleet, with at least one pool.
 pub(crate) struct Survey {
@@ -82,8 +85,20 @@ impl Survey {
 
     /// Returns whether a file was left out because it could not be read or its owner is unknown.
     pub(crate) fn is_partial(&self) -> bool {
+        self.left_out() > 0
+    }
+
+    /// Returns the number of files that could not be read or whose owner is unknown.
+    pub(crate) fn left_out(&self) -> usize {
         let is_missing = |kind| matches!(kind, Kind::Unreadable | Kind::UnknownOwner);
-        self.findings.iter().any(|finding| is_missing(finding.kind))
+        self.findings.iter().filter(|finding| is_missing(finding.kind)).count()
+    }
+
+    /// Returns the command that judges the Raft data beside the files, if there is any.
+    pub(crate) fn doctor_command(&self) -> Option<Command> {
+        let agents = self.pools.iter().flat_map(|pool| &pool.owners).map(|agent| &agent.path);
+        let left_out = self.findings.iter().map(|finding| &finding.path);
+        doctor_command(agents.chain(left_out).map(PathBuf::as_path))
     }
 
     pub(crate) fn files(&self) -> usize {

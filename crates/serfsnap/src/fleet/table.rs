@@ -5,7 +5,8 @@ use std::io::{self, Write};
 
 use crate::diagnosis::probe;
 use crate::fleet::advice::{
-    advice, headline, hint_text, join_command, knows_all, revive_command, sentence,
+    advice, gaps, headline, hint_text, join_command, knows_all, not_checked, revive_command,
+    sentence,
 };
 use crate::fleet::comparison::{Connectivity, Fleet};
 use crate::fleet::ids::Bits;
@@ -25,6 +26,7 @@ pub(crate) fn print(out: &mut Out, survey: &Survey) -> io::Result<()> {
     let is_troubled = survey.troubles().next().is_some();
     let tone = match verdict {
         Connectivity::Whole if is_troubled => Tone::Bad,
+        Connectivity::Whole if !gaps(survey).is_empty() => Tone::Notable,
         Connectivity::Whole => Tone::Good,
         Connectivity::Order => Tone::Notable,
         Connectivity::Split => Tone::Bad,
@@ -45,7 +47,8 @@ pub(crate) fn print(out: &mut Out, survey: &Survey) -> io::Result<()> {
     }
     probed(out, survey)?;
     findings(out, survey)?;
-    footer(out, survey)
+    footer(out, survey)?;
+    not_checked(survey).map_or(Ok(()), |sentence| section(out, "Not checked", &sentence))
 }
 
 fn single_pool(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
@@ -89,10 +92,19 @@ fn details(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
 
 /// Prints the start order for agents in several pools.
 fn common_order(out: &mut Out, survey: &Survey) -> io::Result<()> {
-    if survey.pools.iter().all(|fleet| fleet.assumptions.retrying || knows_all(fleet)) {
+    if survey
+        .pools
+        .iter()
+        .all(|fleet| fleet.assumptions.retrying || knows_all(fleet) || fleet.has_wrong_address)
+    {
         return Ok(());
     }
-    section(out, "Start order", &"for all pools, one by one; wait until each agent has joined")?;
+    let when = when(survey.pools.iter().any(Fleet::order_needs_fixes));
+    section(
+        out,
+        "Start order",
+        &format_args!("for all pools, {when}; wait until each agent has joined"),
+    )?;
     let columns = [Column::right("STEP"), Column::elastic("NODE"), Column::elastic("FINDS")];
     let mut table = Table::new(columns);
     let mut started: Vec<_> =
@@ -119,10 +131,11 @@ fn common_order(out: &mut Out, survey: &Survey) -> io::Result<()> {
 }
 
 fn order(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
-    if fleet.assumptions.retrying || knows_all(fleet) {
+    if fleet.assumptions.retrying || knows_all(fleet) || fleet.has_wrong_address {
         return Ok(());
     }
-    section(out, "Start order", &"one by one; wait until each agent has joined")?;
+    let when = when(fleet.order_needs_fixes());
+    section(out, "Start order", &format_args!("{when}; wait until each agent has joined"))?;
     let columns = [
         Column::right("STEP"),
         Column::elastic("NODE"),
@@ -142,9 +155,14 @@ fn order(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
     more(out, fleet.order.len(), ".order")
 }
 
+const fn when(needs_fixes: bool) -> &'static str {
+    if needs_fixes { "one by one, with the fixes" } else { "one by one" }
+}
+
 /// Lists the running agents that an agent finds when it starts.
 pub(crate) fn finds(fleet: &Fleet, agent: usize, runs: impl Fn(usize) -> bool) -> String {
-    let found: Vec<usize> = fleet.graph.successors(agent).filter(|other| runs(*other)).collect();
+    let found: Vec<usize> =
+        fleet.at_start().0.successors(agent).filter(|other| runs(*other)).collect();
     if found.is_empty() {
         return "no peer, begins a cluster".to_owned();
     }

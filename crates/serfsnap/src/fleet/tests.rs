@@ -82,7 +82,8 @@ fn agents_are_found_at_their_current_address() {
 fn the_address_of_an_agent_that_left_comes_from_other_files() {
     let left = ("b.snap", "alive: b 10.0.0.2:1\nalive: a 10.0.0.1:1\nleave\nclock: 9\n");
     check(&[A, left], "", "order", r#"["b","a"]"#);
-    check(&[A, left], "--as nomad", "verdict", r#""whole""#);
+    check(&[A, left], "--as nomad", "verdict", r#""order""#);
+    check(&[A, left], "--as nomad --rejoin-after-leave", "verdict", r#""whole""#);
     let object = object(&Files::new(&[A, left]).survey(""));
     assert_eq!(object["findings"][0]["kind"], "left");
     assert_eq!(object["owners"][1]["addr"], "10.0.0.2:1");
@@ -191,8 +192,8 @@ fn log(own: u64, agents: u64, rng: &mut Rng) -> (String, BTreeSet<u64>) {
 #[test]
 fn with_all_hints_an_order_gives_one_cluster() {
     let mut rng = Rng(11);
-    let mut by_log = 0;
-    for _ in 0..300 {
+    let (mut by_log, mut ordered) = (0, 0);
+    for _ in 0..600 {
         let agents = 2 + rng.below(6);
         let logs: Vec<_> = (0..agents).map(|own| log(own, agents, &mut rng)).collect();
         let names: Vec<_> = (0..agents).map(|own| format!("n{own}.snap")).collect();
@@ -221,9 +222,19 @@ fn with_all_hints_an_order_gives_one_cluster() {
             let mut file = OpenOptions::new().append(true).open(path).unwrap();
             file.write_all(line.as_bytes()).unwrap();
         }
-        assert_eq!(files.read("").islands_in_order(), 1, "{:?} of {logs:?}", fleet.hints);
+        let fixed = files.read("");
+        assert_eq!(fixed.islands_in_order(), 1, "{:?} of {logs:?}", fleet.hints);
+        // A join by hand may follow the start, but edits must suit the order that was printed with them.
+        if sinks > 1 && fleet.hints.iter().all(|hint| hint.revive.is_some()) {
+            ordered += 1;
+            for (step, agent) in fleet.order.iter().enumerate().skip(1) {
+                let mut known = fixed.graph.successors(*agent);
+                assert!(known.any(|other| fleet.order[..step].contains(&other)), "{logs:?}");
+            }
+        }
     }
     assert!(by_log > 20, "too few addresses come from the logs: {by_log}");
+    assert!(ordered > 0, "no split was fixed by edits alone");
 }
 
 #[test]

@@ -2,15 +2,17 @@
 
 use std::collections::{HashMap, HashSet};
 
+use crate::diagnosis::pool::Pool;
 use crate::diagnosis::probe::Answers;
-use crate::diagnosis::trouble::{Kind, Trouble, last_at, prune, set_clock};
+use crate::diagnosis::trouble::{Kind, Trouble, last_at, listed, own_address, prune, set_clock};
+use crate::fleet::advertised::Advertised;
 use crate::fleet::agent::Agent;
 use crate::fleet::contacts::Reused;
 use crate::fleet::ids::Bits;
 use crate::fleet::images::Image;
 use crate::fleet::nodes::Nodes;
-use crate::fleet::probes::Answered;
-use crate::output::escape::{count, shown_name};
+use crate::fleet::probes::{Answered, Probed};
+use crate::output::escape::shown_name;
 use crate::output::shell::Command;
 
 /// A clock that is far ahead of the other agents.
@@ -29,6 +31,12 @@ pub(crate) struct Evidence<'a> {
     pub(crate) outliers: &'a [Outlier],
     pub(crate) clones: &'a [Vec<usize>],
     pub(crate) reused: &'a [Reused],
+    /// Pairs of an agent and another node at its address, sorted by agent.
+    pub(crate) aliases: &'a [(usize, usize)],
+    pub(crate) advertised: &'a [Advertised<'a>],
+    /// The pool, which decides the names of settings.
+    pub(crate) pool: &'a Pool,
+    pub(crate) probed: &'a [Probed],
     /// The agents that answer at the addresses. They count more than the files.
     pub(crate) answers: &'a Answers,
     pub(crate) answered: &'a [Answered],
@@ -48,23 +56,81 @@ impl Evidence<'_> {
             clones.iter().any(|at| node(at) != node(&clones[0]))
         };
         let clones = self.clones.iter().filter(has_names).map(|clones| self.clone_of_disk(clones));
-        let is_open =
-            |reused: &&Reused| self.answers.agent_at(self.nodes.addr(reused.node)).is_none();
+        let is_open = |reused: &&Reused| {
+            self.answers.agent_at(self.nodes.addr(reused.node)).is_none()
+                && !self.is_advertised(reused.node)
+        };
         let reused = self.reused.iter().filter(is_open).map(
             |&Reused { node, now, ref known_by, is_foreign }| {
                 self.replaced(node, &self.agents[now].name, known_by, is_foreign)
             },
         );
-        let answered = self.answered.iter().map(|answered| {
+        let answered = self.answered.iter().filter(|answered| !self.is_advertised(answered.node));
+        let answered = answered.map(|answered| {
             self.replaced(answered.node, &answered.now, &answered.known_by, answered.is_foreign)
         });
-        of_files
+        let advertised =
+            self.advertised.iter().map(|advertised| self.advertise_address(advertised));
+        advertised
+            .chain(of_files)
             .chain(clocks)
             .chain(clones)
+            .chain(self.wrong_key())
             .chain(answered)
             .chain(reused)
+            .chain(self.own_addresses())
             .chain(self.same_addresses())
             .collect()
+    }
+
+    /// Returns whether a node is at an address that several agents advertise. Then it is not outdated.
+    fn is_advertised(&self, node: usize) -> bool {
+        self.advertised.iter().any(|advertised| advertised.addr == self.nodes.addr(node))
+    }
+
+    fn advertise_address(&self, advertised: &Advertised<'_>) -> Trouble {
+        let setting = match self.pool {
+            Pool::Nomad => "serf in the block advertise",
+            Pool::Wan => "advertise_addr_wan",
+            Pool::Serf => "advertise",
+            Pool::Lan | Pool::Datacenter(_) | Pool::Segment(_) => "advertise_addr",
+        };
+        let (names, addr) = (listed(advertised.nodes.iter().copied()), shown_name(advertised.addr));
+        Trouble {
+            kind: Kind::AdvertiseAddress,
+            text: format!(
+                "the advertise address is wrong: {names} advertise {addr}, so they cannot reach each other; set \
+                 {setting} to each machine's own address and restart them, or leave out the files of replaced machines"
+            ),
+            fix: None,
+        }
+    }
+
+    fn wrong_key(&self) -> Option<Trouble> {
+        let refusing = self.probed.iter().filter(|node| node.answer.has_other_key());
+        let names: Vec<_> = refusing.map(|node| node.name.as_slice()).collect();
+        (!names.is_empty()).then(|| Trouble {
+            kind: Kind::WrongKey,
+            text: format!(
+                "no key fits at {}: agents with this keyring cannot gossip there; give all agents the same keyring, or \
+                 correct --keyring and --label",
+                listed(names.into_iter())
+            ),
+            fix: None,
+        })
+    }
+
+    /// Reports agents that know other names at their own address, such as their old names.
+    fn own_addresses(&self) -> impl Iterator<Item = Trouble> {
+        self.aliases.chunk_by(|one, other| one.0 == other.0).filter_map(|aliases| {
+            let agent = &self.agents[aliases[0].0];
+            let numbers = aliases.iter().map(|(_, node)| *node);
+            let numbers =
+                numbers.filter(|node| agent.alive.has(*node) && !self.is_advertised(*node));
+            let mut names: Vec<_> = numbers.map(|node| self.nodes.name(node).to_vec()).collect();
+            names.sort_unstable();
+            own_address(agent.subject(), (&agent.name, agent.addr.as_deref()?), &names, names.len())
+        })
     }
 
     fn clock(&self, outlier: &Outlier) -> Trouble {
@@ -188,20 +254,6 @@ impl Evidence<'_> {
             ),
             fix: commands.flatten(),
         }
-    }
-}
-
-/// Lists names for a sentence, such as `a, b, c, d and 3 others`.
-fn listed<'a>(names: impl ExactSizeIterator<Item = &'a [u8]>) -> String {
-    const MAX_NAMES: usize = 4;
-    let total = names.len();
-    let mut listed: Vec<_> = names.take(MAX_NAMES).map(shown_name).collect();
-    if total > MAX_NAMES {
-        listed.push(count((total - MAX_NAMES) as u64, "other"));
-    }
-    match listed.pop() {
-        Some(last) if !listed.is_empty() => format!("{} and {last}", listed.join(", ")),
-        last => last.unwrap_or_default(),
     }
 }
 

@@ -10,7 +10,7 @@ pub(crate) struct Rules {
     #[arg(long = "as", value_enum, default_value_t = Reader::Ours, value_name = "READER")]
     pub(crate) reader: Reader,
 
-    /// Whether the agent rejoins its cluster after a leave (default: true for nomad, else false)
+    /// Whether the agent rejoins its cluster after a leave (default: false; true for the JSON of `inspect --as nomad`)
     #[arg(
         long,
         value_name = "BOOL",
@@ -30,13 +30,19 @@ pub(crate) enum Reader {
     Serf,
     /// A Consul agent, which reads like Serf
     Consul,
-    /// A Nomad server, which reads like Serf and rejoins after a leave
+    /// A Nomad server, which reads like Serf
     Nomad,
 }
 
 impl Rules {
     pub(crate) fn rejoins(self) -> bool {
-        self.rejoin_after_leave.unwrap_or(self.reader == Reader::Nomad)
+        self.rejoin_after_leave.unwrap_or(false)
+    }
+
+    /// Returns the rules for the JSON of `inspect`, which promises `rejoin_after_leave` as the default for Nomad.
+    pub(crate) fn with_promised_default(self) -> Self {
+        let rejoins = self.rejoin_after_leave.unwrap_or(self.reader == Reader::Nomad);
+        Self { rejoin_after_leave: Some(rejoins), ..self }
     }
 
     pub(crate) fn policy(self) -> Policy {

@@ -3,9 +3,11 @@
 //! Serf, Consul and Nomad record each node that joins, and after a start the agent itself joins first.
 //! So the first `alive` line of a log names its owner, and so does the first one after each later start.
 //! That line can be recognised because it repeats an alive node.
+//! If the agent has a new name, the line repeats nothing. A start then shows in another name at the agent's address.
 //! A compaction writes the nodes in random order; it can be recognised by its three clock lines.
 
 use std::collections::HashMap;
+use std::mem;
 
 use foldhash::fast::FixedState;
 use snapshot_format::{Lines, Name, Record};
@@ -21,6 +23,26 @@ use crate::read::typos;
 pub(crate) struct LogOwner {
     pub(crate) name: Vec<u8>,
     pub(crate) addr: Vec<u8>,
+    /// The name and address of the last node in the log, if it is new and came after the cluster had formed.
+    ///
+    /// It may be the owner under a new name at a new address, which only other files can show.
+    pub(crate) newcomer: Option<(Vec<u8>, Vec<u8>)>,
+}
+
+/// An `alive` line.
+#[derive(Clone, Debug)]
+struct Join {
+    name: Vec<u8>,
+    addr: Vec<u8>,
+    /// Its number among the `alive` lines.
+    number: u32,
+}
+
+/// The last `alive` line of a node.
+#[derive(Clone, Copy, Debug)]
+struct Seen {
+    number: u32,
+    was_owner: bool,
 }
 
 /// The maximum number of bytes that are read, which is more than Serf's log of a large cluster.
@@ -31,13 +53,26 @@ pub(crate) const MAX_BYTES: usize = 4 * 1024 * 1024;
 /// Searches a log for the lines with which its owner recorded itself.
 #[derive(Debug)]
 pub(crate) struct SelfRecords {
-    /// The alive nodes, each with the number of the start after which it was recorded last.
-    alive: HashMap<Box<[u8]>, u32, FixedState>,
-    starts: u32,
+    alive: HashMap<Box<[u8]>, Seen, FixedState>,
+    /// The node that was recorded last at each address.
+    by_addr: HashMap<Box<[u8]>, Box<[u8]>, FixedState>,
+    /// The number of `alive` lines so far.
+    joins: u32,
     expects: Expects,
     /// The node of the previous line if it was new. It may be the owner under a new name.
-    joined: Option<LogOwner>,
-    owner: Option<LogOwner>,
+    joined: Option<Join>,
+    /// The first new node since the last start that has the address of an alive node, and the name of that node.
+    ///
+    /// A running agent soon records that the old node has failed. Otherwise the new one may be the agent itself.
+    successor: Option<(Join, Box<[u8]>)>,
+    /// The line with which the last start began.
+    owner: Option<Join>,
+    /// The owner before it got a new name, if only an address shows that.
+    predecessor: Option<Join>,
+    /// Whether a clock line has come since the last `alive` line.
+    follows_clock: bool,
+    /// Whether `joined` came after a clock line and has not raised the member clock, as the join of a peer does.
+    is_newcomer: bool,
     /// The records contradict each other.
     is_ambiguous: bool,
     /// The log is longer than `MAX_BYTES`.
@@ -57,12 +92,18 @@ enum Expects {
 
 impl SelfRecords {
     pub(crate) fn new() -> Self {
+        let hasher = FixedState::with_seed(random_seed());
         Self {
-            alive: HashMap::with_hasher(FixedState::with_seed(random_seed())),
-            starts: 0,
+            alive: HashMap::with_hasher(hasher.clone()),
+            by_addr: HashMap::with_hasher(hasher),
+            joins: 0,
             expects: Expects::Owner,
             joined: None,
+            successor: None,
             owner: None,
+            predecessor: None,
+            follows_clock: false,
+            is_newcomer: false,
             is_ambiguous: false,
             is_cut: false,
         }
@@ -93,13 +134,10 @@ impl SelfRecords {
             let meant = typos::meant(&line, &record, knows);
             match meant.as_deref().map_or(record, Record::parse) {
                 Ok(Record::Alive { name, addr }) => self.alive(name.as_bytes(), addr.as_bytes()),
-                Ok(Record::NotAlive { name }) => {
-                    self.alive.remove(name.as_bytes());
-                    self.joined = None;
-                    self.settle();
-                }
+                Ok(Record::NotAlive { name }) => self.not_alive(name.as_bytes()),
                 Ok(Record::Leave) => {
                     self.alive.clear();
+                    self.joined = None;
                     self.expects = Expects::Owner;
                 }
                 // This project writes this line, then the clocks, then the nodes in sorted order.
@@ -115,53 +153,98 @@ impl SelfRecords {
     pub(crate) fn finish(self) -> Option<LogOwner> {
         // The lines after the first nodes were not read, so a compaction may have written the nodes.
         let is_undecided = self.is_cut && matches!(self.expects, Expects::Clocks(_));
-        self.owner.filter(|_| !self.is_ambiguous && !is_undecided)
+        let owner = self.owner.filter(|_| !self.is_ambiguous && !is_undecided)?;
+        let is_newcomer = self.is_newcomer && !self.is_cut;
+        let newcomer = self.joined.filter(|joined| is_newcomer && joined.name != owner.name);
+        let newcomer = newcomer.map(|joined| (joined.name, joined.addr));
+        Some(LogOwner { name: owner.name, addr: owner.addr, newcomer })
     }
 
     fn alive(&mut self, name: &[u8], addr: &[u8]) {
-        let itself = || LogOwner { name: name.to_vec(), addr: addr.to_vec() };
+        self.joins += 1;
+        let join = Join { name: name.to_vec(), addr: addr.to_vec(), number: self.joins };
         let joined = self.joined.take();
         let last = self.alive.get(name).copied();
+        let was_owner = last.is_some_and(|last| last.was_owner);
+        let replaced = self.by_addr.insert(addr.into(), name.into());
+        let replaced = replaced.filter(|old| self.is_of_this_run(old));
         if matches!(self.expects, Expects::Clocks(1..)) {
             self.settle();
         }
+        // A record that was glued to a torn line has the address of the owner, but no real name.
+        let is_glued = memchr::memmem::find(name, b"alive: ").is_some();
+        let has_own_addr =
+            self.owner.as_ref().is_some_and(|owner| owner.addr == addr && owner.name != name);
         if self.expects == Expects::Owner {
-            self.starts += 1;
-            self.vote(itself());
+            // A leave ends the run, so another name after it is no contradiction.
+            self.replace_owner(join);
             self.expects = Expects::Clocks(0);
-        } else if last == Some(self.starts) {
-            // The agent has started again. If this is another node, the owner was the previous one, under a new name.
+        } else if has_own_addr && !is_glued && (last.is_none() || was_owner) {
+            // The agent has started again under a new name, perhaps at the old address of a peer.
+            let itself = self.successor.take().map_or(join, |(first, _)| first);
+            self.predecessor = self.replace_owner(itself);
+        } else if self.is_of_this_run(name) {
+            // The agent has started again. If this is another node, the owner was an earlier one, under a new name.
             let is_owner = self.owner.as_ref().is_none_or(|owner| owner.name == name);
-            let renamed = joined.filter(|joined| !is_owner && joined.name != name);
-            self.starts += 1;
+            let renamed = self.successor.take().map(|(first, _)| first).or(joined);
             self.settle();
-            if renamed.is_some() {
-                self.owner = renamed;
-            } else {
-                self.vote(itself());
+            match renamed.filter(|renamed| !is_owner && renamed.name != name) {
+                Some(renamed) => _ = self.replace_owner(renamed),
+                None => self.vote(join),
             }
-        } else if last.is_none() {
-            self.joined = Some(itself());
+        } else if last.is_none() && !is_glued {
+            if self.successor.is_none() {
+                self.successor = replaced.map(|old| (join.clone(), old));
+            }
+            self.joined = Some(join);
         }
-        match self.alive.get_mut(name) {
-            Some(last) => *last = self.starts,
-            None => _ = self.alive.insert(name.into(), self.starts),
+        self.is_newcomer = mem::take(&mut self.follows_clock);
+        self.alive.insert(name.into(), Seen { number: self.joins, was_owner });
+    }
+
+    fn not_alive(&mut self, name: &[u8]) {
+        self.alive.remove(name);
+        self.joined = None;
+        self.successor.take_if(|(new, old)| new.name == name || **old == *name);
+        // An agent never records its own failure, so this was a peer that advertised the same address.
+        if self.predecessor.is_some() && self.owner.as_ref().is_some_and(|owner| owner.name == name)
+        {
+            self.owner = self.predecessor.take();
         }
+        self.settle();
+    }
+
+    /// Returns whether a node is alive and was recorded since the last start.
+    fn is_of_this_run(&self, name: &[u8]) -> bool {
+        let start = self.owner.as_ref().map_or(0, |owner| owner.number);
+        self.alive.get(name).is_some_and(|seen| seen.number >= start)
     }
 
     /// Notes a record of the owner. The last one counts, because the agent may have a new address.
-    fn vote(&mut self, itself: LogOwner) {
+    fn vote(&mut self, itself: Join) {
         self.is_ambiguous |= self.owner.as_ref().is_some_and(|owner| owner.name != itself.name);
-        self.owner = Some(itself);
+        self.replace_owner(itself);
+    }
+
+    /// Notes a start, and returns the owner until then.
+    fn replace_owner(&mut self, itself: Join) -> Option<Join> {
+        (self.successor, self.predecessor) = (None, None);
+        let old = self.owner.replace(itself)?;
+        if let Some(seen) = self.alive.get_mut(old.name.as_slice()) {
+            seen.was_owner = true;
+        }
+        Some(old)
     }
 
     /// Notes a clock line; `number` is its position in a compaction.
     fn clock(&mut self, number: usize) {
+        self.follows_clock = true;
+        self.is_newcomer &= number != 0;
         self.expects = match self.expects {
             Expects::Owner => Expects::Owner,
             Expects::Clocks(2) if number == 2 => {
                 // A compaction wrote the nodes so far, so the first one is random.
-                self.owner = None;
+                (self.owner, self.predecessor, self.successor) = (None, None, None);
                 Expects::Nothing
             }
             Expects::Clocks(next) if number == next => Expects::Clocks(next + 1),
@@ -185,7 +268,11 @@ mod tests {
     fn check(log: &str, expect: Option<&str>) {
         let mut records = SelfRecords::new();
         let line = |line: &str| match (line.strip_prefix('+'), line.strip_prefix('~')) {
-            (Some(name), _) => format!("alive: {name} 10.0.0.1:1"),
+            // A node is at a host of its own, unless `@` names that of another.
+            (Some(node), _) => {
+                let (name, host) = node.split_once('@').unwrap_or((node, node));
+                format!("alive: {name} {}:1", host.replace(' ', ""))
+            }
             (_, Some(name)) => format!("not-alive: {name}"),
             _ => line.to_owned(),
         };
@@ -225,6 +312,35 @@ mod tests {
     #[test]
     fn an_agent_that_was_renamed_is_known_by_its_new_name() {
         check("+image, +s1, clock: 1, +web-1, +s1, +image", Some("web-1"));
+        check("+image, +s1, clock: 1, +web-1, +s1, +web-1, +s1", Some("web-1"));
+        check("+a, +b, leave, +x, +b", Some("x"));
+    }
+
+    #[test]
+    fn a_new_name_at_the_own_address_shows_a_start() {
+        check("+a, +x@a", Some("x"));
+        check("+a, +x@a, +x@a, +y@a", Some("y"));
+        check("+a, +x@a, +a", Some("a"));
+        check("+a, +b, +c, clock: 1, +x@a, +y@b, +c", Some("x"));
+        check("+a, +b, clock: 1, +x@a, +y@b, +p@a, +q@b", Some("p"));
+        check("+a, +x@a, clock: 3, event-clock: 2, query-clock: 0", None);
+    }
+
+    #[test]
+    fn a_renamed_agent_may_have_the_old_address_of_a_peer() {
+        check("+a, +b, +c, clock: 1, +x@b, +y@c, +z@a", Some("x"));
+        check("+a, +b, +c, +d, clock: 1, +x@b, +y@c, +d", Some("x"));
+        check("+a, +b, clock: 1, +x@b, +y@a, +p@a, +q@b", Some("p"));
+    }
+
+    #[test]
+    fn peers_with_used_addresses_are_not_the_owner() {
+        check("+a, +b, +y@b", Some("a"));
+        check("+a, +b, +y@b, ~b, +x@a", Some("x"));
+        check("+a, +b, ~b, +y@b, +x@a", Some("x"));
+        check("+a, +b@a, ~b", Some("a"));
+        check("+a, +b, +a@local, +b@local", Some("a"));
+        check("+a, +b 10alive: a@a", Some("a"));
     }
 
     #[test]

@@ -5,7 +5,10 @@ use std::collections::HashMap;
 use maud::{Render, html};
 
 use crate::diagnosis::trouble::Trouble;
-use crate::fleet::{Connectivity, Fleet, Survey, advice, headline, revive_command, sentence};
+use crate::fleet::{
+    Connectivity, Fleet, Survey, advice, gaps, headline, not_checked, revive_command, sentence,
+    verdict,
+};
 use crate::output::escape::{shown, shown_name, shown_path};
 use crate::output::shell::Sentence;
 use crate::report::html::{key, name, names, number, time};
@@ -15,15 +18,12 @@ use crate::report::{graph, matrix, order};
 
 pub(super) fn report(survey: &Survey) -> Report {
     let tone = match survey.verdict() {
-        Connectivity::Whole if survey.troubles().next().is_none() => Tone::Good,
-        Connectivity::Order => Tone::Notable,
-        _ => Tone::Bad,
+        Connectivity::Whole if survey.troubles().next().is_some() => Tone::Bad,
+        Connectivity::Whole if gaps(survey).is_empty() => Tone::Good,
+        Connectivity::Whole | Connectivity::Order => Tone::Notable,
+        Connectivity::Split => Tone::Bad,
     };
-    let word = match survey.verdict() {
-        Connectivity::Whole => "Whole",
-        Connectivity::Order => "Start order matters",
-        Connectivity::Split => "Split",
-    };
+    let word = verdict(survey);
     let title = headline(survey);
     let troubles = || survey.troubles().take(MAX_LISTED);
     let mut said: Vec<Sentence> = Vec::new();
@@ -32,6 +32,9 @@ pub(super) fn report(survey: &Survey) -> Report {
         said.push(format!("{of}{}", sentence(fleet)).into());
         said.extend(advice(fleet));
     }
+    let unchecked =
+        |rest: Sentence| Sentence { before: format!("Not checked: {}", rest.before), ..rest };
+    said.extend(not_checked(survey).map(unchecked));
     let sentences: Vec<_> =
         troubles().map(trouble).chain(said.iter().map(Render::render)).collect();
     let owners = survey.pools.iter().flat_map(|pool| &pool.owners);
@@ -89,6 +92,7 @@ fn hints(page: &mut Page, fleet: &Fleet) {
             @if let Some(revive) = revive_command(fleet, hint) {
                 (revive)
             } @else {
+                @if fleet.can_rejoin(hint) { "start it with " code { "rejoin_after_leave" } ", or " }
                 @if let Some(join) = fleet.join(hint.of).exact() { (join) " on " (name(&agent.name)) } @else { "join it" }
                 ", or add it to " code { "retry_join" }
             }

@@ -178,7 +178,7 @@ mod tests {
         check("--as serf", failed, &["alive a h:1", "not-alive a h:1", "alive a h:1"]);
         let left = "alive: a h:1\nleave\nalive: b h:1\n";
         check("", left, &["alive a h:1", "left 1", "alive b h:1"]);
-        check("--as nomad", left, &["alive a h:1", "left 0", "alive b h:1"]);
+        check("--as nomad --rejoin-after-leave", left, &["alive a h:1", "left 0", "alive b h:1"]);
     }
 
     #[test]

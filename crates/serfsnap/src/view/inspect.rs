@@ -68,26 +68,28 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let subject = Subject::new(&args.file);
     let client = args.probe.client(subject.path() == "-")?;
     let mut input = Input::open(subject.path(), args.rules.reader)?;
+    let is_table = matches!(args.format, Format::Table);
+    let rules = if is_table { args.rules } else { args.rules.with_promised_default() };
     // Only the table shows what the other rules would recover.
     let (reading, other_mode) = match args.format {
-        Format::Table => Reading::with_other_mode(&mut input, args.rules)
+        Format::Table => Reading::with_other_mode(&mut input, rules)
             .map(|(reading, other_mode)| (reading, Some(other_mode)))?,
-        Format::Json | Format::Jsonl => (Reading::new(&mut input, args.rules)?, None),
+        Format::Json | Format::Jsonl => (Reading::new(&mut input, rules)?, None),
     };
     drop(input);
-    let outlook = Outlook::new(subject, &Shared::default(), args.rules, &reading);
-    let answers = client.map(|client| probe(&client, &reading.state, &outlook, args.rules));
+    let outlook = Outlook::new(subject, &Shared::default(), rules, &reading);
+    let answers = client.map(|client| probe(&client, &reading.state, &outlook, rules));
     let answers = answers.as_ref();
     let none = Answers::default();
     let troubles =
-        trouble::of_probed_file(subject, args.rules, &reading, &outlook, answers.unwrap_or(&none));
+        trouble::of_probed_file(subject, rules, &reading, &outlook, answers.unwrap_or(&none));
     let mut out = Out::new();
     if let Some(other_mode) = &other_mode {
-        let (rules, reading) = (args.rules, &reading);
+        let reading = &reading;
         let page = Page { subject, rules, reading, other_mode, answers, troubles: &troubles };
         page.print(&mut out, &outlook)?;
     } else {
-        let mut inspection = inspection(subject, args.rules, &reading, &outlook, answers);
+        let mut inspection = inspection(subject, rules, &reading, &outlook, answers);
         inspection.troubles = &troubles;
         json::line(&mut out, &inspection)?;
     }

@@ -157,3 +157,22 @@ fn an_encrypted_agent_needs_its_keyring() {
         assert!(stderr(&output).contains("--probe"), "{}", stderr(&output));
     }
 }
+
+#[test]
+fn fleet_counts_a_key_that_does_not_fit_as_a_fault() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("own.snap");
+    let secret = start(recorded("encrypted-128.bin"));
+    fs::write(&path, format!("alive: own 127.0.63.6:1\nalive: secret {secret}\n")).unwrap();
+    let kinds = |keyring: &str| {
+        let mut command = serfsnap();
+        command.args(["fleet", "--json", "--probe", "--keyring", "-"]).arg(&path);
+        let output = run_with_input(&mut command, keyring.as_bytes());
+        let object: Value = serde_json::from_slice(&output.stdout).unwrap();
+        let troubles = object["troubles"].as_array().unwrap();
+        assert_code(&output, (!troubles.is_empty()).into());
+        troubles.iter().map(|trouble| trouble["kind"].clone()).collect::<Vec<_>>()
+    };
+    assert_eq!(kinds("/////////////////////w=="), ["wrong-key"]);
+    assert!(!kinds("AAECAwQFBgcICQoLDA0ODw==").contains(&json!("wrong-key")));
+}

@@ -9,9 +9,11 @@ use snapshot_engine::Verdict;
 
 use crate::diagnosis::json::{OwnerRow, PeersRow};
 use crate::diagnosis::known::Overlap;
+use crate::diagnosis::raft_data::doctor_command;
 use crate::failure::Failure;
 use crate::output::escape::shown_path;
 use crate::output::json;
+use crate::output::shell::Command;
 use crate::output::stdio::{Out, Tone};
 use crate::read::subject::Subject;
 use crate::view::check::prom::Exposition;
@@ -94,7 +96,11 @@ impl Printer {
                 checked.reasons.iter().try_for_each(|why| write!(self.out, "{why}; "))?;
                 let outlook = &checked.outlook;
                 write!(self.out, "{}", outlook.sentence_with_peers())?;
-                writeln!(self.out, "; owner {}", outlook.whose(subject))
+                write!(self.out, "; owner {}", outlook.whose(subject))?;
+                if let Some(doctor) = doctor(subject) {
+                    write!(self.out, "; this judges gossip only, for Raft run `{doctor}`")?;
+                }
+                writeln!(self.out)
             }
         }
     }
@@ -142,6 +148,9 @@ struct Row<'a> {
     owner: Option<OwnerRow<'a>>,
     pool: Option<String>,
     peers: Option<PeersRow<'a>>,
+    /// The command that judges the Raft data beside the file.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    doctor: Option<Command>,
 }
 
 /// The members of the agent compared with the nodes of the file, as counts.
@@ -177,7 +186,12 @@ fn row<'a>(subject: Subject<'a>, result: &'a Result<Checked, Failure>) -> Row<'a
         owner: checked.map(|checked| OwnerRow::new(&checked.outlook)),
         pool: checked.map(|checked| checked.outlook.pool.as_json()),
         peers: checked.map(|checked| PeersRow::new(&checked.outlook)),
+        doctor: doctor(subject),
     }
+}
+
+fn doctor(subject: Subject<'_>) -> Option<Command> {
+    doctor_command([subject.path].into_iter())
 }
 
 fn word(result: &Result<Checked, Failure>) -> &'static str {

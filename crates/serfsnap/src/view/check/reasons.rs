@@ -23,7 +23,13 @@ pub(super) fn reasons(
     let replaced = known.map(|known| known.replaced(&reading.state)).unwrap_or_default();
     let replaced = trouble::replaced(subject, &replaced);
     let mut reasons: Vec<_> = troubles.iter().chain(&replaced).map(Trouble::sentence).collect();
-    reasons.extend(isolation(outlook, args.min_peers));
+    let has_others = held.is_some_and(|held| held.known > 1);
+    let way_out = if !has_others && never_had_peer(reading, outlook) {
+        "; the log never had a peer: for a cluster of one, use --min-peers 0"
+    } else {
+        ""
+    };
+    reasons.extend(isolation(outlook, args.min_peers).map(|why| why + way_out));
     reasons.extend(held.and_then(|held| held.reason(args.min_share)));
     if outlook.peers.unreachable > 0
         && let Some((name, addr)) =
@@ -52,6 +58,14 @@ pub(super) fn reasons(
         reasons.push("the end is torn".to_owned());
     }
     reasons
+}
+
+/// Returns whether the log is intact and has only the agent itself, under its current or an old name.
+fn never_had_peer(reading: &Reading, outlook: &Outlook) -> bool {
+    let Reading { report, strikes_out, .. } = reading;
+    let is_alone =
+        outlook.owner.addr.is_some() && outlook.candidates() + outlook.peers.unreachable == 0;
+    is_alone && !strikes_out && report.left_at.is_none() && report.verdict() != Verdict::Damaged
 }
 
 /// Reports too few peers, or possibly too few if the owner is unknown.
