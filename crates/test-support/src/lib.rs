@@ -23,6 +23,7 @@ mod loopback;
 #[cfg(target_os = "linux")]
 mod namespace;
 mod process;
+pub mod raft_db;
 #[cfg(unix)]
 pub mod serf;
 mod skip;
