@@ -6,11 +6,12 @@ mod directory;
 mod entry;
 mod hcl;
 mod raft;
+mod raft_db;
 mod settings;
 mod summary;
 mod wal;
 mod window;
 
 pub use self::directory::{DirectoryError, directory};
-pub use self::raft::{RaftError, raft};
+pub use self::raft::{RaftError, raft, raft_db_bytes, wal_bytes};
 pub use self::settings::{Settings, SettingsError};

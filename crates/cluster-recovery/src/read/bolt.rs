@@ -1,7 +1,5 @@
 //! Reads the buckets of a BoltDB file, without a lock or a memory map.
 
-use std::io::{Read, Seek};
-
 use super::window::{Fault, Window, damaged, number, unknown};
 
 const MAGIC: u32 = 0xED0C_DAED;
@@ -15,13 +13,20 @@ const FREELIST: u64 = 0x10;
 const PAGE_BITS: std::ops::RangeInclusive<u32> = 10..=24;
 /// The maximum depth of a tree, which bounds the stack. A log of 1 TB has five levels.
 const MAX_DEPTH: usize = 16;
+/// The size up to which a page is read at once. Of a larger one, one value is in memory at a time.
+const MAX_WHOLE_PAGE_BYTES: u64 = 1 << 20;
+/// The number of leaves that are handed over together. Those of 1 GB fit, and need about 15 MB.
+const MAX_LEAVES: usize = 1 << 18;
 
 /// A BoltDB file, as of its last complete transaction.
-pub(super) struct Bolt<R> {
-    file: Window<R>,
+#[derive(Clone)]
+pub(super) struct Bolt<'a> {
+    file: Window<'a>,
     header: Header,
     /// The number of pages that the current walk may still read. If it needs more, the pages form a loop.
     pages_left: u64,
+    /// The only leaf of the current bucket, if it lies within the bucket's value. Its id is 0.
+    inline: Option<Span>,
 }
 
 #[derive(Clone, Copy)]
@@ -40,121 +45,181 @@ struct Span {
     len: u64,
 }
 
-impl<R: Read + Seek> Bolt<R> {
-    pub(super) fn open(file: R) -> Result<Self, Fault> {
-        let mut file = Window::new(file)?;
+struct Page {
+    /// The page with its overflow pages.
+    span: Span,
+    kind: u64,
+    count: u64,
+}
+
+type VisitLeaves<'v, 'a> = &'v mut dyn FnMut(&mut Bolt<'a>, &[u64]) -> Result<(), Fault>;
+
+impl<'a> Bolt<'a> {
+    pub(super) fn open(mut file: Window<'a>) -> Result<Self, Fault> {
         let header = Header::newest(&mut file)?;
         if header.pages.saturating_mul(header.page_bytes) > file.file_bytes() {
             return Err(damaged("the file is shorter than its header says"));
         }
-        let mut bolt = Self { file, header, pages_left: header.pages };
+        let mut bolt = Self { file, header, pages_left: header.pages, inline: None };
         // The agent reads the list of free pages when it starts, unless it was told to store none.
-        if header.freelist != u64::MAX {
-            let page = bolt.page(header.freelist)?;
-            if number::<2>(bolt.file.bytes(page.at, UNIT_BYTES)?, 8) != FREELIST {
-                return Err(damaged("the list of free pages is missing"));
-            }
+        if header.freelist != u64::MAX && bolt.page(header.freelist)?.kind != FREELIST {
+            return Err(damaged("the list of free pages is missing"));
         }
         Ok(bolt)
     }
 
     /// Returns the value of a key.
     pub(super) fn value(&mut self, bucket: &[u8], key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
-        let mut found = None;
-        self.pairs(bucket, |name, value| {
-            if name == key {
-                found = Some(value.to_vec());
-            }
-            Ok(())
-        })?;
-        Ok(found)
+        let Some(root) = self.bucket(bucket)? else { return Ok(None) };
+        let (found, _) = self.find(root, key)?;
+        found.map(|span| Ok(self.file.bytes(span.at, span.len)?.to_vec())).transpose()
     }
 
-    /// Visits the keys and values of a bucket in their stored order.
-    pub(super) fn pairs(
+    /// Visits the ids of the leaves of a bucket in the order of their keys, many at a time.
+    pub(super) fn leaves(
         &mut self,
         bucket: &[u8],
-        mut visit: impl FnMut(&[u8], &[u8]) -> Result<(), Fault>,
+        visit: VisitLeaves<'_, 'a>,
     ) -> Result<(), Fault> {
-        self.pages_left = self.header.pages;
-        let root = self.page(self.header.root)?;
-        let (mut found, mut is_new) = (None, true);
-        self.walk(root, 0, &mut |key, value, at| {
-            is_new = false;
-            if key == bucket && value.len() >= 16 {
-                let inline = Span { at: at + UNIT_BYTES, len: value.len() as u64 - UNIT_BYTES };
-                found = Some((number::<8>(value, 0), inline));
-            }
-            Ok(())
-        })?;
-        let page = match found {
-            // One transaction creates all buckets.
-            None if is_new => return Ok(()),
-            None => return Err(damaged(format!("bucket {} is missing", bucket.escape_ascii()))),
-            Some((0, inline)) => inline,
-            Some((root, _)) => self.page(root)?,
-        };
-        self.walk(page, 0, &mut |key, value, _| visit(key, value))
+        self.bucket(bucket)?.map_or(Ok(()), |root| self.tree(root, visit))
     }
 
-    /// Checks the header of a page, and returns the page with its overflow pages.
-    fn page(&mut self, id: u64) -> Result<Span, Fault> {
-        let Header { page_bytes, pages, .. } = self.header;
-        if id >= pages {
-            return Err(damaged(format!("page {id} is after the end of the file")));
-        }
-        let page = self.file.bytes(id * page_bytes, page_bytes)?;
-        let count = 1 + number::<4>(page, 12);
-        if number::<8>(page, 0) != id || count > pages - id {
-            return Err(damaged(format!("page {id} has a wrong header")));
-        }
-        self.pages_left =
-            self.pages_left.checked_sub(count).ok_or_else(|| damaged("the pages form a loop"))?;
-        Ok(Span { at: id * page_bytes, len: count * page_bytes })
-    }
-
-    /// Visits each key and value below a page, with the offset of the value.
-    fn walk(
+    /// Visits each key and value of a leaf, with the offset of the value.
+    pub(super) fn pairs(
         &mut self,
-        page: Span,
-        depth: usize,
-        visit: &mut impl FnMut(&[u8], &[u8], u64) -> Result<(), Fault>,
+        id: u64,
+        mut visit: impl FnMut(&[u8], &[u8], u64) -> Result<(), Fault>,
     ) -> Result<(), Fault> {
-        let id = page.at / self.header.page_bytes;
-        let invalid = || damaged(format!("page {id} is invalid"));
-        let head = self.file.bytes(page.at, UNIT_BYTES)?;
-        let (kind, count) = (number::<2>(head, 8), number::<2>(head, 10));
-        let mut used = (1 + count) * UNIT_BYTES;
-        let is_valid = kind == BRANCH && count > 0 || kind == LEAF && (count > 0 || depth == 0);
-        if !is_valid || used > page.len || depth == MAX_DEPTH {
-            return Err(invalid());
+        let Page { span, kind, count } = self.page(id)?;
+        if kind != LEAF {
+            return Err(invalid(id));
         }
-        let elements = self.file.bytes(page.at + UNIT_BYTES, count * UNIT_BYTES)?.to_vec();
-        for (element, n) in elements.chunks_exact(16).zip(1..) {
-            if kind == BRANCH {
-                let child = self.page(number::<8>(element, 8))?;
-                self.walk(child, depth + 1, visit)?;
-                continue;
-            }
-            let start = n * UNIT_BYTES + number::<4>(element, 4);
-            let key_bytes = number::<4>(element, 8);
+        let mut used = (1 + count) * UNIT_BYTES;
+        for at in (1..=count).map(|n| n * UNIT_BYTES) {
+            let element = self.file.bytes(span.at + at, UNIT_BYTES)?;
+            let (start, key_bytes) = (at + number::<4>(element, 4), number::<4>(element, 8));
             let len = key_bytes + number::<4>(element, 12);
             // Pairs do not overlap, so the time is linear in the size of the file.
-            if start < used || start + len > page.len {
-                return Err(invalid());
+            if start < used || start + len > span.len {
+                return Err(invalid(id));
             }
             used = start + len;
-            let pair = self.file.bytes(page.at + start, len)?;
-            let (key, value) = pair.split_at(key_bytes.try_into().map_err(|_| invalid())?);
-            visit(key, value, page.at + start + key_bytes)?;
+            let pair = self.file.bytes(span.at + start, len)?;
+            let (key, value) = pair.split_at(key_bytes.try_into().map_err(|_| invalid(id))?);
+            visit(key, value, span.at + start + key_bytes)?;
         }
         Ok(())
+    }
+
+    /// Returns the id of the root of a bucket, or `None` if the file has no buckets yet.
+    fn bucket(&mut self, name: &[u8]) -> Result<Option<u64>, Fault> {
+        self.inline = None;
+        match self.find(self.header.root, name)? {
+            // One transaction creates all buckets.
+            (_, 0) => Ok(None),
+            (Some(Span { at, len }), _) if len >= UNIT_BYTES => {
+                let root = number::<8>(self.file.bytes(at, UNIT_BYTES)?, 0);
+                self.inline =
+                    (root == 0).then_some(Span { at: at + UNIT_BYTES, len: len - UNIT_BYTES });
+                Ok(Some(root))
+            }
+            _ => Err(damaged(format!("bucket {} is missing", name.escape_ascii()))),
+        }
+    }
+
+    /// Returns the value of a key in a small tree, and the number of its keys.
+    fn find(&mut self, root: u64, key: &[u8]) -> Result<(Option<Span>, u64), Fault> {
+        let (mut found, mut keys) = (None, 0);
+        let mut compare = |other: &[u8], value: &[u8], at| {
+            keys += 1;
+            if other == key {
+                found = Some(Span { at, len: value.len() as u64 });
+            }
+            Ok(())
+        };
+        self.tree(root, &mut |bolt, ids| {
+            ids.iter().try_for_each(|&id| bolt.pairs(id, &mut compare))
+        })?;
+        Ok((found, keys))
+    }
+
+    fn tree(&mut self, root: u64, visit: VisitLeaves<'_, 'a>) -> Result<(), Fault> {
+        // All leaves have the same depth, so only the first is read to find them.
+        let (mut first, mut depth) = (root, 0);
+        self.pages_left = u64::MAX;
+        while self.page(first)?.kind != LEAF {
+            (first, depth) = (self.children(first)?[0], depth + 1);
+            if depth == MAX_DEPTH {
+                return Err(damaged("the pages form a loop"));
+            }
+        }
+        self.pages_left = self.header.pages;
+        let mut leaves = Vec::new();
+        self.walk(root, depth, &mut leaves, visit)?;
+        visit(self, &leaves)
+    }
+
+    fn walk(
+        &mut self,
+        id: u64,
+        depth: usize,
+        leaves: &mut Vec<u64>,
+        visit: VisitLeaves<'_, 'a>,
+    ) -> Result<(), Fault> {
+        if depth > 0 {
+            let children = self.children(id)?;
+            return children.into_iter().try_for_each(|id| self.walk(id, depth - 1, leaves, visit));
+        }
+        if leaves.len() == MAX_LEAVES {
+            visit(self, leaves)?;
+            leaves.clear();
+        }
+        leaves.push(id);
+        Ok(())
+    }
+
+    /// Returns the ids in a branch, of which there is at least one.
+    fn children(&mut self, id: u64) -> Result<Vec<u64>, Fault> {
+        let Page { span, kind, count } = self.page(id)?;
+        if kind != BRANCH || count == 0 || (1 + count) * UNIT_BYTES > span.len {
+            return Err(invalid(id));
+        }
+        let elements = self.file.bytes(span.at + UNIT_BYTES, count * UNIT_BYTES)?;
+        Ok(elements.chunks_exact(16).map(|element| number::<8>(element, 8)).collect())
+    }
+
+    /// Reads and checks the header of a page.
+    fn page(&mut self, id: u64) -> Result<Page, Fault> {
+        let Header { page_bytes, pages, .. } = self.header;
+        let span = match self.inline {
+            Some(inline) if id == 0 => inline,
+            _ if id >= pages => {
+                return Err(damaged(format!("page {id} is after the end of the file")));
+            }
+            _ => {
+                let page = self.file.bytes(id * page_bytes, page_bytes)?;
+                let count = 1 + number::<4>(page, 12);
+                if number::<8>(page, 0) != id || count > pages - id {
+                    return Err(invalid(id));
+                }
+                let left = self.pages_left.checked_sub(count);
+                self.pages_left = left.ok_or_else(|| damaged("the pages form a loop"))?;
+                Span { at: id * page_bytes, len: count * page_bytes }
+            }
+        };
+        // With the whole page in the window, its elements and values need no further reads.
+        let head = self.file.bytes(span.at, span.len.clamp(UNIT_BYTES, MAX_WHOLE_PAGE_BYTES))?;
+        let (kind, count) = (number::<2>(head, 8), number::<2>(head, 10));
+        if id == 0 && kind != LEAF {
+            return Err(invalid(id));
+        }
+        Ok(Page { span, kind, count })
     }
 }
 
 impl Header {
     /// Returns the newer of the two headers. A power failure may have torn the other one.
-    fn newest(file: &mut Window<impl Read + Seek>) -> Result<Self, Fault> {
+    fn newest(file: &mut Window<'_>) -> Result<Self, Fault> {
         let mut headers = Vec::new();
         for at in std::iter::once(0).chain(PAGE_BITS.map(|bits| 1 << bits)) {
             let first: Option<&Self> = headers.first();
@@ -186,4 +251,8 @@ impl Header {
             [16, 32, 40, 48].map(|at| number::<8>(bytes, at));
         Ok(Some(Self { transaction, page_bytes, pages, root, freelist }))
     }
+}
+
+fn invalid(id: u64) -> Fault {
+    damaged(format!("page {id} is invalid"))
 }

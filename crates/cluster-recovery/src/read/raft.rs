@@ -1,18 +1,18 @@
 //! Reads a Raft directory as hashicorp/raft does when a server starts.
 
 use std::fs::{self, File};
-use std::io::{self, Read, Seek};
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use crc::{CRC_64_XZ, Crc, Table};
 use serde::Deserialize;
 
-use super::bolt::Bolt;
-use super::entry::{Entry, Servers};
+use super::entry::Servers;
+use super::raft_db;
 use super::summary::Summary;
-use super::wal::Wal;
-use super::window::{Fault, Window, damaged, unknown};
+use super::wal::{Segment, Wal};
+use super::window::{Fault, Source, Window, damaged, unknown};
 use crate::{Configuration, Log, Position, Store};
 
 /// The number of snapshots that Consul and Nomad keep, and try to load.
@@ -58,7 +58,7 @@ pub enum RaftError {
 
 /// Returns a summary of the log and the snapshots in `raft_dir`, or `None` if it has neither.
 ///
-/// It takes no lock, and keeps one entry in memory at a time.
+/// It takes no lock, and needs about 15 MB and the size of a few entries.
 ///
 /// # Errors
 ///
@@ -79,7 +79,7 @@ pub fn raft(raft_dir: &Path) -> Result<Option<Log>, RaftError> {
         }
     }
     let log = if let Some(file) = bolt {
-        bolt_log(file, summary).map_err(at(&bolt_path))?
+        window(&file).and_then(|file| raft_db::read(file, summary)).map_err(at(&bolt_path))?
     } else if let Some(term) = wal(&wal_dir, &mut summary)? {
         summary.finish(Store::Wal, term).map_err(at(&wal_dir))?
     } else if let Some(path) = list(raft_dir)?.iter().find(|path| may_be_store(path)) {
@@ -95,24 +95,24 @@ pub fn raft(raft_dir: &Path) -> Result<Option<Log>, RaftError> {
     }
 }
 
-/// Reads `raft.db`.
-fn bolt_log(mut file: impl Read + Seek, mut summary: Summary) -> Result<Option<Log>, Fault> {
-    // BoltDB treats an empty file as a new one.
-    if file.seek(io::SeekFrom::End(0))? == 0 {
-        return match summary.finish(Store::Bolt, 0)? {
-            Some(_) => Err(damaged("it is empty, but there are snapshots")),
-            None => Ok(None),
-        };
-    }
-    let mut bolt = Bolt::open(file)?;
-    let term = bolt.value(b"conf", b"CurrentTerm")?.map_or(Ok([0; 8]), TryInto::try_into);
-    let term = u64::from_be_bytes(term.map_err(|_| damaged("the term is invalid"))?);
-    bolt.pairs(b"logs", |key, value| {
-        let index = u64::from_be_bytes(key.try_into().map_err(|_| damaged("a key is invalid"))?);
-        let entry = Entry::from_msgpack(value).filter(|entry| entry.at.index == index);
-        summary.add(&entry.ok_or_else(|| damaged(format!("entry {index} is invalid")))?)
-    })?;
-    summary.finish(Store::Bolt, term)
+/// Reads the content of a `raft.db` without snapshots. It is for fuzzing, and may change.
+#[doc(hidden)]
+pub fn raft_db_bytes(file: &[u8]) -> Result<Option<Log>, RaftError> {
+    let read = || raft_db::read(Window::new(Source::Bytes(file))?, Summary::new(Vec::new()));
+    read().map_err(at(Path::new("raft.db")))
+}
+
+/// Reads a list of segments that all have the same content. It is for fuzzing, and may change.
+#[doc(hidden)]
+pub fn wal_bytes(list: &[u8], file: &[u8]) -> Result<Option<Log>, RaftError> {
+    let read = || {
+        let mut summary = Summary::new(Vec::new());
+        for segment in Segment::list(list)? {
+            segment.read(Window::new(Source::Bytes(file))?, &mut summary)?;
+        }
+        summary.finish(Store::Wal, u64::MAX)
+    };
+    read().map_err(at(Path::new("wal")))
 }
 
 /// Adds the entries of a write-ahead log, and returns the current term, or `None` if there is no such log.
@@ -129,11 +129,13 @@ fn wal(wal_dir: &Path, summary: &mut Summary) -> Result<Option<u64>, RaftError> 
             None => Ok(None),
         };
     };
-    let wal = Wal::open(meta).map_err(at(&meta_path))?;
+    let wal = window(&meta).and_then(Wal::open).map_err(at(&meta_path))?;
     for segment in &wal.segments {
         let path = wal_dir.join(segment.file_name());
         match open(&path)? {
-            Some(file) => segment.read(file, summary).map_err(at(&path))?,
+            Some(file) => {
+                window(&file).and_then(|file| segment.read(file, summary)).map_err(at(&path))?
+            }
             None if segment.is_sealed() => return Err(at(&path)(damaged("it is missing"))),
             None => {}
         }
@@ -233,7 +235,7 @@ impl Meta {
 
     fn check_state(&self, path: &Path) -> Result<(), RaftError> {
         let check = |file: Option<File>| {
-            let mut file = Window::new(file.ok_or_else(|| damaged("it is missing"))?)?;
+            let mut file = window(file.as_ref().ok_or_else(|| damaged("it is missing"))?)?;
             let (mut sum, mut from) = (CRC_64.digest(), 0);
             while from < file.file_bytes() {
                 sum.update(file.bytes(from, CHUNK_BYTES.min(file.file_bytes() - from))?);
@@ -268,6 +270,10 @@ fn open(path: &Path) -> Result<Option<File>, RaftError> {
         Err(error) => Err(error.into()),
     }
     .map_err(at(path))
+}
+
+fn window(file: &File) -> Result<Window<'_>, Fault> {
+    Window::new(Source::File(file))
 }
 
 /// Returns the sorted content of a folder, which is empty if it does not exist.

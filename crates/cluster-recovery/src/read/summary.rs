@@ -1,6 +1,7 @@
 //! Checks the entries of a log one by one, and keeps what a [`Log`] needs of them.
 
 use std::collections::VecDeque;
+use std::num::NonZeroU16;
 
 use super::entry::{Entry, Servers};
 use super::window::{Fault, damaged, unknown};
@@ -14,7 +15,9 @@ const MAX_TERMS: usize = 64;
 const MAX_CONFIGURATION_BYTES: usize = 64 << 10;
 /// The types of the entries with which Raft protocol 2 and older add and remove a server.
 const OLD_CONFIGURATIONS: [u64; 2] = [2, 3];
-/// The type of an entry with a configuration, which is the highest known type.
+/// The types of the entries that need no further look: a command, a no-op and a barrier.
+const PLAIN: [u64; 3] = [0, 1, 4];
+/// The type of an entry with a configuration.
 const CONFIGURATION: u64 = 5;
 
 /// The state of a pass over a log, oldest entry first.
@@ -25,6 +28,14 @@ pub(super) struct Summary {
     last: Position,
     configurations: VecDeque<Configuration>,
     run: Run,
+}
+
+/// Consecutive entries of one term, none of which changes the servers.
+#[derive(Clone, Copy)]
+pub(super) struct Stretch {
+    pub(super) last: Position,
+    count: NonZeroU16,
+    sum: u32,
 }
 
 /// The newest consecutive entries.
@@ -81,10 +92,28 @@ impl Summary {
             self.add_configuration(Configuration { at: entry.at, servers: servers.sorted() });
         } else if OLD_CONFIGURATIONS.contains(&entry.kind) {
             self.add_configuration(Configuration { at: entry.at, servers: Vec::new() });
-        } else if entry.kind > CONFIGURATION {
+        } else if !PLAIN.contains(&entry.kind) {
             return Err(unknown(format!("entry {index} has the unknown type {}", entry.kind)));
         }
         Ok(())
+    }
+
+    /// Adds entries without reading them, if that gives the same result; returns whether it did.
+    ///
+    /// The log must reach at least the index `end`.
+    pub(super) fn try_skip(&mut self, stretch: Stretch, end: u64) -> bool {
+        let (before, last) = (self.last.index, stretch.last.index);
+        let continues = self.has_entries()
+            && before.checked_add(stretch.count.get().into()) == Some(last)
+            && stretch.last.term == self.last.term
+            && !(before..last).contains(&self.snapshot.index);
+        // An index among them is a multiple of `2^k`. Its mark does not matter if three more follow.
+        let can_skip = continues && (end - last) >> (before ^ last).ilog2() >= 3;
+        if can_skip {
+            self.last = stretch.last;
+            self.run.total = self.run.total.wrapping_add(stretch.sum);
+        }
+        can_skip
     }
 
     fn add_configuration(&mut self, configuration: Configuration) {
@@ -124,6 +153,21 @@ impl Summary {
     }
 }
 
+impl Stretch {
+    /// Returns the entries `before` with one more, or `None` if they are no stretch.
+    pub(super) fn of(before: Option<Self>, entry: &Entry<'_>) -> Option<Self> {
+        let (count, sum) = match before {
+            None => (NonZeroU16::MIN, 0),
+            Some(Self { last, count, sum }) => {
+                let next = Position { term: last.term, index: last.index.checked_add(1)? };
+                (count.checked_add(1).filter(|_| entry.at == next)?, sum)
+            }
+        };
+        let sum = sum.wrapping_add(entry.sum());
+        PLAIN.contains(&entry.kind).then_some(Self { last: entry.at, count, sum })
+    }
+}
+
 impl Run {
     fn add(&mut self, entry: &Entry<'_>) {
         if self.terms.back().is_none_or(|first| first.term != entry.at.term) {
@@ -132,11 +176,7 @@ impl Run {
             }
             self.terms.push_back(entry.at);
         }
-        let head = [entry.at.index, entry.at.term, entry.kind].map(u64::to_le_bytes);
-        // Each server writes the first entry itself when it bootstraps, with the servers in its own order.
-        let data = if entry.at.index == 1 { &[] } else { entry.data };
-        let sum = crc32c::crc32c_append(crc32c::crc32c(head.as_flattened()), data);
-        self.total = self.total.wrapping_add(sum);
+        self.total = self.total.wrapping_add(entry.sum());
         self.mark(entry.at);
     }
 

@@ -1,7 +1,5 @@
 //! Reads the write-ahead log of hashicorp/raft-wal: a list of segments in BoltDB, and one file for each.
 
-use std::io::{Read, Seek};
-
 use serde::Deserialize;
 
 use super::bolt::Bolt;
@@ -42,42 +40,48 @@ pub(super) struct Segment {
 }
 
 impl Wal {
-    pub(super) fn open(meta: impl Read + Seek) -> Result<Self, Fault> {
-        #[derive(Deserialize)]
-        #[serde(rename_all = "PascalCase")]
-        struct List {
-            segments: Option<Vec<Segment>>,
-        }
+    pub(super) fn open(meta: Window<'_>) -> Result<Self, Fault> {
         let mut bolt = Bolt::open(meta)?;
         let term = bolt.value(b"stable", b"CurrentTerm")?.map_or(Ok([0; 8]), TryInto::try_into);
         let current_term = u64::from_le_bytes(term.map_err(|_| damaged("the term is invalid"))?);
-        let segments = match bolt.value(b"wal-meta", b"m")? {
-            None => Vec::new(),
-            Some(list) if list.len() > MAX_LIST_BYTES => {
-                return Err(unknown("the list of segments is larger than 4 MiB"));
+        let segments =
+            bolt.value(b"wal-meta", b"m")?.map(|list| Segment::list(&list)).transpose()?;
+        Ok(Self { current_term, segments: segments.unwrap_or_default() })
+    }
+}
+
+impl Segment {
+    /// Parses and checks the list of the segments.
+    pub(super) fn list(json: &[u8]) -> Result<Vec<Self>, Fault> {
+        #[derive(Deserialize)]
+        #[serde(rename_all = "PascalCase")]
+        struct List {
+            // Without this, a missing field would count as an empty list.
+            #[serde(deserialize_with = "Option::deserialize")]
+            segments: Option<Vec<Segment>>,
+        }
+        if json.len() > MAX_LIST_BYTES {
+            return Err(unknown("the list of segments is larger than 4 MiB"));
+        }
+        let segments = match serde_json::from_slice::<List>(json) {
+            Ok(list) => list.segments.unwrap_or_default(),
+            Err(error) if error.is_data() => {
+                return Err(unknown("the list of segments has other fields"));
             }
-            Some(list) => match serde_json::from_slice::<List>(&list) {
-                Ok(list) => list.segments.unwrap_or_default(),
-                Err(error) if error.is_data() => {
-                    return Err(unknown("the list of segments has other fields"));
-                }
-                Err(_) => return Err(damaged("the list of segments is not JSON")),
-            },
+            Err(_) => return Err(damaged("the list of segments is not JSON")),
         };
         if let Some(segment) = segments.iter().find(|segment| segment.codec != CODEC) {
             return Err(unknown(format!("a segment has codec {}", segment.codec)));
         }
-        if !segments.iter().rev().skip(1).all(Segment::is_sealed) {
+        if !segments.iter().rev().skip(1).all(Self::is_sealed) {
             return Err(damaged("a segment before the last one is not sealed"));
         }
         if !segments.is_sorted_by(|a, b| a.base_index < b.base_index) {
             return Err(damaged("the segments are out of order"));
         }
-        Ok(Self { current_term, segments })
+        Ok(segments)
     }
-}
 
-impl Segment {
     pub(super) fn file_name(&self) -> String {
         format!("{:020}-{:016x}.wal", self.base_index, self.id)
     }
@@ -88,8 +92,7 @@ impl Segment {
     }
 
     /// Adds the entries that were committed to the file and not truncated since.
-    pub(super) fn read(&self, file: impl Read + Seek, summary: &mut Summary) -> Result<(), Fault> {
-        let mut file = Window::new(file)?;
+    pub(super) fn read(&self, mut file: Window<'_>, summary: &mut Summary) -> Result<(), Fault> {
         let header = file.bytes(0, FILE_HEADER_BYTES.min(file.file_bytes()))?.to_vec();
         if header.len() >= 8 && number::<4>(&header, 0) == MAGIC && header[7] != 0 {
             return Err(unknown(format!("the segment has version {}", header[7])));
@@ -123,7 +126,7 @@ impl Segment {
     }
 
     /// Returns the end of the last batch with a right checksum. Only the last batch may be torn.
-    fn committed_bytes(&self, file: &mut Window<impl Read + Seek>) -> Result<u64, Fault> {
+    fn committed_bytes(&self, file: &mut Window<'_>) -> Result<u64, Fault> {
         let (mut at, mut end) = (FILE_HEADER_BYTES, 0);
         let (mut has_index, mut is_torn) = (false, false);
         while let Some(frame) = Frame::at(file, at)? {
@@ -165,7 +168,7 @@ struct Frame {
 
 impl Frame {
     /// Returns the frame at an offset, or `None` at the end of the written part.
-    fn at(file: &mut Window<impl Read + Seek>, at: u64) -> Result<Option<Self>, Fault> {
+    fn at(file: &mut Window<'_>, at: u64) -> Result<Option<Self>, Fault> {
         if at + FRAME_BYTES > file.file_bytes() {
             return Ok(None);
         }

@@ -1,24 +1,38 @@
 //! Reads ranges of a file through one buffer, and says why a store cannot be read.
 
-use std::io::{self, Read, Seek, SeekFrom};
+use std::fs::File;
+use std::io;
 
 /// The size of the largest value that is read. It is the limit of raft-wal; agents write at most a few MiB.
 const MAX_VALUE_BYTES: u64 = 64 << 20;
 /// The size up to which consecutive reads grow. Larger reads save no time, because they leave the CPU's cache.
 const MAX_READ_AHEAD_BYTES: u64 = 128 << 10;
+/// The distance up to which two reads count as consecutive. Copying it takes as long as a system call.
+const MAX_GAP_BYTES: u64 = 16 << 10;
 
 /// A file of which one range is in memory.
-pub(super) struct Window<R> {
-    file: R,
+#[derive(Clone)]
+pub(super) struct Window<'a> {
+    file: Source<'a>,
     file_bytes: u64,
     buffer: Vec<u8>,
     start: u64,
     end: u64,
 }
 
-impl<R: Read + Seek> Window<R> {
-    pub(super) fn new(mut file: R) -> Result<Self, Fault> {
-        let file_bytes = file.seek(SeekFrom::End(0))?;
+/// A file, or its content. Several threads can read it at once.
+#[derive(Clone, Copy)]
+pub(super) enum Source<'a> {
+    File(&'a File),
+    Bytes(&'a [u8]),
+}
+
+impl<'a> Window<'a> {
+    pub(super) fn new(file: Source<'a>) -> Result<Self, Fault> {
+        let file_bytes = match file {
+            Source::File(file) => file.metadata()?.len(),
+            Source::Bytes(bytes) => bytes.len() as u64,
+        };
         Ok(Self { file, file_bytes, buffer: Vec::new(), start: 0, end: 0 })
     }
 
@@ -27,6 +41,7 @@ impl<R: Read + Seek> Window<R> {
     }
 
     /// Returns `len` bytes from the offset `at`.
+    #[inline]
     #[expect(clippy::cast_possible_truncation, reason = "both numbers are within the buffer")]
     pub(super) fn bytes(&mut self, at: u64, len: u64) -> Result<&[u8], Fault> {
         if at < self.start || at.saturating_add(len) > self.end {
@@ -35,7 +50,10 @@ impl<R: Read + Seek> Window<R> {
         Ok(&self.buffer[(at - self.start) as usize..][..len as usize])
     }
 
-    #[expect(clippy::cast_possible_truncation, reason = "the length is at most MAX_VALUE_BYTES")]
+    #[expect(
+        clippy::cast_possible_truncation,
+        reason = "both numbers are within a limit or a slice"
+    )]
     fn load(&mut self, at: u64, len: u64) -> Result<(), Fault> {
         if at.saturating_add(len) > self.file_bytes {
             return Err(damaged("the file is cut"));
@@ -43,16 +61,37 @@ impl<R: Read + Seek> Window<R> {
         if len > MAX_VALUE_BYTES {
             return Err(unknown("a value is larger than 64 MiB"));
         }
-        let is_consecutive = (self.start..=self.end).contains(&at);
+        let is_consecutive = (self.start..=self.end + MAX_GAP_BYTES).contains(&at);
         let ahead = if is_consecutive { 2 * (self.end - self.start) } else { 0 };
         let len = ahead.min(MAX_READ_AHEAD_BYTES).max(len).min(self.file_bytes - at) as usize;
         self.buffer.resize(self.buffer.len().max(len), 0);
         self.end = self.start;
-        self.file.seek(SeekFrom::Start(at))?;
-        self.file.read_exact(&mut self.buffer[..len])?;
+        let buffer = &mut self.buffer[..len];
+        match self.file {
+            Source::File(file) => read_exact_at(file, buffer, at)?,
+            Source::Bytes(bytes) => buffer.copy_from_slice(&bytes[at as usize..][..len]),
+        }
         (self.start, self.end) = (at, at + len as u64);
         Ok(())
     }
+}
+
+#[cfg(unix)]
+fn read_exact_at(file: &File, buffer: &mut [u8], at: u64) -> io::Result<()> {
+    std::os::unix::fs::FileExt::read_exact_at(file, buffer, at)
+}
+
+#[cfg(windows)]
+fn read_exact_at(file: &File, buffer: &mut [u8], at: u64) -> io::Result<()> {
+    let mut done = 0;
+    while done < buffer.len() {
+        match std::os::windows::fs::FileExt::seek_read(file, &mut buffer[done..], at + done as u64)?
+        {
+            0 => return Err(io::ErrorKind::UnexpectedEof.into()),
+            len => done += len,
+        }
+    }
+    Ok(())
 }
 
 /// The reason why a file cannot be read. The caller adds the path.

@@ -1,0 +1,83 @@
+//! Reads the log that hashicorp/raft-boltdb keeps in `raft.db`.
+//!
+//! The order of the pages is not that of their entries, and a disk is slow if it has to seek for each.
+//! So a first pass sums up each leaf in the order of the file, and only a few leaves are read again.
+
+use std::num::NonZero;
+use std::thread;
+
+use super::bolt::Bolt;
+use super::entry::Entry;
+use super::summary::{Stretch, Summary};
+use super::window::{Fault, Window, damaged};
+use crate::{Log, Store};
+
+/// The maximum number of threads of the first pass. More would only wait for the disk.
+const MAX_THREADS: usize = 4;
+/// The number of leaves below which a further thread saves less time than its start takes.
+const MIN_LEAVES_PER_THREAD: usize = 1024;
+
+pub(super) fn read(file: Window<'_>, mut summary: Summary) -> Result<Option<Log>, Fault> {
+    // BoltDB treats an empty file as a new one.
+    if file.file_bytes() == 0 {
+        return match summary.finish(Store::Bolt, 0)? {
+            Some(_) => Err(damaged("it is empty, but there are snapshots")),
+            None => Ok(None),
+        };
+    }
+    let mut bolt = Bolt::open(file)?;
+    let term = bolt.value(b"conf", b"CurrentTerm")?.map_or(Ok([0; 8]), TryInto::try_into);
+    let term = u64::from_be_bytes(term.map_err(|_| damaged("the term is invalid"))?);
+    bolt.leaves(b"logs", &mut |bolt, leaves| {
+        let stretches = stretches(bolt, leaves);
+        let end = stretches.iter().flatten().map(|stretch| stretch.last.index).max().unwrap_or(0);
+        for (&leaf, stretch) in leaves.iter().zip(stretches) {
+            if !stretch.is_some_and(|stretch| summary.try_skip(stretch, end)) {
+                bolt.pairs(leaf, |key, value, _| summary.add(&entry(key, value)?))?;
+            }
+        }
+        Ok(())
+    })?;
+    summary.finish(Store::Bolt, term)
+}
+
+/// Sums up each leaf. `None` means that it must be read again, which also reports any error.
+fn stretches(bolt: &Bolt<'_>, leaves: &[u64]) -> Vec<Option<Stretch>> {
+    let mut stretches = vec![None; leaves.len()];
+    let mut jobs: Vec<_> = leaves.iter().copied().zip(&mut stretches).collect();
+    jobs.sort_unstable_by_key(|(leaf, _)| *leaf);
+    let work = |jobs: &mut [(u64, &mut Option<Stretch>)]| {
+        let mut bolt = bolt.clone();
+        for (leaf, result) in jobs {
+            let (mut stretch, mut is_plain) = (None, true);
+            let read = bolt.pairs(*leaf, |key, value, _| {
+                stretch = Stretch::of(stretch, &entry(key, value)?);
+                is_plain &= stretch.is_some();
+                Ok(())
+            });
+            if read.is_err() {
+                return;
+            }
+            **result = stretch.filter(|_| is_plain);
+        }
+    };
+    if jobs.len() <= MIN_LEAVES_PER_THREAD {
+        work(&mut jobs);
+        return stretches;
+    }
+    let threads = thread::available_parallelism().map_or(1, NonZero::get).min(MAX_THREADS);
+    let share = jobs.len().div_ceil(threads).max(MIN_LEAVES_PER_THREAD);
+    thread::scope(|scope| {
+        for jobs in jobs.chunks_mut(share) {
+            // If the system refuses a thread, the second pass reads its leaves.
+            drop(thread::Builder::new().spawn_scoped(scope, || work(jobs)));
+        }
+    });
+    stretches
+}
+
+fn entry<'a>(key: &[u8], value: &'a [u8]) -> Result<Entry<'a>, Fault> {
+    let index = u64::from_be_bytes(key.try_into().map_err(|_| damaged("a key is invalid"))?);
+    let entry = Entry::from_msgpack(value).filter(|entry| entry.at.index == index);
+    entry.ok_or_else(|| damaged(format!("entry {index} is invalid")))
+}
