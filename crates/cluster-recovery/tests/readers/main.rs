@@ -1,0 +1,10 @@
+//! Tests of the readers of Raft directories and of configurations.
+#![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
+
+#[cfg(unix)]
+mod agents;
+mod damage;
+mod oracle;
+mod raft_db;
+mod settings;
+mod wal;
