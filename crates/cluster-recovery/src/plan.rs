@@ -26,6 +26,10 @@ pub struct Plan {
     pub product: Option<Product>,
     /// Why there is no safe plan, and what to do about it. There are no steps then.
     pub refusal: Option<String>,
+    /// The words for [`Circumstances::lost`] that would end the refusal, if the operator knows them to be true.
+    pub unconfirmed_losses: Vec<String>,
+    /// The old and new hosts that would end the refusal, if the operator knows that the servers have moved.
+    pub unconfirmed_moves: Vec<(String, String)>,
     /// The faults that were found.
     pub causes: Vec<Cause>,
     /// The steps, in the order in which they must be done. Joins follow the start of the agents.

@@ -15,4 +15,4 @@ mod places;
 mod snapshot;
 
 pub(crate) use self::case::Case;
-pub(crate) use self::page::{Section, headline, sections};
+pub(crate) use self::page::{headline, sections};

@@ -10,6 +10,7 @@ mod order;
 mod page;
 mod plots;
 mod samples;
+mod service;
 mod tables;
 mod timeline;
 
@@ -23,6 +24,7 @@ use crate::output::escape::shown_path;
 use crate::output::stdio::Out;
 use crate::read::rules::Rules;
 use crate::read::subject::Subject;
+use crate::recovery::Case;
 use crate::write::{Generated, Output};
 
 /// Write an HTML report about one snapshot or a whole fleet.
@@ -30,6 +32,7 @@ use crate::write::{Generated, Output};
 /// For one file, the page shows what is wrong and how to fix it, how the nodes and clocks changed, which nodes are
 /// flapping, and which bytes are live or damaged. For several files or a directory, it shows the result of `fleet` and
 /// which agents know each other.
+/// If Raft data lies beside the files, the page begins with the verdict of `doctor`.
 /// The page is a single file that needs no network. `report.html#q=web-1` opens it with a search for web-1.
 /// Curves of long files are simplified, and at most 50,000 nodes are listed.
 #[derive(clap::Args)]
@@ -62,10 +65,23 @@ pub(crate) fn run(args: &Args) -> Outcome {
     // Checked first, because reading many files can take long.
     let output = Output::new(Path::new(&args.output), Generated::Report)?;
     args.files.iter().try_for_each(|file| output.refuse_input(Subject::new(file).path))?;
-    let report = match args.files.as_slice() {
-        [file] if !Path::new(file).is_dir() => file_page::report(Subject::new(file), args.rules)?,
-        files => fleet_page::report(&Survey::read(files, args.behaviour.assumptions(args.rules))?),
+    let given = args.files.iter().map(|file| Subject::new(file).path);
+    let (mut report, case) = match args.files.as_slice() {
+        [file] if !Path::new(file).is_dir() => {
+            (file_page::report(Subject::new(file), args.rules)?, Case::around(given))
+        }
+        files => {
+            let survey = Survey::read(files, args.behaviour.assumptions(args.rules))?;
+            let owners = survey.pools.iter().flat_map(|pool| &pool.owners);
+            (
+                fleet_page::report(&survey),
+                Case::around(given.chain(owners.map(|owner| owner.path.as_path()))),
+            )
+        }
     };
+    if let Some(case) = case {
+        service::put_on_top(&mut report, case.as_ref());
+    }
     output.write(|out| out.write_all(report.page.as_bytes()))?;
     if output.is_stdout() {
         return Ok(0);

@@ -58,6 +58,10 @@ impl<'a> Draft<'a> {
                  try again"
             ))
         };
+        if !running.is_empty() {
+            self.plan.unconfirmed_losses.clear();
+            self.plan.unconfirmed_moves.clear();
+        }
         if self.plan.refusal.is_some() {
             self.plan.steps.clear();
         }

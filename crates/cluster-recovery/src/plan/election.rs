@@ -32,12 +32,13 @@ pub(super) fn decide(draft: &mut Draft<'_>, lost: &Lost) -> Result<Option<Vec<Se
         return Ok(None);
     }
     if !unnamed.is_empty() {
-        let words = unnamed.iter().map(|voter| format!("--lost {}", voter.id));
+        draft.plan.unconfirmed_losses =
+            unnamed.iter().map(|voter| lost::word(draft, voter)).collect();
+        draft.plan.unconfirmed_losses.sort_unstable();
         return Err(format!(
-            "a leader needs the Raft data of {}. Add the directories, or the output of `serfsnap facts` on those \
-             machines. Only if that data is gone for good, add {}",
-            described(&unnamed),
-            words.collect::<Vec<_>>().join(" ")
+            "a leader needs the Raft data of {}; add the directories, or the output of `serfsnap facts` on those \
+             machines, or name with --lost what is gone for good",
+            described(&unnamed)
         ));
     }
     let peers = peers(draft, &fresh)?;
@@ -146,20 +147,18 @@ fn unnamed(draft: &Draft<'_>, lost: &Lost) -> Vec<Missing> {
     draft.plan.missing.iter().filter(is_unnamed).cloned().collect()
 }
 
-fn peers(draft: &Draft<'_>, fresh: &[(usize, &Log)]) -> Result<Vec<Server>, String> {
+fn peers(draft: &mut Draft<'_>, fresh: &[(usize, &Log)]) -> Result<Vec<Server>, String> {
     // Nomad can advertise RPC and gossip on different hosts, so a new gossip address is no proof of a move.
     let doubtful = draft.logs().into_iter().filter(|(at, _)| draft.agents[*at].is_rpc_inferred);
     let moves = doubtful.filter_map(|(at, _)| {
         let (old, new) = (super::addresses::in_raft(draft, at)?, draft.agents[at].rpc.as_ref()?);
-        Some(format!("{}={}", host_of(old), host_of(new)))
+        Some((host_of(old).to_owned(), host_of(new).to_owned()))
     });
-    let moves: Vec<_> = moves.collect();
-    if !moves.is_empty() {
-        return Err(format!(
-            "servers gossip at other addresses than Raft has for them, and if they have moved, none can stay the \
-             leader. Add --config, or confirm the moves with --map {}",
-            moves.join(" --map ")
-        ));
+    draft.plan.unconfirmed_moves = moves.collect();
+    if !draft.plan.unconfirmed_moves.is_empty() {
+        return Err("servers gossip at other addresses than Raft has for them, and if they have moved, none can stay \
+                    the leader; confirm the moves with --map or --config"
+            .into());
     }
     let peer = |(at, _): &(usize, &Log)| {
         let agent = &draft.agents[*at];

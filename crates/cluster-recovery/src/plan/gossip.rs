@@ -2,6 +2,8 @@
 //!
 //! A leader removes the voters that gossip does not show, so this is needed even with a right `peers.json`.
 
+use std::collections::BTreeMap;
+
 use super::draft::{Agent, Draft, listed};
 use super::{Action, Contacts, Kind, Turn};
 use crate::facts::{Gossip, Node, Product, at_host_of, host_of};
@@ -12,6 +14,10 @@ pub(super) fn connect(draft: &mut Draft<'_>) -> Result<(), String> {
     let first: Vec<_> = draft.logs().into_iter().map(|(at, _)| at).collect();
     let contacts: Vec<_> = agents.iter().map(|agent| contacts(&agents, agent)).collect();
     let reached = (draft.circumstances.reach)(draft.product, &contacts);
+    let addresses: BTreeMap<_, _> = agents
+        .iter()
+        .filter_map(|agent| agent.name.as_deref().zip(agent.gossip.as_deref()))
+        .collect();
     let mut strangers = Vec::new();
     for (at, (agent, reached)) in agents.iter().zip(&reached).enumerate() {
         if draft.product == Product::Nomad && agent.turn() == Turn::Client {
@@ -38,7 +44,7 @@ pub(super) fn connect(draft: &mut Draft<'_>) -> Result<(), String> {
             unknown.clear();
         }
         let unknown: Vec<_> = unknown.into_iter().map(|other| &agents[*other]).collect();
-        if edit(draft, at, &unknown) {
+        if edit(draft, at, &unknown, &addresses) {
             strangers.push(agent.title());
         }
         if let Some(other) = unknown.iter().find(|other| node(other).is_none()) {
@@ -69,14 +75,18 @@ fn contacts<'a>(agents: &[Agent<'_>], agent: &'a Agent<'_>) -> Contacts<'a> {
     Contacts { name: agent.title(), address: agent.gossip.as_deref(), nodes }
 }
 
-/// Plans the edit of an agent's snapshot, and returns whether one is needed.
-fn edit(draft: &mut Draft<'_>, at: usize, unknown: &[&Agent<'_>]) -> bool {
+/// Plans the edit of an agent's snapshot, and returns whether one is needed. `addresses` are those of all agents.
+fn edit(
+    draft: &mut Draft<'_>,
+    at: usize,
+    unknown: &[&Agent<'_>],
+    addresses: &BTreeMap<&str, &str>,
+) -> bool {
     let agent = &draft.agents[at];
     let mut set: Vec<_> = unknown.iter().filter_map(|other| node(other)).collect();
     let mut remove = Vec::new();
     for known in agent.facts.gossip.alive.iter().filter(|known| !is_own(agent, known)) {
-        let named = draft.agents.iter().find(|other| is_own(other, known));
-        let address = named.and_then(|other| other.gossip.clone());
+        let address = addresses.get(known.name.as_str()).map(|address| (*address).to_owned());
         let address = address.unwrap_or_else(|| draft.after_move(&known.address));
         // An agent stops at the first node that answers, even if that is itself under an old name.
         if Some(&address) == agent.gossip.as_ref() {

@@ -75,22 +75,17 @@ pub(super) fn renew(draft: &mut Draft<'_>, peers: Option<&[Server]>) {
         let is_configured = agent.config().is_some_and(|config| config.id.is_some());
         let is_voter = voters.iter().any(|voter| voter.id == id);
         let fault = if !is_id(&id) {
-            "has an empty or damaged node-id, and would exit"
+            Some("has an empty or damaged node-id, and would exit")
         } else if !taken.insert(id) {
-            "has the node id of another agent"
+            // If the agent had a log, `restore` has reported this.
+            agent.facts.log().is_none().then_some("has the node id of another agent")
         } else if is_voter && !is_configured {
-            "would vote under its old node id, without the log that it had"
+            Some("would vote under its old node id, without the log that it had")
         } else {
             continue;
         };
-        let text = format!("{title} {fault}");
-        if !draft
-            .plan
-            .causes
-            .iter()
-            .any(|cause| cause.text.starts_with(&format!("{title} has the node id")))
-        {
-            draft.cause(Kind::NodeId, text);
+        if let Some(fault) = fault {
+            draft.cause(Kind::NodeId, format!("{title} {fault}"));
         }
         if is_configured {
             draft.step(at, Action::Configure, "Give it a new node_id in its configuration".into());
@@ -135,13 +130,19 @@ fn right_id<'a>(draft: &Draft<'a>, agent: &Agent<'a>, log: &'a Log) -> Option<&'
         let name = agent.name.as_ref()?;
         only(&|_, address| draft.node_at(address).is_some_and(|node| node.name == *name))
     };
-    // A single server that never had a peer can only be itself.
-    let is_alone = draft.ever_known().iter().all(|server| servers.keys().eq([&server.id]));
+    // A log has the id of its own server. If other logs claim all of its ids but one, that is the one.
+    let is_claimed = |id: &str| {
+        let mut others = draft.agents.iter().filter(|other| other.number != agent.number);
+        others.any(|other| other.log.is_some() && other.has_id(id))
+    };
+    let unclaimed: BTreeSet<_> =
+        log.ever_known().map(|server| server.id.as_str()).filter(|id| !is_claimed(id)).collect();
+    let has_no_id = agent.id.as_deref().is_none_or(|id| !is_claimed(id));
     cut.filter(|cut| cut.len() >= MIN_PREFIX)
         .and_then(|cut| only(&|id, _| id.starts_with(cut)))
         .or_else(|| only(&|_, address| Some(draft.after_move(address).as_str()) == configured))
         .or_else(|| at(&agent.facts.gossip.owner.as_ref()?.address))
         .or_else(|| at(configured?))
         .or_else(by_name)
-        .or_else(|| only(&|_, _| is_alone))
+        .or_else(|| only(&|id, _| has_no_id && unclaimed.iter().eq([&id])))
 }

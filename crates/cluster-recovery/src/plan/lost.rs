@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::Missing;
 use super::draft::{Agent, Draft};
 use super::ids::MIN_PREFIX;
 use crate::facts::host_of;
@@ -37,6 +38,16 @@ pub(super) fn resolve(draft: &Draft<'_>) -> Result<Lost, String> {
         lost.agents.extend(given.iter().map(|(at, _)| at));
     }
     Ok(lost)
+}
+
+/// Returns the word for a missing voter: its name, unless that also means another server.
+pub(super) fn word(draft: &Draft<'_>, voter: &Missing) -> String {
+    let is_clear = |name: &&String| {
+        let is_other = |server: &&Server| server.id != voter.id && is_server(draft, name, server);
+        !draft.agents.iter().any(|agent| agent.log.is_some() && is_agent(name, agent))
+            && !draft.ever_known().iter().any(is_other)
+    };
+    voter.name.as_ref().filter(is_clear).unwrap_or(&voter.id).clone()
 }
 
 /// Returns the node name of a server that only Raft and the snapshots of others know.

@@ -1,6 +1,8 @@
 //! The arguments that `doctor` and `recover` share, and the plan for them.
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
+use std::fs;
 use std::path::{Path, PathBuf};
 
 use cluster_recovery::{Action, Circumstances, Facts, Log, Member, Plan, Step, Verdict};
@@ -52,7 +54,9 @@ pub(crate) struct Case {
     /// Whether a recovery has begun this plan, so that the journals have the facts from which it was made.
     pub(super) is_begun: bool,
     /// The command that carries out the plan.
-    pub(super) command: Command,
+    pub(super) recover: Command,
+    /// The command that shows it.
+    pub(super) doctor: Command,
 }
 
 impl Arguments {
@@ -71,112 +75,61 @@ impl Arguments {
         };
         let case = |paths: &Vec<OsString>| {
             let given = gather(paths, &configs, continues)?;
-            Ok(Case::new(given, &moves, &self.lost, continues, self.command(paths)))
+            let (plan, is_begun) = plan(&given, &moves, &self.lost, continues);
+            let (doctor, recover) = (
+                self.command("serfsnap doctor", paths),
+                self.command("serfsnap recover --yes", paths),
+            );
+            Ok(Case { given, plan, is_begun, doctor, recover })
         };
         groups.iter().map(case).collect()
     }
 
-    fn command(&self, paths: &[OsString]) -> Command {
+    fn command(&self, words: &'static str, paths: &[OsString]) -> Command {
         let maps = self.map.iter().map(|(text, _)| ("map", text.as_bytes()));
         let file = self.map_file.iter().map(|path| ("map-file", path.as_encoded_bytes()));
         let lost = self.lost.iter().map(|word| ("lost", word.as_bytes()));
         let configs = self.config.iter().map(|path| ("config", path.as_encoded_bytes()));
         let options = maps.chain(file).chain(lost).chain(configs);
-        let command = Command::new("serfsnap recover --yes");
-        paths.iter().fold(
-            options.fold(command, |command, (name, value)| command.option(name, value)),
-            Command::file,
-        )
+        let command =
+            options.fold(Command::new(words), |command, (name, value)| command.option(name, value));
+        paths.iter().fold(command, Command::file)
     }
 }
 
 impl Case {
-    /// Judges the data directories that are or contain these paths; `None` if there is no server among them.
-    pub(crate) fn around(paths: &[&Path]) -> Option<Result<Self, Failure>> {
-        let is_server =
+    /// Judges the servers whose snapshots or directories are among the paths; `None` if there is none.
+    pub(crate) fn around<'a>(
+        paths: impl Iterator<Item = &'a Path>,
+    ) -> Option<Result<Self, Failure>> {
+        let directory = |path: &'a Path| {
+            let snapshots = ["serf/local.snapshot", "server/serf/snapshot"];
+            let below = snapshots.into_iter().find(|name| path.ends_with(name));
+            let above = path.ancestors().nth(below.map_or(0, |name| name.split('/').count()))?;
+            Some(if above == Path::new("") { Path::new(".") } else { above })
+        };
+        let has_raft =
             |path: &Path| path.join("raft").is_dir() || path.join("server/raft").is_dir();
-        let mut found = Vec::new();
-        for path in paths {
-            let children =
-                std::fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.path());
-            // A snapshot is two folders below its directory.
-            let above = path
-                .ancestors()
-                .take(if path.is_dir() { 1 } else { 3 })
-                .find(|path| is_server(path));
-            match above {
-                Some(above) => found.push(
-                    Path::new(".")
-                        .join(above)
-                        .components()
-                        .skip(usize::from(above.is_relative() && above != Path::new("")))
-                        .collect(),
-                ),
-                None => found.extend(children.filter(|path| is_server(path))),
-            }
+        let is_wiped =
+            |path: &Path| fs::read_dir(path).is_ok_and(|mut entries| entries.next().is_none());
+        let found: BTreeSet<_> =
+            paths.filter_map(directory).filter(|path| has_raft(path) || is_wiped(path)).collect();
+        if !found.iter().any(|path| has_raft(path)) {
+            return None;
         }
-        found.sort_unstable();
-        let paths: Vec<_> = found.into_iter().map(PathBuf::into_os_string).collect();
         let arguments = Arguments {
-            paths,
+            paths: found.into_iter().map(OsString::from).collect(),
             map: Vec::new(),
             map_file: None,
             lost: Vec::new(),
             config: Vec::new(),
             format: Format::Table,
         };
-        if arguments.paths.is_empty() {
-            return None;
-        }
         arguments.cases(false).map(|mut cases| cases.pop()).transpose()
     }
 
-    fn new(
-        given: Vec<Given>,
-        moves: &Moves,
-        lost: &[String],
-        continues: bool,
-        command: Command,
-    ) -> Self {
-        let moved = |address: &str| moves.apply(Addr::new(address.as_bytes()).ok()?);
-        let circumstances =
-            Circumstances { lost, now: now().0 / 1000, moved: &moved, reach: &fleet::reach };
-        let plan_for = |facts: &dyn Fn(&Given) -> &Facts| {
-            let agents: Vec<_> =
-                given.iter().map(|given| (given.label.as_str(), facts(given))).collect();
-            Plan::new(&agents, circumstances)
-        };
-        let journals = || given.iter().filter_map(|given| given.journal.as_ref());
-        let unfinished = journals().find(|journal| journal.after.is_none());
-        // Folders are named by their time, so the last name is that of the newest recovery.
-        let newest = journals().max_by_key(|journal| journal.folder.file_name());
-        let begun = unfinished.or(newest.filter(|_| continues)).and_then(|begun| {
-            let plan = plan_for(&|given| {
-                given.journal_of(&begun.plan).map_or(&given.facts, |journal| &journal.before)
-            });
-            (plan.id == begun.plan).then_some(plan)
-        });
-        let is_begun = begun.is_some();
-        let mut plan = begun.unwrap_or_else(|| plan_for(&|given| &given.facts));
-        if let Some(journal) = unfinished.filter(|_| !is_begun) {
-            plan.steps.clear();
-            plan.refusal = Some(format!(
-                "an earlier recovery was interrupted; run it again with the same arguments, or undo it with undo.sh in {}",
-                shown_path(journal.folder.as_os_str())
-            ));
-        }
-        if let Some(unused) = unused(moves, &given, &plan) {
-            plan.warnings.push(format!("no address in the files matches {unused} of the map"));
-        }
-        Self { given, plan, is_begun, command }
-    }
-
-    pub(crate) fn verdict(&self) -> Verdict {
-        self.plan.verdict()
-    }
-
-    pub(super) fn exit_code(&self) -> u8 {
-        match self.verdict() {
+    pub(crate) fn exit_code(&self) -> u8 {
+        match self.plan.verdict() {
             Verdict::Serves | Verdict::Starts => 0,
             Verdict::Steps => 1,
             _ => CODE,
@@ -185,12 +138,9 @@ impl Case {
 
     /// Returns whether `recover` cannot do a step on any machine. Keys never leave a machine through this tool.
     pub(super) fn is_by_hand(&self, step: &Step) -> bool {
-        let is_remote = |agent: usize| self.given[agent].directory.is_none();
-        let host = |agent: usize| &self.given[agent].facts.host;
         match step.action {
             Action::Copy { from, .. } => {
-                is_remote(from) && (!is_remote(step.agent) || host(from) != host(step.agent))
-                    || is_remote(step.agent) && !is_remote(from)
+                [from, step.agent].iter().any(|agent| self.given[*agent].directory.is_none())
             }
             _ => step.action.file().is_none(),
         }
@@ -211,6 +161,41 @@ impl Given {
     pub(super) fn journal_of(&self, plan: &str) -> Option<&Journal> {
         self.journal.as_ref().filter(|journal| journal.plan == plan)
     }
+}
+
+/// Returns the plan, and whether it is one that a recovery has begun. Only with `continues` may that be a finished one.
+fn plan(given: &[Given], moves: &Moves, lost: &[String], continues: bool) -> (Plan, bool) {
+    let moved = |address: &str| moves.apply(Addr::new(address.as_bytes()).ok()?);
+    let circumstances =
+        Circumstances { lost, now: now().0 / 1000, moved: &moved, reach: &fleet::reach };
+    let plan_for = |facts: &dyn Fn(&Given) -> &Facts| {
+        let agents: Vec<_> =
+            given.iter().map(|given| (given.label.as_str(), facts(given))).collect();
+        Plan::new(&agents, circumstances)
+    };
+    let journals = || given.iter().filter_map(|given| given.journal.as_ref());
+    let unfinished = journals().find(|journal| journal.after.is_none());
+    // Folders are numbered, so the last name is that of the newest recovery.
+    let newest = journals().max_by_key(|journal| journal.folder.file_name());
+    let begun = unfinished.or(newest.filter(|_| continues)).and_then(|begun| {
+        let plan = plan_for(&|given| {
+            given.journal_of(&begun.plan).map_or(&given.facts, |journal| &journal.before)
+        });
+        (plan.id == begun.plan).then_some(plan)
+    });
+    let is_begun = begun.is_some();
+    let mut plan = begun.unwrap_or_else(|| plan_for(&|given| &given.facts));
+    if let Some(journal) = unfinished.filter(|_| !is_begun) {
+        plan.steps.clear();
+        plan.refusal = Some(format!(
+            "an earlier recovery was interrupted; run it again with the same arguments, or undo it with undo.sh in {}",
+            shown_path(journal.folder.as_os_str())
+        ));
+    }
+    if let Some(unused) = unused(moves, given, &plan) {
+        plan.warnings.push(format!("no address in the files matches {unused} of the map"));
+    }
+    (plan, is_begun)
 }
 
 /// Returns an entry of the map that applies to nothing, and so may be misspelt. After a recovery, that is normal.

@@ -47,7 +47,7 @@ pub(crate) fn headline(case: &Case) -> String {
     let product = case.plan.product.map_or(String::new(), |product| format!("{} ", product.name()));
     let has_servers = case.plan.agents.iter().any(|member| member.turn != Turn::Client);
     let has_no_quorum = case.plan.causes.iter().any(|cause| cause.kind == Kind::NoQuorum);
-    match case.verdict() {
+    match case.plan.verdict() {
         Verdict::Serves => format!("The {product}cluster will serve: just start the agents"),
         Verdict::Starts => {
             format!("The {product}clients can start; whether their servers serve is not checked")
@@ -79,25 +79,44 @@ pub(crate) fn sections(case: &Case, suggests: bool) -> Vec<Section> {
     };
     vec![
         section("Why", plan.refusal.iter().map(escaped)),
+        section(
+            if plan.unconfirmed_moves.is_empty() {
+                "Only if that data is gone for good"
+            } else {
+                "If they have moved"
+            },
+            confirmed(case),
+        ),
         section(if is_refused { "Found so far" } else { "Cause" }, causes),
         section("Steps", if is_refused { Vec::new() } else { steps(case, |_| true) }),
         section(
             &format!("To make the changes{place}"),
-            (suggests && is_automatic).then(|| case.command.to_string()),
+            (suggests && is_automatic).then(|| case.recover.to_string()),
         ),
         section("Warnings", plan.warnings.iter().map(escaped)),
         section("Not checked", plan.not_checked.iter().map(escaped)),
     ]
 }
 
+/// Returns the command with the flags that a refusal asks for.
+fn confirmed(case: &Case) -> Option<String> {
+    let losses = case.plan.unconfirmed_losses.iter().map(|word| ("lost", word.clone()));
+    let moves =
+        case.plan.unconfirmed_moves.iter().map(|(old, new)| ("map", format!("{old}={new}")));
+    let add = |command: Command, (name, value): (_, String)| command.option(name, value.as_bytes());
+    let command = losses.chain(moves).fold(case.doctor.clone(), add);
+    (command != case.doctor).then(|| command.to_string())
+}
+
 /// Numbers the wanted steps by machine, then the start, then the joins.
 fn steps(case: &Case, is_wanted: impl Fn(&Step) -> bool) -> Vec<String> {
     let (mut lines, mut number) = (Vec::new(), 0);
     let mut add = |heading: String, texts: Vec<String>| {
-        lines.extend((!texts.is_empty()).then_some(heading));
+        let indent = if heading.is_empty() { "" } else { "  " };
+        lines.extend((!texts.is_empty() && !heading.is_empty()).then_some(heading));
         for text in texts {
             number += 1;
-            lines.push(format!("{number:>3}. {text}"));
+            lines.push(format!("{indent}{number}. {text}"));
         }
     };
     let of = |member: &Member, joins: bool| {
@@ -110,7 +129,7 @@ fn steps(case: &Case, is_wanted: impl Fn(&Step) -> bool) -> Vec<String> {
         add(format!("On {}:", machine(case, member)), of(member, false));
     }
     let is_changed = case.plan.steps.iter().any(&is_wanted);
-    add(if is_changed { "Then:" } else { "Now:" }.to_owned(), start(case));
+    add(if is_changed { "Then:" } else { "" }.to_owned(), start(case));
     for member in &case.plan.agents {
         add(format!("As soon as they run, on {}:", machine(case, member)), of(member, true));
     }
