@@ -22,6 +22,7 @@ use crate::failure::{Outcome, printed};
 use crate::fleet::{Behaviour, Survey};
 use crate::output::escape::shown_path;
 use crate::output::stdio::Out;
+use crate::read::locate;
 use crate::read::rules::Rules;
 use crate::read::subject::Subject;
 use crate::recovery::Case;
@@ -66,12 +67,10 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let output = Output::new(Path::new(&args.output), Generated::Report)?;
     args.files.iter().try_for_each(|file| output.refuse_input(Subject::new(file).path))?;
     let given = args.files.iter().map(|file| Subject::new(file).path);
-    let (mut report, case) = match args.files.as_slice() {
-        [file] if !Path::new(file).is_dir() => {
-            (file_page::report(Subject::new(file), args.rules)?, Case::around(given))
-        }
-        files => {
-            let survey = Survey::read(files, args.behaviour.assumptions(args.rules))?;
+    let (mut report, case) = match locate::single(&args.files)? {
+        Some(file) => (file_page::report(file.subject(), args.rules)?, Case::around(given)),
+        None => {
+            let survey = Survey::read(&args.files, args.behaviour.assumptions(args.rules))?;
             let owners = survey.pools.iter().flat_map(|pool| &pool.owners);
             (
                 fleet_page::report(&survey),

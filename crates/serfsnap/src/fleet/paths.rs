@@ -1,15 +1,17 @@
 //! Finds the files of a fleet from the paths on the command line.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::diagnosis::pool::Pool;
 use crate::failure::Failure;
 use crate::output::escape::shown_path;
+use crate::read::archive::Member;
 use crate::read::input::why_not_open;
+use crate::read::names::{is_agents, is_auxiliary, is_packed_copy, is_undo_data};
 use crate::read::subject::Subject;
+use crate::read::{archive, locate};
 
 /// A file to read.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,7 +19,7 @@ pub(crate) struct Source {
     pub(crate) path: PathBuf,
     /// The owner, if the command line names it.
     pub(crate) node: Option<Vec<u8>>,
-    /// Whether it was found in a directory, so that it may be no snapshot.
+    /// Whether it was found in a directory or an archive, so that it may be no snapshot.
     pub(crate) found: bool,
     /// In bytes; 0 if unknown.
     pub(crate) size: u64,
@@ -31,7 +33,7 @@ pub(crate) struct Sources {
     pub(crate) skipped: u64,
     /// Files of interrupted compactions of Serf whose snapshots are missing.
     pub(crate) orphans: Vec<PathBuf>,
-    /// Directories and links that cannot be read, and why.
+    /// Directories, archives and links that cannot be read, and why.
     pub(crate) unreadable: Vec<(PathBuf, String)>,
     /// The real paths of the files and directories so far.
     seen: BTreeSet<PathBuf>,
@@ -40,7 +42,7 @@ pub(crate) struct Sources {
 }
 
 impl Sources {
-    /// Returns the named files and all files below the named directories, in the order of the arguments.
+    /// Returns the named files and all files in the named directories and archives, in the order of the arguments.
     pub(crate) fn new(paths: &[OsString]) -> Result<Self, Failure> {
         let mut sources = Self::default();
         for argument in paths {
@@ -55,8 +57,8 @@ impl Sources {
             }
             if is_directory {
                 sources.walk(path, true);
-            } else {
-                sources.take(path.to_owned(), node, false);
+            } else if let Err(failure) = sources.file_or_archive(path, node) {
+                sources.unreadable.push((path.to_owned(), failure.to_string()));
             }
         }
         // Links come last, because the real name of a directory is more likely to name its agent.
@@ -64,6 +66,21 @@ impl Sources {
             sources.walk(&link, false);
         }
         Ok(sources)
+    }
+
+    fn file_or_archive(&mut self, path: &Path, node: Option<&[u8]>) -> Result<(), Failure> {
+        if node.is_some() {
+            for file in locate::of_node(path)? {
+                self.take(file, node, false);
+            }
+        } else if is_auxiliary(path) {
+            self.take(path.to_owned(), None, false);
+        } else if let Some(files) = locate::members(path)? {
+            files.into_iter().for_each(|file| self.take(file, None, true));
+        } else {
+            self.take(path.to_owned(), None, false);
+        }
+        Ok(())
     }
 
     fn walk(&mut self, directory: &Path, is_argument: bool) {
@@ -82,6 +99,8 @@ impl Sources {
         for entry in entries {
             let path = entry.path();
             match entry.file_type() {
+                // The copies in it would count as further agents.
+                Ok(_) if is_undo_data(&path) => {}
                 Ok(kind) if kind.is_dir() => self.walk(&path, false),
                 Ok(_) if path.is_file() => self.take(path, None, true),
                 Ok(kind) if kind.is_symlink() => self.link(directory, path, is_argument),
@@ -93,7 +112,7 @@ impl Sources {
     /// Notes a symbolic link that does not lead to a file.
     fn link(&mut self, directory: &Path, link: PathBuf, is_below_argument: bool) {
         // Deeper down, broken links are usual: the directories of Nomad's tasks have many.
-        let may_hide_agent = is_below_argument || link.ends_with("serf") || has_agents_name(&link);
+        let may_hide_agent = is_below_argument || link.ends_with("serf") || is_agents(&link);
         match fs::metadata(&link) {
             // A link upwards would add everything around the named directory.
             Ok(target) if target.is_dir() && !real(directory).starts_with(real(&link)) => {
@@ -111,35 +130,24 @@ impl Sources {
     }
 
     fn take(&mut self, path: PathBuf, node: Option<&[u8]>, found: bool) {
-        let is_packed_copy = found && unpacked(&path).is_some_and(|original| original.is_file());
-        if node.is_none() && (is_auxiliary(&path) || is_packed_copy) {
+        if node.is_none() && (is_auxiliary(&path) || found && is_packed_copy(&path)) {
             self.skipped += 1;
             let owner = path.with_extension("");
-            if path.extension().is_some_and(|extension| extension == "compact") && !owner.exists() {
+            if path.extension().is_some_and(|extension| extension == "compact")
+                && !archive::is_file(&owner)
+            {
                 self.orphans.push(path);
             }
             return;
         }
         if self.seen.insert(real(&path)) || node.is_some() {
-            let size = fs::metadata(&path).map_or(0, |metadata| metadata.len());
+            let size = match archive::member(&path) {
+                Some(Member::Snapshot(stored)) => stored.len(),
+                _ => fs::metadata(&path).map_or(0, |metadata| metadata.len()),
+            };
             self.files.push(Source { path, node: node.map(<[u8]>::to_vec), found, size });
         }
     }
-}
-
-/// Returns whether a file is named as Serf, Consul or Nomad name their snapshots, also after it was compressed.
-///
-/// Such a file belongs to an agent whatever it contains, so it must not be skipped.
-pub(crate) fn has_agents_name(path: &Path) -> bool {
-    let unpacked = unpacked(path);
-    let path = unpacked.as_deref().unwrap_or(path);
-    Pool::of_path(path).is_some() || path.ends_with("serf/snapshot")
-}
-
-/// Returns the path that a file had before it was compressed.
-fn unpacked(path: &Path) -> Option<PathBuf> {
-    const EXTENSIONS: [&str; 6] = ["gz", "zst", "xz", "bz2", "lz4", "zip"];
-    EXTENSIONS.contains(&path.extension()?.to_str()?).then(|| path.with_extension(""))
 }
 
 /// Returns the path without links. It is unchanged for `-` and for missing files, which are reported when they are opened.
@@ -147,43 +155,9 @@ fn real(path: &Path) -> PathBuf {
     fs::canonicalize(path).unwrap_or_else(|_| path.to_owned())
 }
 
-/// Returns whether this is a backup, a lock or a temporary file, which no agent reads.
-fn is_auxiliary(path: &Path) -> bool {
-    const ENDS: [&str; 13] = [
-        ".lock", ".rewrite", ".compact", ".tmp", ".temp", ".swp", ".part", ".bak", ".old", ".orig",
-        ".foreign", ".newer", "~",
-    ];
-    /// Followed by a time or a number.
-    const MARKS: [&str; 4] = [".bak-", ".bak.", ".foreign.", ".newer."];
-    let Some(name) = path.file_name().map(OsStr::to_string_lossy) else { return false };
-    name.starts_with('.')
-        || ENDS.iter().any(|end| name.ends_with(end))
-        || MARKS.iter().any(|mark| name.contains(mark))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn backups_locks_and_temporary_files_are_skipped() {
-        for name in [
-            "a.lock",
-            "a.rewrite",
-            "a.compact",
-            "a.bak-20251123T030320Z",
-            "a.foreign.1",
-            ".a.swp",
-            "a~",
-            "a.bak-20251123T030320Z.1",
-            "a.newer",
-        ] {
-            assert!(is_auxiliary(&Path::new("dir.bak-1").join(name)), "{name}");
-        }
-        for name in ["a", "a.snap", "local.snapshot", "a.bakery", "lock", "foreign.snap"] {
-            assert!(!is_auxiliary(&Path::new("dir.lock").join(name)), "{name}");
-        }
-    }
 
     #[test]
     fn each_file_is_read_once() {

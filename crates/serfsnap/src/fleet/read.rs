@@ -18,7 +18,7 @@ use crate::failure::Failure;
 use crate::fleet::ids::Ids;
 use crate::fleet::images::{HEAD, Image};
 use crate::fleet::nodes::{NodeInterner, Nodes};
-use crate::fleet::paths::{Source, has_agents_name};
+use crate::fleet::paths::Source;
 use crate::output::escape::shown_path;
 use crate::output::progress::Progress;
 use crate::read::input::Input;
@@ -26,6 +26,7 @@ use crate::read::limits::{ROW_BYTES, bytes_to_limit, check_memory_for_nodes};
 use crate::read::reading::Reading;
 use crate::read::rules::{Reader, Rules};
 use crate::read::subject::Subject;
+use crate::read::{archive, names};
 
 /// Maximum number of threads; more would not make the disks faster.
 const MAX_READERS: usize = 8;
@@ -125,7 +126,7 @@ fn read_one(
     let reader = if source.found { Reader::Ours } else { rules.reader };
     let opened = Input::open(source.path.as_os_str(), reader);
     // Data directories contain many other files.
-    let may_skip = source.found && !has_agents_name(&source.path);
+    let may_skip = source.found && !names::is_agents(&source.path);
     let mut input = match opened {
         Err(_) if may_skip && is_readable(&source.path) => return Ok(None),
         opened => opened?,
@@ -170,7 +171,7 @@ fn read_one(
 
 /// Returns whether the file can be opened, which means that it was refused because of its content.
 fn is_readable(path: &Path) -> bool {
-    std::fs::File::open(path).is_ok()
+    archive::member(path).is_some() || std::fs::File::open(path).is_ok()
 }
 
 /// Returns whether a file from a directory is probably a snapshot: it has records or a seal, or the name says so.

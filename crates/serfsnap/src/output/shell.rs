@@ -10,6 +10,7 @@ use std::path::Path;
 use serde::{Serialize, Serializer};
 
 use crate::output::escape::shown;
+use crate::read::archive;
 
 /// The maximum length of an argument, which is that of a name. A command line has room for a few of them.
 const MAX_ARGUMENT_BYTES: usize = 16 * 1024;
@@ -54,9 +55,12 @@ impl Command {
         commands.try_fold(first, |all, next| Some(all.push(" && ", Some(next?.exact()?.line), "")))
     }
 
-    /// Adds the path of a file. Standard input becomes a placeholder, because it cannot be read again.
+    /// Adds the path of a file.
+    ///
+    /// Standard input and files in archives become a placeholder, because they cannot be edited.
     pub(crate) fn file(self, path: impl AsRef<OsStr>) -> Self {
-        self.push(" ", file_word(path.as_ref()), "FILE")
+        let is_packed = archive::member(Path::new(&path)).is_some();
+        self.push(" ", file_word(path.as_ref()).filter(|_| !is_packed), "FILE")
     }
 
     /// Adds the address of a node.

@@ -1,6 +1,10 @@
 //! Recognises files that are not snapshots by their first bytes.
 
+use std::io::Read;
+use std::path::Path;
+
 use snapshot_format::Record;
+use snapshot_io::FromUtf16;
 
 use crate::read::serf_crate;
 
@@ -12,6 +16,30 @@ pub(crate) fn recognise(head: &[u8]) -> Option<&'static str> {
     let known = AT_START.iter().find(|(magic, _)| head.starts_with(magic));
     let known = known.map(|(_, what)| *what);
     known.or_else(|| BY_SHAPE.iter().find(|(is, _)| is(head)).map(|(_, what)| *what))
+}
+
+/// Returns whether a file among others is probably a snapshot: it begins with records, or its name says so.
+pub(crate) fn may_be_snapshot(path: &Path, head: &[u8]) -> bool {
+    if recognise(head).is_some_and(|what| what != UTF_16) {
+        return false;
+    }
+    let name = path.as_os_str().as_encoded_bytes();
+    let mut text = Vec::new();
+    let is_text = FromUtf16::new(head).read_to_end(&mut text).is_ok();
+    let is_record = |line: &[u8]| {
+        Record::parse(line.trim_ascii()).is_ok_and(|record| !matches!(record, Record::Comment(_)))
+    };
+    name.ends_with(b"snap")
+        || name.ends_with(b"snapshot")
+        || is_text && text.split(|&byte| byte == b'\n').any(is_record)
+}
+
+/// Returns whether these bytes begin a tar archive, even if its first header is cut off or damaged.
+pub(crate) fn begins_like_tar(head: &[u8]) -> bool {
+    let Some((name, mode)) = head.get(..100).zip(head.get(100..108)) else { return false };
+    let is_name = name[0] != 0 && !name.contains(&b'\n');
+    let is_mode = mode[..6].iter().all(|byte| (b'0'..=b'7').contains(byte)) && mode[7] == 0;
+    is_name && is_mode || is_tar(head)
 }
 
 /// Refuses a file whose first bytes show that it is not text, such as a compressed one.
@@ -26,14 +54,17 @@ pub(crate) fn refuse_in_text(head: &[u8]) -> Result<(), String> {
 const AT_START: [(&[u8], &str); 23] = [
     (
         b"\x1f\x8b",
-        "gzip data; if it is a compressed snapshot, unpack it first: zcat FILE | serfsnap …; if it comes from `consul \
-         snapshot save` or `nomad operator snapshot save`, it is a Raft archive without members: use \
+        "gzip data; unpack it first, because agents cannot read it and serfsnap does not edit, follow or import it; if it \
+         comes from `consul snapshot save` or `nomad operator snapshot save`, it is a Raft archive without members: use \
          serf/local.snapshot in the agent's data directory",
     ),
     (b"\x28\xb5\x2f\xfd", "zstd data; unpack it first: zstdcat FILE | serfsnap …"),
     (b"\xfd7zXZ\0", "xz data; unpack it first: xzcat FILE | serfsnap …"),
     (b"\x04\x22\x4d\x18", "lz4 data; unpack it first: lz4cat FILE | serfsnap …"),
-    (b"PK\x03\x04", "a zip archive; unpack it first"),
+    (
+        b"PK\x03\x04",
+        "a zip archive; unpack it first, because serfsnap does not edit, follow or import the files in it",
+    ),
     (b"PK\x05\x06", "an empty zip archive"),
     (b"7z\xbc\xaf\x27\x1c", "a 7z archive; unpack it first"),
     (
@@ -59,6 +90,8 @@ const AT_START: [(&[u8], &str); 23] = [
 
 const UTF_16: &str = "UTF-16 text, as Notepad and PowerShell save it, which agents cannot read; convert it with `serfsnap repair`";
 
+pub(crate) const RAFT_ARCHIVE: &str = "a Raft archive of `consul snapshot save` or `nomad operator snapshot save`, which has no members; use serf/local.snapshot in the agent's data directory";
+
 pub(crate) const HTML: &str = "an HTML page, probably an error or a login page instead of the file; look at it in a browser, then fetch the file again";
 
 type Shape = fn(&[u8]) -> bool;
@@ -81,7 +114,10 @@ const BY_SHAPE: [(Shape, &str); 8] = [
         "an unpacked Raft archive of `consul snapshot save` or `nomad operator snapshot save`, which has no members; \
          use serf/local.snapshot in the agent's data directory",
     ),
-    (is_tar, "a tar archive; unpack it first if it contains a snapshot"),
+    (
+        is_tar,
+        "a tar archive; unpack it first, because serfsnap does not edit, follow or import the files in it",
+    ),
     (
         is_json,
         "a JSON document, such as local.keyring in an agent's data directory; use local.snapshot in the same directory",

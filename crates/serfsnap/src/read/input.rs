@@ -1,4 +1,4 @@
-//! Opens FILE for reading: a path, a pipe, or `-`.
+//! Opens FILE for reading: a path, a pipe, `-`, or a file of an archive that has been loaded.
 
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, Metadata};
@@ -11,6 +11,7 @@ use snapshot_io::FromUtf16;
 use crate::failure::Failure;
 use crate::output::escape::shown_path;
 use crate::output::progress::Progress;
+use crate::read::archive::{self, Member};
 use crate::read::file_type;
 use crate::read::limits::{Bounded, MemoryWatch, PIPED_SNAPSHOT};
 use crate::read::rules::Reader;
@@ -63,20 +64,9 @@ impl Input {
     }
 
     fn with(path: &OsStr, wrap: fn(Box<dyn Read>) -> Source) -> Result<Self, Failure> {
-        let told = |error: &io::Error| Failure::told(why_not_open(path, error));
-        let (source, metadata): (Box<dyn Read>, _) = if path == "-" {
-            (Box::new(io::stdin()), None)
-        } else {
-            refuse_empty(path)?;
-            let file = files::open(path).map_err(|error| told(&error))?;
-            // A device of Windows has none.
-            let metadata = file.metadata().ok();
-            metadata.as_ref().map_or(Ok(()), |metadata| refuse_directory(path, metadata))?;
-            (Box::new(file), metadata)
-        };
-        let regular = metadata.as_ref().is_some_and(Metadata::is_file);
+        let (source, total) = open(path)?;
+        let regular = total.is_some();
         let source = if regular { source } else { Box::new(Bounded::new(source, PIPED_SNAPSHOT)) };
-        let total = metadata.filter(|_| regular).map(|metadata| metadata.len());
         let progress = Progress::new(total);
         let (path, source) = (path.to_owned(), wrap(source));
         let mut input = Self {
@@ -165,6 +155,32 @@ impl Read for Input {
     }
 }
 
+/// Opens FILE, and returns its size unless it is a pipe or a device.
+fn open(path: &OsStr) -> Result<(Box<dyn Read>, Option<u64>), Failure> {
+    let refused = |what| Err(Failure::told(format!("{}: this is {what}", shown_path(path))));
+    match archive::member(Path::new(path)) {
+        Some(Member::Snapshot(stored)) => {
+            let total = stored.len();
+            return Ok((Box::new(stored), Some(total)));
+        }
+        Some(Member::Other) => return refused("not a snapshot: it does not begin with records"),
+        Some(Member::Unreadable(what)) => return refused(what),
+        None => {}
+    }
+    if let Some(pipe) = archive::take_pipe(Path::new(path)) {
+        return Ok((pipe, None));
+    }
+    if path == "-" {
+        return Ok((Box::new(io::stdin()), None));
+    }
+    refuse_empty(path)?;
+    let file = files::open(path).map_err(|error| Failure::told(why_not_open(path, &error)))?;
+    // A device of Windows has none.
+    let metadata = file.metadata().ok();
+    metadata.as_ref().map_or(Ok(()), |metadata| refuse_directory(path, metadata))?;
+    Ok((Box::new(file), metadata.filter(Metadata::is_file).map(|metadata| metadata.len())))
+}
+
 /// Refuses a FILE that cannot be written as a snapshot. A missing file is allowed if its directory exists.
 pub(crate) fn refuse_to_write(path: &Path) -> Result<(), Failure> {
     let path = path.as_os_str();
@@ -173,6 +189,9 @@ pub(crate) fn refuse_to_write(path: &Path) -> Result<(), Failure> {
         return Err(Failure::told(
             "FILE cannot be standard input, because it is written; for a file named `-`, write ./-",
         ));
+    }
+    if let Some(why) = inside_archive(path) {
+        return Err(Failure::told(why));
     }
     let metadata = match fs::metadata(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return refuse_homeless(path),
@@ -231,22 +250,33 @@ fn refuse_directory(path: &OsStr, metadata: &Metadata) -> Result<(), Failure> {
 /// Explains why FILE cannot be opened, and what to do next.
 pub(crate) fn why_not_open(path: &OsStr, error: &io::Error) -> String {
     let shown = shown_path(path);
+    let mut orphan = path.to_owned();
+    orphan.push(".compact");
+    let is_missing = files::is_missing(error) || error.kind() == io::ErrorKind::NotADirectory;
+    if is_missing && archive::is_file(Path::new(&orphan)) {
+        let orphan = shown_path(&orphan);
+        return format!(
+            "{shown}: there is no such file, but an interrupted compaction of Serf has left {orphan}; look at that file \
+             with `serfsnap inspect`"
+        );
+    }
+    if let Some(why) = inside_archive(path) {
+        return why;
+    }
     match error.kind() {
-        _ if files::is_missing(error) => {
-            let mut orphan = path.to_owned();
-            orphan.push(".compact");
-            if Path::new(&orphan).is_file() {
-                let orphan = shown_path(&orphan);
-                return format!(
-                    "{shown}: there is no such file, but an interrupted compaction of Serf has left {orphan}; look at \
-                     that file with `serfsnap inspect`"
-                );
-            }
-            format!("{shown}: there is no such file")
-        }
+        _ if files::is_missing(error) => format!("{shown}: there is no such file"),
         io::ErrorKind::PermissionDenied => {
             format!("{shown}: permission denied{}", files::why_denied(Path::new(path)))
         }
         _ => format!("{shown}: cannot be opened: {error}"),
     }
+}
+
+/// Explains that a path leads into an archive, which this command or option does not open.
+fn inside_archive(path: &OsStr) -> Option<String> {
+    let archive = shown_path(archive::around(Path::new(path))?.as_os_str());
+    let path = shown_path(path);
+    Some(format!(
+        "{path}: this is inside the archive {archive}, whose snapshots can only be read; unpack it first"
+    ))
 }

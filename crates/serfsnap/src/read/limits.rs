@@ -30,6 +30,24 @@ pub(crate) const PIPED_SNAPSHOT: Limit = Limit {
     lines: 10_000_000,
     advice: "if this is a snapshot, save it as a file",
 };
+/// A snapshot in an archive or a compressed file, which can expand a thousand times.
+pub(crate) const PACKED_SNAPSHOT: Limit =
+    Limit { advice: "if it has a snapshot of this size, unpack it first", ..PIPED_SNAPSHOT };
+/// An archive or a compressed file.
+pub(crate) const ARCHIVE: ArchiveLimit = ArchiveLimit {
+    // Five servers with a Raft log of more than a gigabyte each. It takes some seconds to read them.
+    bytes: 8 * 1024 * MIB as u64,
+    // The data directories of some ten thousand agents.
+    entries: 200_000,
+    // The longest path of Linux.
+    name_bytes: 4096,
+    // Two long paths, and extended attributes.
+    header_bytes: MIB as u64,
+    // Some hundred bytes for each entry.
+    index_bytes: 64 * MIB as u64,
+    // Snapshots shrink to about a third, so this is enough for some thousand large ones.
+    memory_bytes: 512 * MIB,
+};
 
 /// The number of bytes from which memory is checked, and between two checks. A check takes a few system calls.
 const UNCHECKED_BYTES: usize = 128 * 1024;
@@ -46,6 +64,23 @@ pub(crate) struct Limit {
     bytes: usize,
     pub(crate) lines: usize,
     advice: &'static str,
+}
+
+/// The maximum sizes of an archive.
+#[derive(Clone, Copy)]
+pub(crate) struct ArchiveLimit {
+    /// The size after decompression.
+    pub(crate) bytes: u64,
+    /// The number of files, directories and links.
+    pub(crate) entries: usize,
+    /// The length of the path of an entry.
+    pub(crate) name_bytes: usize,
+    /// The size of all headers of one entry of a tar archive.
+    pub(crate) header_bytes: u64,
+    /// The size of the list of entries at the end of a zip archive.
+    pub(crate) index_bytes: u64,
+    /// The memory for the paths and for the compressed content of the files that are kept.
+    pub(crate) memory_bytes: usize,
 }
 
 /// A reader that fails at its limit, or before the results of reading use up the memory.
@@ -69,7 +104,9 @@ impl<R: Read> Read for Bounded<R> {
         let read = self.source.read(space)?;
         self.memory.advance(read)?;
         let Limit { bytes, lines, advice } = self.limit;
-        let exceeds = |limit| io::Error::other(format!("it has more than {limit}; {advice}"));
+        let exceeds = |limit| {
+            io::Error::new(ErrorKind::FileTooLarge, format!("it has more than {limit}; {advice}"))
+        };
         self.bytes += read;
         if self.bytes > bytes {
             return Err(exceeds(format!("{} MiB", bytes / MIB)));

@@ -19,10 +19,10 @@ impl<'a> Subject<'a> {
         let is_name = |node: &[u8]| {
             !node.is_empty() && !node.iter().any(|&byte| is_separator(char::from(byte)))
         };
+        // A path through a file leads into an archive.
+        let exists = || whole.exists() || whole.ancestors().any(Path::is_file);
         match split_at_equals(argument) {
-            Some((node, path)) if is_name(node) && !whole.exists() => {
-                Self { node: Some(node), path }
-            }
+            Some((node, path)) if is_name(node) && !exists() => Self { node: Some(node), path },
             _ => Self { node: None, path: whole },
         }
     }

@@ -16,6 +16,7 @@ use crate::diagnosis::owner::{Shared, SharedByPool};
 use crate::failure::{Failure, Outcome};
 use crate::output::escape::shown_path;
 use crate::read::input::Input;
+use crate::read::locate;
 use crate::read::reading::Reading;
 use crate::read::subject::Subject;
 use crate::view::check::printer::Printer;
@@ -26,14 +27,15 @@ const SECOND_LOOK: Duration = Duration::from_millis(50);
 
 pub(crate) fn run(args: &Args) -> Outcome {
     let known = known(args)?;
-    let shared = SharedByPool::new(args.files.iter().map(|file| Subject::new(file).path));
+    let files: Vec<_> = args.files.iter().flat_map(|file| locate::all(file)).collect();
+    let shared = SharedByPool::new(files.iter().map(|file| file.subject().path));
     let mut printer = Printer::new(args.format);
     let mut worst = 0;
     printer.begin()?;
-    for path in &args.files {
-        let subject = Subject::new(path);
+    for file in &files {
+        let subject = file.subject();
         let look = Look { subject, shared: shared.of(subject.path), args, known: known.as_ref() };
-        let result = look.check(|| thread::sleep(SECOND_LOOK));
+        let result = file.readable().and_then(|()| look.check(|| thread::sleep(SECOND_LOOK)));
         worst = worst.max(exit_code(&result));
         printer.file(subject, &result)?;
     }

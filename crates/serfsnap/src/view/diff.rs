@@ -13,6 +13,7 @@ use crate::output::stdio::{Out, Tone};
 use crate::output::table::{Column, Table};
 use crate::read::input::Input;
 use crate::read::limits::{CHANGE_BYTES, ROW_BYTES, check_memory_for_nodes};
+use crate::read::locate;
 use crate::read::reading::Reading;
 use crate::read::rules::Rules;
 use crate::state::difference::{ClockChange, Difference};
@@ -27,7 +28,7 @@ pub(crate) struct Args {
     /// The first snapshot, usually the older one; one of the two may be `-` for standard input
     a: OsString,
 
-    /// The second snapshot
+    /// The second snapshot; both may be compressed, or be given as ARCHIVE/PATH
     b: OsString,
 
     #[command(flatten)]
@@ -53,10 +54,14 @@ pub(crate) fn run(args: &Args) -> Outcome {
     if args.a == "-" && args.b == "-" {
         return Err(Failure::told("both files are `-`, but there is one standard input; name one"));
     }
-    let read = |path| Reading::new(&mut Input::open(path, args.rules.reader)?, args.rules);
-    let (a, b) = (read(&args.a)?.state, read(&args.b)?.state);
+    let read = |argument| {
+        let path = locate::only(argument)?.into_os_string();
+        let reading = Reading::new(&mut Input::open(&path, args.rules.reader)?, args.rules)?;
+        Ok::<_, Failure>((path, reading.state))
+    };
+    let ((path_a, a), (path_b, b)) = (read(&args.a)?, read(&args.b)?);
     check_memory_for_nodes(&args.a, a.len() + b.len(), CHANGE_BYTES)?;
-    let report = Report { args, difference: Difference::between(&a, &b) };
+    let report = Report { args, paths: [path_a, path_b], difference: Difference::between(&a, &b) };
     check_memory_for_nodes(&args.a, report.difference.nodes.len(), ROW_BYTES)?;
     let mut out = Out::new();
     let written = match args.format {
@@ -69,6 +74,8 @@ pub(crate) fn run(args: &Args) -> Outcome {
 
 struct Report<'a> {
     args: &'a Args,
+    /// The files that were read, which may be inside the archives that the arguments name.
+    paths: [OsString; 2],
     difference: Difference<'a>,
 }
 
@@ -109,7 +116,7 @@ struct ClockRow {
 
 impl Report<'_> {
     fn print(&self, out: &mut Out) -> io::Result<()> {
-        let paths = format!("{} and {}", shown_path(&self.args.a), shown_path(&self.args.b));
+        let paths = format!("{} and {}", shown_path(&self.paths[0]), shown_path(&self.paths[1]));
         if self.difference.is_empty() {
             let same = out.paint(Tone::Good, "the same");
             return writeln!(out, "{paths}: {same}");
@@ -162,7 +169,7 @@ impl Report<'_> {
             let (text, hex) = json::text(path.as_encoded_bytes());
             (text.into_owned(), hex)
         };
-        let ((a, a_hex), (b, b_hex)) = (path(&self.args.a), path(&self.args.b));
+        let ((a, a_hex), (b, b_hex)) = (path(&self.paths[0]), path(&self.paths[1]));
         Object {
             schema: json::SCHEMA,
             a,

@@ -15,6 +15,7 @@ use crate::output::json;
 use crate::output::stdio::{Out, Tone};
 use crate::output::table::{self, Column};
 use crate::read::input::Input;
+use crate::read::locate;
 use crate::read::reading::{for_each_block, random_seed};
 use crate::read::rules::Rules;
 use crate::view::dump::fields::{Fields, Parts, body};
@@ -27,7 +28,7 @@ use crate::view::dump::fields::{Fields, Parts, body};
 #[derive(clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// The snapshot; `-` is standard input
+    /// The snapshot, also compressed or as ARCHIVE/PATH; `-` is standard input
     file: OsString,
 
     #[command(flatten)]
@@ -49,13 +50,14 @@ Examples:
 Exit codes: 0 for any readable file, 2 if the file cannot be read.";
 
 pub(crate) fn run(args: &Args) -> Outcome {
-    let mut input = Input::open(&args.file, args.rules.reader)?;
+    let file = locate::only(&args.file)?.into_os_string();
+    let mut input = Input::open(&file, args.rules.reader)?;
     let mut printer = Printer::new(args.format);
     if printer.out.width.is_some() {
         // The rows already show the progress.
         input.silence();
     }
-    printer.begin(&args.file)?;
+    printer.begin(&file)?;
     let mut replay = Replay::new(args.rules.reader.mode(), &args.rules.policy(), random_seed());
     let decoder = for_each_block(&mut input, |block| {
         let trust = block.trust;

@@ -19,6 +19,7 @@ use crate::output::cell::{cell, without_formula};
 use crate::output::json;
 use crate::read::input::Input;
 use crate::read::limits::{ROW_BYTES, check_memory_for_nodes};
+use crate::read::locate;
 use crate::read::reading::Reading;
 use crate::read::rules::Rules;
 use crate::read::subject::Subject;
@@ -41,7 +42,7 @@ use crate::write::{Generated, Output};
 #[derive(clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// The snapshot; `-` is standard input; NODE=FILE names the node that it belongs to
+    /// The snapshot, also compressed or as ARCHIVE/PATH; `-` is standard input; NODE=FILE names the node that it belongs to
     file: OsString,
 
     /// Output format
@@ -80,6 +81,8 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let subject = Subject::new(&args.file);
     let destination = Output::new(&args.output, Generated::Export)?;
     destination.refuse_input(subject.path)?;
+    let path = locate::only(subject.path)?;
+    let subject = Subject { path: &path, ..subject };
     let mut input = Input::open(subject.path(), args.rules.reader)?;
     let reading = Reading::new(&mut input, args.rules)?;
     let outlook = Outlook::new(subject, &Shared::default(), args.rules, &reading);

@@ -16,6 +16,7 @@ use crate::output::escape::shown_path;
 use crate::output::format::Format;
 use crate::output::stdio::complain;
 use crate::read::input::Input;
+use crate::read::locate;
 use crate::read::reading::for_each_block;
 use crate::read::rules::Rules;
 use crate::state::node_status::{Change, ChangeKind, NodeStatus};
@@ -37,7 +38,7 @@ use crate::view::history::printer::{Printer, Row};
 #[derive(clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// The snapshot; `-` is standard input
+    /// The snapshot, also compressed or as ARCHIVE/PATH; `-` is standard input
     file: OsString,
 
     /// Only this node; may be repeated. If no node has the name, standard error lists similar names
@@ -67,8 +68,9 @@ Examples:
 Exit codes: 0 for any readable file, 2 if the file cannot be read.";
 
 pub(crate) fn run(args: &Args) -> Outcome {
-    let mut input = Input::open(&args.file, args.rules.reader)?;
-    let mut printer = Printer::new(&args.file, args.format);
+    let file = locate::only(&args.file)?.into_os_string();
+    let mut input = Input::open(&file, args.rules.reader)?;
+    let mut printer = Printer::new(&file, args.format);
     if printer.shows_progress() {
         input.silence();
     }
@@ -90,7 +92,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
     })?;
     let missing_names = history.end()?;
     for sentence in missing_names.sentences() {
-        complain(&format_args!("{}: {sentence}", shown_path(&args.file)));
+        complain(&format_args!("{}: {sentence}", shown_path(&file)));
     }
     Ok(0)
 }

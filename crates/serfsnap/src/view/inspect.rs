@@ -23,6 +23,7 @@ use crate::output::format::Format;
 use crate::output::json::{self, Found, Node, Place};
 use crate::output::stdio::Out;
 use crate::read::input::Input;
+use crate::read::locate;
 use crate::read::reading::Reading;
 use crate::read::rules::Rules;
 use crate::read::subject::Subject;
@@ -35,11 +36,12 @@ use crate::view::inspect::page::Page;
 /// An agent never contacts itself, so the peers depend on the owner of the file. NODE=FILE names the owner. Otherwise,
 /// it is the node in the #@node line, the node whose name or address is in the path, or the node that recorded itself
 /// first in the log.
+/// Of a Consul server's data directory, it shows the snapshot of the LAN.
 /// A terminal shows the first 100 nodes, and a pipe gets all of them.
 #[derive(clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// The snapshot; `-` is standard input; NODE=FILE names the node that it belongs to
+    /// The snapshot, a data directory or an archive; `-` is standard input; NODE=FILE names the node that it belongs to
     file: OsString,
 
     #[command(flatten)]
@@ -67,6 +69,8 @@ Exit codes: 0 for any readable file (use `check` for a verdict), 2 if the file c
 pub(crate) fn run(args: &Args) -> Outcome {
     let subject = Subject::new(&args.file);
     let client = args.probe.client(subject.path() == "-")?;
+    let path = locate::of_agent(subject.path)?;
+    let subject = Subject { path: &path, ..subject };
     let mut input = Input::open(subject.path(), args.rules.reader)?;
     let is_table = matches!(args.format, Format::Table);
     let rules = if is_table { args.rules } else { args.rules.with_promised_default() };

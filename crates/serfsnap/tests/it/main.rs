@@ -7,6 +7,7 @@
 #[path = "../common/mod.rs"]
 mod common;
 
+mod archives;
 mod command_line;
 mod edits;
 mod exports;

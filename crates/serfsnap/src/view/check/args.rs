@@ -15,7 +15,7 @@ use crate::view::check::printer::Shape;
 #[derive(clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// The snapshots; `-` is standard input; NODE=FILE names the node that a file belongs to
+    /// Snapshots, data directories or archives; `-` is standard input; NODE=FILE names the node that a file belongs to
     #[arg(required = true, value_name = "FILE")]
     pub(super) files: Vec<OsString>,
 

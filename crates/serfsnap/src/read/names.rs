@@ -1,0 +1,86 @@
+//! What the path of a file says about its role.
+
+use std::ffi::OsStr;
+use std::path::{Path, PathBuf};
+
+use crate::diagnosis::pool::Pool;
+use crate::read::archive;
+use crate::write::UNDO_FOLDER;
+
+/// The snapshots in a data directory, for messages.
+pub(crate) const USUAL_PLACES: &str =
+    "serf/local.snapshot, serf/remote.snapshot or server/serf/snapshot";
+
+/// Returns whether a file is named as Serf, Consul or Nomad name their snapshots, also after it was compressed.
+///
+/// Such a file belongs to an agent whatever it contains, so it must not be skipped.
+pub(crate) fn is_agents(path: &Path) -> bool {
+    let unpacked = unpacked(path);
+    let path = unpacked.as_deref().unwrap_or(path);
+    Pool::of_path(path).is_some() || path.ends_with("serf/snapshot")
+}
+
+/// Returns whether a file has exactly the name that Consul or Nomad give to a snapshot.
+pub(crate) fn is_usual(path: &Path) -> bool {
+    ["local.snapshot", "remote.snapshot", "snapshot"].iter().any(|name| path.ends_with(name))
+}
+
+/// Returns whether a file is where Consul or Nomad would open it.
+pub(crate) fn is_in_place(path: &Path) -> bool {
+    is_usual(path) && path.parent().is_some_and(|directory| directory.ends_with("serf"))
+}
+
+/// Returns whether this is a backup, a lock or a temporary file, which no agent reads.
+pub(crate) fn is_auxiliary(path: &Path) -> bool {
+    const ENDS: [&str; 13] = [
+        ".lock", ".rewrite", ".compact", ".tmp", ".temp", ".swp", ".part", ".bak", ".old", ".orig",
+        ".foreign", ".newer", "~",
+    ];
+    /// Followed by a time or a number.
+    const MARKS: [&str; 4] = [".bak-", ".bak.", ".foreign.", ".newer."];
+    let Some(name) = path.file_name().map(OsStr::to_string_lossy) else { return false };
+    name.starts_with('.')
+        || ENDS.iter().any(|end| name.ends_with(end))
+        || MARKS.iter().any(|mark| name.contains(mark))
+}
+
+/// Returns whether this is the compressed copy of a file beside it.
+pub(crate) fn is_packed_copy(path: &Path) -> bool {
+    unpacked(path).is_some_and(|original| archive::is_file(&original))
+}
+
+/// Returns whether this is the directory in which `recover` keeps the old files.
+pub(crate) fn is_undo_data(path: &Path) -> bool {
+    path.ends_with(UNDO_FOLDER)
+}
+
+/// Returns the path that a file had before it was compressed.
+fn unpacked(path: &Path) -> Option<PathBuf> {
+    const EXTENSIONS: [&str; 6] = ["gz", "zst", "xz", "bz2", "lz4", "zip"];
+    EXTENSIONS.contains(&path.extension()?.to_str()?).then(|| path.with_extension(""))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn backups_locks_and_temporary_files_are_skipped() {
+        for name in [
+            "a.lock",
+            "a.rewrite",
+            "a.compact",
+            "a.bak-20251123T030320Z",
+            "a.foreign.1",
+            ".a.swp",
+            "a~",
+            "a.bak-20251123T030320Z.1",
+            "a.newer",
+        ] {
+            assert!(is_auxiliary(&Path::new("dir.bak-1").join(name)), "{name}");
+        }
+        for name in ["a", "a.snap", "local.snapshot", "a.bakery", "lock", "foreign.snap"] {
+            assert!(!is_auxiliary(&Path::new("dir.lock").join(name)), "{name}");
+        }
+    }
+}
