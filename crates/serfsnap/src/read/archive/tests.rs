@@ -173,6 +173,15 @@ fn a_damaged_header_of_tar_is_not_its_end() {
 }
 
 #[test]
+fn another_compression_is_not_called_corrupt() {
+    let mut bytes = zip(&[("a", LINES)]);
+    let index = memchr::memmem::find(&bytes, b"PK\x01\x02").unwrap();
+    // Both headers name the method, and 12 is bzip2.
+    (bytes[8], bytes[index + 10]) = (12, 12);
+    check_refused(&bytes, ARCHIVE, "another compression than deflate");
+}
+
+#[test]
 fn each_limit_applies_to_each_format() {
     let zeros = vec![0; 20_000];
     let files: [(&str, &[u8]); 2] = [("name", LINES), ("b", &zeros)];

@@ -270,13 +270,7 @@ fn from_zip(error: ZipError) -> io::Error {
     match error {
         ZipError::Io(error) => error,
         ZipError::InvalidArchive(why) => io::Error::other(why),
-        error => io::Error::new(
-            ErrorKind::Unsupported,
-            format!(
-                "a zip archive with a password, several parts, or another compression than deflate ({error}); unpack \
-                 it first"
-            ),
-        ),
+        error => io::Error::new(ErrorKind::Unsupported, error),
     }
 }
 
@@ -296,6 +290,9 @@ fn explain(format: Format, error: &io::Error) -> String {
         ErrorKind::FileTooLarge | ErrorKind::OutOfMemory => {
             format!("this {what} is too large: {why}")
         }
+        ErrorKind::Unsupported if format == Format::Zip => format!(
+            "this zip archive has a password, several parts, or another compression than deflate ({why}); unpack it first"
+        ),
         ErrorKind::Unsupported => format!("this is {why}"),
         _ => format!("this {what} is corrupt ({why}), so {next}"),
     }
