@@ -67,16 +67,15 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let output = Output::new(Path::new(&args.output), Generated::Report)?;
     args.files.iter().try_for_each(|file| output.refuse_input(Subject::new(file).path))?;
     let given = args.files.iter().map(|file| Subject::new(file).path);
-    let (mut report, case) = match locate::single(&args.files)? {
-        Some(file) => (file_page::report(file.subject(), args.rules)?, Case::around(given)),
-        None => {
-            let survey = Survey::read(&args.files, args.behaviour.assumptions(args.rules))?;
-            let owners = survey.pools.iter().flat_map(|pool| &pool.owners);
-            (
-                fleet_page::report(&survey),
-                Case::around(given.chain(owners.map(|owner| owner.path.as_path()))),
-            )
-        }
+    let (mut report, case) = if let Some(file) = locate::single(&args.files)? {
+        (file_page::report(file.subject(), args.rules)?, Case::around(given))
+    } else {
+        let survey = Survey::read(&args.files, args.behaviour.assumptions(args.rules))?;
+        let owners = survey.pools.iter().flat_map(|pool| &pool.owners);
+        (
+            fleet_page::report(&survey),
+            Case::around(given.chain(owners.map(|owner| owner.path.as_path()))),
+        )
     };
     if let Some(case) = case {
         service::put_on_top(&mut report, case.as_ref());

@@ -76,7 +76,9 @@ impl Sources {
         } else if is_auxiliary(path) {
             self.take(path.to_owned(), None, false);
         } else if let Some(files) = locate::members(path)? {
-            files.into_iter().for_each(|file| self.take(file, None, true));
+            for file in files {
+                self.take(file, None, true);
+            }
         } else {
             self.take(path.to_owned(), None, false);
         }

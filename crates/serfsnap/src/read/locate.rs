@@ -33,7 +33,7 @@ impl Located<'_> {
         Subject { node: self.node, path: &self.path }
     }
 
-    /// Fails if this stands for a directory or an archive that cannot be read.
+    /// Fails if this is a directory or an archive that cannot be read.
     pub(crate) fn readable(&self) -> Result<(), Failure> {
         self.error.as_ref().map_or(Ok(()), |why| Err(Failure::told(why)))
     }
