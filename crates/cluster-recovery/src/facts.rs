@@ -8,6 +8,7 @@ use crate::log::{Log, Server};
 /// The facts of one agent. They are small, and may be sent to other machines as JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "each is an observation of its own")]
 pub struct Facts {
     /// The name of the machine, which the caller fills in.
     pub host: String,

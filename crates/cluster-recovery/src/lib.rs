@@ -1,6 +1,28 @@
 //! Reads the data directories of Consul and Nomad agents, and plans the smallest fix after which their cluster serves.
 //!
-//! This crate changes no file and opens no connection.
+//! This crate changes no file and opens no connection. It does not read gossip snapshots either: the caller adds their
+//! nodes to the facts.
+//!
+//! | to | use |
+//! |---|---|
+//! | gather the [`Facts`] of a directory | [`read::directory`] |
+//! | read only Raft's data, or a configuration | [`read::raft`], [`read::Settings`] |
+//! | judge a cluster | [`Plan::new`], a pure function of the facts |
+//!
+//! ```
+//! use cluster_recovery::{Circumstances, Plan, Verdict, read};
+//!
+//! let wiped = tempfile::tempdir()?;
+//! let facts = read::directory(wiped.path(), None)?;
+//! let circumstances = Circumstances {
+//!     lost: &[],
+//!     now: 1_800_000_000,
+//!     moved: &|_address| None,
+//!     reach: &|_product, agents| vec![Vec::new(); agents.len()],
+//! };
+//! assert_eq!(Plan::new(&[("s1", &facts)], circumstances).verdict(), Verdict::Unknown);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 #![forbid(unsafe_code)]
 
 mod facts;
@@ -13,5 +35,5 @@ pub use crate::facts::{
 };
 pub use crate::log::{Block, Configuration, Log, Position, Server, Store};
 pub use crate::plan::{
-    Action, Cause, Circumstances, Contacts, Kind, Member, Missing, Plan, Step, Turn, Verdict,
+    Action, Cause, Circumstances, Contacts, Kind, Member, Missing, Plan, Reach, Step, Turn, Verdict,
 };

@@ -53,9 +53,12 @@ pub struct Circumstances<'a> {
     pub now: u64,
     /// Returns the new form of `host:port`, if it has moved.
     pub moved: &'a dyn Fn(&str) -> Option<String>,
-    /// Judges gossip: returns for each agent the agents that it would reach when it starts.
-    pub reach: &'a dyn Fn(Product, &[Contacts<'_>]) -> Vec<Vec<usize>>,
+    /// Judges gossip.
+    pub reach: Reach<'a>,
 }
+
+/// A function that returns for each agent the agents that it would reach when it starts.
+pub type Reach<'a> = &'a dyn Fn(Product, &[Contacts<'_>]) -> Vec<Vec<usize>>;
 
 /// An agent, and the nodes that it would contact.
 #[derive(Clone, Debug)]

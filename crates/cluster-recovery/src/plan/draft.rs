@@ -54,8 +54,8 @@ impl<'a> Draft<'a> {
             refusal
         } else {
             Some(format!(
-                "an agent still runs on {running}, so its files can change; stop all servers without a leave, and \
-                 try again"
+                "an agent still runs on {running}, so its files can change; if the cluster has no leader, stop all \
+                 servers without a leave, and try again"
             ))
         };
         if !running.is_empty() {

@@ -42,7 +42,7 @@ pub(crate) fn gaps(survey: &Survey) -> Vec<String> {
     let is_deserted = |fleet: &Fleet| matches!(&fleet.owners[..], [only] if only.has_lost_peers);
     match survey.pools.iter().map(|fleet| fleet.without_file).sum() {
         0 if survey.pools.iter().any(is_deserted) => {
-            gaps.push("former peers have no file".to_owned())
+            gaps.push("former peers have no file".to_owned());
         }
         0 => {}
         1 => gaps.push("1 node has no file".to_owned()),

@@ -52,6 +52,7 @@ pub(crate) const MAX_BYTES: usize = 4 * 1024 * 1024;
 
 /// Searches a log for the lines with which its owner recorded itself.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each is an observation of its own")]
 pub(crate) struct SelfRecords {
     alive: HashMap<Box<[u8]>, Seen, FixedState>,
     /// The node that was recorded last at each address.

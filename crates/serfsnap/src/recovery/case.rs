@@ -38,7 +38,7 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "SERVER", value_delimiter = ',')]
     lost: Vec<String>,
 
-    /// An agent's configuration, a file or a folder; it belongs to DIR, or to its data_dir; may be repeated
+    /// An agent's configuration, a file or a folder; it belongs to DIR, or to its `data_dir`; may be repeated
     #[arg(long, value_name = "[DIR=]PATH")]
     config: Vec<OsString>,
 
@@ -80,7 +80,7 @@ impl Arguments {
                 self.command("serfsnap doctor", paths),
                 self.command("serfsnap recover --yes", paths),
             );
-            Ok(Case { given, plan, is_begun, doctor, recover })
+            Ok(Case { given, plan, is_begun, recover, doctor })
         };
         groups.iter().map(case).collect()
     }
@@ -165,9 +165,9 @@ impl Given {
 
 /// Returns the plan, and whether it is one that a recovery has begun. Only with `continues` may that be a finished one.
 fn plan(given: &[Given], moves: &Moves, lost: &[String], continues: bool) -> (Plan, bool) {
-    let moved = |address: &str| moves.apply(Addr::new(address.as_bytes()).ok()?);
+    let new_address = |address: &str| moves.apply(Addr::new(address.as_bytes()).ok()?);
     let circumstances =
-        Circumstances { lost, now: now().0 / 1000, moved: &moved, reach: &fleet::reach };
+        Circumstances { lost, now: now().0 / 1000, moved: &new_address, reach: &fleet::reach };
     let plan_for = |facts: &dyn Fn(&Given) -> &Facts| {
         let agents: Vec<_> =
             given.iter().map(|given| (given.label.as_str(), facts(given))).collect();

@@ -111,7 +111,7 @@ fn carry_out(case: &Case, assume_stopped: bool) -> Result<Vec<PathBuf>, Failure>
             Some(journal) if journal.after.is_some() => undo.push(journal.folder.clone()),
             _ if actions(agent).next().is_none() => {}
             journal => {
-                locked.push((agent, path, journal, DataDirectory::lock(path, actions(agent))?))
+                locked.push((agent, path, journal, DataDirectory::lock(path, actions(agent))?));
             }
         }
     }

@@ -80,7 +80,7 @@ pub(super) fn edited(
         Record::EventClock(clocks.event_clock),
         Record::QueryClock(clocks.query_clock),
     ];
-    nodes.chain(clocks).for_each(|record| _ = record.encode(&mut bytes));
+    nodes.chain(clocks).for_each(|record| record.encode(&mut bytes));
     Ok(bytes)
 }
 

@@ -55,8 +55,8 @@ impl DataDirectory {
             if !is_plain || file.contains("..") || is_moved && is_elsewhere(&path.join(file), path)
             {
                 return Err(Failure::told(format!(
-                    "{}: it has an unusual name, is a link, or is on another disk, so do its step by hand and run this \
-                     again; nothing was changed",
+                    "{}: it has an unusual name, is a link, or is on another disk, so move or copy its content \
+                     by hand and run this again; nothing was changed",
                     shown_path(path.join(file).as_os_str())
                 )));
             }

@@ -18,4 +18,5 @@ mod faults;
 mod foreign_writes;
 mod permissions;
 mod power_cuts;
+mod recovery;
 mod replacing;
