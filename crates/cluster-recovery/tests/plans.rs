@@ -223,6 +223,7 @@ fn no_peers_file_is_written_if_an_election_can_be_won() {
         };
         let left = cluster(product, 3).with(ALL, leave(51, &[2, 3])).with(&[2, 3], leave(52, &[3]));
         left.clone().with(&[3], |facts| log(facts).last = at(3, 60)).check("");
+        left.clone().with(ALL, |facts| facts.id = None).check("s1 id=1, s2 id=2, s3 id=3");
         left.without(&[3]).lost(&["s3"]).check("s1 -raft, s2 peers=2, s1 later");
     }
     cluster(Consul, 3).moved(ALL).check("");
@@ -258,7 +259,12 @@ fn the_operator_names_each_lost_voter() {
     survivor.check("!s2 at 10.0.1.2:8300 and s3 at 10.0.1.3:8300");
     assert_eq!(survivor.plan().unconfirmed_losses, ["s2", "s3"]);
     survivor.clone().lost(&["s2"]).check("!needs the Raft data of s3");
-    survivor.clone().lost(&["s2", "s4"]).check("!--lost s4 names no server");
+    survivor.clone().lost(&["s2", "s4"]).check("!needs the Raft data of s3");
+    assert!(
+        survivor.clone().lost(&["s2", "s3", "s4"]).plan().warnings[0]
+            .contains("s4 names no server")
+    );
+    survivor.clone().lost(&["s2", "s3", "10.0.1.1"]).check("!whose log is intact");
     survivor.clone().lost(&["s1", "s2", "s3"]).check("!its log is intact");
     for word in ["S3", "10.0.1.3", "10.0.1.3:8300", "00000003", &id(3)] {
         let named = survivor.clone().lost(&["s2", word]);
@@ -355,6 +361,9 @@ fn ids_come_back_from_raft() {
     let unknown = |facts: &mut Facts| (facts.id, facts.gossip.owner) = (None, None);
     base.clone().with(&[3], unknown).check("s3 id=3");
     base.clone().with(&[2, 3], unknown).check("!no file shows the right node id");
+    let behind =
+        cluster(Consul, 5).with(&[4, 5], unknown).with(&[1], |facts| log(facts).last = at(2, 51));
+    behind.check("s4 -raft, s5 -raft, s4 later, s5 later");
     base.clone().with(&[3], |facts| config(facts).id = Some(id(1))).check("s3 configure");
     // A copy of a whole directory must not vote for the server that it has replaced.
     let copy =

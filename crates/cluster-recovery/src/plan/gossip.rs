@@ -146,12 +146,11 @@ fn step(
     set.dedup();
     let file = draft.path(at, file);
     let added = listed(set.iter().map(|node| format!("{} at {}", node.name, node.address)));
-    let parts = [("know", added), ("forget", listed(&remove))];
-    let parts = parts
-        .iter()
-        .filter(|(_, nodes)| !nodes.is_empty())
-        .map(|(verb, nodes)| format!("{verb} {nodes}"));
-    let text = format!("Let {file} {}", parts.collect::<Vec<_>>().join(", and "));
+    let text = match (added.as_str(), listed(&remove).as_str()) {
+        (added, "") => format!("Put {added} into {file}"),
+        ("", removed) => format!("Remove the old name {removed} from {file}"),
+        (added, removed) => format!("Put {added} into {file}, and remove the old name {removed}"),
+    };
     draft.step(at, Action::EditSnapshot { file, owner, set, remove }, text);
 }
 

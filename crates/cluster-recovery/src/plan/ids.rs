@@ -32,7 +32,11 @@ pub(super) fn restore(draft: &mut Draft<'_>) -> Result<(), String> {
         // A copy of a whole directory must not vote: one log would count twice.
         let owner = &agent.facts.gossip.owner;
         let is_copy = twin.is_some_and(|twin| owner.is_some() && twin.facts.gossip.owner == *owner);
-        let right = right_id(draft, agent, log);
+        // A server that has left is only in older configurations.
+        let former = || {
+            fitting_id(draft, agent, log, log.ever_known()).filter(|_| twin.is_none() && !is_id(id))
+        };
+        let right = right_id(draft, agent, log).or_else(former);
         if right.map_or(twin.is_none() && is_id(id), |right| right == id) {
             continue;
         }
@@ -44,6 +48,10 @@ pub(super) fn restore(draft: &mut Draft<'_>) -> Result<(), String> {
         match right {
             Some(right) if !is_copy => set(draft, at, right),
             _ if twin.is_some_and(keeps_id) && has_equal => draft.discard_log(at),
+            // A newer log has every confirmed write of this one.
+            None if twin.is_none() && draft.newest().is_some_and(|new| new.last > log.last) => {
+                draft.discard_log(at)
+            }
             _ => {
                 return Err(format!(
                     "no file shows the right node id of {title}; give its address with --config, or leave the \
@@ -109,9 +117,18 @@ fn set(draft: &mut Draft<'_>, at: usize, id: &str) {
     draft.step(at, Action::SetId { file, id: id.to_owned() }, text);
 }
 
-/// Returns the id that Raft has for a server, if the rest of a cut id or the address fits exactly one.
+/// Returns the id that the configurations in force have for a server.
 fn right_id<'a>(draft: &Draft<'a>, agent: &Agent<'a>, log: &'a Log) -> Option<&'a str> {
-    let servers = log.servers().iter().chain(draft.newest()?.servers());
+    fitting_id(draft, agent, log, log.servers().iter().chain(draft.newest()?.servers()))
+}
+
+/// Returns the id of the one server that fits the rest of a cut id, the address or the name.
+fn fitting_id<'a>(
+    draft: &Draft<'a>,
+    agent: &Agent<'a>,
+    log: &'a Log,
+    servers: impl Iterator<Item = &'a Server>,
+) -> Option<&'a str> {
     let servers: BTreeMap<&str, &str> =
         servers.map(|server| (server.id.as_str(), server.address.as_str())).collect();
     let only = |fits: &dyn Fn(&str, &str) -> bool| {

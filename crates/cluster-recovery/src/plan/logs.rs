@@ -60,7 +60,7 @@ pub(super) fn settle(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), String> {
     }
     if let Some(what) = contradiction(draft) {
         return Err(format!(
-            "{what}. Do not start or join both sides: check the paths, or choose the side whose data counts, and \
+            "{what}; do not start or join both sides: check the paths, or choose the side whose data counts, and \
              name each server of the other with --lost"
         ));
     }

@@ -17,9 +17,9 @@ pub(super) struct Lost {
     pub(super) agents: BTreeSet<usize>,
 }
 
-/// Resolves each word. One that names no server is refused, because it may be misspelt.
-pub(super) fn resolve(draft: &Draft<'_>) -> Result<Lost, String> {
-    let mut lost = Lost::default();
+/// Resolves each word. One that names no server gives up nothing, so a misspelt name still leaves its voter unnamed.
+pub(super) fn resolve(draft: &mut Draft<'_>) -> Result<Lost, String> {
+    let (mut lost, mut unknown) = (Lost::default(), Vec::new());
     for word in draft.circumstances.lost {
         let given = draft.agents.iter().enumerate();
         let given: Vec<_> = given.filter(|(_, agent)| is_agent(word, agent)).collect();
@@ -30,13 +30,18 @@ pub(super) fn resolve(draft: &Draft<'_>) -> Result<Lost, String> {
         };
         let ids: Vec<_> = draft.ever_known().into_iter().filter(is_meant).collect();
         if given.is_empty() && ids.is_empty() {
-            return Err(format!(
-                "--lost {word} names no server that is missing; without it, `doctor` lists the missing ones"
-            ));
+            if draft.ever_known().iter().any(|server| is_server(draft, word, server)) {
+                return Err(format!(
+                    "--lost {word} names a server whose log is intact; leave it out"
+                ));
+            }
+            unknown
+                .push(format!("--lost {word} names no server that Raft knows, and has no effect"));
         }
         lost.ids.extend(ids.iter().map(|server| server.id.clone()));
         lost.agents.extend(given.iter().map(|(at, _)| at));
     }
+    draft.plan.warnings.extend(unknown);
     Ok(lost)
 }
 

@@ -35,10 +35,15 @@ pub(super) fn print_rest(out: &mut Out, case: &Case, undo: &[PathBuf]) -> io::Re
     writeln!(out, "\n{}", out.paint(Tone::Good, &said))?;
     let undo =
         undo.iter().map(|folder| Command::new("sh").file(folder.join("undo.sh")).to_string());
+    let has_servers = case.plan.agents.iter().any(|member| member.turn != Turn::Client);
+    let until = if has_servers { " until the cluster serves" } else { "" };
     let rest = steps(case, |step| !case.is_here(step));
     print_sections(
         out,
-        &[section("To undo them, with the agents stopped", undo), section("What remains", rest)],
+        &[
+            section("To undo them, with the agents stopped", undo),
+            section(&format!("What remains{until}"), rest),
+        ],
     )
 }
 
@@ -78,7 +83,14 @@ pub(crate) fn sections(case: &Case, suggests: bool) -> Vec<Section> {
         String::new()
     };
     vec![
-        section("Why", plan.refusal.iter().map(escaped)),
+        // What is wrong, and then what to do.
+        section(
+            "Why",
+            plan.refusal
+                .iter()
+                .flat_map(|text| text.splitn(2, "; "))
+                .map(|line| shown(line.as_bytes())),
+        ),
         section(
             if plan.unconfirmed_moves.is_empty() {
                 "Only if that data is gone for good"
@@ -159,7 +171,9 @@ fn start(case: &Case) -> Vec<String> {
         let members = case.plan.agents.iter().filter(|member| member.turn == turn);
         let titles: Vec<_> = members.map(|member| shown(member.title.as_bytes())).collect();
         let how = if titles.len() > 1 && turn != Turn::Client { ", one after another" } else { "" };
-        (!titles.is_empty()).then(|| format!("{verb} {}{how}", titles.join(", ")))
+        let (last, others) = titles.split_last()?;
+        let and = if others.is_empty() { "" } else { " and " };
+        Some(format!("{verb} {}{and}{last}{how}", others.join(", ")))
     };
     turns.into_iter().filter_map(line).collect()
 }

@@ -86,7 +86,7 @@ fn a_recovery_continues_after_a_crash_or_an_error_at_any_change() {
     servers.reset(OUTAGE);
     let before = servers.files();
     let said = servers.check(RECOVER, 0);
-    let kinds = ["Copy ", "Move ", "Create ", "Let ", "into server/node-id", "peers.json with"];
+    let kinds = ["Copy ", "Move ", "Create ", "Put ", "into server/node-id", "peers.json with"];
     assert!(kinds.iter().all(|kind| said.contains(kind)), "{said}");
     let after = servers.files();
     servers.check(RECOVER, 0);

@@ -10,6 +10,7 @@ use crate::view::check::printer::Shape;
 /// For monitoring: each file has one line with the result (ok, act or unknown) and the reasons.
 /// A file needs attention if it is damaged, if it has a poisoned clock (so high that the agent would ignore all new
 /// events), or if it has too few peers to contact after a crash.
+/// This judges gossip only; `serfsnap doctor` says whether servers will elect a leader.
 /// A torn end is normal in a live file. The file is then read again after 50 ms, and an end that is still torn is
 /// reported, but counts only with --strict.
 #[derive(clap::Args)]
