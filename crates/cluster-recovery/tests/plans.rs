@@ -415,6 +415,10 @@ fn an_address_is_never_guessed_for_a_peers_file() {
     outage.check("!confirm the moves");
     assert_eq!(outage.plan().unconfirmed_moves[0], ("10.0.1.1".into(), "10.0.2.1".into()));
     outage.moved(ALL).check(PEERS_FOR_ALL);
+    let template = cluster(Nomad, 1).with(&[1], |facts| _ = config(facts)).plan();
+    assert!(
+        template.not_checked[0].contains("the address of s1, which the configuration leaves open")
+    );
     let advertising = |address: &'static str| {
         cluster(Nomad, 3)
             .moved(ALL)

@@ -172,6 +172,13 @@ impl<'a> Draft<'a> {
                 "the configuration of {unseen}: an address that has changed needs --map or --config"
             ));
         }
+        let is_open = |config: &Config| config.rpc_address.is_none();
+        let open = self.titles(|agent| agent.log.is_some() && agent.config().is_some_and(is_open));
+        if !open.is_empty() {
+            self.plan.not_checked.push(format!(
+                "the address of {open}, which the configuration leaves open: if it has changed, add --map"
+            ));
+        }
         let rest = if self.agents.iter().any(|agent| agent.facts.is_server) {
             "the stored data, agents that were not given"
         } else {

@@ -108,7 +108,7 @@ impl Configs {
     }
 }
 
-/// Reads a configuration that nobody has named. If it cannot be read, the verdict goes without it.
+/// Reads a configuration that the command line does not name. If it cannot be read, the verdict goes without it.
 fn usual(path: &Path) -> Option<(PathBuf, Settings)> {
     if !path.exists() {
         return None;

@@ -224,5 +224,6 @@ fn give_to_owner(_path: &Path, _owned: &Path) -> io::Result<()> {
 /// Returns whether renaming `path` into `folder` would fail, or move only a link.
 fn is_elsewhere(path: &Path, folder: &Path) -> bool {
     let device = |path: &Path| Identity::at(path).ok().map(|(identity, _)| identity.device());
-    path.is_symlink() || device(path).is_some_and(|own| Some(own) != device(folder))
+    // In an overlay file system, a file can have another device than its folder.
+    path.is_symlink() || path.is_dir() && device(path) != device(folder)
 }
