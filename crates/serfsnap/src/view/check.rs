@@ -6,6 +6,7 @@ pub(crate) mod prom;
 mod reasons;
 pub(crate) mod verdict;
 
+use std::collections::HashSet;
 use std::thread;
 use std::time::Duration;
 
@@ -13,10 +14,11 @@ pub(crate) use self::args::Args;
 use crate::diagnosis::known::Known;
 use crate::diagnosis::outlook::Outlook;
 use crate::diagnosis::owner::{Shared, SharedByPool};
+use crate::diagnosis::pool::Pool;
 use crate::failure::{Failure, Outcome};
 use crate::output::escape::shown_path;
 use crate::read::input::Input;
-use crate::read::locate;
+use crate::read::locate::{self, Located};
 use crate::read::reading::Reading;
 use crate::read::subject::Subject;
 use crate::view::check::printer::Printer;
@@ -27,20 +29,48 @@ const SECOND_LOOK: Duration = Duration::from_millis(50);
 
 pub(crate) fn run(args: &Args) -> Outcome {
     let known = known(args)?;
-    let files: Vec<_> = args.files.iter().flat_map(|file| locate::all(file)).collect();
-    let shared = SharedByPool::new(files.iter().map(|file| file.subject().path));
+    let groups: Vec<_> = args.files.iter().map(|file| locate::all(file)).collect();
+    let shared = SharedByPool::new(groups.iter().flatten().map(|file| file.subject().path));
     let mut printer = Printer::new(args.format);
     let mut worst = 0;
     printer.begin()?;
-    for file in &files {
-        let subject = file.subject();
-        let look = Look { subject, shared: shared.of(subject.path), args, known: known.as_ref() };
-        let result = file.readable().and_then(|()| look.check(|| thread::sleep(SECOND_LOOK)));
-        worst = worst.max(exit_code(&result));
-        printer.file(subject, &result)?;
+    for files in &groups {
+        for (file, result) in files.iter().zip(check_all(files, &shared, args, known.as_ref())) {
+            worst = worst.max(exit_code(&result));
+            printer.file(file.subject(), &result)?;
+        }
     }
     printer.end(worst)?;
     Ok(worst)
+}
+
+/// Checks the files of one argument.
+///
+/// A server's directory has the files of two pools, but a member list is of one. So the other is checked without it.
+fn check_all(
+    files: &[Located<'_>],
+    shared: &SharedByPool,
+    args: &Args,
+    known: Option<&Known>,
+) -> Vec<Result<Checked, Failure>> {
+    let check = |file: &Located<'_>, known| {
+        let subject = file.subject();
+        let look = Look { subject, shared: shared.of(subject.path), args, known };
+        file.readable().and_then(|()| look.check(|| thread::sleep(SECOND_LOOK)))
+    };
+    let pool = |file: &Located<'_>| Pool::of_path(file.subject().path);
+    let mut results: Vec<_> = files.iter().map(|file| check(file, known)).collect();
+    let listed = files.iter().zip(&results).filter_map(|(file, result)| {
+        let overlap = result.as_ref().ok()?.held?;
+        pool(file).filter(|_| overlap.held + overlap.elsewhere > 0)
+    });
+    let listed: HashSet<_> = listed.collect();
+    for (file, result) in files.iter().zip(&mut results) {
+        if !listed.is_empty() && pool(file).is_some_and(|pool| !listed.contains(&pool)) {
+            *result = check(file, None);
+        }
+    }
+    results
 }
 
 fn known(args: &Args) -> Result<Option<Known>, Failure> {

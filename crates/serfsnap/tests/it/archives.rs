@@ -179,6 +179,20 @@ fn a_data_directory_stands_for_its_snapshots() {
 }
 
 #[test]
+fn a_member_list_applies_to_its_own_pool_in_a_directory() {
+    let directory = packed(&servers());
+    let check = |list: &str, code, expect: &str| {
+        let output = run(&directory, "check --members - all/s1", list.as_bytes());
+        assert_code(&output, code);
+        let words: Vec<_> = stdout(&output).lines().map(|line| line[..2].to_owned()).collect();
+        assert_eq!(words.join(" "), expect, "{list}");
+    };
+    check("s1 10.0.0.1:8301 alive\ns2 10.0.0.2:8301 alive\n", 0, "ok ok");
+    check("s1.dc1 10.0.0.1:8302 alive\ns9.dc1 10.0.0.9:8302 alive\n", 1, "ok ac");
+    check("n1.global 10.0.0.1:4648 alive\n", 2, "un un");
+}
+
+#[test]
 fn a_snapshot_that_its_agent_cannot_read_is_not_unpacked_or_skipped() {
     for (bytes, why) in
         [(gzip(LAN.as_bytes()), "s2/serf/local.snapshot: this is"), (b"{\"a\":1}".into(), "JSON")]

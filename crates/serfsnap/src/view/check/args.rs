@@ -54,8 +54,8 @@ pub(crate) struct Args {
 const EXAMPLES: &str = "\
 Examples:
   serfsnap check --min-peers 2 /var/lib/consul/serf/local.snapshot
-  serfsnap check --as consul /var/lib/consul/serf/*.snapshot
-      Check the files as unmodified Consul agents read them.
+  serfsnap check --as consul /var/lib/consul
+      Check all snapshots of a data directory as unmodified Consul agents read them.
   consul members | serfsnap check --members - /var/lib/consul/serf/local.snapshot
       Check whether the agent would find its cluster again if it crashed now.
   serfsnap check --format prom /var/lib/*/serf/*.snapshot > /var/lib/node_exporter/serfsnap.prom.new;
