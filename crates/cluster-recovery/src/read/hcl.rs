@@ -107,7 +107,7 @@ impl<'a> Parser<'a, '_> {
                 '"' if braces == 0 => break,
                 '\n' if braces == 0 => return Err(NO_END),
                 '\\' if braces == 0 => {
-                    c = escape(&mut chars).ok_or("the string has an invalid escape")?
+                    c = escape(&mut chars).ok_or("the string has an invalid escape")?;
                 }
                 '{' if braces > 0 || !self.is_json && value.ends_with('$') => braces += 1,
                 '}' if braces > 0 => braces -= 1,

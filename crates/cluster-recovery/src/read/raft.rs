@@ -134,7 +134,7 @@ fn wal(wal_dir: &Path, summary: &mut Summary) -> Result<Option<u64>, RaftError> 
         let path = wal_dir.join(segment.file_name());
         match open(&path)? {
             Some(file) => {
-                window(&file).and_then(|file| segment.read(file, summary)).map_err(at(&path))?
+                window(&file).and_then(|file| segment.read(file, summary)).map_err(at(&path))?;
             }
             None if segment.is_sealed() => return Err(at(&path)(damaged("it is missing"))),
             None => {}

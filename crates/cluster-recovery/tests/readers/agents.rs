@@ -102,5 +102,5 @@ fn wait_until_equal(agent: &Agent) {
 
 /// Returns the log of a server. While the server writes, reading may fail.
 fn log(agent: &Agent) -> Option<Log> {
-    read::raft(&agent.raft_dir()).inspect_err(|error| println!("{error}")).ok()?
+    read::raft(&agent.raft_dir()).ok()?
 }
