@@ -1,4 +1,4 @@
-//! Properties of the snapshot crates, as functions that panic if a property is violated.
+//! Properties of the snapshot crates and of cluster-recovery, as functions that panic if a property is violated.
 //!
 //! `tests/corpus.rs` checks each property on the files of `corpus/<target>/` and on simple mutations of them.
 //! cargo-fuzz searches for more inputs, from the root of the workspace:
@@ -30,6 +30,7 @@ mod chunks;
 mod input;
 mod parse;
 mod read;
+mod recovery;
 mod replay;
 mod roundtrip;
 mod sealed;
@@ -37,6 +38,7 @@ mod sealed;
 pub use chunks::decoder_chunks;
 pub use input::{MAX_STRETCHED, RUN, RUN_LENGTHS, SEAL_MARK, expand, stretch};
 pub use parse::parse;
+pub use recovery::{raft_db, raft_wal, settings};
 pub use replay::replay;
 pub use roundtrip::roundtrip;
 pub use sealed::sealed;
@@ -45,10 +47,13 @@ pub use sealed::sealed;
 pub type Property = fn(&[u8]);
 
 /// Every target with its name, which is also the name of its corpus directory.
-pub const TARGETS: [(&str, Property); 5] = [
+pub const TARGETS: [(&str, Property); 8] = [
     ("parse", parse),
     ("decoder_chunks", decoder_chunks),
     ("roundtrip", roundtrip),
     ("replay", replay),
     ("sealed", sealed),
+    ("raft_db", raft_db),
+    ("raft_wal", raft_wal),
+    ("settings", settings),
 ];

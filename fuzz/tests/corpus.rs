@@ -39,6 +39,21 @@ fn sealed() {
 }
 
 #[test]
+fn raft_db() {
+    check("raft_db");
+}
+
+#[test]
+fn raft_wal() {
+    check("raft_wal");
+}
+
+#[test]
+fn settings() {
+    check("settings");
+}
+
+#[test]
 fn every_target_has_a_binary_and_a_corpus() {
     let manifest = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("Cargo.toml"));
     let manifest = manifest.unwrap();

@@ -6,6 +6,7 @@
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
 mod made;
+mod recovery;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -48,7 +49,7 @@ fn the_committed_seeds_are_up_to_date() {
 fn seeds() -> Seeds {
     let files = files();
     let made = made::seeds();
-    let mut seeds = Seeds::new();
+    let mut seeds = recovery::seeds();
     let mut lines = BTreeSet::new();
     for (name, file) in files.iter().chain(&made) {
         let mut add = |target: &str, variant: &str, bytes: Vec<u8>| {
