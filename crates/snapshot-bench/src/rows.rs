@@ -1,5 +1,6 @@
 //! The rows of the table, with a function for each.
 
+mod doctor;
 mod file;
 mod record;
 mod replay;
@@ -40,4 +41,5 @@ pub(crate) const ROWS: &[Row] = &[
     Row { name: "record-latency", needs: Needs::Nothing, run: record::latency },
     Row { name: "commits", needs: Needs::Nothing, run: record::commits },
     Row { name: "rewrite", needs: Needs::Nothing, run: file::rewrite },
+    Row { name: "doctor", needs: Needs::Nothing, run: doctor::doctor },
 ];

@@ -139,8 +139,13 @@ fn hot(name: &str) -> Outcome {
 
 /// Returns the peak memory of this process.
 fn peak_bytes() -> Outcome<u64> {
-    let status = fs::read_to_string("/proc/self/status")?;
+    peak_bytes_of("self")
+}
+
+/// Returns the peak memory of the running process with this id.
+pub(crate) fn peak_bytes_of(process: &str) -> Outcome<u64> {
+    let status = fs::read_to_string(format!("/proc/{process}/status"))?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
     let kib = line.and_then(|line| line.trim().strip_suffix(" kB"));
-    Ok(kib.ok_or("/proc/self/status has no VmHWM")?.parse::<u64>()? * 1024)
+    Ok(kib.ok_or("the status of the process has no VmHWM")?.parse::<u64>()? * 1024)
 }

@@ -28,7 +28,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("snapshot-agent", &[FORMAT, ENGINE, IO, CLUSTER_GUARD]),
     ("serfsnap-fuzz", &[FORMAT, ENGINE, IO, MODEL, CLUSTER_RECOVERY]),
     ("snapshot-interop", &[FORMAT, ENGINE, IO, MODEL]),
-    ("snapshot-bench", &[FORMAT, ENGINE, IO]),
+    ("snapshot-bench", &[FORMAT, ENGINE, IO, TEST_SUPPORT]),
     ("xtask", &[FORMAT, ENGINE, IO, MODEL, "serfsnap-fuzz"]),
 ];
 

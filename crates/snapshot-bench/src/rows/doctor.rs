@@ -1,0 +1,132 @@
+//! Runs `serfsnap doctor` on a server with a large `raft.db`.
+
+use std::fs::{self, File};
+use std::io::Read;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+use snapshot_bench::Random;
+use test_support::raft_db::{Entry, RaftDb};
+
+use crate::Outcome;
+use crate::bench::{Bench, SEED};
+use crate::interleaved::{self, Samples};
+use crate::score::{Goal, Results, Score, Unit};
+use crate::subprocess::{TIME_LIMIT, peak_bytes_of};
+
+const ID: &str = "00000000-0000-0000-0000-000000000001";
+/// The mean size of the data of an entry, and the number of such entries that make a file of 1 GB.
+const LOGS: [(u64, u64); 2] = [(200, 1_550_000), (16_000, 58_000)];
+/// The size of the reads of `cat`.
+const READ_BYTES: usize = 128 << 10;
+/// Linux reports CPU time in hundredths of a second.
+const TICK_SECONDS: f64 = 0.01;
+
+/// Compares `doctor` with a plain read of the file, and with Nomad, which reads only both ends of the log.
+pub(super) fn doctor(bench: &Bench) -> Outcome<Results> {
+    let dir = bench.path("nomad");
+    fs::create_dir_all(dir.join("server/raft"))?;
+    fs::create_dir_all(dir.join("server/serf"))?;
+    bench.input("nomad/server/node-id", ID.as_bytes())?;
+    bench.input("nomad/server/serf/snapshot", b"alive: a.global 10.0.0.1:4648\n")?;
+    let mut scores = Vec::new();
+    let mut last = None;
+    for (data_bytes, entries) in LOGS {
+        for (order, is_shuffled) in [("in order", false), ("shuffled", true)] {
+            let file = log(data_bytes, bench.size(entries), is_shuffled);
+            let size = Unit::Bytes.show(file.len() as f64);
+            let path = bench.input("nomad/server/raft/raft.db", &file)?;
+            drop(file);
+            let mut doctor = Command::new(&bench.settings.serfsnap);
+            doctor.arg("doctor").arg(&dir);
+            let [[seconds, cpu, peak], [plain, ..]] = interleaved::measure(
+                bench.rounds(),
+                [&mut || run(&mut doctor), &mut || read(&path)],
+            )?;
+            let what =
+                format!("`serfsnap doctor` on {size} of entries of {data_bytes} bytes, {order}");
+            println!("  {what}: CPU time {}", Unit::Seconds.of(cpu));
+            scores.push(Score {
+                what,
+                reached: Unit::Times.of(seconds.over(&plain)),
+                ours: Unit::Seconds.of(seconds),
+                baseline: Some(("the file only read", Unit::Seconds.of(plain))),
+                goal: Goal::AtMost(2.0),
+            });
+            // Memory grows with the number of pages, so the small entries need most.
+            if last.is_none() && is_shuffled {
+                last = Some(memory(bench, &path, peak)?);
+            }
+        }
+    }
+    scores.extend(last);
+    Ok(scores.into())
+}
+
+fn memory(bench: &Bench, path: &Path, peak: Samples) -> Outcome<Score> {
+    let mut baseline = None;
+    if test_support::has_programs(&["nomad"]) {
+        let mut nomad = Command::new("nomad");
+        nomad.args(["operator", "raft", "info"]).arg(path).env("CHECKPOINT_DISABLE", "1");
+        let [[seconds, _, peak]] = interleaved::measure(bench.rounds(), [&mut || run(&mut nomad)])?;
+        println!("  `nomad operator raft info`: {}", Unit::Seconds.of(seconds));
+        baseline = Some(("`nomad operator raft info`", Unit::Bytes.of(peak)));
+    }
+    Ok(Score {
+        what: "memory of `serfsnap doctor` on the shuffled small entries".to_owned(),
+        reached: Unit::Bytes.of(peak.clone()),
+        ours: Unit::Bytes.of(peak),
+        baseline,
+        goal: Goal::AtMost(50e6),
+    })
+}
+
+/// Returns the log of a single server. Its entries have from half to one and a half times `data_bytes`.
+fn log(data_bytes: u64, entries: u64, is_shuffled: bool) -> Vec<u8> {
+    let mut random = Random::new(SEED);
+    let command = |index| {
+        let data = (0..data_bytes / 2 + random.below(data_bytes)).map(|_| b'x').collect();
+        Entry { index, term: 2, kind: 0, data }
+    };
+    let first = Entry::configuration(1, 1, &[(ID, "10.0.0.1:4647")]);
+    let entries = [first].into_iter().chain((2..=entries).map(command));
+    RaftDb { page_bytes: 4096, is_shuffled, term: 2 }.file(entries)
+}
+
+/// Runs a program, and returns its time, its CPU time and its peak memory.
+fn run(program: &mut Command) -> Outcome<[f64; 3]> {
+    let (start, cpu_before) = (Instant::now(), cpu_of_children()?);
+    let mut child = test_support::KillOnDrop(program.stdout(Stdio::null()).spawn()?);
+    let mut peak = 0;
+    while start.elapsed() < TIME_LIMIT {
+        // A process that has ended no longer reports its memory.
+        peak = peak_bytes_of(&child.0.id().to_string()).unwrap_or(peak);
+        match child.0.try_wait()? {
+            Some(status) if status.success() => {
+                return Ok([
+                    start.elapsed().as_secs_f64(),
+                    cpu_of_children()? - cpu_before,
+                    peak as f64,
+                ]);
+            }
+            Some(status) => return Err(format!("{program:?}: {status}").into()),
+            None => test_support::pause(Duration::from_millis(1)),
+        }
+    }
+    Err(format!("{program:?} did not end").into())
+}
+
+/// Returns the user and system time of all children that have ended, in seconds.
+fn cpu_of_children() -> Outcome<f64> {
+    let stat = fs::read_to_string("/proc/self/stat")?;
+    let fields = stat.rsplit(')').next().unwrap_or_default().split_whitespace();
+    fields.skip(13).take(2).map(|ticks| Ok(ticks.parse::<f64>()? * TICK_SECONDS)).sum()
+}
+
+/// Reads a file and does nothing with it; only the time is measured.
+fn read(path: &Path) -> Outcome<[f64; 3]> {
+    let (start, mut file, mut buffer) = (Instant::now(), File::open(path)?, vec![0; READ_BYTES]);
+    while file.read(&mut buffer)? > 0 {}
+    Ok([start.elapsed().as_secs_f64(), 0.0, 0.0])
+}
