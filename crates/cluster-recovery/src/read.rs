@@ -4,6 +4,7 @@ mod bolt;
 mod config;
 mod directory;
 mod entry;
+mod files;
 mod hcl;
 mod raft;
 mod raft_db;
@@ -12,6 +13,7 @@ mod summary;
 mod wal;
 mod window;
 
-pub use self::directory::{DirectoryError, directory};
+pub use self::directory::{DirectoryError, directory, directory_in};
+pub use self::files::{Content, Disk, FileKind, Files};
 pub use self::raft::{RaftError, raft, raft_db_bytes, wal_bytes};
 pub use self::settings::{Settings, SettingsError};

@@ -1,19 +1,20 @@
 //! Gathers the facts of a data directory.
 
-use std::fs::{self, File, TryLockError};
-use std::io::{self, ErrorKind, Read};
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 
+use super::files::{Content, Disk, FileKind, Files, beginning};
+use super::raft::raft_in;
 use super::{RaftError, Settings};
 use crate::facts::{Facts, Keyring, Metadata, PeersFile, Product, Raft, short_hash};
 use crate::log::Server;
 
 /// The maximum size of an id, a keyring, `peers.json` and the like. Real ones have some hundred bytes.
-const MAX_BYTES: u64 = 1024 * 1024;
+const MAX_BYTES: usize = 1024 * 1024;
 /// The length of a node id.
 const ID_BYTES: usize = 36;
 
@@ -43,8 +44,21 @@ pub enum DirectoryError {
 ///
 /// If this is no data directory, or if the system refuses to read a file.
 pub fn directory(path: &Path, settings: Option<&Settings>) -> Result<Facts, DirectoryError> {
-    let names = names(path)?;
-    let has = |files: &[&str]| files.iter().any(|file| path.join(file).exists());
+    directory_in(&Disk, path, settings)
+}
+
+/// Reads a data directory as [`directory`] does, but from any tree of files.
+///
+/// # Errors
+///
+/// If this is no data directory, or if a file cannot be read.
+pub fn directory_in(
+    files: &dyn Files,
+    path: &Path,
+    settings: Option<&Settings>,
+) -> Result<Facts, DirectoryError> {
+    let names = names(files, path)?;
+    let has = |names: &[&str]| names.iter().any(|name| files.kind(&path.join(name)).is_ok());
     let is_server_folder = has(&["serf/snapshot", "serf.keyring", "keystore"])
         || path.ends_with("server")
             && !has(&["serf/local.snapshot", "serf/local.keyring", "server"])
@@ -70,17 +84,17 @@ pub fn directory(path: &Path, settings: Option<&Settings>) -> Result<Facts, Dire
     let Some(product) = facts.product else { return Ok(facts) };
     facts.config = settings.map(|settings| settings.config(product));
     let base = path.join(facts.path(product, ""));
-    let read = |file: &str| small_file(&base.join(file));
-    facts.is_running =
-        is_locked(&base.join("raft/raft.db"))? || is_locked(&base.join("raft/wal/wal-meta.db"))?;
-    facts.raft = raft(&base)?;
+    let read = |file: &str| small_file(files, &base.join(file));
+    facts.is_running = is_locked(files, &base.join("raft/raft.db"))?
+        || is_locked(files, &base.join("raft/wal/wal-meta.db"))?;
+    facts.raft = raft(files, &base)?;
     facts.id = read("node-id")?.as_deref().map(id);
     facts.peers_file = read("raft/peers.json")?.as_deref().map(peers_file);
     facts.has_peers_info = read("raft/peers.info")?.is_some();
     facts.keyring = read(product.keyring())?.as_deref().map_or(Keyring::Missing, keyring);
     facts.wan_keyring = read(Product::WAN_KEYRING)?.as_deref().map_or(Keyring::Missing, keyring);
     facts.metadata = read("server_metadata.json")?.as_deref().map(metadata);
-    facts.keystore = keystore(&base.join("keystore"))?;
+    facts.keystore = keystore(files, &base.join("keystore"))?;
     Ok(facts)
 }
 
@@ -90,13 +104,13 @@ pub(super) fn fingerprint(key: &str) -> Option<String> {
     Some(short_hash(&[b"fingerprint of a gossip key:", key.as_slice()].concat()))
 }
 
-fn raft(base: &Path) -> Result<Raft, DirectoryError> {
+fn raft(files: &dyn Files, base: &Path) -> Result<Raft, DirectoryError> {
     // The facts must not depend on how the path was typed.
     let told = |path: &Path, cause: &str| {
         let file = path.strip_prefix(base).unwrap_or(path).to_string_lossy();
         format!("{}: {cause}", file.replace('\\', "/"))
     };
-    match super::raft(&base.join("raft")) {
+    match raft_in(files, &base.join("raft")) {
         Ok(log) => Ok(log.map_or(Raft::Empty, Raft::Log)),
         Err(RaftError::Damaged { path, cause }) => Ok(Raft::Damaged(told(&path, &cause))),
         Err(RaftError::UnknownLayout { path, cause }) => Ok(Raft::Unknown(told(&path, &cause))),
@@ -151,11 +165,15 @@ fn metadata(bytes: &[u8]) -> Metadata {
 }
 
 /// Returns the names of the key files that are not empty.
-fn keystore(folder: &Path) -> Result<Vec<String>, DirectoryError> {
+fn keystore(files: &dyn Files, folder: &Path) -> Result<Vec<String>, DirectoryError> {
     let mut keys = Vec::new();
-    for name in if folder.is_dir() { names(folder)? } else { Vec::new() } {
+    let may_be_folder = files
+        .kind(folder)
+        .map_or_else(|error| error.kind() != ErrorKind::NotFound, |kind| kind == FileKind::Folder);
+    for name in if may_be_folder { names(files, folder)? } else { Vec::new() } {
         let is_key = name.ends_with(".nks.json");
-        if is_key && small_file(&folder.join(&name))?.is_some_and(|bytes| !bytes.is_empty()) {
+        if is_key && small_file(files, &folder.join(&name))?.is_some_and(|bytes| !bytes.is_empty())
+        {
             keys.push(name);
         }
     }
@@ -163,37 +181,26 @@ fn keystore(folder: &Path) -> Result<Vec<String>, DirectoryError> {
     Ok(keys)
 }
 
-/// Returns whether an agent has the lock of a BoltDB file. An agent that starts meanwhile waits for it.
-fn is_locked(path: &Path) -> Result<bool, DirectoryError> {
-    match open(path)?.map(|file| file.try_lock_shared()) {
-        None | Some(Ok(())) => Ok(false),
-        Some(Err(TryLockError::WouldBlock)) => Ok(true),
-        // No agent can run on such a file system.
-        Some(Err(TryLockError::Error(error))) if error.kind() == ErrorKind::Unsupported => {
-            Ok(false)
-        }
-        Some(Err(TryLockError::Error(error))) => Err(at(path)(error)),
-    }
+/// Returns whether an agent has the lock of a BoltDB file.
+fn is_locked(files: &dyn Files, path: &Path) -> Result<bool, DirectoryError> {
+    open(files, path)?.map_or(Ok(false), |file| file.is_locked()).map_err(at(path))
 }
 
-fn names(folder: &Path) -> Result<Vec<String>, DirectoryError> {
-    let name = |entry: io::Result<fs::DirEntry>| Ok(entry?.file_name().to_string_lossy().into());
-    fs::read_dir(folder).and_then(|entries| entries.map(name).collect()).map_err(at(folder))
+fn names(files: &dyn Files, folder: &Path) -> Result<Vec<String>, DirectoryError> {
+    let paths = files.list(folder, usize::MAX).map_err(at(folder))?;
+    Ok(paths.iter().filter_map(|path| Some(path.file_name()?.to_string_lossy().into())).collect())
 }
 
-fn small_file(path: &Path) -> Result<Option<Vec<u8>>, DirectoryError> {
-    let Some(file) = open(path)? else { return Ok(None) };
-    let mut bytes = Vec::new();
-    file.take(MAX_BYTES).read_to_end(&mut bytes).map_err(at(path))?;
-    Ok(Some(bytes))
+fn small_file(files: &dyn Files, path: &Path) -> Result<Option<Vec<u8>>, DirectoryError> {
+    open(files, path)?.map(|file| beginning(&*file, MAX_BYTES)).transpose().map_err(at(path))
 }
 
 /// Opens a regular file. Opening a pipe would wait for its writer.
-fn open(path: &Path) -> Result<Option<File>, DirectoryError> {
-    match fs::metadata(path) {
+fn open(files: &dyn Files, path: &Path) -> Result<Option<Box<dyn Content>>, DirectoryError> {
+    match files.kind(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        Ok(found) if !found.is_file() => Err(at(path)(io::Error::other("not a regular file"))),
-        found => found.and_then(|_| File::open(path)).map(Some).map_err(at(path)),
+        Ok(kind) if kind != FileKind::File => Err(at(path)(io::Error::other("not a regular file"))),
+        found => found.and_then(|_| files.open(path)).map(Some).map_err(at(path)),
     }
 }
 

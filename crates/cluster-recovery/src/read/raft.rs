@@ -1,7 +1,6 @@
 //! Reads a Raft directory as hashicorp/raft does when a server starts.
 
-use std::fs::{self, File};
-use std::io::{self, Read};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -9,16 +8,17 @@ use crc::{CRC_64_XZ, Crc, Table};
 use serde::Deserialize;
 
 use super::entry::Servers;
+use super::files::{Content, Disk, FileKind, Files, beginning};
 use super::raft_db;
 use super::summary::Summary;
 use super::wal::{Segment, Wal};
-use super::window::{Fault, Source, Window, damaged, unknown};
+use super::window::{Fault, Window, damaged, unknown};
 use crate::{Configuration, Log, Position, Store};
 
 /// The number of snapshots that Consul and Nomad keep, and try to load.
 const RETAINED_SNAPSHOTS: usize = 2;
 /// The size of the largest `meta.json` that is read. A server needs about 150 bytes in it.
-const MAX_META_BYTES: u64 = 128 << 10;
+const MAX_META_BYTES: usize = 128 << 10;
 /// The number of files in a folder that are looked at. A server has a few; the limit bounds the memory.
 const MAX_FILES: usize = 1 << 16;
 /// The number of bytes of `state.bin` that are read at once.
@@ -64,25 +64,30 @@ pub enum RaftError {
 ///
 /// Fails if a file is damaged, has an unknown layout, or cannot be read.
 pub fn raft(raft_dir: &Path) -> Result<Option<Log>, RaftError> {
+    raft_in(&Disk, raft_dir)
+}
+
+pub(super) fn raft_in(files: &dyn Files, raft_dir: &Path) -> Result<Option<Log>, RaftError> {
     let (bolt_path, wal_dir) = (raft_dir.join("raft.db"), raft_dir.join("wal"));
-    let Snapshots { usable, skipped } = Snapshots::read(&raft_dir.join("snapshots"))?;
+    let Snapshots { usable, skipped } = Snapshots::read(files, &raft_dir.join("snapshots"))?;
     let has_snapshot = !usable.is_empty();
     let mut summary = Summary::new(usable);
-    let bolt = open(&bolt_path)?;
+    let bolt = open(files, &bolt_path)?;
     // Consul ignores `wal` if `raft.db` exists, but the newer entries may be in either.
-    if bolt.is_some() && list(&wal_dir)?.iter().any(|path| has_extension(path, &["wal"])) {
+    if bolt.is_some() && list(files, &wal_dir)?.iter().any(|path| has_extension(path, &["wal"])) {
         let mut other = Summary::new(Vec::new());
-        match wal(&wal_dir, &mut other) {
+        match wal(files, &wal_dir, &mut other) {
             Ok(_) if !other.has_entries() => {}
             Err(error @ RaftError::Io { .. }) => return Err(error),
             _ => return Err(at(raft_dir)(unknown("it has both raft.db and a log in wal"))),
         }
     }
     let log = if let Some(file) = bolt {
-        window(&file).and_then(|file| raft_db::read(file, summary)).map_err(at(&bolt_path))?
-    } else if let Some(term) = wal(&wal_dir, &mut summary)? {
+        Window::new(&*file).and_then(|file| raft_db::read(file, summary)).map_err(at(&bolt_path))?
+    } else if let Some(term) = wal(files, &wal_dir, &mut summary)? {
         summary.finish(Store::Wal, term).map_err(at(&wal_dir))?
-    } else if let Some(path) = list(raft_dir)?.iter().find(|path| may_be_store(path)) {
+    } else if let Some(path) = list(files, raft_dir)?.iter().find(|path| may_be_store(files, path))
+    {
         return Err(at(path)(unknown("it may be a log, and there is neither raft.db nor wal")));
     } else if has_snapshot {
         return Err(at(&bolt_path)(damaged("it is missing, but there are snapshots")));
@@ -98,7 +103,7 @@ pub fn raft(raft_dir: &Path) -> Result<Option<Log>, RaftError> {
 /// Reads the content of a `raft.db` without snapshots. It is for fuzzing, and may change.
 #[doc(hidden)]
 pub fn raft_db_bytes(file: &[u8]) -> Result<Option<Log>, RaftError> {
-    let read = || raft_db::read(Window::new(Source::Bytes(file))?, Summary::new(Vec::new()));
+    let read = || raft_db::read(Window::new(&file)?, Summary::new(Vec::new()));
     read().map_err(at(Path::new("raft.db")))
 }
 
@@ -108,7 +113,7 @@ pub fn wal_bytes(list: &[u8], file: &[u8]) -> Result<Option<Log>, RaftError> {
     let read = || {
         let mut summary = Summary::new(Vec::new());
         for segment in Segment::list(list)? {
-            segment.read(Window::new(Source::Bytes(file))?, &mut summary)?;
+            segment.read(Window::new(&file)?, &mut summary)?;
         }
         summary.finish(Store::Wal, u64::MAX)
     };
@@ -116,26 +121,26 @@ pub fn wal_bytes(list: &[u8], file: &[u8]) -> Result<Option<Log>, RaftError> {
 }
 
 /// Adds the entries of a write-ahead log, and returns the current term, or `None` if there is no such log.
-fn wal(wal_dir: &Path, summary: &mut Summary) -> Result<Option<u64>, RaftError> {
+fn wal(files: &dyn Files, wal_dir: &Path, summary: &mut Summary) -> Result<Option<u64>, RaftError> {
     let meta_path = wal_dir.join("wal-meta.db");
-    let Some(meta) = open(&meta_path)? else {
-        let files = list(wal_dir)?;
+    let Some(meta) = open(files, &meta_path)? else {
+        let paths = list(files, wal_dir)?;
         // The server would delete the segments.
-        if files.iter().any(|path| has_extension(path, &["wal"])) {
+        if paths.iter().any(|path| has_extension(path, &["wal"])) {
             return Err(at(&meta_path)(damaged("it is missing, but there are segments")));
         }
-        return match files.iter().find(|path| !has_extension(path, &["tmp"])) {
+        return match paths.iter().find(|path| !has_extension(path, &["tmp"])) {
             Some(path) => Err(at(path)(unknown("it may be a log, and there is no wal-meta.db"))),
             None => Ok(None),
         };
     };
-    let wal = window(&meta).and_then(Wal::open).map_err(at(&meta_path))?;
+    let wal = Window::new(&*meta).and_then(Wal::open).map_err(at(&meta_path))?;
     for segment in &wal.segments {
         let path = wal_dir.join(segment.file_name());
-        match open(&path)? {
-            Some(file) => {
-                window(&file).and_then(|file| segment.read(file, summary)).map_err(at(&path))?;
-            }
+        match open(files, &path)? {
+            Some(file) => Window::new(&*file)
+                .and_then(|file| segment.read(file, summary))
+                .map_err(at(&path))?,
             None if segment.is_sealed() => return Err(at(&path)(damaged("it is missing"))),
             None => {}
         }
@@ -165,14 +170,14 @@ struct Meta {
 }
 
 impl Snapshots {
-    fn read(folder: &Path) -> Result<Self, RaftError> {
+    fn read(files: &dyn Files, folder: &Path) -> Result<Self, RaftError> {
         let mut snapshots = Self { usable: Vec::new(), skipped: None };
         let mut newest = Vec::new();
-        for dir in list(folder)? {
-            if has_extension(&dir, &["tmp"]) || dir.is_file() {
+        for dir in list(files, folder)? {
+            if has_extension(&dir, &["tmp"]) || matches!(files.kind(&dir), Ok(FileKind::File)) {
                 continue;
             }
-            match Meta::read(&dir.join("meta.json")) {
+            match Meta::read(files, &dir.join("meta.json")) {
                 Ok(meta) => newest.push((meta, dir)),
                 Err(error) => {
                     // The name is `TERM-INDEX-TIME`.
@@ -187,7 +192,7 @@ impl Snapshots {
         let mut refused = None;
         for (meta, dir) in newest {
             if snapshots.usable.is_empty() {
-                match meta.check_state(&dir.join("state.bin")) {
+                match meta.check_state(files, &dir.join("state.bin")) {
                     Ok(()) => {}
                     Err(error @ RaftError::Damaged { .. }) => {
                         refused.get_or_insert((meta.index, error));
@@ -220,22 +225,20 @@ impl Snapshots {
 }
 
 impl Meta {
-    fn read(path: &Path) -> Result<Self, RaftError> {
-        let file = open(path)?.ok_or_else(|| at(path)(damaged("it is missing")))?;
-        let fault =
-            match serde_json::from_reader::<_, Self>(io::BufReader::new(file.take(MAX_META_BYTES)))
-            {
-                Ok(meta) if meta.version == 1 => return Ok(meta),
-                Ok(meta) => unknown(format!("the snapshot has version {}", meta.version)),
-                Err(error) if error.is_io() => Fault::Io(error.into()),
-                Err(_) => damaged("it is not the metadata of a snapshot"),
-            };
+    fn read(files: &dyn Files, path: &Path) -> Result<Self, RaftError> {
+        let file = open(files, path)?.ok_or_else(|| at(path)(damaged("it is missing")))?;
+        let bytes = beginning(&*file, MAX_META_BYTES).map_err(Fault::Io).map_err(at(path))?;
+        let fault = match serde_json::from_slice::<Self>(&bytes) {
+            Ok(meta) if meta.version == 1 => return Ok(meta),
+            Ok(meta) => unknown(format!("the snapshot has version {}", meta.version)),
+            Err(_) => damaged("it is not the metadata of a snapshot"),
+        };
         Err(at(path)(fault))
     }
 
-    fn check_state(&self, path: &Path) -> Result<(), RaftError> {
-        let check = |file: Option<File>| {
-            let mut file = window(file.as_ref().ok_or_else(|| damaged("it is missing"))?)?;
+    fn check_state(&self, files: &dyn Files, path: &Path) -> Result<(), RaftError> {
+        let check = |file: Option<Box<dyn Content>>| {
+            let mut file = Window::new(file.as_deref().ok_or_else(|| damaged("it is missing"))?)?;
             let (mut sum, mut from) = (CRC_64.digest(), 0);
             while from < file.file_bytes() {
                 sum.update(file.bytes(from, CHUNK_BYTES.min(file.file_bytes() - from))?);
@@ -246,15 +249,17 @@ impl Meta {
             }
             Ok(())
         };
-        check(open(path)?).map_err(at(path))
+        check(open(files, path)?).map_err(at(path))
     }
 }
 
 /// Returns whether a file or folder could be a log in a format that this crate does not know.
-fn may_be_store(path: &Path) -> bool {
+fn may_be_store(files: &dyn Files, path: &Path) -> bool {
     let is_known =
         path.ends_with("snapshots") || path.ends_with("wal") || path.ends_with("lost+found");
-    !is_known && (path.is_dir() || has_extension(path, &["db", "mdb", "wal", "log", "sst"]))
+    !is_known
+        && (matches!(files.kind(path), Ok(FileKind::Folder))
+            || has_extension(path, &["db", "mdb", "wal", "log", "sst"]))
 }
 
 fn has_extension(path: &Path, extensions: &[&str]) -> bool {
@@ -262,9 +267,9 @@ fn has_extension(path: &Path, extensions: &[&str]) -> bool {
 }
 
 /// Opens a regular file, if it exists. Opening a named pipe would block.
-fn open(path: &Path) -> Result<Option<File>, RaftError> {
-    match fs::metadata(path) {
-        Ok(metadata) if metadata.is_file() => File::open(path).map(Some).map_err(Fault::Io),
+fn open(files: &dyn Files, path: &Path) -> Result<Option<Box<dyn Content>>, RaftError> {
+    match files.kind(path) {
+        Ok(FileKind::File) => files.open(path).map(Some).map_err(Fault::Io),
         Ok(_) => Err(unknown("it is not a regular file")),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error.into()),
@@ -272,18 +277,13 @@ fn open(path: &Path) -> Result<Option<File>, RaftError> {
     .map_err(at(path))
 }
 
-fn window(file: &File) -> Result<Window<'_>, Fault> {
-    Window::new(Source::File(file))
-}
-
 /// Returns the sorted content of a folder, which is empty if it does not exist.
-fn list(folder: &Path) -> Result<Vec<PathBuf>, RaftError> {
+fn list(files: &dyn Files, folder: &Path) -> Result<Vec<PathBuf>, RaftError> {
     let paths = || {
-        let files = match fs::read_dir(folder) {
+        let mut paths = match files.list(folder, MAX_FILES + 1) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-            files => files?.take(MAX_FILES + 1),
+            paths => paths?,
         };
-        let mut paths = files.map(|file| Ok(file?.path())).collect::<io::Result<Vec<_>>>()?;
         if paths.len() > MAX_FILES {
             return Err(unknown(format!("it has more than {MAX_FILES} files")));
         }

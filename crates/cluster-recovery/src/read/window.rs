@@ -1,7 +1,8 @@
 //! Reads ranges of a file through one buffer, and says why a store cannot be read.
 
-use std::fs::File;
 use std::io;
+
+use super::files::Content;
 
 /// The size of the largest value that is read. It is the limit of raft-wal; agents write at most a few MiB.
 const MAX_VALUE_BYTES: u64 = 64 << 20;
@@ -13,26 +14,16 @@ const MAX_GAP_BYTES: u64 = 16 << 10;
 /// A file of which one range is in memory.
 #[derive(Clone)]
 pub(super) struct Window<'a> {
-    file: Source<'a>,
+    file: &'a dyn Content,
     file_bytes: u64,
     buffer: Vec<u8>,
     start: u64,
     end: u64,
 }
 
-/// A file, or its content. Several threads can read it at once.
-#[derive(Clone, Copy)]
-pub(super) enum Source<'a> {
-    File(&'a File),
-    Bytes(&'a [u8]),
-}
-
 impl<'a> Window<'a> {
-    pub(super) fn new(file: Source<'a>) -> Result<Self, Fault> {
-        let file_bytes = match file {
-            Source::File(file) => file.metadata()?.len(),
-            Source::Bytes(bytes) => bytes.len() as u64,
-        };
+    pub(super) fn new(file: &'a dyn Content) -> Result<Self, Fault> {
+        let file_bytes = file.size_bytes()?;
         Ok(Self { file, file_bytes, buffer: Vec::new(), start: 0, end: 0 })
     }
 
@@ -50,10 +41,6 @@ impl<'a> Window<'a> {
         Ok(&self.buffer[(at - self.start) as usize..][..len as usize])
     }
 
-    #[expect(
-        clippy::cast_possible_truncation,
-        reason = "both numbers are within a limit or a slice"
-    )]
     fn load(&mut self, at: u64, len: u64) -> Result<(), Fault> {
         if at.saturating_add(len) > self.file_bytes {
             return Err(damaged("the file is cut"));
@@ -66,32 +53,10 @@ impl<'a> Window<'a> {
         let len = ahead.min(MAX_READ_AHEAD_BYTES).max(len).min(self.file_bytes - at) as usize;
         self.buffer.resize(self.buffer.len().max(len), 0);
         self.end = self.start;
-        let buffer = &mut self.buffer[..len];
-        match self.file {
-            Source::File(file) => read_exact_at(file, buffer, at)?,
-            Source::Bytes(bytes) => buffer.copy_from_slice(&bytes[at as usize..][..len]),
-        }
+        self.file.fill(&mut self.buffer[..len], at)?;
         (self.start, self.end) = (at, at + len as u64);
         Ok(())
     }
-}
-
-#[cfg(unix)]
-fn read_exact_at(file: &File, buffer: &mut [u8], at: u64) -> io::Result<()> {
-    std::os::unix::fs::FileExt::read_exact_at(file, buffer, at)
-}
-
-#[cfg(windows)]
-fn read_exact_at(file: &File, buffer: &mut [u8], at: u64) -> io::Result<()> {
-    let mut done = 0;
-    while done < buffer.len() {
-        match std::os::windows::fs::FileExt::seek_read(file, &mut buffer[done..], at + done as u64)?
-        {
-            0 => return Err(io::ErrorKind::UnexpectedEof.into()),
-            len => done += len,
-        }
-    }
-    Ok(())
 }
 
 /// The reason why a file cannot be read. The caller adds the path.

@@ -1,0 +1,142 @@
+//! Where the files of a data directory come from: the disk, or a copy such as an archive.
+
+use std::fs::{self, File, TryLockError};
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+
+/// A tree of files that can be read.
+pub trait Files {
+    /// Returns what is at a path, after following links.
+    ///
+    /// # Errors
+    ///
+    /// Fails with [`ErrorKind::NotFound`] only if nothing is there, because a missing file is a fact.
+    fn kind(&self, path: &Path) -> io::Result<FileKind>;
+
+    /// Returns the paths of at most `max` entries of a folder, in any order.
+    ///
+    /// # Errors
+    ///
+    /// Fails with [`ErrorKind::NotFound`] only if there is no such folder.
+    fn list(&self, folder: &Path, max: usize) -> io::Result<Vec<PathBuf>>;
+
+    /// Opens a regular file.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file cannot be read.
+    fn open(&self, path: &Path) -> io::Result<Box<dyn Content>>;
+}
+
+/// What a path leads to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum FileKind {
+    /// A regular file.
+    File,
+    /// A folder.
+    Folder,
+    /// A pipe, a socket or a device.
+    Special,
+}
+
+/// An open file. Several threads can read it at once.
+pub trait Content: Sync {
+    /// Returns the size in bytes.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the system does not report it.
+    fn size_bytes(&self) -> io::Result<u64>;
+
+    /// Fills the buffer with the bytes from the offset `at`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file cannot be read, or ends too early.
+    fn fill(&self, buffer: &mut [u8], at: u64) -> io::Result<()>;
+
+    /// Returns whether an agent has the lock of the file. A copy has no lock.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the system does not report it.
+    fn is_locked(&self) -> io::Result<bool> {
+        Ok(false)
+    }
+}
+
+/// The file system of this machine.
+#[derive(Clone, Copy, Debug)]
+pub struct Disk;
+
+impl Files for Disk {
+    fn kind(&self, path: &Path) -> io::Result<FileKind> {
+        Ok(match fs::metadata(path)? {
+            found if found.is_file() => FileKind::File,
+            found if found.is_dir() => FileKind::Folder,
+            _ => FileKind::Special,
+        })
+    }
+
+    fn list(&self, folder: &Path, max: usize) -> io::Result<Vec<PathBuf>> {
+        fs::read_dir(folder)?.take(max).map(|entry| Ok(entry?.path())).collect()
+    }
+
+    fn open(&self, path: &Path) -> io::Result<Box<dyn Content>> {
+        Ok(Box::new(File::open(path)?))
+    }
+}
+
+impl Content for File {
+    fn size_bytes(&self) -> io::Result<u64> {
+        Ok(self.metadata()?.len())
+    }
+
+    #[cfg(unix)]
+    fn fill(&self, buffer: &mut [u8], at: u64) -> io::Result<()> {
+        std::os::unix::fs::FileExt::read_exact_at(self, buffer, at)
+    }
+
+    #[cfg(windows)]
+    fn fill(&self, buffer: &mut [u8], at: u64) -> io::Result<()> {
+        use std::os::windows::fs::FileExt;
+        let mut done = 0;
+        while done < buffer.len() {
+            match self.seek_read(&mut buffer[done..], at + done as u64)? {
+                0 => return Err(ErrorKind::UnexpectedEof.into()),
+                len => done += len,
+            }
+        }
+        Ok(())
+    }
+
+    /// An agent that starts while this file is open waits for its lock.
+    fn is_locked(&self) -> io::Result<bool> {
+        match self.try_lock_shared() {
+            Ok(()) => Ok(false),
+            Err(TryLockError::WouldBlock) => Ok(true),
+            // No agent can run on such a file system.
+            Err(TryLockError::Error(error)) if error.kind() == ErrorKind::Unsupported => Ok(false),
+            Err(TryLockError::Error(error)) => Err(error),
+        }
+    }
+}
+
+impl Content for &[u8] {
+    fn size_bytes(&self) -> io::Result<u64> {
+        Ok(self.len() as u64)
+    }
+
+    fn fill(&self, buffer: &mut [u8], at: u64) -> io::Result<()> {
+        let rest = usize::try_from(at).ok().and_then(|at| self.get(at..));
+        io::Read::read_exact(&mut rest.unwrap_or_default(), buffer)
+    }
+}
+
+/// Returns at most `max_bytes` from the beginning of a file.
+pub(super) fn beginning(file: &dyn Content, max_bytes: usize) -> io::Result<Vec<u8>> {
+    let len = usize::try_from(file.size_bytes()?).map_or(max_bytes, |len| len.min(max_bytes));
+    let mut bytes = vec![0; len];
+    file.fill(&mut bytes, 0).map(|()| bytes)
+}
