@@ -10,6 +10,7 @@ mod case;
 mod gather;
 mod journal;
 mod json;
+mod packed;
 mod page;
 mod places;
 mod snapshot;

@@ -2,7 +2,7 @@
 //!
 //! An archive counts as a directory, so `backup.tgz/s1/serf/local.snapshot` is the path of a file in it.
 //! Commands find owners and pools by path and open a file several times, so the process has one table of these files.
-//! Only [`load`] adds to it. Commands that write never call it, so they cannot mistake such a file for a real one.
+//! Only [`load`] and [`load_directories`] add to it. Commands that write load nothing, so they cannot mistake such a file for a real one.
 
 mod gzip;
 mod meter;
@@ -11,7 +11,7 @@ mod stored;
 mod tests;
 mod unpack;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Cursor, Read};
 use std::path::{Path, PathBuf};
@@ -31,10 +31,22 @@ use crate::system::files;
 pub(crate) enum Member {
     /// A file that may be a snapshot.
     Snapshot(Stored),
-    /// A file that is not a snapshot. Its content is not kept.
+    /// Another file from which `doctor` takes facts.
+    State(Stored),
+    /// A directory. It is listed only for `doctor`, to which an empty one matters.
+    Directory,
+    /// Any other file. Its content is not kept.
     Other,
     /// A file whose content is not available, with the rest of the sentence "this is …".
     Unreadable(&'static str),
+}
+
+/// The files of an archive whose content is kept.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Wanted {
+    Snapshots,
+    /// Also Raft's data, which can be large, ids and keyrings.
+    Directories,
 }
 
 /// An open pipe.
@@ -43,7 +55,7 @@ pub(crate) type Pipe = Box<dyn Read + Send>;
 /// What the process has loaded.
 struct Loaded {
     /// The paths of the archives and compressed files.
-    archives: BTreeSet<PathBuf>,
+    archives: BTreeMap<PathBuf, Wanted>,
     members: BTreeMap<PathBuf, Member>,
     /// Pipes that turned out to have no archive, with their first bytes put back.
     pipes: BTreeMap<PathBuf, Pipe>,
@@ -54,39 +66,36 @@ struct Loaded {
 /// The whole archive is read and checked, so no result comes from one that is cut off or corrupt.
 /// A file that cannot be opened is no archive; the caller gets the error when it opens the file.
 pub(crate) fn load(path: &Path) -> Result<bool, Failure> {
-    let is_pipe = is_open_pipe(path);
-    let Some(archive) = (if is_pipe { Some(path) } else { file_on(path) }) else {
-        return Ok(false);
-    };
-    if loaded().archives.contains(archive) {
-        return Ok(true);
-    }
-    // An agent would have to read this file as it is, so its unpacked content would give a wrong verdict.
-    if names::is_in_place(archive) || loaded().pipes.contains_key(archive) {
-        return Ok(false);
-    }
-    let unpacked = if is_pipe { unpack_pipe(archive) } else { unpack_file(archive) };
-    let shown = shown_path(archive.as_os_str());
-    let unpacked = unpacked.map_err(|why| Failure::told(format!("{shown}: {why}")))?;
-    let Some(members) = unpacked else { return Ok(false) };
-    warn_of_unread(archive, &members);
-    let mut loaded = loaded();
-    loaded.archives.insert(archive.to_owned());
-    loaded.members.extend(members);
-    Ok(true)
+    load_files(path, Wanted::Snapshots)
+}
+
+/// Reads an archive as [`load`] does, with all files that `doctor` needs. It leaves pipes alone, which may have facts.
+pub(crate) fn load_directories(path: &Path) -> Result<bool, Failure> {
+    if is_open_pipe(path) { Ok(false) } else { load_files(path, Wanted::Directories) }
 }
 
 /// Returns the loaded file with this path.
 pub(crate) fn member(path: &Path) -> Option<Member> {
-    loaded().members.get(path).cloned()
+    loaded().members.get(path).filter(|member| member.is_file()).cloned()
 }
 
 /// Returns the loaded files in an archive or in one of its directories, sorted by path.
 pub(crate) fn members_below(directory: &Path) -> Vec<(PathBuf, Member)> {
     let loaded = loaded();
-    let from = loaded.members.range(directory.to_owned()..);
-    let below = from.take_while(|(path, _)| path.starts_with(directory));
-    below.map(|(path, member)| (path.clone(), member.clone())).collect()
+    let files = loaded.below(directory).filter(|(_, member)| member.is_file());
+    files.map(|(path, member)| (path.clone(), member.clone())).collect()
+}
+
+/// Returns the paths of the files and of the listed directories at and below a path.
+pub(crate) fn entries_below(directory: &Path) -> Vec<PathBuf> {
+    loaded().below(directory).map(|(path, _)| path.clone()).collect()
+}
+
+/// Returns whether the path is that of a loaded archive, or of a directory in one.
+pub(crate) fn is_directory(path: &Path) -> bool {
+    let loaded = loaded();
+    let is_inside = path.ancestors().any(|above| loaded.archives.contains_key(above));
+    is_inside && loaded.below(path).any(|(entry, member)| entry != path || !member.is_file())
 }
 
 /// Returns whether the path is that of a file on the disk or of a loaded one.
@@ -99,20 +108,63 @@ pub(crate) fn take_pipe(path: &Path) -> Option<Pipe> {
     loaded().pipes.remove(path)
 }
 
+/// Returns the archive on the disk that a path names or leads into, without loading it.
+pub(crate) fn on(path: &Path) -> Option<&Path> {
+    let archive = file_on(path)?;
+    Format::of(&head(&mut File::open(archive).ok()?).ok()?).map(|_| archive)
+}
+
 /// Returns the archive on the disk that a path leads into.
 pub(crate) fn around(path: &Path) -> Option<&Path> {
-    let archive = file_on(path).filter(|file| *file != path)?;
-    Format::of(&head(&mut File::open(archive).ok()?).ok()?).map(|_| archive)
+    on(path).filter(|archive| *archive != path)
+}
+
+impl Member {
+    const fn is_file(&self) -> bool {
+        !matches!(self, Self::Directory)
+    }
+}
+
+impl Loaded {
+    fn below<'a>(&'a self, top: &'a Path) -> impl Iterator<Item = (&'a PathBuf, &'a Member)> {
+        self.members.range(top.to_owned()..).take_while(move |(path, _)| path.starts_with(top))
+    }
 }
 
 type Members = BTreeMap<PathBuf, Member>;
 
-fn unpack_file(path: &Path) -> Result<Option<Members>, String> {
+fn load_files(path: &Path, wanted: Wanted) -> Result<bool, Failure> {
+    let is_pipe = is_open_pipe(path);
+    let Some(archive) = (if is_pipe { Some(path) } else { file_on(path) }) else {
+        return Ok(false);
+    };
+    let earlier = loaded().archives.get(archive).copied();
+    if earlier >= Some(wanted) {
+        return Ok(true);
+    }
+    // An agent would have to read this file as it is, so its unpacked content would give a wrong verdict.
+    if names::is_in_place(archive) || loaded().pipes.contains_key(archive) {
+        return Ok(false);
+    }
+    let unpacked = if is_pipe { unpack_pipe(archive) } else { unpack_file(archive, wanted) };
+    let shown = shown_path(archive.as_os_str());
+    let unpacked = unpacked.map_err(|why| Failure::told(format!("{shown}: {why}")))?;
+    let Some(members) = unpacked else { return Ok(false) };
+    if earlier.is_none() {
+        warn_of_unread(archive, &members);
+    }
+    let mut loaded = loaded();
+    loaded.archives.insert(archive.to_owned(), wanted);
+    loaded.members.extend(members);
+    Ok(true)
+}
+
+fn unpack_file(path: &Path, wanted: Wanted) -> Result<Option<Members>, String> {
     let Ok(mut file) = File::open(path) else { return Ok(None) };
     let Some(format) = head(&mut file).ok().and_then(|head| Format::of(&head)) else {
         return Ok(None);
     };
-    Unpacker::new(path, ARCHIVE).file(format, file).map(Some)
+    Unpacker::new(path, wanted, ARCHIVE).file(format, file).map(Some)
 }
 
 fn unpack_pipe(path: &Path) -> Result<Option<Members>, String> {
@@ -131,7 +183,7 @@ fn unpack_pipe(path: &Path) -> Result<Option<Members>, String> {
         loaded().pipes.insert(path.to_owned(), Box::new(pipe));
         return Ok(None);
     };
-    Unpacker::new(path, ARCHIVE).pipe(format, pipe).map(Some)
+    Unpacker::new(path, Wanted::Snapshots, ARCHIVE).pipe(format, pipe).map(Some)
 }
 
 /// Names files that may hide an agent. Those with the name of a snapshot are reported when they are opened.
@@ -168,7 +220,7 @@ fn head(source: &mut impl Read) -> io::Result<Vec<u8>> {
 
 fn loaded() -> MutexGuard<'static, Loaded> {
     static LOADED: Mutex<Loaded> = Mutex::new(Loaded {
-        archives: BTreeSet::new(),
+        archives: BTreeMap::new(),
         members: BTreeMap::new(),
         pipes: BTreeMap::new(),
     });

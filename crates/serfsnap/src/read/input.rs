@@ -163,7 +163,9 @@ fn open(path: &OsStr) -> Result<(Box<dyn Read>, Option<u64>), Failure> {
             let total = stored.len();
             return Ok((Box::new(stored), Some(total)));
         }
-        Some(Member::Other) => return refused("not a snapshot: it does not begin with records"),
+        Some(Member::State(_) | Member::Directory | Member::Other) => {
+            return refused("not a snapshot: it does not begin with records");
+        }
         Some(Member::Unreadable(what)) => return refused(what),
         None => {}
     }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::diagnosis::pool::Pool;
 use crate::read::archive;
-use crate::write::UNDO_FOLDER;
+use crate::write::{DataDirectory, UNDO_FOLDER};
 
 /// The snapshots in a data directory, for messages.
 pub(crate) const USUAL_PLACES: &str =
@@ -52,6 +52,22 @@ pub(crate) fn is_packed_copy(path: &Path) -> bool {
 /// Returns whether this is the directory in which `recover` keeps the old files.
 pub(crate) fn is_undo_data(path: &Path) -> bool {
     path.ends_with(UNDO_FOLDER)
+}
+
+/// Returns whether `doctor` may read a file below `top`, apart from the snapshots.
+pub(crate) fn is_state(path: &Path, top: &Path) -> bool {
+    // The deepest file is `raft/snapshots/ID/state.bin`.
+    let inside = || path.ancestors().take_while(|above| *above != top);
+    let is_below = |name: &str| inside().take(4).any(|above| above.ends_with(name));
+    if inside().any(is_undo_data) {
+        return path.ends_with(DataDirectory::JOURNAL);
+    }
+    !is_agents(path)
+        && (is_below("raft")
+            || is_below("keystore")
+            || path.ends_with("node-id")
+            || path.ends_with("server_metadata.json")
+            || path.extension().is_some_and(|extension| extension == "keyring"))
 }
 
 /// Returns the path that a file had before it was compressed.

@@ -6,18 +6,20 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use cluster_recovery::read::{self, DirectoryError, Settings};
-use cluster_recovery::{Facts, Product};
+use cluster_recovery::{Facts, Gossip, Product};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::journal::Journal;
 use super::places::Configs;
-use super::snapshot;
+use super::{packed, snapshot};
 use crate::failure::Failure;
 use crate::output::escape::shown_path;
+use crate::read::archive;
 use crate::read::input::why_not_open;
 use crate::read::text::list::List;
 use crate::system::files::canonicalize;
+use crate::write::{DataDirectory, UNDO_FOLDER};
 
 /// The version of the JSON of `facts`. Another one is refused, because a plan must know all facts.
 const VERSION: u64 = 1;
@@ -47,7 +49,7 @@ impl Sheet {
     }
 }
 
-/// Reads directories and files of facts. Facts of a directory on this machine must still be true.
+/// Reads directories, archives of them, and files of facts. Facts of a directory on this machine must still be true.
 ///
 /// With `continues`, they may also be from before a recovery that has changed the directory.
 pub(super) fn gather(
@@ -55,7 +57,7 @@ pub(super) fn gather(
     configs: &Configs,
     continues: bool,
 ) -> Result<Vec<Given>, Failure> {
-    let (named, files): (Vec<_>, Vec<_>) = paths.iter().partition(|path| Path::new(path).is_dir());
+    let (named, files) = directories_and_files(paths, continues)?;
     let mut all = Vec::new();
     for file in files {
         for facts in sheets(file)? {
@@ -63,7 +65,7 @@ pub(super) fn gather(
         }
     }
     let host = host()?;
-    let mut directories: Vec<_> = named.iter().map(PathBuf::from).collect();
+    let mut directories: Vec<_> = named.clone();
     if directories.is_empty() {
         let here = all.iter().filter(|given| given.facts.host == host);
         directories.extend(
@@ -113,6 +115,30 @@ pub(super) fn gather(
     Ok(unique)
 }
 
+/// Separates the directories, also those in archives, from the other arguments. `recover` takes no archives.
+fn directories_and_files(
+    paths: &[OsString],
+    is_for_recover: bool,
+) -> Result<(Vec<PathBuf>, Vec<&OsString>), Failure> {
+    let (mut directories, mut files) = (Vec::new(), Vec::new());
+    for argument in paths {
+        let path = Path::new(argument);
+        if path.is_dir() {
+            directories.push(path.to_owned());
+        } else if is_for_recover && archive::on(path).is_some() {
+            return Err(Failure::told(format!(
+                "{}: an archive cannot be changed; name the agents' data directories, or unpack it first",
+                shown_path(argument)
+            )));
+        } else if let Some(packed) = packed::directories(path)? {
+            directories.extend(packed);
+        } else {
+            files.push(argument);
+        }
+    }
+    Ok((directories, files))
+}
+
 /// Reads a directory. Without `settings`, what they would show is taken from `earlier` facts.
 pub(super) fn directory(
     path: &Path,
@@ -120,8 +146,17 @@ pub(super) fn directory(
     earlier: Option<&Facts>,
 ) -> Result<Given, Failure> {
     let label = shown_path(path.as_os_str());
-    let mut facts = read::directory(path, settings).map_err(|error| {
+    let is_packed = archive::is_directory(path);
+    if !is_packed && archive::on(path).is_some() {
+        return Err(Failure::told(format!(
+            "{label}: facts are those of a directory on this machine; `doctor` takes an archive itself"
+        )));
+    }
+    let mut facts = read::directory_in(packed::files(path), path, settings).map_err(|error| {
         Failure::told(match error {
+            DirectoryError::Io { path, source } if is_packed => {
+                format!("{}: {source}", shown_path(path.as_os_str()))
+            }
             DirectoryError::Io { path, source } => why_not_open(path.as_os_str(), &source),
             DirectoryError::NoAgent => {
                 format!("{label}: not a data directory: {error}; name the agent's data_dir")
@@ -136,21 +171,14 @@ pub(super) fn directory(
         facts.product = facts.product.or(earlier.product);
         facts.is_server = earlier.is_server;
     }
-    let journal = Journal::newest(path)?;
+    let journal = if is_packed { packed_journal(path)? } else { Journal::newest(path)? };
     if let Some(journal) = &journal {
         journal.complete(&mut facts);
     }
     if let Some(product) = facts.product {
         let mut read = |name: &str| {
             let name = facts.path(product, name);
-            let file = path.join(&name);
-            let read = if file.is_file() {
-                File::open(&file).and_then(|file| snapshot::gossip(file, &facts))
-            } else {
-                file.try_exists().and_then(|_| snapshot::gossip(io::empty(), &facts))
-            };
-            let (gossip, is_poisoned) =
-                read.map_err(|error| Failure::told(why_not_open(file.as_os_str(), &error)))?;
+            let (gossip, is_poisoned) = gossip(&path.join(&name), is_packed, &facts)?;
             if is_poisoned {
                 facts
                     .warnings
@@ -163,6 +191,43 @@ pub(super) fn directory(
     }
     let journal = journal.filter(|journal| journal.explains(&facts));
     Ok(Given { label, facts, directory: Some(path.into()), journal })
+}
+
+/// Reads a snapshot, and returns whether it has a poisoned clock. A missing one is empty.
+fn gossip(file: &Path, is_packed: bool, facts: &Facts) -> Result<(Gossip, bool), Failure> {
+    let empty = || snapshot::gossip(io::empty(), facts);
+    if is_packed {
+        let read = packed::open(file)
+            .and_then(|found| found.map_or_else(empty, |found| snapshot::gossip(found, facts)));
+        return read
+            .map_err(|why| Failure::told(format!("{}: {why}", shown_path(file.as_os_str()))));
+    }
+    let read = if file.is_file() {
+        File::open(file).and_then(|file| snapshot::gossip(file, facts))
+    } else {
+        file.try_exists().and_then(|_| empty())
+    };
+    read.map_err(|error| Failure::told(why_not_open(file.as_os_str(), &error)))
+}
+
+/// Reads the newest journal of a directory in an archive.
+fn packed_journal(directory: &Path) -> Result<Option<Journal>, Failure> {
+    let all = directory.join(UNDO_FOLDER);
+    let is_journal = |path: &PathBuf| {
+        path.ends_with(DataDirectory::JOURNAL) && path.ancestors().nth(2) == Some(&all)
+    };
+    let Some(path) = archive::entries_below(&all).into_iter().filter(is_journal).max() else {
+        return Ok(None);
+    };
+    let read = || -> io::Result<Journal> {
+        let file = packed::open(&path)?.ok_or(io::ErrorKind::NotFound)?;
+        Ok(serde_json::from_reader(io::BufReader::new(file))?)
+    };
+    let journal = read().map_err(|why| {
+        let shown = shown_path(path.as_os_str());
+        Failure::told(format!("{shown}: cannot read the record of an earlier recovery: {why}"))
+    })?;
+    Ok(Some(Journal { folder: path.with_file_name(""), ..journal }))
 }
 
 /// Reads a file with the output of `facts`, of one machine or of several.
@@ -193,7 +258,8 @@ fn host() -> Result<String, Failure> {
 }
 
 fn absolute(path: &Path) -> Result<String, Failure> {
-    let path = canonicalize(path)
-        .map_err(|error| Failure::told(why_not_open(path.as_os_str(), &error)))?;
+    let path =
+        if archive::is_directory(path) { std::path::absolute(path) } else { canonicalize(path) }
+            .map_err(|error| Failure::told(why_not_open(path.as_os_str(), &error)))?;
     Ok(path.to_string_lossy().into_owned())
 }

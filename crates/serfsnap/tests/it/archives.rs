@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::io::{Cursor, Write};
+use std::path::Path;
 use std::process::Output;
 
 use flate2::Compression;
@@ -9,7 +10,7 @@ use flate2::write::GzEncoder;
 use tempfile::TempDir;
 use zip::write::SimpleFileOptions;
 
-use crate::common::{assert_code, contents, run_with_input, serfsnap, stderr, stdout};
+use crate::common::{assert_code, contents, corpus, run_with_input, serfsnap, stderr, stdout};
 
 const LAN: &str =
     "alive: s1 10.0.0.1:8301\nalive: s2 10.0.0.2:8301\nalive: s3 10.0.0.3:8301\nclock: 5\n";
@@ -240,4 +241,84 @@ fn archives_are_neither_edited_nor_followed() {
     }
     check(&directory, "inspect all.tgz", 0, &["`serfsnap repair FILE`"]);
     assert!(contents(directory.path()) == before, "no file is changed or added");
+}
+
+/// Packs the directory `all`, with its empty directories, as `all.tgz`.
+fn pack_all(directory: &TempDir) {
+    let mut tar = tar::Builder::new(Vec::new());
+    tar.follow_symlinks(false);
+    tar.append_dir_all("", directory.path().join("all")).unwrap();
+    fs::write(directory.path().join("all.tgz"), gzip(&tar.into_inner().unwrap())).unwrap();
+}
+
+/// Returns the data directories of three Nomad servers.
+fn nomad_servers() -> Files {
+    let names = ["node-id", "raft/peers.info", "raft/raft.db", "serf/snapshot"];
+    let of = |server| names.map(|name| format!("{server}/server/{name}"));
+    let read = |name: String| (name.clone(), fs::read(corpus("nomad-servers").join(name)).unwrap());
+    ["s1", "s2", "s3"].into_iter().flat_map(of).map(read).collect()
+}
+
+#[test]
+fn doctor_judges_an_archive_as_it_judges_the_directories() {
+    let check = |change: &dyn Fn(&TempDir, &Path), options: &str, code| {
+        let directory = packed(&nomad_servers());
+        change(&directory, &directory.path().join("all"));
+        pack_all(&directory);
+        let result = |paths: &str| {
+            let output = run(&directory, &format!("doctor --json {options}{paths}"), b"");
+            assert_code(&output, code);
+            let text = printed(&output).replace("all.tgz", "all");
+            let json: serde_json::Value = serde_json::from_str(&text).unwrap();
+            ["verdict", "causes", "steps", "start", "missing", "warnings"]
+                .map(|key| json[key].clone())
+        };
+        let expect = result("all/s1 all/s2 all/s3");
+        assert_eq!(result("all.tgz"), expect);
+        assert_eq!(result("all.tgz/s1 all.tgz/s2 all/s3"), expect);
+    };
+    let wipe = |_: &TempDir, all: &Path| {
+        for server in ["s2/server", "s3/server"] {
+            fs::remove_dir_all(all.join(server)).unwrap();
+        }
+    };
+    check(&|_, _| {}, "", 0);
+    check(&|_, _| {}, "--map 10.0.1.0/24=10.0.2.0/24 ", 1);
+    check(&|_, all| fs::write(all.join("s2/server/node-id"), "").unwrap(), "", 1);
+    check(&|_, all| fs::write(all.join("s2/server/raft/raft.db"), "cut").unwrap(), "", 1);
+    check(&wipe, "", 2);
+    // Only the journal shows that this peers.json is not left over.
+    let recover = |directory: &TempDir, _: &Path| {
+        let line = "recover --yes --map 10.0.1.0/24=10.0.2.0/24 all/s1 all/s2 all/s3";
+        assert_code(&run(directory, line, b""), 0);
+    };
+    check(&recover, "", 0);
+}
+
+#[test]
+fn only_doctor_takes_an_archive_of_data_directories() {
+    let directory = packed(&nomad_servers());
+    for archive in ARCHIVES {
+        check(&directory, &format!("doctor {archive}"), 0, &["will serve"]);
+        check(&directory, &format!("recover --yes {archive}"), 2, &["cannot be changed"]);
+    }
+    check(
+        &directory,
+        "recover all/s1 all.zip/s2",
+        2,
+        &["all.zip/s2: an archive cannot be changed"],
+    );
+    check(&directory, "facts all.zip/s2", 2, &["`doctor` takes an archive itself"]);
+    check(&directory, "doctor all.zip/s9", 2, &["no data directory"]);
+}
+
+#[cfg(unix)]
+#[test]
+fn a_link_in_an_archive_is_not_taken_for_missing_data() {
+    let directory = packed(&nomad_servers());
+    let raft = directory.path().join("all/s2/server/raft");
+    fs::rename(&raft, directory.path().join("elsewhere")).unwrap();
+    std::os::unix::fs::symlink("../../../elsewhere", raft).unwrap();
+    pack_all(&directory);
+    check(&directory, "doctor all.tgz", 2, &["s2/server/raft", "as `tar -h` does"]);
 }

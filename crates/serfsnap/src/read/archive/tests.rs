@@ -53,14 +53,14 @@ fn unpack(bytes: &[u8], limit: ArchiveLimit) -> Result<Vec<String>, String> {
     let describe = |(path, member): (PathBuf, Member)| {
         let what = match member {
             Member::Snapshot(stored) => io::read_to_string(stored).unwrap(),
-            Member::Other => "other".to_owned(),
+            Member::State(_) | Member::Directory | Member::Other => "other".to_owned(),
             Member::Unreadable(what) => what.split(' ').nth(1).unwrap().to_owned(),
         };
         let what = what.replace(str::from_utf8(LINES).unwrap(), "lines");
         format!("{} {what}", path.display()).replace('\\', "/")
     };
     let list = |members: Members| members.into_iter().map(describe).collect::<Vec<_>>();
-    let unpacker = || Unpacker::new(Path::new("x"), limit);
+    let unpacker = || Unpacker::new(Path::new("x"), Wanted::Snapshots, limit);
     let from_file = unpacker().file(format, Cursor::new(bytes)).map(list);
     assert_eq!(unpacker().pipe(format, bytes).map(list).ok(), from_file.clone().ok());
     from_file

@@ -1,4 +1,4 @@
-//! Reads all files of an archive, within limits, and keeps those that may be snapshots.
+//! Reads all files of an archive, within limits, and keeps those that are wanted.
 
 use std::io::{self, BufReader, Cursor, ErrorKind, Read, Seek};
 use std::path::{MAIN_SEPARATOR_STR, Path, PathBuf};
@@ -10,7 +10,7 @@ use zip::result::ZipError;
 
 use super::gzip::{Gzip, skip_zeros};
 use super::meter::{Meter, exceeds};
-use super::{Member, Members, Stored, head};
+use super::{Member, Members, Stored, Wanted, head};
 use crate::output::escape::shown_name;
 use crate::read::limits::{ArchiveLimit, Bounded, MIB, MemoryWatch, PACKED_SNAPSHOT};
 use crate::read::{file_type, names};
@@ -23,6 +23,7 @@ const SPARSE: &str = "a sparse file in the pax format; unpack the archive first"
 /// Reads one archive.
 pub(super) struct Unpacker<'a> {
     path: &'a Path,
+    wanted: Wanted,
     limit: ArchiveLimit,
     members: Members,
     entries: usize,
@@ -52,9 +53,9 @@ impl Format {
 }
 
 impl<'a> Unpacker<'a> {
-    pub(super) fn new(path: &'a Path, limit: ArchiveLimit) -> Self {
+    pub(super) fn new(path: &'a Path, wanted: Wanted, limit: ArchiveLimit) -> Self {
         let memory = MemoryWatch::if_limited();
-        Self { path, limit, members: Members::new(), entries: 0, kept_bytes: 0, memory }
+        Self { path, wanted, limit, members: Members::new(), entries: 0, kept_bytes: 0, memory }
     }
 
     /// Reads a file from its beginning. The error is a sentence without the path.
@@ -136,15 +137,15 @@ impl<'a> Unpacker<'a> {
             let member = match (&path, kind) {
                 (None, _) => None,
                 _ if sparse_name.is_some() => Some(Member::Unreadable(SPARSE)),
+                // Old archives mark a directory only by its name.
+                _ if kind.is_dir() || entry.path_bytes().ends_with(b"/") => self.directory(),
                 (Some(path), EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse) => {
-                    // Old archives mark a directory only by its name.
-                    let is_file = !entry.path_bytes().ends_with(b"/");
-                    is_file.then(|| self.member(path, &mut entry)).transpose()?
+                    Some(self.member(path, &mut entry)?)
                 }
                 (Some(path), EntryType::Link) => {
                     let target = entry.link_name_bytes().and_then(|name| self.path_of(&name));
                     match target.and_then(|target| self.members.get(&target)) {
-                        Some(kept @ Member::Snapshot(_)) => Some(kept.clone()),
+                        Some(kept @ (Member::Snapshot(_) | Member::State(_))) => Some(kept.clone()),
                         _ => self.link(path),
                     }
                 }
@@ -172,8 +173,11 @@ impl<'a> Unpacker<'a> {
         let meter = Meter::new(self.limit);
         for index in 0..archive.len() {
             let file = archive.by_index(index).map_err(from_zip)?;
-            let path = self.count_entry(file.name_raw())?;
-            let Some(path) = path.filter(|_| !file.is_dir()) else { continue };
+            let Some(path) = self.count_entry(file.name_raw())? else { continue };
+            if file.is_dir() {
+                self.members.extend(self.directory().map(|directory| (path, directory)));
+                continue;
+            }
             meter.check_room(file.size())?;
             let is_link = file.is_symlink();
             let mut file = meter.count(file);
@@ -220,6 +224,9 @@ impl<'a> Unpacker<'a> {
 
     /// Reads as much of a file as is needed.
     fn member(&mut self, path: &Path, file: &mut impl Read) -> io::Result<Member> {
+        if self.is_state(path) {
+            return self.store(file).map(Member::State);
+        }
         let head = head(file)?;
         if Format::of(&head).is_some() {
             return Ok(Member::Unreadable(NESTED));
@@ -231,10 +238,22 @@ impl<'a> Unpacker<'a> {
         self.store(file).map(Member::Snapshot)
     }
 
+    fn directory(&self) -> Option<Member> {
+        (self.wanted == Wanted::Directories).then_some(Member::Directory)
+    }
+
+    /// Returns whether `doctor` runs and needs this file, which is not a snapshot.
+    fn is_state(&self, path: &Path) -> bool {
+        self.wanted == Wanted::Directories && names::is_state(path, self.path)
+    }
+
     /// Returns a member for a link that may lead to the files of an agent. The tasks of Nomad have many others.
     fn link(&self, path: &Path) -> Option<Member> {
         let is_near_top = path.ancestors().take(3).any(|above| above == self.path);
-        let is_of_agent = names::is_agents(path) || path.ends_with("serf");
+        let is_of_agent = names::is_agents(path)
+            || path.ends_with("serf")
+            || path.ends_with("server")
+            || self.is_state(path);
         (is_near_top || is_of_agent).then_some(Member::Unreadable(LINK))
     }
 
