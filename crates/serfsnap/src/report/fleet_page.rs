@@ -34,7 +34,8 @@ pub(super) fn report(survey: &Survey) -> Report {
     }
     let unchecked =
         |rest: Sentence| Sentence { before: format!("Not checked: {}", rest.before), ..rest };
-    said.extend(not_checked(survey).map(unchecked));
+    // With Raft data beside the files, the page begins with the verdict of `doctor`.
+    said.extend(not_checked(survey).filter(|rest| rest.command.is_none()).map(unchecked));
     let sentences: Vec<_> =
         troubles().map(trouble).chain(said.iter().map(Render::render)).collect();
     let owners = survey.pools.iter().flat_map(|pool| &pool.owners);
