@@ -23,6 +23,10 @@ pub(crate) const COMMAND: Command = Command {
 
 /// The page with the whole output; the README shows only the first command.
 const PAGE: &str = "docs/TOUR.md";
+/// Data directories of three Nomad servers that were stopped together.
+const NOMAD: &str = "corpus/nomad-servers";
+/// The arguments of `doctor` and `recover` for the move of these servers.
+const MOVE: [&str; 5] = ["--map", "10.0.1.0/24=10.0.2.0/24", "s1", "s2", "s3"];
 /// Files of three Consul servers that were stopped one after another.
 const OUTAGE: &str = "crates/serfsnap/tests/operators/files/fleet/real-consul";
 /// Idle time before the recorder is killed: three flush intervals, so that it has written everything by itself.
@@ -42,8 +46,10 @@ fn from_arguments(arguments: &[String]) -> Outcome {
     let program = build_serfsnap()?;
     let directory = Directory::new()?;
     let mut tour = Tour { program, directory: directory.path.clone(), output: String::new() };
-    tour.staggered_outage()?;
+    tour.diagnose_move()?;
     let sample = tour.output.clone();
+    tour.recover_from_move()?;
+    tour.staggered_outage()?;
     tour.torn_line()?;
     tour.kill_while_idle()?;
     let output = without_times(&tour.output);
@@ -59,11 +65,24 @@ struct Tour {
 }
 
 impl Tour {
+    fn diagnose_move(&mut self) -> Outcome {
+        self.print("# Three Nomad servers are moving to another network. Will they serve there?")?;
+        self.serfsnap_exits(&[&["doctor"], &MOVE[..]].concat(), 1)
+    }
+
+    fn recover_from_move(&mut self) -> Outcome {
+        self.print("\n# recover carries out these steps. The directories are copies, so no agent has them open:")?;
+        // Without the flag, the result would depend on whether this user may look at other processes.
+        self.serfsnap(&[&["recover", "--yes", "--assume-stopped"], &MOVE[..]].concat())?;
+        self.print("\n# Now it is enough to start them:")?;
+        self.serfsnap(&[&["doctor"], &MOVE[..]].concat())
+    }
+
     fn staggered_outage(&mut self) -> Outcome {
-        let files = ["s1", "s2", "s3"].map(|name| format!("{name}/serf/local.snapshot"));
+        let files = ["s1", "s2", "s3"].map(|name| format!("consul/{name}/serf/local.snapshot"));
         let [first, second, third] = files.each_ref().map(String::as_str);
         self.print(
-            "# Three Consul servers went down one after another. In which order do they start?",
+            "\n# Three Consul servers went down one after another. In which order do they start?",
         )?;
         self.serfsnap_exits(&["fleet", first, second, third], 1)
     }
@@ -170,9 +189,8 @@ impl Directory {
             .map_err(|error| format!("{} cannot be created: {error}", path.display()))?;
         let directory = Self { path };
         symlink(root().join("corpus"), directory.path.join("corpus"))?;
-        for name in ["s1", "s2", "s3"] {
-            symlink(root().join(OUTAGE).join(name), directory.path.join(name))?;
-        }
+        symlink(root().join(OUTAGE), directory.path.join("consul"))?;
+        copy_contents(&root().join(NOMAD), &directory.path)?;
         Ok(directory)
     }
 }
@@ -184,19 +202,37 @@ impl Drop for Directory {
     }
 }
 
-/// Replaces each UTC timestamp such as `2025-11-23T03:03:20Z` by `YYYY-MM-DDThh:mm:ssZ`.
+/// Copies all that is in a directory into another one.
+fn copy_contents(from: &Path, to: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        let target = to.join(entry.file_name());
+        if entry.file_type()?.is_dir() {
+            fs::create_dir(&target)?;
+            copy_contents(&entry.path(), &target)?;
+        } else {
+            fs::copy(entry.path(), target)?;
+        }
+    }
+    Ok(())
+}
+
+/// Replaces each UTC timestamp, such as `2025-11-23T03:03:20Z` or `20251123T030320Z`, by the letters of its units.
 fn without_times(text: &str) -> String {
-    const SHAPE: &str = "YYYY-MM-DDThh:mm:ssZ";
+    without_shape(&without_shape(text, "YYYY-MM-DDThh:mm:ssZ"), "YYYYMMDDThhmmssZ")
+}
+
+fn without_shape(text: &str, shape: &str) -> String {
     let mut rest = text;
     let mut out = String::with_capacity(text.len());
     while let Some(first) = rest.chars().next() {
-        let has_shape = rest.len() >= SHAPE.len()
-            && rest.bytes().zip(SHAPE.bytes()).all(|(found, shape)| match shape {
-                b'-' | b':' | b'T' | b'Z' => found == shape,
+        let has_shape = rest.len() >= shape.len()
+            && rest.bytes().zip(shape.bytes()).all(|(found, letter)| match letter {
+                b'-' | b':' | b'T' | b'Z' => found == letter,
                 _ => found.is_ascii_digit(),
             });
-        let length = if has_shape { SHAPE.len() } else { first.len_utf8() };
-        out.push_str(if has_shape { SHAPE } else { &rest[..length] });
+        let length = if has_shape { shape.len() } else { first.len_utf8() };
+        out.push_str(if has_shape { shape } else { &rest[..length] });
         rest = &rest[length..];
     }
     out
@@ -210,6 +246,7 @@ mod tests {
     fn timestamps_are_replaced() {
         let check = |text, expect| assert_eq!(without_times(text), expect);
         check("", "");
+        check("001-20251123T030320Z/undo.sh", "001-YYYYMMDDThhmmssZ/undo.sh");
         check("at 2025-11-23T03:03:20Z.", "at YYYY-MM-DDThh:mm:ssZ.");
         check("é 2025-11-23T03:03:20", "é 2025-11-23T03:03:20");
         check("x2025-11-23T03:03:2Z", "x2025-11-23T03:03:2Z");
