@@ -18,7 +18,7 @@ impl Machine for Host {
     const SERVICE: &str = "nomad";
     const HOME: &str = "/opt/nomad/data";
     const CONFIGURATION: &str = "/etc/nomad.d";
-    const RETRIED: &[&str] = &["nomad server members", "nomad operator raft list"];
+    const RETRIED: &[&str] = &["nomad server members"];
 
     fn name(&self) -> &str {
         &self.node_name

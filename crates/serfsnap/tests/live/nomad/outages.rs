@@ -6,6 +6,7 @@ use serde_json::json;
 use test_support::{Pool, TIMEOUT, holds_within};
 
 use crate::common::wait_until;
+use crate::nomad::host::Host;
 use crate::runbook::scenario::{Machine, Scenario, wait_until_unchanged};
 
 const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
@@ -18,7 +19,7 @@ fn nomad_servers_flush_retry_and_leave() {
     scenario.start_nomad(&SERVERS);
 
     // A repeated join flushes every file.
-    wait_until_unchanged(&scenario.hosts.iter().map(|host| host.file()).collect::<Vec<_>>());
+    wait_until_unchanged(&scenario.hosts.iter().map(Host::file).collect::<Vec<_>>());
     scenario.run_next_block();
     scenario.hosts.iter_mut().for_each(|host| host.kill());
 
@@ -66,9 +67,10 @@ fn a_nomad_server_that_autopilot_removed() {
     // Nomad's gossip has no settings, and takes about 40 seconds to notice a failure.
     let is_removed = holds_within(3 * TIMEOUT, || {
         let has_left = ("s1".to_owned(), "left");
-        scenario.agents(&OTHERS).iter().all(|server| server.members(Pool::Lan).contains(&has_left))
+        scenario.agents(&OTHERS).iter().any(|server| server.members(Pool::Lan).contains(&has_left))
     });
     assert!(is_removed, "autopilot has not removed s1");
+    // The joins also pass on the removal, which gossip may miss for a minute.
     scenario.flush_until(&OTHERS, |text| text.matches("not-alive: s1.global\n").count() == 2);
     for name in OTHERS {
         scenario.host(name).kill();

@@ -72,6 +72,14 @@ impl Scenario<Host> {
         });
     }
 
+    /// Waits until each of these servers lists exactly them as alive.
+    #[track_caller]
+    pub(crate) fn wait_for_members(&self, names: &[&str]) {
+        for server in self.agents(names) {
+            server.wait_alive(Pool::Lan, names);
+        }
+    }
+
     pub(crate) fn agents(&self, names: &[&str]) -> Vec<&Agent> {
         let agents = self.hosts.iter().map(|host| &**host);
         agents.filter(|agent| names.contains(&agent.node_name.as_str())).collect()
@@ -83,8 +91,8 @@ impl Scenario<Host> {
         let mut voters: Vec<_> =
             servers.iter().map(|server| server.raft_addr().to_string()).collect();
         voters.sort_unstable();
+        self.wait_for_members(names);
         for server in servers {
-            server.wait_alive(Pool::Lan, names);
             wait_until("all servers are voters", || server.voters() == voters);
         }
     }

@@ -218,6 +218,7 @@ fn every_code_block_of_the_runbook_has_a_test() {
         include_str!("../consul/foreign_nodes.rs"),
         include_str!("../consul/guard.rs"),
         include_str!("../consul/members.rs"),
+        include_str!("../nomad/leader.rs"),
         include_str!("../nomad/outages.rs"),
     ];
     let page = read_whole();

@@ -18,13 +18,14 @@ use crate::runbook::host::Host;
 /// Delay between two attempts, which leaves the processor to the agents.
 const POLL: Duration = Duration::from_millis(50);
 
-/// Shell functions that replace programs of the runbook: `journalctl` prints the agent's log, and `scp` copies between
-/// the machines.
+/// Shell functions that replace programs of the runbook: `journalctl` prints the agent's log, `scp` copies from a
+/// machine or into its directory, and `ssh` runs a command on its files.
 ///
 /// Serf writes a message and its newline separately, so two messages at the same moment may share a line. `journalctl`
 /// separates them again.
 const PROGRAMS: &str = r#"journalctl() { sed -E 's|(.)(    [0-9/]{10} [0-9:]{8} \[)|\1\n\2|g' "$JOURNAL"; };
-                        scp() { [ "$1" != -r ] || shift; cp -r "$ROOT/${1%%:*}${1#*:$HOME_OF_AGENT}" "$2"; }"#;
+                        scp() { cp $(echo "$*" | sed -E "s|([a-z0-9]+):($HOME_OF_AGENT)?|$ROOT/\1/|"); };
+                        ssh() { machine=$1; shift; sh -c "$(echo "$*" | sed "s|$HOME_OF_AGENT|$ROOT/$machine|g")"; }"#;
 
 /// Creates the directory of a machine.
 ///
@@ -193,6 +194,8 @@ impl<M: Machine> Scenario<M> {
             self.test,
             at + 1,
         );
+        // A later failure is easier to understand with what the commands have printed.
+        print!("{found}");
         self.outputs.push(found);
     }
 
