@@ -34,6 +34,7 @@ impl Pool {
     /// Copies often have something before `local.snapshot`, so only the end of the name counts.
     pub(crate) fn of_path(path: &Path) -> Option<Self> {
         let name = path.file_name()?.to_str()?;
+        let name = name.strip_suffix(".gz").unwrap_or(name);
         if name.ends_with("local.snapshot") {
             Some(Self::Lan)
         } else if name.ends_with("remote.snapshot") {
@@ -132,6 +133,7 @@ mod tests {
         let check =
             |path: &str, expect| assert_eq!(Pool::of_path(Path::new(path)), expect, "{path}");
         check("/var/lib/consul/serf/local.snapshot", Some(Pool::Lan));
+        check("local.snapshot.gz", Some(Pool::Lan));
         check("web-1.remote.snapshot", Some(Pool::Wan));
         check("/var/lib/nomad/server/serf/snapshot", Some(Pool::Nomad));
         check("/var/lib/serf/snapshot", None);

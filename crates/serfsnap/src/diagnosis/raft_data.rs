@@ -6,6 +6,7 @@ use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
 use crate::output::shell::Command;
+use crate::read::archive;
 
 /// The maximum number of directories in a command. A cluster has at most seven voters in practice.
 const MAX_DIRECTORIES: usize = 20;
@@ -32,7 +33,7 @@ fn data_directory(snapshot: &Path) -> Option<PathBuf> {
         _ => return None,
     };
     let beside = leave(&above(snapshot), "serf")?;
-    if !beside.join("raft").is_dir() {
+    if !archive::can_be_named(snapshot) || !archive::has_directory(&beside.join("raft")) {
         return None;
     }
     if is_nomad { leave(&beside, "server") } else { Some(beside) }

@@ -15,11 +15,11 @@ use crate::diagnosis::peers::MAX_ALIASES;
 use crate::diagnosis::probe::Answers;
 use crate::output::escape::{count, shown_name};
 use crate::output::shell::Command;
-use crate::read::from_end;
 use crate::read::input::Input;
 use crate::read::reading::{Reading, for_each_block, random_seed};
 use crate::read::rules::{Reader, Rules};
 use crate::read::subject::Subject;
+use crate::read::{archive, from_end};
 use crate::system::files;
 
 /// A fault that needs action, and the command that fixes it.
@@ -315,8 +315,8 @@ pub(crate) fn last_at(subject: Subject<'_>, addrs: &[&[u8]]) -> HashMap<Vec<u8>,
             _ => None,
         }
     };
-    let read = if input.is_utf16() {
-        // Only its beginning shows how to convert the rest.
+    let read = if input.is_utf16() || archive::member(subject.path).is_some() {
+        // Only the beginning of UTF-16 shows how to convert the rest, and the system cannot open a file in an archive.
         for_each_block(&mut input, |block| {
             last.extend(block.lines.filter_map(|line| node_at(line.bytes)));
             Ok(())

@@ -63,6 +63,11 @@ impl Command {
         self.push(" ", file_word(path.as_ref()).filter(|_| !is_packed), "FILE")
     }
 
+    /// Adds a placeholder for directories that the operator must name.
+    pub(crate) fn directories(self) -> Self {
+        self.push(" ", None, "DIR...")
+    }
+
     /// Adds the address of a node.
     pub(crate) fn address(self, addr: &[u8]) -> Self {
         // No host begins with a dash, and the program would take it for a flag.

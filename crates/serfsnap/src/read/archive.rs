@@ -103,6 +103,16 @@ pub(crate) fn is_file(path: &Path) -> bool {
     member(path).is_some() || path.is_file()
 }
 
+/// Returns whether the path is that of a directory on the disk or in a loaded archive.
+pub(crate) fn has_directory(path: &Path) -> bool {
+    is_directory(path) || path.is_dir()
+}
+
+/// Returns whether a path can be opened again, which one in an archive from a pipe cannot.
+pub(crate) fn can_be_named(path: &Path) -> bool {
+    member(path).is_none() && !is_directory(path) || file_on(path).is_some()
+}
+
 /// Returns a pipe that [`load`] has opened. It must be read from here, because its first bytes were taken.
 pub(crate) fn take_pipe(path: &Path) -> Option<Pipe> {
     loaded().pipes.remove(path)

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use cluster_recovery::{Action, Circumstances, Facts, Log, Member, Plan, Step, Verdict};
 use snapshot_format::Addr;
 
-use super::gather::{Given, gather};
+use super::gather::{Given, directories_and_files, gather};
 use super::journal::Journal;
 use super::places::Configs;
 use crate::edit::readdress::{self, Map, Moves};
@@ -18,6 +18,7 @@ use crate::output::escape::shown_path;
 use crate::output::format::Format;
 use crate::output::shell::Command;
 use crate::output::time::now;
+use crate::read::archive;
 
 /// The arguments that `doctor` and `recover` share.
 #[derive(clap::Args)]
@@ -62,8 +63,8 @@ pub(crate) struct Case {
 impl Arguments {
     /// Makes a plan; without paths, one for each agent of this machine. `continues` is for `recover`.
     pub(super) fn cases(&self, continues: bool) -> Result<Vec<Case>, Failure> {
-        let directories: Vec<_> =
-            self.paths.iter().map(Path::new).filter(|path| path.is_dir()).collect();
+        let (directories, _) = directories_and_files(&self.paths, continues)?;
+        let directories: Vec<_> = directories.iter().map(PathBuf::as_path).collect();
         let configs = Configs::new(&self.config, &directories)?;
         let maps: Vec<_> = self.map.iter().map(|(_, map)| map.clone()).collect();
         let moves = readdress::moves(&maps, self.map_file.as_deref(), false)?;
@@ -76,13 +77,20 @@ impl Arguments {
         let case = |paths: &Vec<OsString>| {
             let given = gather(paths, &configs, continues)?;
             let (plan, is_begun) = plan(&given, &moves, &self.lost, continues);
-            let (doctor, recover) = (
-                self.command("serfsnap doctor", paths),
-                self.command("serfsnap recover --yes", paths),
-            );
+            let (doctor, recover) =
+                (self.command("serfsnap doctor", paths), self.recover_command(paths));
             Ok(Case { given, plan, is_begun, recover, doctor })
         };
         groups.iter().map(case).collect()
+    }
+
+    /// Returns the command that carries out the plan. It needs the real directories in place of an archive.
+    fn recover_command(&self, paths: &[OsString]) -> Command {
+        const WORDS: &str = "serfsnap recover --yes";
+        if paths.iter().any(|path| archive::on(Path::new(path)).is_some()) {
+            return self.command(WORDS, &[]).directories();
+        }
+        self.command(WORDS, paths)
     }
 
     fn command(&self, words: &'static str, paths: &[OsString]) -> Command {
@@ -108,8 +116,12 @@ impl Case {
             let above = path.ancestors().nth(below.map_or(0, |name| name.split('/').count()))?;
             Some(if above == Path::new("") { Path::new(".") } else { above })
         };
-        let has_raft =
-            |path: &Path| path.join("raft").is_dir() || path.join("server/raft").is_dir();
+        let has_raft = |path: &Path| {
+            archive::can_be_named(path)
+                && ["raft", "server/raft"]
+                    .iter()
+                    .any(|raft| archive::has_directory(&path.join(raft)))
+        };
         let is_wiped =
             |path: &Path| fs::read_dir(path).is_ok_and(|mut entries| entries.next().is_none());
         let found: BTreeSet<_> =

@@ -116,7 +116,7 @@ pub(super) fn gather(
 }
 
 /// Separates the directories, also those in archives, from the other arguments. `recover` takes no archives.
-fn directories_and_files(
+pub(super) fn directories_and_files(
     paths: &[OsString],
     is_for_recover: bool,
 ) -> Result<(Vec<PathBuf>, Vec<&OsString>), Failure> {

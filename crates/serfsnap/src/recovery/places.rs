@@ -9,6 +9,7 @@ use cluster_recovery::read::Settings;
 use crate::failure::Failure;
 use crate::output::escape::shown_path;
 use crate::output::stdio::complain;
+use crate::read::archive;
 use crate::system::arguments::split_at_equals;
 use crate::system::files::canonicalize;
 
@@ -137,5 +138,6 @@ fn last_own_directory(paths: &[PathBuf]) -> Result<PathBuf, Failure> {
 }
 
 fn is_same(one: &Path, other: &Path) -> bool {
-    fs::metadata(one).is_ok() && canonicalize(one).ok() == canonicalize(other).ok()
+    archive::is_directory(one) && one == other
+        || fs::metadata(one).is_ok() && canonicalize(one).ok() == canonicalize(other).ok()
 }

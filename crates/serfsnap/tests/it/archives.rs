@@ -24,6 +24,7 @@ type Files = Vec<(String, Vec<u8>)>;
 fn servers() -> Files {
     let files = [
         ("node-id", "7d3c1a52-0b5e-4c56-9f0e-2a6d8e4b1c70"),
+        ("raft/peers.info", "A note.\n"),
         ("serf/local.snapshot", LAN),
         ("serf/local.snapshot.bak-20260101T000000Z", "leave\n"),
         ("serf/remote.snapshot", WAN),
@@ -321,4 +322,35 @@ fn a_link_in_an_archive_is_not_taken_for_missing_data() {
     std::os::unix::fs::symlink("../../../elsewhere", raft).unwrap();
     pack_all(&directory);
     check(&directory, "doctor all.tgz", 2, &["s2/server/raft", "as `tar -h` does"]);
+}
+
+#[test]
+fn the_verdict_of_doctor_is_found_from_an_archive() {
+    let directory = packed(&nomad_servers());
+    check(&directory, "report all.zip -o -", 0, &["The Nomad cluster will serve"]);
+    check(&directory, "check all.zip/s1", 0, &["serfsnap doctor"]);
+    let moved = "doctor --map 10.0.1.0/24=10.0.2.0/24 all.zip";
+    check(&directory, moved, 1, &["serfsnap recover --yes", " DIR..."]);
+    fs::write(directory.path().join("s1.hcl"), "name = \"other\"\nserver { enabled = true }\n")
+        .unwrap();
+    let with = |all: &str| {
+        let line = format!("doctor --json --config {all}/s1=s1.hcl {all}/s1 {all}/s2 {all}/s3");
+        let text = printed(&run(&directory, &line, b"")).replace(all, "all");
+        serde_json::from_str::<serde_json::Value>(&text).unwrap()["agents"].clone()
+    };
+    assert_eq!(with("all.zip"), with("all"));
+    assert_eq!(with("all.zip")[0]["name"], "other.global");
+}
+
+#[test]
+fn the_newer_of_two_names_at_an_address_is_found_in_an_archive() {
+    let file = format!("{LAN}alive: new 10.0.0.3:8301\n");
+    let directory = packed(&vec![("s1.snap".to_owned(), file.into())]);
+    let troubles = |path: &str| {
+        let output = run(&directory, &format!("inspect --json {path}"), b"");
+        serde_json::from_slice::<serde_json::Value>(&output.stdout).unwrap()["troubles"][0]["text"]
+            .clone()
+    };
+    assert!(troubles("all/s1.snap").is_string());
+    assert_eq!(troubles("all.tar"), troubles("all/s1.snap"));
 }
