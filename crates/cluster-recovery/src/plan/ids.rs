@@ -50,7 +50,7 @@ pub(super) fn restore(draft: &mut Draft<'_>) -> Result<(), String> {
             _ if twin.is_some_and(keeps_id) && has_equal => draft.discard_log(at),
             // A newer log has every confirmed write of this one.
             None if twin.is_none() && draft.newest().is_some_and(|new| new.last > log.last) => {
-                draft.discard_log(at)
+                draft.discard_log(at);
             }
             _ => {
                 return Err(format!(
