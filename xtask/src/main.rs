@@ -16,6 +16,7 @@ mod fuzz;
 mod instructions;
 mod interop;
 mod judge;
+mod outages;
 mod package;
 mod process;
 mod readme;
@@ -43,6 +44,7 @@ const COMMANDS: &[Command] = &[
     instructions::COMMAND,
     interop::COMMAND,
     judge::COMMAND,
+    outages::COMMAND,
     package::COMMAND,
     soak::COMMAND,
     tidy::COMMAND,

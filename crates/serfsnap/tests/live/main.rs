@@ -22,6 +22,7 @@ mod guarded_halves;
 mod guarded_serf;
 mod nomad;
 mod recording;
+mod recovery;
 mod runbook;
 mod serf_library;
 mod start_order;

@@ -1,0 +1,91 @@
+//! Outages of real Consul and Nomad clusters, which an operator ends with `doctor` and `recover`.
+//!
+//! `cargo test` runs a few of them. `cargo xtask outages` selects others through the variables `OUTAGES_*`.
+
+mod fault;
+mod load;
+mod named;
+mod operator;
+mod outage;
+mod random;
+mod report;
+mod site;
+mod stored;
+mod trial;
+
+use std::sync::{Mutex, mpsc};
+use std::time::{Duration, Instant};
+use std::{env, thread};
+
+use self::outage::Outage;
+use self::report::Report;
+use self::trial::Options;
+
+/// The outages of `cargo test`.
+const FEW: [&str; 3] = ["nomad-all_moved", "consul-two_lost", "consul-ids_and_keyrings"];
+/// The number of clusters at a time. They mostly wait, so two cores are enough for these.
+const JOBS: u64 = 8;
+/// The time that a cluster gets to serve without the fix. An election takes about two seconds.
+const CONTROL: Duration = Duration::from_secs(30);
+const SHORT_CONTROL: Duration = Duration::from_secs(6);
+
+#[test]
+fn clusters_serve_after_outages() {
+    let started = Instant::now();
+    let (mut outages, options) = selection();
+    assert!(!outages.is_empty(), "no outage has such a name");
+    outages.retain(|outage| outage.product.can_run());
+    let reports = run_all(&outages, options);
+    println!("\n{}in {} s", report::figures(&reports), started.elapsed().as_secs());
+    let failed = reports.iter().filter(|report| report.has_failed());
+    let failed: Vec<_> = failed.map(|report| report.name.as_str()).collect();
+    assert!(failed.is_empty(), "these outages have failed: {failed:?}");
+    assert!(report::enough_serve(&reports), "too many outages were refused");
+}
+
+fn selection() -> (Vec<Outage>, Options) {
+    let mut options = Options { control: None, stores: false, prints_logs: false };
+    if let Some(count) = number("OUTAGES_RANDOM") {
+        let first = number("OUTAGES_SEED").unwrap_or(1);
+        return ((first..first + count).map(random::outage).collect(), options);
+    }
+    let mut outages = named::outages();
+    if let Ok(names) = env::var("OUTAGES_NAMED") {
+        outages.retain(|outage| names.split(',').any(|name| outage.name.contains(name)));
+        options.control = Some(CONTROL);
+        options.stores = env::var_os("OUTAGES_BLESS").is_some();
+    } else {
+        outages.retain(|outage| FEW.contains(&outage.name.as_str()));
+        assert_eq!(outages.len(), FEW.len());
+        options.control = Some(SHORT_CONTROL);
+        options.prints_logs = true;
+    }
+    (outages, options)
+}
+
+/// Runs several outages at a time, and prints a line for each.
+fn run_all(outages: &[Outage], options: Options) -> Vec<Report> {
+    let queue = Mutex::new(outages.iter());
+    let next = || queue.lock().unwrap().next();
+    let (sender, reports) = mpsc::channel();
+    thread::scope(|scope| {
+        for _ in 0..number("OUTAGES_JOBS").unwrap_or(JOBS) {
+            let sender = sender.clone();
+            scope.spawn(move || {
+                while let Some(outage) = next() {
+                    sender.send(trial::run(outage, options)).unwrap();
+                }
+            });
+        }
+        drop(sender);
+        let print = |report: &Report| {
+            test_support::watch();
+            println!("{report}");
+        };
+        reports.iter().inspect(print).collect()
+    })
+}
+
+fn number(variable: &str) -> Option<u64> {
+    env::var(variable).ok().map(|text| text.parse().expect("the variable is a number"))
+}

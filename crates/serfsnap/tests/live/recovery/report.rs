@@ -1,0 +1,174 @@
+//! The result of one outage, and the figures of many.
+
+use std::fmt::{self, Write};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use test_support::Product;
+
+use super::operator::{Operator, Plan};
+use super::outage::{Feature, Outage};
+
+/// The goal for random outages: at most one of this many is refused.
+const OUTAGES_PER_REFUSAL: usize = 20;
+
+#[derive(Debug)]
+pub(super) struct Report {
+    pub(super) name: String,
+    outage: Outage,
+    verdict: String,
+    /// The actions of the plan, each once.
+    actions: Vec<String>,
+    /// Whether the logs of the servers end at different entries.
+    has_unequal_logs: bool,
+    /// The flags that `doctor` had to ask for.
+    added: Vec<&'static str>,
+    pub(super) control: Option<Control>,
+    /// Whether the cluster serves, but some server has not become a voter.
+    pub(super) lacks_voters: bool,
+    /// The numbers of confirmed writes, of those that a surviving server had, and of those among them that are lost.
+    pub(super) writes: [usize; 3],
+    pub(super) failure: Option<(Failure, String)>,
+    pub(super) kept: Option<PathBuf>,
+    pub(super) time: Duration,
+}
+
+/// What the agents do if they are started without a fix.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Control {
+    Serves,
+    /// They serve, but some server does not count all as voters.
+    LacksVoters,
+    Fails,
+}
+
+/// The reason why an outage does not count as recovered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Failure {
+    Refused,
+    FalseVerdict,
+    NotServing,
+    LostWrites,
+    WrongPlan,
+    Test,
+}
+
+const FAILURES: [(Failure, &str); 6] = [
+    (Failure::Refused, "refused with a cause"),
+    (Failure::FalseVerdict, "\"will serve\", but does not"),
+    (Failure::NotServing, "plan carried out, but does not serve"),
+    (Failure::LostWrites, "serves without writes that a survivor had"),
+    (Failure::WrongPlan, "plan breaks a rule or is not carried out"),
+    (Failure::Test, "the test has panicked"),
+];
+
+impl Report {
+    pub(super) fn new(outage: &Outage) -> Self {
+        Self {
+            name: outage.name.clone(),
+            outage: outage.clone(),
+            verdict: "none".to_owned(),
+            actions: Vec::new(),
+            has_unequal_logs: false,
+            added: Vec::new(),
+            control: None,
+            lacks_voters: false,
+            writes: [0; 3],
+            failure: None,
+            kept: None,
+            time: Duration::ZERO,
+        }
+    }
+
+    pub(super) fn set_plan(&mut self, plan: &Plan, operator: &Operator) {
+        plan.verdict().clone_into(&mut self.verdict);
+        self.actions = plan.actions().iter().map(|(_, action)| (*action).to_owned()).collect();
+        self.actions.sort_unstable();
+        self.actions.dedup();
+        let agents = plan.0["agents"].as_array().unwrap().iter();
+        let ends: Vec<_> =
+            agents.map(|agent| &agent["last"]).filter(|end| !end.is_null()).collect();
+        self.has_unequal_logs = ends.iter().any(|end| *end != ends[0]);
+        self.added.clone_from(&operator.added);
+    }
+
+    /// Returns whether the outage fails the test. Only a random one may be refused.
+    pub(super) fn has_failed(&self) -> bool {
+        self.failure.is_some() && (!self.is(Failure::Refused) || self.outage.expect.is_some())
+    }
+
+    fn is(&self, failure: Failure) -> bool {
+        self.failure.as_ref().is_some_and(|(own, _)| *own == failure)
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let result = self.failure.as_ref().map_or("ok".to_owned(), |(kind, _)| format!("{kind:?}"));
+        write!(f, "{}: {result}: {}; verdict {}", self.name, self.outage, self.verdict)?;
+        if !self.added.is_empty() {
+            write!(f, " after {}", self.added.join(" and "))?;
+        }
+        write!(f, " [{}]", self.actions.join(" "))?;
+        if let Some(control) = self.control {
+            write!(f, "; control {control:?}")?;
+        }
+        if self.lacks_voters {
+            write!(f, "; not all servers vote")?;
+        }
+        write!(f, "; {} writes; {} s", self.writes[0], self.time.as_secs())?;
+        if let (Some((_, why)), Some(kept)) = (&self.failure, &self.kept) {
+            write!(f, "\n    {}\n    kept in {}", why.trim_end(), kept.display())?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns whether the share of refusals meets the goal. A short run may have one.
+pub(super) fn enough_serve(reports: &[Report]) -> bool {
+    let refused = reports.iter().filter(|report| report.is(Failure::Refused)).count();
+    refused <= (reports.len() / OUTAGES_PER_REFUSAL).max(1)
+}
+
+/// Returns a table of counts, with the names of the outages that were not recovered.
+pub(super) fn figures(reports: &[Report]) -> String {
+    let count = |counts: &dyn Fn(&Report) -> bool| reports.iter().filter(|r| counts(r)).count();
+    let writes = |at: usize| reports.iter().map(|report| report.writes[at]).sum();
+    let has_control = |r: &Report, control| r.control == Some(control);
+    let rows = [
+        (reports.len(), "outages"),
+        (count(&|r| r.outage.product == Product::Nomad), "  on Nomad"),
+        (count(&|r| r.outage.servers == 1), "  with one server"),
+        (count(&|r| r.outage.servers == 5), "  with five servers"),
+        (count(&|r| r.outage.faults.len() == 2), "  with two faults"),
+        (count(&|r| r.outage.has(Feature::Secured)), "  with ACLs and TLS"),
+        (count(&|r| r.has_unequal_logs), "  with logs that end at different entries"),
+        (count(&|r| r.failure.is_none()), "serve with their data"),
+        (count(&|r| r.failure.is_none() && r.verdict == "serves"), "  as they are"),
+        (
+            count(&|r| r.failure.is_none() && r.actions.contains(&"write-peers".into())),
+            "  with peers.json",
+        ),
+        (count(&|r| r.failure.is_none() && r.added.contains(&"--config")), "  only with --config"),
+        (count(&|r| r.failure.is_none() && r.lacks_voters), "  but not all servers vote"),
+        (count(&|r| has_control(r, Control::Fails)), "controls do not serve without the steps"),
+        (
+            count(&|r| has_control(r, Control::LacksVoters)),
+            "controls serve, but not all servers vote",
+        ),
+        (count(&|r| has_control(r, Control::Serves)), "controls serve without the steps"),
+        (writes(0), "confirmed writes"),
+        (writes(1), "  that a surviving server had"),
+        (writes(2), "  of those are lost"),
+    ];
+    let mut table = String::new();
+    for (number, what) in rows {
+        writeln!(table, "{number:>6}  {what}").unwrap();
+    }
+    for (failure, what) in FAILURES {
+        let failed = reports.iter().filter(|report| report.is(failure));
+        let names: Vec<_> = failed.map(|report| report.name.as_str()).collect();
+        writeln!(table, "{:>6}  {what}  {}", names.len(), names.join(" ")).unwrap();
+    }
+    table
+}

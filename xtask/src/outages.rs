@@ -1,0 +1,88 @@
+//! Causes outages on real clusters, and recovers them with `serfsnap`.
+
+use crate::process::{cargo, run};
+use crate::{Command, Outcome};
+
+pub(crate) const COMMAND: Command = Command {
+    name: "outages",
+    arguments: "[--bless] [--jobs N] [--random N [--seed S] | NAME...]",
+    about: "Cause outages on real Consul and Nomad servers, and check `doctor` and `recover` by starting the agents.\n\
+            Runs all named outages, or those that have a NAME in their name, such as nomad-all_moved.\n\
+            --random N  runs N random outages under write load instead, with the seeds S, S+1, ... (default 1).\n\
+            --jobs N    sets the number of clusters that run at the same time (default 8).\n\
+            --bless     stores the facts and plans of the named outages, which `cargo test` checks without agents.\n\
+            A failed or refused outage keeps its directories and logs in target/tmp/outages.\n\
+            Needs consul and nomad on the PATH; see CONTRIBUTING.md.",
+    run: from_arguments,
+};
+
+/// The name of the test.
+const TEST: &str = "recovery::clusters_serve_after_outages";
+
+fn from_arguments(arguments: &[String]) -> Outcome {
+    let mut test = cargo(["test", "--package", "serfsnap", "--test", "live", "--"]);
+    test.args([TEST, "--exact", "--nocapture"]).env("SERFSNAP_REQUIRE_PROGRAMS", "1");
+    run(test.envs(variables(arguments)?))
+}
+
+/// Returns the environment variables that pass the arguments to the test.
+fn variables(arguments: &[String]) -> Outcome<Vec<(&'static str, String)>> {
+    let (mut variables, mut names) = (Vec::new(), Vec::new());
+    let mut arguments = arguments.iter().map(String::as_str);
+    while let Some(argument) = arguments.next() {
+        let variable = match argument {
+            "--random" => "OUTAGES_RANDOM",
+            "--seed" => "OUTAGES_SEED",
+            "--jobs" => "OUTAGES_JOBS",
+            "--bless" => {
+                variables.push(("OUTAGES_BLESS", "1".to_owned()));
+                continue;
+            }
+            name if !name.starts_with('-') => {
+                names.push(name);
+                continue;
+            }
+            _ => return Err(format!("unknown {argument}; see `cargo xtask outages --help`").into()),
+        };
+        let number = arguments.next().and_then(|number| number.parse::<u32>().ok());
+        let number = number.filter(|number| *number > 0);
+        let number = number.ok_or_else(|| format!("{argument} needs a number above 0"))?;
+        variables.push((variable, number.to_string()));
+    }
+    let has = |name: &str| variables.iter().any(|(variable, _)| *variable == name);
+    if has("OUTAGES_RANDOM") {
+        if has("OUTAGES_BLESS") || !names.is_empty() {
+            return Err("--bless and names are for the named outages, not for --random".into());
+        }
+    } else if has("OUTAGES_SEED") {
+        return Err("--seed needs --random N".into());
+    } else {
+        variables.push(("OUTAGES_NAMED", names.join(",")));
+    }
+    Ok(variables)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::variables;
+
+    #[test]
+    fn arguments_become_variables() {
+        let check = |text: &str, expect: Option<&str>| {
+            let arguments: Vec<String> = text.split_whitespace().map(str::to_owned).collect();
+            let found = variables(&arguments).ok().map(|variables| {
+                let words = variables.iter().map(|(name, value)| format!("{name}={value}"));
+                words.collect::<Vec<_>>().join(" ")
+            });
+            assert_eq!(found.as_deref(), expect, "{text}");
+        };
+        check("", Some("OUTAGES_NAMED="));
+        check("a --bless b", Some("OUTAGES_BLESS=1 OUTAGES_NAMED=a,b"));
+        check("--random 5 --seed 7", Some("OUTAGES_RANDOM=5 OUTAGES_SEED=7"));
+        for wrong in
+            ["--random", "--jobs 0", "--seed 1", "--random 1 a", "--random 1 --bless", "-x"]
+        {
+            check(wrong, None);
+        }
+    }
+}
