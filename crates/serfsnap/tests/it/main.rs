@@ -23,6 +23,7 @@ mod limits;
 mod lists;
 mod members;
 mod mistyped;
+mod outages;
 mod overwriting;
 mod poisoned_clocks;
 mod probe;

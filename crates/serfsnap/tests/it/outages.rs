@@ -1,0 +1,37 @@
+//! The plans for the stored facts of real outages. Each stored plan has brought its cluster back.
+//!
+//! `cargo xtask outages --bless` causes the outages again, and rewrites the files in `tests/data/outages`.
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::Value;
+use test_support::contained;
+
+use crate::common::{serfsnap, stderr};
+
+#[test]
+fn stored_facts_give_the_plan_that_recovered_their_cluster() {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/outages");
+    let files: Vec<_> = fs::read_dir(directory).unwrap().map(|file| file.unwrap().path()).collect();
+    assert!(!files.is_empty());
+    let failure = |file| check(file).err().map(|why| format!("{}: plan{why}", file.display()));
+    let failures: Vec<_> = files.iter().map(Path::new).filter_map(failure).collect();
+    assert!(failures.is_empty(), "{failures:#?}");
+}
+
+fn check(file: &Path) -> Result<(), String> {
+    let stored: Value = serde_json::from_slice(&fs::read(file).unwrap()).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let mut doctor = serfsnap();
+    doctor.args(["doctor", "--json"]).current_dir(directory.path());
+    doctor.args(stored["flags"].as_array().unwrap().iter().map(|flag| flag.as_str().unwrap()));
+    for facts in stored["facts"].as_array().unwrap() {
+        let agent = facts["host"].as_str().unwrap();
+        fs::write(directory.path().join(agent), facts.to_string()).unwrap();
+        doctor.arg(agent);
+    }
+    let output = doctor.output().unwrap();
+    let plan = serde_json::from_slice(&output.stdout);
+    contained(&stored["plan"], &plan.map_err(|_| format!(" is missing: {}", stderr(&output)))?)
+}
