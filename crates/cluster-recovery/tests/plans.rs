@@ -224,6 +224,12 @@ fn no_peers_file_is_written_if_an_election_can_be_won() {
         let left = cluster(product, 3).with(ALL, leave(51, &[2, 3])).with(&[2, 3], leave(52, &[3]));
         left.clone().with(&[3], |facts| log(facts).last = at(3, 60)).check("");
         left.clone().with(ALL, |facts| facts.id = None).check("s1 id=1, s2 id=2, s3 id=3");
+        let last_moved = left.clone().with(&[3], |facts| log(facts).last = at(3, 60)).moved(ALL);
+        last_moved.check(if product == Nomad {
+            "s1 -raft, s2 -raft, s3 peers=3, s1 later, s2 later"
+        } else {
+            ""
+        });
         left.without(&[3]).lost(&["s3"]).check("s1 -raft, s2 peers=2, s1 later");
     }
     cluster(Consul, 3).moved(ALL).check("");

@@ -24,6 +24,13 @@ pub(super) fn decide(draft: &mut Draft<'_>, lost: &Lost) -> Result<Option<Vec<Se
     // A `peers.json` changes the voters without a log entry, so Raft never carries it to the others.
     let is_half_applied = fresh.iter().any(|(_, log)| log.servers() != newest.servers());
     if !is_half_applied && draft.logs().iter().any(|(at, log)| can_lead(draft, *at, log)) {
+        if draft.product == Product::Nomad
+            && voters.len() == 1
+            && voters.values().any(|only| has_moved(draft, only))
+        {
+            let text = "Raft has the old address of the only server; it needs a peers.json before more servers can join";
+            draft.plan.warnings.push(text.into());
+        }
         if !unnamed.is_empty() {
             let text =
                 format!("the Raft data of {}; the others are a majority", described(&unnamed));
@@ -87,7 +94,10 @@ pub(super) fn are_rivals(draft: &Draft<'_>, one: usize, other: usize) -> bool {
 ///
 /// A leader removes each server that has moved, itself included, and adds it again later.
 fn can_lead(draft: &Draft<'_>, at: usize, log: &Log) -> bool {
-    let is_alone = log.voters().count() == 1;
+    // Nomad's only voter cannot remove itself, and then adds no other server.
+    let has_peers = draft.agents.iter().filter(|agent| agent.facts.is_server).count() > 1
+        || log.ever_known().any(|server| !draft.agents[at].has_id(&server.id));
+    let is_alone = log.voters().count() == 1 && !has_peers;
     // Consul finds a voter by its id through gossip. Nomad dials the address in the log.
     let is_reached =
         |voter: &Server| draft.product == Product::Consul || is_alone || !has_moved(draft, voter);
@@ -175,6 +185,14 @@ fn peers(draft: &mut Draft<'_>, fresh: &[(usize, &Log)]) -> Result<Vec<Server>, 
 fn why(draft: &Draft<'_>, newest: &Log, is_half_applied: bool) -> String {
     if is_half_applied {
         return "equal logs have different voters, because a peers.json was applied on only some servers".into();
+    }
+    if let [only] = newest.voters().collect::<Vec<_>>()[..]
+        && has_moved(draft, only)
+    {
+        return format!(
+            "the only voter has left {}, and Nomad would add no other server",
+            only.address
+        );
     }
     let moved = newest.voters().filter(|voter| has_moved(draft, voter));
     let moved: BTreeSet<_> = moved.filter_map(|voter| present(draft, voter)).collect();
