@@ -26,7 +26,7 @@ pub(crate) fn doctor_command<'a>(snapshots: impl Iterator<Item = &'a Path>) -> O
 }
 
 /// Returns the data directory of a server, from `DIR/serf/local.snapshot` or `DIR/server/serf/snapshot`.
-fn data_directory(snapshot: &Path) -> Option<PathBuf> {
+pub(crate) fn data_directory(snapshot: &Path) -> Option<PathBuf> {
     let is_nomad = match snapshot.file_name()?.to_str()? {
         "local.snapshot" | "remote.snapshot" => false,
         "snapshot" => true,

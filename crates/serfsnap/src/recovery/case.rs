@@ -11,6 +11,7 @@ use snapshot_format::Addr;
 use super::gather::{Given, directories_and_files, gather};
 use super::journal::Journal;
 use super::places::Configs;
+use crate::diagnosis::raft_data::data_directory;
 use crate::edit::readdress::{self, Map, Moves};
 use crate::failure::{CODE, Failure};
 use crate::fleet;
@@ -110,12 +111,7 @@ impl Case {
     pub(crate) fn around<'a>(
         paths: impl Iterator<Item = &'a Path>,
     ) -> Option<Result<Self, Failure>> {
-        let directory = |path: &'a Path| {
-            let snapshots = ["serf/local.snapshot", "server/serf/snapshot"];
-            let below = snapshots.into_iter().find(|name| path.ends_with(name));
-            let above = path.ancestors().nth(below.map_or(0, |name| name.split('/').count()))?;
-            Some(if above == Path::new("") { Path::new(".") } else { above })
-        };
+        let directory = |path: &Path| data_directory(path).unwrap_or_else(|| path.to_owned());
         let has_raft = |path: &Path| {
             archive::can_be_named(path)
                 && ["raft", "server/raft"]
@@ -125,7 +121,7 @@ impl Case {
         let is_wiped =
             |path: &Path| fs::read_dir(path).is_ok_and(|mut entries| entries.next().is_none());
         let found: BTreeSet<_> =
-            paths.filter_map(directory).filter(|path| has_raft(path) || is_wiped(path)).collect();
+            paths.map(directory).filter(|path| has_raft(path) || is_wiped(path)).collect();
         if !found.iter().any(|path| has_raft(path)) {
             return None;
         }
