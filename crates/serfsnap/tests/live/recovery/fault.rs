@@ -172,7 +172,7 @@ fn leave(site: &mut Site<'_>, name: &'static str, writes: bool) {
 }
 
 fn interrupt(site: &mut Site<'_>) {
-    let mut operator = Operator::new(site.outage);
+    let mut operator = Operator::new(site);
     let plan = operator.consult(site);
     // The second attempt meets the same refusal or failure, and reports it.
     if plan.verdict() != "unknown" && operator.recover(site, &plan).is_ok() {

@@ -30,6 +30,7 @@ const TABLE: &[Row] = &[
     ("all_left",          3, &[(Leave, ALL)],                               &[],          [Steps, Any]),
     ("left_writing",      3, &[(LeaveWriting, ALL)],                        &[Config],    [Steps, Any]),
     ("last_leaver_lost",  3, &[(Leave, ALL), (Lose, "s3")],                 &[NamesLost], [Peers, Peers]),
+    ("last_voter_moved",  3, &[(Leave, "s3 s2"), (Move, ALL)],              &[],          [Steps, Peers]),
     ("wiped",             3, &[(Wipe, "s3")],                               &[Config],    [Steps, Steps]),
     ("cut_log",           3, &[(CutLog, "s3")],                             &[],          [Steps, Steps]),
     ("zeroed_logs",       3, &[(ZeroLog, "s2 s3")],                         &[],          [Peers, Peers]),

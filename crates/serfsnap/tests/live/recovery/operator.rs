@@ -8,26 +8,30 @@ use serde_json::Value;
 use test_support::{TIMEOUT, holds_within, http};
 
 use super::fault::Fault;
-use super::outage::{Feature, Outage, SERVERS};
+use super::outage::{Feature, SERVERS};
 use super::site::Site;
 use crate::common::{serfsnap, stderr, stdout};
 
 #[derive(Debug)]
 pub(super) struct Operator {
     gives_config: bool,
-    /// The servers for `--lost`.
-    lost: Vec<&'static str>,
+    /// The values of `--lost`.
+    lost: Vec<String>,
     /// The flags that were added because `doctor` could not judge without them.
     pub(super) added: Vec<&'static str>,
 }
 
 impl Operator {
-    pub(super) fn new(outage: &Outage) -> Self {
-        Self {
-            gives_config: outage.has(Feature::Config),
-            lost: outage.hit(|fault| fault.destroys_log() && outage.has(Feature::NamesLost)),
-            added: Vec::new(),
-        }
+    pub(super) fn new(site: &Site<'_>) -> Self {
+        let outage = site.outage;
+        let lost = outage.hit(|fault| fault.destroys_log() && outage.has(Feature::NamesLost));
+        let word = |name: &str| match outage.seed % 3 {
+            0 => site.ids[name].clone(),
+            1 => site.cluster[name].addr.clone(),
+            _ => name.to_owned(),
+        };
+        let lost = lost.into_iter().map(word).collect();
+        Self { gives_config: outage.has(Feature::Config), lost, added: Vec::new() }
     }
 
     /// Runs `doctor`, and again with more flags for as long as it cannot judge.
@@ -40,8 +44,9 @@ impl Operator {
                 return plan;
             }
             let missing = http::names(&plan.0["missing"], "id", |_| true);
-            let mut gone = site.outage.hit(Fault::destroys_log);
-            gone.retain(|name| missing.contains(&site.ids[name]) && !self.lost.contains(name));
+            let gone = site.outage.hit(Fault::destroys_log).into_iter();
+            let mut gone: Vec<_> = gone.map(|name| site.ids[name].clone()).collect();
+            gone.retain(|id| missing.contains(id) && !self.lost.contains(id));
             if !gone.is_empty() {
                 self.lost.extend(gone);
                 self.added.push("--lost");
@@ -107,13 +112,8 @@ impl Operator {
 
     /// Returns `--map` for each move and `--lost` for each server that the operator has given up.
     pub(super) fn flags(&self, site: &Site<'_>) -> Vec<String> {
-        let mut flags: Vec<_> = site.moves.iter().map(|change| format!("--map={change}")).collect();
-        flags.extend(self.lost.iter().map(|name| match site.outage.seed % 3 {
-            0 => format!("--lost={}", site.ids[name]),
-            1 => format!("--lost={}", site.cluster[name].addr),
-            _ => format!("--lost={name}"),
-        }));
-        flags
+        let moves = site.moves.iter().map(|change| format!("--map={change}"));
+        moves.chain(self.lost.iter().map(|word| format!("--lost={word}"))).collect()
     }
 
     /// Returns the output of `facts` for a machine.

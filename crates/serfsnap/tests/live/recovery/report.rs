@@ -150,6 +150,10 @@ pub(super) fn figures(reports: &[Report]) -> String {
             "  with peers.json",
         ),
         (count(&|r| r.failure.is_none() && r.added.contains(&"--config")), "  only with --config"),
+        (
+            count(&|r| r.failure.is_none() && r.added.contains(&"--lost")),
+            "  after doctor has asked for --lost",
+        ),
         (count(&|r| r.failure.is_none() && r.lacks_voters), "  but not all servers vote"),
         (count(&|r| has_control(r, Control::Fails)), "controls do not serve without the steps"),
         (

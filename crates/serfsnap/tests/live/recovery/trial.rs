@@ -53,7 +53,7 @@ fn check(
 ) -> Result<(), (Failure, String)> {
     let wrong = |why: String| (Failure::WrongPlan, why);
     site.cause_outage();
-    let mut operator = Operator::new(site.outage);
+    let mut operator = Operator::new(site);
     let plan = operator.consult(site);
     report.set_plan(&plan, &operator);
     if !site.is_unchanged() {
