@@ -15,6 +15,8 @@ use crate::log::Server;
 
 /// The maximum size of an id, a keyring, `peers.json` and the like. Real ones have some hundred bytes.
 const MAX_BYTES: usize = 1024 * 1024;
+/// The beginnings of names that a wiped directory may still have.
+const TRACES: [&str; 4] = [".", "lost+found", "checkpoint-signature", "serfsnap"];
 /// The length of a node id.
 const ID_BYTES: usize = 36;
 
@@ -69,8 +71,8 @@ pub fn directory_in(
     } else {
         has(&["node-id", "raft", "serf"]).then_some(Product::Consul)
     };
-    let is_trace = |name: &String| name.starts_with(['.']) || name == "lost+found";
-    if found.is_none() && !names.iter().all(|name| is_trace(name) || name.starts_with("serfsnap")) {
+    let is_trace = |name: &String| TRACES.iter().any(|trace| name.starts_with(trace));
+    if found.is_none() && !names.iter().all(is_trace) {
         return Err(DirectoryError::NoAgent);
     }
     let has_server_files = has(&["raft", "server", Product::WAN_SNAPSHOT, Product::WAN_KEYRING]);

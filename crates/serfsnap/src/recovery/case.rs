@@ -68,7 +68,13 @@ impl Arguments {
         let directories: Vec<_> = directories.iter().map(PathBuf::as_path).collect();
         let configs = Configs::new(&self.config, &directories)?;
         let maps: Vec<_> = self.map.iter().map(|(_, map)| map.clone()).collect();
-        let moves = readdress::moves(&maps, self.map_file.as_deref(), false)?;
+        let moves = readdress::moves(&maps, self.map_file.as_deref(), true)?;
+        // A leader removes a server whose address in Raft differs from the one in gossip.
+        if let Some(name) = moves.first_new_name() {
+            return Err(Failure::told(format!(
+                "the new address `{name}` is no IP address, which Raft needs; correct the map"
+            )));
+        }
         let groups = if self.paths.is_empty() {
             let found = configs.directories(!self.config.is_empty())?;
             found.into_iter().map(|path| vec![PathBuf::into_os_string(path)]).collect()

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use cluster_recovery::read::{self, DirectoryError, Settings};
 use cluster_recovery::{Facts, Gossip, Product};
+use memchr::memmem;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -235,7 +236,26 @@ fn sheets(path: &OsStr) -> Result<Vec<Facts>, Failure> {
     let shown = shown_path(path);
     let refused = |why: &dyn std::fmt::Display| Failure::told(format!("{shown}: {why}"));
     let neither = || refused(&"neither a data directory nor the output of `serfsnap facts`");
-    let values = List::read_file(path)?.json().map_err(|why| refused(&why))?;
+    let list = List::read_file(path)?;
+    if list.is_empty() {
+        return Err(refused(
+            &"the file is empty; check that `serfsnap facts` has run on its machine",
+        ));
+    }
+    // `ssh` and `kubectl exec` can add lines of their own.
+    let among_text = || {
+        let rows =
+            list.rows().filter(|(_, row)| memmem::find(row, b"\"serfsnap_facts\"").is_some());
+        let values: Option<Vec<Value>> =
+            rows.map(|(_, row)| serde_json::from_slice(row).ok()).collect();
+        values.filter(|values| !values.is_empty())
+    };
+    let values = match list.json() {
+        Ok(Some(values)) => Some(values),
+        other => {
+            among_text().map_or(other, |values| Ok(Some(values))).map_err(|why| refused(&why))?
+        }
+    };
     let sheet = |value: Value| match value.get("serfsnap_facts").and_then(Value::as_u64) {
         Some(VERSION) => match serde_json::from_value::<Sheet>(value) {
             Ok(sheet) => Ok(sheet.facts),

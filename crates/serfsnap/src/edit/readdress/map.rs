@@ -187,6 +187,12 @@ impl Moves {
         self.addresses.is_empty() && self.hosts.is_empty() && self.nets.is_empty()
     }
 
+    /// Returns the first of the new hosts that are not IP addresses.
+    pub(crate) fn first_new_name(&self) -> Option<String> {
+        let hosts = self.addresses.values().map(|(host, _)| host).chain(self.hosts.values());
+        hosts.filter(|host| matches!(host, Host::Name(_))).map(Host::to_string).min()
+    }
+
     /// Returns the new address, if the address has moved.
     pub(crate) fn apply(&self, addr: Addr<'_>) -> Option<String> {
         self.find(addr).map(|(_, new)| new)
