@@ -10,6 +10,9 @@ const MAX_VALUE_BYTES: u64 = 64 << 20;
 const MAX_READ_AHEAD_BYTES: u64 = 128 << 10;
 /// The distance up to which two reads count as consecutive. Copying it takes as long as a system call.
 const MAX_GAP_BYTES: u64 = 16 << 10;
+/// The alignment of the range in memory. Some CPUs copy several times slower to an address just after a page boundary,
+/// which is where the allocator puts a large buffer.
+const ALIGNMENT_BYTES: usize = 4096;
 
 /// A file of which one range is in memory.
 #[derive(Clone)]
@@ -17,6 +20,8 @@ pub(super) struct Window<'a> {
     file: &'a dyn Content,
     file_bytes: u64,
     buffer: Vec<u8>,
+    /// The number of bytes of the buffer before the range.
+    padding: usize,
     start: u64,
     end: u64,
 }
@@ -24,7 +29,7 @@ pub(super) struct Window<'a> {
 impl<'a> Window<'a> {
     pub(super) fn new(file: &'a dyn Content) -> Result<Self, Fault> {
         let file_bytes = file.size_bytes()?;
-        Ok(Self { file, file_bytes, buffer: Vec::new(), start: 0, end: 0 })
+        Ok(Self { file, file_bytes, buffer: Vec::new(), padding: 0, start: 0, end: 0 })
     }
 
     pub(super) fn file_bytes(&self) -> u64 {
@@ -38,7 +43,7 @@ impl<'a> Window<'a> {
         if at < self.start || at.saturating_add(len) > self.end {
             self.load(at, len)?;
         }
-        Ok(&self.buffer[(at - self.start) as usize..][..len as usize])
+        Ok(&self.buffer[self.padding + (at - self.start) as usize..][..len as usize])
     }
 
     fn load(&mut self, at: u64, len: u64) -> Result<(), Fault> {
@@ -51,9 +56,10 @@ impl<'a> Window<'a> {
         let is_consecutive = (self.start..=self.end + MAX_GAP_BYTES).contains(&at);
         let ahead = if is_consecutive { 2 * (self.end - self.start) } else { 0 };
         let len = ahead.min(MAX_READ_AHEAD_BYTES).max(len).min(self.file_bytes - at) as usize;
-        self.buffer.resize(self.buffer.len().max(len), 0);
+        self.buffer.resize(self.buffer.len().max(len + ALIGNMENT_BYTES), 0);
+        self.padding = self.buffer.as_ptr().addr().wrapping_neg() % ALIGNMENT_BYTES;
         self.end = self.start;
-        self.file.fill(&mut self.buffer[..len], at)?;
+        self.file.fill(&mut self.buffer[self.padding..][..len], at)?;
         (self.start, self.end) = (at, at + len as u64);
         Ok(())
     }
