@@ -17,6 +17,7 @@
 use std::path::PathBuf;
 
 use serde::Deserialize;
+use serde_json::Value;
 use ureq::http::Method;
 
 use crate::http::{
@@ -73,6 +74,16 @@ pub struct Agent {
     pub partition: Option<String>,
     /// Whether LAN gossip is encrypted, if the agent says it.
     pub is_encrypted: Option<bool>,
+    /// Its state and settings in the LAN pool.
+    pub lan: http::Gossip,
+    /// Its state and settings in the WAN pool.
+    pub wan: http::Gossip,
+    /// Its Raft group, if it is a server.
+    pub raft: http::Raft,
+    /// Whether it says that ACLs are enabled.
+    pub has_acls: bool,
+    /// Whether its WAN gossip goes through mesh gateways.
+    pub uses_mesh_gateways: bool,
 }
 
 /// A node in the catalog of the servers.
@@ -140,10 +151,10 @@ impl Client {
     ///
     /// [`Error::cause`] says why there is no answer.
     pub fn member_time(&self, pool: Pool) -> Result<Option<u64>, Error> {
-        let stats = self.0.get::<AgentBody>("/v1/agent/self", "agent:read")?.stats;
+        let agent = self.agent()?;
         Ok(match pool {
-            Pool::Lan => stats.serf_lan.member_time(),
-            Pool::Wan => stats.serf_wan.member_time(),
+            Pool::Lan => agent.lan.counts.member_time,
+            Pool::Wan => agent.wan.counts.member_time,
         })
     }
 
@@ -187,6 +198,30 @@ impl Client {
     /// [`Error::cause`] says why there is no answer.
     pub fn raft_status(&self) -> Result<crate::raft::Status, Error> {
         self.0.raft_status()
+    }
+
+    /// Returns whether the servers have a leader. A client asks one of them. This needs no token.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::cause`] says why there is no answer, for example because a client knows no server.
+    pub fn has_leader(&self) -> Result<bool, Error> {
+        self.0.get("/v1/status/leader", "no right").map(|leader: String| !leader.is_empty())
+    }
+
+    /// Returns whether the servers know the token. They do not know the recovery token of an agent.
+    ///
+    /// The agent logs an error if they do not.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::cause`] says why there is no answer, for example because there is no leader.
+    pub fn servers_know_token(&self) -> Result<bool, Error> {
+        match self.0.send(&Method::GET, "/v1/acl/token/self", "no right") {
+            Ok(_) => Ok(true),
+            Err(Error { cause: http::Cause::Forbidden { .. }, .. }) => Ok(false),
+            Err(error) => Err(error),
+        }
     }
 
     /// Returns how many connections this client and its clones have opened, see [`Options::keep_connection`].
@@ -235,9 +270,9 @@ impl Pool {
 struct AgentBody {
     config: ConfigBody,
     #[serde(default)]
-    debug_config: DebugBody,
+    debug_config: Value,
     #[serde(default)]
-    stats: StatsBody,
+    stats: Value,
 }
 
 #[derive(Deserialize)]
@@ -253,35 +288,47 @@ struct ConfigBody {
     partition: Option<String>,
 }
 
-#[derive(Default, Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct DebugBody {
-    #[serde(default)]
-    data_dir: Option<PathBuf>,
-    #[serde(default)]
-    segment_name: Option<String>,
-}
+impl AgentBody {
+    /// Returns a setting. Later versions have moved some into a section.
+    fn setting(&self, name: &str) -> &Value {
+        self.debug_config.get(name).unwrap_or(&self.debug_config["StaticRuntimeConfig"][name])
+    }
 
-#[derive(Default, Deserialize)]
-struct StatsBody {
-    #[serde(default)]
-    serf_lan: http::SerfStats,
-    #[serde(default)]
-    serf_wan: http::SerfStats,
+    /// `pool` is `LAN` or `WAN`.
+    fn gossip(&self, pool: &str) -> http::Gossip {
+        let of_pool = |name: &str| self.setting(&format!("{name}{pool}"));
+        let bound = of_pool("SerfBindAddr").as_str().map(|addr| addr.trim_start_matches("tcp://"));
+        let timeout = of_pool("ReconnectTimeout").as_str().map(humantime::parse_duration);
+        http::Gossip {
+            counts: http::Counts::of(&self.stats[format!("serf_{}", pool.to_lowercase())]),
+            local_addr: bound.and_then(|addr| addr.parse().ok()).map(http::reachable),
+            retry_join: http::texts(of_pool("RetryJoin")).collect(),
+            reconnect_timeout: timeout.and_then(Result::ok).filter(|time| !time.is_zero()),
+            rejoin_after_leave: self.setting("RejoinAfterLeave") == true,
+            leave_on_terminate: self.setting("LeaveOnTerm") == true,
+            sends_unencrypted: self.setting("EncryptVerifyOutgoing") == false,
+            accepts_unencrypted: self.setting("EncryptVerifyIncoming") == false,
+        }
+    }
 }
 
 impl From<AgentBody> for Agent {
     fn from(body: AgentBody) -> Self {
-        let given = |text: Option<String>| text.filter(|text| !text.is_empty());
+        let given = |name| body.setting(name).as_str().filter(|text| !text.is_empty());
         Self {
+            data_dir: given("DataDir").map(PathBuf::from),
+            segment: given("SegmentName").map(str::to_owned),
+            is_encrypted: http::is_encrypted(&body.stats["serf_lan"]),
+            lan: body.gossip("LAN"),
+            wan: body.gossip("WAN"),
+            raft: http::Raft::of(&body.stats, "consul"),
+            has_acls: body.setting("ACLsEnabled") == true,
+            uses_mesh_gateways: body.setting("ConnectMeshGatewayWANFederationEnabled") == true,
             name: body.config.node_name,
             id: body.config.node_id,
             datacenter: body.config.datacenter,
             is_server: body.config.server,
-            data_dir: body.debug_config.data_dir.filter(|path| !path.as_os_str().is_empty()),
-            segment: given(body.debug_config.segment_name),
-            partition: given(body.config.partition),
-            is_encrypted: body.stats.serf_lan.is_encrypted(),
+            partition: body.config.partition.filter(|name| !name.is_empty()),
         }
     }
 }

@@ -20,5 +20,6 @@ pub use error::{Cause, Error, OptionsError};
 pub use options::Options;
 pub(crate) use options::Variables;
 pub use raft::RaftServer;
-pub(crate) use stats::SerfStats;
+pub use stats::{Counts, Gossip, Raft};
+pub(crate) use stats::{is_encrypted, reachable, texts};
 pub(crate) use tls::stream_config;

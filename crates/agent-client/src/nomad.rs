@@ -9,9 +9,11 @@
 //!
 //! Only servers gossip, so other agents answer [`members`](Client::members) and [`join`](Client::join) with an error.
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use serde::Deserialize;
+use serde_json::Value;
 use ureq::http::Method;
 
 use crate::http::{
@@ -39,10 +41,18 @@ pub struct Agent {
     pub region: String,
     /// Its datacentre.
     pub datacenter: String,
-    /// Where it keeps its snapshot and keyring, if it has a data directory.
+    /// Its data directory, if it has one. The keyring is always in its folder `server`.
     pub data_dir: Option<PathBuf>,
     /// Whether gossip is encrypted, if the agent says it.
     pub is_encrypted: Option<bool>,
+    /// Its setting `server.data_dir`, which has its snapshot and its Raft data instead of the folder `server`.
+    pub server_data_dir: Option<PathBuf>,
+    /// Its state and settings in the gossip pool.
+    pub gossip: http::Gossip,
+    /// Its Raft group.
+    pub raft: http::Raft,
+    /// Whether it says that ACLs are enabled.
+    pub has_acls: bool,
 }
 
 impl Client {
@@ -88,7 +98,7 @@ impl Client {
     ///
     /// [`Error::cause`] says why there is no answer.
     pub fn member_time(&self) -> Result<Option<u64>, Error> {
-        Ok(self.0.get::<AgentBody>("/v1/agent/self", "agent:read")?.stats.serf.member_time())
+        Ok(self.agent()?.gossip.counts.member_time)
     }
 
     /// Lets the server join the pool of the server at this gossip address. The token needs `agent:write`.
@@ -170,7 +180,7 @@ struct AgentBody {
     #[serde(default)]
     member: MemberBody,
     #[serde(default)]
-    stats: StatsBody,
+    stats: Value,
 }
 
 #[derive(Deserialize)]
@@ -178,8 +188,8 @@ struct AgentBody {
 struct ConfigBody {
     region: String,
     datacenter: String,
-    #[serde(default)]
-    data_dir: Option<PathBuf>,
+    #[serde(flatten)]
+    rest: Value,
 }
 
 /// The entry of the server in its own list. Its fields are empty or null if the agent is not a server.
@@ -192,21 +202,33 @@ struct MemberBody {
     tags: Option<Tags>,
 }
 
-#[derive(Default, Deserialize)]
-struct StatsBody {
-    #[serde(default)]
-    serf: http::SerfStats,
-}
-
 impl From<AgentBody> for Agent {
     fn from(body: AgentBody) -> Self {
+        let (config, server) = (&body.config.rest, &body.config.rest["Server"]);
+        let path = |path: &Value| path.as_str().filter(|path| !path.is_empty()).map(PathBuf::from);
+        let bound = || {
+            let port = config["Ports"]["Serf"].as_u64()?.try_into().ok()?;
+            Some(SocketAddr::new(config["Addresses"]["Serf"].as_str()?.parse().ok()?, port))
+        };
+        let lists = [&server["ServerJoin"]["RetryJoin"], &server["RetryJoin"]];
         Self {
             name: body.member.name.filter(|name| !name.is_empty()),
             id: body.member.tags.and_then(|tags| tags.get("id").map(str::to_owned)),
+            data_dir: path(&config["DataDir"]),
+            server_data_dir: path(&server["DataDir"]),
+            is_encrypted: http::is_encrypted(&body.stats["serf"]),
+            gossip: http::Gossip {
+                counts: http::Counts::of(&body.stats["serf"]),
+                local_addr: bound().map(http::reachable),
+                retry_join: lists.into_iter().flat_map(http::texts).collect(),
+                rejoin_after_leave: server["RejoinAfterLeave"] == true,
+                leave_on_terminate: config["LeaveOnTerm"] == true,
+                ..http::Gossip::default()
+            },
+            raft: http::Raft::of(&body.stats, "nomad"),
+            has_acls: config["ACL"]["Enabled"] == true,
             region: body.config.region,
             datacenter: body.config.datacenter,
-            data_dir: body.config.data_dir.filter(|path| !path.as_os_str().is_empty()),
-            is_encrypted: body.stats.serf.is_encrypted(),
         }
     }
 }

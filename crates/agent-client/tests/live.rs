@@ -62,6 +62,39 @@ fn a_request_leaves_no_trace_in_the_members_of_serf() {
 }
 
 #[test]
+fn consul_says_its_settings_and_is_asked_while_encryption_is_switched_on() {
+    let Some(mut cluster) = Cluster::new(Product::Consul, 1, 0) else { return };
+    let retry_join = format!("{}:1", cluster["s1"].addr);
+    cluster.configure(&json!({
+        "encrypt": KEY,
+        "encrypt_verify_incoming": false,
+        "encrypt_verify_outgoing": false,
+        "reconnect_timeout": "9h",
+        "rejoin_after_leave": true,
+        "retry_join": [retry_join],
+    }));
+    cluster.form();
+    let server = &cluster["s1"];
+    let agent = consul::Client::new(&Options::new(server.url())).unwrap().agent().unwrap();
+    let lan = agent.lan;
+    assert!(lan.sends_unencrypted && lan.accepts_unencrypted && lan.rejoin_after_leave, "{lan:?}");
+    assert_eq!(lan.reconnect_timeout, Some(Duration::from_secs(9 * 3600)));
+    assert_eq!((lan.retry_join, agent.wan.reconnect_timeout), (vec![retry_join], None));
+    assert_eq!((lan.counts.members, lan.counts.failed), (Some(1), Some(0)));
+    let [voter] = &agent.raft.servers[..] else { panic!("{:?}", agent.raft) };
+    assert_eq!((&voter.id, &voter.address), (&server.node_id(), &server.raft_addr().to_string()));
+    assert_eq!(agent.raft.has_leader, Some(true));
+
+    let addr = lan.local_addr.unwrap();
+    let client = Client::new().keyring(Keyring::new([KEY]).unwrap());
+    assert!(matches!(client.ping(addr, b"s1").unwrap_err().cause, Cause::NotEncrypted));
+    let client = client.accept_unencrypted(true);
+    client.ping(addr, b"s1").unwrap();
+    assert!(matches!(client.ping(addr, b"s2").unwrap_err().cause, Cause::NoAnswer));
+    assert_eq!(client.send_unencrypted(true).members(addr).unwrap().len(), 1);
+}
+
+#[test]
 fn an_encrypted_serf_answers_with_its_key() {
     let Some(directory) = serf_directory() else { return };
     let agent = start_serf(&directory, "s1", &[&format!("-encrypt={KEY}")]);

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use crate::gossip::cipher::{self, Key};
 use crate::gossip::compression::decompress;
-use crate::gossip::message::{self, CHECKSUM, COMPRESSED, ENCRYPTED, ERROR, LIST};
+use crate::gossip::message::{self, ACK, CHECKSUM, COMPRESSED, ENCRYPTED, ERROR, LIST};
 use crate::gossip::{Cause, Member};
 
 /// Length of a reported error, which callers may print. Agents send one sentence.
@@ -30,6 +30,23 @@ pub(crate) fn decrypt<'a, 'k>(
 
 /// Returns the members in a decrypted message.
 pub(crate) fn parse(message: &[u8]) -> Result<Vec<Member>, Cause> {
+    match unpack(message)?.split_first() {
+        Some((&LIST, rest)) => {
+            let list = message::parse_list(rest)?;
+            list.nodes.iter().map(|node| Member::new(node, &list.left)).collect()
+        }
+        _ => Err(Cause::Malformed("it is neither a list of members nor an error")),
+    }
+}
+
+/// Checks that a decrypted message is the answer to a ping.
+pub(crate) fn parse_ack(message: &[u8]) -> Result<(), Cause> {
+    let is_ack = unpack(message)?.first() == Some(&ACK);
+    is_ack.then_some(()).ok_or(Cause::Malformed("it is not the answer to a ping"))
+}
+
+/// Removes the checksum and the compression. An error that the agent reports is [`Cause::Rejected`].
+fn unpack(message: &[u8]) -> Result<Cow<'_, [u8]>, Cause> {
     let message = match message.split_first() {
         Some((&CHECKSUM, rest)) => message::verify_checksum(rest)?,
         _ => message,
@@ -38,18 +55,10 @@ pub(crate) fn parse(message: &[u8]) -> Result<Vec<Member>, Cause> {
         Some((&COMPRESSED, rest)) => Cow::from(decompress(message::parse_compressed(rest)?)?),
         _ => message.into(),
     };
-    match message.split_first() {
-        Some((&LIST, rest)) => {
-            let list = message::parse_list(rest)?;
-            list.nodes.iter().map(|node| Member::new(node, &list.left)).collect()
-        }
-        Some((&ERROR, rest)) => {
-            let text = message::parse_error(rest)?;
-            let text = text.get(..MAX_ERROR_BYTES).unwrap_or(text);
-            Err(Cause::Rejected(String::from_utf8_lossy(text).into_owned()))
-        }
-        _ => Err(Cause::Malformed("it is neither a list of members nor an error")),
-    }
+    let Some((&ERROR, rest)) = message.split_first() else { return Ok(message) };
+    let text = message::parse_error(rest)?;
+    let text = text.get(..MAX_ERROR_BYTES).unwrap_or(text);
+    Err(Cause::Rejected(String::from_utf8_lossy(text).into_owned()))
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! The request for the members, with its keys, label and time limit.
 
+use std::borrow::Cow;
 use std::net::{SocketAddr, TcpStream};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -22,19 +23,43 @@ pub struct Client {
     keyring: Keyring,
     label: Vec<u8>,
     timeout: Duration,
+    sends_unencrypted: bool,
+    accepts_unencrypted: bool,
 }
 
 impl Client {
     /// Creates a client without keys and label that waits at most 10 seconds for each agent.
     #[must_use]
     pub fn new() -> Self {
-        Self { keyring: Keyring::default(), label: Vec::new(), timeout: DEFAULT_TIMEOUT }
+        Self {
+            keyring: Keyring::default(),
+            label: Vec::new(),
+            timeout: DEFAULT_TIMEOUT,
+            sends_unencrypted: false,
+            accepts_unencrypted: false,
+        }
     }
 
     /// Encrypts requests, and accepts only answers that are encrypted with one of these keys.
     #[must_use]
     pub fn keyring(mut self, keyring: Keyring) -> Self {
         self.keyring = keyring;
+        self
+    }
+
+    /// Sends requests without encryption although there are keys, as an agent with `encrypt_verify_outgoing = false` does.
+    #[must_use]
+    pub const fn send_unencrypted(mut self, yes: bool) -> Self {
+        self.sends_unencrypted = yes;
+        self
+    }
+
+    /// Also accepts answers without encryption, as an agent with `encrypt_verify_incoming = false` does.
+    ///
+    /// Anyone on the network can forge them.
+    #[must_use]
+    pub const fn accept_unencrypted(mut self, yes: bool) -> Self {
+        self.accepts_unencrypted = yes;
         self
     }
 
@@ -64,7 +89,20 @@ impl Client {
     ///
     /// [`Error::cause`] says why there is no list.
     pub fn members(&self, addr: SocketAddr) -> Result<Vec<Member>, Error> {
-        self.request(addr, None, answer::parse).map_err(|cause| Error { addr, cause })
+        let members = self.request(addr, None, &message::request(), answer::parse);
+        members.map_err(|cause| Error { addr, cause })
+    }
+
+    /// Checks that the agent with this name answers at this address, with our keys and label.
+    ///
+    /// This costs the same in a cluster of any size.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::cause`] says why there is no answer. It is [`Cause::NoAnswer`] if the agent has another name.
+    pub fn ping(&self, addr: SocketAddr, name: &[u8]) -> Result<(), Error> {
+        let ping = message::ping(str::from_utf8(name).unwrap_or_default());
+        self.request(addr, None, &ping, answer::parse_ack).map_err(|cause| Error { addr, cause })
     }
 
     /// Returns the agent that answers at this address, over an open connection to it.
@@ -88,38 +126,45 @@ impl Client {
             let _alone = DECODER.lock().unwrap_or_else(PoisonError::into_inner);
             answer::parse(message).map(|members| alive_at(addr, members))
         };
-        self.request(addr, Some(connection), parse).map_err(|cause| Error { addr, cause })
+        self.request(addr, Some(connection), &message::request(), parse)
+            .map_err(|cause| Error { addr, cause })
     }
 
     fn request<T>(
         &self,
         addr: SocketAddr,
         open: Option<TcpStream>,
+        request: &[u8],
         parse: impl Fn(&[u8]) -> Result<T, Cause>,
     ) -> Result<T, Cause> {
         if self.label.len() > MAX_LABEL_BYTES {
             return Err(Cause::LabelTooLong);
         }
         let deadline = Deadline::after(self.timeout);
-        let keys = self.keyring.keys();
-        let first = keys.first();
-        let bytes = exchange(addr, open, &self.encode(first)?, &deadline)?;
-        let (message, key) = answer::decrypt(&bytes, keys, &self.label)?;
+        let first = self.keyring.keys().first().filter(|_| !self.sends_unencrypted);
+        let bytes = exchange(addr, open, &self.encode(request, first)?, &deadline)?;
+        let (message, key) = self.decrypt(&bytes)?;
         match parse(&message) {
             // An agent that lacks the first key reports an error. It does have the key that encrypts this error.
             Err(Cause::Rejected(_)) if key != first => {
-                let bytes = exchange(addr, None, &self.encode(key)?, &deadline)?;
-                parse(&answer::decrypt(&bytes, keys, &self.label)?.0)
+                let bytes = exchange(addr, None, &self.encode(request, key)?, &deadline)?;
+                parse(&self.decrypt(&bytes)?.0)
             }
             outcome => outcome,
         }
     }
 
-    fn encode(&self, key: Option<&cipher::Key>) -> Result<Vec<u8>, Cause> {
+    fn decrypt<'a>(&self, bytes: &'a [u8]) -> Result<(Cow<'a, [u8]>, Option<&cipher::Key>), Cause> {
+        match answer::decrypt(bytes, self.keyring.keys(), &self.label) {
+            Err(Cause::NotEncrypted) if self.accepts_unencrypted => Ok((bytes.into(), None)),
+            decrypted => decrypted,
+        }
+    }
+
+    fn encode(&self, request: &[u8], key: Option<&cipher::Key>) -> Result<Vec<u8>, Cause> {
         let mut bytes = message::label_header(&self.label);
-        let request = message::request();
         match key {
-            Some(key) => bytes.extend(cipher::encrypt(key, &request, &self.label)?),
+            Some(key) => bytes.extend(cipher::encrypt(key, request, &self.label)?),
             None => bytes.extend(request),
         }
         Ok(bytes)

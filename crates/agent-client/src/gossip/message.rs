@@ -9,6 +9,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::gossip::Cause;
 
+/// The first byte of a ping.
+const PING: u8 = 0;
+/// The first byte of the answer to a ping.
+pub(crate) const ACK: u8 = 2;
 /// The first byte of a list of members. The request has the same format as the answer.
 pub(crate) const LIST: u8 = 6;
 /// The first byte of a compressed message.
@@ -48,6 +52,14 @@ struct Header {
     user_state_len: usize,
     /// Whether the sender is about to join.
     join: bool,
+}
+
+/// A ping, which only the node with this name answers.
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Ping<'a> {
+    seq_no: u32,
+    node: &'a str,
 }
 
 /// A list of members.
@@ -100,7 +112,7 @@ struct ReportedError<'a> {
 
 /// Returns whether an answer can begin with this byte.
 pub(crate) fn is_known(kind: u8) -> bool {
-    matches!(kind, LIST | COMPRESSED | ENCRYPTED | CHECKSUM | ERROR)
+    matches!(kind, ACK | LIST | COMPRESSED | ENCRYPTED | CHECKSUM | ERROR)
 }
 
 /// Returns an empty list that joins no cluster. An agent answers it with its own list.
@@ -109,6 +121,14 @@ pub(crate) fn request() -> Vec<u8> {
     let header = Header { nodes: 0, user_state_len: 0, join: false };
     // Writing to memory does not fail.
     let _ = rmp_serde::encode::write_named(&mut message, &header);
+    message
+}
+
+/// Returns a ping for the node with this name, or for any node if it is empty.
+pub(crate) fn ping(node: &str) -> Vec<u8> {
+    let mut message = vec![PING];
+    // Writing to memory does not fail.
+    let _ = rmp_serde::encode::write_named(&mut message, &Ping { seq_no: 1, node });
     message
 }
 
