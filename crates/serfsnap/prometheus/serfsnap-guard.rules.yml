@@ -1,0 +1,62 @@
+# Alert rules for the metrics of `serfsnap guard`. Add this file to `rule_files` in the configuration of Prometheus.
+#
+# A host that is down has no series, so also alert on `up == 0` for its node_exporter.
+groups:
+  - name: serfsnap-guard
+    rules:
+      # The collector serves the file of a guard that has ended for ever, so only its times show the end.
+      - alert: GuardStopped
+        expr: time() - serfsnap_guard_last_check_timestamp_seconds > 300 and serfsnap_guard_agent_up == 1 and serfsnap_guard_able_to_join == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The guard on {{ $labels.instance }} does not run, or cannot write its metrics.
+          description: Look at `systemctl status 'serfsnap-guard@*'` on this host.
+
+      - alert: GuardAgentDown
+        expr: serfsnap_guard_agent_up == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The guard on {{ $labels.instance }} does not reach its agent.
+          description: Start the agent. If it runs, the log of the guard has the cause.
+
+      - alert: GuardCannotJoin
+        expr: serfsnap_guard_able_to_join == 0 and serfsnap_guard_agent_up == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The guard on {{ $labels.instance }} could not act in an outage.
+          description: The log of the guard and `serfsnap guard --check` name the cause.
+
+      - alert: GuardSeesNoServer
+        expr: serfsnap_guard_servers_alive == 0 and serfsnap_guard_agent_up == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: The agent on {{ $labels.instance }} sees no server.
+          description: The log of the guard says whom it has asked, and why it has not joined them.
+
+      - alert: GuardSeesNoLeader
+        expr: serfsnap_guard_has_leader == 0 and serfsnap_guard_servers_alive > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: The servers of the agent on {{ $labels.instance }} have no leader.
+          description: If all servers run and see each other, stop them and run `serfsnap doctor`.
+
+      # A refusal can come before the first scrape, and `increase` does not see the first value of a series.
+      - alert: GuardRefusedJoin
+        expr: >-
+          increase(serfsnap_guard_refused_total[15m]) > 0
+          or (serfsnap_guard_refused_total > 0 unless serfsnap_guard_refused_total offset 15m)
+        labels:
+          severity: warning
+        annotations:
+          summary: The guard on {{ $labels.instance }} has refused a node that may belong to another cluster.
+          description: The log of the guard has the reason, and the command that joins the node nevertheless.

@@ -1,0 +1,60 @@
+# Unit tests of the alert rules, for `promtool test rules`. Each instance has one problem, and `healthy` has none.
+rule_files:
+  - serfsnap-guard.rules.yml
+evaluation_interval: 1m
+tests:
+  - interval: 1m
+    input_series:
+      - { series: 'serfsnap_guard_agent_up{instance="healthy"}', values: 1x30 }
+      - { series: 'serfsnap_guard_able_to_join{instance="healthy"}', values: 1x30 }
+      - { series: 'serfsnap_guard_servers_alive{instance="healthy"}', values: 3x30 }
+      - { series: 'serfsnap_guard_has_leader{instance="healthy"}', values: 1x30 }
+      - { series: 'serfsnap_guard_refused_total{instance="healthy"}', values: 0x30 }
+      - { series: 'serfsnap_guard_last_check_timestamp_seconds{instance="healthy"}', values: 0+60x30 }
+      - { series: 'serfsnap_guard_agent_up{instance="restarted"}', values: 1x7 0 1x21 }
+      - { series: 'serfsnap_guard_able_to_join{instance="restarted"}', values: 1x7 0 1x21 }
+      - { series: 'serfsnap_guard_servers_alive{instance="restarted"}', values: 3x7 0 3x21 }
+      - { series: 'serfsnap_guard_has_leader{instance="restarted"}', values: 1x7 0 1x21 }
+      - { series: 'serfsnap_guard_refused_total{instance="restarted"}', values: 0x30 }
+      - { series: 'serfsnap_guard_last_check_timestamp_seconds{instance="restarted"}', values: 0+60x30 }
+      - { series: 'serfsnap_guard_agent_up{instance="stopped"}', values: 1x30 }
+      - { series: 'serfsnap_guard_able_to_join{instance="stopped"}', values: 1x30 }
+      - { series: 'serfsnap_guard_last_check_timestamp_seconds{instance="stopped"}', values: 0x30 }
+      - { series: 'serfsnap_guard_agent_up{instance="down"}', values: 0x30 }
+      - { series: 'serfsnap_guard_able_to_join{instance="down"}', values: 0x30 }
+      - { series: 'serfsnap_guard_servers_alive{instance="down"}', values: 0x30 }
+      - { series: 'serfsnap_guard_has_leader{instance="down"}', values: 0x30 }
+      - { series: 'serfsnap_guard_refused_total{instance="down"}', values: 0x30 }
+      - { series: 'serfsnap_guard_last_check_timestamp_seconds{instance="down"}', values: 0x30 }
+      - { series: 'serfsnap_guard_agent_up{instance="unable"}', values: 1x30 }
+      - { series: 'serfsnap_guard_able_to_join{instance="unable"}', values: 0x30 }
+      - { series: 'serfsnap_guard_agent_up{instance="alone"}', values: 1x30 }
+      - { series: 'serfsnap_guard_servers_alive{instance="alone"}', values: 0x30 }
+      - { series: 'serfsnap_guard_has_leader{instance="alone"}', values: 0x30 }
+      - { series: 'serfsnap_guard_servers_alive{instance="leaderless"}', values: 3x30 }
+      - { series: 'serfsnap_guard_has_leader{instance="leaderless"}', values: 0x30 }
+      - { series: 'serfsnap_guard_refused_total{instance="refused"}', values: 0x4 1x25 }
+      - { series: 'serfsnap_guard_refused_total{instance="refused-at-start"}', values: 1x30 }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 1m
+        exp_samples:
+          - { labels: '{alertname="GuardRefusedJoin", instance="refused-at-start"}', value: 1 }
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 8m
+        exp_samples:
+          - { labels: '{alertname="GuardStopped", instance="stopped"}', value: 1 }
+          - { labels: '{alertname="GuardAgentDown", instance="down"}', value: 1 }
+          - { labels: '{alertname="GuardCannotJoin", instance="unable"}', value: 1 }
+          - { labels: '{alertname="GuardSeesNoServer", instance="alone"}', value: 1 }
+          - { labels: '{alertname="GuardSeesNoLeader", instance="leaderless"}', value: 1 }
+          - { labels: '{alertname="GuardRefusedJoin", instance="refused"}', value: 1 }
+          - { labels: '{alertname="GuardRefusedJoin", instance="refused-at-start"}', value: 1 }
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="GuardStopped", instance="stopped"}', value: 1 }
+          - { labels: '{alertname="GuardAgentDown", instance="down"}', value: 1 }
+          - { labels: '{alertname="GuardCannotJoin", instance="unable"}', value: 1 }
+          - { labels: '{alertname="GuardSeesNoServer", instance="alone"}', value: 1 }
+          - { labels: '{alertname="GuardSeesNoLeader", instance="leaderless"}', value: 1 }
