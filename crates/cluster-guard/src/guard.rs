@@ -12,7 +12,7 @@ use snapshot_engine::{Instant, Now};
 
 use self::target::{FIRST_CONFIRMATION, Purpose, Target};
 use crate::raft::Report;
-use crate::{Members, Notice, OwnList, Record, Settings, State, Status, rules};
+use crate::{AgentConfig, Members, Notice, OwnList, Record, Settings, State, Status, rules};
 
 mod answers;
 mod search;
@@ -64,6 +64,20 @@ pub struct Run {
     pub once: bool,
     /// Never join, and report which nodes would have been joined.
     pub dry_run: bool,
+}
+
+/// Numbers of nodes, for metrics.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Counts {
+    /// The nodes of the cluster, whether they are members now or not, including the agent.
+    pub known: usize,
+    /// The members that the agent lists as alive, including itself.
+    pub alive: usize,
+    /// The nodes that the guard [looks for](Guard::missing).
+    pub missing: usize,
+    /// The servers that the agent lists as alive, of all datacentres or regions of the pool.
+    pub servers_alive: usize,
 }
 
 /// Records who is a member, and decides which missing nodes to ask and to join. Time and randomness are arguments.
@@ -184,6 +198,23 @@ impl Guard {
     pub const fn with_raft_rule(mut self) -> Self {
         self.has_raft_rule = true;
         self
+    }
+
+    /// Follows the configuration of the agent. It can be called at any time.
+    pub const fn configure(&mut self, config: AgentConfig) {
+        self.settings.encryption = config.encryption;
+    }
+
+    /// Returns the numbers of nodes.
+    #[must_use]
+    pub fn counts(&self) -> Counts {
+        let alive = || self.list().into_iter().flat_map(|list| list.members.alive());
+        Counts {
+            known: self.record.nodes().filter(|node| node.status.is_kept()).count(),
+            alive: alive().count(),
+            missing: self.missing().count(),
+            servers_alive: alive().filter(|member| member.is_server).count(),
+        }
     }
 
     /// Returns what to do next.

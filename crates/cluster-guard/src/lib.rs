@@ -93,11 +93,11 @@ pub mod rules;
 mod runner;
 mod settings;
 
-pub use guard::{Guard, Next, Question, Run};
+pub use guard::{Counts, Guard, Next, Question, Run};
 pub use member::{Member, Members, OwnList, State};
 pub use notice::Notice;
 pub use record::{Changes, Node, Record, Status};
 pub use refusal::{Reason, Refusal};
 #[cfg(feature = "std")]
 pub use runner::{Agents, Handle, Journal, Runner};
-pub use settings::{Encryption, Pool, Settings};
+pub use settings::{AgentConfig, Encryption, Pool, Settings};

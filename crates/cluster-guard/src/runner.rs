@@ -13,7 +13,7 @@ use snapshot_engine::Now;
 use snapshot_format::UnixMillis;
 
 use crate::raft::Report;
-use crate::{Guard, Members, Next, Notice, OwnList, Question, Record, Run, Settings};
+use crate::{AgentConfig, Guard, Members, Next, Notice, OwnList, Question, Record, Run, Settings};
 
 /// The calls to the agents. Each runs in a thread of its own, so it may block.
 pub trait Agents: Send + Sync + 'static {
@@ -32,6 +32,21 @@ pub trait Agents: Send + Sync + 'static {
     fn ask_raft(&self, addr: SocketAddr) -> Option<Report> {
         let _ = addr;
         None
+    }
+
+    /// Returns whether the members may have changed since the last list, with a request that is cheaper than a list.
+    ///
+    /// Return `true` after any failure. A list then follows. In a large cluster that changes all the time, it may follow
+    /// up to a minute later; so also call [`Handle::members_changed`] if the agent has restarted or lost a server.
+    fn has_changed(&self) -> bool {
+        true
+    }
+
+    /// Returns the gossip addresses that the configuration of the agent names, resolved anew.
+    ///
+    /// They are asked only for a Consul client that sees no server and can join none that it knows.
+    fn seeds(&self) -> Vec<SocketAddr> {
+        Vec::new()
     }
 }
 
@@ -109,6 +124,7 @@ enum Input {
     Answer(Question, Vec<Report>, Option<Members>),
     Joined(bool),
     Changed,
+    Configured(AgentConfig),
     Left,
     Removed(Vec<u8>),
     Stop,
@@ -164,6 +180,11 @@ impl Handle {
     /// Makes the guard list the members now, because the agent has reported a change.
     pub fn members_changed(&self) {
         self.send(Input::Changed);
+    }
+
+    /// Tells the guard the configuration of its agent, see [`Guard::configure`].
+    pub fn configure(&self, config: AgentConfig) {
+        self.send(Input::Configured(config));
     }
 
     /// Tells the guard that its agent leaves on purpose, see [`Guard::handle_leave`].
@@ -274,6 +295,7 @@ impl Runner {
             }
             Some(Input::Joined(success)) => self.guard.handle_join(now.instant, success),
             Some(Input::Changed) => self.guard.handle_change(now.instant),
+            Some(Input::Configured(config)) => self.guard.configure(config),
             Some(Input::Left) => self.guard.handle_leave(now.instant),
             Some(Input::Removed(name)) => {
                 if self.guard.record().node(&name).is_some_and(|node| node.status.is_kept()) {

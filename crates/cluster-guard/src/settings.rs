@@ -3,6 +3,7 @@
 use alloc::format;
 use alloc::string::String;
 use core::net::SocketAddr;
+use core::time::Duration;
 
 /// The kind of cluster, and what the operator allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,6 +16,30 @@ pub struct Settings {
     /// Whether nodes without an id may be joined in a cluster without encryption. Names and addresses then decide, so a
     /// node that another cluster has taken over connects the two.
     pub trust_names: bool,
+}
+
+/// The configuration of the guarded agent, which may change while the guard runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct AgentConfig {
+    /// Whether the gossip is encrypted. It replaces [`Settings::encryption`].
+    pub encryption: Encryption,
+    /// Whether an agent that left on purpose and runs again is joined as after a crash.
+    pub rejoin_after_leave: bool,
+    /// How long the agent keeps a failed member.
+    ///
+    /// The guard keeps a missing node for 72 hours, or for this time if it is longer. A shorter time applies only to the
+    /// clients of Consul, and only after the agent has seen a server for that long. Servers and the agents of Serf are
+    /// kept, so that a longer partition still heals.
+    pub reconnect_timeout: Option<Duration>,
+}
+
+impl AgentConfig {
+    /// Creates the configuration of an agent that has the defaults otherwise.
+    #[must_use]
+    pub const fn new(encryption: Encryption) -> Self {
+        Self { encryption, rejoin_after_leave: false, reconnect_timeout: None }
+    }
 }
 
 /// A gossip pool.
