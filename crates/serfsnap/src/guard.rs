@@ -1,6 +1,7 @@
 //! `guard`: keeps an unmodified agent in its cluster.
 
 mod api;
+mod config;
 mod connection;
 mod forget;
 mod host;

@@ -4,6 +4,7 @@
 
 pub(crate) mod doctor;
 pub(crate) mod facts;
+pub(crate) mod places;
 pub(crate) mod recover;
 
 mod case;
@@ -12,7 +13,6 @@ mod journal;
 mod json;
 mod packed;
 mod page;
-mod places;
 mod snapshot;
 
 pub(crate) use self::case::Case;

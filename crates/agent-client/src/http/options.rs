@@ -125,6 +125,34 @@ impl Options {
         self
     }
 
+    /// Takes from `other` what these options lack: the address if it is empty, the token, and the settings of TLS.
+    ///
+    /// The certificate authorities are taken as a whole, and so are the client certificate and its key.
+    #[must_use]
+    pub fn or(mut self, other: Self) -> Self {
+        if self.addr.is_empty() {
+            self.addr = other.addr;
+        }
+        if self.ca_file.is_none() && self.ca_path.is_none() {
+            (self.ca_file, self.ca_path) = (other.ca_file, other.ca_path);
+        }
+        if self.client_cert.is_none() && self.client_key.is_none() {
+            (self.client_cert, self.client_key) = (other.client_cert, other.client_key);
+        }
+        self.token = self.token.or(other.token);
+        self.server_name = self.server_name.or(other.server_name);
+        self.use_tls |= other.use_tls;
+        self.skip_verify |= other.skip_verify;
+        self
+    }
+
+    /// Returns whether requests use TLS.
+    #[must_use]
+    pub fn is_https(&self) -> bool {
+        let address = Address::parse(&self.addr, self.use_tls);
+        matches!(address, Ok(Address::Url(url)) if url.scheme_str() == Some("https"))
+    }
+
     pub(crate) fn without_token(self) -> Self {
         Self { token: None, ..self }
     }

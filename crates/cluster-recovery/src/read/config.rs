@@ -25,7 +25,9 @@ impl Settings {
         self.text("server.enabled").or_else(|| self.text("server")).map(|text| text == "true")
     }
 
-    pub(super) fn config(&self, product: Product) -> Config {
+    /// Returns the settings that matter for a recovery, as an agent of this product reads them.
+    #[must_use]
+    pub fn config(&self, product: Product) -> Config {
         // Nomad has most of Consul's settings in its `server` block.
         let own = |key: &str| self.text(&format!("{}{key}", product.choose("", "server.")));
         let consul: &[&str] = &["retry_join", "start_join"];

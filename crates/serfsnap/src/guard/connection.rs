@@ -6,11 +6,15 @@ use std::time::Duration;
 use agent_client::http::{Options, OptionsError};
 use agent_client::{consul, nomad, raft};
 use clap::ArgGroup;
+use cluster_recovery::Product;
+use cluster_recovery::read::Settings;
 
 use super::api::Api;
+use super::config::Config;
 use super::pruned::Watch;
 use super::serf::Serf;
 use crate::failure::Failure;
+use crate::output::stdio::complain;
 
 /// Time limit for a question to another node. An agent that runs answers in milliseconds.
 pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -24,11 +28,11 @@ const SERF_DEFAULT: &str = "127.0.0.1:7373";
 #[derive(clap::Args)]
 #[command(group = ArgGroup::new("agent").args(["consul", "nomad", "serf"]).required(true))]
 pub(super) struct Connection {
-    /// Guard the Consul agent with this HTTP address (default: `CONSUL_HTTP_ADDR`, or 127.0.0.1:8500)
+    /// Guard the Consul agent with this HTTP address (default: `CONSUL_HTTP_ADDR`, its configuration, or 127.0.0.1:8500)
     #[arg(long, value_name = "ADDR", num_args = 0..=1, default_missing_value = "")]
     consul: Option<String>,
 
-    /// Guard the Nomad server with this HTTP address (default: `NOMAD_ADDR`, or 127.0.0.1:4646)
+    /// Guard the Nomad server with this HTTP address (default: `NOMAD_ADDR`, its configuration, or 127.0.0.1:4646)
     #[arg(long, value_name = "ADDR", num_args = 0..=1, default_missing_value = "")]
     nomad: Option<String>,
 
@@ -39,6 +43,13 @@ pub(super) struct Connection {
     /// Guard Consul's WAN pool, which connects the servers of all datacenters
     #[arg(long, conflicts_with_all = ["nomad", "serf"])]
     wan: bool,
+
+    /// Configuration of the agent, a file or a folder; can be repeated (default: the usual places, unless ADDR is given)
+    ///
+    /// The address and the certificates are taken from it if no option or variable names them. Tokens never are.
+    /// The usual places, such as /etc/consul.d and /etc/nomad.d, are not read if a variable has the address, either.
+    #[arg(long, value_name = "PATH", conflicts_with = "serf")]
+    config: Vec<PathBuf>,
 
     /// File with the token for the HTTP API; other users can read the command line, but not this file
     #[arg(long, value_name = "TOKEN", conflicts_with = "serf")]
@@ -71,37 +82,22 @@ pub(super) struct Clients {
     pub(super) watch: Option<Watch>,
     /// Asks other servers, and has no token.
     pub(super) servers: Option<raft::Client>,
-}
-
-impl Clients {
-    fn with_http(
-        options: &Options,
-        api: impl Fn(&Options) -> Result<Api, OptionsError>,
-    ) -> Result<Self, OptionsError> {
-        Ok(Self {
-            api: api(options)?,
-            watch: Some(Watch::new(api(&options.clone().keep_connection())?)),
-            servers: Some(raft::Client::new(&options.clone().timeout(ANSWER_TIMEOUT))),
-        })
-    }
+    /// The configuration files of the agent, if they were found.
+    pub(super) config: Option<Settings>,
 }
 
 impl Connection {
     /// Prepares the clients. This sends nothing.
     pub(super) fn clients(&self) -> Result<Clients, Failure> {
-        let failed = |error: OptionsError| Failure::told(error.to_string());
         if let Some(addr) = &self.consul {
-            let options = self.options(addr, consul::options_from_env().map_err(failed)?)?;
             let pool = if self.wan { consul::Pool::Wan } else { consul::Pool::Lan };
             let api = |options: &Options| Ok(Api::Consul(consul::Client::new(options)?, pool));
-            return Clients::with_http(&options, api).map_err(failed);
+            return self.with_http(Product::Consul, addr, api);
         }
         if let Some(addr) = &self.nomad {
-            let options = self.options(addr, nomad::options_from_env().map_err(failed)?)?;
             let api = |options: &Options| nomad::Client::new(options).map(Api::Nomad);
-            return Clients::with_http(&options, api).map_err(failed);
+            return self.with_http(Product::Nomad, addr, api);
         }
-        let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
         let addr = self.serf.clone().filter(|addr| !addr.is_empty());
         let addr =
             addr.or_else(|| variable(SERF_ADDRESS)).unwrap_or_else(|| SERF_DEFAULT.to_owned());
@@ -109,16 +105,56 @@ impl Connection {
             api: Api::Serf(Serf::new(addr, variable(SERF_KEY))),
             watch: None,
             servers: None,
+            config: None,
         })
     }
 
-    /// Changes the options of the environment to those of the command line.
-    fn options(&self, addr: &str, mut options: Options) -> Result<Options, Failure> {
-        if !addr.is_empty() {
-            options = options.addr(addr);
+    /// Takes each setting from the command line, or else from the environment, or else from the configuration.
+    fn with_http(
+        &self,
+        product: Product,
+        addr: &str,
+        api: impl Fn(&Options) -> Result<Api, OptionsError>,
+    ) -> Result<Clients, Failure> {
+        let failed = |error: OptionsError| Failure::told(error.to_string());
+        let (environment, name) = match product {
+            Product::Consul => (consul::options_from_env(), "CONSUL_HTTP_ADDR"),
+            _ => (nomad::options_from_env(), "NOMAD_ADDR"),
+        };
+        let mut own = self.options(addr).map_err(failed)?.or(environment.map_err(failed)?);
+        let has_address = !addr.is_empty() || variable(name).is_some();
+        let config = match &self.config[..] {
+            // The address may be that of another agent than the one of this host's configuration.
+            [] if has_address => None,
+            [] => Config::find(product),
+            paths => Some(Config::read(product, paths)?),
+        };
+        if let Some(config) = config.as_ref().filter(|_| !has_address) {
+            match config.address(own.is_https()) {
+                Ok(addr) => own = own.addr(addr),
+                Err(why) if self.config.is_empty() => {
+                    complain(&format_args!("{why}; until then, the default address is used"));
+                }
+                Err(why) => return Err(Failure::told(why)),
+            }
         }
+        let (own, others) = match &config {
+            Some(config) => (own.clone().or(config.for_api()), own.or(config.for_servers())),
+            None => (own.clone(), own),
+        };
+        Ok(Clients {
+            api: api(&own).map_err(failed)?,
+            watch: Some(Watch::new(api(&own.keep_connection()).map_err(failed)?)),
+            servers: Some(raft::Client::new(&others.timeout(ANSWER_TIMEOUT))),
+            config: config.map(Config::into_settings),
+        })
+    }
+
+    /// Returns the options of the command line.
+    fn options(&self, addr: &str) -> Result<Options, OptionsError> {
+        let mut options = Options::new(addr);
         if let Some(path) = &self.token_file {
-            options = options.token_file(path).map_err(|error| Failure::told(error.to_string()))?;
+            options = options.token_file(path)?;
         }
         if let Some(path) = &self.ca_file {
             options = options.ca_file(path);
@@ -134,4 +170,9 @@ impl Connection {
         }
         Ok(options)
     }
+}
+
+/// Returns an environment variable. An empty one counts as missing, as in the agents' tools.
+fn variable(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|value| !value.is_empty())
 }

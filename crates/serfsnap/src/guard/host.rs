@@ -35,7 +35,7 @@ pub(super) struct Host {
 
 impl Host {
     pub(super) fn new(clients: Clients, keys: Keys, itself: Itself, guard: Handle) -> Self {
-        let Clients { api, watch, servers } = clients;
+        let Clients { api, watch, servers, .. } = clients;
         if let Api::Serf(agent) = &api {
             agent.follow(itself.name.clone(), guard.clone());
         }

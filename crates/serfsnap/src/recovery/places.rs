@@ -4,6 +4,7 @@ use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use cluster_recovery::Product;
 use cluster_recovery::read::Settings;
 
 use crate::failure::Failure;
@@ -13,16 +14,7 @@ use crate::read::archive;
 use crate::system::arguments::split_at_equals;
 use crate::system::files::canonicalize;
 
-/// The configurations of packages and container images.
-const USUAL_CONFIGS: [&str; 6] = [
-    "/etc/consul.d",
-    "/consul/config",
-    "/usr/local/etc/consul.d",
-    "/etc/nomad.d",
-    "/etc/nomad",
-    "/usr/local/etc/nomad.d",
-];
-/// Their data directories, for agents that get `-data-dir` as a flag.
+/// The data directories of packages and container images, for agents that get `-data-dir` as a flag.
 const USUAL_DIRECTORIES: [&str; 6] = [
     "/opt/consul",
     "/var/lib/consul",
@@ -67,7 +59,8 @@ impl Configs {
             configs.push((directory, read(&paths)?));
         }
         if arguments.is_empty() {
-            configs.extend(USUAL_CONFIGS.iter().filter_map(|path| usual(Path::new(path))));
+            let paths = [Product::Consul, Product::Nomad].into_iter().flat_map(usual_configs);
+            configs.extend(paths.filter_map(|path| usual(Path::new(path))));
         }
         Ok(Self(configs))
     }
@@ -106,6 +99,14 @@ impl Configs {
             ));
         }
         Ok(found)
+    }
+}
+
+/// Returns where packages and container images have the configuration of an agent.
+pub(crate) const fn usual_configs(product: Product) -> [&'static str; 3] {
+    match product {
+        Product::Consul => ["/etc/consul.d", "/consul/config", "/usr/local/etc/consul.d"],
+        _ => ["/etc/nomad.d", "/etc/nomad", "/usr/local/etc/nomad.d"],
     }
 }
 
