@@ -13,7 +13,7 @@ mod lock;
 mod open_file;
 
 pub(crate) use lock::{Lock, lock_path};
-use open_file::OpenFile;
+pub(crate) use open_file::{Left, OpenFile};
 
 /// Suffix of a new file until it replaces the old one.
 pub(crate) const NEXT: &str = ".rewrite";
@@ -171,10 +171,7 @@ impl Disk {
                 if rest.is_empty() {
                     return Ok(());
                 }
-                Err(io::Error::new(
-                    io::ErrorKind::WriteZero,
-                    "the disk took only a part of the bytes",
-                ))
+                Err(partial_write())
             }
             Effect::Sync(file) => self.file(*file)?.file.sync(),
             Effect::Replace => {
@@ -250,6 +247,10 @@ pub(crate) fn beside(path: &Path, suffix: &str) -> PathBuf {
 /// Returns the directory of a resolved path.
 pub(crate) fn parent(path: &Path) -> &Path {
     path.parent().unwrap_or(Path::new("/"))
+}
+
+pub(crate) fn partial_write() -> io::Error {
+    io::Error::new(io::ErrorKind::WriteZero, "the disk took only a part of the bytes")
 }
 
 fn outcome_of(effect: &Effect, error: &io::Error) -> Outcome {

@@ -1,12 +1,13 @@
-//! A snapshot that one tool has locked, to read, back up or replace it.
+//! A snapshot that one tool has locked, to read, back up, replace or continue it.
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use snapshot_engine::{Document, DocumentReader, Report};
+use snapshot_format::{Record, Sealer};
 
-use crate::disk::{Disk, Lock};
+use crate::disk::{Disk, Left, Lock, OpenFile, partial_write};
 use crate::offline::read_document;
 use crate::open::{Reader, failed, keep_aside, lock};
 use crate::os::OsStorage;
@@ -23,10 +24,14 @@ pub struct Exclusive {
     /// The file whose owner and mode a new file gets.
     model: PathBuf,
     lock: Lock,
+    /// How the last write left the file, if lines may be appended to it.
+    left: Option<Left>,
 }
 
 /// The mode of a new file if there is no file to copy it from.
 const MODE: u32 = 0o644;
+/// The length in bytes at which a batch is sealed. Damage costs the trust in a whole batch.
+const BATCH_BYTES: usize = 64 * 1024;
 
 impl Exclusive {
     /// Locks the snapshot at `path`, which is resolved first.
@@ -49,7 +54,7 @@ impl Exclusive {
         let path = path.as_ref();
         let path = storage.resolve(path).map_err(failed("find", path))?;
         let lock = Lock::new(lock(&storage, &path, &path, MODE)?);
-        Ok(Self { storage, model: path.clone(), path, lock })
+        Ok(Self { storage, model: path.clone(), path, lock, left: None })
     }
 
     /// Locks a snapshot that may not exist yet. A new snapshot and its lock get the owner and mode of the file `model`,
@@ -76,7 +81,7 @@ impl Exclusive {
         let exists = storage.open(&path, Access::Read).is_ok();
         let model = if exists { path.clone() } else { model.as_ref().to_owned() };
         let lock = Lock::new(lock(&storage, &path, &model, MODE)?);
-        Ok(Self { storage, path, model, lock })
+        Ok(Self { storage, path, model, lock, left: None })
     }
 
     /// Returns whether the path is locked. Without a lock, other snapshotters are not noticed.
@@ -123,7 +128,84 @@ impl Exclusive {
     /// The error of the operating system. The path then has the old file or, if only the last step failed, the new one
     /// with a name that may not be durable. The temporary file is removed.
     pub fn replace(&self, document: &Document) -> io::Result<u64> {
-        let disk = Disk::new(Arc::clone(&self.storage), self.path.clone(), MODE, None, None);
-        disk.like(self.model.clone()).replace(document.batches(time::wall()).map(Ok))
+        self.replace_batches(document.batches(time::wall()))
     }
+
+    /// Replaces the file by a document and further lines, which need not be in memory together. More lines can then be
+    /// [appended](Self::append). Returns the size in bytes.
+    ///
+    /// Each item has whole lines with their newlines, and at most 128 KiB. They are sealed, but not checked.
+    ///
+    /// # Errors
+    /// As [`replace`](Self::replace).
+    pub fn rewrite(
+        &mut self,
+        document: &Document,
+        lines: impl IntoIterator<Item = Vec<u8>>,
+    ) -> io::Result<u64> {
+        self.left = None;
+        let bytes = self.replace_batches(document.batches(time::wall()).chain(sealed(lines)))?;
+        let file = self.storage.open(&self.path, Access::Read)?;
+        self.left = Some(OpenFile::new(file, bytes).close());
+        Ok(bytes)
+    }
+
+    /// Durably appends lines as for [`rewrite`](Self::rewrite), if the file [is unchanged](Self::is_unchanged). Returns
+    /// whether it is. The file is open only during the call, so that tools do not take the caller for an agent.
+    ///
+    /// # Errors
+    /// The error of the operating system. The file may then have a torn tail, and nothing is appended before the next
+    /// rewrite.
+    pub fn append(&mut self, lines: impl IntoIterator<Item = Vec<u8>>) -> io::Result<bool> {
+        let Some(mut log) = self.reopen(Access::Append)? else { return Ok(false) };
+        for batch in sealed(lines) {
+            if !log.write(&batch)?.is_empty() {
+                return Err(partial_write());
+            }
+        }
+        log.file.sync()?;
+        self.left = Some(log.close());
+        Ok(true)
+    }
+
+    /// Returns whether the path has the file as the last [`rewrite`](Self::rewrite) or [`append`](Self::append) left it.
+    ///
+    /// # Errors
+    /// The error of the operating system. Nothing is then appended before the next rewrite.
+    pub fn is_unchanged(&mut self) -> io::Result<bool> {
+        self.left = self.reopen(Access::Read)?.map(OpenFile::close);
+        Ok(self.left.is_some())
+    }
+
+    /// Opens the file if it is unchanged. It counts as changed until the caller has set `left` again.
+    fn reopen(&mut self, access: Access) -> io::Result<Option<OpenFile>> {
+        let Some(left) = self.left.take() else { return Ok(None) };
+        let mut file = match self.storage.open(&self.path, access) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            opened => OpenFile::resume(opened?, left),
+        };
+        Ok(file.is_unchanged(&self.storage, &self.path)?.then_some(file))
+    }
+
+    fn replace_batches(&self, batches: impl Iterator<Item = Vec<u8>>) -> io::Result<u64> {
+        let disk = Disk::new(Arc::clone(&self.storage), self.path.clone(), MODE, None, None);
+        disk.like(self.model.clone()).replace(batches.map(Ok))
+    }
+}
+
+/// Returns the lines in sealed batches.
+fn sealed(lines: impl IntoIterator<Item = Vec<u8>>) -> impl Iterator<Item = Vec<u8>> {
+    let (mut lines, wall) = (lines.into_iter().fuse(), time::wall());
+    std::iter::from_fn(move || {
+        let mut batch = lines.next()?;
+        while batch.len() < BATCH_BYTES
+            && let Some(more) = lines.next()
+        {
+            batch.extend(more);
+        }
+        let mut sealer = Sealer::new();
+        sealer.update(&batch);
+        Record::Seal(sealer.seal(wall)).encode(&mut batch);
+        Some(batch)
+    })
 }

@@ -11,14 +11,14 @@ use crate::open::Reader;
 use crate::storage::{Access, Comparison, Storage, StorageFile};
 
 #[derive(Debug)]
-pub(super) struct OpenFile {
-    pub(super) file: Box<dyn StorageFile>,
+pub(crate) struct OpenFile {
+    pub(crate) file: Box<dyn StorageFile>,
     left: Left,
 }
 
 /// How we left a file after our last write.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Left {
+pub(crate) struct Left {
     len: u64,
     /// The time of the last write, or `None` if it is unknown.
     modified: Option<SystemTime>,
@@ -26,13 +26,13 @@ pub(super) struct Left {
 
 impl OpenFile {
     /// Wraps a file of `len` bytes.
-    pub(super) fn new(file: Box<dyn StorageFile>, len: u64) -> Self {
+    pub(crate) fn new(file: Box<dyn StorageFile>, len: u64) -> Self {
         let modified = modified(&*file);
         Self { file, left: Left { len, modified } }
     }
 
     /// Writes as much as one call accepts and returns the rest.
-    pub(super) fn write<'a>(&mut self, bytes: &'a [u8]) -> io::Result<&'a [u8]> {
+    pub(crate) fn write<'a>(&mut self, bytes: &'a [u8]) -> io::Result<&'a [u8]> {
         let written = self.file.write(bytes)?;
         // If this fails, only an edit within this clock tick goes unnoticed.
         let _ = self.file.backdate();
@@ -44,7 +44,7 @@ impl OpenFile {
     ///
     /// Another time of the last write proves nothing, since `touch` changes it, and some systems set it late. The seals
     /// then show whether the contents have changed, which is expensive but rare.
-    pub(super) fn is_unchanged(&mut self, storage: &dyn Storage, path: &Path) -> io::Result<bool> {
+    pub(crate) fn is_unchanged(&mut self, storage: &dyn Storage, path: &Path) -> io::Result<bool> {
         if self.file.compare(path, self.left.len)? != Comparison::Same {
             return Ok(false);
         }
@@ -60,13 +60,18 @@ impl OpenFile {
     }
 
     /// Closes the file and returns how we left it.
-    pub(super) fn close(self) -> Left {
+    pub(crate) fn close(self) -> Left {
         self.left
     }
 
     /// Opens a file again. If another program has changed it meanwhile, the next check notices that.
-    pub(super) fn reopen(storage: &dyn Storage, path: &Path, left: Left) -> io::Result<Self> {
-        Ok(Self { file: storage.open(path, Access::Append)?, left })
+    pub(crate) fn reopen(storage: &dyn Storage, path: &Path, left: Left) -> io::Result<Self> {
+        Ok(Self::resume(storage.open(path, Access::Append)?, left))
+    }
+
+    /// Wraps a file that was opened again.
+    pub(crate) fn resume(file: Box<dyn StorageFile>, left: Left) -> Self {
+        Self { file, left }
     }
 }
 

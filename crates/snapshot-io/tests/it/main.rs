@@ -7,6 +7,7 @@
 #[path = "../common/mod.rs"]
 mod common;
 
+mod appending;
 mod bad_input;
 mod edited_by_hand;
 mod examples;
