@@ -10,9 +10,17 @@
 //! - STATUS is that of the node, ROLE is `server` or `client`, and MS is when it was last alive.
 //! - ID is `-` if the node has none.
 //! - There is a comment for each node, and for the agent itself, whose status says whether it left on purpose.
-//! - A file has room for about 80,000 of them. Further nodes are kept without their ids, so no agent joins them.
+//! - If a node has several comments, the last one counts.
+//! - A [`Document`] has room for about 80,000 of them, and keeps further nodes without their ids.
 //!
 //! Tools keep comments when they edit a file. Older versions of them report unknown lines as damage, but not comments.
+//!
+//! | to | use |
+//! |---|---|
+//! | read or write a small record in one call | [`Record::read_from`], [`Record::write_to`] |
+//! | read a file that may be large or damaged | [`Reader`] |
+//! | write a large record, and then append its changes | [`Record::lines`], [`Saved`] |
+//! | keep the files of two pools apart | [`with_pool`], [`Contents::other_pool`] |
 
 use alloc::borrow::ToOwned;
 use alloc::format;
@@ -20,9 +28,16 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use snapshot_engine::Document;
-use snapshot_format::{Addr, Name, Record as Line, UnixMillis};
+use snapshot_format::{Addr, MAX_NAME, Name, Record as Line, UnixMillis};
 
+pub use self::pool::with_pool;
+pub use self::reader::{Condition, Contents, Reader};
+pub use self::saved::Saved;
 use crate::{Node, Record, Status};
+
+mod pool;
+mod reader;
+mod saved;
 
 /// What the comments begin with, after the `#`.
 const KEYWORD: &[u8] = b" member: ";
@@ -69,7 +84,7 @@ impl Record {
             } else {
                 document.apply(&Line::NotAlive { name });
             }
-            if node.status.is_kept() && node.status != Status::Member {
+            if has_failed(node) {
                 document.apply(&Line::Failed { name, addr, at: node.last_seen });
             }
             comments.push(encode(node));
@@ -78,12 +93,53 @@ impl Record {
             document.comments().filter(|text| parse(text).is_none()).map(<[u8]>::to_vec).collect();
         document.with_comments(others.iter().chain(&comments))
     }
+
+    /// Returns the lines of the nodes for a new file, each with its newline, without a copy of the record in memory.
+    ///
+    /// All comments come first, as in a [`Document`]. So a [`Reader`] knows how many lines must follow.
+    pub fn lines(&self) -> impl Iterator<Item = Vec<u8>> {
+        let nodes = || self.nodes().filter(|node| is_writable(&node.name));
+        nodes().map(comment_line).chain(nodes().filter(|node| node.status.is_kept()).map(node_line))
+    }
+}
+
+/// Returns whether a snapshot can contain this name.
+fn is_writable(name: &[u8]) -> bool {
+    (1..=MAX_NAME).contains(&name.len()) && Name::new(name).is_ok()
+}
+
+/// Returns whether a snapshot has this node as failed.
+fn has_failed(node: &Node) -> bool {
+    node.status.is_kept() && node.status != Status::Member
+}
+
+fn comment_line(node: &Node) -> Vec<u8> {
+    [b"#", &*encode(node), b"\n"].concat()
+}
+
+/// Returns the line `alive` or `#@failed` of a node that is to be found again.
+fn node_line(node: &Node) -> Vec<u8> {
+    let addr = node.addr.to_string();
+    let (name, addr) = (Name::known(&node.name), Addr::known(addr.as_bytes()));
+    encoded(&if has_failed(node) {
+        Line::Failed { name, addr, at: node.last_seen }
+    } else {
+        Line::Alive { name, addr }
+    })
+}
+
+fn encoded(line: &Line<'_>) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    line.encode(&mut bytes);
+    bytes
 }
 
 fn encode(node: &Node) -> Vec<u8> {
     let word = STATUSES.iter().find(|(status, _)| *status == node.status).map_or("", |of| of.1);
     let role = if node.is_server { "server" } else { "client" };
-    let id = node.id.as_deref().unwrap_or("-");
+    // The id is a tag, so the node has chosen it. It must not end its field or its line.
+    let is_field = |id: &&str| id.len() <= MAX_NAME && !id.contains([' ', '\n']);
+    let id = node.id.as_deref().filter(is_field).unwrap_or("-");
     let rest = format!(" {} {word} {role} {} {id}", node.addr, node.last_seen.0);
     [KEYWORD, &node.name, rest.as_bytes()].concat()
 }

@@ -81,7 +81,7 @@ extern crate alloc;
 #[cfg(feature = "std")]
 extern crate std;
 
-mod file;
+pub mod file;
 mod guard;
 mod member;
 mod notice;
