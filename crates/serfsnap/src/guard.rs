@@ -114,7 +114,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let clients = args.connection.clients()?;
     let mut store = Store::open(&args.state, args.dry_run)?;
     let Some(itself) = args.wait_for(&clients.api, &mut store, &signals)? else { return Ok(0) };
-    store.refuse_agents_file(&itself)?;
+    store.claim(clients.api.pool(), &itself)?;
     let keys = Keys::new(args.keyring.clone(), &itself)?;
     let seeded = if store.is_new() {
         seed::read(args.seed_from.as_deref(), &clients.api, &itself)?
@@ -125,7 +125,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
         // The guard reports only later changes.
         store.save(record);
     }
-    let (record, has_left) = seeded.unwrap_or_else(|| (store.record(), false));
+    let (record, has_left) = seeded.unwrap_or_else(|| (store.take_record(), false));
     let settings = Settings {
         pool: clients.api.pool(),
         encryption: keys.encryption(),

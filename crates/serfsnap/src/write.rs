@@ -5,6 +5,7 @@
 //! - [`DataDirectory`] changes the files of a stopped agent for a recovery, and keeps what an undo needs.
 //!
 //! All follow symbolic links, and keep the owner, mode, access list and extended attributes of the old file.
+//! [`Found`] says whether a guard may use a file as its record.
 //! A [`Request`] asks the guard that has locked an [`AgentFile`] to change it.
 #![cfg_attr(not(test), expect(clippy::disallowed_methods, reason = "this module makes the checks"))]
 
@@ -15,6 +16,7 @@ mod existing;
 mod generated;
 mod holders;
 mod output;
+mod record_file;
 mod request;
 
 pub(crate) use agent_file::AgentFile;
@@ -23,4 +25,5 @@ pub(crate) use existing::is_same;
 pub(crate) use generated::Generated;
 pub(crate) use holders::refuse_if_open;
 pub(crate) use output::Output;
+pub(crate) use record_file::{Found, Kind};
 pub(crate) use request::Request;

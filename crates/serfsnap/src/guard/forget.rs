@@ -23,13 +23,19 @@ const POLL: Duration = Duration::from_millis(100);
 pub(super) fn run(state: &Path, names: &[String], signals: &Signals) -> Outcome {
     let shown = shown_path(state.as_os_str());
     let failed = |why: String| Failure::told(format!("{shown}: {why}"));
-    let store = Store::open(state, true)?;
-    if store.is_new() {
+    let mut store = Store::open(state, true)?;
+    if store.is_ruined() {
+        return Err(failed(
+            "this record is ruined; nothing was forgotten; start the guard, which begins a new one"
+                .to_owned(),
+        ));
+    }
+    if !state.exists() {
         return Err(failed(
             "there is no such file; give the same --state as the guard has".to_owned(),
         ));
     }
-    let record = store.record();
+    let record = store.take_record();
     if let Some(why) = names.iter().find_map(|name| why_not(&record, name)) {
         return Err(failed(format!("{why}; nothing was forgotten")));
     }
@@ -38,7 +44,7 @@ pub(super) fn run(state: &Path, names: &[String], signals: &Signals) -> Outcome 
     wait_until_done(state, &request, signals)?;
     request.write(names)?;
     wait_until_done(state, &request, signals)?;
-    let record = Store::open(state, true)?.record();
+    let record = Store::open(state, true)?.take_record();
     let is_gone = |name: &&String| {
         record.node(name.as_bytes()).is_none_or(|node| node.status == Status::Gone)
     };

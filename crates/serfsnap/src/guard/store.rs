@@ -1,34 +1,46 @@
 //! The file in which the guard records the members.
+//!
+//! The file is rewritten at the start and when it has doubled. In between, changes are appended.
 
-use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
-use cluster_guard::Record;
-use snapshot_engine::{Document, DocumentReader, Identity, Mode, Policy, Report};
-use snapshot_format::UnixMillis;
+use cluster_guard::file::{Contents, Reader, Saved, with_pool};
+use cluster_guard::{Pool, Record};
+use snapshot_engine::{Document, Identity};
 use snapshot_io::{OsStorage, Storage};
 
 use super::api::Itself;
-use crate::failure::{self, Failure};
+use crate::failure::Failure;
 use crate::output::escape::shown_path;
 use crate::output::stdio::complain;
-use crate::read::input::why_not_open;
 use crate::read::reading::random_seed;
-use crate::write::{AgentFile, Request};
+use crate::write::{AgentFile, Found, Kind, Request};
+
+/// The minimum time between two looks at the file and its lock. A guard may have thousands of events a second.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The file, locked as long as the guard runs.
 pub(super) struct Store {
     /// `None` in a dry run, which changes nothing.
     file: Option<AgentFile>,
     path: PathBuf,
-    /// Whether the file was missing at the start, and has not been saved since.
-    is_new: bool,
-    /// The content as it was written last. It also has the clocks and comments of others.
-    document: Option<Document>,
-    own: Option<Box<[u8]>>,
-    /// The last problem. It is not repeated.
-    complaint: String,
+    /// Whether there was a lock file before the start.
+    had_lock: bool,
+    /// What the file was at the start, or `Record` after the first save.
+    kind: Kind,
+    /// What the file contained at the start. Its record is moved out.
+    contents: Contents,
+    /// The pool, once the file is claimed.
+    pool: Option<Pool>,
+    /// What the file says, if changes may be appended to it.
+    saved: Option<Saved>,
+    /// The suffix of the name under which the file must be kept before it is written.
+    keep_as: Option<&'static str>,
+    checked: Option<Instant>,
+    /// Why the last write failed. It is not repeated.
+    complaint: Option<String>,
     request: Request,
     /// Whether the request was read, and is to be removed once the record is saved.
     has_request: bool,
@@ -38,86 +50,133 @@ pub(super) struct Store {
 
 impl Store {
     pub(super) fn open(path: &Path, dry_run: bool) -> Result<Self, Failure> {
+        let had_lock = Found::has_lock(path)?;
         // A file of an agent is refused before a lock file is created beside it.
-        AgentFile::check(path)?;
-        refuse_others(path)?;
+        let mut found = Found::at(path, had_lock)?;
+        // A dry run may read the record of a guard that is appending to it.
+        if !dry_run || found.kind != Kind::Record {
+            found.refuse_log(path)?;
+        }
         let file = (!dry_run).then(|| AgentFile::lock_record(path)).transpose()?;
-        let found = read(path)?;
-        let is_new = found.is_none();
-        let (document, report) = found.unwrap_or_else(|| reader().finish(None));
-        if report.findings_total > 0 {
+        if file.is_some() {
+            // Another guard may have written the file until it was locked.
+            drop(found);
+            found = Found::at(path, had_lock)?;
+        }
+        let Found { kind, contents } = found;
+        if kind != Kind::Ruined && contents.report.findings_total > 0 {
             let shown = shown_path(path.as_os_str());
             complain(&format_args!("{shown}: damaged; continues with what can be recovered"));
         }
         Ok(Self {
             file,
             path: path.to_owned(),
-            is_new,
-            document: Some(document),
-            own: report.identity.node,
-            complaint: String::new(),
+            had_lock,
+            kind,
+            contents,
+            pool: None,
+            saved: None,
+            keep_as: None,
+            checked: None,
+            complaint: None,
             request: Request::beside(path)?,
             has_request: false,
             request_complaint: String::new(),
         })
     }
 
-    /// Refuses to write to the snapshot of the agent.
-    pub(super) fn refuse_agents_file(&self, itself: &Itself) -> Result<(), Failure> {
-        if !OsStorage.resolve(&self.path).is_ok_and(|path| itself.owns(&path)) {
-            // The agent may have created the file while the guard waited for it.
-            return if self.is_new { refuse_others(&self.path) } else { Ok(()) };
+    /// Returns the record without a lock and without changing it, or says why a guard of this pool cannot use or write it.
+    pub(super) fn check(path: &Path, pool: Pool) -> Result<Record, String> {
+        let found = Found::has_lock(path).and_then(|has_lock| Found::at(path, has_lock));
+        let found = found.map_err(|failure| failure.to_string())?;
+        if found.kind != Kind::Record {
+            found.refuse_log(path).map_err(|failure| failure.to_string())?;
         }
-        let path = shown_path(self.path.as_os_str());
-        Err(Failure::told(format!(
-            "{path}: this is the snapshot of the agent itself; name another file with --state"
-        )))
+        refuse_other_pool(path, &found.contents, pool, None)?;
+        if found.kind == Kind::Ruined {
+            let path = shown_path(path.as_os_str());
+            return Err(format!("{path}: ruined; start the guard, which begins a new record"));
+        }
+        AgentFile::try_record(path).map_err(|error| not_written(path, &error))?;
+        Ok(found.contents.record)
     }
 
-    pub(super) const fn is_new(&self) -> bool {
-        self.is_new
+    /// Makes the file the record of this pool, and sets it aside if it is ruined.
+    ///
+    /// Refuses the snapshot of the agent, and the record of another pool.
+    pub(super) fn claim(&mut self, pool: Pool, itself: &Itself) -> Result<(), Failure> {
+        self.refuse_agents_file(itself)?;
+        refuse_other_pool(&self.path, &self.contents, pool, Some(&itself.name))
+            .map_err(Failure::told)?;
+        self.pool = Some(pool);
+        if self.kind == Kind::Ruined {
+            let path = shown_path(self.path.as_os_str());
+            complain(&format_args!("{path}: ruined; begins a new record"));
+            self.begin_again(".ruined");
+            // An empty record, so that the next start does not set the file aside again.
+            self.write(&Record::default());
+        }
+        Ok(())
     }
 
-    pub(super) fn record(&self) -> Record {
-        let document = self.document.as_ref();
-        document.map_or_else(Record::default, |document| {
-            Record::read_from(self.own.as_deref(), document, UnixMillis(0))
+    /// Refuses to write to the snapshot of the agent.
+    fn refuse_agents_file(&self, itself: &Itself) -> Result<(), Failure> {
+        if OsStorage.resolve(&self.path).is_ok_and(|path| itself.owns(&path)) {
+            let path = shown_path(self.path.as_os_str());
+            return Err(Failure::told(format!(
+                "{path}: this is the snapshot of the agent itself; name another file with --state"
+            )));
+        }
+        if self.is_new() {
+            // The agent may have created the file while the guard waited for it.
+            Found::at(&self.path, self.had_lock)?.refuse_log(&self.path)?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether the file had no nodes to begin with, and none were saved since.
+    pub(super) fn is_new(&self) -> bool {
+        self.kind != Kind::Record
+    }
+
+    pub(super) fn is_ruined(&self) -> bool {
+        self.kind == Kind::Ruined
+    }
+
+    /// Returns the record that the file had at the start. The store keeps no copy of it.
+    pub(super) fn take_record(&mut self) -> Record {
+        std::mem::take(&mut self.contents.record)
+    }
+
+    /// Says why the record cannot be written now.
+    pub(super) fn problem(&self) -> Option<String> {
+        self.file.as_ref()?;
+        self.complaint.clone().or_else(|| {
+            AgentFile::try_record(&self.path).err().map(|error| not_written(&self.path, &error))
         })
     }
 
-    /// Replaces the file. After an error, [`maintain`](Self::maintain) repeats it.
+    /// Makes the changes of the record durable. After an error, [`maintain`](Self::maintain) repeats it.
     pub(super) fn save(&mut self, record: &Record) {
-        let Some(file) = &mut self.file else { return };
-        file.renew_lock();
-        self.is_new = false;
-        let document = self.document.take().unwrap_or_else(|| reader().finish(None).0);
-        let identity = Identity::new(None, record.own()).unwrap_or_default();
-        let document = record.write_to(document).with_identity(identity);
-        let why = file.replace_record(&document).err().map(|error| error.to_string());
-        self.document = Some(document);
-        let why = why.unwrap_or_default();
-        if why != self.complaint && !why.is_empty() {
-            let path = shown_path(self.path.as_os_str());
-            complain(&format_args!("{path}: cannot be written: {why}; will try again"));
+        if self.file.is_some() {
+            self.kind = Kind::Record;
+            self.write(record);
         }
-        self.complaint = why;
     }
 
-    /// Keeps the lock, and writes the record if that failed the last time or the file has disappeared.
+    /// Keeps the lock, and writes the record if that failed the last time or the file is not as it was left.
     pub(super) fn maintain(&mut self, record: &Record) {
-        let is_lost = !self.is_new && !self.path.exists();
-        if is_lost || !self.complaint.is_empty() {
-            self.save(record);
-        }
-        if let Some(file) = &mut self.file {
-            file.renew_lock();
-        }
-        if std::mem::take(&mut self.has_request)
-            && self.complaint.is_empty()
-            && let Err(error) = self.request.remove()
+        if let Some(file) = &mut self.file
+            && self.checked.is_none_or(|at| at.elapsed() >= CHECK_INTERVAL)
         {
-            self.complain_about_request("removed", &error);
+            file.renew_lock();
+            if self.complaint.is_some() || self.kind == Kind::Record && file.is_lost() {
+                self.saved = None;
+                self.write(record);
+            }
+            self.checked = Some(Instant::now());
         }
+        self.confirm_request();
     }
 
     /// Returns the names that `--forget` has left. [`maintain`](Self::maintain) then confirms the request.
@@ -134,12 +193,74 @@ impl Store {
     /// Carries out a request of `--forget` while no guard uses the record.
     pub(super) fn forget_requested(&mut self) {
         let names = self.read_request();
-        if self.has_request {
-            let mut record = self.record();
-            if names.iter().filter(|name| record.forget(name)).count() > 0 {
-                self.save(&record);
+        if self.has_request && self.kind == Kind::Record {
+            let mut record = self.take_record();
+            let forgotten = names.iter().filter(|name| record.forget(name)).count();
+            if forgotten > 0 || self.complaint.is_some() {
+                self.write(&record);
             }
-            self.maintain(&record);
+            self.contents.record = record;
+        }
+        self.confirm_request();
+    }
+
+    /// Keeps the file under another name, and begins a new one.
+    pub(super) fn set_aside(&mut self) {
+        self.begin_again(".other-cluster");
+    }
+
+    /// Forgets what the file says. The next write first keeps it under a name with this suffix.
+    fn begin_again(&mut self, suffix: &'static str) {
+        self.contents = Reader::new(random_seed()).finish(None);
+        self.saved = None;
+        self.keep_as = self.keep_as.or(Some(suffix));
+    }
+
+    fn write(&mut self, record: &Record) {
+        let why = self.try_write(record).err();
+        if let Some(why) = why.as_ref().filter(|_| why != self.complaint) {
+            complain(&format_args!("{why}; will try again"));
+        }
+        self.complaint = why;
+    }
+
+    fn try_write(&mut self, record: &Record) -> Result<(), String> {
+        let Some(file) = &mut self.file else { return Ok(()) };
+        file.renew_lock();
+        let path = shown_path(self.path.as_os_str());
+        // A file that has disappeared need not be kept.
+        if let Some(suffix) = self.keep_as.filter(|_| self.path.try_exists().unwrap_or(true)) {
+            let kept = file.keep_as(suffix);
+            let kept = kept.map_err(|error| format!("{path}: cannot be set aside: {error}"))?;
+            complain(&format_args!("{path}: kept as {}", shown_path(kept.as_os_str())));
+        }
+        self.keep_as = None;
+        if let Some((saved, changes)) = self.saved.take().and_then(|saved| saved.update(record)) {
+            match if changes.is_empty() { Ok(true) } else { file.append(changes) } {
+                Ok(true) => {
+                    self.saved = Some(saved);
+                    return Ok(());
+                }
+                Ok(false) => {}
+                Err(error) => {
+                    complain(&format_args!("{path}: cannot be appended to: {error}; replaces it"));
+                }
+            }
+        }
+        let head = head(&self.contents.head, self.pool, record);
+        let bytes = file.rewrite_record(&head, record);
+        let bytes = bytes.map_err(|error| not_written(&self.path, &error))?;
+        self.saved = Some(Saved::new(&head, record, bytes, random_seed()));
+        Ok(())
+    }
+
+    /// Removes the request that was read, if the record is saved.
+    fn confirm_request(&mut self) {
+        if std::mem::take(&mut self.has_request)
+            && self.complaint.is_none()
+            && let Err(error) = self.request.remove()
+        {
+            self.complain_about_request("removed", &error);
         }
     }
 
@@ -150,40 +271,32 @@ impl Store {
             self.request_complaint = why;
         }
     }
+}
 
-    /// Keeps the file under another name, and begins a new one.
-    pub(super) fn set_aside(&mut self) {
-        let Some(file) = &self.file else { return };
-        let path = shown_path(self.path.as_os_str());
-        match file.keep_as(".other-cluster") {
-            Ok(kept) => {
-                complain(&format_args!("{path}: kept as {}", shown_path(kept.as_os_str())));
-            }
-            Err(error) => complain(&format_args!("{path}: cannot be kept: {error}")),
-        }
-        self.document = None;
+/// Returns what precedes the nodes in a new file.
+fn head(old: &Document, pool: Option<Pool>, record: &Record) -> Document {
+    let head = old.clone().with_identity(Identity::new(None, record.own()).unwrap_or_default());
+    match pool {
+        Some(pool) => with_pool(head, pool),
+        None => head,
     }
 }
 
-/// Refuses a file that is not the record of a guard.
-fn refuse_others(path: &Path) -> Result<(), Failure> {
-    let (document, _) = read(path)?.unwrap_or_else(|| reader().finish(None));
-    AgentFile::check_record(path, &document)
+fn refuse_other_pool(
+    path: &Path,
+    contents: &Contents,
+    pool: Pool,
+    agent: Option<&[u8]>,
+) -> Result<(), String> {
+    let Some(other) = contents.other_pool(pool, agent) else { return Ok(()) };
+    Err(format!(
+        "{}: this is the record of the pool {other}, not of {}; the file was not changed; give each pool its own file \
+         with --state, or remove this one if no guard needs it",
+        shown_path(path.as_os_str()),
+        pool.as_str()
+    ))
 }
 
-/// Reads the file, if it exists.
-fn read(path: &Path) -> Result<Option<(Document, Report)>, Failure> {
-    match File::open(path).and_then(|file| snapshot_io::read_document(file, reader())) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(Failure::told(why_not_open(path.as_os_str(), &error))),
-        Ok((_, report)) if !report.is_snapshot() => Err(failure::no_snapshot(path.as_os_str())),
-        Ok(found) => Ok(Some(found)),
-    }
-}
-
-fn reader() -> DocumentReader {
-    let mut policy = Policy::default();
-    // A cluster may have more members, and after an outage all of them have failed.
-    policy.max_failed = usize::MAX;
-    DocumentReader::new(Mode::Hardened, &policy, random_seed())
+fn not_written(path: &Path, error: &io::Error) -> String {
+    format!("{}: cannot be written: {error}", shown_path(path.as_os_str()))
 }

@@ -3,8 +3,9 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use cluster_guard::Record;
 use snapshot_engine::{Document, Mode, Policy, Replay, Warning};
-use snapshot_io::{Exclusive, OpenError, Options, Recovery, Snapshotter};
+use snapshot_io::{Exclusive, OpenError, Options, OsStorage, Recovery, Snapshotter, Storage};
 
 use super::existing::{Existing, Role};
 use super::{atomic, holders};
@@ -97,35 +98,34 @@ impl AgentFile {
     }
 }
 
-/// The record of a guard: a snapshot that is replaced at every change, and that no agent may use.
+/// The record of a guard: a snapshot that no agent may use.
 impl AgentFile {
-    /// Refuses a snapshot that belongs to an agent, running or stopped. `document` is what the file contains.
-    pub(crate) fn check_record(path: &Path, document: &Document) -> Result<(), Failure> {
-        let existing = look_at(path)?;
-        // A guard seals its file, and writes such a comment for each node.
-        let is_record = document.comments().any(|text| text.starts_with(b" member: "))
-            || document.state(true).is_empty() && existing.head.starts_with(b"#@format: ");
-        let why = if existing.by_place.is_some() {
-            "this is the snapshot of the agent itself, or of another agent or pool"
-        } else if existing.by_content.is_some() && !is_record {
-            "no guard has written this snapshot, so it may be that of an agent"
-        } else {
-            return holders::refuse_log(path, is_record);
-        };
-        Err(Failure::told(format!(
-            "{}: {why}; name a new file with --state, and this one with --seed-from to begin with its nodes",
-            shown_path(path.as_os_str())
-        )))
-    }
-
-    /// Locks a record that has passed [`check_record`](Self::check_record). Other programs may be reading it.
+    /// Locks a record that [`Found::at`](super::Found::at) has accepted. Other programs may be reading it.
     pub(crate) fn lock_record(path: &Path) -> Result<Self, Failure> {
         Self::lock(path, path, true)
     }
 
-    /// Replaces the record without a backup.
-    pub(crate) fn replace_record(&self, document: &Document) -> io::Result<()> {
-        self.lock.replace(document).map(drop)
+    /// Tests whether a record can be replaced, with a file beside it that is removed again.
+    pub(crate) fn try_record(path: &Path) -> io::Result<()> {
+        atomic::try_beside(&OsStorage.resolve(path)?)
+    }
+
+    /// Replaces the record without a backup, and returns its size in bytes.
+    pub(crate) fn rewrite_record(&mut self, head: &Document, record: &Record) -> io::Result<u64> {
+        self.lock.rewrite(head, record.lines())
+    }
+
+    /// Appends changes to the record, and returns false if it must be rewritten instead.
+    pub(crate) fn append(&mut self, lines: Vec<Vec<u8>>) -> io::Result<bool> {
+        self.lock.append(lines)
+    }
+
+    /// Returns whether the record must be written again, because it is not as this process left it.
+    pub(crate) fn is_lost(&mut self) -> bool {
+        // Without the lock, another guard may write the file, and the two must not replace it in turns.
+        // After an error, the rewrite either repairs the file or reports the cause.
+        !self.lock.is_unchanged().unwrap_or(false)
+            && (self.lock.is_locked() || !self.lock.path().exists())
     }
 
     /// Keeps the record under a second name with this suffix.
@@ -143,7 +143,7 @@ impl AgentFile {
     }
 }
 
-fn look_at(path: &Path) -> Result<Existing, Failure> {
+pub(super) fn look_at(path: &Path) -> Result<Existing, Failure> {
     input::refuse_to_write(path)?;
     let existing = Existing::at(path)?;
     match existing.role() {

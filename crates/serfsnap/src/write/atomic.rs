@@ -38,6 +38,14 @@ pub(super) fn replace(
     sync_name(path)
 }
 
+/// Creates, writes and removes a file as [`replace`] would for the resolved `path`, which does not change.
+pub(super) fn try_beside(path: &Path) -> io::Result<()> {
+    let next = beside(path, &format!(".tmp-{:x}", random_seed()));
+    // A full disk refuses the byte, even if it accepts the name.
+    let written = OsStorage.create(&next, path, MODE).and_then(|mut file| file.write(b"\n"));
+    written.and(fs::remove_file(&next))
+}
+
 /// Keeps the file at the resolved `path` under a second name, if it exists, and calls `replace`. Returns that name.
 pub(super) fn with_backup(
     given: &Path,

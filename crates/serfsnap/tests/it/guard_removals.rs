@@ -67,7 +67,7 @@ impl Case {
 
     fn status(&self, name: &str) -> String {
         let record = self.text("record");
-        let (_, rest) = record.split_once(&format!("# member: {name} ")).unwrap();
+        let (_, rest) = record.rsplit_once(&format!("# member: {name} ")).unwrap();
         rest.split(' ').nth(1).unwrap().to_owned()
     }
 }
@@ -158,4 +158,17 @@ fn a_wrong_name_forgets_nothing() {
         assert!(stderr(&output).contains(expect), "{}", stderr(&output));
     }
     assert_eq!(case.status("s3"), "failed");
+}
+
+#[test]
+fn a_change_is_appended_and_a_file_that_was_emptied_is_restored() {
+    let case = Case::begin();
+    let before = case.text("record");
+    assert_code(&case.forget(&["s3"]), 0);
+    let after = case.text("record");
+    let added = after.strip_prefix(&before).unwrap();
+    assert!(added.starts_with("# member: s3 ") && added.len() < 150, "{added}");
+    fs::write(case.root.path().join("record"), "").unwrap();
+    case.wait_for("record", "# member: s4.dc1 ");
+    assert_eq!(case.status("s3"), "gone");
 }

@@ -15,6 +15,7 @@ mod follow;
 mod golden;
 mod gossip;
 mod guard;
+mod guard_record;
 mod guard_removals;
 mod import;
 mod kills;
