@@ -300,7 +300,7 @@ impl AgentBody {
         let bound = of_pool("SerfBindAddr").as_str().map(|addr| addr.trim_start_matches("tcp://"));
         let timeout = of_pool("ReconnectTimeout").as_str().map(humantime::parse_duration);
         http::Gossip {
-            counts: http::Counts::of(&self.stats[format!("serf_{}", pool.to_lowercase())]),
+            counts: http::Counts::of(&self.stats, &format!("serf_{}", pool.to_lowercase())),
             local_addr: bound.and_then(|addr| addr.parse().ok()).map(http::reachable),
             retry_join: http::texts(of_pool("RetryJoin")).collect(),
             reconnect_timeout: timeout.and_then(Result::ok).filter(|time| !time.is_zero()),

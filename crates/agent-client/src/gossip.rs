@@ -60,6 +60,7 @@ mod keyring;
 mod member;
 mod message;
 
+pub use answer::Answer;
 pub use client::Client;
 pub use error::{Cause, Error, KeyringError};
 pub use keyring::Keyring;

@@ -218,7 +218,7 @@ impl From<AgentBody> for Agent {
             server_data_dir: path(&server["DataDir"]),
             is_encrypted: http::is_encrypted(&body.stats["serf"]),
             gossip: http::Gossip {
-                counts: http::Counts::of(&body.stats["serf"]),
+                counts: http::Counts::of(&body.stats, "serf"),
                 local_addr: bound().map(http::reachable),
                 retry_join: lists.into_iter().flat_map(http::texts).collect(),
                 rejoin_after_leave: server["RejoinAfterLeave"] == true,

@@ -53,7 +53,7 @@ pub(crate) enum Command {
     Compact(compact::Args),
     // Write, and generate.
     Record(record::Args),
-    Guard(guard::Args),
+    Guard(Box<guard::Args>),
     Import(import::Args),
     Completions(completions::Args),
     Man(man::Args),

@@ -1,33 +1,46 @@
 //! `guard`: keeps an unmodified agent in its cluster.
 
+mod agent;
 mod api;
+mod check;
 mod config;
 mod connection;
 mod forget;
+mod health;
 mod host;
+mod itself;
 mod journal;
 mod keys;
+mod leaderless;
+mod leave;
 mod metrics;
 mod pruned;
 mod raft;
+mod retry_join;
 mod seed;
 mod serf;
 mod store;
 
 use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::mpsc::{self, Sender};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use cluster_guard::{Handle, Run, Runner, Settings};
+use cluster_guard::{Handle, Record, Run, Runner, Settings};
 
-use self::api::{Api, Itself};
-use self::connection::Connection;
+use self::agent::Agent;
+use self::api::Api;
+use self::check::Checker;
+use self::connection::{Clients, Connection};
+use self::health::Health;
 use self::host::Host;
+use self::itself::Itself;
 use self::journal::Journal;
 use self::keys::Keys;
+use self::metrics::Metrics;
 use self::store::Store;
 use crate::failure::{self, Failure, Outcome};
-use crate::output::stdio::complain;
 use crate::system::signals::Signals;
 
 /// Keep an unmodified agent in its cluster.
@@ -38,12 +51,16 @@ use crate::system::signals::Signals;
 /// It never joins a node that may belong to another cluster; then it prints what it saw, and the command with which you
 /// can join the node yourself.
 /// It never joins servers that follow different leaders or could each elect one.
-/// The address of the agent, tokens and certificates are taken from the environment variables of `consul`, `nomad` and
-/// `serf`, unless there are options for them.
-/// A server that was restarted without a leader refuses ordinary tokens. Use the agent's recovery token, which is
-/// `agent_recovery` in Consul's configuration, and `agent_master` before 1.11.
+///
+/// The address of the agent, tokens and certificates come from the options, then from the environment variables of
+/// `consul`, `nomad` and `serf`. Without these, the address and the certificates come from the agent's configuration.
+/// With ACLs, give a guard of Consul the agent's recovery token: `agent_recovery`, before 1.11 `agent_master`. No other
+/// works without a leader. A guard of Nomad needs a token with `agent:write` and `node:read`.
+///
+/// The guard checks itself at its start, every 30 seconds and at SIGHUP, and prints what keeps it from acting.
 #[derive(clap::Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = EXAMPLES, args_override_self = true)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub(crate) struct Args {
     #[command(flatten)]
     connection: Connection,
@@ -60,6 +77,16 @@ pub(crate) struct Args {
     #[arg(long, value_name = "KEYRING")]
     keyring: Option<PathBuf>,
 
+    /// The label of the cluster's gossip, if it has one
+    #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
+    label: String,
+
+    /// Address or DNS name of Consul servers, which the guard of a client tries like those of `retry_join`
+    ///
+    /// It does so only while the client sees no server, and no server on record is left. It can be given several times.
+    #[arg(long, value_name = "HOST[:PORT]", value_parser = retry_join::parse, conflicts_with_all = ["nomad", "serf", "wan"])]
+    seed: Vec<String>,
+
     /// Join nodes that only their name and address identify, which Serf needs without encryption
     ///
     /// If another cluster has taken over the address of a missing node and uses its name, the two clusters are merged.
@@ -74,7 +101,13 @@ pub(crate) struct Args {
     #[arg(long)]
     dry_run: bool,
 
+    /// Check whether the guard could act in an outage, print the findings, and end; another guard may be running
+    #[arg(long, conflicts_with_all = ["once", "forget"])]
+    check: bool,
+
     /// Write metrics to this file, for the textfile collector of the Prometheus `node_exporter`
+    ///
+    /// In a directory, the file is serfsnap-guard-POOL.prom, and all series have the label `pool`.
     #[arg(long, value_name = "PROM")]
     metrics: Option<PathBuf>,
 
@@ -93,12 +126,15 @@ Examples:
       Keep a Consul server connected to the other datacenters.
   serfsnap guard --nomad http://127.0.0.1:4646 --state /var/lib/serfsnap/nomad.snapshot
   serfsnap guard --serf 127.0.0.1:7373 --trust-names --state /var/lib/serfsnap/serf.snapshot
+  serfsnap guard --consul --check --state /var/lib/serfsnap/lan.snapshot
+      Find out whether the guard could act in an outage.
   serfsnap guard --consul --once --state /var/lib/serfsnap/lan.snapshot
       In a boot script, after the agent was started.
   serfsnap guard --state /var/lib/serfsnap/lan.snapshot --forget web-3
       Stop looking for a node that will not return.
 
-Exit codes: 0 no node is missing, or the command was stopped by a signal; 1 nodes are missing after --once; 2 failed.";
+Exit codes: 0 no node is missing, or the command was stopped by a signal; 1 after --once, a node is missing or was \
+refused, or a client has no server, and after --check, an item has failed; 2 failed.";
 
 /// With `--once`, how long the agent may take to start.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -106,77 +142,108 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const RETRY: Duration = Duration::from_secs(1);
 
 pub(crate) fn run(args: &Args) -> Outcome {
-    let signals = Signals::receive();
-    let signals = signals.map_err(|error| Failure::told(format!("signals: {error}")))?;
+    let no_signals = |error| Failure::told(format!("signals: {error}"));
     if !args.forget.is_empty() {
-        return forget::run(&args.state, &args.forget, &signals);
+        return forget::run(&args.state, &args.forget, &Signals::receive().map_err(no_signals)?);
     }
     let clients = args.connection.clients()?;
+    let pool = clients.api.pool();
+    if args.check {
+        let stored = Store::check(&args.state, pool);
+        let agent = args.agent(clients, None, stored.as_ref().ok())?;
+        return check::run(&agent, stored, args.trust_names);
+    }
+    let (check, requests) = mpsc::channel();
+    let at_hangup = check.clone();
+    // With `--once`, the check comes at the end.
+    let signals =
+        Signals::receive_as_service(move || _ = at_hangup.send(())).map_err(no_signals)?;
     let mut store = Store::open(&args.state, args.dry_run)?;
-    let Some(itself) = args.wait_for(&clients.api, &mut store, &signals)? else { return Ok(0) };
-    store.claim(clients.api.pool(), &itself)?;
-    let keys = Keys::new(args.keyring.clone(), &itself)?;
-    let seeded = if store.is_new() {
-        seed::read(args.seed_from.as_deref(), &clients.api, &itself)?
-    } else {
-        None
+    let metrics = Metrics::new(args.metrics.as_deref(), pool)?;
+    let agent = Arc::new(args.agent(clients, Some(metrics), Some(store.record()))?);
+    let Some(itself) = args.wait_for(&agent, &mut store, &signals) else {
+        // The reason has been printed.
+        let is_stopped = signals.wait(None, Some(Duration::ZERO)).is_ok_and(|ready| ready.signal);
+        return Ok(if is_stopped { 0 } else { failure::CODE });
     };
-    if let Some((record, _)) = &seeded {
-        // The guard reports only later changes.
-        store.save(record);
+    store.claim(pool, &itself)?;
+    if !args.once {
+        let agent = Arc::clone(&agent);
+        thread::spawn(move || check::repeat(&agent, &requests));
     }
-    let (record, has_left) = seeded.unwrap_or_else(|| (store.take_record(), false));
-    let settings = Settings {
-        pool: clients.api.pool(),
-        encryption: keys.encryption(),
-        trust_names: args.trust_names,
-    };
-    let runner = Runner::new(settings, Run { once: args.once, dry_run: args.dry_run }, record);
-    // Serf has no Raft, even if an operator gives its agents the role `consul`.
-    let runner = if clients.servers.is_some() { runner.with_raft_rule() } else { runner };
-    let handle = runner.handle();
-    if has_left {
-        handle.agent_leaves();
-    }
-    stop_at_signal(signals, handle.clone());
-    let host = Host::new(clients, keys, itself, handle);
-    let mut journal = Journal::new(store, args.metrics.as_deref(), host.last_answer())?;
-    runner.run(host, &mut journal);
-    match journal.missing() {
-        _ if !args.once => Ok(0),
-        // The message has been printed.
-        None => Ok(failure::CODE),
-        Some(missing) => Ok(u8::from(missing > 0)),
-    }
+    args.guard(&agent, &itself, store, signals, check)
 }
 
 impl Args {
-    /// Waits until the agent answers, and returns what it says about itself. Returns `None` after a signal.
-    fn wait_for(
+    fn agent(
         &self,
-        api: &Api,
-        store: &mut Store,
-        signals: &Signals,
-    ) -> Result<Option<Itself>, Failure> {
+        clients: Clients,
+        metrics: Option<Metrics>,
+        record: Option<&Record>,
+    ) -> Result<Agent, Failure> {
+        let keys = Keys::new(self.keyring.clone(), &self.label, clients.config.as_ref())?;
+        let recorded = record.and_then(|record| Some(record.node(record.own()?)?.addr));
+        Ok(Agent::new(clients, keys, Health::new(metrics), self.seed.clone(), recorded))
+    }
+
+    /// Waits until the agent says who it is. Returns `None` after a signal, and if `--once` has waited long enough.
+    fn wait_for(&self, agent: &Agent, store: &mut Store, signals: &Signals) -> Option<Arc<Itself>> {
         let start = Instant::now();
-        let mut last = String::new();
         loop {
-            let why = match api.itself() {
-                Ok(itself) => return Ok(Some(itself)),
-                Err(why) => why,
-            };
+            if let Some(itself) = agent.itself() {
+                return Some(itself);
+            }
             store.forget_requested();
-            if self.once && start.elapsed() > PATIENCE {
-                return Err(Failure::told(why));
-            }
-            if why != last {
-                complain(&format_args!("{why}; will ask again"));
-                last = why;
-            }
-            if signals.wait(None, Some(RETRY)).is_ok_and(|ready| ready.signal) {
-                return Ok(None);
+            if self.once && start.elapsed() > PATIENCE
+                || signals.wait(None, Some(RETRY)).is_ok_and(|ready| ready.signal)
+            {
+                return None;
             }
         }
+    }
+
+    /// Runs the guard of an agent that answers.
+    fn guard(
+        &self,
+        agent: &Arc<Agent>,
+        itself: &Itself,
+        mut store: Store,
+        signals: Signals,
+        check: Sender<()>,
+    ) -> Outcome {
+        let seeded = if store.is_new() {
+            seed::read(self.seed_from.as_deref(), &agent.api, itself)?
+        } else {
+            None
+        };
+        if let Some((record, _)) = &seeded {
+            // The guard reports only later changes.
+            store.save(record);
+        }
+        let (record, has_left) = seeded.unwrap_or_else(|| (store.take_record(), false));
+        let settings = Settings {
+            pool: agent.api.pool(),
+            encryption: agent.keys.encryption(itself),
+            trust_names: self.trust_names,
+        };
+        let runner = Runner::new(settings, Run { once: self.once, dry_run: self.dry_run }, record);
+        // Serf has no Raft, even if an operator gives its agents the role `consul`.
+        let runner = if agent.servers.is_some() { runner.with_raft_rule() } else { runner };
+        let handle = runner.handle();
+        if has_left && !itself.gossip.rejoin_after_leave {
+            handle.agent_leaves();
+        }
+        stop_at_signal(signals, handle.clone());
+        if let Api::Serf(serf) = &agent.api {
+            serf.follow(itself.name.clone(), handle.clone());
+        }
+        let mut journal = Journal::new(store, Arc::clone(agent), self.trust_names, self.once);
+        runner.run(Host::new(Arc::clone(agent), handle, check), &mut journal);
+        if !self.once {
+            return Ok(0);
+        }
+        Checker::default().check(agent, true);
+        Ok(journal.code())
     }
 }
 

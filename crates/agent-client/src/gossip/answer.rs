@@ -28,12 +28,35 @@ pub(crate) fn decrypt<'a, 'k>(
     }
 }
 
+/// The answer of an agent to the request for its members.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Answer {
+    /// The members, in the order of the agent and including itself. It drops a dead one after about half a minute.
+    pub members: Vec<Member>,
+    /// The names of the other nodes that left or were removed. Serf keeps them for a day.
+    pub left: Vec<Vec<u8>>,
+    /// The names of the other nodes that failed. Serf keeps them for its `reconnect_timeout`.
+    pub failed: Vec<Vec<u8>>,
+}
+
 /// Returns the members in a decrypted message.
-pub(crate) fn parse(message: &[u8]) -> Result<Vec<Member>, Cause> {
+pub(crate) fn parse(message: &[u8]) -> Result<Answer, Cause> {
     match unpack(message)?.split_first() {
         Some((&LIST, rest)) => {
-            let list = message::parse_list(rest)?;
-            list.nodes.iter().map(|node| Member::new(node, &list.left)).collect()
+            let mut list = message::parse_list(rest)?;
+            let members = list.nodes.iter().map(|node| Member::new(node, &list.left));
+            let members = members.collect::<Result<_, _>>()?;
+            for node in &list.nodes {
+                list.known.remove(node.name);
+                list.left.remove(node.name);
+            }
+            let failed = list.known.difference(&list.left).map(|name| name.to_vec()).collect();
+            Ok(Answer {
+                members,
+                left: list.left.iter().map(|name| name.to_vec()).collect(),
+                failed,
+            })
         }
         _ => Err(Cause::Malformed("it is neither a list of members nor an error")),
     }
@@ -88,7 +111,7 @@ mod tests {
         let keys = [key];
         for (answer, keys) in [(bytes, &[][..]), (bytes, &keys), (&encrypted, &keys)] {
             let members = decrypt(answer, keys, b"").and_then(|(message, _)| parse(&message));
-            for member in members.into_iter().flatten() {
+            for member in members.into_iter().flat_map(|answer| answer.members) {
                 let _ = member.tags();
             }
         }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::deadline::Deadline;
 use crate::gossip::connection::exchange;
-use crate::gossip::{Cause, Error, Keyring, Member, State, answer, cipher, message};
+use crate::gossip::{Answer, Cause, Error, Keyring, Member, State, answer, cipher, message};
 
 /// Agents drop such a connection after 10 s by default, so a longer wait gains nothing.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -89,8 +89,17 @@ impl Client {
     ///
     /// [`Error::cause`] says why there is no list.
     pub fn members(&self, addr: SocketAddr) -> Result<Vec<Member>, Error> {
-        let members = self.request(addr, None, &message::request(), answer::parse);
-        members.map_err(|cause| Error { addr, cause })
+        self.ask(addr).map(|answer| answer.members)
+    }
+
+    /// Does what [`members`](Self::members) does, and also returns the names of former members.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::cause`] says why there is no answer.
+    pub fn ask(&self, addr: SocketAddr) -> Result<Answer, Error> {
+        let answer = self.request(addr, None, &message::request(), answer::parse);
+        answer.map_err(|cause| Error { addr, cause })
     }
 
     /// Checks that the agent with this name answers at this address, with our keys and label.
@@ -124,7 +133,7 @@ impl Client {
         static DECODER: Mutex<()> = Mutex::new(());
         let parse = |message: &[u8]| {
             let _alone = DECODER.lock().unwrap_or_else(PoisonError::into_inner);
-            answer::parse(message).map(|members| alive_at(addr, members))
+            answer::parse(message).map(|answer| alive_at(addr, answer.members))
         };
         self.request(addr, Some(connection), &message::request(), parse)
             .map_err(|cause| Error { addr, cause })

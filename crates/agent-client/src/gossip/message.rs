@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::fmt;
 
 use crc::{CRC_32_ISO_HDLC, Crc};
-use serde::de::{self, Deserializer, SeqAccess, Visitor};
+use serde::de::{self, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Serialize};
 
 use crate::gossip::Cause;
@@ -68,6 +68,8 @@ pub(crate) struct List<'a> {
     pub(crate) nodes: Vec<Node<'a>>,
     /// Names of the nodes that left on purpose or were removed, according to Serf.
     pub(crate) left: HashSet<&'a [u8]>,
+    /// Names of all nodes that Serf knows, in any state.
+    pub(crate) known: HashSet<&'a [u8]>,
 }
 
 /// A member in a list. Go writes an empty list of bytes as nil.
@@ -86,14 +88,18 @@ pub(crate) struct Node<'a> {
 }
 
 /// What Serf adds to a list. Its clocks and events are not needed here.
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct SerfState<'a> {
     #[serde(borrow)]
     left_members: Option<Names<'a>>,
+    /// The Lamport time of the last join or leave of each node.
+    #[serde(borrow)]
+    status_l_times: Option<Names<'a>>,
 }
 
-/// At most [`MAX_MEMBERS`] names.
+/// At most [`MAX_MEMBERS`] names: a list, or the keys of a map.
+#[derive(Default)]
 struct Names<'a>(HashSet<&'a [u8]>);
 
 #[derive(Deserialize)]
@@ -152,16 +158,18 @@ pub(crate) fn parse_list(bytes: &[u8]) -> Result<List<'_>, Cause> {
     let mut decoder = decoder(nodes);
     Header::deserialize(&mut decoder).map_err(|_| SHORT)?;
     let nodes = (0..header.nodes).map(|_| Node::deserialize(&mut decoder).map_err(|_| SHORT));
-    Ok(List { nodes: nodes.collect::<Result<_, _>>()?, left: parse_left(state) })
+    let state = parse_state(state);
+    let [left, known] =
+        [state.left_members, state.status_l_times].map(|names| names.unwrap_or_default().0);
+    Ok(List { nodes: nodes.collect::<Result<_, _>>()?, left, known })
 }
 
-/// Returns the names of the nodes that left, or none if the state is of another program than Serf.
-fn parse_left(state: &[u8]) -> HashSet<&[u8]> {
-    let state = match state.split_first() {
-        Some((&SERF_STATE, state)) => parse::<SerfState<'_>>(state).ok(),
-        _ => None,
-    };
-    state.and_then(|state| state.left_members).map(|names| names.0).unwrap_or_default()
+/// Returns the state of Serf, which is empty if it is that of another program.
+fn parse_state(state: &[u8]) -> SerfState<'_> {
+    match state.split_first() {
+        Some((&SERF_STATE, state)) => parse(state).unwrap_or_default(),
+        _ => SerfState::default(),
+    }
 }
 
 /// Returns the message after a checksum, which are its first 4 bytes.
@@ -193,7 +201,7 @@ pub(crate) fn parse_tags(meta: &[u8]) -> BTreeMap<&[u8], &[u8]> {
 
 impl<'de: 'a, 'a> Deserialize<'de> for Names<'a> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_seq(NamesVisitor).map(Names)
+        deserializer.deserialize_any(NamesVisitor).map(Names)
     }
 }
 
@@ -207,15 +215,25 @@ impl<'de> Visitor<'de> for NamesVisitor {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Self::Value, A::Error> {
-        let mut names = HashSet::new();
-        while let Some(name) = list.next_element()? {
-            names.insert(name);
-            if names.len() > MAX_MEMBERS {
-                return Err(de::Error::custom("too many names"));
-            }
-        }
-        Ok(names)
+        collect(|| list.next_element())
     }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
+        collect(|| Ok(map.next_entry()?.map(|(name, IgnoredAny)| name)))
+    }
+}
+
+fn collect<'a, E: de::Error>(
+    mut next: impl FnMut() -> Result<Option<&'a [u8]>, E>,
+) -> Result<HashSet<&'a [u8]>, E> {
+    let mut names = HashSet::new();
+    while let Some(name) = next()? {
+        names.insert(name);
+        if names.len() > MAX_MEMBERS {
+            return Err(E::custom("too many names"));
+        }
+    }
+    Ok(names)
 }
 
 fn parse<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Cause> {

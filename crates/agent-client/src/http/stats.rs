@@ -43,6 +43,8 @@ pub struct Counts {
     pub failed: Option<u64>,
     /// The members that have left.
     pub left: Option<u64>,
+    /// The servers that a client of Consul knows as alive.
+    pub servers: Option<u64>,
     /// The Lamport clock that joins and leaves advance.
     pub member_time: Option<u64>,
 }
@@ -58,12 +60,14 @@ pub struct Raft {
 }
 
 impl Counts {
-    pub(crate) fn of(serf: &Value) -> Self {
-        let number = |name: &str| serf[name].as_str()?.parse().ok();
+    /// Reads the statistics of an agent. `pool` is the name of the section of its gossip pool.
+    pub(crate) fn of(stats: &Value, pool: &str) -> Self {
+        let number = |name: &str| stats[pool][name].as_str()?.parse().ok();
         Self {
             members: number("members"),
             failed: number("failed"),
             left: number("left"),
+            servers: stats["consul"]["known_servers"].as_str().and_then(|text| text.parse().ok()),
             member_time: number("member_time"),
         }
     }

@@ -1,14 +1,17 @@
 //! The API of the guarded agent, the same for all products.
 
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
 
+use agent_client::http::{self, Cause};
 use agent_client::members::{Member, Status, Tags};
 use agent_client::{consul, gossip, nomad, raft};
 use cluster_guard::{Pool, State};
 
+pub(super) use super::itself::Itself;
 use super::serf::Serf;
-use crate::system::files::canonicalize;
+
+/// An address that an agent rejects after it has checked the token, and before it sends anything.
+const NO_ADDRESS: &str = "serfsnap-guard-self-check:none";
 
 /// Requests to the guarded agent.
 pub(super) enum Api {
@@ -17,17 +20,12 @@ pub(super) enum Api {
     Serf(Serf),
 }
 
-/// What the agent says about itself.
+/// Why the agent gave no answer.
 #[derive(Debug)]
-pub(super) struct Itself {
-    /// Its name in the pool.
-    pub(super) name: Vec<u8>,
-    /// Its own snapshot, if its data directory is known.
-    pub(super) snapshot: Option<PathBuf>,
-    /// The file with its gossip keys, if its data directory is known.
-    pub(super) keyring: Option<PathBuf>,
-    /// Whether gossip is encrypted, if the agent says it.
-    pub(super) is_encrypted: Option<bool>,
+pub(super) struct Fault {
+    pub(super) text: String,
+    /// Whether the agent runs, and refuses the token.
+    pub(super) is_refusal: bool,
 }
 
 impl Api {
@@ -41,64 +39,30 @@ impl Api {
     }
 
     /// Asks the agent about itself.
-    pub(super) fn itself(&self) -> Result<Itself, String> {
-        match self {
+    pub(super) fn itself(&self) -> Result<Itself, Fault> {
+        Ok(match self {
+            Self::Consul(client, pool) => Itself::of_consul(client.agent()?, *pool)?,
+            Self::Nomad(client) => Itself::of_nomad(client.agent()?)?,
+            Self::Serf(agent) => agent.itself()?,
+        })
+    }
+
+    /// Returns the members that the agent lists, and whether it says that ACLs hide others.
+    pub(super) fn list(&self) -> Result<(Vec<Member>, bool), Fault> {
+        Ok(match self {
             Self::Consul(client, pool) => {
-                let agent = client.agent().map_err(|error| error.to_string())?;
-                let (name, file) = match pool {
-                    consul::Pool::Lan => (agent.name, "local"),
-                    consul::Pool::Wan if !agent.is_server => {
-                        return Err(format!(
-                            "{} is no server, so it is not in the WAN pool",
-                            agent.name
-                        ));
-                    }
-                    consul::Pool::Wan => (format!("{}.{}", agent.name, agent.datacenter), "remote"),
-                };
-                let directory = agent.data_dir.map(|directory| directory.join("serf"));
-                let file = |end| Some(directory.as_ref()?.join(format!("{file}.{end}")));
-                Ok(Itself {
-                    name: name.into_bytes(),
-                    snapshot: file("snapshot"),
-                    keyring: file("keyring"),
-                    is_encrypted: agent.is_encrypted,
-                })
+                let list = client.members(*pool)?;
+                (list.members, list.is_filtered)
             }
-            Self::Nomad(client) => {
-                let agent = client.agent().map_err(|error| error.to_string())?;
-                let name =
-                    agent.name.ok_or("this Nomad agent is no server, and only servers gossip")?;
-                let directory = agent.data_dir.map(|directory| directory.join("server"));
-                let file = |name: &str| directory.as_ref().map(|directory| directory.join(name));
-                Ok(Itself {
-                    name: name.into_bytes(),
-                    snapshot: file("serf/snapshot"),
-                    keyring: file("serf.keyring"),
-                    is_encrypted: agent.is_encrypted,
-                })
-            }
-            Self::Serf(agent) => agent.itself(),
-        }
+            Self::Nomad(client) => (client.members()?, false),
+            Self::Serf(agent) => (agent.members()?, false),
+        })
     }
 
-    /// Returns the members that the agent lists.
-    pub(super) fn members(&self) -> Result<Vec<Member>, String> {
-        match self {
-            Self::Consul(client, pool) => client.members(*pool).map(|list| list.members),
-            Self::Nomad(client) => client.members(),
-            Self::Serf(agent) => return agent.members(),
-        }
-        .map_err(|error| error.to_string())
-    }
-
-    /// Returns the Lamport clock of joins and leaves of Consul or Nomad.
-    pub(super) fn member_time(&self) -> Result<Option<u64>, String> {
-        match self {
-            Self::Consul(client, pool) => client.member_time(*pool),
-            Self::Nomad(client) => client.member_time(),
-            Self::Serf(_) => Ok(None),
-        }
-        .map_err(|error| error.to_string())
+    /// Returns the members of the agent that has just said this about itself.
+    pub(super) fn members_of(&self, itself: &Itself) -> Result<Vec<Member>, String> {
+        let listed = || self.list().map(|(members, _)| members).map_err(|fault| fault.text);
+        itself.gossiped.clone().map_or_else(listed, Ok)
     }
 
     /// Returns how many HTTP connections were opened.
@@ -130,14 +94,32 @@ impl Api {
         }
         .map_err(|error| error.to_string())
     }
+
+    /// Checks that the agent would accept a request to join. It joins nothing, and logs an error.
+    pub(super) fn try_join(&self) -> Result<(), http::Error> {
+        let joined = match self {
+            Self::Consul(client, pool) => client.join(NO_ADDRESS, *pool),
+            Self::Nomad(client) => client.join(NO_ADDRESS),
+            Self::Serf(_) => Ok(()),
+        };
+        joined.or_else(|error| match &error.cause {
+            // Consul reports its other errors with the same status.
+            Cause::NotJoined(why) if why.contains(NO_ADDRESS) => Ok(()),
+            _ => Err(error),
+        })
+    }
 }
 
-impl Itself {
-    /// Returns whether this is a file of the agent itself.
-    pub(super) fn owns(&self, path: &Path) -> bool {
-        self.snapshot
-            .as_deref()
-            .is_some_and(|own| own == path || canonicalize(own).is_ok_and(|own| own == path))
+impl From<http::Error> for Fault {
+    fn from(error: http::Error) -> Self {
+        let is_refusal = matches!(error.cause, Cause::Forbidden { .. } | Cause::NoMembers);
+        Self { text: error.to_string(), is_refusal }
+    }
+}
+
+impl From<String> for Fault {
+    fn from(text: String) -> Self {
+        Self { text, is_refusal: false }
     }
 }
 
@@ -174,6 +156,11 @@ pub(super) fn answered(member: &gossip::Member) -> cluster_guard::Member {
     };
     let addr = SocketAddr::from((member.addr, member.port));
     convert(member.name.clone(), addr, state, &tags(member))
+}
+
+/// Returns a node of which an answer has only the name.
+pub(super) fn former(name: Vec<u8>, state: State) -> cluster_guard::Member {
+    convert(name, SocketAddr::from(([0; 4], 0)), state, &Tags::default())
 }
 
 fn convert(name: Vec<u8>, addr: SocketAddr, state: State, tags: &Tags) -> cluster_guard::Member {

@@ -1,150 +1,170 @@
 //! Makes the calls of the guard.
 
+use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::mpsc::Sender;
+use std::sync::{Arc, Mutex};
 
-use agent_client::gossip::{self, Client};
-use agent_client::raft;
+use agent_client::gossip;
 use cluster_guard::raft::Report;
-use cluster_guard::{Agents, Handle, Members, OwnList};
+use cluster_guard::{AgentConfig, Agents, Handle, Members, OwnList, State};
 
-use super::api::{Api, Itself, answered, listed, tags};
-use super::connection::{ANSWER_TIMEOUT, Clients};
-use super::keys::Keys;
-use super::pruned::Watch;
+use super::agent::{Agent, Listing, lock};
+use super::api::{answered, former, tags};
+use super::itself::Itself;
+use super::pruned::Change;
 use super::raft::Server;
-use super::seed;
+use super::{leave, retry_join};
+use crate::output::escape::shown_path;
 use crate::output::stdio::complain;
-use crate::output::time::now;
+
+/// How many problems are remembered. With more, some are printed again.
+const MAX_COMPLAINTS: usize = 16_384;
 
 /// Calls the guarded agent, and the gossip ports of others.
 pub(super) struct Host {
-    api: Api,
-    watch: Option<Mutex<Watch>>,
-    servers: Option<raft::Client>,
-    /// The agent, as it listed itself last.
-    own: Mutex<Option<Server>>,
-    keys: Keys,
+    agent: Arc<Agent>,
     guard: Handle,
-    itself: Mutex<Option<Itself>>,
-    /// The last message about the agent. It is not repeated.
-    complaint: Mutex<String>,
-    last_answer: Arc<AtomicU64>,
+    /// Asks for a self-check.
+    check: Sender<()>,
+    /// The settings that the guard has.
+    config: Mutex<Option<AgentConfig>>,
+    /// The last problem with each address, name or file. It is not repeated.
+    complaints: Mutex<HashMap<String, String>>,
 }
 
 impl Host {
-    pub(super) fn new(clients: Clients, keys: Keys, itself: Itself, guard: Handle) -> Self {
-        let Clients { api, watch, servers, .. } = clients;
-        if let Api::Serf(agent) = &api {
-            agent.follow(itself.name.clone(), guard.clone());
-        }
-        Self {
-            api,
-            watch: watch.map(Mutex::new),
-            servers,
-            own: Mutex::default(),
-            keys,
-            guard,
-            itself: Mutex::new(Some(itself)),
-            complaint: Mutex::default(),
-            last_answer: Arc::default(),
-        }
+    pub(super) fn new(agent: Arc<Agent>, guard: Handle, check: Sender<()>) -> Self {
+        Self { agent, guard, check, config: Mutex::default(), complaints: Mutex::default() }
     }
 
-    /// Returns when the agent listed its members last, in seconds since 1970.
-    pub(super) fn last_answer(&self) -> Arc<AtomicU64> {
-        Arc::clone(&self.last_answer)
+    /// Passes the settings of the agent to the guard, and returns whether they have changed.
+    fn configure(&self, itself: &Itself) -> bool {
+        let mut config = AgentConfig::new(self.agent.keys.encryption(itself));
+        config.rejoin_after_leave = itself.gossip.rejoin_after_leave;
+        config.reconnect_timeout = itself.gossip.reconnect_timeout;
+        let is_new = lock(&self.config).replace(config) != Some(config);
+        if is_new {
+            self.guard.configure(config);
+        }
+        is_new
     }
 
-    fn try_list(&self) -> Result<OwnList, String> {
-        let mut itself = self.itself.lock().unwrap_or_else(PoisonError::into_inner);
-        let name = match &*itself {
-            Some(itself) => itself.name.clone(),
-            // The agent may have restarted with another name.
-            None => itself.insert(self.api.itself()?).name.clone(),
+    /// Tells the guard if the agent has left its cluster, and has started at most this often since.
+    fn look_for_leave(&self, itself: &Itself, max_starts: usize) {
+        let Some(path) = itself.snapshot.as_ref().filter(|_| !itself.gossip.rejoin_after_leave)
+        else {
+            return;
         };
-        let remove = |name| self.guard.node_removed(name);
-        if let Api::Serf(agent) = &self.api {
-            agent.take_pruned().into_iter().for_each(remove);
-        }
-        let members = match &self.watch {
-            Some(watch) => watch.lock().unwrap_or_else(PoisonError::into_inner).members(remove)?,
-            None => self.api.members()?,
-        };
-        let own = members.iter().find(|member| member.name == name);
-        *self.own.lock().unwrap_or_else(PoisonError::into_inner) = own
-            .and_then(|own| Some(Server { member: listed(own.clone())?, tags: own.tags.clone() }));
-        Ok(OwnList { name, members: members.into_iter().filter_map(listed).collect() })
-    }
-
-    fn ask_gossip(&self, addr: SocketAddr) -> Option<Vec<gossip::Member>> {
-        let keyring =
-            self.keys.read().map_err(|error| self.complain_once(&error.to_string())).ok()?;
-        // Most missing nodes are down, so the reason is no news.
-        Client::new().keyring(keyring).timeout(ANSWER_TIMEOUT).members(addr).ok()
-    }
-
-    /// Forgets what the agent said about itself, and finds out whether it has left its cluster.
-    fn forget_agent(&self) {
-        let itself = self.itself.lock().unwrap_or_else(PoisonError::into_inner).take();
-        let snapshot = itself.and_then(|itself| itself.snapshot);
-        if snapshot.is_some_and(|path| seed::shows_leave(&path)) {
+        let shown = shown_path(path.as_os_str());
+        let starts = leave::starts_since(path, &itself.name).map_err(|error| {
+            format!(
+                "{shown} cannot be read, so a leave of the agent may be taken for a crash: {error}"
+            )
+        });
+        if self.told(shown, starts).flatten().is_some_and(|starts| starts <= max_starts) {
             self.guard.agent_leaves();
         }
     }
 
-    /// Reports a problem with the agent, unless the last one had the same cause.
-    fn complain_once(&self, why: &str) {
-        // The request comes before the cause.
-        let cause = why.split_once(": ").map_or(why, |(_, cause)| cause);
-        let mut last = self.complaint.lock().unwrap_or_else(PoisonError::into_inner);
-        if *last != cause {
-            cause.clone_into(&mut last);
+    fn ask_gossip(&self, addr: SocketAddr) -> Option<gossip::Answer> {
+        let members = self
+            .agent
+            .gossip()
+            .and_then(|client| client.ask(addr).map_err(|error| format!("no list from {error}")));
+        self.told(addr.to_string(), members)
+    }
+
+    /// Prints an error, unless it was the last result for this subject.
+    fn told<T>(&self, subject: String, result: Result<T, String>) -> Option<T> {
+        let mut complaints = lock(&self.complaints);
+        let last = complaints.remove(&subject);
+        let why = match result {
+            Ok(value) => return Some(value),
+            Err(why) => why,
+        };
+        if last.as_ref() != Some(&why) {
             complain(&why);
         }
+        if complaints.len() >= MAX_COMPLAINTS {
+            complaints.clear();
+        }
+        complaints.insert(subject, why);
+        None
     }
 }
 
 impl Agents for Host {
     fn list(&self) -> Option<OwnList> {
-        match self.try_list() {
-            Ok(list) => {
-                self.complaint.lock().unwrap_or_else(PoisonError::into_inner).clear();
-                self.last_answer.store(now().0 / 1000, Ordering::Relaxed);
-                Some(list)
+        let Some(Listing { itself, list, is_first }) =
+            self.agent.list(|name| self.guard.node_removed(name))
+        else {
+            if let Some(itself) = self.agent.seen().itself {
+                self.look_for_leave(&itself, 0);
             }
-            Err(why) => {
-                self.complain_once(&why);
-                self.forget_agent();
-                None
-            }
+            return None;
+        };
+        if self.configure(&itself) || is_first {
+            // With `--once`, the check comes at the end.
+            let _ = self.check.send(());
         }
+        if is_first && !list.has_company() {
+            self.look_for_leave(&itself, 1);
+        }
+        Some(list)
+    }
+
+    fn has_changed(&self) -> bool {
+        let change = self.agent.change();
+        if change == Change::Urgent {
+            self.guard.members_changed();
+        }
+        // A keyring can become readable at any time.
+        if self.agent.seen().itself.is_some_and(|itself| self.configure(&itself)) {
+            let _ = self.check.send(());
+        }
+        change != Change::None
     }
 
     fn ask(&self, addr: SocketAddr) -> Option<Members> {
-        Some(self.ask_gossip(addr)?.iter().map(answered).collect())
+        let answer = self.ask_gossip(addr)?;
+        let left = answer.left.into_iter().map(|name| former(name, State::Left));
+        let failed = answer.failed.into_iter().map(|name| former(name, State::Failed));
+        Some(answer.members.iter().map(answered).chain(left).chain(failed).collect())
     }
 
     fn ask_raft(&self, addr: SocketAddr) -> Option<Report> {
-        let own = self.own.lock().unwrap_or_else(PoisonError::into_inner).clone()?;
+        let own = self.agent.seen().own?;
         if addr == own.member.addr {
-            return Some(own.report(self.api.raft_status()));
+            return Some(own.report(self.agent.api.raft_status()));
         }
-        let members = self.ask_gossip(addr)?;
+        let members = self.ask_gossip(addr)?.members;
         let itself = members.iter().find(|member| {
             SocketAddr::new(member.addr, member.port) == addr
                 && member.state == gossip::State::Alive
         })?;
         let server = Server { member: answered(itself), tags: tags(itself) };
-        Some(server.report(server.ask(self.servers.as_ref()?, own.member.addr)))
+        Some(server.report(server.ask(self.agent.servers.as_ref()?, own.member.addr)))
     }
 
     fn join(&self, addr: SocketAddr) -> bool {
-        let joined = self.api.join(addr);
+        let joined = self.agent.api.join(addr);
         if let Err(why) = &joined {
             complain(why);
+            // The token may have lost its right.
+            let _ = self.check.send(());
         }
         joined.is_ok()
+    }
+
+    fn seeds(&self) -> Vec<SocketAddr> {
+        // The self-check names the entries that are not addresses.
+        let entries =
+            self.agent.seeds().into_iter().filter(|entry| retry_join::split(entry).is_ok());
+        let resolve = |entry: String| {
+            let addrs = retry_join::addresses(&entry);
+            self.told(format!("seed {entry}"), addrs)
+        };
+        entries.filter_map(resolve).flatten().collect()
     }
 }

@@ -1,52 +1,78 @@
-//! The gossip keys, and whether gossip is encrypted.
+//! The gossip keys and the label, with which the guard asks gossip ports as its agent would.
 
-use std::fs::File;
 use std::path::PathBuf;
 
-use agent_client::gossip::{Keyring, KeyringError};
+use agent_client::gossip::{Client, Keyring};
 use cluster_guard::Encryption;
+use cluster_recovery::read::Settings;
 
-use super::api::Itself;
+use super::connection::ANSWER_TIMEOUT;
+use super::itself::Itself;
 use crate::failure::Failure;
-use crate::output::escape::shown_path;
-use crate::output::stdio::complain;
+use crate::read::gossip::labelled;
 
-/// The keyring file of the cluster, if gossip is encrypted.
+/// Where the keys come from. They are read for each use, because operators add and replace them while guards run.
 pub(super) struct Keys {
-    path: Option<PathBuf>,
-    encryption: Encryption,
+    /// The file of `--keyring`.
+    given: Option<PathBuf>,
+    /// The key in the configuration, for an agent that keeps no keyring file.
+    configured: Option<String>,
+    labelled: Client,
 }
 
 impl Keys {
-    /// Finds the keyring. Without one, the nodes of an encrypted cluster are recorded and never joined.
-    pub(super) fn new(given: Option<PathBuf>, itself: &Itself) -> Result<Self, Failure> {
-        if let Some(path) = given {
-            Keyring::read_file(&path).map_err(|error| Failure::told(error.to_string()))?;
-            return Ok(Self { path: Some(path), encryption: Encryption::On });
+    pub(super) fn new(
+        given: Option<PathBuf>,
+        label: &str,
+        config: Option<&Settings>,
+    ) -> Result<Self, Failure> {
+        if let Some(path) = &given {
+            Keyring::read_file(path).map_err(|error| Failure::told(error.to_string()))?;
         }
-        let off = Self { path: None, encryption: Encryption::Off };
-        let path = itself.keyring.clone().filter(|path| File::open(path).is_ok());
-        match (path, itself.is_encrypted) {
-            (_, Some(false)) | (None, None) => Ok(off),
-            (Some(path), _) => Ok(Self { path: Some(path), encryption: Encryption::On }),
-            (None, Some(true)) => {
-                let place = itself.keyring.as_ref().map_or_else(String::new, |path| {
-                    format!("{} cannot be read; ", shown_path(path.as_os_str()))
-                });
-                complain(&format_args!(
-                    "gossip is encrypted: {place}give the keyring with --keyring; until then, nodes are recorded but not joined"
-                ));
-                Ok(Self { path: None, encryption: Encryption::KeyMissing })
-            }
+        let key =
+            config.and_then(|config| config.text("server.encrypt").or(config.text("encrypt")));
+        let configured = key.filter(|key| !key.is_empty()).map(str::to_owned);
+        Ok(Self { given, configured, labelled: labelled(label)?.timeout(ANSWER_TIMEOUT) })
+    }
+
+    pub(super) fn encryption(&self, itself: &Itself) -> Encryption {
+        match self.read(itself) {
+            Ok(None) => Encryption::Off,
+            Ok(Some(_)) => Encryption::On,
+            Err(_) => Encryption::KeyMissing,
         }
     }
 
-    pub(super) const fn encryption(&self) -> Encryption {
-        self.encryption
+    /// Returns a client that encrypts as the agent does.
+    pub(super) fn client(&self, itself: &Itself) -> Result<Client, String> {
+        let gossip = &itself.gossip;
+        let client = self.labelled.clone().keyring(self.read(itself)?.unwrap_or_default());
+        // An agent that sends without encryption also answers so.
+        let accepts = gossip.accepts_unencrypted || gossip.sends_unencrypted;
+        Ok(client.send_unencrypted(gossip.sends_unencrypted).accept_unencrypted(accepts))
     }
 
-    /// Reads the keys again, because operators replace them while agents run.
-    pub(super) fn read(&self) -> Result<Keyring, KeyringError> {
-        self.path.as_ref().map_or_else(|| Ok(Keyring::default()), Keyring::read_file)
+    /// Returns the keys, or `None` if gossip is not encrypted.
+    fn read(&self, itself: &Itself) -> Result<Option<Keyring>, String> {
+        if self.given.is_none() && itself.is_encrypted == Some(false) {
+            return Ok(None);
+        }
+        let own = itself.keyring.as_ref();
+        let existing = own.filter(|path| path.try_exists().unwrap_or(true));
+        let read = match (self.given.as_ref().or(existing), &self.configured, own) {
+            (Some(path), ..) => Keyring::read_file(path),
+            (None, Some(key), _) => Keyring::new([key]),
+            _ if itself.is_encrypted.is_none() => return Ok(None),
+            (None, None, Some(path)) => Keyring::read_file(path),
+            (None, None, None) => return Err(missing("")),
+        };
+        read.map(Some).map_err(|error| missing(&format!("{error}; ")))
     }
+}
+
+fn missing(cause: &str) -> String {
+    format!(
+        "gossip is encrypted: {cause}let this user read the keyring of the agent, or give it with --keyring; until then, \
+         nodes are recorded but not joined"
+    )
 }

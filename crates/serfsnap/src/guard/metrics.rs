@@ -1,106 +1,116 @@
 //! Metrics for the textfile collector of Prometheus.
 
 use std::fmt::Write as _;
-use std::path::Path;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::path::{self, Path};
 use std::time::{Duration, Instant};
 
-use cluster_guard::{Guard, Notice, OwnList, Status};
+use cluster_guard::Pool;
 
 use crate::failure::Failure;
 use crate::output::stdio::complain;
 use crate::write::{Generated, Output};
 
-/// How often the file is written if nothing but the time has changed.
+/// How often the file is written if nothing but the times has changed.
 const INTERVAL: Duration = Duration::from_secs(15);
 
-/// Counts events, and writes the file.
+/// The values, and their file.
 pub(super) struct Metrics {
+    pub(super) values: Values,
     file: Option<Output>,
-    last_answer: Arc<AtomicU64>,
-    refused: u64,
+    /// What follows the name of each series.
+    labels: String,
+    pool: Pool,
     /// What was written last, and when.
-    written: Option<(Instant, String)>,
+    written: Option<(Instant, Values)>,
     has_failed: bool,
 }
 
-impl Metrics {
-    pub(super) fn new(path: Option<&Path>, last_answer: Arc<AtomicU64>) -> Result<Self, Failure> {
-        let file = path.map(|path| Output::new(path, Generated::Metrics)).transpose()?;
-        Ok(Self { file, last_answer, refused: 0, written: None, has_failed: false })
-    }
+/// What the guard knows now. Times are seconds since 1970.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a metric")]
+pub(super) struct Values {
+    pub(super) is_isolated: bool,
+    pub(super) known: usize,
+    pub(super) members: usize,
+    pub(super) missing: usize,
+    pub(super) attempts: u64,
+    pub(super) refused: u64,
+    pub(super) last_success: u64,
+    pub(super) is_agent_up: bool,
+    pub(super) is_able: bool,
+    pub(super) servers_alive: usize,
+    pub(super) has_leader: bool,
+    pub(super) last_check: u64,
+}
 
-    pub(super) fn count(&mut self, notice: &Notice) {
-        self.refused += u64::from(matches!(notice, Notice::Refused(_)));
+impl Metrics {
+    /// `path` is a file, or a directory that the guards of several pools can share.
+    pub(super) fn new(path: Option<&Path>, pool: Pool) -> Result<Self, Failure> {
+        let name = pool.as_str();
+        let is_directory =
+            |path: &&Path| path.is_dir() || path.to_string_lossy().ends_with(path::is_separator);
+        let inside =
+            path.filter(is_directory).map(|path| path.join(format!("serfsnap-guard-{name}.prom")));
+        // The series of a named file have no label, as scripts expect. But a WAN guard always has a LAN guard beside it.
+        let has_label = inside.is_some() || pool == Pool::ConsulWan;
+        let labels = if has_label { format!("{{pool=\"{name}\"}}") } else { String::new() };
+        let file = inside.as_deref().or(path).map(|path| Output::new(path, Generated::Metrics));
+        let (file, values) = (file.transpose()?, Values::default());
+        Ok(Self { values, file, labels, pool, written: None, has_failed: false })
     }
 
     /// Writes the file if a value has changed, or after a while.
-    pub(super) fn update(&mut self, guard: &Guard) {
+    pub(super) fn write_if_due(&mut self) {
         let Some(file) = &self.file else { return };
-        let list = guard.list();
-        let is_isolated = list.is_some_and(|list| !list.has_company());
-        let alive = |list: &OwnList| list.members.alive().count();
-        let known = guard
-            .record()
-            .nodes()
-            .filter(|node| !matches!(node.status, Status::Left | Status::Gone));
-        let metrics = [
-            (
-                "isolated",
-                "gauge",
-                "Whether the agent lists no other member.",
-                u64::from(is_isolated),
-            ),
-            (
-                "known",
-                "gauge",
-                "Nodes of the cluster, whether they are members now or not.",
-                known.count() as u64,
-            ),
-            (
-                "members",
-                "gauge",
-                "Members that the agent lists as alive.",
-                list.map_or(0, alive) as u64,
-            ),
-            ("missing", "gauge", "Nodes that the guard looks for.", guard.missing().count() as u64),
-            ("attempts_total", "counter", "Joins that the agent was asked for.", guard.joins()),
-            (
-                "refused_total",
-                "counter",
-                "Nodes that were not joined because they may belong to another cluster.",
-                self.refused,
-            ),
-        ];
-        let mut text = String::new();
-        let mut add = |name: &str, kind: &str, help: &str, value: u64| {
-            let name = format!("serfsnap_guard_{name}");
-            // Writing to a string cannot fail.
-            let _ = writeln!(text, "# HELP {name} {help}\n# TYPE {name} {kind}\n{name} {value}");
-        };
-        for (name, kind, help, value) in metrics {
-            add(name, kind, help, value);
-        }
-        let is_due = |(at, last): &(Instant, String)| at.elapsed() > INTERVAL || *last != text;
-        if !self.written.as_ref().is_none_or(is_due) {
+        let timeless = Values { last_success: 0, last_check: 0, ..self.values };
+        if self.written.is_some_and(|(at, last)| at.elapsed() < INTERVAL && last == timeless) {
             return;
         }
-        let answered = self.last_answer.load(Ordering::Relaxed);
-        let answered = format!(
-            "# HELP serfsnap_guard_last_success_timestamp_seconds When the agent listed its members last.\n\
-             # TYPE serfsnap_guard_last_success_timestamp_seconds gauge\n\
-             serfsnap_guard_last_success_timestamp_seconds {answered}\n"
-        );
-        let written = file.write(|out| {
-            out.write_all(text.as_bytes()).and_then(|()| out.write_all(answered.as_bytes()))
-        });
+        let written = file.write(|out| out.write_all(self.text().as_bytes()));
         if let Err(failure) = &written
             && !self.has_failed
         {
             complain(failure);
         }
         self.has_failed = written.is_err();
-        self.written = Some((Instant::now(), text));
+        self.written = Some((Instant::now(), timeless));
+    }
+
+    fn text(&self) -> String {
+        let mut text = String::new();
+        let mut add = |name: &str, value: u64, help: &str| {
+            let kind = if name.ends_with("_total") { "counter" } else { "gauge" };
+            let (name, labels) = (format!("serfsnap_guard_{name}"), &self.labels);
+            // Writing to a string cannot fail.
+            let _ = writeln!(
+                text,
+                "# HELP {name} {help}\n# TYPE {name} {kind}\n{name}{labels} {value}"
+            );
+        };
+        let now = self.values;
+        add("isolated", now.is_isolated.into(), "Whether the agent lists no other member.");
+        add(
+            "known",
+            now.known as u64,
+            "Nodes of the cluster, whether they are members now or not.",
+        );
+        add("members", now.members as u64, "Members that the agent lists as alive.");
+        add("missing", now.missing as u64, "Nodes that the guard looks for.");
+        add("attempts_total", now.attempts, "Joins that the agent was asked for.");
+        let refused = "Nodes that were not joined because they may belong to another cluster.";
+        add("refused_total", now.refused, refused);
+        let listed = "When the agent listed its members last.";
+        add("last_success_timestamp_seconds", now.last_success, listed);
+        add("agent_up", now.is_agent_up.into(), "Whether the API of the agent answers.");
+        add("able_to_join", now.is_able.into(), "Whether no item of the self-check fails.");
+        add("last_check_timestamp_seconds", now.last_check, "When the last self-check ended.");
+        if self.pool != Pool::Serf {
+            // What an agent said before it went down is no longer true.
+            let servers = if now.is_agent_up { now.servers_alive as u64 } else { 0 };
+            add("servers_alive", servers, "Servers that the agent lists as alive.");
+            let has_leader = now.has_leader && servers > 0;
+            add("has_leader", has_leader.into(), "Whether the servers of the agent have a leader.");
+        }
+        text
     }
 }

@@ -8,11 +8,11 @@
 //! | the agent restarted | no | any |
 //! | the agent gave it up after `reconnect_timeout` | yes | the same, unless another node joined or left |
 
-use std::collections::BTreeSet;
-
+use agent_client::http::Counts;
 use agent_client::members::Member;
 
-use super::api::Api;
+use super::api::{Api, Fault};
+use super::itself::Itself;
 
 /// Lists the members through one kept connection, and compares each list with the last one.
 pub(super) struct Watch {
@@ -20,11 +20,21 @@ pub(super) struct Watch {
     last: Option<Listed>,
 }
 
+/// What the numbers of an agent show about its list.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Change {
+    None,
+    /// Some members have come or gone, as they always do in a large cluster.
+    Usual,
+    /// The agent has restarted, has other servers, has lost half of its members, or does not say it.
+    Urgent,
+}
+
 /// The names in a list, and the state before it was requested.
 struct Listed {
-    names: BTreeSet<Vec<u8>>,
+    names: Vec<Box<[u8]>>,
     connections: u64,
-    member_time: Option<u64>,
+    counts: Counts,
 }
 
 impl Watch {
@@ -33,20 +43,70 @@ impl Watch {
         Self { api, last: None }
     }
 
-    /// Returns the members, and passes on the names of those that were pruned since the last call.
-    pub(super) fn members(&mut self, pruned: impl FnMut(Vec<u8>)) -> Result<Vec<Member>, String> {
-        let member_time = self.api.member_time()?;
-        let connections = self.api.connections();
-        let members = self.api.members()?;
-        let names: BTreeSet<_> = members.iter().map(|member| member.name.clone()).collect();
-        if let Some(last) = &self.last
-            && !last.names.is_subset(&names)
-            && self.api.member_time()? > last.member_time
+    pub(super) fn itself(&self) -> Result<Itself, Fault> {
+        self.api.itself()
+    }
+
+    /// Returns whether the last list came through the present connection, so that the agent has not restarted since.
+    pub(super) fn is_connected(&self) -> bool {
+        self.last.as_ref().is_some_and(|last| last.connections == self.api.connections())
+    }
+
+    /// Compares the numbers that the agent has just given with those of the last list.
+    pub(super) fn change(&self, itself: &Itself) -> Change {
+        let now = itself.gossip.counts;
+        let alive = |counts: Counts| {
+            let gone = counts.failed?.saturating_add(counts.left.unwrap_or(0));
+            Some(counts.members?.saturating_sub(gone))
+        };
+        let last = self.last.as_ref().filter(|_| self.is_connected()).map(|last| last.counts);
+        match (last, last.and_then(alive), alive(now)) {
+            (Some(last), Some(_), _) if last == now => Change::None,
+            (Some(last), Some(before), Some(alive))
+                if last.servers == now.servers && alive > before / 2 =>
+            {
+                Change::Usual
+            }
+            _ => Change::Urgent,
+        }
+    }
+
+    /// Forgets the last list, because the next one cannot be compared with it.
+    pub(super) fn reset(&mut self) {
+        self.last = None;
+    }
+
+    /// Returns the members and whether ACLs hide some, and passes on the names of those that were pruned since the last
+    /// call. `itself` is what the agent has just said.
+    pub(super) fn members(
+        &mut self,
+        itself: &Itself,
+        pruned: impl FnMut(Vec<u8>),
+    ) -> Result<(Vec<Member>, bool), Fault> {
+        let (counts, connections) = (itself.gossip.counts, self.api.connections());
+        let last = self.last.take();
+        let (members, said_filtered) = self.api.list()?;
+        let mut names: Vec<Box<[u8]>> =
+            members.iter().map(|member| (*member.name).into()).collect();
+        names.sort_unstable();
+        let gone = last.iter().flat_map(|last| &last.names);
+        let gone: Vec<_> = gone.filter(|name| names.binary_search(name).is_err()).collect();
+        let is_short = |counts: Counts| counts.members > Some(members.len() as u64);
+        // The list may have changed since the numbers were given.
+        let after = if gone.is_empty() && !is_short(counts) {
+            counts
+        } else {
+            self.api.itself()?.gossip.counts
+        };
+        let is_filtered = said_filtered || is_short(counts) && is_short(after);
+        if let Some(last) = &last
+            && !is_filtered
+            && after.member_time > last.counts.member_time
             && self.api.connections() == last.connections
         {
-            last.names.difference(&names).cloned().for_each(pruned);
+            gone.into_iter().map(|name| name.to_vec()).for_each(pruned);
         }
-        self.last = Some(Listed { names, connections, member_time });
-        Ok(members)
+        self.last = Some(Listed { names, connections, counts });
+        Ok((members, is_filtered))
     }
 }

@@ -46,11 +46,6 @@ pub(super) fn read(
     Ok(Some((record, report.left)))
 }
 
-/// Returns whether the agent has left its cluster on purpose, as the last lines of its snapshot say.
-pub(super) fn shows_leave(path: &Path) -> bool {
-    document(path).is_ok_and(|(_, report)| report.left)
-}
-
 fn document(path: &Path) -> io::Result<(Document, Report)> {
     let reader = DocumentReader::new(Mode::Hardened, &Policy::default(), random_seed());
     snapshot_io::read_document(Bounded::new(File::open(path)?, PIPED_SNAPSHOT), reader)

@@ -8,7 +8,7 @@ use agent_client::members::{Member, Status};
 use agent_client::rpc::{Change, Client, Error};
 use cluster_guard::Handle;
 
-use super::api::Itself;
+use super::itself::Itself;
 
 /// Time limit for an answer.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -41,7 +41,7 @@ impl Serf {
         let stats = self.connect().and_then(|mut client| client.stats());
         let stats = stats.map_err(|error| explain(&self.addr, &error))?;
         let is_encrypted = Some(stats.is_encrypted);
-        Ok(Itself { name: stats.node, snapshot: None, keyring: None, is_encrypted })
+        Ok(Itself { name: stats.node, is_encrypted, ..Itself::default() })
     }
 
     pub(super) fn members(&self) -> Result<Vec<Member>, String> {

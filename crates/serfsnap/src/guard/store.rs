@@ -143,6 +143,11 @@ impl Store {
         self.kind == Kind::Ruined
     }
 
+    /// Returns the record that the file had at the start, until it is taken.
+    pub(super) const fn record(&self) -> &Record {
+        &self.contents.record
+    }
+
     /// Returns the record that the file had at the start. The store keeps no copy of it.
     pub(super) fn take_record(&mut self) -> Record {
         std::mem::take(&mut self.contents.record)

@@ -35,11 +35,7 @@ pub(crate) struct Access {
 
 impl Access {
     pub(crate) fn client(&self) -> Result<Client, Failure> {
-        // The length of a label is sent as one byte.
-        if self.label.len() > usize::from(u8::MAX) {
-            return Err(Failure::told("--label has more than 255 bytes"));
-        }
-        let client = Client::new().label(&*self.label);
+        let client = labelled(&self.label)?;
         Ok(match &self.keyring {
             Some(path) => client.keyring(keyring(path)?),
             None => client,
@@ -50,6 +46,15 @@ impl Access {
     pub(crate) fn reads_stdin(&self) -> bool {
         self.keyring.as_ref().is_some_and(|path| path == "-")
     }
+}
+
+/// Returns a client without keys, for the value of `--label`.
+pub(crate) fn labelled(label: &str) -> Result<Client, Failure> {
+    // The length of a label is sent as one byte.
+    if label.len() > usize::from(u8::MAX) {
+        return Err(Failure::told("--label has more than 255 bytes"));
+    }
+    Ok(Client::new().label(label))
 }
 
 fn keyring(path: &OsStr) -> Result<Keyring, Failure> {

@@ -116,6 +116,9 @@ impl Output {
             let written = if self.kind.is_page() && files::has_one_name(&path) {
                 // This also works for a mounted file, and in a directory that may not be written.
                 File::create(&path).and_then(|file| fill(file, body))
+            } else if self.kind == Generated::Metrics && !path.exists() {
+                // The collector runs as another user, and the umask of a service is meant for its secrets.
+                atomic::replace(&path, &path, body).and_then(|()| let_all_read(&path))
             } else {
                 atomic::watching_rights(&path, || atomic::replace(&path, &path, body))
             };
@@ -151,6 +154,25 @@ impl Output {
         }
         Ok(existing)
     }
+}
+
+#[cfg(unix)]
+fn let_all_read(path: &Path) -> io::Result<()> {
+    use std::os::unix::fs::PermissionsExt;
+    let mode = fs::metadata(path)?.permissions().mode();
+    let readable = mode | 0o044;
+    if mode == readable {
+        Ok(())
+    } else {
+        fs::set_permissions(path, PermissionsExt::from_mode(readable))
+    }
+}
+
+/// A new file inherits the access list of its directory.
+#[cfg(windows)]
+#[expect(clippy::unnecessary_wraps, reason = "it can fail on Unix")]
+fn let_all_read(_path: &Path) -> io::Result<()> {
+    Ok(())
 }
 
 fn fill(file: File, body: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> io::Result<()> {

@@ -1,7 +1,7 @@
 //! Tests `guard` with servers on loopback that answer as a Consul agent does, or in other ways.
 
 use std::fs;
-use std::io::{Read, Write};
+use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
 use std::process::Output;
@@ -52,6 +52,34 @@ impl Agent {
             }
         });
         Self { addr, requests }
+    }
+
+    /// Starts a server that answers any number of requests on each connection, with status 200.
+    fn keeping_connections(answer: impl Fn(&str) -> String + Clone + Send + 'static) -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let agent = Self { addr: listener.local_addr().unwrap(), requests: Arc::default() };
+        let log = Arc::clone(&agent.requests);
+        thread::spawn(move || {
+            for stream in listener.incoming().map(Result::unwrap) {
+                let (answer, log) = (answer.clone(), Arc::clone(&log));
+                thread::spawn(move || {
+                    let lines = BufReader::new(&stream).lines().map_while(Result::ok);
+                    for request in
+                        lines.filter_map(|line| Some(line.strip_suffix(" HTTP/1.1")?.to_owned()))
+                    {
+                        let body = answer(&request);
+                        log.lock().unwrap().push(request);
+                        let answer = format!(
+                            "HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n{body}",
+                            body.len()
+                        );
+                        // The client may have closed the connection.
+                        let _ = (&stream).write_all(answer.as_bytes());
+                    }
+                });
+            }
+        });
+        agent
     }
 
     fn joins(&self) -> Vec<String> {
@@ -283,4 +311,91 @@ fn a_lock_that_another_process_has_taken_is_a_warning() {
     wait_until("the guard warns", || {
         fs::read_to_string(&log).unwrap().contains("cannot be locked")
     });
+}
+
+#[test]
+fn once_fails_for_a_client_without_a_server() {
+    let directory = tempfile::tempdir().unwrap();
+    let own = member("s1", closed(), OWN, 1).replace(r#""role":"consul""#, r#""role":"node""#);
+    let agent = Agent::start(move |request| match request {
+        "GET /v1/agent/self" => (200, itself().replace("true", "false")),
+        _ => (200, format!("[{own}]")),
+    });
+    let output = agent.guard(&directory.path().join("f"), &[]);
+    assert_code(&output, 1);
+    assert!(stderr(&output).contains("give --seed"), "{}", stderr(&output));
+}
+
+/// Starts an agent that lists `s2` at this address as failed.
+fn agent_that_misses(other: SocketAddr) -> Agent {
+    let members = [member("s1", closed(), OWN, 1), member("s2", other, OTHER, 4)].join(",");
+    Agent::start(move |request| match request {
+        "GET /v1/agent/self" => (200, itself()),
+        _ => (200, format!("[{members}]")),
+    })
+}
+
+#[test]
+fn once_fails_after_a_node_was_given_up() {
+    let directory = tempfile::tempdir().unwrap();
+    let elsewhere = |addr| {
+        let mut bytes = answer(OTHER)(addr);
+        let at = bytes.windows(3).position(|text| text == b"dc1").unwrap();
+        bytes[at + 2] = b'2';
+        bytes
+    };
+    let agent = agent_that_misses(crate::common::gossip_agent::start_with(elsewhere));
+    let output = agent.guard(&directory.path().join("f"), &[]);
+    assert!(stderr(&output).contains("has the member s2 of dc2"), "{}", stderr(&output));
+    assert_code(&output, 1);
+}
+
+#[test]
+fn questions_have_the_label_and_their_errors_are_printed() {
+    let directory = tempfile::tempdir().unwrap();
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let addr = listener.local_addr().unwrap();
+    thread::spawn(move || {
+        for mut stream in listener.incoming().map(Result::unwrap) {
+            let mut request = Vec::new();
+            stream.read_to_end(&mut request).unwrap();
+            if request.starts_with(b"\xf4\x04blue") {
+                stream.write_all(&answer("33333333")(addr)).unwrap();
+            }
+        }
+    });
+    let agent = agent_that_misses(addr);
+    for (label, expect) in [("blue", "has another id"), ("red", "the label is wrong")] {
+        let output = agent.guard(&directory.path().join("f"), &["--label", label]);
+        assert!(stderr(&output).contains(expect), "{}", stderr(&output));
+    }
+}
+
+#[test]
+fn the_list_is_requested_only_if_its_numbers_change() {
+    let root = tempfile::tempdir().unwrap();
+    let failed = Arc::new(Mutex::new(0));
+    let (own, other, count) = (closed(), closed(), Arc::clone(&failed));
+    let agent = Agent::keeping_connections(move |request| {
+        let failed = *count.lock().unwrap();
+        let members = [member("s1", own, OWN, 1), member("s2", other, OTHER, 1 + 3 * failed)];
+        let numbers = format!(r#""members":"2","failed":"{failed}","encrypted""#);
+        match request {
+            "GET /v1/agent/self" => itself().replace(r#""encrypted""#, &numbers),
+            _ => format!("[{}]", members.join(",")),
+        }
+    });
+    let (state, log) = (root.path().join("f"), root.path().join("log"));
+    let mut command = serfsnap();
+    command.args(["guard", "--consul", &agent.addr.to_string(), "--state"]).arg(state);
+    let _guard = KillOnDrop(command.stderr(fs::File::create(&log).unwrap()).spawn().unwrap());
+    let has_printed = |text| fs::read_to_string(&log).unwrap().contains(text);
+    wait_until("the guard has a list", || has_printed("no node is missing"));
+    let count =
+        |path| agent.requests.lock().unwrap().iter().filter(|get| get.ends_with(path)).count();
+    let (lists, first) = (count("/members"), count("/self"));
+    wait_until("the guard asks twice more", || count("/self") >= first + 2);
+    assert_eq!(count("/members"), lists);
+    *failed.lock().unwrap() = 1;
+    wait_until("the guard sees the failure", || has_printed("1 node is missing"));
 }

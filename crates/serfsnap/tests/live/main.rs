@@ -24,5 +24,6 @@ mod nomad;
 mod recording;
 mod recovery;
 mod runbook;
+mod self_check;
 mod serf_library;
 mod start_order;

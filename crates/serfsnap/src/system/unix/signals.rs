@@ -1,11 +1,12 @@
 //! Signals that end this process, and inputs that are awaited together with them.
 
 use std::fs;
-use std::io::{self, IsTerminal};
+use std::io::{self, IsTerminal, Read};
 use std::net::TcpStream;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::sync::Arc;
+use std::thread;
 use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -36,8 +37,27 @@ pub(crate) enum Input<'a> {
 impl Signals {
     /// Handles SIGINT, SIGTERM and SIGHUP from now on. SIGXFSZ fails the write that causes it.
     pub(crate) fn receive() -> io::Result<Self> {
+        Self::ending_at((!ignores_hangup()).then_some(SIGHUP))
+    }
+
+    /// Does the same on a terminal. Elsewhere SIGHUP is the request to reload, and calls this function.
+    pub(crate) fn receive_as_service(reload: impl Fn() + Send + 'static) -> io::Result<Self> {
+        if has_terminal() {
+            return Self::receive();
+        }
+        let (requests, sender) = UnixStream::pair()?;
+        signal_hook::low_level::pipe::register(SIGHUP, sender)?;
+        thread::Builder::new().name("reload".to_owned()).spawn(move || {
+            // The handler keeps the other end open, so this ends only with the process.
+            while (&requests).read_exact(&mut [0]).is_ok() {
+                reload();
+            }
+        })?;
+        Self::ending_at(None)
+    }
+
+    fn ending_at(hangup: Option<i32>) -> io::Result<Self> {
         let (socket, sender) = UnixStream::pair()?;
-        let hangup = (!ignores_hangup()).then_some(SIGHUP);
         for signal in [SIGINT, SIGTERM].into_iter().chain(hangup) {
             signal_hook::low_level::pipe::register(signal, sender.try_clone()?)?;
         }
@@ -119,10 +139,12 @@ fn ignores_hangup() -> bool {
     match fs::read_to_string("/proc/self/status") {
         Ok(status) => is_ignored(SIGHUP, &status),
         // Other systems than Linux do not show it. `nohup` leaves no stream on a terminal.
-        Err(_) => {
-            !io::stdin().is_terminal() && !io::stdout().is_terminal() && !io::stderr().is_terminal()
-        }
+        Err(_) => !has_terminal(),
     }
+}
+
+fn has_terminal() -> bool {
+    io::stdin().is_terminal() || io::stdout().is_terminal() || io::stderr().is_terminal()
 }
 
 /// Finds a signal in the mask of the ignored ones.

@@ -77,6 +77,11 @@ impl Signals {
         Ok(signals)
     }
 
+    /// Does the same, because Windows has no signal that requests a reload.
+    pub(crate) fn receive_as_service(_reload: impl Fn() + Send + 'static) -> io::Result<Self> {
+        Self::receive()
+    }
+
     /// Does nothing: Windows reports a closed output only when something is written to it.
     pub(crate) fn or_closed_output(self) -> Self {
         self

@@ -1,0 +1,230 @@
+//! The self-check: finds out before an outage whether the guard could act in one.
+//!
+//! The API and the list are checked with each list, and the ids with each change of the record.
+
+use std::io::Write;
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
+use std::time::{Duration, Instant};
+
+use cluster_guard::{Encryption, Pool, Record};
+use snapshot_engine::Now;
+
+use super::agent::{Agent, Seen};
+use super::api::Api;
+use super::health::{Finding, Item};
+use super::itself::Itself;
+use super::retry_join;
+use crate::failure::{self, Outcome};
+use crate::output::escape::count;
+use crate::output::stdio::Out;
+use crate::output::time::now;
+
+/// How often a running guard checks what costs nothing.
+pub(super) const INTERVAL: Duration = Duration::from_secs(30);
+/// How often it checks the token and the Raft port while they work. These checks leave errors in the log of the agent.
+const THOROUGH_INTERVAL: Duration = Duration::from_secs(15 * 60);
+/// How often a client that has a leader asks for it. The question goes to a server, from thousands of clients.
+const LEADER_INTERVAL: Duration = Duration::from_secs(120);
+
+/// Runs `guard --check`. `stored` is the record, or why it cannot be used.
+pub(super) fn run(agent: &Agent, stored: Result<Record, String>, trust_names: bool) -> Outcome {
+    agent.health.report(Item::Record, record(stored.as_ref().err().cloned()));
+    if let Some(listing) = agent.list(drop) {
+        let mut record = stored.unwrap_or_default();
+        record.update(Now { wall: now(), ..Now::default() }, &listing.list);
+        agent.health.report(Item::Ids, ids(agent, &record, trust_names));
+        Checker::default().check(agent, true);
+    } else {
+        let rest = "all other items need the list of the agent".to_owned();
+        agent.health.report(Item::List, Finding::NotChecked(rest));
+    }
+    let (findings, mut out) = (agent.health.findings(), Out::new());
+    let written = findings.iter().try_for_each(|(item, finding)| {
+        writeln!(out, "{:<8} {item:<7} {}", finding.word(), finding.text())
+    });
+    let has_failed = findings.values().any(|finding| matches!(finding, Finding::Failed(_)));
+    failure::printed(written.and_then(|()| out.flush()), has_failed.into())
+}
+
+/// Checks regularly, and thoroughly at each request.
+pub(super) fn repeat(agent: &Agent, requests: &Receiver<()>) {
+    let mut checker = Checker::default();
+    loop {
+        let is_requested = match requests.recv_timeout(INTERVAL) {
+            Err(RecvTimeoutError::Disconnected) => return,
+            request => request.is_ok(),
+        };
+        requests.try_iter().for_each(drop);
+        checker.check(agent, is_requested);
+    }
+}
+
+/// When the expensive checks ran last.
+#[derive(Default)]
+pub(super) struct Checker {
+    thorough: Option<Instant>,
+    /// When a client had a leader, and how many servers.
+    leader: Option<(Instant, usize)>,
+}
+
+impl Checker {
+    /// Checks what needs requests of its own. While the agent is down, only that is reported.
+    pub(super) fn check(&mut self, agent: &Agent, is_requested: bool) {
+        let (health, seen) = (&agent.health, agent.seen());
+        if let Some(itself) = seen.itself.as_deref().filter(|_| !health.has_failed(Item::Api)) {
+            let is_thorough =
+                is_requested || self.thorough.is_none_or(|at| at.elapsed() > THOROUGH_INTERVAL);
+            health.report(Item::Gossip, gossip(agent, itself, &seen));
+            if agent.api.pool() == Pool::Consul && !itself.is_server {
+                health.report(Item::Seeds, seeds(&agent.seeds(), itself));
+            }
+            if itself.is_server && (is_thorough || health.has_failed(Item::Raft)) {
+                health.report(Item::Raft, raft(agent, itself, &seen));
+            }
+            let has_leader = itself.has_leader.unwrap_or_else(|| self.ask_leader(agent, &seen));
+            if is_thorough || health.has_failed(Item::Token) {
+                health.report(Item::Token, token(&agent.api, itself, has_leader));
+            }
+            if is_thorough {
+                self.thorough = Some(Instant::now());
+            }
+            health.update(|values| values.last_check = now().0 / 1000);
+        }
+    }
+
+    fn ask_leader(&mut self, agent: &Agent, seen: &Seen) -> bool {
+        let Api::Consul(client, _) = &agent.api else { return false };
+        let servers = seen.servers_alive;
+        if self.leader.is_none_or(|(at, then)| at.elapsed() > LEADER_INTERVAL || then != servers) {
+            // An error means that the client reaches no leader, which is what the metric says.
+            let has_leader = servers > 0 && client.has_leader().unwrap_or(false);
+            self.leader = has_leader.then(|| (Instant::now(), servers));
+            agent.health.update(|values| values.has_leader = has_leader);
+        }
+        self.leader.is_some()
+    }
+}
+
+/// Checks that the record has nodes that may be joined.
+pub(super) fn ids(agent: &Agent, record: &Record, trust_names: bool) -> Finding {
+    let (pool, itself) = (agent.api.pool(), agent.seen().itself.unwrap_or_default());
+    let has_seeds = agent.seeds().iter().any(|entry| retry_join::split(entry).is_ok());
+    let servers = record.kept().filter(|node| node.is_server && node.id.is_some()).count();
+    let without_id = record.kept().filter(|node| node.id.is_none()).count() as u64;
+    // The only server of a cluster needs no other.
+    let needs_server = !itself.is_server || itself.raft_servers.len() > 1 || without_id > 0;
+    if record.has_left() && !itself.gossip.rejoin_after_leave && !has_seeds {
+        Finding::Failed("nothing is joined after a leave: join the agent by hand once".to_owned())
+    } else if pool == Pool::Serf {
+        if trust_names || agent.keys.encryption(&itself) != Encryption::Off {
+            return Finding::Ok("Serf has no node ids; names and addresses decide".to_owned());
+        }
+        Finding::Failed(
+            "Serf has no node ids, so nothing is joined: encrypt gossip, or give --trust-names"
+                .to_owned(),
+        )
+    } else if servers == 0 && needs_server && !has_seeds {
+        let advice = if itself.is_server { "" } else { ", or give --seed" };
+        Finding::Failed(format!(
+            "the id of no other server is on record: join the agent by hand once{advice}"
+        ))
+    } else if without_id > 0 {
+        Finding::Warning(format!(
+            "the record lacks the id of {}, which can be joined only through others",
+            count(without_id, "node")
+        ))
+    } else {
+        Finding::Ok(format!("the record has the ids of {}", count(servers as u64, "other server")))
+    }
+}
+
+pub(super) fn record(problem: Option<String>) -> Finding {
+    problem.map_or_else(|| Finding::Ok("the record can be written".to_owned()), Finding::Failed)
+}
+
+fn gossip(agent: &Agent, itself: &Itself, seen: &Seen) -> Finding {
+    if itself.uses_mesh_gateways {
+        return Finding::Failed(
+            "the guard cannot ask through mesh gateways: do not guard this WAN pool".to_owned(),
+        );
+    }
+    let client = match agent.keys.client(itself) {
+        Ok(client) => client,
+        Err(why) => return Finding::Failed(why),
+    };
+    // Serf does not say to which address it is bound.
+    let listed = seen.own.as_ref().filter(|_| agent.api.pool() == Pool::Serf);
+    let Some(addr) = itself.gossip.local_addr.or(listed.map(|own| own.member.addr)) else {
+        return Finding::NotChecked("the agent does not say where it gossips".to_owned());
+    };
+    match client.ping(addr, &itself.name) {
+        Ok(()) => Finding::Ok(format!("{addr} answers with the keys and the label of the guard")),
+        Err(error) => Finding::Failed(format!(
+            "the guard cannot ask even its own agent, so check --keyring and --label: {error}"
+        )),
+    }
+}
+
+/// Asks the own server about Raft, in the way in which the guard asks other servers before it joins them.
+fn raft(agent: &Agent, itself: &Itself, seen: &Seen) -> Finding {
+    let own = seen.own.as_ref().filter(|own| own.tags.get("port").is_some());
+    let (Some(own), Some(client)) = (own, &agent.servers) else {
+        return Finding::NotChecked("the agent lists no RPC port".to_owned());
+    };
+    match own.ask(client, own.member.addr) {
+        Ok(_) => Finding::Ok("the guard can ask this server for its leader and peers".to_owned()),
+        Err(why) if itself.raft_servers.len() == 1 => {
+            Finding::Warning(format!("a second server could not be asked about Raft: {why}"))
+        }
+        Err(why) => Finding::Failed(format!(
+            "servers are not joined, because the guard cannot ask them about Raft: {why}"
+        )),
+    }
+}
+
+fn token(api: &Api, itself: &Itself, has_leader: bool) -> Finding {
+    if !itself.has_acls {
+        return Finding::Ok("a join needs no token, because ACLs are off".to_owned());
+    }
+    if let Err(why) = api.try_join() {
+        return Finding::Failed(format!("the agent would refuse a join: {why}"));
+    }
+    let may_join = "the token may join";
+    match api {
+        Api::Consul(client, _) if has_leader => match client.servers_know_token() {
+            Ok(false) => Finding::Ok(format!("{may_join}, also without a leader")),
+            Ok(true) => Finding::Warning(format!(
+                "{may_join}, but a restarted agent refuses it until there is a leader; use the agent's recovery token"
+            )),
+            Err(error) => {
+                Finding::NotChecked(format!("{may_join}, but maybe only with a leader: {error}"))
+            }
+        },
+        _ if itself.gossiped.is_some() => Finding::Warning(
+            "Nomad refuses every token until it has a leader, so the guard asks its gossip port"
+                .to_owned(),
+        ),
+        _ => Finding::Ok(may_join.to_owned()),
+    }
+}
+
+/// Checks what brings a client back when the nodes on record cannot.
+fn seeds(entries: &[String], itself: &Itself) -> Finding {
+    let unusable = entries.iter().find_map(|entry| retry_join::split(entry).err());
+    let gossip = &itself.gossip;
+    if entries.iter().any(|entry| retry_join::split(entry).is_ok()) {
+        Finding::Ok("if no known server is left, the guard tries retry_join and --seed".to_owned())
+    } else if let Some(why) = unusable {
+        Finding::Warning(format!(
+            "the guard cannot use retry_join: {why}; give --seed for the case that all servers are replaced"
+        ))
+    } else if gossip.leave_on_terminate && !gossip.rejoin_after_leave {
+        Finding::Warning(
+            "this client leaves when it is stopped, and is then not joined: set rejoin_after_leave or retry_join, or \
+             give --seed"
+                .to_owned(),
+        )
+    } else {
+        Finding::Ok("there is no retry_join or --seed, so only known servers are tried".to_owned())
+    }
+}
