@@ -1,6 +1,6 @@
 //! The loop of the guard: which call comes next, and when.
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use core::mem::discriminant;
 use core::net::SocketAddr;
@@ -8,22 +8,26 @@ use core::time::Duration;
 
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
-use snapshot_engine::{Instant, Now};
+use snapshot_engine::Instant;
 
-use self::target::{FIRST_CONFIRMATION, Purpose, Target};
+use self::answers::{Verified, Welcome};
+use self::joins::Attempt;
+use self::lists::{LastList, Lists};
+use self::rate::{Budget, Rate};
+use self::seeds::Seeds;
+use self::targets::{Key, Lane, Targets};
 use crate::raft::Report;
-use crate::{AgentConfig, Members, Notice, OwnList, Record, Settings, State, Status, rules};
+use crate::{AgentConfig, Members, Notice, OwnList, Reason, Record, Settings, State};
 
 mod answers;
+mod joins;
+mod lists;
+mod rate;
+mod refusals;
 mod search;
+mod seeds;
 mod target;
-
-/// How often the agent lists its members when there is nothing to find.
-const LIST_SLOWLY: Duration = Duration::from_secs(5);
-/// How often it does so while new nodes are missing. Up to half of it is cut at random.
-const LIST_OFTEN: Duration = Duration::from_secs(2);
-/// How long the agent gets after a join to learn of the members there, so that they are not joined one by one.
-const LIST_AFTER_JOIN: Duration = Duration::from_secs(1);
+mod targets;
 
 /// Identifies a question, to be passed to [`Guard::handle_answer`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -33,7 +37,8 @@ pub struct Question(u64);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "a host must handle each")]
 pub enum Next {
-    /// Ask the guarded agent for its members, and pass them to [`Guard::handle_list`].
+    /// Ask the guarded agent for its members, and pass them to [`Guard::handle_list`]. A cheaper request may be
+    /// enough, see [`Guard::needs_whole_list`].
     List,
     /// Ask the agent at this address for its members without joining it, and pass them to [`Guard::handle_answer`].
     /// It may be the guarded agent, whose gossip port knows why a server left.
@@ -91,6 +96,7 @@ pub struct Counts {
 #[derive(Clone, Debug)]
 pub struct Guard {
     settings: Settings,
+    config: AgentConfig,
     run: Run,
     has_raft_rule: bool,
     /// The reports that showed a split last. They stand in for servers that have gone down since.
@@ -98,14 +104,26 @@ pub struct Guard {
     record: Record,
     /// The last complete list of the agent, and when it came.
     list: Option<(Instant, OwnList)>,
-    /// The missing nodes, and those whose join is not yet confirmed.
-    targets: BTreeMap<Vec<u8>, Target>,
+    /// The number of alive members in that list.
+    alive: usize,
+    lists: Lists,
+    rate: Rate,
+    /// The names of the nodes that the guard looks for.
+    missing: BTreeSet<Vec<u8>>,
+    /// The missing nodes that were seen in what may be another cluster, and were not given up.
+    doubted: BTreeSet<Vec<u8>>,
+    /// The missing nodes, those whose join is not yet confirmed, and the configured addresses.
+    targets: Targets,
+    seeds: Seeds,
+    /// Limits the questions to nodes that are no servers.
+    question_budget: Budget,
+    /// Until when no client is asked, because a server may be joined.
+    clients_wait_until: Instant,
     agent: Agent,
-    /// When the agent lists its members next.
-    list_at: Instant,
-    last_list: LastList,
     /// The node that is joined next, unless a new list contains it.
     verified: Option<Verified>,
+    /// The new servers of the last join, until the agent lists them.
+    welcome: Option<Welcome>,
     questions: BTreeMap<Question, Asked>,
     next_question: u64,
     /// Servers that left, if it is not known yet why.
@@ -113,6 +131,8 @@ pub struct Guard {
     notices: VecDeque<Notice>,
     /// The last notice about the agent or the whole cluster. It is not repeated.
     last_state: Option<Notice>,
+    /// Refusals that apply to several nodes, with the node for which each was reported.
+    shared_reasons: Vec<(Key, Reason)>,
     random: SmallRng,
     is_changed: bool,
     set_aside: bool,
@@ -126,34 +146,15 @@ enum Agent {
     Idle,
     Listing,
     /// It joins this node at the next poll.
-    Ready(Vec<u8>),
-    Joining(Vec<u8>),
-}
-
-/// What came when the agent was asked for its list last.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum LastList {
-    /// Nothing since the start or the last join.
-    Awaited,
-    Complete,
-    /// Nothing, or a list without the agent itself. It can join nobody, so no other node is asked.
-    Incomplete,
-}
-
-/// A node that may be joined, with its answer.
-#[derive(Clone, Debug)]
-struct Verified {
-    name: Vec<u8>,
-    there: Members,
-    /// What the servers said just before, if they were asked.
-    reports: Option<Vec<Report>>,
-    at: Instant,
+    Ready(Attempt),
+    Joining(Attempt),
 }
 
 #[derive(Clone, Debug)]
 enum Asked {
-    Node {
-        name: Vec<u8>,
+    Target {
+        key: Key,
+        lane: Lane,
         servers: Vec<SocketAddr>,
         reports: Vec<Report>,
     },
@@ -167,28 +168,40 @@ impl Guard {
     /// Creates a guard with the record of its last run, or an empty one.
     #[must_use]
     pub fn new(settings: Settings, run: Run, record: Record, seed: u64, now: Instant) -> Self {
-        Self {
+        let mut guard = Self {
             settings,
+            config: AgentConfig::new(settings.encryption),
             run,
             has_raft_rule: false,
             split: Vec::new(),
             record,
             list: None,
-            targets: BTreeMap::new(),
+            alive: 0,
+            lists: Lists::new(now),
+            rate: Rate::ALONE,
+            missing: BTreeSet::new(),
+            doubted: BTreeSet::new(),
+            targets: Targets::default(),
+            seeds: Seeds::default(),
+            question_budget: Budget::default(),
+            clients_wait_until: now,
             agent: Agent::Idle,
-            list_at: now,
-            last_list: LastList::Awaited,
             verified: None,
+            welcome: None,
             questions: BTreeMap::new(),
             next_question: 0,
             unclear: Vec::new(),
             notices: VecDeque::new(),
             last_state: None,
+            shared_reasons: Vec::new(),
             random: SmallRng::seed_from_u64(seed),
             is_changed: false,
             set_aside: false,
             joins: 0,
-        }
+        };
+        guard.record.configure(settings.pool, guard.config);
+        guard.update_missing();
+        guard
     }
 
     /// Switches on the [rule against joining two Raft groups](crate::raft), which every guard of Consul or Nomad needs.
@@ -200,21 +213,22 @@ impl Guard {
         self
     }
 
-    /// Follows the configuration of the agent. It can be called at any time.
-    pub const fn configure(&mut self, config: AgentConfig) {
-        self.settings.encryption = config.encryption;
-    }
-
-    /// Returns the numbers of nodes.
-    #[must_use]
-    pub fn counts(&self) -> Counts {
-        let alive = || self.list().into_iter().flat_map(|list| list.members.alive());
-        Counts {
-            known: self.record.nodes().filter(|node| node.status.is_kept()).count(),
-            alive: alive().count(),
-            missing: self.missing().count(),
-            servers_alive: alive().filter(|member| member.is_server).count(),
+    /// Follows the configuration of the agent. It can be called at any time, and does nothing if nothing has changed.
+    ///
+    /// After a change of the encryption, all missing nodes are asked again without their back-off.
+    pub fn configure(&mut self, config: AgentConfig) {
+        if core::mem::replace(&mut self.config, config) == config {
+            return;
         }
+        self.record.configure(self.settings.pool, config);
+        // This time has passed, so what is due then is due now.
+        let past = self.list.as_ref().map_or(self.lists.due, |(at, _)| *at);
+        if core::mem::replace(&mut self.settings.encryption, config.encryption) != config.encryption
+        {
+            self.cancel_join();
+            self.restart_search(past);
+        }
+        self.handle_change(past);
     }
 
     /// Returns what to do next.
@@ -225,68 +239,26 @@ impl Guard {
         if self.is_done() {
             return Next::Done;
         }
-        if let Agent::Ready(name) = &self.agent {
-            let name = name.clone();
-            if let Some(addr) = self.record.node(&name).map(|node| node.addr) {
-                self.agent = Agent::Joining(name);
-                self.joins += 1;
-                return Next::Join { addr };
-            }
-            self.agent = Agent::Idle;
+        if let Agent::Ready(attempt) = &self.agent {
+            let addr = attempt.addr;
+            // The join may work although its result is an error.
+            self.welcome = Some(attempt.welcome.clone());
+            self.agent = Agent::Joining(attempt.clone());
+            self.joins += 1;
+            return Next::Join { addr };
         }
-        if self.agent == Agent::Idle && self.list_at <= now {
-            self.agent = Agent::Listing;
+        if self.agent == Agent::Idle && self.lists.due <= now {
+            self.begin_list(now);
             return Next::List;
         }
+        self.poll_seeds(now);
         self.poll_question(now).unwrap_or_else(|| Next::Wait(self.next_due()))
-    }
-
-    /// Handles the list of the guarded agent, or `None` if the agent did not answer.
-    ///
-    /// Read the name of the agent again after a failure, because it may have restarted with another one.
-    pub fn handle_list(&mut self, now: Now, list: Option<OwnList>) {
-        if self.agent == Agent::Listing {
-            self.agent = Agent::Idle;
-        }
-        let verified = self.verified.take();
-        self.list_at = now.instant + self.cut(LIST_OFTEN);
-        let problem = match &list {
-            None => Some(Notice::AgentSilent),
-            Some(list) => list.own().is_none().then_some(Notice::AgentNotListed),
-        };
-        self.last_list = if problem.is_some() { LastList::Incomplete } else { LastList::Complete };
-        if let Some(problem) = problem {
-            self.report_state(problem);
-        }
-        let Some(list) = list.filter(|list| list.own().is_some()) else {
-            // The list that the verified node needs did not come.
-            if let Some(verified) = verified {
-                self.retry(now.instant, &verified.name);
-            }
-            return;
-        };
-        if rules::has_moved(self.settings.pool, &list, &self.record) {
-            self.set_aside();
-        }
-        let changes = self.record.update(now, &list);
-        self.is_changed |= changes.is_changed;
-        self.notices.extend(changes.new_ids.into_iter().map(|name| Notice::NewId { name }));
-        self.unclear.extend(changes.unclear);
-        self.split.retain(|report| list.members.named_alive(&report.server.name).is_none());
-        self.list = Some((now.instant, list));
-        self.update_targets(now.instant);
-        if !self.is_searching() {
-            self.list_at = now.instant + LIST_SLOWLY;
-        }
-        if let Some(verified) = verified {
-            self.join_if_fresh(now.instant, verified);
-        }
     }
 
     /// Handles the reports of those [`servers_to_ask`](Self::servers_to_ask) that run. Call it before
     /// [`handle_answer`](Self::handle_answer).
     pub fn handle_reports(&mut self, question: Question, new: Vec<Report>) {
-        if let Some(Asked::Node { reports, .. }) = self.questions.get_mut(&question) {
+        if let Some(Asked::Target { reports, .. }) = self.questions.get_mut(&question) {
             reports.extend(new);
         }
     }
@@ -294,8 +266,8 @@ impl Guard {
     /// Handles the answer to a question, or `None` if there was none.
     pub fn handle_answer(&mut self, now: Instant, question: Question, there: Option<Members>) {
         match self.questions.remove(&question) {
-            Some(Asked::Node { name, servers, reports }) => {
-                self.handle_node(now, name, there, (!servers.is_empty()).then_some(reports));
+            Some(Asked::Target { key, servers, reports, .. }) => {
+                self.handle_target(now, key, there, (!servers.is_empty()).then_some(reports));
             }
             Some(Asked::Own(left)) => {
                 let there = there.unwrap_or_default();
@@ -303,38 +275,15 @@ impl Guard {
                     there.named(name).is_some_and(|member| member.state == State::Failed)
                 };
                 for name in left.iter().filter(is_dead) {
-                    self.is_changed |= self.record.set_removed(name);
+                    if self.record.set_removed(name) {
+                        // The search begins with the next list.
+                        (self.is_changed, self.lists.wants_whole) = (true, true);
+                        self.missing.insert(name.clone());
+                    }
                 }
             }
             Some(Asked::Nothing) | None => {}
         }
-    }
-
-    /// Handles the result of a join. A success does not make the node a member; the next list does.
-    pub fn handle_join(&mut self, now: Instant, success: bool) {
-        let Agent::Joining(name) = core::mem::replace(&mut self.agent, Agent::Idle) else { return };
-        self.last_list = LastList::Awaited;
-        self.list_at = now + self.cut(LIST_AFTER_JOIN);
-        let Some(addr) = self.record.node(&name).map(|node| node.addr) else { return };
-        let Some(target) = self.targets.get_mut(&name) else { return };
-        if !success {
-            target.report(Notice::JoinFailed { name: name.clone(), addr }, &mut self.notices);
-            self.retry(now, &name);
-        } else if target.purpose == Purpose::Confirm {
-            // Joined again: the next confirmation comes after a longer time.
-            let wait = target.back_off();
-            target.due = Some(now + wait);
-            target.was_asked = false;
-        } else {
-            target.begin(Purpose::Confirm, now + FIRST_CONFIRMATION, 2 * FIRST_CONFIRMATION);
-            self.notices.push_back(Notice::Joined { name, addr });
-        }
-    }
-
-    /// Lists the members at the next poll, because the agent has reported a change. Agents that report nothing are asked
-    /// every few seconds anyway.
-    pub fn handle_change(&mut self, now: Instant) {
-        self.list_at = now;
     }
 
     /// Records that the guarded agent leaves on purpose. Its list shows that for less than a second, but its snapshot
@@ -342,27 +291,20 @@ impl Guard {
     pub fn handle_leave(&mut self, now: Instant) {
         self.record.leave(now);
         self.is_changed = true;
-        self.targets.clear();
-        self.verified = None;
-        if matches!(self.agent, Agent::Ready(_)) {
-            self.agent = Agent::Idle;
-        }
+        self.cancel_join();
+        self.targets = Targets::default();
     }
 
     /// Stops looking for a node that an operator has removed, until the agent lists it as alive.
     pub fn handle_removal(&mut self, name: &[u8]) {
-        if !self.record.forget(name) {
+        if !self.forget(name) {
             return;
         }
-        self.is_changed = true;
-        self.targets.remove(name);
         self.notices.push_back(Notice::Forgotten { name: name.to_vec() });
+        self.lists.wants_whole = true;
         // The node that is about to be joined may be this one, or in its company.
-        if let Agent::Ready(next) = &self.agent {
-            if let Some(target) = self.targets.get_mut(next) {
-                (target.was_asked, target.due) = (false, Some(self.list_at));
-            }
-            self.agent = Agent::Idle;
+        if matches!(self.agent, Agent::Ready(_)) {
+            self.cancel_join();
         }
     }
 
@@ -382,7 +324,7 @@ impl Guard {
     #[must_use]
     pub fn servers_to_ask(&self, question: Question) -> &[SocketAddr] {
         match self.questions.get(&question) {
-            Some(Asked::Node { servers, .. }) => servers,
+            Some(Asked::Target { servers, .. }) => servers,
             _ => &[],
         }
     }
@@ -405,34 +347,50 @@ impl Guard {
         self.joins
     }
 
-    /// Returns the names of the missing nodes.
+    /// Returns the names of the missing nodes that the guard looks for.
+    ///
+    /// A client that sees a server looks for no other client.
     pub fn missing(&self) -> impl Iterator<Item = &[u8]> {
-        self.record.kept().filter(|node| node.status != Status::Member).map(|node| &*node.name)
+        self.missing.iter().map(Vec::as_slice)
+    }
+
+    /// Returns the numbers of nodes. The time for it does not depend on the number of clients.
+    #[must_use]
+    pub fn counts(&self) -> Counts {
+        Counts {
+            known: self.record.known(),
+            alive: self.alive,
+            missing: self.missing.len(),
+            servers_alive: self.list().map_or(0, |list| list.members.servers().count()),
+        }
     }
 
     fn is_done(&self) -> bool {
+        let may_return = self.config.rejoin_after_leave || self.may_use_seeds();
+        let has_asked_all = || {
+            self.unclear.is_empty()
+                && !(may_return && self.record.is_leaving())
+                && self.are_seeds_done()
+                && self.targets.nodes().all(|(_, target)| target.was_asked)
+        };
         self.run.once
-            && self.last_list != LastList::Awaited
+            && self.lists.last != LastList::Awaited
             && self.agent == Agent::Idle
             && self.verified.is_none()
             && self.questions.is_empty()
-            && (self.last_list == LastList::Incomplete
-                || self.unclear.is_empty() && self.targets.values().all(|target| target.was_asked))
+            && (self.lists.last == LastList::Incomplete || has_asked_all())
     }
 
-    /// Returns whether a node is about to be joined. Then no other is asked, because its answer may soon be different.
-    const fn is_joining(&self) -> bool {
-        self.verified.is_some() || matches!(self.agent, Agent::Ready(_) | Agent::Joining(_))
-    }
-
-    /// Begins an empty record, because the old one is about another cluster.
-    fn set_aside(&mut self) {
-        self.record = Record::default();
-        self.targets.clear();
-        self.unclear.clear();
-        self.questions.values_mut().for_each(|asked| *asked = Asked::Nothing);
-        self.set_aside = true;
-        self.notices.push_back(Notice::Moved);
+    /// Takes back a join that has not started, and asks its node again.
+    fn cancel_join(&mut self) {
+        let mut key = self.verified.take().map(|verified| verified.key);
+        if let Agent::Ready(attempt) = &self.agent {
+            key = Some(attempt.key.clone());
+            self.agent = Agent::Idle;
+        }
+        if let Some(key) = key {
+            self.ask_again(&key, self.lists.due);
+        }
     }
 
     /// Cuts a time by up to half, so that guards do not act in step.

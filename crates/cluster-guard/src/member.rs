@@ -1,6 +1,5 @@
 //! The members of a cluster, as an agent lists them.
 
-use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
@@ -40,24 +39,41 @@ pub enum State {
 }
 
 /// A list of members, by name.
+///
+/// The answer of a gossip port has only the names of members that went away more than half a minute ago. Pass them on
+/// without an id, as [`Left`](State::Left) or [`Failed`](State::Failed): they show that servers were replaced.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Members(BTreeMap<Vec<u8>, Member>);
+pub struct Members {
+    /// Ordered by name, each name once.
+    all: Vec<Member>,
+    /// The positions of the servers that are alive, so that the rules need not search thousands of clients for them.
+    servers: Vec<usize>,
+}
 
 impl Members {
     /// Returns the member with this name.
     #[must_use]
     pub fn named(&self, name: &[u8]) -> Option<&Member> {
-        self.0.get(name)
+        self.all.get(self.all.binary_search_by(|member| member.name.as_slice().cmp(name)).ok()?)
     }
 
     /// Returns all members, ordered by name.
     pub fn iter(&self) -> impl Iterator<Item = &Member> {
-        self.0.values()
+        self.all.iter()
     }
 
     /// Returns the members that are alive, ordered by name.
     pub fn alive(&self) -> impl Iterator<Item = &Member> {
         self.iter().filter(|member| member.state == State::Alive)
+    }
+
+    /// Returns the servers that are alive, ordered by name.
+    pub(crate) fn servers(&self) -> impl Iterator<Item = &Member> {
+        self.servers.iter().filter_map(|position| self.all.get(*position))
+    }
+
+    pub(crate) const fn has_servers(&self) -> bool {
+        !self.servers.is_empty()
     }
 
     pub(crate) fn named_alive(&self, name: &[u8]) -> Option<&Member> {
@@ -67,7 +83,16 @@ impl Members {
 
 impl FromIterator<Member> for Members {
     fn from_iter<I: IntoIterator<Item = Member>>(members: I) -> Self {
-        Self(members.into_iter().map(|member| (member.name.clone(), member)).collect())
+        let mut all: Vec<_> = members.into_iter().collect();
+        // Of several members with one name, the last one counts.
+        all.reverse();
+        all.sort_by(|one, other| one.name.cmp(&other.name));
+        all.dedup_by(|one, other| one.name == other.name);
+        all.shrink_to_fit();
+        let is_server = |member: &Member| member.is_server && member.state == State::Alive;
+        let servers = all.iter().enumerate().filter(|(_, member)| is_server(member));
+        let servers = servers.map(|(position, _)| position).collect();
+        Self { all, servers }
     }
 }
 

@@ -7,6 +7,9 @@ use core::net::SocketAddr;
 use crate::Refusal;
 use crate::refusal::Shown;
 
+/// Why a configured address is joined.
+const SEED: &str = "the configuration vouches for this address";
+
 /// A change that an operator should know of. It is reported once, and displays as a sentence.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -69,6 +72,35 @@ pub enum Notice {
         /// The name of the node.
         name: Vec<u8>,
     },
+    /// The agent has joined a cluster with new servers, for which known servers vouch.
+    Vouched {
+        /// The names of the new servers.
+        servers: Vec<Vec<u8>>,
+    },
+    /// The agent is a client that sees no server, and can join none that it knows.
+    NoServer {
+        /// The number of configured addresses, which are asked instead.
+        seeds: usize,
+    },
+    /// The agent would have joined this configured address, but only a dry run was asked for.
+    WouldJoinSeed {
+        /// The address.
+        addr: SocketAddr,
+    },
+    /// The agent joined this address, for which its configuration vouches.
+    JoinedSeed {
+        /// The name of the node there.
+        name: Vec<u8>,
+        /// The address.
+        addr: SocketAddr,
+    },
+    /// The agent left on purpose, and has `rejoin_after_leave`. It is joined again after its restart.
+    AgentLeftUntilRestart,
+    /// The agent sees new datacentres or regions instead of those that it knew, which are no longer looked for.
+    OtherFederation {
+        /// The number of their servers.
+        count: usize,
+    },
 }
 
 impl fmt::Display for Notice {
@@ -103,7 +135,28 @@ impl fmt::Display for Notice {
                 "the agent left on purpose; after a restart, join it by hand if it should return",
             ),
             Self::Moved => f.write_str(
-                "the agent is in another cluster than before; the record of the old one is set aside",
+                "the agent is in another cluster than before, or most of its servers were replaced; the old record is set aside",
+            ),
+            Self::Vouched { servers } => {
+                f.write_str("known servers vouch for the new ones:")?;
+                servers.iter().try_for_each(|name| write!(f, " {}", Shown(name)))
+            }
+            Self::NoServer { seeds } => {
+                let next = if *seeds == 0 {
+                    "no configured address is known or resolves, so add one to `retry_join` if the servers were replaced"
+                } else {
+                    "asks the configured addresses"
+                };
+                write!(f, "the agent sees no server, and no known one can be joined; {next}")
+            }
+            Self::WouldJoinSeed { addr } => write!(f, "would join {addr}; {SEED}"),
+            Self::JoinedSeed { name, addr } => write!(f, "joined {} at {addr}; {SEED}", Shown(name)),
+            Self::AgentLeftUntilRestart => f.write_str(
+                "the agent left on purpose; it has `rejoin_after_leave`, so it is joined after its restart",
+            ),
+            Self::OtherFederation { count } => write!(
+                f,
+                "the agent sees other datacentres or regions than before; the servers of the old ones ({count}) are no longer looked for"
             ),
             Self::Forgotten { name } => {
                 write!(f, "{} was removed by an operator; it is no longer looked for", Shown(name))

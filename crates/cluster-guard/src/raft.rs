@@ -48,16 +48,7 @@ pub struct View {
 /// A datacentre needs none if all its servers are together already, as when only a client is missing.
 #[must_use]
 pub fn servers_to_ask(record: &Record, here: &Members, there: &Members) -> Vec<SocketAddr> {
-    if servers(here).chain(servers(there)).next().is_none() {
-        return Vec::new();
-    }
-    let mut addrs: BTreeSet<_> = elsewhere(record, here, there).map(|node| node.addr).collect();
-    if addrs.is_empty() {
-        addrs.extend(new_pairs(here, there).flat_map(|(ours, theirs)| [ours.addr, theirs.addr]));
-    } else {
-        addrs.extend(servers(here).chain(servers(there)).map(|server| server.addr));
-    }
-    addrs.into_iter().collect()
+    Join::new(record, here, there).servers_to_ask()
 }
 
 /// Returns why the members `here` must not join those `there`, or `None` if they may.
@@ -66,7 +57,8 @@ pub fn servers_to_ask(record: &Record, here: &Members, there: &Members) -> Vec<S
 /// - A running server of the record that is on neither side must be split from both sides or from none. Otherwise its
 ///   guard could join one side at the same moment. This keeps a lone client from becoming a bridge between two halves.
 /// - A silent server may be the other half, and dial such a client when it returns. So a side without servers joins only
-///   if each silent server is still a peer of the other side, or if the record has its removal.
+///   if each silent server is still a peer of the other side, if the record has its removal, or if the servers there
+///   list it as dead.
 #[must_use]
 pub fn check(
     pool: Pool,
@@ -75,25 +67,81 @@ pub fn check(
     there: &Members,
     reports: &[Report],
 ) -> Option<Reason> {
-    let reports = Reports(reports);
-    let between_sides = new_pairs(here, there).find_map(|(ours, theirs)| {
-        let are_together = has(here, theirs) || has(there, ours);
-        let reason = reports.compare(ours, theirs)?;
-        (!are_together || !matches!(reason, Reason::RaftUnknown { .. })).then_some(reason)
-    });
-    between_sides.or_else(|| {
-        elsewhere(record, here, there).find_map(|node| {
-            let Some(Report { server: third, .. }) = reports.find(node.addr, node.id.as_deref())
-            else {
-                return reports.check_silent(pool, node, [here, there]);
-            };
-            let against = |side| {
-                let mut same_area = servers(side).filter(|server| server.area == third.area);
-                same_area.find_map(|server| reports.compare(server, third))
-            };
-            against(here).xor(against(there))
+    Join::new(record, here, there).check(pool, reports)
+}
+
+/// The two sides of a join, and the servers that are on neither.
+pub(crate) struct Join<'a> {
+    here: &'a Members,
+    there: &'a Members,
+    /// The missing servers that are on neither side.
+    pub(crate) elsewhere: Vec<&'a Node>,
+    /// Whether the servers there have replaced those that are silent.
+    pub(crate) has_replacements: bool,
+}
+
+impl<'a> Join<'a> {
+    pub(crate) fn new(record: &'a Record, here: &'a Members, there: &'a Members) -> Self {
+        let is_listed = |node: &Node| {
+            [here, there].iter().any(|side| {
+                side.named_alive(&node.name).is_some()
+                    || node.id.is_some() && side.servers().any(|server| server.id == node.id)
+            })
+        };
+        let is_missing = |node: &&Node| {
+            node.status.is_kept() && record.own() != Some(&node.name) && !is_listed(node)
+        };
+        let elsewhere = record.servers().filter(is_missing).collect();
+        Self { here, there, elsewhere, has_replacements: false }
+    }
+
+    /// Returns the addresses of the servers whose reports are needed, see [`servers_to_ask`].
+    pub(crate) fn servers_to_ask(&self) -> Vec<SocketAddr> {
+        let Self { here, there, .. } = self;
+        if !here.has_servers() && !there.has_servers() {
+            return Vec::new();
+        }
+        let mut addrs: BTreeSet<_> = self.elsewhere.iter().map(|node| node.addr).collect();
+        if addrs.is_empty() {
+            addrs
+                .extend(new_pairs(here, there).flat_map(|(ours, theirs)| [ours.addr, theirs.addr]));
+        } else {
+            addrs.extend(here.servers().chain(there.servers()).map(|server| server.addr));
+        }
+        addrs.into_iter().collect()
+    }
+
+    /// Returns why the sides must not be joined, see [`check`].
+    pub(crate) fn check(&self, pool: Pool, reports: &[Report]) -> Option<Reason> {
+        let Self { here, there, .. } = *self;
+        let reports = Reports(reports);
+        let between_sides = new_pairs(here, there).find_map(|(ours, theirs)| {
+            let are_together = has(here, theirs) || has(there, ours);
+            let reason = reports.compare(ours, theirs)?;
+            (!are_together || !matches!(reason, Reason::RaftUnknown { .. })).then_some(reason)
+        });
+        between_sides.or_else(|| {
+            self.elsewhere.iter().find_map(|node| {
+                let Some(third) = reports.running(node) else {
+                    if self.has_replacements || self.is_dead_there(node) {
+                        return None;
+                    }
+                    return reports.check_silent(pool, node, [here, there]);
+                };
+                let against = |side: &Members| {
+                    let mut same_area = side.servers().filter(|server| server.area == third.area);
+                    same_area.find_map(|server| reports.compare(server, third))
+                };
+                against(here).xor(against(there))
+            })
         })
-    })
+    }
+
+    /// Returns whether the servers there list a server as dead. They have then removed it, or dial it by themselves.
+    fn is_dead_there(&self, node: &Node) -> bool {
+        let entry = self.there.named(&node.name).filter(|_| self.there.has_servers());
+        entry.is_some_and(|entry| entry.id.is_none() || entry.id == node.id)
+    }
 }
 
 struct Reports<'a>(&'a [Report]);
@@ -131,12 +179,12 @@ impl Reports<'_> {
     fn check_silent(&self, pool: Pool, silent: &Node, sides: [&Members; 2]) -> Option<Reason> {
         let is_colleague = |server: &&Member| match pool {
             Pool::Consul => true,
-            Pool::Nomad => silent.name.ends_with(&[b".", server.area.as_bytes()].concat()),
+            Pool::Nomad => silent.is_in(&server.area),
             // Raft takes no servers from the WAN pool.
             Pool::ConsulWan | Pool::Serf => false,
         };
         let [here, there] =
-            sides.map(|side| servers(side).filter(is_colleague).collect::<Vec<_>>());
+            sides.map(|side| side.servers().filter(is_colleague).collect::<Vec<_>>());
         if silent.status == Status::Removed || here.is_empty() == there.is_empty() {
             return None;
         }
@@ -183,6 +231,14 @@ impl Reports<'_> {
         report.view.as_ref().map_err(|why| unknown(why))
     }
 
+    /// Returns the server of the record as it has answered. If its id is unknown, its name decides.
+    fn running(&self, node: &Node) -> Option<&Member> {
+        self.0.iter().map(|report| &report.server).find(|server| {
+            server.addr == node.addr
+                && if node.id.is_some() { server.id == node.id } else { server.name == node.name }
+        })
+    }
+
     fn find(&self, addr: SocketAddr, id: Option<&str>) -> Option<&Report> {
         self.0.iter().find(|report| (report.server.addr, report.server.id.as_deref()) == (addr, id))
     }
@@ -193,25 +249,10 @@ fn new_pairs<'a>(
     here: &'a Members,
     there: &'a Members,
 ) -> impl Iterator<Item = (&'a Member, &'a Member)> {
-    let pairs = servers(here).flat_map(|ours| servers(there).map(move |theirs| (ours, theirs)));
+    let pairs = here.servers().flat_map(|ours| there.servers().map(move |theirs| (ours, theirs)));
     pairs.filter(|(ours, theirs)| {
         ours.area == theirs.area && !(has(here, theirs) && has(there, ours))
     })
-}
-
-/// Returns the missing servers that are on neither side.
-fn elsewhere<'a>(
-    record: &'a Record,
-    here: &'a Members,
-    there: &'a Members,
-) -> impl Iterator<Item = &'a Node> {
-    let is_listed =
-        |node: &Node| here.named_alive(&node.name).or(there.named_alive(&node.name)).is_some();
-    record.kept().filter(move |node| node.is_server && !is_listed(node))
-}
-
-fn servers(side: &Members) -> impl Iterator<Item = &Member> {
-    side.alive().filter(|member| member.is_server)
 }
 
 fn has(side: &Members, server: &Member) -> bool {

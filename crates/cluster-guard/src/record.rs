@@ -9,14 +9,11 @@ use core::time::Duration;
 use snapshot_engine::{Instant, Now};
 use snapshot_format::UnixMillis;
 
-use crate::{Member, OwnList, State};
+use self::retention::Retention;
+use crate::{AgentConfig, Member, OwnList, Pool, State};
 
-/// How long a node that no list contains is kept after it was last alive. Consul and Nomad forget failed nodes after the
-/// same time.
-const RETENTION: Duration = Duration::from_secs(72 * 3600);
-/// How long the agent must have known another member alive before nodes are dropped. After an outage of several days,
-/// the other nodes have this time to return.
-const COMPANY_BEFORE_DROP: Duration = Duration::from_secs(24 * 3600);
+mod retention;
+
 /// How long an agent may take to leave. Serf waits a few seconds, so that the others hear of it.
 const LEAVE_TAKES: Duration = Duration::from_secs(15);
 
@@ -24,7 +21,8 @@ const LEAVE_TAKES: Duration = Duration::from_secs(15);
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "the host creates it from a line of its file")]
 pub struct Node {
-    /// The name, which can be any bytes.
+    /// The name, which can be any bytes. A server whose name is unknown gets one that begins with its id, until it
+    /// answers or is listed.
     pub name: Vec<u8>,
     /// The last address for gossip.
     pub addr: SocketAddr,
@@ -36,6 +34,24 @@ pub struct Node {
     pub status: Status,
     /// When it was last seen alive.
     pub last_seen: UnixMillis,
+}
+
+impl Node {
+    /// Returns whether the node was a member when the agent last had news of it, or had only failed.
+    pub(crate) const fn is_expected(&self) -> bool {
+        matches!(self.status, Status::Member | Status::Failed)
+    }
+
+    /// Returns whether the name only stands in for the real one, because it begins with the id.
+    pub(crate) fn has_stand_in_name(&self) -> bool {
+        self.id.as_ref().is_some_and(|id| !id.is_empty() && self.name.starts_with(id.as_bytes()))
+    }
+
+    /// Returns whether this server of the WAN pool or of Nomad belongs to an area, with which its name then ends.
+    pub(crate) fn is_in(&self, area: &str) -> bool {
+        let place = area.split('/').next().unwrap_or(area);
+        self.name.strip_suffix(place.as_bytes()).is_some_and(|name| name.ends_with(b"."))
+    }
 }
 
 /// What became of a node.
@@ -72,7 +88,8 @@ impl Status {
 /// | failed, then left: a server | removed | yes |
 /// | failed, then left: any other node | left | no |
 /// | alive, then left: a server | left, until the guard knows the reason | if it was removed |
-/// | not at all | failed | for 72 hours |
+/// | not at all | failed | for 72 hours, or as [configured](crate::AgentConfig::reconnect_timeout) |
+/// | not at all, but a new server: a server, and the agent is a client | removed | yes |
 /// | not as alive, after it was [forgotten](Self::forget) | gone | no |
 ///
 /// Autopilot of Consul and Nomad removes a failed server as an operator does, and only servers.
@@ -80,12 +97,25 @@ impl Status {
 pub struct Record {
     own: Option<Vec<u8>>,
     nodes: BTreeMap<Vec<u8>, Node>,
-    /// The nodes that the last list had as failed. A node that the list had not at all may since have left on purpose.
+    /// The servers that the last list had as failed. A node that the list had not at all may since have left on purpose.
     listed_as_failed: BTreeSet<Vec<u8>>,
-    /// Since when the agent has known another member alive.
-    company_since: Option<Instant>,
+    /// The names of the servers, so that the rules need not search thousands of clients for them.
+    servers: Vec<Vec<u8>>,
+    /// The number of nodes whose status is kept, including the agent.
+    known: usize,
+    retention: Retention,
+    rejoins_after_leave: bool,
+    /// The leave of the agent, as long as it may not have ended.
+    leave: Option<Leave>,
+}
+
+/// A leave of the guarded agent.
+#[derive(Clone, Copy, Debug)]
+struct Leave {
     /// Until when the agent may list itself as alive although it is leaving.
-    leaves_until: Option<Instant>,
+    until: Instant,
+    /// Whether the agent was down since, or has listed itself as leaving.
+    has_ended: bool,
 }
 
 /// What a list changed in the record.
@@ -105,7 +135,9 @@ impl Record {
     #[must_use]
     pub fn new(own: Option<&[u8]>, nodes: impl IntoIterator<Item = Node>) -> Self {
         let nodes = nodes.into_iter().map(|node| (node.name.clone(), node)).collect();
-        Self { own: own.map(<[u8]>::to_vec), nodes, ..Self::default() }
+        let mut record = Self { own: own.map(<[u8]>::to_vec), nodes, ..Self::default() };
+        record.index();
+        record
     }
 
     /// Creates a record from a snapshot, and from what else is known of its nodes, such as their ids.
@@ -150,51 +182,91 @@ impl Record {
     /// Updates the record from a list that contains the agent itself; any other list is ignored.
     pub fn update(&mut self, now: Now, list: &OwnList) -> Changes {
         let mut changes = Changes::default();
-        if list.own().is_none() {
-            return changes;
-        }
+        let Some(own) = list.own() else { return changes };
         if self.own.as_ref() != Some(&list.name) {
             self.own = Some(list.name.clone());
             changes.is_changed = true;
         }
-        self.forget_old_names(list);
-        let has_company = list.has_company();
-        self.company_since =
-            if has_company { self.company_since.or(Some(now.instant)) } else { None };
-        for member in list.members.iter() {
-            // An agent that left on purpose is alive again after its restart, but alone until another node joins it.
-            let is_leaving = self.leaves_until.is_some_and(|until| now.instant < until);
-            let stays_away =
-                member.name == list.name && self.has_left() && (is_leaving || !has_company);
-            if !stays_away {
-                self.update_one(now, member, &mut changes);
-            }
+        changes.is_changed |= self.forget_old_names(list);
+        let is_new = |server: &Member| {
+            self.node(&server.name).is_none_or(|old| old.id.is_some() && old.id != server.id)
+        };
+        // A client that was away has not seen the removal of the servers that were replaced.
+        let has_replacements = !own.is_server && list.members.servers().any(is_new);
+        let stays_away = self.stays_away(now.instant, own, list.has_company());
+        for member in list.members.iter().filter(|member| !stays_away || member.name != list.name) {
+            self.update_one(now, member, &mut changes);
         }
-        let failed = list.members.iter().filter(|member| member.state == State::Failed);
+        let failed =
+            list.members.iter().filter(|member| member.is_server && member.state == State::Failed);
         self.listed_as_failed = failed.map(|member| member.name.clone()).collect();
-        let may_drop = self.company_since.is_some_and(|at| at + COMPANY_BEFORE_DROP <= now.instant);
+        self.retention.update(now.instant, list);
         self.nodes.retain(|name, node| {
             if list.members.named(name).is_some() {
                 return true;
             }
-            let unseen = Duration::from_millis(now.wall.0.saturating_sub(node.last_seen.0));
-            let is_kept = !may_drop || unseen < RETENTION;
-            let failed = node.status == Status::Member;
-            if failed {
-                node.status = Status::Failed;
-            }
-            changes.is_changed |= failed || !is_kept;
+            let status = match node.status {
+                Status::Member | Status::Failed if node.is_server && has_replacements => {
+                    Status::Removed
+                }
+                Status::Member => Status::Failed,
+                status => status,
+            };
+            let is_kept = self.retention.keeps(now, node);
+            changes.is_changed |= status != node.status || !is_kept;
+            node.status = status;
             is_kept
         });
+        self.index();
         changes
+    }
+
+    /// Follows the configuration of the agent from the next list on.
+    pub(crate) const fn configure(&mut self, pool: Pool, config: AgentConfig) {
+        self.rejoins_after_leave = config.rejoin_after_leave;
+        self.retention.configure(pool, config.reconnect_timeout);
     }
 
     /// Records that the guarded agent leaves on purpose, as its snapshot may show before its list does.
     pub(crate) fn leave(&mut self, now: Instant) {
-        self.leaves_until = Some(now + LEAVE_TAKES);
-        if let Some(own) = self.own.as_ref().and_then(|own| self.nodes.get_mut(own)) {
-            own.status = Status::Left;
+        self.leave = Some(Leave { until: now + LEAVE_TAKES, has_ended: false });
+        if let Some(own) = self.own.clone() {
+            self.set_status(&own, Status::Left);
         }
+    }
+
+    /// Records that the guarded agent does not run, so that a leave is over.
+    pub(crate) const fn agent_is_down(&mut self) {
+        if let Some(leave) = &mut self.leave {
+            leave.has_ended = true;
+        }
+    }
+
+    /// Returns whether the agent may still have been leaving at the last list.
+    pub(crate) const fn is_leaving(&self) -> bool {
+        self.leave.is_some()
+    }
+
+    /// Gives a node the name under which it has answered, unless a node with another id has it. Returns whether it did.
+    pub(crate) fn rename(&mut self, old: &[u8], new: &[u8]) -> bool {
+        let id = self.node(old).and_then(|node| node.id.as_ref());
+        let is_taken = |other: &Node| {
+            other.status == Status::Gone || other.id.is_some() && other.id.as_ref() != id
+        };
+        if self.own() == Some(new) || self.node(new).is_some_and(is_taken) {
+            return false;
+        }
+        let Some(node) = self.nodes.remove(old) else { return false };
+        self.nodes.insert(new.to_vec(), Node { name: new.to_vec(), ..node });
+        self.index();
+        true
+    }
+
+    /// Drops the missing nodes that the list does not contain, because they may belong to another cluster.
+    pub(crate) fn drop_unlisted(&mut self, list: &OwnList) {
+        self.nodes
+            .retain(|name, node| !node.status.is_kept() || list.members.named(name).is_some());
+        self.index();
     }
 
     /// Records that a node no longer belongs to the cluster. It is gone until the agent lists it as alive.
@@ -247,19 +319,52 @@ impl Record {
         self.nodes().filter(|node| node.status.is_kept() && self.own() != Some(&node.name))
     }
 
-    /// Removes the nodes that are members under a new name. Under the old one, they would be missing.
-    fn forget_old_names(&mut self, list: &OwnList) {
+    /// Returns the servers with any status, including the agent.
+    pub(crate) fn servers(&self) -> impl Iterator<Item = &Node> {
+        self.servers.iter().filter_map(|name| self.node(name))
+    }
+
+    /// Returns the number of nodes that have neither left nor are gone, including the agent.
+    pub(crate) const fn known(&self) -> usize {
+        self.known
+    }
+
+    /// Returns whether the agent keeps the status of one that left.
+    ///
+    /// Such an agent is alive again after its restart, but alone until another node joins it.
+    fn stays_away(&mut self, now: Instant, own: &Member, has_company: bool) -> bool {
+        let is_alive = own.state == State::Alive;
+        self.leave
+            .take_if(|leave| leave.until <= now || leave.has_ended && is_alive && !has_company);
+        if !is_alive {
+            self.agent_is_down();
+            return false;
+        }
+        self.has_left() && (self.is_leaving() || !has_company && !self.rejoins_after_leave)
+    }
+
+    /// Removes the nodes that are listed under a new name. Under the old one, they would be missing.
+    ///
+    /// Returns whether there were any.
+    fn forget_old_names(&mut self, list: &OwnList) -> bool {
         let is_new = |member: &&Member| !self.nodes.contains_key(&member.name);
         let renamed: BTreeSet<_> =
             list.members.alive().filter(is_new).filter_map(|member| member.id.as_ref()).collect();
-        if !renamed.is_empty() {
-            self.nodes.retain(|_, node| node.id.as_ref().is_none_or(|id| !renamed.contains(id)));
-        }
+        let is_listed = |node: &Node| {
+            list.members.iter().any(|member| member.id == node.id && member.name != node.name)
+        };
+        let before = self.nodes.len();
+        self.nodes.retain(|_, node| {
+            let is_renamed = node.id.as_ref().is_some_and(|id| renamed.contains(id));
+            let is_replaced = || node.is_server && node.has_stand_in_name() && is_listed(node);
+            !is_renamed && !is_replaced()
+        });
+        self.nodes.len() < before
     }
 
     fn update_one(&mut self, now: Now, member: &Member, changes: &mut Changes) {
-        let old = self.nodes.get(&member.name);
-        let old_status = old.map(|old| old.status);
+        let old = self.nodes.get_mut(&member.name);
+        let old_status = old.as_ref().map(|old| old.status);
         let had_failed = self.listed_as_failed.contains(&member.name);
         let status = match (member.state, old_status) {
             (State::Alive, _) => Status::Member,
@@ -274,27 +379,43 @@ impl Record {
         if was_kept && status == Status::Left && member.state == State::Left && member.is_server {
             changes.unclear.push(member.name.clone());
         }
-        // What the agent knows of a dead node may be older than the record.
-        let last = old.filter(|_| status != Status::Member);
-        let node = Node {
-            name: member.name.clone(),
-            addr: last.map_or(member.addr, |last| last.addr),
-            id: last.and_then(|last| last.id.clone()).or_else(|| member.id.clone()),
-            is_server: member.is_server,
-            status,
-            last_seen: last.map_or(now.wall, |last| last.last_seen),
+        let Some(node) = old else {
+            let Member { name, addr, id, is_server, .. } = member.clone();
+            let node = Node { name, addr, id, is_server, status, last_seen: now.wall };
+            self.nodes.insert(member.name.clone(), node);
+            changes.is_changed = true;
+            return;
         };
-        if old.is_some_and(|old| old.id.is_some() && old.id != node.id) {
-            changes.new_ids.push(member.name.clone());
+        // What the agent knows of a dead node may be older than the record.
+        let is_alive = status == Status::Member;
+        if (is_alive || node.id.is_none()) && node.id != member.id {
+            if node.id.is_some() {
+                changes.new_ids.push(member.name.clone());
+            }
+            node.id.clone_from(&member.id);
+            changes.is_changed = true;
         }
-        let is_same = |old: &Node| Node { last_seen: node.last_seen, ..old.clone() } == node;
-        changes.is_changed |= !old.is_some_and(is_same);
-        self.nodes.insert(member.name.clone(), node);
+        let addr = if is_alive { member.addr } else { node.addr };
+        let new = (addr, member.is_server, status);
+        changes.is_changed |= (node.addr, node.is_server, node.status) != new;
+        (node.addr, node.is_server, node.status) = new;
+        if is_alive {
+            node.last_seen = now.wall;
+        }
     }
 
     fn set_status(&mut self, name: &[u8], status: Status) {
         if let Some(node) = self.nodes.get_mut(name) {
+            self.known += usize::from(status.is_kept());
+            self.known -= usize::from(node.status.is_kept());
             node.status = status;
         }
+    }
+
+    /// Finds the servers and counts the nodes after a change.
+    fn index(&mut self) {
+        self.servers =
+            self.nodes().filter(|node| node.is_server).map(|node| node.name.clone()).collect();
+        self.known = self.nodes().filter(|node| node.status.is_kept()).count();
     }
 }

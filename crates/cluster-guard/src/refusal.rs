@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::net::SocketAddr;
 
-use crate::{Node, Pool};
+use crate::Pool;
 
 /// What an operator can do about two Raft groups.
 const SPLIT_ADVICE: &str = "a join could corrupt their data, so let the guard forget the other half, \
@@ -52,7 +52,7 @@ pub enum Reason {
         /// Where it belongs.
         area: String,
     },
-    /// A server there, or any member in Serf, was never a member here.
+    /// A server there, or any member in Serf, was never a member here, and is not [vouched for](crate::rules::check).
     Stranger {
         /// The name of the server.
         member: Vec<u8>,
@@ -89,6 +89,11 @@ pub enum Reason {
         /// What went wrong.
         why: String,
     },
+    /// The node has a configured address, but a known server runs in another cluster than the node.
+    KnownServerElsewhere {
+        /// The name of the known server.
+        server: Vec<u8>,
+    },
 }
 
 impl Reason {
@@ -106,7 +111,7 @@ impl Reason {
 }
 
 impl Refusal {
-    pub(crate) fn new(pool: Pool, node: &Node, reason: Reason) -> Self {
+    pub(crate) fn new(pool: Pool, name: &[u8], addr: SocketAddr, reason: Reason) -> Self {
         let can_help = !matches!(
             reason,
             Reason::ListIsCut
@@ -116,12 +121,8 @@ impl Refusal {
                 | Reason::TwoLeaders { .. }
                 | Reason::TwoQuorums { .. }
         );
-        Self {
-            name: node.name.clone(),
-            addr: node.addr,
-            reason,
-            command: can_help.then(|| pool.join_command(node.addr)),
-        }
+        let command = can_help.then(|| pool.join_command(addr));
+        Self { name: name.to_vec(), addr, reason, command }
     }
 }
 
@@ -177,6 +178,9 @@ impl fmt::Display for Reason {
                 let [first, second] = peers.each_ref().map(|peers| peers.escape_debug());
                 let (one, other) = (Shown(one), Shown(other));
                 write!(f, "the cluster may be split: {one} (peers {first}) and {other} (peers {second}) could each elect a leader; {SPLIT_ADVICE}")
+            }
+            Self::KnownServerElsewhere { server } => {
+                write!(f, "the configuration names it, but the known server {} runs in another cluster", Shown(server))
             }
             Self::RaftUnknown { server, why } => {
                 write!(f, "a split cannot be excluded, because the Raft peers of {} are unknown: {why}", Shown(server))

@@ -1,10 +1,16 @@
 //! The rules that prevent a join from merging two clusters.
 
 use alloc::collections::{BTreeMap, BTreeSet};
-use core::net::SocketAddr;
+use alloc::vec::Vec;
 
+use self::identity::{Identity, anchors, was_member};
 use crate::refusal::{Reason, Refusal};
-use crate::{Encryption, Member, Members, Node, OwnList, Pool, Record, Settings, Status};
+use crate::{Encryption, Member, Members, Node, OwnList, Pool, Record, Settings};
+
+mod identity;
+pub(crate) mod moves;
+mod seeds;
+mod vouching;
 
 /// Whether the agent may join a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,13 +30,28 @@ pub enum Verdict {
 /// 2. The agent has not [moved](has_moved) to another cluster.
 /// 3. The node lists itself as alive, with the name, address and id of the record.
 /// 4. Every member alive there has our datacentre, segment and partition.
-/// 5. Every server alive there was a member here. In Serf, and without a server there: every member.
+/// 5. Every server alive there was a member here, or is vouched for. In Serf, and without a server there: every member
+///    was one here.
 /// 6. No member is alive both here and there with different ids or addresses. This includes the agent itself, which
 ///    stops clones.
 /// 7. The agent does not list the node as alive.
 ///
 /// Ids decide what is the same node. In Serf, which has none, names and addresses decide; without encryption that proves
-/// too little, so it needs [`Settings::trust_names`].
+/// too little, so it needs [`Settings::trust_names`]. A node whose id was never recorded is not joined, but it counts
+/// as a former member if it has its old name and address.
+///
+/// # Vouching
+///
+/// A known server that is alive there vouches for the new servers of its datacentre or region. It may have moved to
+/// another cluster with its id, so the answer must also show one of these:
+///
+/// - The ids of most of the known servers, at least two, whether they are alive or not.
+/// - The ids of most of the known clients, at least two, or the id of the agent if that is a client.
+/// - What became of each known server: a new one has its name and its address, or its name is among those that left
+///   and the name of the agent is there, too.
+///
+/// If the agent lists an alive server, the [Raft rule](crate::raft) must agree. This function has no reports, so it
+/// then refuses; a [`Guard`](crate::Guard) with that rule goes on.
 #[must_use]
 pub fn check(
     settings: Settings,
@@ -39,10 +60,15 @@ pub fn check(
     node: &Node,
     there: &Members,
 ) -> Verdict {
+    let sides = Sides { pool: settings.pool, list, record, there, doubted: &BTreeSet::new() };
     let is_member = || list.members.named_alive(&node.name).map(|_| Reason::AlreadyMember);
-    let reason = check_cluster(settings, list, record, node, there).or_else(is_member);
+    let reason = (list.own().is_none().then_some(Reason::ListIsCut))
+        .or_else(|| has_moved(settings.pool, list, record).then_some(Reason::Moved))
+        .or_else(|| check_before_asking(settings, node))
+        .or_else(|| sides.check_node(node, false).err())
+        .or_else(is_member);
     match reason {
-        Some(reason) => Verdict::Refuse(Refusal::new(settings.pool, node, reason)),
+        Some(reason) => Verdict::Refuse(Refusal::new(settings.pool, &node.name, node.addr, reason)),
         None => Verdict::Join,
     }
 }
@@ -51,61 +77,19 @@ pub fn check(
 ///
 /// New servers alone do not show it, because clusters grow. But if the agent sees new servers and at most half of the
 /// servers that it knew, then it may have moved to a cluster that only a few others moved to before.
+/// New servers of other datacentres or regions show no move.
 /// Call this before the list updates the record.
 #[must_use]
 pub fn has_moved(pool: Pool, list: &OwnList, record: &Record) -> bool {
-    let Some(own) = list.own() else { return false };
-    if has_other_owner(pool, own, record) {
-        return true;
-    }
-    let is_anchor = anchors(pool, &list.members);
-    let mut others = list.members.alive().filter(|member| member.name != list.name);
-    if others.all(|member| !is_anchor(member.is_server) || was_member(pool, record, member)) {
-        return false;
-    }
-    let alive: BTreeSet<_> =
-        list.members.alive().filter_map(|member| Identity::of(pool, member)).collect();
-    let (mut others, mut missing) = (0_usize, 0_usize);
-    for node in record.nodes().filter(|node| node.name != list.name) {
-        // Nodes from the snapshot of an agent have no id, and so prove nothing.
-        let Some(identity) = Identity::of_node(pool, node) else { continue };
-        let is_expected = matches!(node.status, Status::Member | Status::Failed);
-        // The record may have the agent itself under its former name.
-        if is_anchor(node.is_server) && is_expected && Some(identity) != Identity::of(pool, own) {
-            others += 1;
-            missing += usize::from(!alive.contains(&identity));
-        }
-    }
-    let all = others + usize::from(is_anchor(own.is_server));
-    others > 0 && 2 * missing >= all
-}
-
-/// Checks the rules 1 to 6, for a node that the agent may already list as alive.
-pub(crate) fn check_cluster(
-    settings: Settings,
-    list: &OwnList,
-    record: &Record,
-    node: &Node,
-    there: &Members,
-) -> Option<Reason> {
-    check_before_asking(settings, list, record, node)
-        .or_else(|| check_node(settings.pool, node, there))
-        .or_else(|| check_members(settings.pool, list, record, there))
+    moves::detect(pool, list, record, &[]) == Some(moves::Move::Cluster)
 }
 
 /// Checks what needs no answer of the node, so that nodes are not asked in vain.
-pub(crate) fn check_before_asking(
-    settings: Settings,
-    list: &OwnList,
-    record: &Record,
-    node: &Node,
-) -> Option<Reason> {
+pub(crate) fn check_before_asking(settings: Settings, node: &Node) -> Option<Reason> {
     let pool = settings.pool;
     let has_id = Identity::of_node(pool, node).is_some();
     let trusts_names = settings.trust_names || settings.encryption == Encryption::On;
     let rules = [
-        (list.own().is_none(), Reason::ListIsCut),
-        (has_moved(pool, list, record), Reason::Moved),
         (!node.status.is_kept(), Reason::NotMissing),
         (settings.encryption == Encryption::KeyMissing, Reason::KeyMissing),
         (pool == Pool::Serf && !trusts_names, Reason::NamesOnly),
@@ -114,99 +98,85 @@ pub(crate) fn check_before_asking(
     rules.into_iter().find_map(|(is_broken, reason)| is_broken.then_some(reason))
 }
 
-/// Checks that the expected node has answered.
-fn check_node(pool: Pool, node: &Node, there: &Members) -> Option<Reason> {
-    match there.named_alive(&node.name) {
-        Some(member) if member.addr == node.addr => {
-            (Identity::of(pool, member) != Identity::of_node(pool, node)).then_some(Reason::OtherId)
+/// What the rules compare: the members here, those in an answer, and the record.
+#[derive(Clone, Copy)]
+pub(crate) struct Sides<'a> {
+    pub(crate) pool: Pool,
+    pub(crate) list: &'a OwnList,
+    pub(crate) record: &'a Record,
+    pub(crate) there: &'a Members,
+    /// The nodes that were seen in what may be another cluster. Like new ones, they must be vouched for.
+    pub(crate) doubted: &'a BTreeSet<Vec<u8>>,
+}
+
+/// Why the members there count as our cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Trust {
+    /// Their servers were members here.
+    Known,
+    /// Known servers vouch for them.
+    Vouched,
+    /// Only the configuration of the agent vouches for them.
+    Configured,
+}
+
+impl<'a> Sides<'a> {
+    /// Checks the rules 3 to 6, for a node that the agent may already list as alive.
+    pub(crate) fn check_node(self, node: &Node, has_raft_rule: bool) -> Result<Trust, Reason> {
+        let itself = self.there.named_alive(&node.name).filter(|member| member.addr == node.addr);
+        if Identity::of(self.pool, itself.ok_or(Reason::NotThere)?)
+            != Identity::of_node(self.pool, node)
+        {
+            return Err(Reason::OtherId);
         }
-        _ => Some(Reason::NotThere),
-    }
-}
-
-/// Checks that the members there belong to our cluster.
-fn check_members(pool: Pool, list: &OwnList, record: &Record, there: &Members) -> Option<Reason> {
-    let own_area = list.own().map(|own| &own.area);
-    // The members of the other pools are servers of many datacentres, which must all be known anyway.
-    let is_elsewhere =
-        |member: &&Member| pool == Pool::Consul && own_area.is_some_and(|own| *own != member.area);
-    if let Some(member) = there.alive().find(is_elsewhere) {
-        return Some(Reason::OtherArea { member: member.name.clone(), area: member.area.clone() });
-    }
-    let is_anchor = anchors(pool, there);
-    let is_stranger =
-        |member: &&Member| is_anchor(member.is_server) && !was_member(pool, record, member);
-    if let Some(member) = there.alive().find(is_stranger) {
-        return Some(Reason::Stranger { member: member.name.clone() });
-    }
-    let here: BTreeMap<_, _> = list
-        .members
-        .alive()
-        .filter_map(|member| Identity::of(pool, member).map(|id| (id, member)))
-        .collect();
-    there.alive().find_map(|member| {
-        let identity = Identity::of(pool, member);
-        let same_name = list.members.named_alive(&member.name);
-        let same_id = identity.and_then(|id| here.get(&id).copied());
-        let is_same = |ours: &&Member| {
-            (&ours.name, ours.addr, Identity::of(pool, ours))
-                == (&member.name, member.addr, identity)
-        };
-        let other = same_name.into_iter().chain(same_id).find(|ours| !is_same(ours))?;
-        Some(Reason::Conflict { member: member.name.clone(), there: member.addr, here: other.addr })
-    })
-}
-
-/// Returns whether the record was made beside another agent, for example before its disk was copied.
-fn has_other_owner(pool: Pool, own: &Member, record: &Record) -> bool {
-    let Some(owner) = record.own() else { return false };
-    let old_id = record.node(owner).and_then(|owner| owner.id.as_ref());
-    match (&own.id, old_id) {
-        (Some(id), Some(old)) if pool != Pool::Serf => id != old,
-        _ => owner != own.name,
-    }
-}
-
-/// Returns which members identify a cluster: its servers, because clients come and go. Without an alive server, and in
-/// Serf, all members do.
-fn anchors(pool: Pool, members: &Members) -> impl Fn(bool) -> bool + use<> {
-    let has_servers = pool != Pool::Serf && members.alive().any(|member| member.is_server);
-    move |is_server| is_server || !has_servers
-}
-
-/// Returns whether a member of any cluster was one of ours, and was not found in another cluster.
-fn was_member(pool: Pool, record: &Record, member: &Member) -> bool {
-    let Some(identity) = Identity::of(pool, member) else { return false };
-    let is_same = |node: &Node| {
-        node.status != Status::Gone && Identity::of_node(pool, node) == Some(identity)
-    };
-    // Nearly every member has its old name.
-    record.node(&member.name).is_some_and(is_same) || record.nodes().any(is_same)
-}
-
-/// What makes two entries the same node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Identity<'a> {
-    Id(&'a str),
-    NameAndAddr(&'a [u8], SocketAddr),
-}
-
-impl<'a> Identity<'a> {
-    /// Returns `None` if the id is unknown. Such a node is the same as no other.
-    fn of(pool: Pool, member: &'a Member) -> Option<Self> {
-        Self::new(pool, member.id.as_deref(), &member.name, member.addr)
-    }
-
-    fn of_node(pool: Pool, node: &'a Node) -> Option<Self> {
-        Self::new(pool, node.id.as_deref(), &node.name, node.addr)
-    }
-
-    fn new(pool: Pool, id: Option<&'a str>, name: &'a [u8], addr: SocketAddr) -> Option<Self> {
-        match pool {
-            Pool::Serf => Some(Self::NameAndAddr(name, addr)),
-            Pool::Consul | Pool::ConsulWan | Pool::Nomad => {
-                id.filter(|id| !id.is_empty()).map(Self::Id)
+        self.check_area()?;
+        let may_vouch = has_raft_rule || !self.list.members.has_servers();
+        let mut vouched_areas = BTreeSet::new();
+        for stranger in self.strangers() {
+            if vouched_areas.insert(&stranger.area)
+                && !(may_vouch && self.is_vouched(&stranger.area))
+            {
+                return Err(Reason::Stranger { member: stranger.name.clone() });
             }
         }
+        self.check_conflicts()?;
+        Ok(if vouched_areas.is_empty() { Trust::Known } else { Trust::Vouched })
+    }
+
+    /// Returns the members there that identify their cluster, and are not known to belong to ours.
+    pub(crate) fn strangers(self) -> impl Iterator<Item = &'a Member> {
+        anchors(self.pool, self.there).filter(move |member| {
+            self.doubted.contains(&member.name) || !was_member(self.pool, self.record, member)
+        })
+    }
+
+    fn check_area(self) -> Result<(), Reason> {
+        // The members of the other pools are servers of many datacentres, which must all be known anyway.
+        let Some(own) = self.list.own().filter(|_| self.pool == Pool::Consul) else {
+            return Ok(());
+        };
+        self.there.alive().find(|member| member.area != own.area).map_or(Ok(()), |member| {
+            Err(Reason::OtherArea { member: member.name.clone(), area: member.area.clone() })
+        })
+    }
+
+    /// Checks that no member is alive on both sides with different names, ids or addresses.
+    fn check_conflicts(self) -> Result<(), Reason> {
+        let key = |member: &'a Member| (&member.name, member.addr, Identity::of(self.pool, member));
+        let by_id: BTreeMap<_, _> = (self.there.alive())
+            .filter_map(|member| Some((Identity::of(self.pool, member)?, member)))
+            .collect();
+        let conflict = self.list.members.alive().find_map(|ours| {
+            let same_name = self.there.named_alive(&ours.name);
+            let same_id = Identity::of(self.pool, ours).and_then(|id| by_id.get(&id).copied());
+            let theirs =
+                same_name.into_iter().chain(same_id).find(|theirs| key(theirs) != key(ours))?;
+            Some(Reason::Conflict {
+                member: theirs.name.clone(),
+                there: theirs.addr,
+                here: ours.addr,
+            })
+        });
+        conflict.map_or(Ok(()), Err)
     }
 }

@@ -66,8 +66,8 @@ pub trait Journal {
         let _ = guard;
     }
 
-    /// Returns the names of the nodes that an operator wants forgotten. Is called with each list, whose alive members
-    /// are not forgotten.
+    /// Returns the names of the nodes that an operator wants forgotten. Is called with each list and each
+    /// [check](Agents::has_changed). Members that are alive are not forgotten.
     fn nodes_to_forget(&mut self) -> Vec<Vec<u8>> {
         Vec::new()
     }
@@ -112,6 +112,8 @@ pub struct Runner {
     origin: Instant,
     sender: Sender<Input>,
     inputs: Receiver<Input>,
+    /// The nodes to forget, unless the next list has them as alive.
+    to_forget: Vec<Vec<u8>>,
 }
 
 /// Tells a running guard about events. It can be cloned and sent to other threads.
@@ -121,6 +123,8 @@ pub struct Handle(Sender<Input>);
 #[derive(Debug)]
 enum Input {
     List(Option<OwnList>),
+    Checked { has_changed: bool },
+    Seeds(Vec<SocketAddr>),
     Answer(Question, Vec<Report>, Option<Members>),
     Joined(bool),
     Changed,
@@ -133,6 +137,8 @@ enum Input {
 #[derive(Debug)]
 enum Call {
     List,
+    Check,
+    Seeds,
     Ask { question: Question, addr: SocketAddr, servers: Vec<SocketAddr> },
     Join(SocketAddr),
 }
@@ -141,6 +147,8 @@ impl Call {
     fn make(&self, agents: &impl Agents) -> Input {
         match *self {
             Self::List => Input::List(agents.list()),
+            Self::Check => Input::Checked { has_changed: agents.has_changed() },
+            Self::Seeds => Input::Seeds(agents.seeds()),
             Self::Ask { question, addr, ref servers } => {
                 let reports = ask_servers(agents, servers);
                 Input::Answer(question, reports, agents.ask(addr))
@@ -153,6 +161,8 @@ impl Call {
     const fn failed(&self) -> Input {
         match *self {
             Self::List => Input::List(None),
+            Self::Check => Input::Checked { has_changed: true },
+            Self::Seeds => Input::Seeds(Vec::new()),
             Self::Ask { question, .. } => Input::Answer(question, Vec::new(), None),
             Self::Join(_) => Input::Joined(false),
         }
@@ -212,7 +222,13 @@ impl Runner {
         let seed = RandomState::new().hash_one(0);
         let guard = Guard::new(settings, run, record, seed, snapshot_engine::Instant::default());
         let (sender, inputs) = mpsc::channel();
-        Self { guard, origin: Instant::now(), sender, inputs }
+        Self {
+            guard: guard.with_seeds(),
+            origin: Instant::now(),
+            sender,
+            inputs,
+            to_forget: Vec::new(),
+        }
     }
 
     /// Switches on the [rule against joining two Raft groups](crate::raft), which needs [`Agents::ask_raft`].
@@ -235,8 +251,12 @@ impl Runner {
             while let Some(notice) = self.guard.poll_notice() {
                 journal.notice(&notice);
             }
+            if self.guard.take_seed_request() {
+                self.begin(&agents, Call::Seeds);
+            }
             match next {
-                Next::List => self.begin(&agents, Call::List),
+                Next::List if self.guard.needs_whole_list() => self.begin(&agents, Call::List),
+                Next::List => self.begin(&agents, Call::Check),
                 Next::Ask { question, addr } => {
                     let servers = self.guard.servers_to_ask(question).to_vec();
                     self.begin(&agents, Call::Ask { question, addr, servers });
@@ -245,7 +265,10 @@ impl Runner {
                 Next::SetAside => journal.set_aside(),
                 Next::Wait(until) => {
                     self.save(journal);
-                    journal.progress(&self.guard);
+                    // The journal may take this call as the sign that the nodes are forgotten.
+                    if self.to_forget.is_empty() {
+                        journal.progress(&self.guard);
+                    }
                     if !self.wait(until, journal) {
                         return;
                     }
@@ -282,13 +305,21 @@ impl Runner {
         let now = self.now();
         match input {
             Some(Input::List(list)) => {
-                for name in journal.nodes_to_forget() {
+                for name in self.to_forget.drain(..).chain(journal.nodes_to_forget()) {
                     if list.as_ref().is_none_or(|list| list.members.named_alive(&name).is_none()) {
                         self.guard.handle_removal(&name);
                     }
                 }
                 self.guard.handle_list(now, list);
             }
+            Some(Input::Checked { has_changed }) => {
+                self.to_forget.extend(journal.nodes_to_forget());
+                if !self.to_forget.is_empty() {
+                    self.guard.handle_change(now.instant);
+                }
+                self.guard.handle_check(now.instant, has_changed);
+            }
+            Some(Input::Seeds(addrs)) => self.guard.handle_seeds(now.instant, addrs),
             Some(Input::Answer(question, reports, there)) => {
                 self.guard.handle_reports(question, reports);
                 self.guard.handle_answer(now.instant, question, there);

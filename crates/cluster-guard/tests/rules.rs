@@ -62,6 +62,82 @@ fn each_rule_prevents_a_join() {
     check("s1 s2 s3", "s3", "it is already a member");
 }
 
+/// Checks whether the client `c7`, which is alone after it knew `before`, joins `s3`.
+#[track_caller]
+fn check_vouching(before: &str, there: &str, expect: bool) {
+    let record = record(Pool::Consul, &[&format!("c7 {before}"), "c7"]);
+    let verdict = verdict(CONSUL, &record, "c7", "s3", there);
+    assert_eq!(verdict == Verdict::Join, expect, "{before}: {there}: {verdict:?}");
+}
+
+#[test]
+fn known_servers_vouch_for_new_ones() {
+    let check = |before, there| check_vouching(before, there, true);
+    check("s1 s2 s3", "s2 s3 s4");
+    check("s1 s2 s3", "s1 s2 s3 s4 s5");
+    check("s1 s2 s3", "s1#8 s2 s3");
+    // Two of three were replaced.
+    check("s1 s2 s3", "s3 s4 s5 s2:left");
+    check("s1 s2 s3", "s3 s4 s5 s1:failed s2:failed");
+    check("s1 s2 s3", "s3 s4 s5 c7:failed");
+    check("s1 s2 s3 c8 c9", "s3 s4 s5 c8 c9");
+    check("s1 s2 s3", "s3 s1#8 s2#9");
+    check("s1 s2 s3", "s3 s4 s5 s1#:left s2#:left c7#:failed");
+    // A single server has become three.
+    check("s3", "s3 s4 s5 c7#:failed");
+}
+
+#[test]
+fn a_server_that_moved_does_not_vouch_for_its_new_cluster() {
+    let check = |before, there| check_vouching(before, there, false);
+    check("s1 s2 s3", "s3 s4 s5");
+    check("s2 s3", "s3 s4 s5");
+    check("s3", "s3 s4 s5");
+    check("s1 s2 s3 s4", "s3 s4 s5");
+    // It took a client along, or a server that had left.
+    check("s1 s2 s3 c8", "s3 s4 s5 c8");
+    check("s1 s2 s3 c8 c9 c10", "s3 s4 s5 c8 c9");
+    check("s1 s2:left s3", "s2 s3 s4");
+    // The other cluster has the same names, and one of our addresses.
+    check("s1 s2 s3 c8 c9", "s3 s1#11@11 s2#12@12 c8#18 c9#19 c7#17:failed");
+    check("s1 s2 s3", "s3 s1#11 s2#12@12");
+    check("s1 s2 s3", "s3 s4 s1#11:left s2#12:left c7#:failed");
+    check("s1 s2 s3", "s3 s4 s1#:failed s2#:failed c7#:failed");
+    check("s1 s2 s3", "s3 s4 s1#:left s2#:left");
+    check("s1 s2 s3", "s3 s4 s1#:left c7#:failed");
+    // Vouching lifts no other rule.
+    check("s1 s2 s3", "s2 s3 s4 c7@9");
+    check("s1 s2 s3", "s2 s3 s4/dc2");
+}
+
+#[test]
+fn clients_alone_do_not_vouch() {
+    let record = record(Pool::Consul, &["c7 s1 s2 s3 c8 c9", "c7"]);
+    let there = "c8 c9 s4 s5 s1:left s2:left s3:left c7:failed";
+    assert_ne!(verdict(CONSUL, &record, "c7", "c8", there), Verdict::Join);
+}
+
+#[test]
+fn a_server_that_sees_only_another_region_has_not_moved() {
+    for pool in [Pool::Nomad, Pool::ConsulWan] {
+        let record = record(pool, &["s1.eu s2.eu s3.eu"]);
+        let has_moved = |list| rules::has_moved(pool, &own_list(list), &record);
+        assert!(!has_moved("s1.eu s4.us s5.us"));
+        assert!(has_moved("s1.eu s4.us s6.eu"));
+        assert!(has_moved("s1.eu#9 s4.us"));
+    }
+}
+
+#[test]
+fn nodes_without_an_id_do_not_block_those_with_one() {
+    let record = record(Pool::Consul, &["s1 s2# s3 c4#"]);
+    let joins = |list, there| verdict(CONSUL, &record, list, "s3", there) == Verdict::Join;
+    assert!(joins("s1", "s3 s2 c4 c9"));
+    assert!(joins("s1 s2", "s3"));
+    // Only the name is the same.
+    assert!(!joins("s1", "s3 s2@9"));
+}
+
 #[test]
 fn a_list_without_the_agent_prevents_a_join() {
     let record = record(Pool::Consul, &["s1 s2", "s1"]);
@@ -223,10 +299,14 @@ proptest! {
         prop_assert!(!islands.verdicts(&answer).contains(&Verdict::Join));
     }
 
-    /// Some nodes have moved to the other cluster with their ids, and at least one server there is its own.
+    /// Some nodes have moved to the other cluster with their ids, and at least one server there is its own. A client
+    /// without a server follows most of the servers, or a server and most of the clients.
     #[test]
     fn nodes_that_moved_to_another_cluster_are_not_joined(islands in islands(), servers in 1_usize..4) {
         let answer = with_strangers(&islands.there, 's', servers);
-        prop_assert!(!islands.verdicts(&answer).contains(&Verdict::Join));
+        let count = |names: &[String], kind| names.iter().filter(|name| name.starts_with(kind)).count();
+        let most = |kind| count(&islands.there, kind) > count(&islands.here, kind).max(1);
+        let follows = count(&islands.here, 's') == 0 && (most('s') || most('c') && count(&islands.there, 's') > 0);
+        prop_assert!(islands.verdicts(&answer).iter().all(|verdict| (*verdict == Verdict::Join) == follows));
     }
 }

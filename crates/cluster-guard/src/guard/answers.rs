@@ -1,167 +1,239 @@
 //! What the answer of a node means for it.
 
 use alloc::vec::Vec;
+use core::net::SocketAddr;
 use core::time::Duration;
 
 use snapshot_engine::Instant;
 
-use super::target::{FIRST_WAIT, Purpose};
-use super::{Agent, Guard, LIST_AFTER_JOIN, Verified};
-use crate::raft::{self, Report};
-use crate::refusal::{Reason, Refusal};
-use crate::{Members, Node, Notice, State, Status, rules};
+use super::target::{FIRST_WAIT, Outcome, Purpose, Target};
+use super::targets::Key;
+use super::{Guard, search};
+use crate::raft::{Join, Report};
+use crate::refusal::Reason;
+use crate::rules::{self, Sides, Trust};
+use crate::{Member, Members, Node, Notice, State, Status};
 
-/// How old the list may be at a join. Another guard may have joined the same node in the meantime.
-const LIST_IS_FRESH: Duration = Duration::from_millis(300);
 /// How old the answer of a node may be when the agent joins it. The node may have joined another cluster since.
-const ANSWER_IS_FRESH: Duration = Duration::from_secs(2);
-/// How long a member may be known with two addresses. Agents need this time to notice that a node has moved.
-const CONFLICT_SETTLES: Duration = Duration::from_secs(120);
+pub(super) const ANSWER_IS_FRESH: Duration = Duration::from_secs(2);
+
+/// The answer of a node that may be joined.
+#[derive(Clone, Debug)]
+pub(super) struct Verified {
+    pub(super) key: Key,
+    pub(super) there: Members,
+    /// What the servers said just before, if they were asked.
+    pub(super) reports: Option<Vec<Report>>,
+    pub(super) at: Instant,
+}
+
+/// The new servers of a cluster that may be joined. They do not show that the agent has moved.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Welcome {
+    pub(super) servers: Vec<Member>,
+    pub(super) trust: Trust,
+}
+
+/// What the rules say about an answer.
+pub(super) enum Judgement {
+    Join(Welcome),
+    /// The reports of these servers are needed first.
+    AskServers(Vec<SocketAddr>),
+    Refuse(Reason),
+}
+
+impl Verified {
+    /// Returns the name of the node that has answered.
+    pub(super) fn name(&self) -> &[u8] {
+        self.key.name_in(&self.there)
+    }
+}
+
+impl Key {
+    /// Returns the name of the target. A configured address need not be one that a member advertises; then a server there
+    /// stands for it.
+    pub(super) fn name_in<'a>(&'a self, there: &'a Members) -> &'a [u8] {
+        match self {
+            Self::Node(name) => name,
+            Self::Seed(addr) => {
+                let itself = there.alive().find(|member| member.addr == *addr);
+                itself.or_else(|| there.servers().next()).map_or(&[], |member| &member.name)
+            }
+        }
+    }
+}
 
 impl Guard {
-    /// Handles the answer of a missing or joined node.
-    pub(super) fn handle_node(
+    /// Handles the answer of a target, or its silence.
+    pub(super) fn handle_target(
         &mut self,
         now: Instant,
-        name: Vec<u8>,
+        key: Key,
         there: Option<Members>,
         reports: Option<Vec<Report>>,
     ) {
-        let (Some(node), Some((_, list))) = (self.record.node(&name).cloned(), &self.list) else {
-            return;
-        };
-        let Some(target) = self.targets.get_mut(&name) else { return };
+        let is_member = matches!(&key, Key::Node(name) if self.is_member(name));
+        let Some(target) = self.targets.get_mut(&key) else { return };
         target.was_asked = true;
         let Some(there) = there else {
-            if target.purpose == Purpose::Confirm && node.status != Status::Member {
-                target.begin(Purpose::Find, now, FIRST_WAIT);
-                target.was_asked = true;
+            target.outcome = Outcome::Silent(now);
+            if target.purpose == Purpose::Confirm && !is_member {
+                target.begin(Purpose::Find, FIRST_WAIT);
             }
-            return self.retry(now, &name);
+            return self.retry(now, &key);
         };
-        let lists_agent = list.own().is_some_and(|own| {
+        let answer = Verified { key, there, reports, at: now };
+        match answer.key {
+            Key::Node(_) => self.handle_node(now, answer),
+            Key::Seed(_) => self.handle_seed(now, answer),
+        }
+    }
+
+    /// Returns whether the members there include the agent as it is now.
+    pub(super) fn is_listed_in(&self, there: &Members) -> bool {
+        self.list().and_then(|list| list.own()).is_some_and(|own| {
             let us = there.named(&own.name);
             us.is_some_and(|us| {
                 us.state == State::Alive && (us.addr, &us.id) == (own.addr, &own.id)
             })
-        });
-        match (target.purpose, lists_agent) {
-            (Purpose::Confirm, true) if node.status == Status::Member => {
-                self.targets.remove(&name);
-                return;
+        })
+    }
+
+    /// Applies all rules to an answer. Returns `None` if its target is no longer looked for.
+    pub(super) fn judge(&mut self, now: Instant, answer: &Verified) -> Option<Judgement> {
+        let Verified { key, there, reports, .. } = answer;
+        let (_, list) = self.list.as_ref()?;
+        let (pool, record) = (self.settings.pool, &self.record);
+        let sides = Sides { pool, list, record, there, doubted: &self.doubted };
+        let trust = match key {
+            Key::Node(name) => self.check_node(sides, record.node(name)?, self.targets.get(key)?),
+            Key::Seed(addr) if self.wants_seeds() => self.check_seed(sides, *addr),
+            Key::Seed(_) => return None,
+        };
+        let trust = match trust {
+            Ok(trust) => trust,
+            Err(reason) => return Some(Judgement::Refuse(reason)),
+        };
+        let is_new = |server: &&Member| server.is_server && trust != Trust::Known;
+        let welcome =
+            Welcome { servers: sides.strangers().filter(is_new).cloned().collect(), trust };
+        if !self.has_raft_rule {
+            return Some(Judgement::Join(welcome));
+        }
+        let mut join = Join::new(record, &list.members, there);
+        join.has_replacements = trust != Trust::Known;
+        let is_skipped = |node: &Node| match key {
+            // A server of another cluster is no half of ours.
+            Key::Node(_) => self.doubted.contains(&node.name),
+            // Another question would only take as long again.
+            Key::Seed(_) => {
+                trust != Trust::Known && self.split.is_empty() && self.is_silent(now, node)
             }
+        };
+        join.elsewhere.retain(|node| !is_skipped(node));
+        let Some(reports) = reports else {
+            // Only now is it certain that the servers there are ours, and may be contacted.
+            let servers = join.servers_to_ask();
+            return Some(if servers.is_empty() {
+                Judgement::Join(welcome)
+            } else {
+                Judgement::AskServers(servers)
+            });
+        };
+        self.split.retain(|old| {
+            there.named_alive(&old.server.name).is_none()
+                && reports.iter().all(|new| new.server.addr != old.server.addr)
+        });
+        let reports = [&reports[..], &self.split].concat();
+        let reason = join.check(pool, &reports);
+        if matches!(reason, Some(Reason::TwoLeaders { .. } | Reason::TwoQuorums { .. })) {
+            self.split = reports;
+        }
+        Some(reason.map_or(Judgement::Join(welcome), Judgement::Refuse))
+    }
+
+    /// Handles the answer of a missing or joined node.
+    fn handle_node(&mut self, now: Instant, mut answer: Verified) {
+        self.learn_name(&mut answer);
+        let lists_agent = self.is_listed_in(&answer.there);
+        let (key, name) = (&answer.key, answer.name().to_vec());
+        let is_member = self.is_member(&name);
+        let Some(target) = self.targets.get_mut(key) else { return };
+        match (target.purpose, lists_agent) {
+            (Purpose::Confirm, true) if is_member => return self.targets.remove(key),
             (Purpose::Confirm, true) => {
                 target.purpose = Purpose::Watch;
-                return self.retry(now, &name);
+                return self.retry(now, key);
             }
             (Purpose::Watch, true) => {
                 // The first time, the agent may just not have learned of it yet.
-                target.report(Notice::ListIsCut { name: name.clone() }, &mut self.notices);
-                return self.retry(now, &name);
+                target.report(Notice::ListIsCut { name }, &mut self.notices);
+                target.outcome = Outcome::Fit;
+                return self.retry(now, key);
             }
             (Purpose::Watch, false) => target.purpose = Purpose::Find,
             (Purpose::Confirm, false) => {
-                target.report(Notice::OneSided { name: name.clone() }, &mut self.notices);
+                target.report(Notice::OneSided { name }, &mut self.notices);
                 if self.run.once {
                     return;
                 }
             }
             (Purpose::Find, _) => {}
         }
-        self.join_if_fresh(now, Verified { name, there, reports, at: now });
+        self.join_if_fresh(now, answer);
     }
 
-    /// Joins a node if all rules hold with a list and an answer that are both recent. Otherwise, gets a new one.
-    pub(super) fn join_if_fresh(&mut self, now: Instant, verified: Verified) {
-        let Verified { name, there, reports, at } = &verified;
-        let (Some(node), Some((listed_at, list))) = (self.record.node(name), &self.list) else {
+    /// Gives a server that is recorded under a stand-in the name under which it has answered.
+    fn learn_name(&mut self, answer: &mut Verified) {
+        let old = answer.name().to_vec();
+        let Some(node) = self.record.node(&old).filter(|node| node.has_stand_in_name()) else {
             return;
         };
-        let is_joining = self.is_joining();
-        let Some(target) = self.targets.get_mut(name) else { return };
-        let is_repeated = target.purpose == Purpose::Confirm;
-        let reason = rules::check_cluster(self.settings, list, &self.record, node, there);
-        let is_member = node.status == Status::Member && !is_repeated;
-        let mut reason = reason.or(is_member.then_some(Reason::AlreadyMember));
-        if reason.is_none() && self.has_raft_rule {
-            if let Some(reports) = reports {
-                self.split.retain(|old| {
-                    there.named_alive(&old.server.name).is_none()
-                        && reports.iter().all(|new| new.server.addr != old.server.addr)
-                });
-                let reports = [&reports[..], &self.split].concat();
-                reason =
-                    raft::check(self.settings.pool, &self.record, &list.members, there, &reports);
-                if matches!(reason, Some(Reason::TwoLeaders { .. } | Reason::TwoQuorums { .. })) {
-                    self.split = reports;
-                }
-            } else {
-                // Only now is it certain that the servers there are ours, and may be contacted.
-                target.servers_to_ask = raft::servers_to_ask(&self.record, &list.members, there);
-                if !target.servers_to_ask.is_empty() {
-                    (target.was_asked, target.due) = (false, Some(now));
-                    return;
-                }
+        let is_it = |server: &&Member| (server.addr, &server.id) == (node.addr, &node.id);
+        let Some(Member { name, .. }) = answer.there.servers().find(is_it) else { return };
+        let mut target = Target::new(search::lane(self.settings.pool, node));
+        if *name != old && self.record.rename(&old, name) {
+            self.is_changed = true;
+            self.missing.remove(&old);
+            self.missing.insert(name.clone());
+            if self.doubted.remove(&old) {
+                self.doubted.insert(name.clone());
             }
-        }
-        if let Some(reason) = reason {
-            let (node, there) = (node.clone(), there.clone());
-            self.refuse(now, &node, reason, &there);
-        } else if self.run.dry_run {
-            target.report(
-                Notice::WouldJoin { name: name.clone(), addr: node.addr },
-                &mut self.notices,
-            );
-            self.retry(now, name);
-        } else if is_joining || *at + ANSWER_IS_FRESH < now {
-            // Ask it again after the join in progress, which may include it.
-            target.was_asked = false;
-            let wait = if is_joining { LIST_AFTER_JOIN } else { Duration::ZERO };
-            target.due = Some(now + wait);
-        } else if self.agent == Agent::Listing || *listed_at + LIST_IS_FRESH < now {
-            self.list_at = now;
-            self.verified = Some(verified);
-        } else {
-            self.agent = Agent::Ready(name.clone());
+            self.targets.remove(&answer.key);
+            answer.key = Key::Node(name.clone());
+            target.was_asked = true;
+            self.targets.insert(answer.key.clone(), target);
         }
     }
 
-    /// Reports why a node is not joined, and asks it again unless it is in another cluster.
-    pub(super) fn refuse(&mut self, now: Instant, node: &Node, reason: Reason, there: &Members) {
-        // Several nodes of one cluster are refused for the same reason.
-        let is_reported = reason == Reason::AlreadyMember
-            || reason.is_shared() && self.targets.values().any(|other| other.has_reported(&reason));
-        let Some(target) = self.targets.get_mut(&node.name) else { return };
-        target.was_asked = true;
-        let is_elsewhere = match reason {
-            Reason::OtherArea { .. } | Reason::Stranger { .. } => true,
-            Reason::Conflict { .. } => {
-                *target.conflict_since.get_or_insert(now) + CONFLICT_SETTLES <= now
-            }
-            _ => false,
+    fn check_node(&self, sides: Sides<'_>, node: &Node, target: &Target) -> Result<Trust, Reason> {
+        rules::check_before_asking(self.settings, node).map_or(Ok(()), Err)?;
+        let trust = sides.check_node(node, self.has_raft_rule)?;
+        if node.status == Status::Member && target.purpose != Purpose::Confirm {
+            return Err(Reason::AlreadyMember);
+        }
+        Ok(trust)
+    }
+
+    fn check_seed(&self, sides: Sides<'_>, addr: SocketAddr) -> Result<Trust, Reason> {
+        let trust = sides.check_seed(addr)?;
+        let is_elsewhere = |node: &&Node| {
+            self.targets.node(&node.name).is_some_and(|target| target.outcome == Outcome::Elsewhere)
+                && !sides.runs_there(node)
         };
-        if !is_reported {
-            let refusal = Refusal::new(self.settings.pool, node, reason);
-            target.report(Notice::Refused(refusal), &mut self.notices);
-        }
-        if is_elsewhere && !self.run.dry_run {
-            self.give_up(there);
-        }
-        self.retry(now, &node.name);
+        let elsewhere = self.record.servers().find(is_elsewhere);
+        elsewhere.map_or(Ok(trust), |node| {
+            Err(Reason::KnownServerElsewhere { server: node.name.clone() })
+        })
     }
 
-    /// Gives up all missing nodes that are alive in another cluster, so that they need no question and no notice.
-    fn give_up(&mut self, there: &Members) {
-        for member in there.alive() {
-            let is_missing = self.record.node(&member.name).is_some_and(|node| {
-                (node.addr, &node.id) == (member.addr, &member.id)
-                    && matches!(node.status, Status::Failed | Status::Removed)
-            });
-            if is_missing {
-                self.record.forget(&member.name);
-                self.targets.remove(&member.name);
-                self.is_changed = true;
-            }
-        }
+    fn is_member(&self, name: &[u8]) -> bool {
+        self.record.node(name).is_some_and(|node| node.status == Status::Member)
+    }
+
+    /// Returns whether a node was silent just now.
+    fn is_silent(&self, now: Instant, node: &Node) -> bool {
+        let outcome = self.targets.node(&node.name).map(|target| target.outcome);
+        matches!(outcome, Some(Outcome::Silent(at)) if now <= at + ANSWER_IS_FRESH)
     }
 }

@@ -1,47 +1,119 @@
 //! Which nodes the guard looks for, and when it asks each.
 
-use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
+use core::time::Duration;
 
+use rand::RngExt;
 use snapshot_engine::Instant;
 
-use super::target::{FIRST_WAIT, LAST_WAIT, Purpose, Target};
+use super::rate::{BURST, Budget, Rate, Role};
+use super::target::{FIRST_WAIT, LAST_WAIT, Outcome, Purpose, Target};
+use super::targets::{Key, Lane};
 use super::{Agent, Asked, Guard, LastList, Next, Question};
-use crate::{Members, Notice, rules};
+use crate::{Members, Node, Notice, Pool, Status, rules};
 
-/// Maximum number of questions in progress: enough that a dead host costs no time, few enough for any network.
+/// Maximum number of questions in progress in each lane: enough that a dead host costs no time, few enough for any
+/// network.
 const QUESTIONS_AT_ONCE: usize = 4;
-/// In a cluster with more members, each guard asks less often, so that a missing node gets no more questions than from
-/// this number of guards.
-const GUARDS_AT_FULL_RATE: u32 = 32;
-/// The longest such delay, as a multiple: in a large cluster with few guards, nodes must still be found soon.
-const SLOWEST_RATE: u32 = 10;
+/// Maximum number of configured addresses that are asked at once. The old addresses of five servers must not hide the new.
+const SEEDS_AT_ONCE: usize = 8;
+/// How long a client without a server waits before its first question. It serves nothing until it has one.
+const FIRST_WAIT_WHEN_STRANDED: Duration = Duration::from_millis(250);
 
 impl Guard {
     /// Looks for every missing node, and no longer for those that are found or left.
-    pub(super) fn update_targets(&mut self, now: Instant) {
-        if self.record.has_left() {
-            self.targets.clear();
-            self.report_state(Notice::AgentLeft);
-            return;
+    pub(super) fn update_targets(&mut self, now: Instant, rate: Rate) {
+        let earlier = core::mem::replace(&mut self.rate, rate);
+        self.update_missing();
+        if rate.role != Role::Stranded {
+            self.reset_seeds();
         }
-        let missing: BTreeSet<_> = self.missing().map(<[u8]>::to_vec).collect();
-        let record = &self.record;
-        self.targets.retain(|name, target| {
-            let is_kept = record.node(name).is_some_and(|node| node.status.is_kept());
-            missing.contains(name) || (target.purpose == Purpose::Confirm && is_kept)
+        if self.record.has_left() {
+            self.targets.retain_nodes(|_, _| false);
+            let rejoins = self.config.rejoin_after_leave;
+            return self.report_state(if rejoins {
+                Notice::AgentLeftUntilRestart
+            } else {
+                Notice::AgentLeft
+            });
+        }
+        let (record, missing) = (&self.record, &self.missing);
+        self.targets.retain_nodes(|name, target| {
+            let is_kept = || record.node(name).is_some_and(|node| node.status.is_kept());
+            missing.contains(name) || (target.purpose == Purpose::Confirm && is_kept())
         });
-        self.report_state(match missing.len() {
+        self.report_state(match self.missing.len() {
             0 => Notice::Whole,
             count => Notice::Missing { count },
         });
-        for name in missing {
-            if !self.targets.contains_key(&name) {
-                let due = now + self.cut(FIRST_WAIT * self.share());
-                self.targets.insert(name, Target::new(due));
+        if rate.is_more_urgent_than(earlier) {
+            self.restart_search(now);
+        }
+        let mut new = Vec::new();
+        for node in self.missing.iter().filter_map(|name| self.record.node(name)) {
+            let lane = lane(self.settings.pool, node);
+            let is_barred = || rules::check_before_asking(self.settings, node).is_some();
+            match self.targets.node_mut(&node.name) {
+                Some(target) if target.outcome != Outcome::Barred || is_barred() => {
+                    target.lane = lane
+                }
+                _ => new.push((Key::Node(node.name.clone()), lane)),
             }
         }
+        let was_idle = self.targets.first_due(Lane::Others).is_none();
+        for (key, lane) in new {
+            self.targets.insert(key.clone(), Target::new(lane));
+            self.begin_search(now, &key, lane);
+        }
+        if was_idle && self.targets.first_due(Lane::Others).is_some() {
+            self.stagger(now);
+        }
+    }
+
+    /// Finds the nodes that the guard looks for.
+    pub(super) fn update_missing(&mut self) {
+        let wants_clients = self.rate.role != Role::Client;
+        let is_wanted = |node: &Node| {
+            matches!(node.status, Status::Failed | Status::Removed)
+                && (node.is_server || wants_clients)
+        };
+        let record = &self.record;
+        self.missing.retain(|name| record.node(name).is_some_and(is_wanted));
+        for node in record.kept().filter(|node| is_wanted(node)) {
+            if !self.missing.contains(&node.name) {
+                self.missing.insert(node.name.clone());
+            }
+        }
+        self.doubted.retain(|name| self.missing.contains(name));
+    }
+
+    /// Stops looking for a node until the agent lists it as alive. Returns whether that is new.
+    pub(super) fn forget(&mut self, name: &[u8]) -> bool {
+        let is_new = self.record.forget(name);
+        if is_new {
+            self.is_changed = true;
+            self.missing.remove(name);
+            self.targets.remove(&Key::Node(name.to_vec()));
+        }
+        is_new
+    }
+
+    /// Asks all missing nodes again without their back-off, because the earlier results no longer apply.
+    pub(super) fn restart_search(&mut self, now: Instant) {
+        self.question_budget = Budget::default();
+        self.reset_seeds();
+        let waiting = self.targets.nodes().filter(|(_, target)| target.purpose == Purpose::Find);
+        let waiting: Vec<_> =
+            waiting.map(|(name, target)| (Key::Node(name.to_vec()), target.lane)).collect();
+        for (key, lane) in waiting {
+            if let Some(target) = self.targets.get_mut(&key) {
+                target.begin(Purpose::Find, FIRST_WAIT);
+                target.outcome = Outcome::Open;
+            }
+            self.begin_search(now, &key, lane);
+        }
+        self.stagger(now);
     }
 
     /// Returns the next question that is due. Nodes that break a rule in any case are not asked.
@@ -49,64 +121,142 @@ impl Guard {
         if !self.may_ask() {
             return None;
         }
-        let own_addr = self.list.as_ref().and_then(|(_, list)| list.own()).map(|own| own.addr)?;
+        let own_addr = self.list()?.own()?.addr;
         if !self.unclear.is_empty() {
             let left = core::mem::take(&mut self.unclear);
             return Some(self.ask(own_addr, Asked::Own(left)));
         }
         loop {
-            let due = self.targets.iter().filter_map(|(name, target)| Some((target.due?, name)));
-            let (_, name) = due.min().filter(|(due, _)| *due <= now)?;
-            let name = name.clone();
-            let Some(node) = self.record.node(&name).cloned() else {
-                self.targets.remove(&name);
-                continue;
-            };
-            let Some((_, list)) = &self.list else { return None };
-            let refused = rules::check_before_asking(self.settings, list, &self.record, &node);
-            if let Some(reason) = refused {
-                self.refuse(now, &node, reason, &Members::default());
-                continue;
+            let is_due = |lane: &Lane| self.lane_due(*lane).is_some_and(|due| due <= now);
+            let lane = Lane::ALL.into_iter().find(is_due)?;
+            let key = self.targets.pop(lane)?;
+            let Some(addr) = self.addr_to_ask(now, &key) else { continue };
+            let servers = core::mem::take(&mut self.targets.get_mut(&key)?.servers_to_ask);
+            // A single round must end soon.
+            if lane >= Lane::Answered && !self.run.once {
+                let connections = u32::try_from(servers.len() + 1).unwrap_or(u32::MAX);
+                self.question_budget.spend(now, self.rate.gap().saturating_mul(connections));
             }
-            let target = self.targets.get_mut(&name)?;
-            target.due = None;
-            let servers = core::mem::take(&mut target.servers_to_ask);
-            return Some(self.ask(node.addr, Asked::Node { name, servers, reports: Vec::new() }));
+            return Some(self.ask(addr, Asked::Target { key, lane, servers, reports: Vec::new() }));
         }
     }
 
     /// Returns when there may be something to do without a result.
     pub(super) fn next_due(&self) -> Option<Instant> {
-        let list = (self.agent == Agent::Idle).then_some(self.list_at);
-        let may_ask = self.may_ask();
-        let questions = self.targets.values().filter(|_| may_ask).filter_map(|target| target.due);
-        questions.chain(list).min()
+        let list = (self.agent == Agent::Idle).then_some(self.lists.due);
+        let lanes = Lane::ALL.into_iter().filter(|_| self.may_ask());
+        lanes.filter_map(|lane| self.lane_due(lane)).chain(list).chain(self.seeds_due()).min()
     }
 
-    /// Asks a node again after its back-off, if it is still looked for.
-    pub(super) fn retry(&mut self, now: Instant, name: &[u8]) {
+    /// Asks a node again after its back-off, if it is still looked for. A configured address waits for the next round.
+    pub(super) fn retry(&mut self, now: Instant, key: &Key) {
         let share = self.share();
-        let Some(target) = self.targets.get_mut(name) else { return };
-        let share = if target.purpose == Purpose::Confirm { 1 } else { share };
-        let wait = target.back_off() * share;
-        let due = now + self.cut(wait);
-        if let Some(target) = self.targets.get_mut(name) {
-            target.due = Some(due);
+        let Some(target) = self.targets.get_mut(key) else { return };
+        target.was_asked = true;
+        if matches!(key, Key::Node(_)) {
+            let share = if target.purpose == Purpose::Confirm { 1 } else { share };
+            let wait = target.back_off() * share;
+            let due = now + self.cut(wait);
+            self.targets.schedule(key, due);
         }
     }
 
-    /// Returns whether a node is missing that may return soon.
-    pub(super) fn is_searching(&self) -> bool {
-        self.targets
-            .values()
-            .any(|target| target.purpose == Purpose::Find && target.wait < LAST_WAIT)
+    /// Asks a node that has answered once more.
+    pub(super) fn ask_again(&mut self, key: &Key, due: Instant) {
+        let Some(target) = self.targets.get_mut(key) else { return };
+        target.was_asked = false;
+        if target.lane < Lane::Answered {
+            // Each join of a client would make the answer of this server useless again.
+            self.clients_wait_until = due + FIRST_WAIT;
+        }
+        self.targets.schedule(key, due);
     }
 
-    /// Returns whether another question may start. After a join, the next list may answer it.
+    /// Returns the factor by which this guard asks less often, because others ask the same nodes.
+    pub(super) fn share(&self) -> u32 {
+        if self.run.once { 1 } else { self.rate.share() }
+    }
+
+    /// Returns whether this target is being asked.
+    pub(super) fn is_asking(&self, wanted: &Key) -> bool {
+        self.questions
+            .values()
+            .any(|asked| matches!(asked, Asked::Target { key, .. } if key == wanted))
+    }
+
+    /// Schedules the first question to a node.
+    fn begin_search(&mut self, now: Instant, key: &Key, lane: Lane) {
+        let longest = FIRST_WAIT * self.share();
+        let wait = match (self.rate.role, lane) {
+            // Some guard asks soon, although each waits long.
+            (Role::Client, _) => longest.mul_f64(self.random.random()),
+            (Role::Stranded, Lane::Servers | Lane::Removed) => {
+                self.cut(FIRST_WAIT_WHEN_STRANDED * self.share())
+            }
+            (Role::Server | Role::Stranded, Lane::Others) => FIRST_WAIT + self.cut(longest),
+            _ => self.cut(longest),
+        };
+        if !self.is_asking(key) {
+            self.targets.schedule(key, now + wait);
+        }
+        if lane != Lane::Others || self.lists.is_cheap() {
+            self.lists.hurry_until = now + LAST_WAIT;
+        }
+    }
+
+    /// Delays the first question to a client at random, so that thousands of guards do not ask at once.
+    fn stagger(&mut self, now: Instant) {
+        let gap = self.rate.gap();
+        if gap > BURST && !self.run.once && self.question_budget.allows_at(BURST) <= now {
+            self.question_budget.spend(now, gap.mul_f64(self.random.random()));
+        }
+    }
+
+    /// Returns the address of a target that is due, or `None` if it is not to be asked.
+    fn addr_to_ask(&mut self, now: Instant, key: &Key) -> Option<SocketAddr> {
+        let name = match key {
+            Key::Seed(addr) if self.wants_seeds() => return Some(*addr),
+            Key::Seed(_) => {
+                self.retry(now, key);
+                return None;
+            }
+            Key::Node(name) => name,
+        };
+        let Some(node) = self.record.node(name) else {
+            self.targets.remove(key);
+            return None;
+        };
+        let Some(reason) = rules::check_before_asking(self.settings, node) else {
+            return Some(node.addr);
+        };
+        self.refuse(now, key, reason, &Members::default());
+        None
+    }
+
+    /// Returns when the next question of a lane may start.
+    fn lane_due(&self, lane: Lane) -> Option<Instant> {
+        let due = self.targets.first_due(lane)?;
+        let (mut running, mut checks_server) = (0, false);
+        for asked in self.questions.values() {
+            if let Asked::Target { lane: other, servers, .. } = asked {
+                running += usize::from(*other == lane);
+                checks_server |= *other < Lane::Answered && !servers.is_empty();
+            }
+        }
+        match lane {
+            Lane::Seeds => (running < SEEDS_AT_ONCE).then_some(due),
+            _ if running >= QUESTIONS_AT_ONCE => None,
+            Lane::Others if checks_server => None,
+            Lane::Others => {
+                Some(due.max(self.clients_wait_until).max(self.question_budget.allows_at(BURST)))
+            }
+            _ => Some(due),
+        }
+    }
+
+    /// Returns whether a question may start. After a join, the next list may answer it.
     fn may_ask(&self) -> bool {
-        self.questions.len() < QUESTIONS_AT_ONCE
-            && !self.is_joining()
-            && self.last_list == LastList::Complete
+        !self.is_joining() && self.lists.last == LastList::Complete
     }
 
     fn ask(&mut self, addr: SocketAddr, asked: Asked) -> Next {
@@ -115,11 +265,12 @@ impl Guard {
         self.questions.insert(question, asked);
         Next::Ask { question, addr }
     }
+}
 
-    /// Returns the factor by which each guard asks less often, because others ask the same nodes.
-    fn share(&self) -> u32 {
-        let members = self.list.as_ref().map_or(0, |(_, list)| list.members.alive().count());
-        let members = u32::try_from(members).unwrap_or(u32::MAX);
-        (members / GUARDS_AT_FULL_RATE).clamp(1, SLOWEST_RATE)
+pub(super) fn lane(pool: Pool, node: &Node) -> Lane {
+    match node.status {
+        _ if pool == Pool::Serf || !node.is_server => Lane::Others,
+        Status::Removed => Lane::Removed,
+        _ => Lane::Servers,
     }
 }

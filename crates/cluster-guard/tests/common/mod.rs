@@ -14,7 +14,8 @@ pub(crate) const CONSUL: Settings =
 /// Parses members separated by spaces, such as `s1 c2:failed s3#7 s4@9 s5/dc2`.
 ///
 /// `s1` is a server and `c2` a client. Their number is also that of their id and their address, unless `#` gives another
-/// id or `@` another address. `/` gives another datacentre, and `:` a state other than alive.
+/// id or `@` another address. `/` gives another datacentre, and `:` a state other than alive. `#` alone means no id.
+/// `s4.eu` is a server of the WAN pool or of Nomad, with its datacentre or region in its name.
 pub(crate) fn members(text: &str) -> Members {
     text.split_whitespace().map(member).collect()
 }
@@ -73,11 +74,11 @@ fn member(text: &str) -> Member {
     let (text, area) = text.split_once('/').unwrap_or((text, "dc1"));
     let (text, host) = text.split_once('@').map_or((text, None), |(text, at)| (text, Some(at)));
     let (name, id) = text.split_once('#').map_or((text, None), |(text, id)| (text, Some(id)));
-    let number = &name[1..];
+    let (number, area) = name[1..].split_once('.').unwrap_or((&name[1..], area));
     Member {
         name: name.into(),
         addr: addr(host.unwrap_or(number)),
-        id: Some(id.unwrap_or(number).to_owned()),
+        id: Some(id.unwrap_or(number).to_owned()).filter(|id| !id.is_empty()),
         is_server: name.starts_with('s'),
         area: area.to_owned(),
         state: match state {

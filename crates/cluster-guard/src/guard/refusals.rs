@@ -1,0 +1,94 @@
+//! What follows when a node breaks a rule.
+
+use core::time::Duration;
+
+use snapshot_engine::Instant;
+
+use super::Guard;
+use super::rate::Role;
+use super::target::Outcome;
+use super::targets::Key;
+use crate::refusal::{Reason, Refusal};
+use crate::{Members, Notice, Status};
+
+/// How long a member may be known with two addresses. Agents need this time to notice that a node has moved.
+const CONFLICT_SETTLES: Duration = Duration::from_secs(120);
+/// Maximum number of reasons that are remembered as reported. With more, a reason may be reported for a second node.
+const SHARED_REASONS: usize = 32;
+
+impl Guard {
+    /// Reports why a node is not joined, and asks it again unless it is in another cluster.
+    pub(super) fn refuse(&mut self, now: Instant, key: &Key, reason: Reason, there: &Members) {
+        let Some(target) = self.targets.get_mut(key) else { return };
+        target.was_asked = true;
+        target.outcome = match reason {
+            Reason::OtherArea { .. } | Reason::Stranger { .. } => Outcome::Elsewhere,
+            Reason::KeyMissing | Reason::NamesOnly | Reason::IdUnknown => Outcome::Barred,
+            _ => Outcome::Refused,
+        };
+        let outcome = target.outcome;
+        let is_copy = matches!(reason, Reason::Conflict { .. })
+            && *target.conflict_since.get_or_insert(now) + CONFLICT_SETTLES <= now;
+        if (outcome == Outcome::Elsewhere || is_copy) && matches!(key, Key::Node(_)) {
+            let is_final = match reason {
+                // Without its servers, it would have nothing left to ask.
+                _ if self.rate.role == Role::Stranded => false,
+                Reason::Stranger { .. } => self.has_half_of_servers(),
+                _ => true,
+            };
+            self.report_refusal(key, reason, there);
+            self.set_apart(there, is_final && !self.run.dry_run);
+        } else {
+            self.report_refusal(key, reason, there);
+        }
+        if outcome != Outcome::Barred {
+            self.retry(now, key);
+        }
+    }
+
+    fn report_refusal(&mut self, key: &Key, reason: Reason, there: &Members) {
+        // Several nodes of one cluster are refused for the same reason.
+        let targets = &self.targets;
+        self.shared_reasons.retain(|(key, reason)| {
+            targets.get(key).is_some_and(|target| target.has_reported(reason))
+        });
+        if reason == Reason::AlreadyMember
+            || self.shared_reasons.iter().any(|(_, old)| *old == reason)
+        {
+            return;
+        }
+        let (Some(addr), Some(target)) = (self.addr(key), self.targets.get_mut(key)) else {
+            return;
+        };
+        if reason.is_shared() && self.shared_reasons.len() < SHARED_REASONS {
+            self.shared_reasons.push((key.clone(), reason.clone()));
+        }
+        let refusal = Refusal::new(self.settings.pool, key.name_in(there), addr, reason);
+        target.report(Notice::Refused(refusal), &mut self.notices);
+    }
+
+    /// Gives up or doubts all missing nodes that are alive in another cluster.
+    ///
+    /// Nodes that are given up need no question and no notice. Doubted ones are asked again, because more of our servers
+    /// may turn up there and vouch for that cluster.
+    fn set_apart(&mut self, there: &Members, is_final: bool) {
+        for member in there.alive() {
+            let is_missing = self.record.node(&member.name).is_some_and(|node| {
+                (node.addr, &node.id) == (member.addr, &member.id)
+                    && matches!(node.status, Status::Failed | Status::Removed)
+            });
+            if is_missing && is_final {
+                self.forget(&member.name);
+            } else if is_missing && !self.doubted.contains(&member.name) {
+                self.doubted.insert(member.name.clone());
+            }
+        }
+    }
+
+    /// Returns whether so many servers are members that most of them cannot be anywhere else. That holds in Serf, where
+    /// nothing vouches.
+    fn has_half_of_servers(&self) -> bool {
+        let count = |status| self.record.servers().filter(|node| node.status == status).count();
+        self.rate.role == Role::Peer || count(Status::Member) >= count(Status::Failed)
+    }
+}
