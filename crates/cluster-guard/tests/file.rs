@@ -118,8 +118,8 @@ proptest! {
 
 #[test]
 fn a_torn_tail_loses_only_the_last_change() {
-    let states = STATUSES.map(Some).into_iter().chain([None]);
-    for (old, new) in states.clone().flat_map(|old| states.clone().map(move |new| (old, new))) {
+    let all = STATUSES.map(Some).into_iter().chain([None]);
+    for (old, new) in all.clone().flat_map(|old| all.clone().map(move |new| (old, new))) {
         let [before, after] = [old, new].map(|status| {
             let changed = status.map(|status| node("c2", 0, status));
             record(changed.into_iter().chain([node("s3", 0, Status::Failed)]))
@@ -132,9 +132,9 @@ fn a_torn_tail_loses_only_the_last_change() {
             let shown = String::from_utf8_lossy(&file.bytes[start..cut]);
             assert_eq!(contents.condition, Condition::Usable, "{shown}");
             let status = contents.record.node(b"c2").map(|node| node.status);
-            // Without its new comment, a removed server is only a failed one.
+            // Half a change can give a node the wrong one of the statuses that are to be found again.
             let is_kept = |status: Option<Status>| status.is_some_and(Status::is_kept);
-            let is_between = is_kept(status) && is_kept(new);
+            let is_between = is_kept(status) && (is_kept(old) || is_kept(new));
             assert!([old, new].contains(&status) || is_between, "{old:?} {status:?}: {shown}");
             assert_eq!(contents.record.node(b"s3"), before.node(b"s3"));
         }

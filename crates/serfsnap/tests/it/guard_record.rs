@@ -87,7 +87,7 @@ fn a_ruined_record_is_kept_and_the_guard_begins_with_the_agents_snapshot() {
         (whole[..30].to_vec(), false),
         (whole[..position(&whole, "# member: s2") + 20].to_vec(), false),
         (whole[..position(&whole, "alive: s2")].to_vec(), false),
-        ([&whole[..first_node], &vec![0; 100]].concat(), false),
+        ([&whole[..first_node], &[0; 100]].concat(), false),
         ([&vec![0; first_node], &whole[first_node..]].concat(), true),
     ] {
         let place = Place::with(&ruined, has_lock);
