@@ -9,11 +9,12 @@ use crate::{Command, Outcome, dist, interop};
 
 pub(crate) const COMMAND: Command = Command {
     name: "bench",
-    arguments: "[--only ROW]… [--quick]",
+    arguments: "[--only ROW]… [--peer PROGRAM] [--quick]",
     about: "Benchmark the snapshot crates against the real Serf library and write docs/PERFORMANCE.md.\n\
             Run it on an idle machine.\n\
-            --only ROW  measure this row and write nothing; an unknown name lists the valid ones\n\
-            --quick     check that every benchmark runs, on small inputs, and write nothing",
+            --only ROW      measure this row and write nothing; an unknown name lists the valid ones\n\
+            --peer PROGRAM  in the row `guard`, also measure this other build of serfsnap\n\
+            --quick         check that every benchmark runs, on small inputs, and write nothing",
     run: bench,
 };
 

@@ -27,6 +27,8 @@ pub(crate) struct Settings {
     pub(crate) serfsnap: PathBuf,
     /// The program of `xtask/judge`, unless it could not be built.
     pub(crate) judge: Option<PathBuf>,
+    /// Another `serfsnap` program, with which the guard is compared.
+    pub(crate) peer: Option<PathBuf>,
     /// Whether to use small inputs and one round, only to check that everything runs.
     pub(crate) is_quick: bool,
 }

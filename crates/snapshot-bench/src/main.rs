@@ -49,6 +49,7 @@ fn measure(words: &[&str]) -> Outcome {
         let missing = match row.needs {
             Needs::Serf if bench.settings.judge.is_none() => "the real Serf library",
             Needs::Databases if !cfg!(feature = "databases") => "the feature `databases`",
+            Needs::Namespaces if !rows::has_namespaces() => "`unshare`, `ip` and user namespaces",
             _ => "",
         };
         if !missing.is_empty() {
@@ -80,7 +81,7 @@ fn measure(words: &[&str]) -> Outcome {
 fn parse<'a>(mut words: &[&'a str]) -> Outcome<(Settings, Vec<&'a str>)> {
     // Cargo builds all programs of a workspace in one directory.
     let serfsnap = env::current_exe()?.with_file_name("serfsnap");
-    let mut settings = Settings { serfsnap, judge: None, is_quick: false };
+    let mut settings = Settings { serfsnap, judge: None, peer: None, is_quick: false };
     let mut only = Vec::new();
     loop {
         words = match *words {
@@ -91,6 +92,10 @@ fn parse<'a>(mut words: &[&'a str]) -> Outcome<(Settings, Vec<&'a str>)> {
             }
             ["--judge", judge, ref rest @ ..] => {
                 settings.judge = Some(judge.into());
+                rest
+            }
+            ["--peer", peer, ref rest @ ..] => {
+                settings.peer = Some(peer.into());
                 rest
             }
             ["--only", name, ref rest @ ..] => {

@@ -2,9 +2,11 @@
 
 mod doctor;
 mod file;
+mod guard;
 mod record;
 mod replay;
 
+pub(crate) use self::guard::has_namespaces;
 use crate::Outcome;
 use crate::bench::Bench;
 use crate::score::Results;
@@ -25,6 +27,8 @@ pub(crate) enum Needs {
     Serf,
     /// The feature `databases`.
     Databases,
+    /// The right to create a network namespace.
+    Namespaces,
 }
 
 /// Every row, in the order of the page.
@@ -42,4 +46,5 @@ pub(crate) const ROWS: &[Row] = &[
     Row { name: "commits", needs: Needs::Nothing, run: record::commits },
     Row { name: "rewrite", needs: Needs::Nothing, run: file::rewrite },
     Row { name: "doctor", needs: Needs::Nothing, run: doctor::doctor },
+    Row { name: "guard", needs: Needs::Namespaces, run: guard::guard },
 ];

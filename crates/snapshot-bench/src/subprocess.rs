@@ -16,6 +16,7 @@ use snapshot_io::{Options, Policy};
 
 use crate::Outcome;
 
+mod guard;
 mod record;
 mod stores;
 
@@ -23,6 +24,8 @@ mod stores;
 pub(crate) const TIME_LIMIT: Duration = Duration::from_secs(60);
 /// Seed of the hash table.
 const SEED: u64 = 7;
+/// Linux reports CPU time in hundredths of a second.
+const TICK_SECONDS: f64 = 0.01;
 
 /// The measurements of a process, by name.
 #[derive(Debug)]
@@ -55,6 +58,7 @@ pub(crate) fn run(work: &str, arguments: &[&dyn AsRef<OsStr>]) -> Outcome<Figure
 
 /// Handles `snapshot-bench alone …`, the command line of the new process.
 pub(crate) fn handle(arguments: &[&str]) -> Outcome {
+    let seconds = |text: &str| Outcome::Ok(Duration::try_from_secs_f64(text.parse()?)?);
     match *arguments {
         ["parse", file] => parse(file),
         ["replay", file, times] => replay(file, times.parse()?),
@@ -65,6 +69,16 @@ pub(crate) fn handle(arguments: &[&str]) -> Outcome {
         ["names", names, log] => record::names(names.parse()?, log),
         ["latency", nodes, log] => record::latency(nodes.parse()?, log),
         ["commits", threads, log] => record::commits(threads.parse()?, log),
+        ["guard-together", program, clients, limit] => {
+            guard::together(program, clients.parse()?, seconds(limit)?)
+        }
+        ["guard-cost", program, members, role, load, window] => guard::cost(
+            program,
+            members.parse()?,
+            role == "server",
+            load == "churn",
+            seconds(window)?,
+        ),
         ["hot", name] => hot(name),
         _ => Err(format!("unknown measurement {arguments:?}").into()),
     }
@@ -148,4 +162,21 @@ pub(crate) fn peak_bytes_of(process: &str) -> Outcome<u64> {
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
     let kib = line.and_then(|line| line.trim().strip_suffix(" kB"));
     Ok(kib.ok_or("the status of the process has no VmHWM")?.parse::<u64>()? * 1024)
+}
+
+/// Returns the user and system time of the running process with this id, in seconds.
+fn cpu_seconds_of(process: &str) -> Outcome<f64> {
+    cpu_seconds(process, 11)
+}
+
+/// Returns the user and system time of all children that have ended, in seconds.
+pub(crate) fn cpu_of_children() -> Outcome<f64> {
+    cpu_seconds("self", 13)
+}
+
+/// Adds two fields of the status of a process. `first` counts from the field after its name.
+fn cpu_seconds(process: &str, first: usize) -> Outcome<f64> {
+    let stat = fs::read_to_string(format!("/proc/{process}/stat"))?;
+    let fields = stat.rsplit(')').next().unwrap_or_default().split_whitespace();
+    fields.skip(first).take(2).map(|ticks| Ok(ticks.parse::<f64>()? * TICK_SECONDS)).sum()
 }

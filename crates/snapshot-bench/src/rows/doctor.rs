@@ -13,15 +13,13 @@ use crate::Outcome;
 use crate::bench::{Bench, SEED};
 use crate::interleaved::{self, Samples};
 use crate::score::{Goal, Results, Score, Unit};
-use crate::subprocess::{TIME_LIMIT, peak_bytes_of};
+use crate::subprocess::{TIME_LIMIT, cpu_of_children, peak_bytes_of};
 
 const ID: &str = "00000000-0000-0000-0000-000000000001";
 /// The mean size of the data of an entry, and the number of such entries that make a file of 1 GB.
 const LOGS: [(u64, u64); 2] = [(200, 1_550_000), (16_000, 58_000)];
 /// The size of the reads of `cat`.
 const READ_BYTES: usize = 128 << 10;
-/// Linux reports CPU time in hundredths of a second.
-const TICK_SECONDS: f64 = 0.01;
 
 /// Compares `doctor` with a plain read of the file, and with Nomad, which reads only both ends of the log.
 pub(super) fn doctor(bench: &Bench) -> Outcome<Results> {
@@ -115,13 +113,6 @@ fn run(program: &mut Command) -> Outcome<[f64; 3]> {
         }
     }
     Err(format!("{program:?} did not end").into())
-}
-
-/// Returns the user and system time of all children that have ended, in seconds.
-fn cpu_of_children() -> Outcome<f64> {
-    let stat = fs::read_to_string("/proc/self/stat")?;
-    let fields = stat.rsplit(')').next().unwrap_or_default().split_whitespace();
-    fields.skip(13).take(2).map(|ticks| Ok(ticks.parse::<f64>()? * TICK_SECONDS)).sum()
 }
 
 /// Reads a file and does nothing with it; only the time is measured.
