@@ -12,6 +12,7 @@ mod debian;
 mod pack;
 #[cfg(feature = "dist")]
 mod rpm;
+mod service;
 mod try_out;
 #[cfg(feature = "dist")]
 mod windows;
@@ -28,7 +29,7 @@ pub(crate) const COMMAND: Command = Command {
     name: "dist",
     arguments: "",
     about: "Build the release packages in target/dist, with their checksums in SHA256SUMS.\n  \
-              .tar.gz  any Linux: static binary, manual pages, completions, systemd service\n  \
+              .tar.gz  any Linux: static binary, manual pages, completions, systemd service, alert rules\n  \
               .deb     Debian and Ubuntu\n  \
               .rpm     Fedora and openSUSE; needs rpmbuild\n  \
               .zip     Windows; needs mingw-w64 and the Rust target x86_64-pc-windows-gnu\n\

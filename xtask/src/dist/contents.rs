@@ -8,6 +8,7 @@ use std::process::Command;
 
 use crate::Outcome;
 use crate::dist::pack::{Entry, gzip, tar};
+use crate::dist::service;
 use crate::process::{output, root};
 
 /// The files of a release, without their paths in a package.
@@ -60,14 +61,6 @@ const SHELLS: [Shell; 5] = [
     Shell { name: "powershell", file: "_serfsnap.ps1", debian: None, fedora: None },
 ];
 
-/// The service that runs `serfsnap guard`.
-const UNIT: &str = "serfsnap-guard@.service";
-
-/// Returns the text of the service.
-fn unit() -> Outcome<Vec<u8>> {
-    Ok(fs::read(root().join("crates/serfsnap/systemd").join(UNIT))?)
-}
-
 impl Contents {
     /// Lets the binary generate its manual pages and completions.
     pub(super) fn collect(binary: &Path) -> Outcome<Self> {
@@ -104,7 +97,10 @@ impl Contents {
         for (shell, bytes) in &self.completions {
             entries.push(Entry::file(format!("completions/{}", shell.file), bytes));
         }
-        entries.push(Entry::file(format!("systemd/{UNIT}"), unit()?));
+        for (file, _) in service::FILES {
+            entries.push(Entry::file(file, service::read(file)?));
+        }
+        entries.push(Entry::file(service::PAGE, fs::read(root().join(service::PAGE))?));
         for text in ["README.md", "CHANGELOG.md", "LICENSE-MIT", "LICENSE-APACHE"] {
             entries.push(Entry::file(text, fs::read(root().join(text))?));
         }
@@ -123,7 +119,7 @@ impl Contents {
         self.version.replace('-', "~")
     }
 
-    /// Returns the files that a package installs, apart from its documents. `path` selects the path of completions.
+    /// Returns the files that both packages for Linux install. `path` selects the path of completions.
     pub(super) fn installed(
         &self,
         path: fn(&Shell) -> Option<&'static str>,
@@ -135,7 +131,11 @@ impl Contents {
         for (shell, bytes) in &self.completions {
             entries.extend(path(shell).map(|path| Entry::file(path, bytes)));
         }
-        entries.push(Entry::file(format!("usr/lib/systemd/system/{UNIT}"), unit()?));
+        for (file, path) in service::FILES {
+            entries.push(Entry::file(path, service::read(file)?));
+        }
+        let page = fs::read(root().join(service::PAGE))?;
+        entries.push(Entry::file("usr/share/doc/serfsnap/GUARD.md", page));
         Ok(entries)
     }
 }

@@ -6,6 +6,7 @@ use std::fs;
 use crate::Outcome;
 use crate::dist::contents::{Contents, DESCRIPTION, SUMMARY};
 use crate::dist::pack::{Entry, ar, gzip, tar};
+use crate::dist::service;
 use crate::process::root;
 
 /// Returns the name and the bytes of the package.
@@ -23,7 +24,10 @@ pub(super) fn package(contents: &Contents) -> Outcome<(String, Vec<u8>)> {
     let size: usize = entries.iter().map(Entry::len).sum();
     let version = contents.sortable_version();
     let control = control(&version, architecture, size.div_ceil(1024));
-    let control = vec![Entry::file("control", control)];
+    let mut control = vec![Entry::file("control", control)];
+    for (name, _) in service::SCRIPTS {
+        control.push(Entry::program(name, service::script(name)?));
+    }
     let members = [
         ("debian-binary", b"2.0\n".to_vec()),
         ("control.tar.gz", gzip(&tar(control, contents.time)?)?),

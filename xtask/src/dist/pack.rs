@@ -26,7 +26,7 @@ impl<'a> Entry<'a> {
         Self { path: path.into(), bytes: bytes.into_bytes(), mode: 0o644 }
     }
 
-    pub(super) fn program(path: impl Into<String>, bytes: &'a [u8]) -> Self {
+    pub(super) fn program(path: impl Into<String>, bytes: impl IntoBytes<'a>) -> Self {
         Self { mode: 0o755, ..Self::file(path, bytes) }
     }
 
@@ -129,7 +129,7 @@ mod tests {
 
     #[test]
     fn an_archive_depends_on_the_time_but_not_on_the_order_of_files() {
-        let entries = || vec![Entry::file("a/b", vec![1]), Entry::program("a/a", b"x")];
+        let entries = || vec![Entry::file("a/b", vec![1]), Entry::program("a/a", b"x".to_vec())];
         let reversed = entries().into_iter().rev().collect();
         let archive = tar(entries(), 7).unwrap();
         assert_eq!(archive, tar(reversed, 7).unwrap());

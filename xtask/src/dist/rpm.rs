@@ -6,12 +6,18 @@ use std::process::Command;
 
 use crate::Outcome;
 use crate::dist::contents::{Contents, DESCRIPTION, SUMMARY};
-use crate::dist::has;
 use crate::dist::pack::{Entry, tar};
+use crate::dist::{has, service};
 use crate::process::{output, root};
 
 /// Directories that no other package has; they are removed together with this one.
-const OWN_DIRECTORIES: [&str; 2] = ["usr/share/doc/serfsnap", "usr/share/licenses/serfsnap"];
+const OWN_DIRECTORIES: [&str; 5] = [
+    "usr/share/doc/serfsnap",
+    "usr/share/licenses/serfsnap",
+    "usr/share/serfsnap",
+    "usr/lib/systemd/system/serfsnap-guard@consul-wan.service.d",
+    "usr/lib/systemd/system/serfsnap-guard@nomad.service.d",
+];
 
 /// Returns what is missing to build the package, as a sentence, or `None`.
 pub(super) fn missing() -> Option<&'static str> {
@@ -22,7 +28,7 @@ pub(super) fn missing() -> Option<&'static str> {
 /// Returns the name and the bytes of the package.
 pub(super) fn package(contents: &Contents) -> Outcome<(String, Vec<u8>)> {
     let mut entries = contents.installed(|shell| shell.fedora)?;
-    let [docs, licences] = OWN_DIRECTORIES;
+    let [docs, licences, ..] = OWN_DIRECTORIES;
     for (directory, name) in [
         (docs, "README.md"),
         (docs, "CHANGELOG.md"),
@@ -32,7 +38,7 @@ pub(super) fn package(contents: &Contents) -> Outcome<(String, Vec<u8>)> {
         entries.push(Entry::file(format!("{directory}/{name}"), fs::read(root().join(name))?));
     }
     let version = contents.sortable_version();
-    let spec = spec(&version, entries.iter().map(Entry::path));
+    let spec = spec(&version, entries.iter().map(Entry::path), &scriptlets()?);
     let directory = root().join("target/static/rpm");
     let _ = fs::remove_dir_all(&directory);
     fs::create_dir_all(&directory)?;
@@ -47,7 +53,7 @@ pub(super) fn package(contents: &Contents) -> Outcome<(String, Vec<u8>)> {
 }
 
 /// Returns the description of the package for `rpmbuild`.
-fn spec<'a>(version: &str, paths: impl Iterator<Item = &'a str>) -> String {
+fn spec<'a>(version: &str, paths: impl Iterator<Item = &'a str>, scriptlets: &str) -> String {
     let directories = OWN_DIRECTORIES.map(|path| format!("%dir /{path}"));
     let files = paths.map(|path| {
         let kind = if path.starts_with(OWN_DIRECTORIES[1]) { "%license " } else { "" };
@@ -70,10 +76,18 @@ AutoReqProv: no
 %install
 tar -xf '%{{_topdir}}/files.tar' -C '%{{buildroot}}'
 
-%files
+{scriptlets}%files
 %defattr(-,root,root,-)
 {files}"
     )
+}
+
+/// Returns the sections of the description that run when the package is installed or removed.
+fn scriptlets() -> Outcome<String> {
+    let sections = service::SCRIPTS.iter().map(|(name, section)| {
+        Ok(format!("%{section}\n{}\n", service::script(name)?.replace('%', "%%")))
+    });
+    sections.collect()
 }
 
 /// Settings that would otherwise depend on the machine.

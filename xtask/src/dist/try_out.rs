@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::{self, Command};
 
 use crate::Outcome;
-use crate::dist::{directory, dist, has};
+use crate::dist::{directory, dist, has, service};
 use crate::process::{output, run};
 use crate::skip::skip_missing;
 
@@ -54,25 +54,34 @@ fn archive(package: &Path, scratch: &Path) -> Outcome {
     let unpacked = only_directory(scratch)?;
     check_binary(&unpacked.join("serfsnap"))?;
     check_page(&unpacked.join("man/man1/serfsnap-inspect.1"))?;
-    check_service(&unpacked, scratch)
+    check_units(&unpacked)
 }
 
 /// Installs the Debian package if possible, and otherwise unpacks it.
 fn debian(package: &Path, system: &Path) -> Outcome {
+    if !has("dpkg-deb") {
+        return skip_missing("testing the Debian package needs dpkg-deb");
+    }
+    for (name, _) in service::SCRIPTS {
+        if output(Command::new("dpkg-deb").arg("--info").arg(package).arg(name))?
+            != service::script(name)?
+        {
+            return Err(format!("the Debian package has another script as {name}").into());
+        }
+    }
     let Some(why) = why_not_install() else { return install(package) };
     println!("unpacked instead of installed: {why}");
-    if !has("dpkg-deb") {
-        return skip_missing("unpacking the package needs dpkg-deb");
-    }
     run(Command::new("dpkg-deb").arg("-x").arg(package).arg(system))?;
     check_binary(&system.join(BINARY))?;
+    check_service(system)?;
     check_page(&system.join(PAGE))
 }
 
-/// Installs the package, checks it, and removes it even if a check failed.
+/// Installs the package, checks it, and removes it even if a check failed. Its system user stays, as usual.
 fn install(package: &Path) -> Outcome {
     let installed = run(Command::new("dpkg").arg("-i").arg(package)).and_then(|()| {
         check_binary(&Path::new("/").join(BINARY))?;
+        check_service(Path::new("/"))?;
         let page = Path::new("/").join(PAGE);
         if page.exists() {
             return check_page(&page);
@@ -151,18 +160,33 @@ fn check_page(page: &Path) -> Outcome {
     Err(format!("{}: {warnings}", page.display()).into())
 }
 
-/// Checks that systemd accepts the service without warnings.
-fn check_service(unpacked: &Path, scratch: &Path) -> Outcome {
+/// Checks that a package has installed the files of the service below this root.
+fn check_service(system: &Path) -> Outcome {
+    for (file, path) in service::FILES {
+        if fs::read_to_string(system.join(path)).ok() != Some(service::read(file)?) {
+            return Err(format!("the package does not install {file} as /{path}").into());
+        }
+    }
+    Ok(())
+}
+
+/// Checks that systemd accepts each instance of the service in the archive without warnings.
+fn check_units(unpacked: &Path) -> Outcome {
     if !has("systemd-analyze") {
         return skip_missing("checking the service needs systemd-analyze");
     }
-    let service = fs::read_to_string(unpacked.join("systemd/serfsnap-guard@.service"))?;
+    let units = unpacked.join("systemd");
+    let template = units.join("serfsnap-guard@.service");
     // The program must exist, but the package is not installed yet.
     let program = unpacked.join("serfsnap").display().to_string();
-    let instance = scratch.join("serfsnap-guard@consul.service");
-    fs::write(&instance, service.replace("/usr/bin/serfsnap", &program))?;
-    let checked =
-        Command::new("systemd-analyze").args(["verify", "--man=no"]).arg(&instance).output()?;
+    fs::write(&template, fs::read_to_string(&template)?.replace("/usr/bin/serfsnap", &program))?;
+    let mut verify = Command::new("systemd-analyze");
+    // With the colon, the units of the system are found, too.
+    verify.env("SYSTEMD_UNIT_PATH", format!("{}:", units.display())).args(["verify", "--man=no"]);
+    verify.args(
+        ["consul", "consul-wan", "nomad"].map(|name| format!("serfsnap-guard@{name}.service")),
+    );
+    let checked = verify.output()?;
     let warnings = String::from_utf8_lossy(&checked.stderr);
     if checked.status.success() && warnings.is_empty() {
         println!("the service of the guard is valid");

@@ -46,7 +46,8 @@ mod tests {
 
     #[test]
     fn a_zip_archive_keeps_contents_and_time_but_not_the_order_of_files() {
-        let entries = || vec![Entry::file("a/b", vec![1]), Entry::program("a/a.exe", b"xx")];
+        let entries =
+            || vec![Entry::file("a/b", vec![1]), Entry::program("a/a.exe", b"xx".to_vec())];
         let reversed = entries().into_iter().rev().collect();
         // 2004-02-29 12:34:56 UTC
         let archive = zip(entries(), 1_078_058_096).unwrap();

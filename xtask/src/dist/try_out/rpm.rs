@@ -5,8 +5,8 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::Outcome;
-use crate::dist::has;
-use crate::dist::try_out::{BINARY, PAGE, check_binary, check_page, is_root};
+use crate::dist::try_out::{BINARY, PAGE, check_binary, check_page, check_service, is_root};
+use crate::dist::{has, service};
 use crate::process::{output, run};
 use crate::skip::skip_missing;
 
@@ -16,9 +16,19 @@ pub(super) fn try_out(package: &Path, system: &Path) -> Outcome {
         return skip_missing("testing the RPM package needs rpm");
     }
     let needs = output(Command::new("rpm").args(["-qp", "--requires"]).arg(package))?;
-    // The remaining ones are abilities of rpm itself.
-    if let Some(library) = needs.lines().find(|line| !line.starts_with("rpmlib(")) {
+    // The remaining ones are abilities of rpm itself, and the shell for the scripts.
+    let is_library = |line: &&str| !line.starts_with("rpmlib(") && line.trim() != "/bin/sh";
+    if let Some(library) = needs.lines().find(is_library) {
         return Err(format!("the RPM package needs {library}").into());
+    }
+    for (name, section) in service::SCRIPTS {
+        let tag = if section.ends_with("un") { section } else { "postin" };
+        let query = ["-qp", "--queryformat", &format!("%{{{tag}}}")];
+        if output(Command::new("rpm").args(query).arg(package))?.trim()
+            != service::script(name)?.trim()
+        {
+            return Err(format!("%{section} of the RPM package is not the script {name}").into());
+        }
     }
     fs::create_dir_all(system)?;
     if !is_root() {
@@ -30,12 +40,20 @@ pub(super) fn try_out(package: &Path, system: &Path) -> Outcome {
     let rpm = || {
         let mut rpm = Command::new("rpm");
         rpm.arg("--root").arg(system).args(["--dbpath", "/var/lib/rpm"]);
+        // This root has no shell. The live tests of serfsnap run the scripts, with systemd.
+        rpm.args(["--nodeps", "--noscripts"]);
         rpm
     };
     run(rpm().arg("--install").arg(package))?;
     check(system)?;
     run(rpm().args(["--erase", "serfsnap"]))?;
-    for path in [BINARY, PAGE, "usr/share/licenses/serfsnap", "usr/share/doc/serfsnap"] {
+    for path in [
+        BINARY,
+        PAGE,
+        "usr/share/licenses/serfsnap",
+        "usr/share/doc/serfsnap",
+        "usr/share/serfsnap",
+    ] {
         if system.join(path).exists() {
             return Err(format!("/{path} still exists after the package was removed").into());
         }
@@ -45,5 +63,6 @@ pub(super) fn try_out(package: &Path, system: &Path) -> Outcome {
 
 fn check(system: &Path) -> Outcome {
     check_binary(&system.join(BINARY))?;
+    check_service(system)?;
     check_page(&system.join(PAGE))
 }
