@@ -25,6 +25,8 @@ pub struct Agent {
     pub dir: PathBuf,
     /// The ACL token for the requests of the test.
     pub token: Option<String>,
+    /// If the test cannot connect to the API itself: a command line of `curl`, whose last word is the URL of the agent.
+    pub curl: Option<Vec<String>>,
     /// The number of servers that elect the first leader; `None` for a client.
     servers: Option<usize>,
     settings: Value,
@@ -42,6 +44,7 @@ impl Agent {
             addr: unused_host().to_string(),
             dir,
             token: None,
+            curl: None,
             servers,
             settings: json!({}),
             daemon: None,
@@ -111,6 +114,7 @@ impl Agent {
             addr: self.addr.clone(),
             dir: self.dir.clone(),
             token: self.token.clone(),
+            curl: self.curl.clone(),
             settings: self.settings.clone(),
             daemon: None,
             ..*self

@@ -34,6 +34,28 @@ pub fn request(
     status.zip(body).ok_or_else(|| io::Error::other(format!("not HTTP: {answer:?}")))
 }
 
+/// Sends a request like [`request`], with a command line of `curl` whose last word is the URL of the agent.
+#[cfg(unix)]
+pub(crate) fn request_with_curl(
+    curl: &[String],
+    method: &str,
+    path: &str,
+    token: Option<&str>,
+    body: &str,
+) -> io::Result<(u16, String)> {
+    let (url, words) = curl.split_last().unwrap();
+    let mut command = crate::daemon::isolated(&words[0]);
+    command.args(&words[1..]).arg(format!("{url}{path}"));
+    command.args(["--silent", "--show-error", "--max-time", &TIMEOUT.as_secs().to_string()]);
+    command.args(["--request", method, "--data-raw", body, "--write-out", "\n%{http_code}"]);
+    command.args(token.iter().flat_map(|token| ["--oauth2-bearer", token]));
+    let output = command.output()?;
+    let printed = String::from_utf8_lossy(&output.stdout);
+    let answer = printed.rsplit_once('\n').filter(|_| output.status.success());
+    let answer = answer.and_then(|(body, status)| Some((status.parse().ok()?, body.to_owned())));
+    answer.ok_or_else(|| io::Error::other(String::from_utf8_lossy(&output.stderr)))
+}
+
 /// Returns a field of the objects in a list that meet a condition, in alphabetical order.
 pub fn names(list: &Value, field: &str, counts: impl Fn(&Value) -> bool) -> Vec<String> {
     let objects = list.as_array().into_iter().flatten().filter(|object| counts(object));

@@ -1,6 +1,6 @@
 //! What the tests of several crates share: real agents of Serf, Consul and Nomad, transcripts, waits and skips.
 //!
-//! Agents listen on loopback, contact only each other, and end with the thread that started them.
+//! Agents listen on loopback or in a network of the test, contact only each other, and end with the thread that started them.
 //! A function that cannot do its work panics, which fails the test.
 #![forbid(unsafe_code)]
 #![expect(clippy::unwrap_used, clippy::missing_panics_doc, reason = "a panic is how a test fails")]
@@ -21,6 +21,8 @@ pub mod http;
 pub mod ledger;
 mod loopback;
 #[cfg(target_os = "linux")]
+mod machine;
+#[cfg(target_os = "linux")]
 mod namespace;
 mod process;
 pub mod raft_db;
@@ -35,7 +37,7 @@ mod watchdog;
 pub use contained::contained;
 pub use loopback::unused_host;
 pub use process::{KillOnDrop, command, wait_for_exit, wait_with_output};
-pub use skip::{REQUIRE_PROGRAMS, has_programs, skip, skip_missing};
+pub use skip::{REQUIRE_PROGRAMS, find_program, has_programs, skip, skip_missing};
 pub use wait::{TIMEOUT, holds_within, pause, spin_until, wait_until};
 pub use watchdog::{watch, watch_for};
 #[cfg(unix)]
@@ -46,4 +48,4 @@ pub use {
     rustix::process::Signal,
 };
 #[cfg(target_os = "linux")]
-pub use {halves::Halves, namespace::Namespace};
+pub use {halves::Halves, machine::Machine, namespace::Namespace};

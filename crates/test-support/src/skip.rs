@@ -1,6 +1,7 @@
 //! Skips tests that cannot run on this machine.
 
 use std::fmt::Display;
+use std::path::PathBuf;
 use std::{env, thread};
 
 /// The environment variable that makes a missing program a failure. `.ci/run` sets it.
@@ -10,15 +11,20 @@ pub const REQUIRE_PROGRAMS: &str = "SERFSNAP_REQUIRE_PROGRAMS";
 #[must_use]
 #[track_caller]
 pub fn has_programs(programs: &[&str]) -> bool {
-    let path = env::var_os("PATH").unwrap_or_default();
     for program in programs {
-        let file = format!("{program}{}", env::consts::EXE_SUFFIX);
-        if !env::split_paths(&path).any(|directory| directory.join(&file).is_file()) {
+        if find_program(program).is_none() {
             skip_missing(format_args!("{program} is not on the PATH"));
             return false;
         }
     }
     true
+}
+
+/// Returns the path of a program on the `PATH`.
+pub fn find_program(program: &str) -> Option<PathBuf> {
+    let path = env::var_os("PATH").unwrap_or_default();
+    let file = format!("{program}{}", env::consts::EXE_SUFFIX);
+    env::split_paths(&path).map(|directory| directory.join(&file)).find(|path| path.is_file())
 }
 
 /// Prints that the test is skipped for lack of something that can be installed. Fails with [`REQUIRE_PROGRAMS`].

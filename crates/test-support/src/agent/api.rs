@@ -16,7 +16,11 @@ impl Agent {
     /// # Errors
     /// The agent does not respond.
     pub fn request(&self, method: &str, path: &str, body: &str) -> io::Result<(u16, String)> {
-        http::request(self.http_addr(), method, path, self.token.as_deref(), body)
+        let token = self.token.as_deref();
+        match &self.curl {
+            Some(curl) => http::request_with_curl(curl, method, path, token, body),
+            None => http::request(self.http_addr(), method, path, token, body),
+        }
     }
 
     /// Returns the JSON of a response, or `None` if the agent does not respond or refuses.

@@ -47,7 +47,7 @@ impl Cluster {
 
     /// Makes the token of the agents the first one of Nomad. Consul takes it from the configuration.
     #[track_caller]
-    pub(super) fn bootstrap_acls(&self) {
+    pub fn bootstrap_acls(&self) {
         let first = &self.agents[0];
         let (Product::Nomad, Some(token)) = (first.product, &first.token) else { return };
         let secret = json!({ "BootstrapSecret": token }).to_string();
