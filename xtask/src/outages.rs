@@ -1,14 +1,16 @@
-//! Causes outages on real clusters, and recovers them with `serfsnap`.
+//! Causes outages on real clusters, and recovers them with `serfsnap` or lets guards end them.
 
 use crate::process::{cargo, run};
 use crate::{Command, Outcome};
 
 pub(crate) const COMMAND: Command = Command {
     name: "outages",
-    arguments: "[--bless] [--jobs N] [--random N [--seed S] | NAME...]",
+    arguments: "[--bless] [--jobs N] [--random N [--seed S] | [--guard] NAME...]",
     about: "Cause outages on real Consul and Nomad servers, and check `doctor` and `recover` by starting the agents.\n\
             Runs all named outages, or those that have a NAME in their name, such as nomad-all_moved.\n\
             --random N  runs N random outages under write load instead, with the seeds S, S+1, ... (default 1).\n\
+            --guard     runs outages that must end without an operator instead, each with retry_join, with guards and\n\
+            \x20           with both, such as consul-staggered-guard. It prints a table, and keeps all logs.\n\
             --jobs N    sets the number of clusters that run at the same time (default 8).\n\
             --bless     stores the facts and plans of the named outages, which `cargo test` checks without agents.\n\
             A failed or refused outage keeps its directories and logs in target/tmp/outages.\n\
@@ -16,18 +18,21 @@ pub(crate) const COMMAND: Command = Command {
     run: from_arguments,
 };
 
-/// The name of the test.
+/// The names of the tests, without and with `--guard`.
 const TEST: &str = "recovery::clusters_serve_after_outages";
+const GUARD_TEST: &str = "rejoins::clusters_serve_without_an_operator";
 
 fn from_arguments(arguments: &[String]) -> Outcome {
     let mut test = cargo(["test", "--package", "serfsnap", "--test", "live", "--"]);
-    test.args([TEST, "--exact", "--nocapture"]).env("SERFSNAP_REQUIRE_PROGRAMS", "1");
+    let name = if arguments.iter().any(|word| word == "--guard") { GUARD_TEST } else { TEST };
+    test.args([name, "--exact", "--nocapture"]).env("SERFSNAP_REQUIRE_PROGRAMS", "1");
     run(test.envs(variables(arguments)?))
 }
 
 /// Returns the environment variables that pass the arguments to the test.
 fn variables(arguments: &[String]) -> Outcome<Vec<(&'static str, String)>> {
     let (mut variables, mut names) = (Vec::new(), Vec::new());
+    let mut is_guard = false;
     let mut arguments = arguments.iter().map(String::as_str);
     while let Some(argument) = arguments.next() {
         let variable = match argument {
@@ -36,6 +41,10 @@ fn variables(arguments: &[String]) -> Outcome<Vec<(&'static str, String)>> {
             "--jobs" => "OUTAGES_JOBS",
             "--bless" => {
                 variables.push(("OUTAGES_BLESS", "1".to_owned()));
+                continue;
+            }
+            "--guard" => {
+                is_guard = true;
                 continue;
             }
             name if !name.starts_with('-') => {
@@ -50,7 +59,12 @@ fn variables(arguments: &[String]) -> Outcome<Vec<(&'static str, String)>> {
         variables.push((variable, number.to_string()));
     }
     let has = |name: &str| variables.iter().any(|(variable, _)| *variable == name);
-    if has("OUTAGES_RANDOM") {
+    if is_guard {
+        if ["OUTAGES_RANDOM", "OUTAGES_SEED", "OUTAGES_BLESS"].into_iter().any(has) {
+            return Err("--guard takes only names and --jobs".into());
+        }
+        variables.push(("OUTAGES_GUARD", names.join(",")));
+    } else if has("OUTAGES_RANDOM") {
         if has("OUTAGES_BLESS") || !names.is_empty() {
             return Err("--bless and names are for the named outages, not for --random".into());
         }
@@ -79,6 +93,8 @@ mod tests {
         check("", Some("OUTAGES_NAMED="));
         check("a --bless b", Some("OUTAGES_BLESS=1 OUTAGES_NAMED=a,b"));
         check("--random 5 --seed 7", Some("OUTAGES_RANDOM=5 OUTAGES_SEED=7"));
+        check("--guard --jobs 2 a", Some("OUTAGES_JOBS=2 OUTAGES_GUARD=a"));
+        check("--guard --bless", None);
         for wrong in
             ["--random", "--jobs 0", "--seed 1", "--random 1 a", "--random 1 --bless", "-x"]
         {

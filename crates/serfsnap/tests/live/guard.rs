@@ -19,9 +19,23 @@ pub(crate) struct Guard {
 impl Guard {
     /// Starts a guard that keeps its files in this directory. `agent` says how to reach the agent.
     pub(crate) fn start(directory: &Path, agent: &[&str], options: &[&str]) -> Self {
+        Self::start_after(&[], directory, agent, options)
+    }
+
+    /// Starts a guard after the words of `prefix`, which let it run in a namespace.
+    pub(crate) fn start_after(
+        prefix: &[String],
+        directory: &Path,
+        agent: &[&str],
+        options: &[&str],
+    ) -> Self {
         let log = directory.join("guard.log");
         let output = File::options().create(true).append(true).open(&log).unwrap();
         let mut command = serfsnap();
+        if let Some((program, words)) = prefix.split_first() {
+            command = test_support::command(program);
+            command.args(words).arg(env!("CARGO_BIN_EXE_serfsnap"));
+        }
         command.arg("guard").args(agent).args(options).arg("--state").arg(state(directory));
         command.stdin(Stdio::null()).stderr(output.try_clone().unwrap()).stdout(output);
         Self { process: KillOnDrop(command.spawn().unwrap()), log }

@@ -56,7 +56,7 @@ fn assert_refuses(agent: &Agent, options: &[&str], reason: &str) {
 }
 
 /// Removes the snapshots of a stopped agent, so that only a guard can bring it back to the others.
-fn isolate(agent: &Agent) {
+pub(crate) fn isolate(agent: &Agent) {
     fs::remove_file(agent.snapshot(Pool::Lan)).unwrap();
     if agent.product == Product::Consul && agent.is_server() {
         fs::remove_file(agent.snapshot(Pool::Wan)).unwrap();
@@ -64,6 +64,6 @@ fn isolate(agent: &Agent) {
 }
 
 /// Returns the name of an agent in its gossip pool.
-fn gossip_name(agent: &Agent) -> String {
+pub(crate) fn gossip_name(agent: &Agent) -> String {
     format!("{}{}", agent.node_name, agent.product.choose("", ".global"))
 }

@@ -23,6 +23,7 @@ mod guarded_serf;
 mod nomad;
 mod recording;
 mod recovery;
+mod rejoins;
 mod runbook;
 mod self_check;
 mod serf_library;

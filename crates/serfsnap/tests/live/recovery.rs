@@ -13,12 +13,12 @@ mod site;
 mod stored;
 mod trial;
 
+use std::fmt::Display;
 use std::sync::{Mutex, mpsc};
 use std::time::{Duration, Instant};
 use std::{env, thread};
 
 use self::outage::Outage;
-use self::report::Report;
 use self::trial::Options;
 
 /// The outages of `cargo test`.
@@ -35,7 +35,7 @@ fn clusters_serve_after_outages() {
     let (mut outages, options) = selection();
     assert!(!outages.is_empty(), "no outage has such a name");
     outages.retain(|outage| outage.product.can_run());
-    let reports = run_all(&outages, options);
+    let reports = in_parallel(&outages, None, |outage| trial::run(outage, options));
     println!("\n{}in {} s", report::figures(&reports), started.elapsed().as_secs());
     let failed = reports.iter().filter(|report| report.has_failed());
     let failed: Vec<_> = failed.map(|report| report.name.as_str()).collect();
@@ -63,22 +63,26 @@ fn selection() -> (Vec<Outage>, Options) {
     (outages, options)
 }
 
-/// Runs several outages at a time, and prints a line for each.
-fn run_all(outages: &[Outage], options: Options) -> Vec<Report> {
+/// Runs several outages at a time, by default as many as `OUTAGES_JOBS` says, and prints a line for each.
+pub(crate) fn in_parallel<O: Sync, R: Display + Send>(
+    outages: &[O],
+    jobs: Option<u64>,
+    run: impl Fn(&O) -> R + Sync,
+) -> Vec<R> {
     let queue = Mutex::new(outages.iter());
     let next = || queue.lock().unwrap().next();
     let (sender, reports) = mpsc::channel();
     thread::scope(|scope| {
-        for _ in 0..number("OUTAGES_JOBS").unwrap_or(JOBS) {
-            let sender = sender.clone();
+        for _ in 0..jobs.or_else(|| number("OUTAGES_JOBS")).unwrap_or(JOBS) {
+            let (sender, run) = (sender.clone(), &run);
             scope.spawn(move || {
                 while let Some(outage) = next() {
-                    sender.send(trial::run(outage, options)).unwrap();
+                    sender.send(run(outage)).unwrap();
                 }
             });
         }
         drop(sender);
-        let print = |report: &Report| {
+        let print = |report: &R| {
             test_support::watch();
             println!("{report}");
         };

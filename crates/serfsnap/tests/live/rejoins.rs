@@ -1,0 +1,127 @@
+//! Outages of real clusters that must end without an operator: with `retry_join`, with guards, and with both.
+//!
+//! `cargo test` runs a few cells of the table. `cargo xtask outages --guard` selects others through `OUTAGES_GUARD`.
+#![cfg(target_os = "linux")]
+
+mod cell;
+mod clients;
+mod network;
+mod servers;
+mod site;
+mod strangers;
+
+use std::time::{Duration, Instant};
+use std::{env, thread};
+
+use test_support::Product::{self, Consul, Nomad};
+
+use self::Expect::{Serves, StaysOut};
+use self::cell::{Cell, Outcome};
+use self::site::Security::{self, Encrypted, Full, Plain};
+use self::site::{Mode, Site};
+use crate::recovery::in_parallel;
+
+/// A row of the table.
+struct Scenario {
+    name: &'static str,
+    products: &'static [Product],
+    /// The numbers of servers and of clients.
+    size: [usize; 2],
+    security: Security,
+    /// What must happen with guards.
+    expect: Expect,
+    /// Forms the cluster, causes the outage, and returns the time from its end until the cluster serves.
+    run: fn(&mut Site) -> Option<Duration>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Expect {
+    Serves,
+    /// The agent has left on purpose, so only `retry_join` brings it back.
+    StaysOut,
+}
+
+const BOTH: &[Product] = &[Consul, Nomad];
+
+/// The slowest scenarios come first, so that they do not run alone in the end.
+#[rustfmt::skip]
+const TABLE: &[Scenario] = &[
+    row("staggered",             BOTH,      [3, 0], Full,      Serves,   servers::staggered),
+    row("first_start_staggered", BOTH,      [3, 0], Full,      Serves,   servers::first_start_staggered),
+    row("long_partition",        &[Consul], [3, 0], Full,      Serves,   servers::long_partition),
+    row("late_network",          BOTH,      [3, 0], Full,      Serves,   servers::late_network),
+    row("late_peers",            BOTH,      [3, 0], Full,      Serves,   servers::late_peers),
+    row("lost_snapshots",        BOTH,      [3, 0], Full,      Serves,   servers::lost_snapshots),
+    row("first_start_lost",      BOTH,      [3, 0], Full,      Serves,   servers::first_start_lost),
+    row("encrypted_later",       BOTH,      [3, 0], Plain,     Serves,   servers::encrypted_later),
+    row("half_encrypted",        &[Consul], [3, 0], Plain,     Serves,   servers::half_encrypted),
+    row("other_region",          &[Nomad],  [3, 0], Encrypted, Serves,   servers::other_region),
+    row("one_replaced",          &[Consul], [3, 1], Full,      Serves,   |site| clients::replaced(site, 1)),
+    row("two_replaced",          &[Consul], [3, 1], Full,      Serves,   |site| clients::replaced(site, 2)),
+    row("dns_name",              &[Consul], [3, 1], Full,      Serves,   clients::dns_name),
+    row("restart_rejoining",     &[Consul], [1, 1], Full,      Serves,   |site| clients::restart(site, true)),
+    row("reboot_rejoining",      &[Consul], [1, 1], Full,      Serves,   |site| clients::reboot(site, true)),
+    row("restart_leaving",       &[Consul], [1, 1], Full,      StaysOut, |site| clients::restart(site, false)),
+    row("reboot_leaving",        &[Consul], [1, 1], Full,      StaysOut, |site| clients::reboot(site, false)),
+    row("address_taken",         BOTH,      [3, 0], Encrypted, Serves,   strangers::address_taken),
+    row("server_moved",          BOTH,      [3, 0], Encrypted, Serves,   strangers::server_moved),
+    row("server_moved_client",   &[Consul], [3, 1], Encrypted, Serves,   strangers::server_moved_client),
+];
+
+/// The cells of `cargo test`.
+const FEW: [&str; 11] = [
+    "consul-dns_name-both",
+    "consul-dns_name-guard",
+    "consul-one_replaced-guard",
+    "nomad-first_start_lost-guard",
+    "consul-first_start_lost-guard",
+    "consul-encrypted_later-guard",
+    "consul-half_encrypted-guard",
+    "consul-restart_leaving-guard",
+    "consul-reboot_leaving-guard",
+    "consul-restart_rejoining-guard",
+    "consul-reboot_rejoining-guard",
+];
+/// The number of clusters at a time in `cargo test`, where other tests run, too.
+const FEW_JOBS: u64 = 4;
+/// The time that a cluster gets to serve. It exceeds the longest back-off of a guard.
+const LIMIT: Duration = Duration::from_secs(45);
+/// In `cargo test`, the time for a cluster that must serve, and that for which an agent must stay out.
+const FEW_LIMITS: [Duration; 2] = [Duration::from_secs(90), Duration::from_secs(8)];
+
+#[test]
+fn clusters_serve_without_an_operator() {
+    let started = Instant::now();
+    let selection = env::var("OUTAGES_GUARD").ok();
+    let mut cells: Vec<_> = TABLE.iter().flat_map(Cell::all_of).collect();
+    if let Some(names) = &selection {
+        cells.retain(|cell| names.split(',').any(|name| cell.name.contains(name)));
+        assert!(!cells.is_empty(), "no outage has such a name");
+    } else {
+        cells.retain(|cell| FEW.contains(&cell.name.as_str()));
+        assert_eq!(cells.len(), FEW.len());
+    }
+    cells.retain(|cell| cell.product.can_run());
+    let run = |cell: &Cell| {
+        let few = FEW_LIMITS[usize::from(cell.scenario.expect == StaysOut)];
+        let limit = if selection.is_some() { LIMIT } else { few };
+        // A scenario may move its thread into another network.
+        thread::scope(|scope| scope.spawn(|| cell.run(limit)).join()).unwrap()
+    };
+    let outcomes = in_parallel(&cells, selection.is_none().then_some(FEW_JOBS), run);
+    println!("\n{}in {} s", cell::table(&cells, &outcomes), started.elapsed().as_secs());
+    let failed = outcomes.iter().filter(|outcome| outcome.failure.is_some());
+    let failed: Vec<_> = failed.map(|Outcome { name, .. }| name).collect();
+    assert!(failed.is_empty(), "these outages have failed: {failed:?}");
+}
+
+const fn row(
+    name: &'static str,
+    products: &'static [Product],
+    size: [usize; 2],
+    security: Security,
+    expect: Expect,
+    run: fn(&mut Site) -> Option<Duration>,
+) -> Scenario {
+    Scenario { name, products, size, security, expect, run }
+}
