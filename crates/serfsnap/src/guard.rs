@@ -211,10 +211,11 @@ impl Args {
         signals: Signals,
         check: Sender<()>,
     ) -> Outcome {
+        let given = self.seed_from.as_deref();
         let seeded = if store.is_new() {
-            seed::read(self.seed_from.as_deref(), &agent.api, itself)?
+            seed::read(given, &agent.api, itself)?
         } else {
-            None
+            seed::complete(store.record(), given, &agent.api, itself).map(|record| (record, false))
         };
         if let Some((record, _)) = &seeded {
             // The guard reports only later changes.

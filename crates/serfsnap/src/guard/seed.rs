@@ -1,97 +1,169 @@
-//! The first record, from the snapshot of the agent.
+//! The first record, from the snapshot of the agent, its Raft configurations and the catalog.
 
-use std::collections::HashMap;
+mod choice;
+mod evidence;
+mod history;
+
+use std::collections::{BTreeMap, HashSet};
 use std::fs::File;
 use std::io;
-use std::net::SocketAddr;
 use std::path::Path;
 
-use agent_client::consul;
-use cluster_guard::{Node, Record, Status};
-use snapshot_engine::{Document, DocumentReader, Mode, Policy, Report};
-use snapshot_format::{Name, UnixMillis};
+use cluster_guard::{Node, Pool, Record, Status};
+use snapshot_format::UnixMillis;
 
+use self::evidence::Evidence;
+use self::history::History;
 use super::api::{Api, Itself};
 use crate::failure::Failure;
-use crate::output::escape::{count, shown_path};
+use crate::output::escape::{count, names, shown_path};
 use crate::output::stdio::complain;
-use crate::output::time::modified;
+use crate::output::time::{modified, now};
 use crate::read::input::why_not_open;
 use crate::read::limits::{Bounded, PIPED_SNAPSHOT};
-use crate::read::reading::random_seed;
 
-/// Reads the nodes of the agent's snapshot, and whether the agent has left its cluster on purpose.
+/// Returns the first record, and whether the agent has left its cluster on purpose.
 ///
-/// Returns `None` if there is no file to read. It is an error only if the user has named the file.
+/// Returns `None` if no node is known. A snapshot that cannot be read is an error only if the user has named it.
 pub(super) fn read(
     given: Option<&Path>,
     api: &Api,
     itself: &Itself,
 ) -> Result<Option<(Record, bool)>, Failure> {
-    let Some(path) = given.or(itself.snapshot.as_deref()) else { return Ok(None) };
-    let (document, report) = match document(path) {
-        Ok(read) => read,
-        Err(error) if given.is_some() => {
-            return Err(Failure::told(why_not_open(path.as_os_str(), &error)));
-        }
-        Err(_) => return Ok(None),
+    let path = given.or(itself.snapshot.as_deref());
+    let snapshot = match path.map(|path| snapshot(path, itself)).transpose() {
+        Err(why) if given.is_some() => return Err(Failure::told(why)),
+        read => read.unwrap_or_else(without_snapshot),
     };
-    let metadata = std::fs::metadata(path).ok();
-    let seen = metadata.and_then(|metadata| modified(&metadata)).unwrap_or(UnixMillis(0));
-    // The agent did not record what happened before a leave as past: its nodes are still to be found.
-    let nodes = with_ids(api, &document, seen);
-    let record = Record::from_snapshot(Some(&itself.name), document.state(true), nodes, seen);
+    let source = path.filter(|_| snapshot.is_some()).map(|path| shown_path(path.as_os_str()));
+    let (history, seen) = snapshot.unwrap_or_else(|| (History::default(), now()));
+    let evidence = Evidence::gather(api, itself, &history);
+    let (nodes, left_out) = choice::nodes(&history, &evidence, seen, given.is_some());
+    if source.is_none() && nodes.is_empty() {
+        return Ok(None);
+    }
+    let record = Record::new(Some(&itself.name), nodes);
+    let has_others = record.kept().any(|node| !history.peers.contains_key(&node.name));
+    let source = match source {
+        Some(path) if has_others => format!("{path} and of Raft"),
+        Some(path) => path.to_string(),
+        None => "Raft".to_owned(),
+    };
     let nodes = count(record.kept().count() as u64, "node");
-    complain(&format_args!("begins with {nodes} of {}", shown_path(path.as_os_str())));
-    Ok(Some((record, report.left)))
+    complain(&format_args!("begins with {nodes} of {source}"));
+    if left_out > 0 {
+        let nodes = count(left_out as u64, "node");
+        complain(&format_args!("leaves out {nodes} that the cluster no longer knows"));
+    }
+    report_unknown_ids(&record, &evidence);
+    Ok(Some((record, history.has_left)))
 }
 
-fn document(path: &Path) -> io::Result<(Document, Report)> {
-    let reader = DocumentReader::new(Mode::Hardened, &Policy::default(), random_seed());
-    snapshot_io::read_document(Bounded::new(File::open(path)?, PIPED_SNAPSHOT), reader)
+/// Returns the record with the ids that its first start could not learn, or `None` if there are no new ones.
+pub(super) fn complete(
+    record: &Record,
+    given: Option<&Path>,
+    api: &Api,
+    itself: &Itself,
+) -> Option<Record> {
+    let is_complete =
+        record.kept().all(|node| node.id.is_some()) && record.kept().any(|node| node.is_server);
+    if is_complete || api.pool() == Pool::Serf {
+        return None;
+    }
+    let path = given.or(itself.snapshot.as_deref());
+    let snapshot = path.map(|path| snapshot(path, itself)).transpose();
+    let (mut history, seen) =
+        snapshot.unwrap_or_else(without_snapshot).unwrap_or_else(|| (History::default(), now()));
+    // The agent may have compacted its snapshot since.
+    for node in record.kept().filter(|node| node.id.is_none()) {
+        history.remember(&node.name, node.addr);
+    }
+    let evidence = Evidence::gather(api, itself, &history);
+    let completed = completed(record, &history, &evidence, seen);
+    if let Some(completed) = &completed {
+        let with_id = |record: &Record| record.nodes().filter(|node| node.id.is_some()).count();
+        let nodes = count(with_id(completed).saturating_sub(with_id(record)) as u64, "node");
+        complain(&format_args!("has learned the id of {nodes}"));
+    }
+    report_unknown_ids(completed.as_ref().unwrap_or(record), &evidence);
+    completed
 }
 
-/// Returns the nodes with the ids that the servers know. Without its id, a node is recorded and not joined.
-fn with_ids(api: &Api, document: &Document, seen: UnixMillis) -> Vec<Node> {
-    // The agent answers both requests itself, also without a leader.
-    let (catalog, raft) = match api {
-        Api::Consul(client, _) => (client.nodes(), client.raft_servers()),
-        Api::Nomad(client) => (Ok(Vec::new()), client.raft_servers()),
-        Api::Serf(_) => return Vec::new(),
+/// Adds ids to the nodes without one, and adds the servers of Raft. What the record says otherwise stays.
+fn completed(
+    record: &Record,
+    history: &History,
+    evidence: &Evidence,
+    seen: UnixMillis,
+) -> Option<Record> {
+    let is_in = |servers: &[evidence::Server], node: &Node| {
+        servers.iter().any(|server| node.id.as_ref() == Some(&server.id))
     };
-    // The catalog also has clients, but a leader removes all nodes that it does not see.
-    let catalog = catalog.unwrap_or_default().into_iter().filter(|node| !node.id.is_empty());
-    let catalog: HashMap<_, _> = catalog
-        .map(|node| match api {
-            Api::Consul(_, consul::Pool::Wan) => {
-                (format!("{}.{}", node.name, node.datacenter), node)
+    // The agent may have moved to another cluster. A record with the servers of both would let the guard merge them.
+    let is_of_other_group = |node: &Node| {
+        (node.is_server && node.name.ends_with(evidence.suffix()))
+            && !(is_in(&evidence.current, node) || is_in(&evidence.former, node))
+    };
+    if record.own().is_some_and(|own| own != evidence.own) || record.kept().any(is_of_other_group) {
+        return None;
+    }
+    let ids: HashSet<_> = record.nodes().filter_map(|node| node.id.as_ref()).collect();
+    let mut nodes: BTreeMap<_, _> =
+        record.nodes().map(|node| (node.name.clone(), node.clone())).collect();
+    let mut is_changed = false;
+    for mut new in choice::nodes(history, evidence, seen, false).0 {
+        if new.id.as_ref().is_none_or(|id| ids.contains(id)) || evidence.lists(&new.name) {
+            continue;
+        }
+        match record.node(&new.name) {
+            Some(old) if old.id.is_none() && old.addr == new.addr => {
+                (new.status, new.last_seen) = (old.status, old.last_seen);
             }
-            _ => (node.name.clone(), node),
-        })
-        .collect();
-    let raft = raft.unwrap_or_default();
-    let state = document.state(true);
-    let known = state.alive().chain(state.failed().map(|(name, addr, _)| (name, addr)));
-    let known: Vec<(Name<'_>, SocketAddr)> = known
-        .filter_map(|(name, addr)| {
-            Some((name, str::from_utf8(addr.as_bytes()).ok()?.parse().ok()?))
-        })
-        .collect();
-    let node = |&(name, addr): &(Name<'_>, SocketAddr)| {
-        let in_catalog = str::from_utf8(name.as_bytes()).ok().and_then(|name| catalog.get(name));
-        let in_catalog = in_catalog.filter(|node| node.address.parse() == Ok(addr.ip()));
-        // Raft knows only the address of a server that has failed, and another agent may have the same one.
-        let is_alone = || known.iter().filter(|(_, other)| other.ip() == addr.ip()).count() == 1;
-        let server = raft.iter().find(|server| server.ip() == Some(addr.ip()) && is_alone());
-        let id = in_catalog.map(|node| &node.id).or_else(|| server.map(|server| &server.id))?;
-        Some(Node {
-            name: name.as_bytes().to_vec(),
-            addr,
-            id: Some(id.clone()),
-            is_server: server.is_some(),
-            status: Status::Member,
-            last_seen: seen,
-        })
-    };
-    known.iter().filter_map(node).collect()
+            // An operator may have removed it from the record.
+            None if new.is_server && !is_in(&evidence.current, &new) => new.status = Status::Left,
+            None if new.is_server => {}
+            _ => continue,
+        }
+        nodes.insert(new.name.clone(), new);
+        is_changed = true;
+    }
+    is_changed.then(|| Record::new(Some(&evidence.own), nodes.into_values()))
 }
+
+/// Reads a snapshot, and when it was written last.
+fn snapshot(path: &Path, itself: &Itself) -> Result<(History, UnixMillis), String> {
+    let read = || {
+        let file = File::open(path)?;
+        let seen = modified(&file.metadata()?).unwrap_or_else(now);
+        io::Result::Ok((History::read(Bounded::new(file, PIPED_SNAPSHOT), &itself.name)?, seen))
+    };
+    read().map_err(|error| why_not_open(path.as_os_str(), &error))
+}
+
+fn without_snapshot<T>(why: String) -> Option<T> {
+    complain(&format_args!(
+        "{why}; nodes that only this snapshot names stay unknown; run the guard as the user of the agent, or use --seed-from"
+    ));
+    None
+}
+
+/// Says which missing nodes cannot be joined, and why their ids could not be read.
+fn report_unknown_ids(record: &Record, evidence: &Evidence) {
+    let unknown = record.kept().filter(|node| node.id.is_none() && !evidence.lists(&node.name));
+    let unknown: Vec<_> = unknown.map(|node| &node.name).collect();
+    if unknown.is_empty() || evidence.pool == Pool::Serf {
+        return;
+    }
+    evidence.problems.iter().for_each(|problem| complain(problem));
+    let is_client = evidence.listed.named(&evidence.own).is_some_and(|own| !own.is_server);
+    let advice = if is_client {
+        "a client learns ids only from a server; give it `retry_join` or --seed, or join it by hand once"
+    } else {
+        "a guard beside such a node can join this agent; otherwise join it by hand once"
+    };
+    complain(&format_args!("no id is known for {}, so no join is safe: {advice}", names(&unknown)));
+}
+
+#[cfg(test)]
+mod tests;

@@ -166,7 +166,7 @@ impl Site {
         self.enter(name);
         let agent = &self.cluster[name];
         let mut flags = vec![format!("--{}={}", self.product.program(), agent.url())];
-        //CONFIG flags.push(format!("--config={}", agent.dir.join("etc").display()));
+        flags.push(format!("--config={}", agent.dir.join("etc").display()));
         if self.security == Security::Full {
             flags.push(format!("--token-file={}", self.cluster.root().join("token").display()));
             let settings = agent.configuration();
