@@ -16,8 +16,10 @@ mod address;
 mod error;
 mod json;
 mod member;
+mod stream;
 
 pub use address::host_port;
 pub use error::ParseError;
 pub use json::parse_json;
 pub use member::{List, Member, Product, Status, Tags};
+pub(crate) use stream::read_json;

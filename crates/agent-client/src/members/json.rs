@@ -2,7 +2,9 @@
 
 use std::fmt;
 
-use serde::de::{self, Deserialize, Deserializer, IgnoredAny, MapAccess, Visitor};
+use serde::de::{
+    self, Deserialize, DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor,
+};
 
 use crate::members::{List, Member, ParseError, Product, Status, Tags, host_port};
 
@@ -17,29 +19,40 @@ pub fn parse_json(json: &[u8]) -> Result<List, ParseError> {
     } else {
         serde_json::from_slice(json)
     };
-    let document: Document = document.map_err(|error| {
-        let (line, column) = (error.line(), error.column());
-        match str::from_utf8(json) {
-            Ok(_) => ParseError::Syntax { line, column },
-            Err(_) => ParseError::NotUtf8 { line },
-        }
-    })?;
+    let document: Document =
+        document.map_err(|error| syntax_error(json, error.line(), error.column()))?;
     document.list()
+}
+
+pub(super) fn syntax_error(json: &[u8], line: usize, column: usize) -> ParseError {
+    match str::from_utf8(json) {
+        Ok(_) => ParseError::Syntax { line, column },
+        Err(_) => ParseError::NotUtf8 { line },
+    }
 }
 
 /// An array of members. Serf, Nomad and the reference agent print an object around it.
 #[derive(Default, serde::Deserialize)]
 struct Document {
     #[serde(alias = "Members")]
-    members: Option<Vec<Entry>>,
+    members: Option<Entries>,
     #[serde(rename = "ServerName")]
     nomad: Option<IgnoredAny>,
     event: Option<IgnoredAny>,
 }
 
+/// The members of an array, each converted as soon as it is parsed.
+#[derive(Default)]
+pub(super) struct Entries {
+    list: List,
+    /// The first member that lacks a field. It is reported after the errors of syntax.
+    incomplete: Option<ParseError>,
+    is_catalog: bool,
+}
+
 /// A member whose fields may be missing, so that the error can name the member.
 #[derive(serde::Deserialize)]
-struct Entry {
+pub(super) struct Entry {
     #[serde(alias = "Name")]
     name: Option<String>,
     #[serde(alias = "Addr")]
@@ -66,21 +79,55 @@ impl Document {
         if self.event.is_some() {
             return Err(ParseError::Event);
         }
-        let members = self.members.ok_or(ParseError::NoMembers)?;
-        if members.iter().any(|member| member.name.is_none() && member.node.is_some()) {
+        let list = self.members.ok_or(ParseError::NoMembers)?.list()?;
+        Ok(List { product: self.nomad.map(|_| Product::Nomad).or(list.product), ..list })
+    }
+}
+
+impl Entries {
+    pub(super) fn add(&mut self, entry: Entry) {
+        self.is_catalog |= entry.name.is_none() && entry.node.is_some();
+        if self.incomplete.is_some() {
+            return;
+        }
+        let number = self.list.members.len() + 1;
+        if number == 1 {
+            self.list.product = entry.product();
+        }
+        match entry.member() {
+            Ok(member) => self.list.members.push(member),
+            Err((name, field)) => {
+                self.incomplete = Some(ParseError::Incomplete { number, name, field });
+            }
+        }
+    }
+
+    pub(super) fn list(self) -> Result<List, ParseError> {
+        if self.is_catalog {
             return Err(ParseError::Catalog);
         }
-        let product = if self.nomad.is_some() {
-            Some(Product::Nomad)
-        } else {
-            members.first().and_then(Entry::product)
-        };
-        let members = members.into_iter().enumerate().map(|(index, member)| {
-            let name = member.name.clone().unwrap_or_default();
-            let number = index + 1;
-            member.member().map_err(|field| ParseError::Incomplete { number, name, field })
-        });
-        Ok(List { members: members.collect::<Result<_, _>>()?, product })
+        self.incomplete.map_or(Ok(self.list), Err)
+    }
+}
+
+impl<'de> Deserialize<'de> for Entries {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_seq(Self::default())
+    }
+}
+
+impl<'de> Visitor<'de> for Entries {
+    type Value = Self;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("members")
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(mut self, mut array: A) -> Result<Self, A::Error> {
+        while let Some(entry) = array.next_element()? {
+            self.add(entry);
+        }
+        Ok(self)
     }
 }
 
@@ -96,20 +143,25 @@ impl Entry {
         }
     }
 
-    /// Converts the member. An error names the missing field.
-    fn member(self) -> Result<Member, &'static str> {
-        let name = self.name.ok_or("name")?.into_bytes();
-        let addr = self.addr.ok_or("gossip address")?;
+    /// Converts the member. An error has its name and the missing field.
+    fn member(self) -> Result<Member, (String, &'static str)> {
+        let Some(name) = self.name else { return Err((String::new(), "name")) };
+        let Some(addr) = self.addr else { return Err((name, "gossip address")) };
         let addr = match self.port {
             Some(port) => host_port(without_port(&addr, port), port),
             // The reference agent includes the port.
             None if addr.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok()) => {
                 addr.into_bytes()
             }
-            None => return Err("gossip port"),
+            None => return Err((name, "gossip port")),
         };
-        let status = self.status.ok_or("status")?.status;
-        Ok(Member { name, addr: Some(addr), status, tags: self.tags.unwrap_or_default() })
+        let Some(Spelt { status, .. }) = self.status else { return Err((name, "status")) };
+        Ok(Member {
+            name: name.into_bytes(),
+            addr: Some(addr),
+            status,
+            tags: self.tags.unwrap_or_default(),
+        })
     }
 }
 
@@ -158,30 +210,30 @@ impl<'de> Deserialize<'de> for Tags {
     }
 }
 
-/// Text that may not be UTF-8, because `MessagePack` allows that.
-struct Text(String);
+/// Passes text to a function without a copy. It may not be UTF-8, because `MessagePack` allows that.
+struct WithText<F>(F);
 
-impl<'de> Deserialize<'de> for Text {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Any;
+impl<'de, T, F: FnOnce(&str) -> T> DeserializeSeed<'de> for WithText<F> {
+    type Value = T;
 
-        impl Visitor<'_> for Any {
-            type Value = Text;
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<T, D::Error> {
+        deserializer.deserialize_str(self)
+    }
+}
 
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("text")
-            }
+impl<T, F: FnOnce(&str) -> T> Visitor<'_> for WithText<F> {
+    type Value = T;
 
-            fn visit_str<E: de::Error>(self, text: &str) -> Result<Text, E> {
-                Ok(Text(text.to_owned()))
-            }
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("text")
+    }
 
-            fn visit_bytes<E: de::Error>(self, bytes: &[u8]) -> Result<Text, E> {
-                Ok(Text(String::from_utf8_lossy(bytes).into_owned()))
-            }
-        }
+    fn visit_str<E: de::Error>(self, text: &str) -> Result<T, E> {
+        Ok(self.0(text))
+    }
 
-        deserializer.deserialize_str(Any)
+    fn visit_bytes<E: de::Error>(self, bytes: &[u8]) -> Result<T, E> {
+        Ok(self.0(&String::from_utf8_lossy(bytes)))
     }
 }
 
@@ -197,8 +249,10 @@ impl<'de> Visitor<'de> for OfMap {
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Tags, A::Error> {
         let mut tags = Tags::default();
-        while let Some((tag, value)) = map.next_entry::<Text, Text>()? {
-            tags.add(&tag.0, &value.0);
+        while let Some(index) = map.next_key_seed(WithText(Tags::index))? {
+            map.next_value_seed(WithText(|value: &str| {
+                index.map(|index| tags.add_at(index, value))
+            }))?;
         }
         Ok(tags)
     }

@@ -1,11 +1,15 @@
 //! A member of a list, and the list.
 
+use std::fmt;
 use std::net::SocketAddr;
 
 /// The tags that identify a member, its pool and its part of the pool.
 ///
 /// Lists have ten thousands of members with a dozen tags each, so the others are not kept.
 const TAGS: [&str; 7] = ["ap", "dc", "id", "port", "region", "role", "segment"];
+
+/// The values of a server of Consul, with its id of 36 bytes, usually fit into this.
+const USUAL_TAG_BYTES: usize = 56;
 
 /// The members that an agent knew at one time.
 #[derive(Debug, Default)]
@@ -49,8 +53,12 @@ pub enum Status {
 /// Some tags of a member, under the names that Consul and Nomad use.
 ///
 /// These are `id`, `role`, `dc`, `region`, `segment`, `ap` for the admin partition, and `port` for the RPC of a server.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Tags(Vec<(&'static str, String)>);
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct Tags {
+    /// All values in the order of `TAGS`, so that a member needs one allocation for them.
+    values: String,
+    lengths: [u32; TAGS.len()],
+}
 
 /// A program with agents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,15 +102,39 @@ impl Status {
 impl Tags {
     /// Adds a tag if it is one of those that are kept. The first value counts, and an empty one does not.
     pub fn add(&mut self, tag: &str, value: &str) {
-        let known = TAGS.into_iter().find(|name| *name == tag);
-        if let Some(name) = known.filter(|_| !value.is_empty() && self.get(tag).is_none()) {
-            self.0.push((name, value.to_owned()));
+        if let Some(index) = Self::index(tag) {
+            self.add_at(index, value);
         }
     }
 
     /// Returns the value of a tag, which is never empty.
     #[must_use]
     pub fn get(&self, tag: &str) -> Option<&str> {
-        self.0.iter().find(|(name, _)| *name == tag).map(|(_, value)| &**value)
+        let index = Self::index(tag)?;
+        self.values.get(self.start(index)..self.start(index + 1)).filter(|value| !value.is_empty())
+    }
+
+    /// Returns the number of a tag that is kept.
+    pub(super) fn index(tag: &str) -> Option<usize> {
+        TAGS.iter().position(|name| *name == tag)
+    }
+
+    pub(super) fn add_at(&mut self, index: usize, value: &str) {
+        if let (0, Ok(length @ 1..)) = (self.lengths[index], u32::try_from(value.len())) {
+            self.values
+                .reserve_exact(USUAL_TAG_BYTES.saturating_sub(self.values.len()).max(value.len()));
+            self.values.insert_str(self.start(index), value);
+            self.lengths[index] = length;
+        }
+    }
+
+    fn start(&self, index: usize) -> usize {
+        self.lengths[..index].iter().map(|length| *length as usize).sum()
+    }
+}
+
+impl fmt::Debug for Tags {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_map().entries(TAGS.iter().filter_map(|tag| Some((tag, self.get(tag)?)))).finish()
     }
 }
