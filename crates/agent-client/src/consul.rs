@@ -27,7 +27,12 @@ use crate::members::Member;
 
 /// The address that the agent has without configuration.
 const DEFAULT_ADDR: &str = "127.0.0.1:8500";
-const PRODUCT: Product = Product { token: "X-Consul-Token" };
+const PRODUCT: Product = Product {
+    token: "X-Consul-Token",
+    raft_right: "operator:read",
+    if_forbidden: "; without a leader only the agent's recovery token works",
+    if_no_members: ": the token needs `node:read`",
+};
 /// Says whether the token may not see some members, since Consul 1.11.
 const FILTERED: &str = "X-Consul-Results-Filtered-By-ACLs";
 
@@ -233,9 +238,9 @@ impl Client {
 
 /// Returns the options that Consul's own tool would use.
 ///
-/// These are the variables `CONSUL_HTTP_ADDR`, `CONSUL_HTTP_TOKEN`, `CONSUL_HTTP_TOKEN_FILE`, `CONSUL_HTTP_SSL`,
-/// `CONSUL_HTTP_SSL_VERIFY`, `CONSUL_CACERT`, `CONSUL_CAPATH`, `CONSUL_CLIENT_CERT`, `CONSUL_CLIENT_KEY` and
-/// `CONSUL_TLS_SERVER_NAME`. The token in the file has priority.
+/// These are the variables `CONSUL_HTTP_ADDR`, `CONSUL_HTTP_TOKEN`, `CONSUL_HTTP_TOKEN_FILE`, `CONSUL_HTTP_AUTH`,
+/// `CONSUL_HTTP_SSL`, `CONSUL_HTTP_SSL_VERIFY`, `CONSUL_CACERT`, `CONSUL_CAPATH`, `CONSUL_CLIENT_CERT`, `CONSUL_CLIENT_KEY`
+/// and `CONSUL_TLS_SERVER_NAME`. The token in the file has priority.
 ///
 /// # Errors
 ///

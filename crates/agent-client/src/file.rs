@@ -2,7 +2,10 @@
 
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
+
+use crate::http::OptionsError;
 
 /// The maximum length of a token file. A token is a UUID, or a JWT of a few KiB.
 pub(crate) const TOKEN_BYTES: usize = 64 << 10;
@@ -11,12 +14,49 @@ pub(crate) const KEYRING_BYTES: usize = 64 << 10;
 /// The maximum length of a PEM file, and of the certificates of a directory. All public authorities take 250 KiB.
 pub(crate) const PEM_BYTES: usize = 4 << 20;
 
-/// Reads the text of a file. An error is a sentence without the path.
-pub(crate) fn read(path: &Path, max_bytes: usize) -> Result<String, String> {
-    File::open(path).and_then(|file| text(file, max_bytes)).map_err(|error| match error.kind() {
-        ErrorKind::NotFound => "there is no such file".to_owned(),
-        _ => error.to_string(),
-    })
+/// A file that is read each time that it is needed, because operators replace it while programs run.
+#[derive(Clone)]
+pub(crate) struct Followed {
+    path: PathBuf,
+    /// The text of a pipe, which can be read only once.
+    piped: Arc<OnceLock<String>>,
+}
+
+impl Followed {
+    pub(crate) fn new(path: impl Into<PathBuf>) -> Self {
+        Self { path: path.into(), piped: Arc::default() }
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Returns the text that the file has now.
+    pub(crate) fn read(&self, max_bytes: usize) -> Result<String, OptionsError> {
+        if let Some(text) = self.piped.get() {
+            return Ok(text.clone());
+        }
+        let read = File::open(&self.path).and_then(|file| {
+            let text = text(&file, max_bytes)?;
+            let is_regular = file.metadata().is_ok_and(|metadata| metadata.is_file());
+            Ok(if is_regular { text } else { self.piped.get_or_init(|| text).clone() })
+        });
+        read.map_err(|error| match error.kind() {
+            ErrorKind::NotFound => self.error("there is no such file"),
+            _ => self.error(&error.to_string()),
+        })
+    }
+
+    pub(crate) fn error(&self, why: &str) -> OptionsError {
+        OptionsError::File { path: self.path.clone(), why: why.to_owned() }
+    }
+}
+
+/// The text is a secret.
+impl std::fmt::Debug for Followed {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.path.fmt(f)
+    }
 }
 
 /// Reads UTF-8 or UTF-16, with or without a byte-order mark. Fails with `FileTooLarge` at the limit.

@@ -3,6 +3,7 @@
 //! [`consul::Client`](crate::consul::Client) and [`nomad::Client`](crate::nomad::Client) send them.
 //! They contact only the agent of their [`Options`]: they use no proxy and follow no redirect.
 //! An answer has a time limit and a maximum length.
+//! The files with tokens, certificates and keys may change while a client is in use.
 
 mod address;
 mod client;
@@ -12,6 +13,7 @@ mod options;
 mod raft;
 mod stats;
 mod tls;
+mod token;
 #[cfg_attr(windows, path = "http/no_unix.rs")]
 mod unix;
 
@@ -22,4 +24,4 @@ pub(crate) use options::Variables;
 pub use raft::RaftServer;
 pub use stats::{Counts, Gossip, Raft};
 pub(crate) use stats::{is_encrypted, reachable, texts};
-pub(crate) use tls::stream_config;
+pub(crate) use tls::{Tls, explain};

@@ -23,7 +23,13 @@ use crate::members::{Member, Tags};
 
 /// The address that the agent has without configuration.
 const DEFAULT_ADDR: &str = "http://127.0.0.1:4646";
-const PRODUCT: Product = Product { token: "X-Nomad-Token" };
+const PRODUCT: Product = Product {
+    token: "X-Nomad-Token",
+    raft_right: "a management token",
+    if_forbidden: "; a server that was restarted refuses every token until it has a leader",
+    // Nomad refuses the request instead of hiding members.
+    if_no_members: ": check that this is the HTTP port of a Nomad server",
+};
 
 /// Sends requests to one agent of Nomad.
 #[derive(Clone, Debug)]
@@ -118,7 +124,7 @@ impl Client {
         Err(self.0.error(&Method::PUT, &path, Cause::NotJoined(why)))
     }
 
-    /// Returns the servers of the Raft group, also while there is no leader. The token needs `operator:read`.
+    /// Returns the servers of the Raft group, also while there is no leader. This needs a management token.
     ///
     /// A server remains in it when it fails, until the others or an operator remove it.
     ///
@@ -147,8 +153,8 @@ impl Client {
 
 /// Returns the options that Nomad's own tool would use.
 ///
-/// These are the variables `NOMAD_ADDR`, `NOMAD_TOKEN`, `NOMAD_CACERT`, `NOMAD_CAPATH`, `NOMAD_CLIENT_CERT`,
-/// `NOMAD_CLIENT_KEY`, `NOMAD_TLS_SERVER_NAME` and `NOMAD_SKIP_VERIFY`.
+/// These are the variables `NOMAD_ADDR`, `NOMAD_TOKEN`, `NOMAD_HTTP_AUTH`, `NOMAD_CACERT`, `NOMAD_CAPATH`,
+/// `NOMAD_CLIENT_CERT`, `NOMAD_CLIENT_KEY`, `NOMAD_TLS_SERVER_NAME` and `NOMAD_SKIP_VERIFY`.
 ///
 /// # Errors
 ///

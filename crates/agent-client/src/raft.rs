@@ -23,7 +23,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::deadline::Deadline;
-use crate::http::{self, Options, OptionsError};
+use crate::http::{self, Options, OptionsError, Tls};
 use crate::text::excerpt;
 
 /// The maximum length of an answer, enough for a thousand peers.
@@ -31,9 +31,14 @@ const MAX_ANSWER_BYTES: u64 = 64 << 10;
 /// Answers are flat, and each level of nesting takes stack.
 const MAX_DEPTH: usize = 8;
 
-/// Asks servers other than the own agent. It has the certificates and the time limit of its options, but not the token.
+/// Asks servers other than the own agent. It has the certificates and the time limit of its options, but neither the token
+/// nor the password.
 #[derive(Clone, Debug)]
-pub struct Client(Options);
+pub struct Client {
+    options: Options,
+    /// For the RPC ports, whose certificates are always verified.
+    tls: Arc<Tls>,
+}
 
 /// The servers that elect one leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,7 +83,8 @@ impl Client {
     /// Creates a client from the options for the own agent. This reads and sends nothing.
     #[must_use]
     pub fn new(options: &Options) -> Self {
-        Self(options.clone().without_token())
+        let options = options.clone().without_secrets();
+        Self { tls: Arc::new(Tls::new(options.clone().skip_verify(false))), options }
     }
 
     /// Asks the RPC port of a server: with TLS if the options have certificates, and if that fails, without.
@@ -87,9 +93,9 @@ impl Client {
     ///
     /// Returns the error of the first attempt.
     pub fn ask_rpc(&self, addr: SocketAddr, group: Group<'_>) -> Result<Status, Error> {
-        let names = self.names(addr.ip(), group).map(Some);
-        let names = names.into_iter().filter(|_| self.0.has_certificates());
-        let deadline = Deadline::after(self.0.time_limit());
+        let names = self.options.has_certificates().then(|| self.names(addr.ip(), group));
+        let names = names.into_iter().flatten().map(Some);
+        let deadline = Deadline::after(self.options.time_limit());
         let mut first = None;
         for name in names.chain([None]) {
             match self.try_rpc(addr, group, name, &deadline) {
@@ -109,28 +115,32 @@ impl Client {
     /// Returns the error of the first attempt. It fails if the own agent is reached through a unix socket.
     pub fn ask_http(&self, ip: IpAddr, group: Group<'_>) -> Result<Status, Error> {
         let ask = |name: String| -> Result<Status, Error> {
-            let options = self.0.clone().at_host(ip)?.server_name(name);
+            let options = self.options.clone().at_host(ip)?.server_name(name);
             Ok(match group {
                 Group::Consul(_) => crate::consul::Client::new(&options)?.raft_status()?,
                 Group::Nomad(_) => crate::nomad::Client::new(&options)?.raft_status()?,
             })
         };
-        let [usual, other] = self.names(ip, group);
-        match ask(usual) {
-            Err(Error::Http(error)) if matches!(error.cause, http::Cause::Tls(_)) => {
-                ask(other).or(Err(error.into()))
-            }
-            result => result,
+        let is_about_tls = |result: &Result<_, _>| matches!(result, Err(Error::Http(error)) if matches!(error.cause, http::Cause::Tls(_)));
+        let first = ask(group.server_name());
+        if !is_about_tls(&first) {
+            return first;
         }
+        self.names(ip, group).into_iter().skip(1).map(ask).find(Result::is_ok).unwrap_or(first)
     }
 
-    /// Returns the names that the certificate of a server may have.
-    fn names(&self, ip: IpAddr, group: Group<'_>) -> [String; 2] {
-        let usual = match group {
-            Group::Consul(datacenter) => format!("server.{datacenter}.consul"),
-            Group::Nomad(region) => format!("server.{region}.nomad"),
-        };
-        [usual, self.0.expected_name().map_or_else(|| ip.to_string(), str::to_owned)]
+    /// Returns the names that the certificate of a server may have, first the usual one.
+    fn names(&self, ip: IpAddr, group: Group<'_>) -> Vec<String> {
+        // Agents may share one certificate. If the file of the own one cannot be read, the other names are tried.
+        let own = self.tls.name(ip.into()).ok().map(|name| name.to_str().into_owned());
+        let given = self.options.expected_name().map(str::to_owned);
+        let mut names = vec![group.server_name()];
+        for name in [given, Some(ip.to_string()), own].into_iter().flatten() {
+            if !names.contains(&name) {
+                names.push(name);
+            }
+        }
+        names
     }
 
     fn try_rpc(
@@ -140,11 +150,11 @@ impl Client {
         tls_name: Option<String>,
         deadline: &Deadline,
     ) -> Result<Status, Error> {
-        let config = tls_name.as_ref().map(|_| http::stream_config(&self.0)).transpose()?;
+        let config = tls_name.as_ref().map(|_| self.tls.config()).transpose()?;
         let status = deadline.connect(addr).and_then(|mut stream| {
             let Some((config, name)) = config.zip(tls_name) else { return converse(stream, group) };
             let name = ServerName::try_from(name).map_err(io::Error::other)?;
-            let tls = ClientConnection::new(Arc::new(config), name).map_err(io::Error::other)?;
+            let tls = ClientConnection::new(config, name).map_err(io::Error::other)?;
             stream.write_all(&[group.tls_byte()])?;
             converse(StreamOwned::new(tls, stream), group)
         });
@@ -154,12 +164,26 @@ impl Client {
             | ErrorKind::ConnectionAborted
             | ErrorKind::ConnectionReset => Error::Closed(addr),
             ErrorKind::WouldBlock => Error::Rpc(addr, ErrorKind::TimedOut.into()),
-            _ => Error::Rpc(addr, error),
+            _ => match error.get_ref().and_then(|inner| inner.downcast_ref()) {
+                Some(tls) => Error::Rpc(
+                    addr,
+                    io::Error::other(format!("TLS failed: {}", http::explain(tls))),
+                ),
+                None => Error::Rpc(addr, error),
+            },
         })
     }
 }
 
 impl Group<'_> {
+    /// Returns the name that the certificates of servers have by default.
+    fn server_name(self) -> String {
+        match self {
+            Self::Consul(datacenter) => format!("server.{datacenter}.consul"),
+            Self::Nomad(region) => format!("server.{region}.nomad"),
+        }
+    }
+
     /// Returns the first byte of a connection for requests.
     const fn rpc_byte(self) -> u8 {
         match self {

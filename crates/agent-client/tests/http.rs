@@ -165,7 +165,7 @@ fn errors_say_what_to_do() {
     };
     let send = |status, headers, body| Reply::Send(http(status, headers, body));
     check(send("403 Forbidden", "", "Permission denied"), "the token needs `node:read`");
-    check(send("403 Forbidden", "", "Permission\ndenied\x1b[2J"), "works: Permission denied [2J");
+    check(send("403 Forbidden", "", "Permission\ndenied\x1b[2J"), "(Permission denied [2J)");
     check(send("429 Too Many Requests", "", "slow down"), "ask less often");
     check(send("500 Internal Server Error", "", "No cluster leader"), "(500): No cluster leader");
     check(send("200 OK", "", "[]"), "the token needs `node:read`");
@@ -178,6 +178,133 @@ fn errors_say_what_to_do() {
     let cut = http("200 OK", "", MEMBERS);
     check(Reply::Send(cut[..cut.len() - 1].to_owned()), "closed before the answer was complete");
     check(Reply::Send(cut[..20].to_owned()), "closed before the answer was complete");
+}
+
+#[test]
+fn the_advice_fits_the_product() {
+    let reply = |status, body| options(&server(Reply::Send(http(status, "", body))).0);
+    let consul = |status, body| consul::Client::new(&reply(status, body)).unwrap();
+    let nomad = |status, body| nomad::Client::new(&reply(status, body)).unwrap();
+    let check = |error: Error, expect: &str| {
+        assert!(error.to_string().ends_with(expect), "{error}");
+    };
+    check(
+        consul("403 X", "no").raft_servers().unwrap_err(),
+        "the token needs `operator:read`; without a leader only the agent's recovery token works",
+    );
+    check(
+        nomad("403 X", "no").raft_servers().unwrap_err(),
+        "needs a management token; a server that was restarted refuses every token until it has a leader",
+    );
+    check(nomad("200 X", r#"{"Members":[]}"#).members().unwrap_err(), "port of a Nomad server");
+}
+
+/// Returns a function that gives the token of the next request of one client, or the error.
+fn tokens_sent(with: impl FnOnce(Options) -> Options) -> impl Fn() -> String {
+    test_support::watch();
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let options = with(Options::new(listener.local_addr().unwrap().to_string()));
+    let (client, (sender, requests)) = (consul::Client::new(&options).unwrap(), mpsc::channel());
+    thread::spawn(move || {
+        for stream in listener.incoming() {
+            let _ = sender.send(serve(stream.unwrap(), Reply::Send(http("200 OK", "", MEMBERS))));
+        }
+    });
+    move || match client.members(Pool::Lan) {
+        Ok(_) => {
+            let request = requests.recv_timeout(LONG).unwrap();
+            let token = request.lines().find_map(|line| line.strip_prefix("x-consul-token: "));
+            token.unwrap_or("none").to_owned()
+        }
+        Err(error) => error.to_string(),
+    }
+}
+
+#[test]
+fn token_files_are_followed() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("token");
+    let optional = tokens_sent(|options| options.or_token_file(&path));
+    let unused = tokens_sent(|options| options.token("given").or_token_file(&path));
+    assert_eq!(optional(), "none");
+    std::fs::write(&path, "").unwrap();
+    let required = tokens_sent(|options| options.token_file(&path).unwrap());
+    let check = |text: Option<&str>, expect: [&str; 2]| {
+        let write = |text| std::fs::write(&path, text);
+        text.map_or_else(|| std::fs::remove_file(&path), write).unwrap();
+        let sent = [required(), optional()];
+        assert!(sent[0].contains(expect[0]) && sent[1].contains(expect[1]), "{text:?}: {sent:?}");
+        assert_eq!(unused(), "given");
+    };
+    check(Some(""), ["none"; 2]);
+    check(Some("first\n"), ["first"; 2]);
+    check(Some("other\n"), ["other"; 2]);
+    check(Some(""), ["token: it has become empty", "none"]);
+    check(None, ["token: there is no such file", "none"]);
+    check(Some("a\nb"), ["token: it is not one line"; 2]);
+    check(Some("last"), ["last"; 2]);
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_token_from_a_pipe_is_kept() {
+    use std::os::fd::AsRawFd;
+
+    let (reader, mut writer) = std::io::pipe().unwrap();
+    writer.write_all(b"piped").unwrap();
+    drop(writer);
+    let path = format!("/proc/self/fd/{}", reader.as_raw_fd());
+    let sent = tokens_sent(|options| options.token_file(path).unwrap());
+    assert_eq!([sent(), sent()], ["piped"; 2]);
+}
+
+#[test]
+fn a_password_goes_to_the_own_agent() {
+    let (addr, request) = server(Reply::Send(http("200 OK", "", MEMBERS)));
+    let options = options(&addr).basic_auth("user", "secret");
+    consul::Client::new(&options).unwrap().members(Pool::Lan).unwrap();
+    let request = request.recv_timeout(LONG).unwrap();
+    assert!(request.contains("authorization: Basic dXNlcjpzZWNyZXQ=\r\n"), "{request}");
+    assert!(!format!("{options:?}").contains("secret"));
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_long_list_needs_less_memory_than_its_text() {
+    const NAME: &str = "a_long_list_needs_less_memory_than_its_text";
+    const COUNT: usize = 10_000;
+    // The peak is that of a process, so the test runs alone in another one.
+    if std::env::var_os(NAME).is_none() {
+        let mut command = test_support::command(std::env::current_exe().unwrap());
+        let output = command.args(["--exact", NAME]).env(NAME, "1").output().unwrap();
+        return assert!(String::from_utf8_lossy(&output.stdout).contains("1 passed"), "{output:?}");
+    }
+    let used_bytes = |field: &str| {
+        let status = std::fs::read_to_string("/proc/self/status").unwrap();
+        let line = status.lines().find_map(|line| line.strip_prefix(field)).unwrap();
+        line.trim_end_matches("kB").trim().parse::<usize>().unwrap() << 10
+    };
+    let member = r#"{"Name":"web-12345.example","Addr":"10.100.100.100","Port":8301,"Tags":{"acls":"1",
+        "build":"1.17.0:4e3f428b","dc":"dc1","ft_fs":"1","ft_si":"1","grpc_port":"8502","port":"8300",
+        "id":"11111111-2222-4333-8444-555555555555","raft_vsn":"3","role":"consul","segment":"","vsn":"2",
+        "vsn_max":"3","vsn_min":"2"},"Status":1,"ProtocolMin":1,"ProtocolMax":5,"ProtocolCur":2,
+        "DelegateMin":2,"DelegateMax":5,"DelegateCur":4}"#;
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let client = consul::Client::new(&options(&listener.local_addr().unwrap())).unwrap();
+    thread::spawn(move || {
+        for (count, stream) in [1, COUNT].into_iter().zip(listener.incoming()) {
+            let mut stream = stream.unwrap();
+            serve(&mut stream, Reply::Send(format!("HTTP/1.1 200 OK\r\n\r\n[{member}")));
+            (1..count).for_each(|_| write!(stream, ",{member}").unwrap());
+            stream.write_all(b"]").unwrap();
+        }
+    });
+    // The first request loads the code.
+    client.members(Pool::Lan).unwrap();
+    let before = used_bytes("VmRSS:");
+    assert_eq!(client.members(Pool::Lan).unwrap().members.len(), COUNT);
+    let peak = used_bytes("VmHWM:").saturating_sub(before);
+    assert!(peak < COUNT * member.len(), "{peak}");
 }
 
 #[test]
@@ -299,13 +426,14 @@ fn unusable_options_are_reported_before_a_request() {
 fn no_token_goes_to_another_server() {
     for group in [Group::Consul("dc1"), Group::Nomad("global")] {
         let (addr, request) = server(Reply::Send(http("500 X", "", "")));
-        let own = options(&format!("127.0.63.9:{}", addr.port()));
+        let own = options(&format!("127.0.63.9:{}", addr.port())).basic_auth("a", "b");
         raft::Client::new(&own).ask_http(addr.ip(), group).unwrap_err();
         let request = request.recv_timeout(LONG).unwrap();
         assert!(
             request.starts_with("GET /v1/status/leader?stale ") && !request.contains("secret"),
             "{request}"
         );
+        assert!(!request.contains("authorization"), "{request}");
     }
 }
 

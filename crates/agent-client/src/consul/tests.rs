@@ -17,6 +17,8 @@ fn options_have_the_values_of_the_environment() {
     check(&[], "127.0.0.1:8500");
     check(&[("CONSUL_HTTP_ADDR", ""), ("CONSUL_HTTP_SSL_VERIFY", "true")], "127.0.0.1:8500");
     check(&[("CONSUL_HTTP_ADDR", "unix:///a"), ("CONSUL_HTTP_TOKEN", "t")], "unix:///a token=t");
+    check(&[("CONSUL_HTTP_AUTH", "a:b:c")], "127.0.0.1:8500 auth=a:b:c");
+    check(&[("CONSUL_HTTP_AUTH", "a")], "127.0.0.1:8500 auth=a:");
     let both = [("CONSUL_HTTP_TOKEN", "t"), ("CONSUL_HTTP_TOKEN_FILE", path)];
     check(&both, "127.0.0.1:8500 token=from-file");
     let tls = [

@@ -4,18 +4,23 @@ use std::fmt::Write as _;
 use std::io::{self, ErrorKind, Read};
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use rustls::pki_types::ServerName;
 use serde::de::DeserializeOwned;
 use ureq::config::Config;
-use ureq::http::header::LOCATION;
+use ureq::http::header::{AUTHORIZATION, LOCATION};
 use ureq::http::{HeaderValue, Method, Request, Response, StatusCode, Uri};
 use ureq::unversioned::resolver::{DefaultResolver, ResolvedSocketAddrs, Resolver};
-use ureq::unversioned::transport::{Connector, DefaultConnector, NextTimeout};
+use ureq::unversioned::transport::{Connector, NextTimeout, TcpConnector};
 use ureq::{Agent, Body};
 
 use super::address::Address;
 use super::counter::Counter;
-use super::{Cause, Error, Options, OptionsError, tls, unix};
-use crate::members::{Member, parse_json};
+use super::tls::{Tls, TlsConnector, explain};
+use super::token::{Secret, Token};
+use super::{Cause, Error, Options, OptionsError, unix};
+use crate::members::{Member, read_json};
 use crate::text::excerpt;
 
 /// The maximum length of an answer, enough for a hundred thousand members of Consul with their tags.
@@ -30,6 +35,12 @@ const MAX_IDLE: Duration = Duration::from_secs(120);
 pub(crate) struct Product {
     /// The header with the token.
     pub(crate) token: &'static str,
+    /// What a request for the servers of the Raft group needs.
+    pub(crate) raft_right: &'static str,
+    /// The end of the message for [`Cause::Forbidden`].
+    pub(crate) if_forbidden: &'static str,
+    /// The end of the message for [`Cause::NoMembers`].
+    pub(crate) if_no_members: &'static str,
 }
 
 /// Sends requests to one agent.
@@ -40,7 +51,9 @@ pub(crate) struct Client {
     base: String,
     /// The address as the user knows it.
     shown: String,
-    token: Option<(&'static str, HeaderValue)>,
+    product: Product,
+    token: Token,
+    basic_auth: Option<Secret>,
     timeout: Duration,
     connections: Counter,
 }
@@ -75,24 +88,37 @@ impl Client {
                 )
             }
             Address::Url(uri) => {
-                let is_https = uri.scheme_str() == Some("https");
-                let config =
-                    if is_https { config.tls_config(tls::config(options)?) } else { config };
                 let shown = uri.to_string().trim_end_matches('/').to_owned();
-                let base = match &options.server_name {
-                    Some(name) if is_https => renamed(&uri, name)?,
-                    _ => shown.clone(),
-                };
-                let connector = DefaultConnector::default().chain(connections.clone());
-                (Agent::with_parts(config.build(), connector, OneHost::new(uri)), base, shown)
+                let (tcp, counter) = (TcpConnector::default(), connections.clone());
+                let resolver = OneHost::new(uri.clone());
+                if uri.scheme_str() == Some("https") {
+                    let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
+                    let name = options.server_name.as_deref().unwrap_or(host);
+                    let host = ServerName::try_from(name.to_owned())
+                        .map_err(|_| OptionsError::ServerName(name.to_owned()))?;
+                    let tls = TlsConnector::new(Tls::new(options.clone()), host)?;
+                    let connector = ().chain(tcp).chain(tls).chain(counter);
+                    (
+                        Agent::with_parts(config.build(), connector, resolver),
+                        renamed(&uri, name),
+                        shown,
+                    )
+                } else {
+                    let connector = ().chain(tcp).chain(counter);
+                    (Agent::with_parts(config.build(), connector, resolver), shown.clone(), shown)
+                }
             }
         };
-        let token = options.token.as_ref().map(|token| HeaderValue::from_str(&token.0)).transpose();
-        let token = token.map_err(|_| OptionsError::Token)?.map(|mut value| {
-            value.set_sensitive(true);
-            (product.token, value)
-        });
-        Ok(Self { agent, base, shown, token, timeout: options.timeout, connections })
+        let (token, basic_auth) = (options.token.clone(), options.basic_auth.clone());
+        if !token.texts_are(|text| secret(text).is_ok()) {
+            return Err(OptionsError::Token);
+        }
+        let timeout = options.timeout;
+        Ok(Self { agent, base, shown, product, token, basic_auth, timeout, connections })
+    }
+
+    pub(super) const fn product(&self) -> &Product {
+        &self.product
     }
 
     pub(crate) fn connections(&self) -> u64 {
@@ -109,16 +135,16 @@ impl Client {
         self.parse(&Method::GET, path, &answer.body)
     }
 
-    /// Requests the members, which are never none, and returns the answer, too.
+    /// Requests the members, which are never none, and returns the answer without its body, too.
     pub(crate) fn members(&self, path: &str) -> Result<(Vec<Member>, Answer), Error> {
-        let answer = self.send(&Method::GET, path, "node:read")?;
+        let read = |body| self.read(body, MAX_ANSWER_BYTES, |source| read_json(source));
+        let (response, list) = self.request(&Method::GET, path, "node:read", read)?;
         let failed = |cause| self.error(&Method::GET, path, cause);
-        let list = parse_json(&answer.body);
         let list = list.map_err(|error| failed(Cause::Malformed(error.to_string())))?;
         if list.members.is_empty() {
             Err(failed(Cause::NoMembers))
         } else {
-            Ok((list.members, answer))
+            Ok((list.members, Answer { response, body: Vec::new() }))
         }
     }
 
@@ -129,15 +155,8 @@ impl Client {
         path: &str,
         right: &'static str,
     ) -> Result<Answer, Error> {
-        let before = self.connections();
-        let answer = match self.exchange(method, path, right) {
-            // The agent closed a kept connection just as it was used.
-            Err(Cause::CutShort) if method == Method::GET && self.connections() == before => {
-                self.exchange(method, path, right)
-            }
-            answer => answer,
-        };
-        answer.map_err(|cause| self.error(method, path, cause))
+        let read = |body| self.read(body, MAX_ANSWER_BYTES, to_end);
+        self.request(method, path, right, read).map(|(response, body)| Answer { response, body })
     }
 
     /// Parses the body of an answer.
@@ -152,27 +171,63 @@ impl Client {
     }
 
     pub(crate) fn error(&self, method: &Method, path: &str, cause: Cause) -> Error {
-        Error { request: format!("{method} {}{path}", self.shown), cause }
+        let advice = match cause {
+            Cause::Forbidden { .. } => self.product.if_forbidden,
+            Cause::NoMembers => self.product.if_no_members,
+            _ => "",
+        };
+        Error { request: format!("{method} {}{path}", self.shown), cause, advice }
     }
 
-    fn exchange(&self, method: &Method, path: &str, right: &'static str) -> Result<Answer, Cause> {
+    /// Sends a request, and lets `read` take the body of a successful answer.
+    fn request<T>(
+        &self,
+        method: &Method,
+        path: &str,
+        right: &'static str,
+        read: impl Fn(Body) -> Result<T, Cause>,
+    ) -> Result<(Response<()>, T), Error> {
+        let attempt = || {
+            let (head, body) = self.exchange(method, path, right)?;
+            Ok((head, read(body)?))
+        };
+        let before = self.connections();
+        let answer = match attempt() {
+            // The agent closed a kept connection just as it was used.
+            Err(Cause::CutShort) if method == Method::GET && self.connections() == before => {
+                attempt()
+            }
+            answer => answer,
+        };
+        answer.map_err(|cause| self.error(method, path, cause))
+    }
+
+    fn exchange(
+        &self,
+        method: &Method,
+        path: &str,
+        right: &'static str,
+    ) -> Result<(Response<()>, Body), Cause> {
         let mut request = Request::builder().method(method).uri(format!("{}{path}", self.base));
-        if let Some((name, value)) = &self.token {
-            request = request.header(*name, value);
+        if let Some(token) = self.token.current().map_err(Cause::Options)? {
+            request = request.header(self.product.token, secret(&token)?);
+        }
+        if let Some(Secret(auth)) = &self.basic_auth {
+            request =
+                request.header(AUTHORIZATION, secret(&format!("Basic {}", STANDARD.encode(auth)))?);
         }
         let request = request.body(()).map_err(|error| Cause::Io(io::Error::other(error)))?;
         let response = self.agent.run(request).map_err(|error| self.cause(error))?;
         let (head, body) = response.into_parts();
         if head.status == StatusCode::OK {
-            let body = self.read(body, MAX_ANSWER_BYTES)?;
-            return Ok(Answer { response: Response::from_parts(head, ()), body });
+            return Ok((Response::from_parts(head, ()), body));
         }
         if head.status.is_redirection() {
             let location = head.headers.get(LOCATION).map(HeaderValue::as_bytes);
             return Err(Cause::Redirected(excerpt(location.unwrap_or_default())));
         }
         // The status says enough if the text is missing.
-        let text = excerpt(&self.read(body, MAX_ERROR_BYTES).unwrap_or_default());
+        let text = excerpt(&self.read(body, MAX_ERROR_BYTES, to_end).unwrap_or_default());
         Err(match head.status {
             StatusCode::FORBIDDEN => Cause::Forbidden { right, text },
             StatusCode::TOO_MANY_REQUESTS => Cause::TooManyRequests(text),
@@ -183,12 +238,16 @@ impl Client {
         })
     }
 
-    fn read(&self, mut body: Body, limit: u64) -> Result<Vec<u8>, Cause> {
-        let mut bytes = Vec::new();
+    fn read<T>(
+        &self,
+        mut body: Body,
+        limit: u64,
+        consume: impl FnOnce(&mut dyn Read) -> io::Result<T>,
+    ) -> Result<T, Cause> {
         // One more byte shows that the answer is too long.
-        let read = body.as_reader().take(limit + 1).read_to_end(&mut bytes);
-        read.map_err(|error| self.cause(error.into()))?;
-        if bytes.len() as u64 > limit { Err(Cause::TooLong) } else { Ok(bytes) }
+        let mut source = body.as_reader().take(limit + 1);
+        let value = consume(&mut source).map_err(|error| self.cause(error.into()))?;
+        if source.limit() == 0 { Err(Cause::TooLong) } else { Ok(value) }
     }
 
     fn cause(&self, error: ureq::Error) -> Cause {
@@ -197,14 +256,28 @@ impl Client {
             ureq::Error::Protocol(_)
             | ureq::Error::LargeResponseHeader(..)
             | ureq::Error::BodyStalled => Cause::NotHttp,
-            ureq::Error::Rustls(error) => tls_cause(&error),
             ureq::Error::Io(error) => io_cause(error),
             error => Cause::Io(io::Error::other(error)),
         }
     }
 }
 
+fn to_end(source: &mut dyn Read) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    source.read_to_end(&mut bytes).map(|_| bytes)
+}
+
+/// Returns the value of a header that is never printed.
+fn secret(text: &str) -> Result<HeaderValue, Cause> {
+    let mut value = HeaderValue::from_str(text).map_err(|_| Cause::Options(OptionsError::Token))?;
+    value.set_sensitive(true);
+    Ok(value)
+}
+
 fn io_cause(error: io::Error) -> Cause {
+    if let Some(error) = error.get_ref().and_then(|inner| inner.downcast_ref::<OptionsError>()) {
+        return Cause::Options(error.clone());
+    }
     if let Some(error) = error.get_ref().and_then(|inner| inner.downcast_ref()) {
         return tls_cause(error);
     }
@@ -221,18 +294,16 @@ fn io_cause(error: io::Error) -> Cause {
 fn tls_cause(error: &rustls::Error) -> Cause {
     match error {
         rustls::Error::InvalidMessage(_) => Cause::NotHttps,
-        error => Cause::Tls(error.to_string()),
+        error => Cause::Tls(explain(error)),
     }
 }
 
 /// Replaces the host of a URL by the name in the certificate.
-fn renamed(uri: &Uri, name: &str) -> Result<String, OptionsError> {
-    let invalid = || OptionsError::ServerName(name.to_owned());
-    rustls::pki_types::ServerName::try_from(name).map_err(|_| invalid())?;
+fn renamed(uri: &Uri, name: &str) -> String {
     let port = uri.port().map(|port| format!(":{port}")).unwrap_or_default();
     let path = uri.path().trim_end_matches('/');
     let name = if name.contains(':') { format!("[{name}]") } else { name.to_owned() };
-    Ok(format!("https://{name}{port}{path}"))
+    format!("https://{name}{port}{path}")
 }
 
 /// Escapes text for a path or a query.

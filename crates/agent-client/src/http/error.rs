@@ -10,13 +10,15 @@ use ureq::http::StatusCode;
 ///
 /// Its text is one sentence with the request, the cause and what to do.
 #[derive(Debug, thiserror::Error)]
-#[error("{request}: {cause}")]
+#[error("{request}: {cause}{advice}")]
 #[non_exhaustive]
 pub struct Error {
     /// The method and the URL, such as `GET http://127.0.0.1:8500/v1/agent/members`.
     pub request: String,
     /// What went wrong.
     pub cause: Cause,
+    /// The end of the text, if what to do depends on the product.
+    pub(super) advice: &'static str,
 }
 
 /// Why a request failed.
@@ -54,11 +56,9 @@ pub enum Cause {
     #[error("TLS failed: {0}; check the CA file, the server name and the client certificate")]
     Tls(String),
     /// The token may not do this.
-    #[error(
-        "permission denied: the token needs `{right}`; without a leader only the agent's recovery token works: {text}"
-    )]
+    #[error("permission denied ({text}): {}", needs(right))]
     Forbidden {
-        /// The missing right, such as `agent:read`.
+        /// The missing right, such as `agent:read`, or words such as `a management token`.
         right: &'static str,
         /// The text of the agent.
         text: String,
@@ -81,7 +81,7 @@ pub enum Cause {
     #[error("not joined: {0}; check the address, and that the agent there runs")]
     NotJoined(String),
     /// The list is empty, although an agent lists at least itself.
-    #[error("the list of members is empty: the token needs `node:read`")]
+    #[error("the list of members is empty")]
     NoMembers,
     /// The answer is longer than 64 MiB.
     #[error("the answer is longer than 64 MiB: check that this is the HTTP port of an agent")]
@@ -89,6 +89,9 @@ pub enum Cause {
     /// The answer is not what such an agent sends.
     #[error("unexpected answer: {0}; check that this is the HTTP port of such an agent")]
     Malformed(String),
+    /// A file with a token, certificates or a key cannot be used at the moment. The request was not sent.
+    #[error(transparent)]
+    Options(OptionsError),
 }
 
 /// Options cannot be used. No request was sent.
@@ -148,5 +151,14 @@ impl Error {
             self.cause = Cause::NotJoined(std::mem::take(text));
         }
         self
+    }
+}
+
+/// Says what a refused request needs.
+fn needs(right: &str) -> String {
+    match right {
+        "no right" => "any token that the servers know will do".to_owned(),
+        _ if right.contains(':') => format!("the token needs `{right}`"),
+        _ => format!("the request needs {right}"),
     }
 }

@@ -1,37 +1,38 @@
 //! How to reach the HTTP API of an agent.
 
 use std::ffi::OsString;
-use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
 use super::OptionsError;
 use super::address::Address;
-use crate::file;
+use super::token::{Secret, Token};
+use crate::file::Followed;
 
 /// Agents answered after 12 s at most during an election, so a longer wait gains nothing.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The address of an agent, the token, and the certificates.
+///
+/// Clients follow the files: they read that of a token for each request, and the others for each connection.
 #[derive(Clone, Debug)]
 pub struct Options {
     pub(super) addr: String,
-    pub(super) token: Option<Token>,
+    pub(super) token: Token,
+    /// `user:password` for a proxy in front of the agent.
+    pub(super) basic_auth: Option<Secret>,
     pub(super) use_tls: bool,
-    pub(super) ca_file: Option<PathBuf>,
+    pub(super) ca_file: Option<Followed>,
     pub(super) ca_path: Option<PathBuf>,
-    pub(super) client_cert: Option<PathBuf>,
-    pub(super) client_key: Option<PathBuf>,
+    pub(super) client_cert: Option<Followed>,
+    pub(super) client_key: Option<Followed>,
     pub(super) server_name: Option<String>,
+    pub(super) name_file: Option<Followed>,
     pub(super) skip_verify: bool,
     pub(super) timeout: Duration,
     pub(super) keep_connection: bool,
 }
-
-/// A token, which messages must not contain.
-#[derive(Clone)]
-pub(super) struct Token(pub(super) String);
 
 impl Options {
     /// Creates options for the agent at this address: `host:port`, a URL, or `unix://` and the path of a socket.
@@ -39,13 +40,15 @@ impl Options {
     pub fn new(addr: impl Into<String>) -> Self {
         Self {
             addr: addr.into(),
-            token: None,
+            token: Token::default(),
+            basic_auth: None,
             use_tls: false,
             ca_file: None,
             ca_path: None,
             client_cert: None,
             client_key: None,
             server_name: None,
+            name_file: None,
             skip_verify: false,
             timeout: DEFAULT_TIMEOUT,
             keep_connection: false,
@@ -62,27 +65,44 @@ impl Options {
     /// Sends this token with each request.
     #[must_use]
     pub fn token(mut self, token: impl Into<String>) -> Self {
-        self.token = Some(Token(token.into()));
+        self.token = Token::text(token.into());
         self
     }
 
     /// Reads the token from a file in UTF-8 or UTF-16, and sends it with each request.
     ///
+    /// A request fails with [`Cause::Options`](super::Cause::Options) while the file is missing or has become empty.
+    ///
     /// # Errors
     ///
     /// [`OptionsError::File`] if the file cannot be read, has more than 64 KiB, or is not one line of text.
     pub fn token_file(self, path: impl Into<PathBuf>) -> Result<Self, OptionsError> {
-        read_token(path.into()).map(|token| self.token(token))
+        Ok(Self { token: Token::file(path.into())?, ..self })
     }
 
-    /// Trusts only the certificate authorities in this PEM file, instead of those of the system.
+    /// Sends the token in this file if there is no other. The file may be missing or empty, which means no token.
     #[must_use]
-    pub fn ca_file(mut self, path: impl Into<PathBuf>) -> Self {
-        self.ca_file = Some(path.into());
+    pub fn or_token_file(self, path: impl Into<PathBuf>) -> Self {
+        Self { token: self.token.or(Token::optional_file(path.into())), ..self }
+    }
+
+    /// Sends a user name and a password with each request, for a proxy in front of the agent.
+    #[must_use]
+    pub fn basic_auth(mut self, user: &str, password: &str) -> Self {
+        self.basic_auth = Some(Secret(format!("{user}:{password}")));
         self
     }
 
-    /// Trusts only the certificate authorities in the PEM files of this directory. A CA file has priority.
+    /// Trusts only the certificate authorities in this PEM file, instead of those of the system.
+    ///
+    /// The file may also have the certificate of the agent itself. Its names and its validity period still count.
+    #[must_use]
+    pub fn ca_file(mut self, path: impl Into<PathBuf>) -> Self {
+        self.ca_file = Some(Followed::new(path));
+        self
+    }
+
+    /// Trusts only the certificate authorities in the PEM files in and below this directory. A CA file has priority.
     #[must_use]
     pub fn ca_path(mut self, path: impl Into<PathBuf>) -> Self {
         self.ca_path = Some(path.into());
@@ -92,7 +112,7 @@ impl Options {
     /// Identifies this client with a certificate and its key, both in PEM files.
     #[must_use]
     pub fn client_cert(mut self, cert: impl Into<PathBuf>, key: impl Into<PathBuf>) -> Self {
-        (self.client_cert, self.client_key) = (Some(cert.into()), Some(key.into()));
+        (self.client_cert, self.client_key) = (Some(Followed::new(cert)), Some(Followed::new(key)));
         self
     }
 
@@ -100,6 +120,15 @@ impl Options {
     #[must_use]
     pub fn server_name(mut self, name: impl Into<String>) -> Self {
         self.server_name = Some(name.into());
+        self
+    }
+
+    /// Expects a name that the certificate in this PEM file has, unless a [name](Self::server_name) is given.
+    ///
+    /// The file is that of the agent itself, whose certificate often lacks the address at which a local client reaches it.
+    #[must_use]
+    pub fn server_name_from(mut self, cert: impl Into<PathBuf>) -> Self {
+        self.name_file = Some(Followed::new(cert));
         self
     }
 
@@ -140,7 +169,9 @@ impl Options {
             (self.client_cert, self.client_key) = (other.client_cert, other.client_key);
         }
         self.token = self.token.or(other.token);
+        self.basic_auth = self.basic_auth.or(other.basic_auth);
         self.server_name = self.server_name.or(other.server_name);
+        self.name_file = self.name_file.or(other.name_file);
         self.use_tls |= other.use_tls;
         self.skip_verify |= other.skip_verify;
         self
@@ -153,8 +184,9 @@ impl Options {
         matches!(address, Ok(Address::Url(url)) if url.scheme_str() == Some("https"))
     }
 
-    pub(crate) fn without_token(self) -> Self {
-        Self { token: None, ..self }
+    /// Removes what only the own agent may see.
+    pub(crate) fn without_secrets(self) -> Self {
+        Self { token: Token::default(), basic_auth: None, ..self }
     }
 
     /// Changes the host, and keeps the scheme and the port.
@@ -185,26 +217,21 @@ impl Options {
     /// Lists what differs from the default, for tests.
     pub(crate) fn summary(&self) -> String {
         let mut words = vec![self.addr.clone()];
-        words.extend(self.token.as_ref().map(|token| format!("token={}", token.0)));
+        words.extend(self.token.current().unwrap().map(|token| format!("token={token}")));
+        words.extend(self.basic_auth.as_ref().map(|auth| format!("auth={}", auth.0)));
         words.extend(self.use_tls.then(|| "tls".to_owned()));
         words.extend(self.skip_verify.then(|| "skip_verify".to_owned()));
         let files = [
-            ("ca", &self.ca_file),
-            ("cas", &self.ca_path),
-            ("cert", &self.client_cert),
-            ("key", &self.client_key),
+            ("ca", self.ca_file.as_ref().map(Followed::path)),
+            ("cas", self.ca_path.as_deref()),
+            ("cert", self.client_cert.as_ref().map(Followed::path)),
+            ("key", self.client_key.as_ref().map(Followed::path)),
         ];
         for (name, path) in files {
-            words.extend(path.as_ref().map(|path| format!("{name}={}", path.display())));
+            words.extend(path.map(|path| format!("{name}={}", path.display())));
         }
         words.extend(self.server_name.as_ref().map(|name| format!("name={name}")));
         words.join(" ")
-    }
-}
-
-impl fmt::Debug for Token {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("(hidden)")
     }
 }
 
@@ -217,30 +244,31 @@ pub(crate) struct Variables<'a> {
 }
 
 impl Variables<'_> {
-    /// Creates options with the certificates that both products find under the same names.
+    /// Creates options with the certificates and the password that both products find under the same names.
     pub(crate) fn options(&self, addr: &str) -> Result<Options, OptionsError> {
         let mut options = Options::new(addr);
-        options.ca_file = self.path("CACERT");
+        options.ca_file = self.path("CACERT").map(Followed::new);
         options.ca_path = self.path("CAPATH");
-        options.client_cert = self.path("CLIENT_CERT");
-        options.client_key = self.path("CLIENT_KEY");
+        options.client_cert = self.path("CLIENT_CERT").map(Followed::new);
+        options.client_key = self.path("CLIENT_KEY").map(Followed::new);
         options.server_name = self.text("TLS_SERVER_NAME")?;
+        if let Some(auth) = self.text("HTTP_AUTH")? {
+            let (user, password) = auth.split_once(':').unwrap_or((&auth, ""));
+            options = options.basic_auth(user, password);
+        }
         Ok(options)
     }
 
     /// Sets the token.
     pub(crate) fn token(&self, name: &str, options: &mut Options) -> Result<(), OptionsError> {
-        options.token = self.text(name)?.map(Token);
+        options.token = self.text(name)?.map(Token::text).unwrap_or_default();
         Ok(())
     }
 
     /// Sets the token from the file that a variable names. An empty file does not count.
     pub(crate) fn token_file(&self, name: &str, options: &mut Options) -> Result<(), OptionsError> {
         if let Some(path) = self.path(name) {
-            let token = read_token(path)?;
-            if !token.is_empty() {
-                options.token = Some(Token(token));
-            }
+            options.token = Token::file(path)?.or(std::mem::take(&mut options.token));
         }
         Ok(())
     }
@@ -277,15 +305,4 @@ impl Variables<'_> {
     fn invalid(&self, name: &str, expected: &'static str) -> OptionsError {
         OptionsError::Variable { name: format!("{}_{name}", self.prefix), expected }
     }
-}
-
-fn read_token(path: PathBuf) -> Result<String, OptionsError> {
-    let is_wrong =
-        |character: char| character.is_control() || character == char::REPLACEMENT_CHARACTER;
-    let why = match file::read(&path, file::TOKEN_BYTES) {
-        Ok(text) if !text.trim().contains(is_wrong) => return Ok(text.trim().to_owned()),
-        Ok(_) => "it is not one line of text; save only the token in it".to_owned(),
-        Err(why) => why,
-    };
-    Err(OptionsError::File { path, why })
 }

@@ -43,7 +43,7 @@ impl Client {
     /// Requests the servers, also while there is no leader.
     pub(crate) fn raft_servers(&self) -> Result<Vec<RaftServer>, Error> {
         let configuration: Configuration =
-            self.get("/v1/operator/raft/configuration?stale", "operator:read")?;
+            self.get("/v1/operator/raft/configuration?stale", self.product().raft_right)?;
         Ok(configuration.servers)
     }
 }

@@ -1,49 +1,114 @@
-//! Certificates and keys for HTTPS.
+//! TLS for the HTTP APIs and the RPC ports, with the certificates and keys that their files have now.
 
-use std::env;
-use std::fs;
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+mod authorities;
+mod certificate;
+mod connector;
+mod p521;
+mod verifier;
 
+use std::hash::{BuildHasher, RandomState};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use rustls::ClientConfig;
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::sign::CertifiedKey;
-use rustls::{ClientConfig, RootCertStore};
-use ureq::tls::{Certificate, ClientCert, PrivateKey, RootCerts, TlsConfig};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 
+use self::authorities::Authorities;
+pub(super) use self::connector::TlsConnector;
+use self::verifier::Verifier;
+pub(crate) use self::verifier::explain;
 use super::{Options, OptionsError};
-use crate::file::{PEM_BYTES, too_large};
+use crate::file::{Followed, PEM_BYTES};
 
-/// Reads all certificates and keys, so that a later request cannot fail because of them.
-pub(super) fn config(options: &Options) -> Result<TlsConfig, OptionsError> {
-    let provider = provider();
-    let mut config = TlsConfig::builder()
-        .client_cert(client_cert(options, &provider)?)
-        .unversioned_rustls_crypto_provider(provider)
-        .disable_verification(options.skip_verify);
-    if !options.skip_verify {
-        let roots = roots(options)?;
-        let roots = roots.iter().map(|cert| Certificate::from_der(cert).to_owned());
-        config = config.root_certs(RootCerts::from(roots));
-    }
-    Ok(config.build())
+/// The settings of TLS of one client.
+#[derive(Debug)]
+pub(crate) struct Tls {
+    options: Options,
+    hasher: RandomState,
+    /// The last configuration, which has the sessions to resume, and the hash of its files.
+    last: Mutex<Option<(u64, Arc<ClientConfig>)>>,
 }
 
-/// Prepares TLS without HTTP. The certificate of the server is always verified.
-pub(crate) fn stream_config(options: &Options) -> Result<ClientConfig, OptionsError> {
-    let mut store = RootCertStore::empty();
-    store.add_parsable_certificates(roots(options)?);
-    let builder =
-        ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
-    let builder =
-        builder.expect("ring supports the default versions").with_root_certificates(store);
-    let (Some(cert), Some(path)) = (&options.client_cert, &options.client_key) else {
-        return Ok(builder.with_no_client_auth());
-    };
-    let config =
-        builder.with_client_auth_cert(certificates(cert)?, private_key(path, &read(path)?)?);
-    config.map_err(|error| file(path, &format!("not the key of the client certificate: {error}")))
+/// A file with the text that it had when it was read.
+#[derive(Hash)]
+struct Pem {
+    path: std::path::PathBuf,
+    text: String,
+}
+
+impl Tls {
+    /// Reads nothing yet.
+    pub(crate) fn new(options: Options) -> Self {
+        Self { options, hasher: RandomState::new(), last: Mutex::default() }
+    }
+
+    /// Returns the configuration for a new connection.
+    ///
+    /// The files are read each time, which costs less than the handshake. Their times would not show every change.
+    pub(crate) fn config(&self) -> Result<Arc<ClientConfig>, OptionsError> {
+        let own = match (&self.options.client_cert, &self.options.client_key) {
+            (Some(cert), Some(key)) => Some((Pem::read(cert)?, Pem::read(key)?)),
+            (None, None) => None,
+            _ => return Err(OptionsError::HalfClientCert),
+        };
+        let checks = !self.options.skip_verify;
+        let authorities = checks.then(|| Authorities::read(&self.options)).transpose()?;
+        let hash = self.hasher.hash_one((&own, &authorities));
+        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((_, config)) = last.as_ref().filter(|(last, _)| *last == hash) {
+            return Ok(Arc::clone(config));
+        }
+        let provider = provider();
+        let own = own.map(|(cert, key)| certified_key(&cert, &key, &provider)).transpose()?;
+        let roots = authorities.as_ref().map(Authorities::certificates).transpose()?;
+        let verifier = Verifier::new(roots, provider.signature_verification_algorithms);
+        let builder = ClientConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()
+            .expect("ring supports the default versions")
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(verifier));
+        let config = Arc::new(match own {
+            Some(own) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own))),
+            None => builder.with_no_client_auth(),
+        });
+        *last = Some((hash, Arc::clone(&config)));
+        Ok(config)
+    }
+
+    /// Returns the name to expect at `host`, according to [`Options::server_name_from`].
+    pub(crate) fn name(
+        &self,
+        host: ServerName<'static>,
+    ) -> Result<ServerName<'static>, OptionsError> {
+        let is_needed = self.options.server_name.is_none() && !self.options.skip_verify;
+        let Some(file) = self.options.name_file.as_ref().filter(|_| is_needed) else {
+            return Ok(host);
+        };
+        let chain = Pem::read(file)?.certificates()?;
+        Ok(chain.first().and_then(|cert| certificate::other_name(cert, &host)).unwrap_or(host))
+    }
+}
+
+impl Pem {
+    fn read(file: &Followed) -> Result<Self, OptionsError> {
+        Ok(Self { path: file.path().to_owned(), text: file.read(PEM_BYTES)? })
+    }
+
+    /// Returns at least one certificate.
+    fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, OptionsError> {
+        let certs = CertificateDer::pem_slice_iter(self.text.as_bytes());
+        match certs.collect::<Result<Vec<_>, _>>() {
+            Ok(certs) if certs.is_empty() => Err(self.error("it has no certificate in PEM")),
+            Ok(certs) => Ok(certs),
+            Err(_) => Err(self.error("its PEM is incomplete or damaged")),
+        }
+    }
+
+    fn error(&self, why: impl Into<String>) -> OptionsError {
+        OptionsError::File { path: self.path.clone(), why: why.into() }
+    }
 }
 
 #[expect(
@@ -51,86 +116,31 @@ pub(crate) fn stream_config(options: &Options) -> Result<ClientConfig, OptionsEr
     reason = "it lacks post-quantum key exchange, which agents do not need; the alternative takes minutes to build"
 )]
 fn provider() -> Arc<CryptoProvider> {
-    Arc::new(ring::default_provider())
+    let mut provider = ring::default_provider();
+    provider.signature_verification_algorithms =
+        p521::added_to(provider.signature_verification_algorithms);
+    Arc::new(provider)
 }
 
-fn private_key(path: &Path, pem: &[u8]) -> Result<PrivateKeyDer<'static>, OptionsError> {
-    PrivateKeyDer::from_pem_slice(pem)
-        .map_err(|error| file(path, &format!("no private key in PEM: {error}")))
-}
-
-/// Returns the certificate authorities to trust. The agents' tools have the same order of priority.
-fn roots(options: &Options) -> Result<Vec<CertificateDer<'static>>, OptionsError> {
-    if let Some(path) = &options.ca_file {
-        return certificates(path);
-    }
-    let Some(directory) = &options.ca_path else {
-        let roots = system_roots()?;
-        return if roots.is_empty() { Err(OptionsError::NoSystemRoots) } else { Ok(roots) };
-    };
-    let (mut roots, mut bytes) = (Vec::new(), 0);
-    for path in files(directory)? {
-        let found = certificates(&path)?;
-        bytes += found.iter().map(|cert| cert.len()).sum::<usize>();
-        if bytes > PEM_BYTES {
-            return Err(file(directory, &too_large(PEM_BYTES).to_string()));
-        }
-        roots.extend(found);
-    }
-    if roots.is_empty() { Err(file(directory, "it has no certificates")) } else { Ok(roots) }
-}
-
-/// Returns the authorities of the system. The file of `SSL_CERT_FILE` is read here, because the crate has no limit.
-fn system_roots() -> Result<Vec<CertificateDer<'static>>, OptionsError> {
-    let Some(path) = env::var_os("SSL_CERT_FILE").map(PathBuf::from).filter(|path| path.exists())
-    else {
-        return Ok(rustls_native_certs::load_native_certs().certs);
-    };
-    let mut roots: Vec<_> = CertificateDer::pem_slice_iter(&read(&path)?).flatten().collect();
-    for directory in env::var_os("SSL_CERT_DIR").iter().flat_map(env::split_paths) {
-        roots.extend(rustls_native_certs::load_certs_from_paths(None, Some(&directory)).certs);
-    }
-    Ok(roots)
-}
-
-/// Returns the regular files of a directory, not of those below it.
-fn files(directory: &Path) -> Result<Vec<PathBuf>, OptionsError> {
-    let entries = fs::read_dir(directory).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-    let entries = entries.map_err(|error| file(directory, &error.to_string()))?;
-    Ok(entries.into_iter().map(|entry| entry.path()).filter(|path| path.is_file()).collect())
-}
-
-fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, OptionsError> {
-    let certs = CertificateDer::pem_slice_iter(&read(path)?).collect::<Result<Vec<_>, _>>();
-    let certs = certs.map_err(|error| file(path, &error.to_string()))?;
-    if certs.is_empty() { Err(file(path, "it has no certificate in PEM")) } else { Ok(certs) }
-}
-
-fn client_cert(
-    options: &Options,
+/// Pairs the client certificate with its key. The check of rustls would refuse a certificate of version 1.
+fn certified_key(
+    cert: &Pem,
+    key: &Pem,
     provider: &CryptoProvider,
-) -> Result<Option<ClientCert>, OptionsError> {
-    let (cert_path, key_path) = match (&options.client_cert, &options.client_key) {
-        (Some(cert), Some(key)) => (cert, key),
-        (None, None) => return Ok(None),
-        _ => return Err(OptionsError::HalfClientCert),
-    };
-    let chain = certificates(cert_path)?;
-    let pem = read(key_path)?;
-    let key = private_key(key_path, &pem)?;
-    // ureq panics if they do not belong together.
-    CertifiedKey::from_der(chain.clone(), key.clone_key(), provider).map_err(|error| {
-        file(key_path, &format!("not the key of the client certificate: {error}"))
+) -> Result<CertifiedKey, OptionsError> {
+    let chain = cert.certificates()?;
+    let der = PrivateKeyDer::from_pem_slice(key.text.as_bytes()).map_err(|_| {
+        key.error("it has no private key in PEM that is complete and not encrypted")
     })?;
-    let key = PrivateKey::from_pem(&pem).map_err(|error| file(key_path, &error.to_string()))?;
-    let chain: Vec<_> = chain.iter().map(|cert| Certificate::from_der(cert).to_owned()).collect();
-    Ok(Some(ClientCert::new_with_certs(&chain, key)))
-}
-
-fn read(path: &Path) -> Result<Vec<u8>, OptionsError> {
-    crate::file::read(path, PEM_BYTES).map(String::into_bytes).map_err(|why| file(path, &why))
-}
-
-fn file(path: &Path, why: &str) -> OptionsError {
-    OptionsError::File { path: path.to_owned(), why: why.to_owned() }
+    let loaded = p521::key(&der).map_or_else(|| provider.key_provider.load_private_key(der), Ok);
+    let loaded = loaded.map_err(|_| {
+        key.error("unsupported key; use ECDSA with P-256, P-384 or P-521, Ed25519, or RSA with 2048 to 4096 bits")
+    })?;
+    let certified = chain.first().and_then(certificate::public_key);
+    let certified = certified.ok_or_else(|| cert.error("its certificate is damaged"))?;
+    if loaded.public_key().is_some_and(|public| *public != *certified) {
+        let cert = cert.path.display();
+        return Err(key.error(format!("not the key of the client certificate {cert}")));
+    }
+    Ok(CertifiedKey::new(chain, loaded))
 }
