@@ -122,7 +122,7 @@ impl Config {
         if let Some(key) = self.tls(port, "key_file").filter(|_| with_key) {
             options = options.client_cert(cert, key);
         }
-        options
+        options.server_name_from(cert)
     }
 
     /// Returns a setting of TLS. Since 1.12, Consul has a block for each port, and one with defaults.

@@ -19,6 +19,9 @@ use crate::output::stdio::complain;
 /// Time limit for a question to another node. An agent that runs answers in milliseconds.
 pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// Names a token file that may be missing, so that one service fits hosts with and without ACLs.
+const TOKEN_FILE: &str = "SERFSNAP_TOKEN_FILE";
+
 /// Where `serf` finds its agent.
 const SERF_ADDRESS: &str = "SERF_RPC_ADDR";
 const SERF_KEY: &str = "SERF_RPC_AUTH";
@@ -52,6 +55,9 @@ pub(super) struct Connection {
     config: Vec<PathBuf>,
 
     /// File with the token for the HTTP API; other users can read the command line, but not this file
+    ///
+    /// If neither this option nor a variable of the agent has a token, the file in `SERFSNAP_TOKEN_FILE` is used while it
+    /// exists. The files with tokens, certificates and keys may be replaced while the guard runs.
     #[arg(long, value_name = "TOKEN", conflicts_with = "serf")]
     token_file: Option<PathBuf>,
 
@@ -59,7 +65,7 @@ pub(super) struct Connection {
     #[arg(long, value_name = "PEM", conflicts_with = "serf")]
     ca_file: Option<PathBuf>,
 
-    /// Certificate authorities of the HTTP API, in a directory of PEM files
+    /// Certificate authorities of the HTTP API, in the PEM files in and below a directory
     #[arg(long, value_name = "DIR", conflicts_with = "serf")]
     ca_path: Option<PathBuf>,
 
@@ -122,6 +128,9 @@ impl Connection {
             _ => (nomad::options_from_env(), "NOMAD_ADDR"),
         };
         let mut own = self.options(addr).map_err(failed)?.or(environment.map_err(failed)?);
+        if let Some(path) = std::env::var_os(TOKEN_FILE).filter(|path| !path.is_empty()) {
+            own = own.or_token_file(path);
+        }
         let has_address = !addr.is_empty() || variable(name).is_some();
         let config = match &self.config[..] {
             // The address may be that of another agent than the one of this host's configuration.

@@ -1,5 +1,6 @@
 //! Clusters of Consul and Nomad with a guard beside each agent, and what these do to the data.
 
+mod configured;
 mod removals;
 mod secured;
 mod splits;
