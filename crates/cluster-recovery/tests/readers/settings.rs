@@ -3,7 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use cluster_recovery::read::{Settings, SettingsError};
+use cluster_recovery::Metadata;
+use cluster_recovery::read::{self, Settings, SettingsError};
 
 const PREFIX: &str = "telemetry.prefix_filter";
 const NAME: &str = "telemetry.circonus_check_display_name";
@@ -95,6 +96,23 @@ fn later_files_win_and_lists_grow() {
     assert_eq!(settings.text("name"), Some("b"));
     assert_eq!(settings.list("join"), ["a", "b", "c"]);
     assert!(matches!(Settings::read(&[path("d.hcl")]), Err(SettingsError::Io { .. })));
+}
+
+#[test]
+fn the_age_of_a_server_and_its_limit_are_read() {
+    let dir = tempfile::tempdir().unwrap();
+    fs::write(dir.path().join("node-id"), "11111111-2222-4333-8444-555555555555").unwrap();
+    let check = |metadata: &str, config: &str, expect| {
+        fs::write(dir.path().join("server_metadata.json"), metadata).unwrap();
+        let facts = read::directory(dir.path(), Some(&parse(config).unwrap())).unwrap();
+        assert_eq!((facts.metadata.unwrap(), facts.config.unwrap().max_age_seconds), expect);
+    };
+    let (written, seen) = (r#"{"last_seen_unix":1700000000}"#, Metadata::LastSeen(1_700_000_000));
+    check(written, "", (seen, None));
+    check(written, "server_rejoin_age_max = \"168h\"", (seen, Some(604_800)));
+    check(written, r#"{"server_rejoin_age_max": "6h30m0s"}"#, (seen, Some(23_400)));
+    check("", "", (Metadata::Broken, None));
+    check(&written[..20], "", (Metadata::Broken, None));
 }
 
 fn parse(text: &str) -> Result<Settings, SettingsError> {
