@@ -2,6 +2,7 @@
 #![forbid(unsafe_code)]
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
+mod behaviour;
 mod common;
 
 use std::collections::BTreeMap;
@@ -27,6 +28,10 @@ struct Bench {
     /// The calls that are no lists, with their second.
     calls: Vec<(f64, String)>,
     lists: usize,
+    /// What a check says, or `None` if the host makes no checks.
+    has_changed: Option<bool>,
+    /// The last numbers of the configured addresses.
+    seeds: &'static str,
 }
 
 impl Bench {
@@ -40,6 +45,8 @@ impl Bench {
             raft: "",
             calls: Vec::new(),
             lists: 0,
+            has_changed: None,
+            seeds: "",
         }
     }
 
@@ -54,7 +61,18 @@ impl Bench {
         let end = self.now + Duration::from_secs(seconds);
         loop {
             let now = Instant(self.now);
-            match self.guard.poll(now) {
+            let next = self.guard.poll(now);
+            if self.guard.take_seed_request() {
+                self.calls.push((self.now.as_secs_f64(), "resolve".to_owned()));
+                self.guard.handle_seeds(now, self.seeds.split_whitespace().map(addr).collect());
+                if matches!(next, Next::Wait(_)) {
+                    continue;
+                }
+            }
+            match next {
+                Next::List if self.has_changed.is_some() && !self.guard.needs_whole_list() => {
+                    self.guard.handle_check(now, self.has_changed == Some(true));
+                }
                 Next::List => {
                     self.lists += 1;
                     let clocks = Now { instant: now, wall: at(self.now.as_secs()).wall };

@@ -109,6 +109,17 @@ fn a_lone_client_waits_for_a_silent_server_that_may_be_the_other_half() {
 }
 
 #[test]
+fn a_lone_client_does_not_wait_for_a_server_that_the_others_list_as_dead() {
+    let record = record(Pool::Consul, &["c7 s1 s2 s3", "c7"]);
+    let joins = |there| {
+        let reports = reports("s2=? s3=?");
+        raft::check(Pool::Consul, &record, &members("c7"), &members(there), &reports).is_none()
+    };
+    assert!(joins("s2 s3 s1:failed") && joins("s2 s3 s1#:left"));
+    assert!(!joins("s2 s3") && !joins("s2 s3 s1#9:left"));
+}
+
+#[test]
 fn a_missing_client_causes_no_question_about_raft() {
     for (here, there) in [("s1 s2", "c7"), ("c7", "s1 s2"), ("c7", "c8"), ("s1 s2", "c7 s1 s2")] {
         let record = known(here, there, "s1= s2=");

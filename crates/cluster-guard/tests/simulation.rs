@@ -7,10 +7,10 @@ mod network;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster_guard::{Encryption, Pool, Settings};
+use cluster_guard::{Encryption, Notice, Pool, Settings};
 use network::operator::repair;
 use network::trouble::Trouble;
-use network::{Calls, Merge, Network, Rule};
+use network::{Calls, Merge, Network, Rule, Seeds};
 
 const CONSUL: Settings =
     Settings { pool: Pool::Consul, encryption: Encryption::Off, trust_names: false };
@@ -21,8 +21,17 @@ const fn seconds(seconds: u64) -> Duration {
 
 /// Two clusters, each whole and known to its guards.
 fn clusters(seed: u64, settings: Settings, rule: Rule) -> Network {
-    let (servers, clients) = (5, 2);
-    let mut network = Network::new(seed, settings, rule);
+    form(Network::new(seed, settings, rule), 5, 2)
+}
+
+/// Two clusters of Consul whose guards have all rules. For every third seed, clients cannot read the Raft peers.
+fn consul_clusters(seed: u64, seeds: Seeds, servers: usize, clients: usize) -> Network {
+    let mut network = Network::new(seed, CONSUL, Rule::Complete(seeds));
+    (network.hides_raft, network.forgets_ids) = (seed.is_multiple_of(3), true);
+    form(network, servers, clients)
+}
+
+fn form(mut network: Network, servers: usize, clients: usize) -> Network {
     for home in 0..2 {
         for index in 0..servers + clients {
             let host = network.add(home, index < servers);
@@ -99,6 +108,75 @@ fn two_servers_that_move_one_after_the_other_do_not_connect_the_clusters() {
         assert_eq!(network.merges, [], "seed {seed}");
         assert!(is_whole(&network), "seed {seed}");
     }
+}
+
+#[test]
+fn a_client_returns_after_its_servers_were_replaced() {
+    const CLIENT: usize = 3;
+    for seed in seeds(6) {
+        for (replaced, seeds) in [(1, Seeds::None), (2, Seeds::None), (3, Seeds::Name)] {
+            let mut network = consul_clusters(seed, seeds, 3, 1);
+            network.kill(CLIENT);
+            for server in 0..replaced {
+                network.replace(server);
+                network.run(seconds(40));
+            }
+            // The second time, the record must not hold the old servers against the new ones.
+            for _ in 0..2 {
+                network.kill(CLIENT);
+                network.run(seconds(5));
+                network.start(CLIENT);
+                network.run(seconds(5));
+                let notices = &network.hosts[CLIENT].notices;
+                assert!(is_whole(&network), "seed {seed}, {replaced} replaced: {notices:?}");
+                network.run(seconds(10));
+            }
+            assert_eq!(network.merges, [], "seed {seed}");
+            assert!(!network.hosts[CLIENT].notices.contains(&Notice::Moved), "seed {seed}");
+        }
+    }
+}
+
+/// The configuration of the client still has the address of the server that moved.
+#[test]
+fn a_client_does_not_follow_a_server_to_another_cluster() {
+    const CLIENT: usize = 3;
+    for (seed, are_others_down) in seeds(6).flat_map(|seed| [(seed, false), (seed, true)]) {
+        let mut network = consul_clusters(seed, Seeds::Addresses, 3, 1);
+        let down = if are_others_down { vec![0, 1] } else { Vec::new() };
+        for host in down.iter().chain(&[2, CLIENT]) {
+            network.kill(*host);
+        }
+        network.move_later(2, 1, seconds(1));
+        network.run(seconds(10));
+        network.start(CLIENT);
+        network.run(seconds(60));
+        for host in down {
+            network.start(host);
+        }
+        network.run(seconds(40));
+        assert_eq!(network.merges, [], "seed {seed}");
+        assert!(is_whole(&network), "seed {seed}");
+    }
+}
+
+#[test]
+fn vouching_and_configured_addresses_merge_no_clusters() {
+    let (mut merges, mut vouched, mut configured) = (Vec::new(), 0, 0);
+    for seed in seeds(15) {
+        let mut network = consul_clusters(seed, Seeds::Name, 5, 3);
+        Trouble::Replacements.make(&mut network);
+        merges.extend(network.merges.first().map(|merge| (seed, *merge)));
+        for notice in network.hosts.iter().flat_map(|host| &host.notices) {
+            vouched += usize::from(matches!(notice, Notice::Vouched { .. }));
+            configured += usize::from(matches!(notice, Notice::JoinedSeed { .. }));
+        }
+    }
+    println!(
+        "{vouched} joins were vouched for by servers, {configured} by the configuration; merges: {merges:?}"
+    );
+    assert!(merges.iter().all(|(_, (_, is_race))| *is_race), "{merges:?}");
+    assert!(vouched > 0 && configured > 0, "there was no danger");
 }
 
 #[test]

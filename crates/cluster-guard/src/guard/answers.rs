@@ -12,7 +12,7 @@ use super::{Guard, search};
 use crate::raft::{Join, Report};
 use crate::refusal::Reason;
 use crate::rules::{self, Sides, Trust};
-use crate::{Member, Members, Node, Notice, State, Status};
+use crate::{Member, Members, Node, Notice, Pool, State, Status};
 
 /// How old the answer of a node may be when the agent joins it. The node may have joined another cluster since.
 pub(super) const ANSWER_IS_FRESH: Duration = Duration::from_secs(2);
@@ -183,10 +183,10 @@ impl Guard {
         self.join_if_fresh(now, answer);
     }
 
-    /// Gives a server that is recorded under a stand-in the name under which it has answered.
+    /// Records the name of a server that has answered with its id and its address. It was renamed, or had a stand-in.
     fn learn_name(&mut self, answer: &mut Verified) {
-        let old = answer.name().to_vec();
-        let Some(node) = self.record.node(&old).filter(|node| node.has_stand_in_name()) else {
+        let (old, has_ids) = (answer.name().to_vec(), self.settings.pool != Pool::Serf);
+        let Some(node) = self.record.node(&old).filter(|node| has_ids && node.id.is_some()) else {
             return;
         };
         let is_it = |server: &&Member| (server.addr, &server.id) == (node.addr, &node.id);

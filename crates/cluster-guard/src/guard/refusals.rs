@@ -29,17 +29,15 @@ impl Guard {
         let outcome = target.outcome;
         let is_copy = matches!(reason, Reason::Conflict { .. })
             && *target.conflict_since.get_or_insert(now) + CONFLICT_SETTLES <= now;
-        if (outcome == Outcome::Elsewhere || is_copy) && matches!(key, Key::Node(_)) {
-            let is_final = match reason {
-                // Without its servers, it would have nothing left to ask.
-                _ if self.rate.role == Role::Stranded => false,
-                Reason::Stranger { .. } => self.has_half_of_servers(),
-                _ => true,
-            };
-            self.report_refusal(key, reason, there);
-            self.set_apart(there, is_final && !self.run.dry_run);
-        } else {
-            self.report_refusal(key, reason, there);
+        let is_final = match reason {
+            // Without its servers, it would have nothing left to ask.
+            _ if self.rate.role == Role::Stranded || self.run.dry_run => false,
+            Reason::Stranger { .. } => self.has_half_of_servers(),
+            _ => true,
+        };
+        self.report_refusal(key, reason, there);
+        if matches!(key, Key::Node(_)) && (outcome == Outcome::Elsewhere || is_copy && is_final) {
+            self.set_apart(there, is_final);
         }
         if outcome != Outcome::Barred {
             self.retry(now, key);

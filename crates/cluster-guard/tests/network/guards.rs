@@ -21,7 +21,10 @@ impl Network {
         let record = Record::new(own.as_deref(), nodes);
         let (seed, now) = (self.random.random(), self.instant());
         self.hosts[host].wake = None;
-        self.hosts[host].guard = Some(Guard::new(self.settings, Run::default(), record, seed, now));
+        let guard = Guard::new(self.settings, Run::default(), record, seed, now);
+        let is_complete = matches!(self.rule, Rule::Complete(_));
+        self.hosts[host].guard =
+            Some(if is_complete { guard.with_raft_rule().with_seeds() } else { guard });
         self.drive(host);
     }
 
@@ -59,6 +62,9 @@ impl Network {
                 self.hosts[host].guard.as_mut().unwrap().handle_list(clocks, list);
             }
             Event::Asked { question, addr, .. } => {
+                let servers = self.hosts[host].guard.as_ref().unwrap().servers_to_ask(question);
+                let reports = servers.iter().filter_map(|addr| self.report(host, *addr)).collect();
+                self.hosts[host].guard.as_mut().unwrap().handle_reports(question, reports);
                 let there = self.answer(host, addr);
                 let wait = if there.is_some() { self.latency() } else { TIMEOUT };
                 return self.after(wait, Event::Answered { host, life, question, there });
@@ -86,6 +92,13 @@ impl Network {
         let life = self.hosts[host].life;
         loop {
             let next = self.hosts[host].guard.as_mut().unwrap().poll(now);
+            if self.hosts[host].guard.as_mut().unwrap().take_seed_request() {
+                let seeds = self.seeds(host);
+                self.hosts[host].guard.as_mut().unwrap().handle_seeds(now, seeds);
+                if matches!(next, Next::Wait(_)) {
+                    continue;
+                }
+            }
             let latency = self.latency();
             match next {
                 Next::List => {
@@ -125,7 +138,7 @@ impl Network {
         let target = self.at(addr, self.hosts[host].zone)?;
         self.note_members(host, addr);
         if self.rule != Rule::Trusting {
-            return self.list(target);
+            return self.gossip(target);
         }
         let record = self.hosts[host].guard.as_ref().unwrap().record();
         let hoped_for = record.nodes().filter(|node| node.addr == addr).map(|node| Member {

@@ -3,6 +3,7 @@
 //! An agent never looks for others by itself, so every connection is the work of a guard or an operator.
 #![allow(dead_code, reason = "each test uses a part of the network")]
 
+mod answers;
 mod guards;
 pub(crate) mod operator;
 pub(crate) mod trouble;
@@ -24,10 +25,22 @@ const DETECTION: Duration = Duration::from_secs(5);
 pub(crate) enum Rule {
     /// As in the product.
     Careful,
+    /// As in the product beside Consul: with the Raft rule and these configured addresses.
+    Complete(Seeds),
     /// They get the answer that they hope for instead of the real one, as if names and addresses proved something.
     Trusting,
     /// There are no guards.
     Absent,
+}
+
+/// What the configuration of a client names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Seeds {
+    None,
+    /// A DNS name, with the addresses that the servers of its cluster have now.
+    Name,
+    /// The addresses that the first three servers of its cluster had at the start.
+    Addresses,
 }
 
 /// A machine with an agent and a guard.
@@ -44,6 +57,8 @@ pub(crate) struct Host {
     pub(crate) copy_of: Option<usize>,
     /// The agents that it is connected with, while its agent runs.
     pub(crate) group: Option<usize>,
+    /// Whether it was replaced, and never starts again.
+    pub(crate) is_retired: bool,
     /// Hosts reach only others in the same zone.
     pub(crate) zone: u8,
     guard: Option<Guard>,
@@ -111,6 +126,10 @@ pub(crate) struct Network {
     rule: Rule,
     /// Whether the nodes of all clusters have the same names.
     has_common_names: bool,
+    /// Whether clients cannot read what servers say about Raft, as with `auto_encrypt`.
+    pub(crate) hides_raft: bool,
+    /// Whether answers have only the names of the members that went away long ago, as those of real agents do.
+    pub(crate) forgets_ids: bool,
 }
 
 impl Network {
@@ -128,6 +147,8 @@ impl Network {
             settings,
             rule,
             has_common_names: seed.is_multiple_of(2),
+            hides_raft: false,
+            forgets_ids: false,
         }
     }
 
@@ -145,6 +166,7 @@ impl Network {
             is_native: true,
             copy_of: None,
             group: None,
+            is_retired: false,
             zone: 0,
             guard: None,
             life: 0,
@@ -169,7 +191,7 @@ impl Network {
 
     /// Starts the agent of a host, which is alone at first, and its guard.
     pub(crate) fn start(&mut self, host: usize) {
-        if self.hosts[host].group.is_some() {
+        if self.hosts[host].group.is_some() || self.hosts[host].is_retired {
             return;
         }
         let group = self.next_group;
@@ -205,6 +227,20 @@ impl Network {
         }
         self.write_file(host);
         self.kill(host);
+    }
+
+    /// Replaces a running server with a new one, and removes it by force. Returns the new one.
+    pub(crate) fn replace(&mut self, host: usize) -> usize {
+        let new = self.add(self.hosts[host].home, true);
+        self.hosts[new].zone = self.hosts[host].zone;
+        self.start(new);
+        self.join(host, new);
+        if let Some(view) = self.hosts[host].group.and_then(|group| self.groups.get_mut(&group)) {
+            view.get_mut(&host).unwrap().member.state = State::Left;
+        }
+        self.kill(host);
+        self.hosts[host].is_retired = true;
+        new
     }
 
     pub(crate) fn start_later(&mut self, host: usize, wait: Duration) {

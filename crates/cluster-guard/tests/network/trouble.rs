@@ -16,6 +16,8 @@ pub(crate) enum Trouble {
     Crashes,
     /// Hosts also move to the other cluster, are copied, exchange addresses and leave, and new ones join.
     Everything,
+    /// Servers are also replaced.
+    Replacements,
 }
 
 impl Trouble {
@@ -35,7 +37,12 @@ impl Trouble {
                     }
                     (_, 4) => network.set_zones(|_| 0),
                     (Self::Crashes, _) => {}
-                    (Self::Everything, kind) => change(network, kind, host),
+                    (Self::Replacements, _)
+                        if network.hosts[host].is_server && network.random.random_ratio(1, 3) =>
+                    {
+                        network.replace(host);
+                    }
+                    (Self::Everything | Self::Replacements, kind) => change(network, kind, host),
                 }
             }
             let wait = network.up_to(20);
