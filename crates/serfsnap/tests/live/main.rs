@@ -27,4 +27,6 @@ mod rejoins;
 mod runbook;
 mod self_check;
 mod serf_library;
+#[cfg(target_os = "linux")]
+mod service;
 mod start_order;

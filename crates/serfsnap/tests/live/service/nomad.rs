@@ -1,0 +1,57 @@
+//! The recipe for Nomad, with the RPM package.
+
+use test_support::{Machine, Product, has_programs, wait_until};
+
+use super::block;
+use super::package::Package;
+use super::site::{Site, check_exporter, wait_for_metrics};
+
+#[test]
+fn the_recipe_for_nomad_survives_an_outage() {
+    if !has_programs(&["rpm", "rpmbuild"]) {
+        return;
+    }
+    // The first two machines have no user `nomad`.
+    let Some(mut site) = Site::new(Product::Nomad, ["root", "root", "nomad"]) else { return };
+    site.machines[0].run(&block("nomad-policy"));
+    for machine in &site.machines {
+        Package::Rpm.install(machine, 1);
+        machine.run(&block("nomad-enable"));
+    }
+    for machine in &site.machines {
+        wait_for_metrics(machine, "nomad", &[("known", 3)]);
+    }
+    site.check_outage();
+    for machine in &site.machines {
+        wait_for_metrics(machine, "nomad", &[("members", 3), ("able_to_join", 1)]);
+    }
+
+    let [first, second, third] = &site.machines[..] else { unreachable!() };
+    check_exporter(third, &["nomad"]);
+    check_new_token(first);
+    // A guard that ends without an error is started again.
+    second.run("systemctl kill --signal TERM serfsnap-guard@nomad");
+    wait_until("systemd starts the guard again", || {
+        second.run("systemctl show --value --property NRestarts serfsnap-guard@nomad") == "1\n"
+    });
+    second.run("systemctl start serfsnap-guard@nomad");
+    wait_until("the guard can act", || second.succeeds("systemctl reload serfsnap-guard@nomad"));
+
+    third.run(&block("nomad-retire"));
+    // The server may have been the leader.
+    site.cluster.leader(&["s1", "s2"]);
+    first.run(&block("nomad-prune"));
+    site.check_retired(&["nomad"]);
+    Package::Rpm.check_upgrade_and_removal(first, &["nomad"]);
+}
+
+/// Checks that the reload fails without a valid token, and that the same process then follows the file.
+fn check_new_token(machine: &Machine) {
+    let process = || machine.run("systemctl show --value --property MainPID serfsnap-guard@nomad");
+    let before = process();
+    machine.run("mv /etc/serfsnap/nomad.token .; cat /proc/sys/kernel/random/uuid >/etc/serfsnap/nomad.token");
+    assert!(!machine.succeeds("systemctl reload serfsnap-guard@nomad"));
+    machine.run("mv nomad.token /etc/serfsnap; systemctl reload serfsnap-guard@nomad");
+    wait_for_metrics(machine, "nomad", &[("able_to_join", 1)]);
+    assert_eq!(process(), before);
+}

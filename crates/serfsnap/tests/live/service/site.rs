@@ -1,0 +1,242 @@
+//! Three machines with servers that are installed as the packages of Consul and Nomad do it.
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::json;
+use test_support::{Agent, Cluster, Machine, Namespace, Pool, Product};
+use test_support::{find_program, has_programs, skip, wait_until, write_old_keys};
+
+use super::{block, gossip_key};
+
+pub(super) const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
+const EXPORTER: &str = "prometheus-node-exporter";
+
+/// Servers with TLS, ACLs and gossip encryption, and without `retry_join`.
+pub(super) struct Site {
+    pub(super) machines: Vec<Machine>,
+    /// Sends the requests of the test. The processes of its agents belong to systemd.
+    pub(super) cluster: Cluster,
+    _switch: Namespace,
+}
+
+impl Site {
+    /// Returns a cluster that serves, or `None` if the test is skipped. Each server runs as one of these users.
+    pub(super) fn new(product: Product, users: [&str; 3]) -> Option<Self> {
+        if !Product::Nomad.can_run() || !has_programs(&["curl", EXPORTER, "systemd-sysusers"]) {
+            return None;
+        }
+        let cluster = Cluster::new(product, SERVERS.len(), 0)?;
+        let created = Machine::switch().and_then(|switch| {
+            let machines = (1..=3).map(|number| Machine::new(&switch, number));
+            Ok(Self { machines: machines.collect::<Result<_, _>>()?, cluster, _switch: switch })
+        });
+        let mut site =
+            created.map_err(|why| skip(format!("no machines with systemd: {why}"))).ok()?;
+        site.secure();
+        for ((machine, agent), user) in
+            site.machines.iter_mut().zip(&site.cluster.agents).zip(users)
+        {
+            machine.add_program(Path::new(env!("CARGO_BIN_EXE_serfsnap")));
+            for program in product.choose(&["consul", "nomad", EXPORTER][..], &["nomad", EXPORTER])
+            {
+                machine.add_program(&find_program(program).unwrap());
+            }
+            machine.boot();
+            machine.run(
+                "echo 'u prometheus' | systemd-sysusers -
+                mkdir -p /var/lib/prometheus/node-exporter",
+            );
+            install_agent(machine, agent, user);
+        }
+        site.form();
+        Some(site)
+    }
+
+    /// Cuts the power of all machines, and waits until the cluster serves again.
+    ///
+    /// The snapshots are lost, so only the guards can connect the agents.
+    pub(super) fn check_outage(&mut self) {
+        let product = self.cluster["s1"].product;
+        self.machines.iter_mut().for_each(Machine::power_off);
+        for (at, machine) in self.machines.iter_mut().enumerate() {
+            let consul = ["/opt/consul/serf/local.snapshot", "/opt/consul/serf/remote.snapshot"];
+            let nomad = ["/opt/nomad/data/server/serf/snapshot"];
+            for snapshot in product.choose(&consul[..], &nomad) {
+                fs::remove_file(machine.path(snapshot)).unwrap();
+            }
+            // Later checks must not see old values.
+            fs::remove_dir_all(machine.path("/var/cache/serfsnap")).unwrap();
+            machine.boot();
+            if at == 0 {
+                // One server cannot elect a leader, without which ordinary tokens are refused.
+                let alone = [("missing", 2), ("has_leader", 0), ("able_to_join", 1)];
+                wait_for_metrics(machine, product.program(), &alone);
+            }
+        }
+        for agent in &self.cluster.agents {
+            agent.wait_alive(Pool::Lan, &SERVERS);
+        }
+        self.cluster.assert_serves(&SERVERS);
+        for machine in &self.machines {
+            let restarts =
+                machine.run("systemctl show --value --property NRestarts 'serfsnap-guard@*'");
+            assert!(restarts.split_whitespace().all(|count| count == "0"), "a guard has died");
+        }
+    }
+
+    /// Checks that the first two servers serve without the third, and that these guards do not look for it.
+    pub(super) fn check_retired(&self, instances: &[&str]) {
+        for (machine, agent) in self.machines.iter().zip(&self.cluster.agents).take(2) {
+            wait_until("two voters are left", || agent.voters().len() == 2);
+            for instance in instances {
+                wait_for_metrics(machine, instance, &[("known", 2), ("missing", 0)]);
+            }
+        }
+        self.cluster.assert_serves(&SERVERS[..2]);
+        assert_eq!(self.machines[2].run("find /etc/systemd /var/lib/prometheus -type l"), "");
+    }
+
+    /// Writes the certificates, the settings of the page, and the variables of the operator.
+    fn secure(&mut self) {
+        let first = self.cluster["s1"].remote();
+        let (product, name) = (first.product, first.product.program());
+        first.run(&["tls", "ca", "create"]);
+        first.run(&["tls", "cert", "create", "-server"]);
+        let server = product.choose("dc1-server-consul-0", "global-server-nomad");
+        let files = [&format!("{name}-agent-ca"), server, &format!("{server}-key")];
+        let [ca, cert, key] = files.map(|file| format!("{file}.pem"));
+        let token = format!("00000001-0000-4000-8000-{:012}", std::process::id());
+        let (url, secret) =
+            (format!("https://127.0.0.1:{}", product.choose(8501, 4646)), gossip_key());
+        self.cluster.configure(&product.choose(
+            json!({
+                "encrypt": secret,
+                "primary_datacenter": "dc1",
+                "acl": { "tokens": { "master": token, "agent": token } },
+            }),
+            json!({ "server": { "encrypt": secret } }),
+        ));
+        for (machine, agent) in self.machines.iter().zip(&mut self.cluster.agents) {
+            let mut curl = [machine.network.prefix(), vec!["curl".to_owned()]].concat();
+            let mut profile = product.choose(
+                format!("export CONSUL_HTTP_ADDR={url} CONSUL_HTTP_TOKEN={token}"),
+                format!("export NOMAD_ADDR={url} NOMAD_TOKEN={token}"),
+            );
+            for (file, flag, variable) in [
+                (&ca, "--cacert", "CACERT"),
+                (&cert, "--cert", "CLIENT_CERT"),
+                (&key, "--key", "CLIENT_KEY"),
+            ] {
+                let (path, installed) = (first.dir.join(file), format!("/etc/{name}.d/{file}"));
+                machine.write(&installed, fs::read(&path).unwrap());
+                curl.extend([flag.to_owned(), path.display().to_string()]);
+                profile = format!("{profile} {}_{variable}={installed}", name.to_uppercase());
+            }
+            curl.push(url.clone());
+            machine.write("/tmp/profile", profile);
+            machine
+                .write(&format!("/etc/{name}.d/security.hcl"), block(&format!("{name}-settings")));
+            agent.addr = machine.addr.to_string();
+            (agent.curl, agent.token) = (Some(curl), Some(token.clone()));
+        }
+    }
+
+    fn form(&self) {
+        let servers: Vec<_> = self.cluster.agents.iter().collect();
+        if servers[0].product == Product::Consul {
+            // Without a leader, Consul accepts no token for a join. So it starts with `retry_join`, which is then removed.
+            for machine in &self.machines {
+                machine.write(
+                    "/etc/consul.d/join.hcl",
+                    format!("retry_join = [\"{}\"]", servers[0].addr),
+                );
+            }
+        }
+        let name = servers[0].product.program();
+        for machine in &self.machines {
+            machine.run(&format!("mv /tmp/profile .profile; systemctl enable --now {name}"));
+        }
+        if servers[0].product == Product::Nomad {
+            for (at, server) in servers.iter().enumerate() {
+                wait_until("the agents join", || server.join(servers[(at + 1) % servers.len()]));
+            }
+        }
+        self.cluster.bootstrap_acls();
+        wait_until("all servers vote", || {
+            servers.iter().all(|server| server.voters().len() == servers.len())
+        });
+        write_old_keys(&servers);
+        for machine in &self.machines {
+            machine.run("rm -f /etc/consul.d/join.hcl");
+        }
+    }
+}
+
+/// Gives an agent the usual directories and a service that runs it as this user. Only the user can read its files.
+pub(super) fn install_agent(machine: &Machine, agent: &Agent, user: &str) {
+    let (product, name) = (agent.product, agent.product.program());
+    let mut settings = agent.configuration();
+    settings["data_dir"] = json!(product.choose("/opt/consul", "/opt/nomad/data"));
+    // The API has its default address.
+    settings.as_object_mut().unwrap().remove(product.choose("client_addr", "bind_addr"));
+    machine.write(&format!("/etc/{name}.d/{name}.json"), settings.to_string());
+    let start =
+        format!("/usr/bin/{name} agent {} /etc/{name}.d", product.choose("-config-dir", "-config"));
+    let unit = format!(
+        "[Service]\nUser={user}\nExecStart={start}\n[Install]\nWantedBy=multi-user.target\n"
+    );
+    machine.write(&format!("/usr/lib/systemd/system/{name}.service"), unit);
+    machine.run(&format!(
+        "echo 'u {user}' | systemd-sysusers -
+        mkdir /opt/{name}
+        chown -R {user} /opt/{name} /etc/{name}.d
+        chmod -R go= /opt/{name} /etc/{name}.d"
+    ));
+}
+
+/// Waits until an instance of the service has written these values.
+#[track_caller]
+pub(super) fn wait_for_metrics(machine: &Machine, instance: &str, values: &[(&str, u64)]) {
+    let path = format!("/var/cache/serfsnap/{instance}/serfsnap-guard-{instance}.prom");
+    wait_until(&format!("{}: {path} has {values:?}", machine.addr), || {
+        has_metrics(&machine.read(&path), instance, values)
+    });
+}
+
+/// Checks that `node_exporter`, as its own user, serves the metrics of these instances but cannot read their records.
+pub(super) fn check_exporter(machine: &Machine, instances: &[&str]) {
+    let start = format!(
+        "/usr/bin/{EXPORTER} --web.listen-address=127.0.0.1:9100 --collector.disable-defaults --collector.textfile"
+    );
+    machine.write(
+        "/etc/systemd/system/exporter.service",
+        format!("[Service]\nUser=prometheus\nExecStart={start}\n"),
+    );
+    machine.run("systemctl start exporter");
+    let values = [("agent_up", 1), ("able_to_join", 1), ("has_leader", 1)];
+    for instance in instances {
+        wait_for_metrics(machine, instance, &values);
+    }
+    let scrape = "curl --silent --fail http://127.0.0.1:9100/metrics";
+    wait_until("node_exporter answers", || machine.succeeds(scrape));
+    let served = machine.run(scrape);
+    assert!(served.contains("\nnode_textfile_scrape_error 0\n"), "{served}");
+    assert!(!machine.read("/var/log/exporter.log").contains("level=error"));
+    for instance in instances {
+        assert!(has_metrics(&served, instance, &values[..2]), "{instance}: {served}");
+        let read = format!("cat /var/lib/serfsnap/{instance}/guard.snapshot");
+        assert!(
+            machine.succeeds(&read)
+                && !machine.succeeds(&format!(
+                    "setpriv --reuid prometheus --regid prometheus --clear-groups {read}"
+                ))
+        );
+    }
+}
+
+fn has_metrics(text: &str, pool: &str, values: &[(&str, u64)]) -> bool {
+    values.iter().all(|(name, value)| {
+        text.contains(&format!("\nserfsnap_guard_{name}{{pool=\"{pool}\"}} {value}\n"))
+    })
+}
