@@ -55,7 +55,7 @@ use crate::system::signals::Signals;
 /// The address of the agent, tokens and certificates come from the options, then from the environment variables of
 /// `consul`, `nomad` and `serf`. Without these, the address and the certificates come from the agent's configuration.
 /// With ACLs, give a guard of Consul the agent's recovery token: `agent_recovery`, before 1.11 `agent_master`. No other
-/// works without a leader. A guard of Nomad needs a token with `agent:write` and `node:read`.
+/// works without a leader. Nomad has no such token; its guard needs one with `agent:read` and `node:read`.
 ///
 /// The guard checks itself at its start, every 30 seconds and at SIGHUP, and prints what keeps it from acting.
 #[derive(clap::Args)]
@@ -155,7 +155,6 @@ pub(crate) fn run(args: &Args) -> Outcome {
     }
     let (check, requests) = mpsc::channel();
     let at_hangup = check.clone();
-    // With `--once`, the check comes at the end.
     let signals =
         Signals::receive_as_service(move || _ = at_hangup.send(())).map_err(no_signals)?;
     let mut store = Store::open(&args.state, args.dry_run)?;

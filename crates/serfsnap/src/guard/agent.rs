@@ -9,13 +9,14 @@ use cluster_guard::{OwnList, Pool};
 use cluster_recovery::read::Settings;
 
 use super::api::{Api, Fault, listed};
-use super::connection::Clients;
+use super::connection::{Clients, missing_token_file};
 use super::health::{Finding, Health, Item};
 use super::itself::Itself;
 use super::keys::Keys;
 use super::leaderless;
 use super::pruned::{Change, Watch};
 use super::raft::Server;
+use crate::output::escape::shown_path;
 use crate::output::time::now;
 
 /// The agent, shared by the calls of the guard and by its self-check.
@@ -66,9 +67,8 @@ impl Agent {
 
     /// Asks the agent about itself. A failure is reported.
     pub(super) fn itself(&self) -> Option<Arc<Itself>> {
-        let waits =
-            |fault: Fault| Fault { text: format!("{}; will ask again", fault.text), ..fault };
-        self.ask_itself(self.watch().as_deref()).map_err(|fault| self.report(&waits(fault))).ok()
+        let itself = self.ask_itself(self.watch().as_deref());
+        itself.map_err(|fault| self.report(&fault, "; will ask again")).ok()
     }
 
     /// Finds out without a list whether the last one is still right.
@@ -83,7 +83,7 @@ impl Agent {
 
     /// Returns the list of the agent, and passes on the nodes that an operator has pruned. A failure is reported.
     pub(super) fn list(&self, pruned: impl FnMut(Vec<u8>)) -> Option<Listing> {
-        self.try_list(pruned).map_err(|fault| self.report(&fault)).ok()
+        self.try_list(pruned).map_err(|fault| self.report(&fault, "")).ok()
     }
 
     pub(super) fn seen(&self) -> Seen {
@@ -185,8 +185,11 @@ impl Agent {
         list
     }
 
-    fn report(&self, fault: &Fault) {
-        self.health.report(Item::Api, Finding::Failed(fault.text.clone()));
+    fn report(&self, fault: &Fault, next: &str) {
+        let file = missing_token_file().filter(|_| fault.is_refusal);
+        let file = file.map(|path| format!("; {} does not exist", shown_path(path.as_os_str())));
+        let text = format!("{}{}{next}", fault.text, file.unwrap_or_default());
+        self.health.report(Item::Api, Finding::Failed(text));
         self.health.update(|values| values.is_agent_up = fault.is_refusal);
     }
 

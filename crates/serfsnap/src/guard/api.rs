@@ -7,7 +7,7 @@ use agent_client::members::{Member, Status, Tags};
 use agent_client::{consul, gossip, nomad, raft};
 use cluster_guard::{Pool, State};
 
-pub(super) use super::itself::Itself;
+use super::itself::Itself;
 use super::serf::Serf;
 
 /// An address that an agent rejects after it has checked the token, and before it sends anything.

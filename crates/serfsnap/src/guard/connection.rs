@@ -128,7 +128,7 @@ impl Connection {
             _ => (nomad::options_from_env(), "NOMAD_ADDR"),
         };
         let mut own = self.options(addr).map_err(failed)?.or(environment.map_err(failed)?);
-        if let Some(path) = std::env::var_os(TOKEN_FILE).filter(|path| !path.is_empty()) {
+        if let Some(path) = optional_token_file() {
             own = own.or_token_file(path);
         }
         let has_address = !addr.is_empty() || variable(name).is_some();
@@ -179,6 +179,15 @@ impl Connection {
         }
         Ok(options)
     }
+}
+
+/// Returns the file in which the service expects a token, if it does not exist.
+pub(super) fn missing_token_file() -> Option<PathBuf> {
+    optional_token_file().filter(|path| matches!(path.try_exists(), Ok(false)))
+}
+
+fn optional_token_file() -> Option<PathBuf> {
+    std::env::var_os(TOKEN_FILE).filter(|path| !path.is_empty()).map(PathBuf::from)
 }
 
 /// Returns an environment variable. An empty one counts as missing, as in the agents' tools.

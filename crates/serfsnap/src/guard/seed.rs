@@ -14,7 +14,8 @@ use snapshot_format::UnixMillis;
 
 use self::evidence::Evidence;
 use self::history::History;
-use super::api::{Api, Itself};
+use super::api::Api;
+use super::itself::Itself;
 use crate::failure::Failure;
 use crate::output::escape::{count, names, shown_path};
 use crate::output::stdio::complain;

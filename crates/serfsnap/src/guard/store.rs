@@ -11,7 +11,7 @@ use cluster_guard::{Pool, Record};
 use snapshot_engine::{Document, Identity};
 use snapshot_io::{OsStorage, Storage};
 
-use super::api::Itself;
+use super::itself::Itself;
 use crate::failure::Failure;
 use crate::output::escape::shown_path;
 use crate::output::stdio::complain;

@@ -12,7 +12,8 @@ use cluster_recovery::Log;
 use cluster_recovery::read::{self, RaftError};
 
 use super::history::History;
-use crate::guard::api::{Api, Itself, listed};
+use crate::guard::api::{Api, listed};
+use crate::guard::itself::Itself;
 use crate::output::stdio::complain;
 
 /// How often the Raft log is read. The agent may reuse a page meanwhile, which looks like damage.

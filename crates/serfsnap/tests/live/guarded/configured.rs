@@ -103,6 +103,12 @@ fn the_usual_place_counts_unless_an_address_is_given() {
         command.arg("--state").arg(agent.dir.join(state)).output().unwrap()
     };
     assert_code(&run("--consul", "record"), 0);
+    let without = cluster.root().join("no-token");
+    let mut check = test_support::command("env");
+    check.arg("-i").arg(format!("SERFSNAP_TOKEN_FILE={}", without.display())).args(host.prefix());
+    check.args([env!("CARGO_BIN_EXE_serfsnap"), "guard", "--check", "--consul", "--state"]);
+    let printed = crate::common::stdout(&check.arg(agent.dir.join("record")).output().unwrap());
+    assert!(printed.contains("no-token does not exist"), "{printed}");
 
     fs::write(folder.join("broken.hcl"), "ports {").unwrap();
     let given = run(&format!("--consul={}", agent.url()), "record");
