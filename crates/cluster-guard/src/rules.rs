@@ -144,10 +144,13 @@ impl<'a> Sides<'a> {
     }
 
     /// Returns the members there that identify their cluster, and are not known to belong to ours.
+    ///
+    /// The doubted ones come last, so that a refusal keeps naming the member that has caused the doubt.
     pub(crate) fn strangers(self) -> impl Iterator<Item = &'a Member> {
-        anchors(self.pool, self.there).filter(move |member| {
-            self.doubted.contains(&member.name) || !was_member(self.pool, self.record, member)
-        })
+        let is_known = move |member: &&Member| was_member(self.pool, self.record, member);
+        let anchors = || anchors(self.pool, self.there);
+        let doubted = anchors().filter(move |member| self.doubted.contains(&member.name));
+        anchors().filter(move |member| !is_known(member)).chain(doubted.filter(is_known))
     }
 
     fn check_area(self) -> Result<(), Reason> {

@@ -132,7 +132,16 @@ fn a_client_returns_after_its_servers_were_replaced() {
                 network.run(seconds(10));
             }
             assert_eq!(network.merges, [], "seed {seed}");
-            assert!(!network.hosts[CLIENT].notices.contains(&Notice::Moved), "seed {seed}");
+            // If the guard of a server is faster, the client has no evidence, and begins a new record.
+            let notices = &network.hosts[CLIENT].notices;
+            let is_join = |notice: &&Notice| {
+                matches!(notice, Notice::Joined { .. } | Notice::JoinedSeed { .. })
+            };
+            let mut after_own_join = notices.iter().skip_while(|notice| !is_join(notice));
+            assert!(
+                !after_own_join.any(|notice| *notice == Notice::Moved),
+                "seed {seed}: {notices:?}"
+            );
         }
     }
 }

@@ -37,10 +37,9 @@ fn a_client_without_a_server_forgets_no_server_that_it_refuses() {
         (bench.answers, bench.raft) = ([("3", there)].into(), "s2=234 s3=234 s4=234");
         bench.run(300);
         assert_eq!((bench.guard.joins(), &*bench.missing()), (0, "s1 s2 s3"));
-        assert_eq!(
-            bench.notices().iter().filter(|notice| notice.contains("not joined")).count(),
-            1
-        );
+        let notices = bench.notices();
+        let refusals = notices.iter().filter(|notice| notice.contains("not joined"));
+        assert_eq!(refusals.count(), 1, "{notices:?}");
         bench.answers = [("3", "s2 s3 s4")].into();
         bench.run(31);
         assert!(bench.guard.joins() > 0, "{there}");

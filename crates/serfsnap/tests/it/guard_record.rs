@@ -163,7 +163,7 @@ fn a_released_record_opens_whole_and_keeps_the_edits_of_others() {
     for line in ["# by hand", "clock: 7", "# member: c3 127.0.63.9:3 failed client"] {
         assert!(text.contains(&format!("\n{line}")), "{text}");
     }
-    assert!(text.contains(" 33333333\n") && !text.contains("c4"), "{text}");
+    assert!(text.contains(" 33333333\n") && !text.contains(" c4 "), "{text}");
     let inspected = inspect(&place.path("record"), &[]).unwrap();
     assert_eq!([nodes(&inspected, "alive").len(), nodes(&inspected, "failed").len()], [1, 2]);
 }

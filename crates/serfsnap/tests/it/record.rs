@@ -112,7 +112,7 @@ fn a_lack_of_memory_is_an_error_and_loses_no_record() {
         return;
     }
     // The first is not enough to read a line of 32 MiB, and the second not enough to parse it.
-    for limit_kib in [54 * 1024, 64 * 1024] {
+    for limit_kib in [62 * 1024, 76 * 1024] {
         let directory = tempfile::tempdir().unwrap();
         let program = program::command_line();
         let long = "head -c 33554432 /dev/zero | tr '\\0' x";

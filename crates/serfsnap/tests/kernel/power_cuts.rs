@@ -162,7 +162,8 @@ fn cut_power_once(
     let mut command = command(path, &options);
     let mut recorder = Recorder::start(command.args(["--min-compact-size", "1KiB"]));
     recorder.feed(&workload, Rng::new(rng.next()));
-    let least = rng.index(workload.len());
+    // Without an acknowledgement, the recorder may still be opening its file.
+    let least = rng.index(workload.len()).max(1);
     let rewrite = path.with_extension("snap.rewrite");
     let in_rewrite = rng.one_in(2);
     spin_until("acknowledgements", || recorder.acked() >= least);

@@ -1,5 +1,6 @@
 //! A running `serfsnap guard`.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -71,4 +72,17 @@ impl Drop for Guard {
 /// Returns the path of the file with the members.
 pub(crate) fn state(directory: &Path) -> PathBuf {
     directory.join("guard.snapshot")
+}
+
+/// Returns the names that the record has as alive. Changes are appended, so a name can have several lines.
+pub(crate) fn alive_on_record(directory: &Path) -> BTreeSet<String> {
+    let mut names = BTreeSet::new();
+    for line in fs::read_to_string(state(directory)).unwrap_or_default().lines() {
+        match line.split(' ').collect::<Vec<_>>()[..] {
+            ["alive:", name, _] => _ = names.insert(name.to_owned()),
+            ["not-alive:", name] => _ = names.remove(name),
+            _ => {}
+        }
+    }
+    names
 }

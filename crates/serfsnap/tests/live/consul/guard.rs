@@ -10,7 +10,7 @@ use test_support::{assert_serves, write_old_keys};
 
 use crate::common::wait_until;
 use crate::consul::host::{Host, Pool};
-use crate::guard::{Guard, state};
+use crate::guard::{Guard, alive_on_record, state};
 use crate::runbook::scenario::{Machine, Scenario};
 
 const OURS: [&str; 3] = ["s1", "s2", "s3"];
@@ -231,8 +231,7 @@ fn start_guarded_clusters(scenario: &mut Scenario<Host>, clusters: &[&[&str]]) {
             host.wait_alive(Pool::Lan, &names);
             let guard = host.guard(&[]);
             wait_until("the guard knows all members", || {
-                let text = fs::read_to_string(state(&host.dir)).unwrap_or_default();
-                text.matches("\nalive: ").count() == names.len()
+                alive_on_record(&host.dir).len() == names.len()
             });
             guard.stop();
         }

@@ -10,6 +10,7 @@ use test_support::{KillOnDrop, Namespace, Pool, wait_until, write_old_keys};
 use super::network::Network;
 use super::servers::ALL;
 use super::{Mode, Site};
+use crate::guard::alive_on_record;
 
 const NEW: [&str; 3] = ["n1", "n2", "n3"];
 /// The name of the servers. For a name with a dot, Consul would ask a name server before `/etc/hosts`.
@@ -92,6 +93,9 @@ pub(super) fn reboot(site: &mut Site, rejoin_after_leave: bool) -> Option<Durati
 fn leave_and_start(site: &mut Site) {
     site.cluster["c1"].leave();
     site.cluster["s1"].wait_alive(Pool::Lan, &["s1"]);
+    wait_until("the guard of the server has seen the leave", || {
+        !alive_on_record(&site.cluster["s1"].dir).contains("c1")
+    });
     site.stop_guard("s1");
     site.cluster.stop(&["s1"]);
     site.start_agents(&["c1"]);

@@ -137,7 +137,7 @@ impl Site {
         let s1 = &self.cluster["s1"];
         let Some(mut token) = s1.token.clone() else { return };
         if self.product == Product::Nomad {
-            let rules = "agent { policy = \"write\" }\nnode { policy = \"read\" }";
+            let rules = "agent { policy = \"read\" }\nnode { policy = \"read\" }";
             let post = |path: &str, body: Value| {
                 let mut answer = None;
                 wait_until("Nomad stores the token", || {
