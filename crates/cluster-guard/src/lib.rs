@@ -60,6 +60,7 @@
 //! - All servers of a cluster that are alive were members of the other cluster before, and moved with their disks.
 //! - A known server moves to another cluster together with most of the other servers or clients, for which it then
 //!   [vouches](rules::check).
+//! - A node moves to another cluster with its record while it sees no server there, so that its guard misses the move.
 //! - The [configuration](Guard::with_seeds) of a client without a server names another cluster of the same datacentre.
 //! - A copy of a disk runs while its original is down, or knows none of the nodes that the original knows.
 //! - Serf itself dials the last address of a failed member, whoever has it now. The guard reports the new id.

@@ -111,6 +111,13 @@ fn a_server_that_moved_does_not_vouch_for_its_new_cluster() {
 }
 
 #[test]
+fn a_server_that_is_on_record_under_two_names_counts_once() {
+    let record = record(Pool::Consul, &["c7 s1 s3", "c7 s1 s9#3@3", "c7 s9#3@3 s3:failed", "c7"]);
+    assert_eq!(record.kept().count(), 3);
+    assert_ne!(verdict(CONSUL, &record, "c7", "s9", "s9#3@3 s4 s5"), Verdict::Join);
+}
+
+#[test]
 fn clients_alone_do_not_vouch() {
     let record = record(Pool::Consul, &["c7 s1 s2 s3 c8 c9", "c7"]);
     let there = "c8 c9 s4 s5 s1:left s2:left s3:left c7:failed";

@@ -15,8 +15,11 @@ impl Sides<'_> {
             Pool::Serf => false,
         };
         // A server that left or was removed is free to join any cluster, so it proves nothing.
-        let servers: Vec<_> =
+        let mut servers: Vec<_> =
             self.record.servers().filter(|node| node.is_expected()).filter(is_colleague).collect();
+        // A renamed server is on record twice while the agent lists its old name.
+        servers.sort_by_key(|node| &node.id);
+        servers.dedup_by(|one, other| one.id.is_some() && one.id == other.id);
         if !servers.iter().any(|node| self.runs_there(node)) {
             return false;
         }
