@@ -56,7 +56,7 @@ impl Guard {
             let is_barred = || rules::check_before_asking(self.settings, node).is_some();
             match self.targets.node_mut(&node.name) {
                 Some(target) if target.outcome != Outcome::Barred || is_barred() => {
-                    target.lane = lane
+                    target.lane = lane;
                 }
                 _ => new.push((Key::Node(node.name.clone()), lane)),
             }

@@ -34,7 +34,7 @@ pub(super) fn read(
     let path = given.or(itself.snapshot.as_deref());
     let snapshot = match path.map(|path| snapshot(path, itself)).transpose() {
         Err(why) if given.is_some() => return Err(Failure::told(why)),
-        read => read.unwrap_or_else(without_snapshot),
+        read => read.unwrap_or_else(|why| without_snapshot(&why)),
     };
     let source = path.filter(|_| snapshot.is_some()).map(|path| shown_path(path.as_os_str()));
     let (history, seen) = snapshot.unwrap_or_else(|| (History::default(), now()));
@@ -47,7 +47,7 @@ pub(super) fn read(
     let has_others = record.kept().any(|node| !history.peers.contains_key(&node.name));
     let source = match source {
         Some(path) if has_others => format!("{path} and of Raft"),
-        Some(path) => path.to_string(),
+        Some(path) => path,
         None => "Raft".to_owned(),
     };
     let nodes = count(record.kept().count() as u64, "node");
@@ -74,8 +74,9 @@ pub(super) fn complete(
     }
     let path = given.or(itself.snapshot.as_deref());
     let snapshot = path.map(|path| snapshot(path, itself)).transpose();
-    let (mut history, seen) =
-        snapshot.unwrap_or_else(without_snapshot).unwrap_or_else(|| (History::default(), now()));
+    let (mut history, seen) = snapshot
+        .unwrap_or_else(|why| without_snapshot(&why))
+        .unwrap_or_else(|| (History::default(), now()));
     // The agent may have compacted its snapshot since.
     for node in record.kept().filter(|node| node.id.is_none()) {
         history.remember(&node.name, node.addr);
@@ -142,7 +143,7 @@ fn snapshot(path: &Path, itself: &Itself) -> Result<(History, UnixMillis), Strin
     read().map_err(|error| why_not_open(path.as_os_str(), &error))
 }
 
-fn without_snapshot<T>(why: String) -> Option<T> {
+fn without_snapshot<T>(why: &str) -> Option<T> {
     complain(&format_args!(
         "{why}; nodes that only this snapshot names stay unknown; run the guard as the user of the agent, or use --seed-from"
     ));

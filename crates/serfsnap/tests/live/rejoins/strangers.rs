@@ -88,7 +88,7 @@ fn watch(site: &mut Site, serves: impl Fn(&Site) -> Option<Duration>) -> Option<
         let members = site.cluster["x1"].members(Pool::Lan);
         members.iter().any(|(name, _)| !["s3", "x1"].contains(&name.as_str()))
     };
-    let served = if is_merged(site) { None } else { serves(site) };
+    let time = if is_merged(site) { None } else { serves(site) };
     site.is_merged = holds_within(WATCH, || is_merged(site));
-    served
+    time
 }
