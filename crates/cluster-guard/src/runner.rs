@@ -1,4 +1,4 @@
-//! Runs a guard with the clocks of the system, and with a thread for each call.
+//! Runs a guard with the clocks of the system, and makes its calls in other threads.
 
 use alloc::vec::Vec;
 use core::net::SocketAddr;
@@ -15,7 +15,7 @@ use snapshot_format::UnixMillis;
 use crate::raft::Report;
 use crate::{AgentConfig, Guard, Members, Next, Notice, OwnList, Question, Record, Run, Settings};
 
-/// The calls to the agents. Each runs in a thread of its own, so it may block.
+/// The calls to the agents. They run in other threads, so they may block.
 pub trait Agents: Send + Sync + 'static {
     /// Returns the members that the guarded agent lists, or `None` if it does not answer.
     fn list(&self) -> Option<OwnList>;
@@ -169,6 +169,47 @@ impl Call {
     }
 }
 
+/// Makes calls in other threads, and sends their results to the runner.
+struct Calls<A> {
+    agents: Arc<A>,
+    results: Sender<Input>,
+    /// The thread for all lists. Allocators keep freed memory for each thread, so new threads would each keep a list.
+    lists: Option<Sender<Call>>,
+}
+
+impl<A: Agents> Calls<A> {
+    fn new(agents: A, results: Sender<Input>) -> Self {
+        let (lists, requests) = mpsc::channel();
+        let mut calls = Self { agents: Arc::new(agents), results, lists: None };
+        calls.lists = calls.spawn(requests).then_some(lists);
+        calls
+    }
+
+    fn begin(&self, call: Call) {
+        let failed = call.failed();
+        let has_begun = match (&call, &self.lists) {
+            (Call::List | Call::Check, Some(lists)) => lists.send(call).is_ok(),
+            _ => self.spawn([call]),
+        };
+        if !has_begun {
+            let _ = self.results.send(failed);
+        }
+    }
+
+    /// Starts a thread that makes these calls one after another, and returns whether that was possible.
+    fn spawn(&self, calls: impl IntoIterator<Item = Call> + Send + 'static) -> bool {
+        let (agents, results) = (Arc::clone(&self.agents), self.results.clone());
+        let work = move || {
+            for call in calls {
+                let result = catch_unwind(AssertUnwindSafe(|| call.make(&*agents)));
+                // If the runner has ended, the result is not needed.
+                let _ = results.send(result.unwrap_or_else(|_| call.failed()));
+            }
+        };
+        thread::Builder::new().name("guard".into()).spawn(work).is_ok()
+    }
+}
+
 /// Asks all servers at the same time, so that dead ones cost one time limit together.
 fn ask_servers(agents: &impl Agents, servers: &[SocketAddr]) -> Vec<Report> {
     thread::scope(|scope| {
@@ -245,23 +286,23 @@ impl Runner {
 
     /// Runs the guard. Calls that are still in progress at the end are abandoned.
     pub fn run(mut self, agents: impl Agents, journal: &mut impl Journal) {
-        let agents = Arc::new(agents);
+        let calls = Calls::new(agents, self.sender.clone());
         loop {
             let next = self.guard.poll(self.now().instant);
             while let Some(notice) = self.guard.poll_notice() {
                 journal.notice(&notice);
             }
             if self.guard.take_seed_request() {
-                self.begin(&agents, Call::Seeds);
+                calls.begin(Call::Seeds);
             }
             match next {
-                Next::List if self.guard.needs_whole_list() => self.begin(&agents, Call::List),
-                Next::List => self.begin(&agents, Call::Check),
+                Next::List if self.guard.needs_whole_list() => calls.begin(Call::List),
+                Next::List => calls.begin(Call::Check),
                 Next::Ask { question, addr } => {
                     let servers = self.guard.servers_to_ask(question).to_vec();
-                    self.begin(&agents, Call::Ask { question, addr, servers });
+                    calls.begin(Call::Ask { question, addr, servers });
                 }
-                Next::Join { addr } => self.begin(&agents, Call::Join(addr)),
+                Next::Join { addr } => calls.begin(Call::Join(addr)),
                 Next::SetAside => journal.set_aside(),
                 Next::Wait(until) => {
                     self.save(journal);
@@ -336,20 +377,6 @@ impl Runner {
             Some(Input::Stop) | None => return false,
         }
         true
-    }
-
-    /// Makes a call in a thread of its own.
-    fn begin(&self, agents: &Arc<impl Agents>, call: Call) {
-        let (agents, sender) = (Arc::clone(agents), self.sender.clone());
-        let failed = call.failed();
-        let begun = thread::Builder::new().name("guard".into()).spawn(move || {
-            let result = catch_unwind(AssertUnwindSafe(|| call.make(&*agents)));
-            // If the runner has ended, nobody needs the result.
-            let _ = sender.send(result.unwrap_or_else(|_| call.failed()));
-        });
-        if begun.is_err() {
-            let _ = self.sender.send(failed);
-        }
     }
 
     fn now(&self) -> Now {

@@ -16,6 +16,8 @@ use crate::Outcome;
 mod cluster;
 mod ports;
 
+/// Guards get its settings for the allocator.
+const SERVICE: &str = include_str!("../../../serfsnap/systemd/serfsnap-guard@.service");
 /// The time between two changes of a cluster with churn.
 const CHANGE_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the cluster or the record is looked at.
@@ -92,7 +94,11 @@ impl<'a> Host<'a> {
         let api = format!("{}:{HTTP_PORT}", cluster::ip(self.agent));
         let mut guard = Command::new(self.program);
         guard.args(["guard", "--state", "record", "--consul", &api]).args(options);
-        guard.env_clear().current_dir(&self.directory).stderr(File::create(self.path("log"))?);
+        let variables = SERVICE.lines().filter_map(|line| line.strip_prefix("Environment="));
+        let variables =
+            variables.flat_map(str::split_whitespace).filter(|word| word.starts_with("MALLOC_"));
+        guard.env_clear().envs(variables.filter_map(|variable| variable.split_once('=')));
+        guard.current_dir(&self.directory).stderr(File::create(self.path("log"))?);
         Ok(KillOnDrop(guard.spawn()?))
     }
 
