@@ -97,6 +97,14 @@ fn dead_members_that_left_according_to_serf_have_left() {
 }
 
 #[test]
+fn members_can_be_converted_while_they_are_decoded() {
+    let agent = Agent::start(&[COMPRESSED]);
+    let answer = client().ask_with(agent.addr, |member| member.port).unwrap();
+    assert_eq!(answer.members, [8301, 8301, 1, 65535]);
+    agent.end();
+}
+
+#[test]
 fn an_agent_is_identified_by_its_own_address() {
     test_support::watch();
     let member = |name: u8, port: u16, state: u8| {

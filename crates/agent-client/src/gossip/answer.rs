@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use crate::gossip::cipher::{self, Key};
 use crate::gossip::compression::decompress;
-use crate::gossip::message::{self, ACK, CHECKSUM, COMPRESSED, ENCRYPTED, ERROR, LIST};
+use crate::gossip::message::{self, ACK, CHECKSUM, COMPRESSED, ENCRYPTED, ERROR, LIST, List};
 use crate::gossip::{Cause, Member};
 
 /// Length of a reported error, which callers may print. Agents send one sentence.
@@ -31,35 +31,30 @@ pub(crate) fn decrypt<'a, 'k>(
 /// The answer of an agent to the request for its members.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub struct Answer {
+pub struct Answer<M = Member> {
     /// The members, in the order of the agent and including itself. It drops a dead one after about half a minute.
-    pub members: Vec<Member>,
+    pub members: Vec<M>,
     /// The names of the other nodes that left or were removed. Serf keeps them for a day.
     pub left: Vec<Vec<u8>>,
     /// The names of the other nodes that failed. Serf keeps them for its `reconnect_timeout`.
     pub failed: Vec<Vec<u8>>,
 }
 
-/// Returns the members in a decrypted message.
-pub(crate) fn parse(message: &[u8]) -> Result<Answer, Cause> {
-    match unpack(message)?.split_first() {
-        Some((&LIST, rest)) => {
-            let mut list = message::parse_list(rest)?;
-            let members = list.nodes.iter().map(|node| Member::new(node, &list.left));
-            let members = members.collect::<Result<_, _>>()?;
-            for node in &list.nodes {
-                list.known.remove(node.name);
-                list.left.remove(node.name);
-            }
-            let failed = list.known.difference(&list.left).map(|name| name.to_vec()).collect();
-            Ok(Answer {
-                members,
-                left: list.left.iter().map(|name| name.to_vec()).collect(),
-                failed,
-            })
-        }
-        _ => Err(Cause::Malformed("it is neither a list of members nor an error")),
+/// Returns the members in a decrypted message, each converted as soon as it is decoded.
+pub(crate) fn parse<M>(message: &[u8], convert: impl Fn(Member) -> M) -> Result<Answer<M>, Cause> {
+    let message = unpack(message)?;
+    let Some((&LIST, rest)) = message.split_first() else {
+        return Err(Cause::Malformed("it is neither a list of members nor an error"));
+    };
+    let List { nodes, mut left, mut known } = message::parse_list(rest)?;
+    let mut members = Vec::new();
+    for node in nodes {
+        let node = node?;
+        known.remove(node.name);
+        members.push(convert(Member::new(&node, left.remove(node.name))?));
     }
+    let failed = known.difference(&left).map(|name| name.to_vec()).collect();
+    Ok(Answer { members, left: left.iter().map(|name| name.to_vec()).collect(), failed })
 }
 
 /// Checks that a decrypted message is the answer to a ping.
@@ -110,7 +105,8 @@ mod tests {
         let encrypted = encrypt(&key, bytes, b"").unwrap();
         let keys = [key];
         for (answer, keys) in [(bytes, &[][..]), (bytes, &keys), (&encrypted, &keys)] {
-            let members = decrypt(answer, keys, b"").and_then(|(message, _)| parse(&message));
+            let members = decrypt(answer, keys, b"")
+                .and_then(|(message, _)| parse(&message, |member| member));
             for member in members.into_iter().flat_map(|answer| answer.members) {
                 let _ = member.tags();
             }

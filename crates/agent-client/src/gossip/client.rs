@@ -1,6 +1,7 @@
 //! The request for the members, with its keys, label and time limit.
 
 use std::borrow::Cow;
+use std::convert::identity;
 use std::net::{SocketAddr, TcpStream};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -98,8 +99,23 @@ impl Client {
     ///
     /// [`Error::cause`] says why there is no answer.
     pub fn ask(&self, addr: SocketAddr) -> Result<Answer, Error> {
-        let answer = self.request(addr, None, &message::request(), answer::parse);
-        answer.map_err(|cause| Error { addr, cause })
+        self.ask_with(addr, identity)
+    }
+
+    /// Does what [`ask`](Self::ask) does, and keeps of each member only what `convert` returns.
+    ///
+    /// In a large cluster, this saves the memory for the metadata of all members.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::cause`] says why there is no answer.
+    pub fn ask_with<M>(
+        &self,
+        addr: SocketAddr,
+        convert: impl Fn(Member) -> M,
+    ) -> Result<Answer<M>, Error> {
+        let parse = |message: &[u8]| answer::parse(message, &convert);
+        self.request(addr, None, &message::request(), parse).map_err(|cause| Error { addr, cause })
     }
 
     /// Checks that the agent with this name answers at this address, with our keys and label.
@@ -133,7 +149,7 @@ impl Client {
         static DECODER: Mutex<()> = Mutex::new(());
         let parse = |message: &[u8]| {
             let _alone = DECODER.lock().unwrap_or_else(PoisonError::into_inner);
-            answer::parse(message).map(|answer| alive_at(addr, answer.members))
+            answer::parse(message, identity).map(|answer| alive_at(addr, answer.members))
         };
         self.request(addr, Some(connection), &message::request(), parse)
             .map_err(|cause| Error { addr, cause })

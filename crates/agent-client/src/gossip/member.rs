@@ -1,6 +1,6 @@
 //! A member of a cluster, as an agent knows it.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
 
@@ -50,8 +50,8 @@ impl Member {
         parse_tags(&self.meta)
     }
 
-    /// `left` has the names of the members that left according to Serf.
-    pub(crate) fn new(node: &Node<'_>, left: &HashSet<&[u8]>) -> Result<Self, Cause> {
+    /// `has_left` is what Serf says about it.
+    pub(crate) fn new(node: &Node<'_>, has_left: bool) -> Result<Self, Cause> {
         let meta = node.meta.unwrap_or_default();
         if meta.len() > MAX_META_BYTES {
             return Err(Cause::Malformed("a member has more than 512 bytes of metadata"));
@@ -62,7 +62,7 @@ impl Member {
         };
         let state =
             State::new(node.state).ok_or(Cause::Malformed("a member has no known state"))?;
-        let was_removed = state == State::Dead && left.contains(node.name);
+        let was_removed = state == State::Dead && has_left;
         Ok(Self {
             name: node.name.to_vec(),
             addr: ip(node.addr).ok_or(Cause::Malformed("a member has no IP address"))?,

@@ -63,9 +63,9 @@ struct Ping<'a> {
 }
 
 /// A list of members.
-#[derive(Debug)]
-pub(crate) struct List<'a> {
-    pub(crate) nodes: Vec<Node<'a>>,
+pub(crate) struct List<'a, N> {
+    /// Decodes one [`Node`] at a time.
+    pub(crate) nodes: N,
     /// Names of the nodes that left on purpose or were removed, according to Serf.
     pub(crate) left: HashSet<&'a [u8]>,
     /// Names of all nodes that Serf knows, in any state.
@@ -147,7 +147,9 @@ pub(crate) fn label_header(label: &[u8]) -> Vec<u8> {
 }
 
 /// Parses a list after its first byte.
-pub(crate) fn parse_list(bytes: &[u8]) -> Result<List<'_>, Cause> {
+pub(crate) fn parse_list(
+    bytes: &[u8],
+) -> Result<List<'_, impl Iterator<Item = Result<Node<'_>, Cause>>>, Cause> {
     let header: Header = parse(bytes)?;
     if header.nodes > MAX_MEMBERS {
         return Err(Cause::Malformed("it has more than 100,000 members"));
@@ -157,11 +159,11 @@ pub(crate) fn parse_list(bytes: &[u8]) -> Result<List<'_>, Cause> {
     let (nodes, state) = bytes.split_at_checked(nodes_end).ok_or(SHORT)?;
     let mut decoder = decoder(nodes);
     Header::deserialize(&mut decoder).map_err(|_| SHORT)?;
-    let nodes = (0..header.nodes).map(|_| Node::deserialize(&mut decoder).map_err(|_| SHORT));
+    let nodes = (0..header.nodes).map(move |_| Node::deserialize(&mut decoder).map_err(|_| SHORT));
     let state = parse_state(state);
     let [left, known] =
         [state.left_members, state.status_l_times].map(|names| names.unwrap_or_default().0);
-    Ok(List { nodes: nodes.collect::<Result<_, _>>()?, left, known })
+    Ok(List { nodes, left, known })
 }
 
 /// Returns the state of Serf, which is empty if it is that of another program.
