@@ -20,6 +20,7 @@ mod retry_join;
 mod seed;
 mod serf;
 mod store;
+mod sync;
 
 use std::path::PathBuf;
 use std::sync::Arc;

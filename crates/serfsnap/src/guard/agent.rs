@@ -1,7 +1,7 @@
 //! The guarded agent: what it said last, and what its answers show about the health of the guard.
 
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use agent_client::members::Member;
 use agent_client::{gossip, raft};
@@ -16,6 +16,7 @@ use super::keys::Keys;
 use super::leaderless;
 use super::pruned::{Change, Watch};
 use super::raft::Server;
+use super::sync::lock;
 use crate::output::escape::shown_path;
 use crate::output::time::now;
 
@@ -196,8 +197,4 @@ impl Agent {
     fn watch(&self) -> Option<MutexGuard<'_, Watch>> {
         self.watch.as_ref().map(lock)
     }
-}
-
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 
 use super::metrics::{Metrics, Values};
+use super::sync::lock;
 use crate::output::stdio::complain;
 
 /// The findings, which all threads of the guard report. It prints those that change, and writes the metrics.
@@ -77,7 +78,7 @@ impl Health {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 }
 

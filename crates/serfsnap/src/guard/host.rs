@@ -9,11 +9,12 @@ use agent_client::gossip;
 use cluster_guard::raft::Report;
 use cluster_guard::{AgentConfig, Agents, Handle, Members, OwnList, State};
 
-use super::agent::{Agent, Listing, lock};
+use super::agent::{Agent, Listing};
 use super::api::{answered, former, tags};
 use super::itself::Itself;
 use super::pruned::Change;
 use super::raft::Server;
+use super::sync::lock;
 use super::{leave, retry_join};
 use crate::output::escape::shown_path;
 use crate::output::stdio::complain;
@@ -67,12 +68,15 @@ impl Host {
         }
     }
 
-    fn ask_gossip(&self, addr: SocketAddr) -> Option<gossip::Answer> {
-        let members = self
-            .agent
-            .gossip()
-            .and_then(|client| client.ask(addr).map_err(|error| format!("no list from {error}")));
-        self.told(addr.to_string(), members)
+    fn ask_gossip<M>(
+        &self,
+        addr: SocketAddr,
+        convert: impl Fn(gossip::Member) -> M,
+    ) -> Option<gossip::Answer<M>> {
+        let answer = self.agent.gossip().and_then(|client| {
+            client.ask_with(addr, convert).map_err(|error| format!("no list from {error}"))
+        });
+        self.told(addr.to_string(), answer)
     }
 
     /// Prints an error, unless it was the last result for this subject.
@@ -127,10 +131,11 @@ impl Agents for Host {
     }
 
     fn ask(&self, addr: SocketAddr) -> Option<Members> {
-        let answer = self.ask_gossip(addr)?;
-        let left = answer.left.into_iter().map(|name| former(name, State::Left));
-        let failed = answer.failed.into_iter().map(|name| former(name, State::Failed));
-        Some(answer.members.iter().map(answered).chain(left).chain(failed).collect())
+        let gossip::Answer { mut members, left, failed, .. } =
+            self.ask_gossip(addr, |member| answered(&member))?;
+        members.extend(left.into_iter().map(|name| former(name, State::Left)));
+        members.extend(failed.into_iter().map(|name| former(name, State::Failed)));
+        Some(members.into_iter().collect())
     }
 
     fn ask_raft(&self, addr: SocketAddr) -> Option<Report> {
@@ -138,12 +143,12 @@ impl Agents for Host {
         if addr == own.member.addr {
             return Some(own.report(self.agent.api.raft_status()));
         }
-        let members = self.ask_gossip(addr)?.members;
-        let itself = members.iter().find(|member| {
-            SocketAddr::new(member.addr, member.port) == addr
-                && member.state == gossip::State::Alive
-        })?;
-        let server = Server { member: answered(itself), tags: tags(itself) };
+        let if_asked = |member: gossip::Member| {
+            let is_asked = SocketAddr::new(member.addr, member.port) == addr
+                && member.state == gossip::State::Alive;
+            is_asked.then(|| Box::new(Server { member: answered(&member), tags: tags(&member) }))
+        };
+        let server = self.ask_gossip(addr, if_asked)?.members.into_iter().flatten().next()?;
         Some(server.report(server.ask(self.agent.servers.as_ref()?, own.member.addr)))
     }
 

@@ -1,6 +1,6 @@
 //! A Serf agent, whose events report each change.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -9,6 +9,7 @@ use agent_client::rpc::{Change, Client, Error};
 use cluster_guard::Handle;
 
 use super::itself::Itself;
+use super::sync::lock;
 
 /// Time limit for an answer.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -45,7 +46,7 @@ impl Serf {
     }
 
     pub(super) fn members(&self) -> Result<Vec<Member>, String> {
-        let reported = self.members.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let reported = lock(&self.members).clone();
         reported.unwrap_or_else(|| {
             let members = self.connect().and_then(|mut client| client.members());
             members.map_err(|error| explain(&self.addr, &error))
@@ -54,7 +55,7 @@ impl Serf {
 
     /// Returns the nodes that an operator has pruned since the last call. Later lists no longer have them.
     pub(super) fn take_pruned(&self) -> Vec<Vec<u8>> {
-        std::mem::take(&mut self.pruned.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut lock(&self.pruned))
     }
 
     pub(super) fn join(&self, addr: &str) -> Result<(), String> {
@@ -132,8 +133,8 @@ impl Follower {
     }
 
     fn set(&mut self, members: Result<Vec<Member>, String>) {
-        *self.members.lock().unwrap_or_else(PoisonError::into_inner) = Some(members);
-        self.pruned.lock().unwrap_or_else(PoisonError::into_inner).append(&mut self.reaped);
+        *lock(&self.members) = Some(members);
+        lock(&self.pruned).append(&mut self.reaped);
         self.guard.members_changed();
     }
 }
