@@ -19,6 +19,8 @@ pub(crate) fn repair(network: &mut Network, home: usize) -> Vec<&'static str> {
         }
         let hosts: Vec<_> = islands.values().flatten().copied().collect();
         let advice = hosts.iter().find_map(|host| advice(network, *host, &hosts));
+        let advice =
+            advice.or_else(|| hosts.iter().find_map(|host| search(network, *host, &hosts)));
         let Some((one, other, reason)) = advice else {
             panic!("no guard says why {islands:?} are apart");
         };
@@ -49,4 +51,18 @@ fn advice(network: &Network, host: usize, hosts: &[usize]) -> Option<(usize, usi
         };
         Some((host, *other?, reason))
     })
+}
+
+/// Returns a host that has never met the other parts of its cluster, and one of them.
+///
+/// Its guard cannot name them, but must report that those whom it did meet are missing.
+fn search(network: &Network, host: usize, hosts: &[usize]) -> Option<(usize, usize, &'static str)> {
+    let own = &network.hosts[host];
+    let mut others = hosts.iter().filter(|other| network.hosts[**other].group != own.group);
+    let has_met = |other: &usize| {
+        own.file.1.iter().any(|node| node.id.as_ref() == Some(&network.hosts[*other].id))
+    };
+    let is_state = |notice: &&Notice| matches!(notice, Notice::Whole | Notice::Missing { .. });
+    let is_searching = *own.notices.iter().rfind(is_state)? != Notice::Whole;
+    (is_searching && !others.clone().any(has_met)).then_some((host, *others.next()?, "never met"))
 }
