@@ -137,7 +137,7 @@ impl Machine {
 
     /// Runs lines of bash in the home directory of root, with the variables that its `.profile` exports.
     #[track_caller]
-    fn output(&self, lines: &str) -> Output {
+    pub fn output(&self, lines: &str) -> Output {
         let (_, id) = self.running.as_ref().expect("the machine is running");
         let mut command = daemon::isolated("nsenter");
         command.args([

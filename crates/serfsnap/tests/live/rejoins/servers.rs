@@ -102,11 +102,7 @@ pub(super) fn encrypted_later(site: &mut Site) -> Option<Duration> {
     site.cluster.stop(&ALL);
     site.start_agents(&ALL);
     site.cluster.assert_serves(&ALL);
-    site.cluster.kill(&ALL);
-    site.lose_snapshots(&ALL);
-    let since = Instant::now();
-    site.start_agents(&ALL);
-    site.servers_serve(&ALL, since)
+    crash_and_lose_snapshots(site)
 }
 
 /// The outage comes in the first stage of Consul's way to encryption: the agents have the key, and do not use it yet.
@@ -115,11 +111,7 @@ pub(super) fn half_encrypted(site: &mut Site) -> Option<Duration> {
     site.encrypt();
     site.cluster
         .configure(&json!({ "encrypt_verify_incoming": false, "encrypt_verify_outgoing": false }));
-    site.cluster.kill(&ALL);
-    site.lose_snapshots(&ALL);
-    let since = Instant::now();
-    site.start_agents(&ALL);
-    site.servers_serve(&ALL, since)
+    crash_and_lose_snapshots(site)
 }
 
 /// After an outage, `s1` returns first and sees only a new server of another region.
@@ -135,6 +127,15 @@ pub(super) fn other_region(site: &mut Site) -> Option<Duration> {
     let since = Instant::now();
     // They have no guards, so that only that of `s1` can end the outage.
     site.start_agents(&["s2", "s3"]);
+    site.servers_serve(&ALL, since)
+}
+
+/// Only the agents crash; the guards keep running.
+fn crash_and_lose_snapshots(site: &mut Site) -> Option<Duration> {
+    site.cluster.kill(&ALL);
+    site.lose_snapshots(&ALL);
+    let since = Instant::now();
+    site.start_agents(&ALL);
     site.servers_serve(&ALL, since)
 }
 

@@ -41,13 +41,23 @@ fn the_recipe_for_consul_survives_an_outage() {
 
     let [first, second, third] = &site.machines[..] else { unreachable!() };
     add_nomad(first, &site);
-    third.run(&block("consul-retire"));
+    retire(third);
     site.check_retired(&INSTANCES);
     first.run("systemctl enable --now serfsnap-guard@nomad");
     first.run("ln -s /var/cache/serfsnap/nomad/serfsnap-guard-nomad.prom /var/lib/prometheus/node-exporter");
     check_exporter(first, &["consul", "consul-wan", "nomad"]);
     check_options(second);
     Package::Deb.check_upgrade_and_removal(first, &["consul", "consul-wan", "nomad"]);
+}
+
+/// Retires a server. Its agent can end before it has answered, which only the other servers can tell from a failure.
+fn retire(machine: &Machine) {
+    let output = machine.output(&block("consul-retire"));
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success() || errors.contains("Error leaving: Put "), "{errors}");
+    wait_until("the agent has ended without an error", || {
+        machine.run("systemctl show --value --property ActiveState consul") == "inactive\n"
+    });
 }
 
 /// Starts a single Nomad server, which has no ACLs and no TLS.
