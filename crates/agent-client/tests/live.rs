@@ -90,6 +90,7 @@ fn consul_says_its_settings_and_is_asked_while_encryption_is_switched_on() {
     assert!(matches!(client.ping(addr, b"s1").unwrap_err().cause, Cause::NotEncrypted));
     let client = client.accept_unencrypted(true);
     client.ping(addr, b"s1").unwrap();
+    client.ping(addr, b"").unwrap();
     assert!(matches!(client.ping(addr, b"s2").unwrap_err().cause, Cause::NoAnswer));
     assert_eq!(client.send_unencrypted(true).members(addr).unwrap().len(), 1);
 }

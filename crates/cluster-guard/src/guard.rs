@@ -22,6 +22,7 @@ use crate::{AgentConfig, Members, Notice, OwnList, Reason, Record, Settings, Sta
 mod answers;
 mod joins;
 mod lists;
+mod pings;
 mod rate;
 mod refusals;
 mod search;

@@ -42,6 +42,12 @@ pub trait Agents: Send + Sync + 'static {
         true
     }
 
+    /// Returns whether an agent runs at this gossip address, or `None` if only [`ask`](Self::ask) can find that out.
+    fn ping(&self, addr: SocketAddr) -> Option<bool> {
+        let _ = addr;
+        None
+    }
+
     /// Returns the gossip addresses that the configuration of the agent names, resolved anew.
     ///
     /// They are asked only for a Consul client that sees no server and can join none that it knows.
@@ -126,6 +132,7 @@ enum Input {
     Checked { has_changed: bool },
     Seeds(Vec<SocketAddr>),
     Answer(Question, Vec<Report>, Option<Members>),
+    Pinged(Question, bool),
     Joined(bool),
     Changed,
     Configured(AgentConfig),
@@ -140,6 +147,7 @@ enum Call {
     Check,
     Seeds,
     Ask { question: Question, addr: SocketAddr, servers: Vec<SocketAddr> },
+    Ping(Question, SocketAddr),
     Join(SocketAddr),
 }
 
@@ -153,6 +161,10 @@ impl Call {
                 let reports = ask_servers(agents, servers);
                 Input::Answer(question, reports, agents.ask(addr))
             }
+            Self::Ping(question, addr) => match agents.ping(addr) {
+                Some(runs) => Input::Pinged(question, runs),
+                None => Input::Answer(question, Vec::new(), agents.ask(addr)),
+            },
             Self::Join(addr) => Input::Joined(agents.join(addr)),
         }
     }
@@ -164,6 +176,7 @@ impl Call {
             Self::Check => Input::Checked { has_changed: true },
             Self::Seeds => Input::Seeds(Vec::new()),
             Self::Ask { question, .. } => Input::Answer(question, Vec::new(), None),
+            Self::Ping(question, _) => Input::Pinged(question, false),
             Self::Join(_) => Input::Joined(false),
         }
     }
@@ -298,6 +311,9 @@ impl Runner {
             match next {
                 Next::List if self.guard.needs_whole_list() => calls.begin(Call::List),
                 Next::List => calls.begin(Call::Check),
+                Next::Ask { question, addr } if !self.guard.needs_whole_answer(question) => {
+                    calls.begin(Call::Ping(question, addr));
+                }
                 Next::Ask { question, addr } => {
                     let servers = self.guard.servers_to_ask(question).to_vec();
                     calls.begin(Call::Ask { question, addr, servers });
@@ -364,6 +380,9 @@ impl Runner {
             Some(Input::Answer(question, reports, there)) => {
                 self.guard.handle_reports(question, reports);
                 self.guard.handle_answer(now.instant, question, there);
+            }
+            Some(Input::Pinged(question, runs)) => {
+                self.guard.handle_ping(now.instant, question, runs)
             }
             Some(Input::Joined(success)) => self.guard.handle_join(now.instant, success),
             Some(Input::Changed) => self.guard.handle_change(now.instant),

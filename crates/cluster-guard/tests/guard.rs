@@ -78,6 +78,11 @@ impl Bench {
                     let clocks = Now { instant: now, wall: at(self.now.as_secs()).wall };
                     self.guard.handle_list(clocks, self.list.map(own_list));
                 }
+                Next::Ask { question, addr: asked } if !self.guard.needs_whole_answer(question) => {
+                    self.note("ping", asked);
+                    let runs = self.answers.keys().any(|number| addr(number) == asked);
+                    self.guard.handle_ping(now, question, runs);
+                }
                 Next::Ask { question, addr: asked } => {
                     for server in self.guard.servers_to_ask(question).to_vec() {
                         self.note("raft", server);

@@ -120,7 +120,7 @@ impl Client {
 
     /// Checks that the agent with this name answers at this address, with our keys and label.
     ///
-    /// This costs the same in a cluster of any size.
+    /// Any agent answers to an empty name. This costs the same in a cluster of any size.
     ///
     /// # Errors
     ///

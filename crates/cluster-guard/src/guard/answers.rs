@@ -76,7 +76,7 @@ impl Guard {
         let Some(target) = self.targets.get_mut(&key) else { return };
         target.was_asked = true;
         let Some(there) = there else {
-            target.outcome = Outcome::Silent(now);
+            (target.outcome, target.runs_since) = (Outcome::Silent(now), None);
             if target.purpose == Purpose::Confirm && !is_member {
                 target.begin(Purpose::Find, FIRST_WAIT);
             }

@@ -13,7 +13,7 @@ use crate::rules::moves::{self, Move};
 use crate::{Node, Notice, OwnList, Record};
 
 /// How often the agent lists its members when there is nothing to find.
-const LIST_SLOWLY: Duration = Duration::from_secs(5);
+pub(super) const LIST_SLOWLY: Duration = Duration::from_secs(5);
 /// How often it does so while new nodes are missing. Up to half of it is cut at random.
 const LIST_OFTEN: Duration = Duration::from_secs(2);
 /// How long checks may stand in for a whole list. A check may only count the members, and so miss an exchange.
@@ -37,7 +37,7 @@ pub(super) struct Lists {
     /// Whether the request in progress must be for a whole list.
     is_whole: bool,
     /// Whether a check has shown a change, and the list was put off.
-    is_behind: bool,
+    pub(super) is_behind: bool,
     gap: Duration,
     budget: Budget,
 }

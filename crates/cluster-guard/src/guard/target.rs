@@ -31,6 +31,8 @@ pub(super) struct Target {
     pub(super) outcome: Outcome,
     /// The last notice about it. It is not repeated.
     reported: Option<Box<Notice>>,
+    /// Since when it answers pings.
+    pub(super) runs_since: Option<Instant>,
     /// Since when a member has two addresses.
     pub(super) conflict_since: Option<Instant>,
     /// The servers that are asked about Raft with the next question.
@@ -75,6 +77,7 @@ impl Target {
             was_asked: false,
             outcome: Outcome::Open,
             reported: None,
+            runs_since: None,
             conflict_since: None,
             servers_to_ask: Vec::new(),
         }

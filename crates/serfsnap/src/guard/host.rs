@@ -68,15 +68,13 @@ impl Host {
         }
     }
 
-    fn ask_gossip<M>(
+    fn ask_gossip<T>(
         &self,
         addr: SocketAddr,
-        convert: impl Fn(gossip::Member) -> M,
-    ) -> Option<gossip::Answer<M>> {
-        let answer = self.agent.gossip().and_then(|client| {
-            client.ask_with(addr, convert).map_err(|error| format!("no list from {error}"))
-        });
-        self.told(addr.to_string(), answer)
+        request: impl FnOnce(gossip::Client) -> Result<T, gossip::Error>,
+    ) -> Option<T> {
+        let request = |client| request(client).map_err(|error| format!("no list from {error}"));
+        self.told(addr.to_string(), self.agent.gossip().and_then(request))
     }
 
     /// Prints an error, unless it was the last result for this subject.
@@ -132,10 +130,15 @@ impl Agents for Host {
 
     fn ask(&self, addr: SocketAddr) -> Option<Members> {
         let gossip::Answer { mut members, left, failed, .. } =
-            self.ask_gossip(addr, |member| answered(&member))?;
+            self.ask_gossip(addr, |client| client.ask_with(addr, |member| answered(&member)))?;
         members.extend(left.into_iter().map(|name| former(name, State::Left)));
         members.extend(failed.into_iter().map(|name| former(name, State::Failed)));
         Some(members.into_iter().collect())
+    }
+
+    fn ping(&self, addr: SocketAddr) -> Option<bool> {
+        // Without a name, any agent answers. The rules then say whether it is the right one.
+        Some(self.ask_gossip(addr, |client| client.ping(addr, b"")).is_some())
     }
 
     fn ask_raft(&self, addr: SocketAddr) -> Option<Report> {
@@ -148,7 +151,8 @@ impl Agents for Host {
                 && member.state == gossip::State::Alive;
             is_asked.then(|| Box::new(Server { member: answered(&member), tags: tags(&member) }))
         };
-        let server = self.ask_gossip(addr, if_asked)?.members.into_iter().flatten().next()?;
+        let answer = self.ask_gossip(addr, |client| client.ask_with(addr, if_asked))?;
+        let server = answer.members.into_iter().flatten().next()?;
         Some(server.report(server.ask(self.agent.servers.as_ref()?, own.member.addr)))
     }
 
