@@ -191,10 +191,14 @@ fn nomad_with_acls_is_joined_although_it_refuses_every_token() {
     for agent in &cluster.agents {
         fs::remove_file(agent.dir.join("elsewhere/serf/snapshot")).unwrap();
     }
-    cluster.start(&BOTH);
+    // Raft needs no gossip, so two servers would soon elect a leader.
+    cluster.start(&["s1"]);
     check(&cluster["s1"], &[&api, "--token-file", &token], "failed api");
     check(&cluster["s1"], &options, "warning token");
-    let _guard = Guard::start(&cluster["s1"].dir, &options, &[]);
+    let guard = Guard::start(&cluster["s1"].dir, &options, &[]);
+    guard.wait_for("1 node is missing");
+    cluster.start(&["s2"]);
+    guard.wait_for("joined s2.global");
     cluster.assert_serves(&BOTH);
 }
 
