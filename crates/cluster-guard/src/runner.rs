@@ -382,7 +382,7 @@ impl Runner {
                 self.guard.handle_answer(now.instant, question, there);
             }
             Some(Input::Pinged(question, runs)) => {
-                self.guard.handle_ping(now.instant, question, runs)
+                self.guard.handle_ping(now.instant, question, runs);
             }
             Some(Input::Joined(success)) => self.guard.handle_join(now.instant, success),
             Some(Input::Changed) => self.guard.handle_change(now.instant),
