@@ -60,7 +60,9 @@ fn search(network: &Network, host: usize, hosts: &[usize]) -> Option<(usize, usi
     let own = &network.hosts[host];
     let mut others = hosts.iter().filter(|other| network.hosts[**other].group != own.group);
     let has_met = |other: &usize| {
-        own.file.1.iter().any(|node| node.id.as_ref() == Some(&network.hosts[*other].id))
+        // A copy of its disk has the same id at another address.
+        let other = &network.hosts[*other];
+        own.file.1.iter().any(|node| (node.id.as_ref(), node.addr) == (Some(&other.id), other.addr))
     };
     let is_state = |notice: &&Notice| matches!(notice, Notice::Whole | Notice::Missing { .. });
     let is_searching = *own.notices.iter().rfind(is_state)? != Notice::Whole;
