@@ -2,6 +2,7 @@
 
 mod config;
 mod lists;
+mod pings;
 mod replaced;
 mod seeds;
 
