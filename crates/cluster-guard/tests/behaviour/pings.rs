@@ -21,6 +21,7 @@ fn a_server_of_a_large_cluster_asks_only_clients_that_run_and_are_still_missing(
         assert!(bench.calls().split(", ").all(|call| call == "ping 2"));
         (bench.answers, bench.joined) = ([("2", "c2")].into(), Some(with));
         while bench.calls.is_empty() {
+            assert!(bench.now < Duration::from_secs(100), "the client is never pinged again");
             bench.run(1);
         }
         // It returns after the ping at the latest, and no list has shown that yet.
@@ -62,7 +63,8 @@ fn a_runner_pings_a_client_of_a_large_cluster_before_it_joins_it() {
     let (runner, (sender, calls)) = (Runner::new(CONSUL, Run::default(), record), channel());
     let (handle, mut journal) = (runner.handle(), Host(String::new(), sender.clone()));
     let running = std::thread::spawn(move || runner.run(Host(list, sender), &mut journal));
-    let mut calls = std::iter::repeat_with(|| calls.recv_timeout(Duration::from_secs(60)).unwrap());
+    let next = || calls.recv_timeout(Duration::from_secs(60)).unwrap();
+    let mut calls = std::iter::repeat_with(next).take(20);
     assert_eq!(calls.next(), Some("ping"));
     assert_eq!(calls.find(|call| *call != "ping"), Some("ask"));
     assert!(calls.any(|call| call == "join"));
