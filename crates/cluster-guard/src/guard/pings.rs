@@ -1,6 +1,7 @@
-//! Pings, which spare a server in a large cluster the lists of clients that have returned by themselves.
+//! In a large cluster, a server pings a missing client before it asks for its members.
 //!
-//! Its own list can be half a minute old, so such a client still counts as missing. Its answer would have all members.
+//! The list of the server can be up to a minute old, so the client has often returned by itself. A ping costs little,
+//! while the answer of the client would have thousands of members.
 
 use snapshot_engine::Instant;
 

@@ -146,6 +146,7 @@ impl Agents for Host {
         if addr == own.member.addr {
             return Some(own.report(self.agent.api.raft_status()));
         }
+        // With the box, each of the other members takes only one word.
         let if_asked = |member: gossip::Member| {
             let is_asked = SocketAddr::new(member.addr, member.port) == addr
                 && member.state == gossip::State::Alive;
