@@ -38,7 +38,7 @@ impl Snapshotter {
     ) -> Result<Position, InvalidMember> {
         let (name, Address(addr)) = (name.as_ref(), addr.into());
         self.rejoiners().member(name, Membership::Alive);
-        Ok(self.record(Event::MemberJoin(Member::new(name, &addr)?)))
+        Ok(self.record_only(Event::MemberJoin(Member::new(name, &addr)?)))
     }
 
     /// Records that a node cannot be reached. Its last address is kept as a last resort.
@@ -60,7 +60,7 @@ impl Snapshotter {
     pub fn record_gone(&self, name: impl AsRef<[u8]>) -> Result<Position, InvalidMember> {
         let name = name.as_ref();
         self.rejoiners().member(name, Membership::Gone);
-        Ok(self.record(Event::MemberLeave(Member::new(name, IGNORED)?)))
+        Ok(self.record_only(Event::MemberLeave(Member::new(name, IGNORED)?)))
     }
 }
 

@@ -1,9 +1,10 @@
 //! Rejoining on a thread of the host.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Instant;
 
-use snapshot_engine::{Membership, Next, Rejoin};
+use snapshot_engine::{Event, Membership, Next, Rejoin};
 
 use crate::sync::{Condvar, Mutex};
 use crate::{Snapshotter, time};
@@ -11,9 +12,7 @@ use crate::{Snapshotter, time};
 /// Contacts the nodes of a snapshot until the cluster is complete: [`Rejoin`] with a clock, on threads of the host.
 ///
 /// Create it before the first event is recorded, so that it has the nodes of the last run. It learns the members from
-/// [`Snapshotter::record_alive`], [`record_failed`](Snapshotter::record_failed) and
-/// [`record_gone`](Snapshotter::record_gone). If you use [`Snapshotter::record`], pass them to
-/// [`member`](Self::member), too.
+/// the events that its [`Snapshotter`] records.
 ///
 /// ```
 /// use snapshot_io::Snapshotter;
@@ -39,24 +38,52 @@ pub(crate) struct Shared {
 
 /// The rejoiners of one snapshot that are in use.
 #[derive(Debug)]
-pub(crate) struct Rejoiners(Mutex<Vec<Weak<Shared>>>);
+pub(crate) struct Rejoiners {
+    all: Mutex<Vec<Weak<Shared>>>,
+    /// Whether `all` has entries. Without any, recording an event takes no second lock.
+    has_any: AtomicBool,
+}
 
 impl Rejoiners {
     pub(crate) fn new() -> Self {
-        Self(Mutex::new(Vec::new()))
+        Self { all: Mutex::new(Vec::new()), has_any: AtomicBool::new(false) }
     }
 
     fn add(&self, rejoiner: &Rejoiner) {
-        let mut rejoiners = self.0.lock();
-        rejoiners.retain(|rejoiner| rejoiner.strong_count() > 0);
-        rejoiners.push(Arc::downgrade(&rejoiner.0));
+        let mut all = self.all.lock();
+        all.retain(|rejoiner| rejoiner.strong_count() > 0);
+        all.push(Arc::downgrade(&rejoiner.0));
+        self.has_any.store(true, Ordering::Relaxed);
+    }
+
+    /// Reports what events say about the host's membership.
+    #[inline]
+    pub(crate) fn handle_events(&self, events: &[Event<'_>]) {
+        if !self.has_any.load(Ordering::Relaxed) {
+            return;
+        }
+        for event in events {
+            let (member, membership) = match event {
+                Event::MemberJoin(member) | Event::MemberUpdate(member) => {
+                    (member, Membership::Alive)
+                }
+                Event::MemberFailed(member) => (member, Membership::Failed),
+                Event::MemberLeave(member) | Event::MemberReap(member) => {
+                    (member, Membership::Gone)
+                }
+                _ => continue,
+            };
+            self.member(member.name().as_bytes(), membership);
+        }
     }
 
     /// Reports the state of a node in the host's membership.
     pub(crate) fn member(&self, name: &[u8], membership: Membership) {
-        for rejoiner in self.0.lock().iter().filter_map(Weak::upgrade) {
-            Rejoiner(rejoiner).member(name, membership);
-        }
+        let mut all = self.all.lock();
+        all.retain(|rejoiner| {
+            rejoiner.upgrade().map(|rejoiner| Rejoiner(rejoiner).member(name, membership)).is_some()
+        });
+        self.has_any.store(!all.is_empty(), Ordering::Relaxed);
     }
 }
 
@@ -104,7 +131,7 @@ impl Rejoiner {
         }
     }
 
-    /// Reports the state of a node in the host's membership.
+    /// Reports the state of a node in the host's membership, if no event of it is recorded.
     pub fn member(&self, name: &[u8], membership: Membership) {
         self.0.rejoin.lock().handle_member(self.now(), name, membership);
         self.0.changed.notify_all();

@@ -107,6 +107,13 @@ impl Snapshotter {
     /// it.
     #[expect(clippy::must_use_candidate, reason = "most hosts need the position of few events")]
     pub fn record(&self, event: Event<'_>) -> Position {
+        self.0.rejoiners.handle_events(&[event]);
+        self.record_only(event)
+    }
+
+    /// Records an event of which the rejoiners know already.
+    #[inline]
+    pub(crate) fn record_only(&self, event: Event<'_>) -> Position {
         self.record_locked(self.0.shared.lock(), event)
     }
 
@@ -147,6 +154,7 @@ impl Snapshotter {
     pub fn record_all(&self, events: &[Event<'_>]) -> Position {
         /// Number of events per lock, so that other threads can take it in between.
         const AT_A_TIME: usize = 64;
+        self.0.rejoiners.handle_events(events);
         let shared = &self.0.shared;
         for events in events.chunks(AT_A_TIME) {
             let mut inner = shared.lock();

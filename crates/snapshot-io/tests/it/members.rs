@@ -89,7 +89,11 @@ fn a_rejoiner_learns_of_recorded_members() {
     assert_eq!(rejoiner.wanted(), 0);
     log.record_failed("b").unwrap();
     assert_eq!(rejoiner.wanted(), 1, "it is tried again");
-    // Events that are recorded in another way have to be passed on.
-    log.record(Event::MemberJoin(Member::of("b", "10.0.0.1:7946").unwrap()));
-    assert_eq!(rejoiner.wanted(), 1);
+    let [b, c] = ["b", "c"].map(|name| Member::of(name, "10.0.0.1:7946").unwrap());
+    log.record(Event::MemberJoin(b));
+    assert_eq!(rejoiner.wanted(), 0);
+    log.record_all(&[Event::MemberFailed(b), Event::User(1.into()), Event::MemberFailed(c)]);
+    assert_eq!(rejoiner.wanted(), 2);
+    log.record_all(&[Event::MemberUpdate(b), Event::MemberReap(c)]);
+    assert_eq!(rejoiner.wanted(), 0);
 }
