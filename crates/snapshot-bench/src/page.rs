@@ -7,7 +7,7 @@ use std::path::Path;
 use crate::Outcome;
 use crate::machine;
 use crate::plot;
-use crate::score::{Results, Score};
+use crate::score::{Results, Score, Unit};
 
 const PAGE: &str = "docs/PERFORMANCE.md";
 const PLOTS: &str = "docs/performance";
@@ -37,21 +37,15 @@ fn block(page: &str, name: &str) -> Option<Range<usize>> {
 }
 
 fn table(scores: &[&Score]) -> String {
-    let head = "| work | here | beside it | reached | goal | |\n|---|---|---|---|---|---|\n";
     let row = |score: &&Score| {
-        let baseline = score.baseline.as_ref();
-        let baseline =
-            baseline.map(|(name, amount)| format!("{name}: {amount}")).unwrap_or_default();
-        let Score { what, ours, reached, .. } = score;
-        format!(
-            "| {what} | {ours} | {baseline} | {reached} | {} | {} |\n",
-            score.goal(),
-            score.verdict()
-        )
+        let Score { what, ours, baseline, reached, .. } = score;
+        let baseline = baseline.as_ref().map(|(name, amount)| format!("{name}: {amount}"));
+        let ratio = (reached.unit == Unit::Times).then(|| reached.to_string());
+        let [baseline, ratio] = [baseline, ratio].map(Option::unwrap_or_default);
+        format!("| {what} | {ours} | {baseline} | {ratio} |\n")
     };
-    let rows: Vec<String> = scores.iter().map(row).collect();
-    let met = scores.iter().filter(|score| score.is_met()).count();
-    format!("{head}{}\n{met} of {} goals are met.\n", rows.concat(), scores.len())
+    let rows: String = scores.iter().map(row).collect();
+    format!("| work | here | beside it | ratio |\n|---|---|---|---|\n{rows}")
 }
 
 #[cfg(test)]
@@ -79,10 +73,8 @@ mod tests {
             goal,
         };
         let (met, missed) = (score(Goal::AtLeast(5.0)), score(Goal::AtMost(4.9)));
-        let table = table(&[&met, &missed]);
-        let row = "| work | 2.00 ms (1.00 ms to 4.00 ms) |  | 5.00× (1.00× to 9.00×) |";
-        assert!(table.contains(&format!("{row} at least 5.00× | met |\n")), "{table}");
-        assert!(table.contains(&format!("{row} at most 4.90× | **not met** |\n")), "{table}");
-        assert!(table.ends_with("\n1 of 2 goals are met.\n"), "{table}");
+        assert!(met.is_met() && !missed.is_met());
+        let row = "| work | 2.00 ms (1.00 ms to 4.00 ms) |  | 5.00× (1.00× to 9.00×) |\n";
+        assert!(table(&[&met]).ends_with(row));
     }
 }

@@ -3,6 +3,8 @@
 //! Most of the time of an event goes to cache misses on its node. When many records wait for the disk anyway, the next
 //! members are deferred for a moment, so that their nodes can be prefetched together. Callers cannot notice: whatever
 //! looks at the state handles the deferred events first.
+//!
+//! Deferred events also need no reading of the time, which takes a tenth of an event.
 
 use alloc::vec::Vec;
 use core::ops::Range;

@@ -24,6 +24,13 @@
 //! | large pages | the replay of a million nodes: a third; churn: a tenth |
 //! | 16 prefetches in a row | churn: 4 % |
 //!
+//! # Layout
+//!
+//! - The index contains the place of a node, without a table between them, which saves a cache miss.
+//! - The index is at most half full. A fuller one has longer searches, which cost more than its memory saves.
+//! - A node has only four bytes before its name, so that most fit into one cache line.
+//! - A removed name keeps its place, because most removed nodes return.
+//!
 //! # When you change it
 //!
 //! - Do not branch on a value that was just prefetched. A branch misprediction stops the processor from starting the next
@@ -32,7 +39,6 @@
 //! - Measure time: `cargo xtask bench --only replay-churn`. `cargo xtask instructions` counts instructions, and does not
 //!   see cache misses.
 //! - Build without `std`, where there is neither: `cargo xtask ci bare-metal`.
-//! - `docs/PERFORMANCE.md` lists what was tried and was not faster, such as other group sizes.
 
 mod pages;
 mod prefetch;

@@ -15,8 +15,8 @@
 //! # Gain
 //!
 //! The kind of the next line is unpredictable, and a branch misprediction takes longer than parsing the line.
-//! Parsed one by one, the same lines take 35 ms in the order of the file and 21 ms if they are sorted by kind; see
-//! `docs/PERFORMANCE.md`. Finding all newlines at once takes half the time of a search for each.
+//! Parsed one by one, the same lines take 35 ms in the order of the file and 21 ms if they are sorted by kind.
+//! Finding all newlines at once takes half the time of a search for each.
 //!
 //! # When you change it
 //!
