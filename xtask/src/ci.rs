@@ -30,7 +30,7 @@ const ALONE: &[Step] = &[
     Step { name: "agent", about: "the tests of the reference agent pass", run: agent },
     Step {
         name: "demo",
-        about: "the demo of the agent prints what the README shows",
+        about: "the demo of the agent prints what its README shows",
         run: |_| demo::demo(false),
     },
     Step { name: "tour", about: "the tour prints what the README shows", run: tour },

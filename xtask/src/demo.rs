@@ -1,4 +1,4 @@
-//! Runs `snapshot-agent demo` and compares its output with the README.
+//! Runs `snapshot-agent demo` and compares its output with its README.
 
 use std::env;
 use std::io::{BufRead, BufReader};
@@ -11,21 +11,23 @@ pub(crate) const COMMAND: Command = Command {
     name: "demo",
     arguments: "[--bless]",
     about: "Kill real agents in three ways and check that their cluster recovers.\n\
-            Fails if the output differs from the README, apart from the values of numbers.\n\
-            --bless  write the output to the README, like UPDATE_GOLDEN=1",
+            Fails if the output differs from its README, apart from the values of numbers.\n\
+            --bless  write the output to its README, like UPDATE_GOLDEN=1",
     run: from_arguments,
 };
+
+const PAGE: &str = "crates/snapshot-agent/README.md";
 
 fn from_arguments(arguments: &[String]) -> Outcome {
     demo(readme::takes_bless(arguments)?)
 }
 
-/// Runs the demo and compares its output with the README, or writes it there if `bless` is set.
+/// Runs the demo and compares its output with its README, or writes it there if `bless` is set.
 pub(crate) fn demo(bless: bool) -> Outcome {
     // As for the tests of the agent, which need the same dependencies with the same features.
     run(&mut cargo(["test", "--quiet", "--no-run", "--package", "snapshot-agent"]))?;
     let demo = Process::new(env::current_exe()?.with_file_name("snapshot-agent"));
-    readme::compare(COMMAND.name, &print_output(demo)?, shape, bless)
+    readme::compare_with(PAGE, COMMAND.name, &print_output(demo)?, shape, bless)
 }
 
 /// Runs the demo, prints its output line by line and returns it.

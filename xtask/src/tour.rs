@@ -21,7 +21,7 @@ pub(crate) const COMMAND: Command = Command {
     run: from_arguments,
 };
 
-/// The page with the whole output; the README shows only the first command.
+/// The page with the whole output; the README shows only its beginning.
 const PAGE: &str = "docs/TOUR.md";
 /// Data directories of three Nomad servers that were stopped together.
 const NOMAD: &str = "corpus/nomad-servers";
@@ -47,7 +47,7 @@ fn from_arguments(arguments: &[String]) -> Outcome {
     let directory = Directory::new()?;
     let mut tour = Tour { program, directory: directory.path.clone(), output: String::new() };
     tour.diagnose_move()?;
-    let sample = tour.output.clone();
+    let sample = tour.output.split("\nSteps\n").next().unwrap_or_default().to_owned();
     tour.recover_from_move()?;
     tour.staggered_outage()?;
     tour.torn_line()?;
@@ -150,7 +150,7 @@ impl Tour {
 
     /// Prints a line and flushes it, so that the user sees which command is running.
     fn print(&mut self, line: &str) -> Outcome {
-        println!("{line}");
+        writeln!(io::stdout(), "{line}")?;
         io::stdout().flush()?;
         self.output.push_str(line);
         self.output.push('\n');

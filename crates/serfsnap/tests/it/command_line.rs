@@ -1,4 +1,4 @@
-//! Checks that `docs/COMMAND_LINE.md` describes each JSON field that the tool prints in its test sessions.
+//! Checks that `docs/JSON.md` describes each JSON field that the tool prints in its test sessions.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 #[test]
 fn every_json_field_is_on_the_page() {
     let package = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let page = fs::read_to_string(package.join("../../docs/COMMAND_LINE.md")).unwrap();
+    let page = fs::read_to_string(package.join("../../docs/JSON.md")).unwrap();
     let (mut seen, mut missing) = (0, BTreeSet::new());
     for path in sessions(&package.join("tests")) {
         let session = fs::read_to_string(path).unwrap();
@@ -19,7 +19,7 @@ fn every_json_field_is_on_the_page() {
         }
     }
     assert!(seen > 1000, "only {seen} fields were found in the sessions");
-    assert!(missing.is_empty(), "docs/COMMAND_LINE.md lacks {missing:#?}");
+    assert!(missing.is_empty(), "docs/JSON.md lacks {missing:#?}");
 }
 
 /// Returns the files with sessions: those of the current version, and those that each release promised.
@@ -54,7 +54,7 @@ fn fields(session: &str) -> Vec<(&str, &str)> {
 /// Returns whether a field is in the section of its command or in the one about common fields.
 fn is_described(page: &str, command: &str, field: &str) -> bool {
     let (command, code) = (format!("`{command}`"), format!("`{field}`"));
-    let mut sections = page.split("\n### ").skip(1);
+    let mut sections = page.split("\n## ").skip(1);
     sections.any(|section| {
         let title = section.lines().next().unwrap();
         let is_about_it = title.contains(&command) || title == "Common fields";

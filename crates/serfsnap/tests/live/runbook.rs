@@ -1,4 +1,4 @@
-//! Runs every command of the runbook, docs/OPERATIONS.md, and compares its output with the page.
+//! Runs every command of the runbook, and compares its output with `runbook/transcripts.md`.
 //!
 //! A code block of the kind `console NAME` belongs to the test NAME.
 //! The test creates the situation of the entry, and then runs its code blocks in order.

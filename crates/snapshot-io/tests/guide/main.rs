@@ -1,13 +1,13 @@
-//! Compiles and runs the code of docs/EMBEDDING.md: each file beside this one has exactly the text of the page, and one
-//! more block is in the tests of cluster-guard.
+//! Compiles and runs the code of docs/EMBEDDING.md and docs/LIBRARY.md: each file beside this one has exactly the text of
+//! a page, and one more block is in the tests of cluster-guard.
 #![forbid(unsafe_code)]
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 #![allow(unreachable_pub, reason = "the page shows functions as a host's crate has them")]
 
 /// The program of the page. It is included, so that this module can call its private functions.
-#[allow(clippy::print_stdout, clippy::print_stderr, reason = "the page has a program, no library")]
-#[allow(clippy::needless_pass_by_value, reason = "an engine passes its events by value")]
-#[allow(dead_code, reason = "its `main` reads the arguments of the process")]
+#[expect(clippy::print_stdout, clippy::print_stderr, reason = "the page has a program, no library")]
+#[expect(clippy::needless_pass_by_value, reason = "an engine passes its events by value")]
+#[expect(dead_code, reason = "its `main` reads the arguments of the process")]
 mod agent {
     include!("agent.rs");
 
@@ -23,10 +23,11 @@ mod asynchronous;
 mod formatted;
 mod leave;
 mod metrics;
+mod pass_on;
 mod power;
 
 #[path = "../common/child.rs"]
-#[allow(dead_code, reason = "other tests use the rest")]
+#[expect(dead_code, reason = "other tests use the rest")]
 mod child;
 
 use std::fs;
@@ -37,16 +38,18 @@ use snapshot_io::sim::SimStorage;
 use snapshot_io::{Durability, Options, Snapshotter};
 
 /// The files with the blocks of the page.
-const BLOCKS: [&str; 5] = [
+const BLOCKS: [&str; 6] = [
     include_str!("asynchronous.rs"),
     include_str!("leave.rs"),
     include_str!("metrics.rs"),
+    include_str!("pass_on.rs"),
     include_str!("power.rs"),
     include_str!("../../../cluster-guard/tests/guide/agent.rs"),
 ];
 
 fn page() -> String {
-    fs::read_to_string(root().join("docs/EMBEDDING.md")).unwrap()
+    let read = |page| fs::read_to_string(root().join(page)).unwrap();
+    read("docs/EMBEDDING.md") + &read("docs/LIBRARY.md")
 }
 
 fn root() -> PathBuf {
@@ -206,4 +209,21 @@ fn every_counter_has_a_metric() {
         let name = field.split(':').next().unwrap();
         assert!(text.contains(&format!("snapshot_{name}")), "{name} is missing");
     }
+}
+
+#[test]
+fn events_are_recorded_and_passed_on_until_the_application_ends() {
+    let log = Snapshotter::in_memory();
+    let pass = |times: [u64; 2], application| {
+        let (engine, events) = std::sync::mpsc::channel();
+        times.into_iter().try_for_each(|time| engine.send(time)).unwrap();
+        drop(engine);
+        pass_on::pass_on(&log, events, application);
+        log.clocks().event_clock.0
+    };
+    let (application, heard) = std::sync::mpsc::channel();
+    assert_eq!(pass([2, 1], &application), 2);
+    assert_eq!(heard.try_iter().collect::<Vec<_>>(), [2, 1]);
+    drop(heard);
+    assert_eq!(pass([3, 4], &application), 3);
 }

@@ -1,4 +1,4 @@
-//! Runs the examples and checks their output. The README shows the first one.
+//! Runs the examples and checks their output. The README shows `restart.rs`.
 
 #[path = "../../examples/embed.rs"]
 #[expect(dead_code, reason = "its `main` is for `cargo run`")]
@@ -6,6 +6,11 @@ mod embed;
 #[path = "../../examples/embed_tokio.rs"]
 #[expect(dead_code, reason = "its `main` is for `cargo run`")]
 mod embed_tokio;
+#[path = "../../examples/restart.rs"]
+mod restart;
+#[path = "../../examples/snapshotter.rs"]
+#[expect(dead_code, reason = "its `main` is for `cargo run`")]
+mod snapshotter;
 #[path = "../../examples/foca.rs"]
 #[expect(dead_code, reason = "its `main` is for `cargo run`")]
 mod swim;
@@ -15,12 +20,42 @@ use std::path::Path;
 
 use snapshot_io::{LamportTime, Options, Recovery};
 
+use crate::common::child;
+
 #[test]
 fn an_agent_finds_its_cluster_again_and_handles_no_event_twice() {
     let dir = tempfile::tempdir().unwrap();
     let mut out = Vec::new();
     embed::run(&dir.path().join("serf.snapshot"), &mut out).unwrap();
-    assert_eq!(String::from_utf8(out).unwrap(), readme_block("embedded"));
+    let expect = "\
+web-1 starts at Lamport time 2
+  handles deploy 41
+web-1 starts at Lamport time 3
+  tries web-2 at 10.0.0.2:7946
+  tries web-3 at 10.0.0.3:7946, a last resort: it had failed
+  has handled deploy 41
+  handles deploy 43
+  handles deploy 42
+";
+    assert_eq!(String::from_utf8(out).unwrap(), expect);
+}
+
+#[test]
+fn the_whole_snapshotter_of_serf_has_a_counterpart() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut out = Vec::new();
+    snapshotter::run(&dir.path().join("serf.snapshot"), &mut out).unwrap();
+    let expect = "\
+starts after event 0 and query 0
+  the application gets 5 events
+starts after event 41 and query 7
+  knows web-2 at 10.0.0.2:7946
+  has a coordinate of height 0.001
+  leaves
+starts after event 0 and query 0
+  has a coordinate of height 0.001
+";
+    assert_eq!(String::from_utf8(out).unwrap(), expect);
 }
 
 #[tokio::test]
@@ -63,9 +98,15 @@ fn read_back(path: &Path) -> Recovery {
 
 #[test]
 fn the_readme_shows_the_example() {
-    let example = read("examples/embed.rs");
-    let (_, host_loop) = example.split_once("/// One life").unwrap();
-    assert_eq!(readme_block("embed"), format!("/// One life{host_loop}"));
+    if let Some(dir) = child::given() {
+        std::env::set_current_dir(dir).unwrap();
+        return restart::main().unwrap();
+    }
+    let example = read("examples/restart.rs").replace("pub(crate) ", "");
+    assert_eq!(readme_block("restart"), example.split_once("\n\n").unwrap().1);
+    let dir = tempfile::tempdir().unwrap();
+    child::run("examples::the_readme_shows_the_example", dir.path().to_str().unwrap());
+    assert_eq!(read_back(&dir.path().join("serf.snapshot")).alive, 1);
 }
 
 #[test]

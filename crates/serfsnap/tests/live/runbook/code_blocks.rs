@@ -1,4 +1,4 @@
-//! The code blocks of the runbook, and the normalization of outputs that differ between runs.
+//! The transcripts of the runbook, and the normalization of outputs that differ between runs.
 
 use std::fs::{self, File};
 use std::ops::Range;
@@ -31,7 +31,7 @@ const RAFT_STATES: [&str; 2] = [" leader  ", " follower"];
 const VARYING: [&str; 3] = [" line ", " byte ", " clock "];
 
 fn path() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/OPERATIONS.md")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/live/runbook/transcripts.md")
 }
 
 fn read() -> String {
@@ -206,7 +206,7 @@ fn only_varying_values_are_ignored() {
 }
 
 #[test]
-fn every_code_block_of_the_runbook_has_a_test() {
+fn every_transcript_has_a_test() {
     const TESTS: &[&str] = &[
         include_str!("partitions.rs"),
         include_str!("damage.rs"),
@@ -229,16 +229,40 @@ fn every_code_block_of_the_runbook_has_a_test() {
         if !inside {
             continue;
         }
-        let Some(test) = kind.strip_prefix("console ") else {
-            assert_eq!(kind, "text", "a code block belongs to a test or is plain text");
-            continue;
-        };
+        let test = kind.strip_prefix("console ").expect("a code block belongs to a test");
         seen += 1;
         let function = format!("fn {test}() {{");
         let begins = format!("\"{test}\"");
         let holds = |file: &str| file.contains(&function) && file.contains(&begins);
         assert!(TESTS.iter().any(|file| holds(file)), "no test runs the code blocks of {test}");
-        assert!(page.contains(&format!("`{test}`")), "the page does not mention {test}");
     }
     assert!(seen > 0);
+}
+
+#[test]
+fn every_command_of_the_runbook_is_in_a_transcript() {
+    let transcripts = read_whole();
+    let tested: Vec<_> = transcripts.lines().filter_map(|line| line.split_once("$ ")).collect();
+    for name in ["OPERATIONS", "FILES", "SEPARATE"] {
+        let page = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../../docs/{name}.md"));
+        let page = fs::read_to_string(page).unwrap();
+        let blocks = page.split("```").skip(1).step_by(2);
+        let commands: Vec<_> = blocks.flat_map(|block| block.lines().skip(1)).collect();
+        assert!(!commands.is_empty(), "{name}");
+        for command in commands {
+            assert!(tested.iter().any(|(_, line)| contains(line, command)), "{name}: {command}");
+        }
+    }
+}
+
+/// Returns whether a line has the words of a command, in which one with a capital letter or `*` stands for any.
+fn contains(line: &str, command: &str) -> bool {
+    let words: Vec<_> = command.split("   #").next().unwrap().split(' ').collect();
+    let is_placeholder = |word: &str| word.contains(|c: char| c.is_ascii_uppercase() || c == '*');
+    line.split(' ').collect::<Vec<_>>().windows(words.len()).any(|found| {
+        let fits = |(word, found): (&&str, &&str)| {
+            word == found || (is_placeholder(word) && !found.starts_with('-'))
+        };
+        words.iter().zip(found).all(fits)
+    })
 }

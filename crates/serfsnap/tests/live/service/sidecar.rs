@@ -6,44 +6,18 @@ use std::process::Stdio;
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
-use test_support::{Agent, Cluster, KillOnDrop, Namespace, Pool, Product};
-use test_support::{command, has_programs, skip, wait_for_exit, wait_until};
+use test_support::{Agent, Cluster, KillOnDrop, Pool, Product};
+use test_support::{wait_for_exit, wait_until};
 
-use super::{block, gossip_key};
+use super::container::{container, has_containers};
+use super::gossip_key;
 
 const BOTH: [&str; 2] = ["s1", "s2"];
 
-/// Runs the command `$3` as the first process of a root that has only the program `$2`, its libraries, the data
-/// directory `$0` and the volume `$1`. It runs as user 100, who owns the data directory as an agent would.
-const CONTAINER: &str = r#"
-set -e
-read -r id _ </proc/self/stat
-mkdir -p "$1" "$1.root"
-echo "$id" >"$1.pid"
-chown -R 100:100 "$0" "$1"
-mount -t tmpfs -o mode=755 root "$1.root"
-cd "$1.root"
-mkdir agent app proc state
-for name in bin lib lib64 usr; do
-    if [ -e "/$name" ]; then mkdir "$name" && mount --bind -o ro "/$name" "$name"; fi
-done
-touch app/serfsnap
-mount --bind -o ro "$2" app/serfsnap
-mount --bind -o ro "$0" agent
-mount --bind "$1" state
-mount -t proc proc proc
-mount -o remount,ro "$1.root"
-exec env PATH=/app:/usr/sbin:/usr/bin chroot . setpriv --reuid 100 --regid 100 --clear-groups --bounding-set=-all \
-    --no-new-privs --pdeathsig KILL sh -c "exec $3"
-"#;
-
 #[test]
 fn a_sidecar_survives_an_outage_and_ends_at_sigterm() {
-    if !has_programs(&["chroot", "setpriv"]) {
+    if !has_containers() {
         return;
-    }
-    if let Err(why) = Namespace::with_mounts("true", "") {
-        return skip(format!("no containers: {why}"));
     }
     let Some(mut cluster) = Cluster::new(Product::Consul, BOTH.len(), 0) else { return };
     cluster.configure(&json!({ "encrypt": gossip_key() }));
@@ -81,22 +55,8 @@ impl Sidecar {
             .append(true)
             .open(agent.dir.with_extension("log-sidecar"))
             .unwrap();
-        let mut container = command("setpriv");
-        container
-            .env_clear()
-            .env("PATH", std::env::var_os("PATH").unwrap())
-            .env("CONSUL_HTTP_ADDR", agent.url());
-        container.args([
-            "--pdeathsig",
-            "KILL",
-            "unshare",
-            "--mount",
-            "--pid",
-            "--fork",
-            "--kill-child",
-        ]);
-        container.args(["sh", "-c", CONTAINER]).args([&agent.dir, &volume]);
-        container.args([env!("CARGO_BIN_EXE_serfsnap"), &block("sidecar")]);
+        let mut container = container(&agent.dir, "ro", &volume, "sidecar");
+        container.env("CONSUL_HTTP_ADDR", agent.url());
         container.stdin(Stdio::null()).stderr(log.try_clone().unwrap()).stdout(log);
         Self { process: KillOnDrop(container.spawn().unwrap()), volume }
     }
