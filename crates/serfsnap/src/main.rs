@@ -19,6 +19,8 @@ mod read;
 mod record;
 mod recovery;
 mod report;
+mod seed;
+mod shell;
 mod state;
 mod system;
 mod view;

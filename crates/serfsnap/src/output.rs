@@ -5,7 +5,6 @@ pub(crate) mod escape;
 pub(crate) mod format;
 pub(crate) mod json;
 pub(crate) mod progress;
-pub(crate) mod shell;
 pub(crate) mod stdio;
 pub(crate) mod table;
 pub(crate) mod time;

@@ -20,7 +20,7 @@ mod record_file;
 mod request;
 
 pub(crate) use agent_file::AgentFile;
-pub(crate) use data_directory::{DataDirectory, UNDO_FOLDER};
+pub(crate) use data_directory::DataDirectory;
 pub(crate) use existing::is_same;
 pub(crate) use generated::Generated;
 pub(crate) use holders::refuse_if_open;

@@ -9,7 +9,8 @@ use clap::Command;
 use clap::error::ErrorKind;
 
 use crate::output::escape::shown_path;
-use crate::output::{shell, stdio};
+use crate::output::stdio;
+use crate::shell;
 
 /// Returns the arguments with `--version` for `version`, and with two dashes before each long option.
 pub(super) fn corrected(mut arguments: Vec<OsString>, command_line: &Command) -> Vec<OsString> {

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use serde::Serialize;
 
 use crate::diagnosis::outlook::Outlook;
-use crate::diagnosis::peers::Node;
+use crate::diagnosis::owner::Node;
 use crate::output::json;
 
 /// The owner of a file. An unknown owner has no name.

@@ -7,11 +7,11 @@ use crate::diagnosis::owner::{Clues, Owner, Shared, States};
 use crate::diagnosis::peers::{Dialling, Peers};
 use crate::diagnosis::pool::Pool;
 use crate::output::escape::{count, cut, shown_name};
-use crate::output::shell::{Command, Sentence};
 use crate::read::reading::Reading;
 use crate::read::rules::Rules;
 use crate::read::self_records::SelfRecords;
 use crate::read::subject::Subject;
+use crate::shell::{Command, Sentence};
 
 /// The owner of a file and its peers.
 pub(crate) struct Outlook {

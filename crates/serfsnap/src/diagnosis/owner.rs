@@ -12,9 +12,11 @@ pub(crate) use self::members::{Members, States};
 pub(crate) use self::words::{Shared, SharedByPool, Words, is_same_node};
 
 use crate::diagnosis::owner::words::parts;
-use crate::diagnosis::peers::Node;
 use crate::read::self_records::LogOwner;
 use crate::read::subject::Subject;
+
+/// A name and an address.
+pub(crate) type Node = (Vec<u8>, Vec<u8>);
 
 /// The agent that a file belongs to.
 #[derive(Clone, Debug, PartialEq, Eq)]

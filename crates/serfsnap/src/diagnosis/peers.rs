@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use snapshot_engine::State;
 use snapshot_format::{Addr, Name};
 
-use crate::diagnosis::owner::Owner;
+use crate::diagnosis::owner::{Node, Owner};
 use crate::diagnosis::pool::Pool;
 use crate::read::rules::Reader;
 use crate::state::content::sorted;
@@ -38,9 +38,6 @@ pub(crate) enum Dial<'a> {
 
 /// The maximum number of names at the agent's own address that are listed. A container gets a new one at each start.
 pub(crate) const MAX_ALIASES: usize = 20;
-
-/// A name and an address.
-pub(crate) type Node = (Vec<u8>, Vec<u8>);
 
 /// The nodes that an agent would contact.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -7,8 +7,8 @@ use std::fmt;
 use std::path::Path;
 
 use crate::output::escape::shown_name;
-use crate::output::shell::Command;
 use crate::read::rules::Reader;
+use crate::shell::Command;
 
 /// A gossip pool, as far as a file shows it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -5,8 +5,8 @@
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
-use crate::output::shell::Command;
 use crate::read::archive;
+use crate::shell::Command;
 
 /// The maximum number of directories in a command. A cluster has at most seven voters in practice.
 const MAX_DIRECTORIES: usize = 20;

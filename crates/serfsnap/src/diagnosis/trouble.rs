@@ -14,12 +14,13 @@ use crate::diagnosis::outlook::{Outlook, repair_command};
 use crate::diagnosis::peers::MAX_ALIASES;
 use crate::diagnosis::probe::Answers;
 use crate::output::escape::{count, shown_name};
-use crate::output::shell::Command;
 use crate::read::input::Input;
-use crate::read::reading::{Reading, for_each_block, random_seed};
+use crate::read::reading::{Reading, for_each_block};
 use crate::read::rules::{Reader, Rules};
 use crate::read::subject::Subject;
 use crate::read::{archive, from_end};
+use crate::seed::random_seed;
+use crate::shell::Command;
 use crate::system::files;
 
 /// A fault that needs action, and the command that fixes it.

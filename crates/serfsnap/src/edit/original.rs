@@ -10,10 +10,11 @@ use crate::failure::{self, Failure};
 use crate::output::escape::{count, shown_path};
 use crate::read::input::Input;
 use crate::read::last_line;
-use crate::read::reading::{for_each_block, random_seed};
+use crate::read::reading::for_each_block;
 use crate::read::rules::{Reader, policy};
 use crate::read::self_records::SelfRecords;
 use crate::read::subject::Subject;
+use crate::seed::random_seed;
 
 /// What an edit needs besides the state that our reader recovers.
 #[derive(Clone, Copy, Debug)]

@@ -6,7 +6,7 @@ use crate::fleet::hints::{Hint, Revive};
 use crate::fleet::order::Join;
 use crate::fleet::survey::Survey;
 use crate::output::escape::{count, shown_name};
-use crate::output::shell::{Command, Sentence};
+use crate::shell::{Command, Sentence};
 
 /// Returns the verdict with the number of faults, files and nodes.
 pub(crate) fn headline(survey: &Survey) -> String {

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use snapshot_engine::{Clocks, Verdict};
 
 use crate::diagnosis::owner::By;
-use crate::diagnosis::peers::Node;
+use crate::diagnosis::owner::Node;
 use crate::diagnosis::pool::Pool;
 use crate::diagnosis::trouble::Trouble;
 use crate::fleet::ids::Ids;

@@ -18,8 +18,8 @@ use crate::fleet::images::clones;
 use crate::fleet::nodes::Nodes;
 use crate::fleet::probes::{self, Probed};
 use crate::fleet::troubles::{Evidence, Outlier};
-use crate::output::shell::Command;
 use crate::read::rules::Rules;
+use crate::shell::Command;
 
 /// How the agents read their files and rejoin.
 #[derive(Clone, Copy, Debug)]

@@ -7,7 +7,7 @@ use crate::fleet::advertised::Advertised;
 use crate::fleet::agent::Agent;
 use crate::fleet::paths::Sources;
 use crate::output::escape::{count, shown_name, shown_path};
-use crate::output::shell::Sentence;
+use crate::shell::Sentence;
 
 /// A problem with a file, or with its place among the others.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -15,7 +15,7 @@ use crate::fleet::probes::Probed;
 use crate::fleet::survey::Survey;
 use crate::fleet::troubles::Outlier;
 use crate::output::json;
-use crate::output::shell::Command;
+use crate::shell::Command;
 
 /// The fields of a pool, in an order that programs may rely on; new fields are added at the end.
 #[derive(Serialize)]

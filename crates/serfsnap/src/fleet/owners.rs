@@ -13,7 +13,7 @@ use crate::fleet::paths::Source;
 use crate::fleet::read::Facts;
 use crate::fleet::recreated;
 use crate::output::escape::{count, shown_name};
-use crate::output::shell::{Command, Sentence};
+use crate::shell::{Command, Sentence};
 
 /// Returns the agents with a readable file and a known name, and reports the other files.
 pub(crate) fn agents(

@@ -8,8 +8,9 @@ use std::path::{Path, PathBuf};
 use crate::failure::Failure;
 use crate::output::escape::shown_path;
 use crate::read::archive::Member;
+use crate::read::archive::is_packed_copy;
 use crate::read::input::why_not_open;
-use crate::read::names::{is_agents, is_auxiliary, is_packed_copy, is_undo_data};
+use crate::read::names::{is_agents, is_auxiliary, is_undo_data};
 use crate::read::subject::Subject;
 use crate::read::{archive, locate};
 

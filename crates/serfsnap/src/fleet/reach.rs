@@ -12,8 +12,8 @@ use crate::fleet::agent::Agent;
 use crate::fleet::contacts::contacts;
 use crate::fleet::ids::Ids;
 use crate::fleet::nodes::NodeInterner;
-use crate::read::reading::random_seed;
 use crate::read::rules::{Reader, policy};
+use crate::seed::random_seed;
 
 /// Returns for each agent the agents that it would reach when it starts.
 pub(crate) fn reach(product: Product, given: &[Contacts<'_>]) -> Vec<Vec<usize>> {

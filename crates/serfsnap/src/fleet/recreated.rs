@@ -10,7 +10,7 @@ use crate::fleet::agent::Agent;
 use crate::fleet::findings::{Finding, Kind};
 use crate::fleet::nodes::Nodes;
 use crate::output::escape::shown_name;
-use crate::output::shell::Command;
+use crate::shell::Command;
 
 /// Gives agents their new names, if their logs and that of a peer each end with a node that no other file has.
 ///

@@ -17,7 +17,7 @@ use crate::fleet::paths::Sources;
 use crate::fleet::pools::group;
 use crate::fleet::{probes, read};
 use crate::output::escape::count;
-use crate::output::shell::Command;
+use crate::shell::Command;
 
 /// The result for a fleet, with at least one pool.
 pub(crate) struct Survey {

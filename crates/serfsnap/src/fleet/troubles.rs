@@ -13,7 +13,7 @@ use crate::fleet::images::Image;
 use crate::fleet::nodes::Nodes;
 use crate::fleet::probes::{Answered, Probed};
 use crate::output::escape::shown_name;
-use crate::output::shell::Command;
+use crate::shell::Command;
 
 /// A clock that is far ahead of the other agents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

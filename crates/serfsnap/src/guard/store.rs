@@ -15,7 +15,7 @@ use super::itself::Itself;
 use crate::failure::Failure;
 use crate::output::escape::shown_path;
 use crate::output::stdio::complain;
-use crate::read::reading::random_seed;
+use crate::seed::random_seed;
 use crate::write::{AgentFile, Found, Kind, Request};
 
 /// The minimum time between two looks at the file and its lock. A guard may have thousands of events a second.

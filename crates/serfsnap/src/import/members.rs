@@ -9,9 +9,9 @@ use snapshot_engine::{Document, DocumentReader, MAX_FINDINGS, Member, Mode, Poli
 use snapshot_format::{Addr, LamportTime, Name, Record as Line};
 
 use crate::output::escape::{cut, shown};
-use crate::read::reading::random_seed;
 use crate::read::rules::policy;
 use crate::read::serf_crate::{Node, Record};
+use crate::seed::random_seed;
 
 /// The maximum width in columns of a name that a finding quotes.
 const QUOTE: usize = 40;

@@ -103,6 +103,11 @@ pub(crate) fn is_file(path: &Path) -> bool {
     member(path).is_some() || path.is_file()
 }
 
+/// Returns whether this is the compressed copy of a file beside it.
+pub(crate) fn is_packed_copy(path: &Path) -> bool {
+    names::unpacked(path).is_some_and(|original| is_file(&original))
+}
+
 /// Returns whether the path is that of a directory on the disk or in a loaded archive.
 pub(crate) fn has_directory(path: &Path) -> bool {
     is_directory(path) || path.is_dir()

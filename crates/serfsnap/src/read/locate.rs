@@ -250,7 +250,7 @@ fn in_use(path: &Path, is_snapshot: impl Fn(&Path) -> bool) -> Option<PathBuf> {
     if path.extension().is_some_and(|extension| extension == "compact") {
         return (is_snapshot(&original) && !archive::is_file(&original)).then_some(original);
     }
-    let is_backup = names::is_auxiliary(path) || names::is_packed_copy(path);
+    let is_backup = names::is_auxiliary(path) || archive::is_packed_copy(path);
     (is_snapshot(path) && !is_backup).then(|| path.to_owned())
 }
 

@@ -3,9 +3,10 @@
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
-use crate::diagnosis::pool::Pool;
-use crate::read::archive;
-use crate::write::{DataDirectory, UNDO_FOLDER};
+/// The folder in a data directory that has one folder for each recovery.
+pub(crate) const UNDO_FOLDER: &str = "serfsnap-recover";
+/// The file in such a folder with the facts from which its plan was made.
+pub(crate) const JOURNAL: &str = "journal.json";
 
 /// The snapshots in a data directory, for messages.
 pub(crate) const USUAL_PLACES: &str =
@@ -17,7 +18,10 @@ pub(crate) const USUAL_PLACES: &str =
 pub(crate) fn is_agents(path: &Path) -> bool {
     let unpacked = unpacked(path);
     let path = unpacked.as_deref().unwrap_or(path);
-    Pool::of_path(path).is_some() || path.ends_with("serf/snapshot")
+    let name = path.file_name().and_then(OsStr::to_str).unwrap_or_default();
+    // Copies often have something before the name.
+    ["local.snapshot", "remote.snapshot"].iter().any(|end| name.ends_with(end))
+        || path.ends_with("serf/snapshot")
 }
 
 /// Returns whether a file has exactly the name that Consul or Nomad give to a snapshot.
@@ -44,11 +48,6 @@ pub(crate) fn is_auxiliary(path: &Path) -> bool {
         || MARKS.iter().any(|mark| name.contains(mark))
 }
 
-/// Returns whether this is the compressed copy of a file beside it.
-pub(crate) fn is_packed_copy(path: &Path) -> bool {
-    unpacked(path).is_some_and(|original| archive::is_file(&original))
-}
-
 /// Returns whether this is the directory in which `recover` keeps the old files.
 pub(crate) fn is_undo_data(path: &Path) -> bool {
     path.ends_with(UNDO_FOLDER)
@@ -60,7 +59,7 @@ pub(crate) fn is_state(path: &Path, top: &Path) -> bool {
     let inside = || path.ancestors().take_while(|above| *above != top);
     let is_below = |name: &str| inside().take(4).any(|above| above.ends_with(name));
     if inside().any(is_undo_data) {
-        return path.ends_with(DataDirectory::JOURNAL);
+        return path.ends_with(JOURNAL);
     }
     !is_agents(path)
         && (is_below("raft")
@@ -71,7 +70,7 @@ pub(crate) fn is_state(path: &Path, top: &Path) -> bool {
 }
 
 /// Returns the path that a file had before it was compressed.
-fn unpacked(path: &Path) -> Option<PathBuf> {
+pub(super) fn unpacked(path: &Path) -> Option<PathBuf> {
     const EXTENSIONS: [&str; 6] = ["gz", "zst", "xz", "bz2", "lz4", "zip"];
     EXTENSIONS.contains(&path.extension()?.to_str()?).then(|| path.with_extension(""))
 }

@@ -1,6 +1,5 @@
 //! Reads FILE to its end in one pass.
 
-use std::hash::{BuildHasher, Hasher, RandomState};
 use std::io::{self, Read};
 
 use snapshot_engine::{Mode, Replay, Report, State};
@@ -11,6 +10,7 @@ use crate::read::input::Input;
 use crate::read::last_line;
 use crate::read::rules::{Reader, Rules};
 use crate::read::self_records::{LogOwner, SelfRecords};
+use crate::seed::random_seed;
 
 /// What an agent recovers from a file by one set of rules.
 pub(crate) struct Reading {
@@ -158,9 +158,4 @@ pub(crate) fn for_each_block(
             return Ok(decoder);
         }
     }
-}
-
-/// Returns a random seed for hash tables, so that names from the network cannot be chosen to collide.
-pub(crate) fn random_seed() -> u64 {
-    RandomState::new().build_hasher().finish()
 }

@@ -13,10 +13,10 @@ use foldhash::fast::FixedState;
 use snapshot_format::{Lines, Name, Record};
 
 use crate::read::input::Input;
-use crate::read::reading::random_seed;
 use crate::read::rules::Reader;
 use crate::read::subject::Subject;
 use crate::read::typos;
+use crate::seed::random_seed;
 
 /// The name and address with which the owner of a log recorded itself last.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -17,9 +17,9 @@ use crate::failure::{CODE, Failure};
 use crate::fleet;
 use crate::output::escape::shown_path;
 use crate::output::format::Format;
-use crate::output::shell::Command;
 use crate::output::time::now;
 use crate::read::archive;
+use crate::shell::Command;
 
 /// The arguments that `doctor` and `recover` share.
 #[derive(clap::Args)]

@@ -18,9 +18,9 @@ use crate::failure::Failure;
 use crate::output::escape::shown_path;
 use crate::read::archive;
 use crate::read::input::why_not_open;
+use crate::read::names::{JOURNAL, UNDO_FOLDER};
 use crate::read::text::list::List;
 use crate::system::files::canonicalize;
-use crate::write::{DataDirectory, UNDO_FOLDER};
 
 /// The version of the JSON of `facts`. Another one is refused, because a plan must know all facts.
 const VERSION: u64 = 1;
@@ -214,9 +214,8 @@ fn gossip(file: &Path, is_packed: bool, facts: &Facts) -> Result<(Gossip, bool),
 /// Reads the newest journal of a directory in an archive.
 fn packed_journal(directory: &Path) -> Result<Option<Journal>, Failure> {
     let all = directory.join(UNDO_FOLDER);
-    let is_journal = |path: &PathBuf| {
-        path.ends_with(DataDirectory::JOURNAL) && path.ancestors().nth(2) == Some(&all)
-    };
+    let is_journal =
+        |path: &PathBuf| path.ends_with(JOURNAL) && path.ancestors().nth(2) == Some(&all);
     let Some(path) = archive::entries_below(&all).into_iter().filter(is_journal).max() else {
         return Ok(None);
     };

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::failure::Failure;
 use crate::output::escape::shown_path;
-use crate::write::{DataDirectory, UNDO_FOLDER};
+use crate::read::names::{JOURNAL, UNDO_FOLDER};
 
 /// The newest recovery of a directory.
 #[derive(Clone, Serialize, Deserialize)]
@@ -42,7 +42,7 @@ impl Journal {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             entries => entries.map_err(|error| failed(&all, &error))?,
         };
-        let journals = folders.iter().map(|entry| entry.path().join(DataDirectory::JOURNAL));
+        let journals = folders.iter().map(|entry| entry.path().join(JOURNAL));
         let Some(path) = journals.filter(|path| path.is_file()).max() else { return Ok(None) };
         let file = fs::File::open(&path).map_err(|error| failed(&path, &error))?;
         let journal: Self = serde_json::from_reader(io::BufReader::new(file))

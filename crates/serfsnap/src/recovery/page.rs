@@ -8,8 +8,8 @@ use cluster_recovery::{Action, Kind, Member, Product, Step, Turn, Verdict};
 use super::case::Case;
 use crate::diagnosis::pool::Pool;
 use crate::output::escape::{count, shown};
-use crate::output::shell::Command;
 use crate::output::stdio::{Out, Tone};
+use crate::shell::Command;
 
 /// A title and its lines, in which all text from files is escaped.
 pub(crate) struct Section {

@@ -9,9 +9,9 @@ use cluster_recovery::{Facts, Gossip, Log, Node, host_of};
 use snapshot_engine::{Mode, Replay, State};
 use snapshot_format::{Addr, Lines, Name, Record};
 
-use crate::read::reading::random_seed;
 use crate::read::rules::policy;
 use crate::read::self_records::{MAX_BYTES, SelfRecords};
+use crate::seed::random_seed;
 use crate::state::content::sorted;
 
 /// Returns what the agent would recover, and whether one of its clocks is poisoned.

@@ -10,11 +10,11 @@ use crate::fleet::{
     verdict,
 };
 use crate::output::escape::{shown, shown_name, shown_path};
-use crate::output::shell::Sentence;
 use crate::report::html::{key, name, names, number, time};
 use crate::report::page::{Page, Report, Tone, changed, trouble};
 use crate::report::tables::{Cell, MAX_LISTED, Rows, more, small};
 use crate::report::{graph, matrix, order};
+use crate::shell::Sentence;
 
 pub(super) fn report(survey: &Survey) -> Report {
     let tone = match survey.verdict() {

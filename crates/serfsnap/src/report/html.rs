@@ -6,8 +6,8 @@ use snapshot_engine::UnixMillis;
 
 use crate::output::escape::shown_name;
 use crate::output::json;
-use crate::output::shell::{Command, Sentence};
 use crate::output::time::utc;
+use crate::shell::{Command, Sentence};
 
 /// A command has a button that copies it.
 impl Render for Command {

@@ -10,10 +10,11 @@ use crate::diagnosis::owner::Shared;
 use crate::diagnosis::trouble::{self, Trouble};
 use crate::failure::Failure;
 use crate::read::input::Input;
-use crate::read::reading::{Reading, for_each_block, random_seed};
+use crate::read::reading::{Reading, for_each_block};
 use crate::read::rules::Rules;
 use crate::read::subject::Subject;
 use crate::report::samples::{Histogram, Point, Samples};
+use crate::seed::random_seed;
 
 /// The state of a file, and how it changed.
 pub(super) struct Timeline {

@@ -3,8 +3,8 @@
 use snapshot_engine::{Finding, FindingKind, Replay, State};
 use snapshot_format::{Addr, Line, Name, Record, Trust, UnixMillis, salvage};
 
-use crate::read::reading::random_seed;
 use crate::read::rules::Rules;
+use crate::seed::random_seed;
 use crate::state::node_status::{Change, NodeStatus};
 
 /// A replay that reports the change of a node after each line.

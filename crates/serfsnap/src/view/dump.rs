@@ -16,8 +16,9 @@ use crate::output::stdio::{Out, Tone};
 use crate::output::table::{self, Column};
 use crate::read::input::Input;
 use crate::read::locate;
-use crate::read::reading::{for_each_block, random_seed};
+use crate::read::reading::for_each_block;
 use crate::read::rules::Rules;
+use crate::seed::random_seed;
 use crate::view::dump::fields::{Fields, Parts, body};
 
 /// Print every line: number, byte offset, kind, fields, seal state, finding.

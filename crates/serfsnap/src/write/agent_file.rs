@@ -13,8 +13,8 @@ use crate::failure::{self, Failure};
 use crate::output::escape::shown_path;
 use crate::output::stdio::complain;
 use crate::read::input::{self, Input};
-use crate::read::reading::random_seed;
 use crate::read::rules::Reader;
+use crate::seed::random_seed;
 
 /// A locked file that no running agent uses.
 pub(crate) struct AgentFile {

@@ -11,7 +11,7 @@ use crate::failure::Failure;
 use crate::output::escape::shown_path;
 use crate::output::stdio::complain;
 use crate::output::time;
-use crate::read::reading::random_seed;
+use crate::seed::random_seed;
 use crate::system::files;
 
 /// The mode of a file without a model, before the umask, as a shell would create it.

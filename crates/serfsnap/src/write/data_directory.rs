@@ -12,10 +12,8 @@ use super::atomic::{self, not_written, sync_name};
 use crate::failure::Failure;
 use crate::output::escape::shown_path;
 use crate::output::time;
+use crate::read::names::{JOURNAL, UNDO_FOLDER};
 use crate::system::files::Identity;
-
-/// The folder in a data directory that has one folder for each recovery.
-pub(crate) const UNDO_FOLDER: &str = "serfsnap-recover";
 
 /// The beginning of `undo.sh`. Without its journal a recovery no longer counts, and the script cannot run twice.
 const UNDO_SCRIPT: &str = "\
@@ -39,9 +37,6 @@ pub(crate) struct DataDirectory {
 }
 
 impl DataDirectory {
-    /// The file that marks a recovery as begun.
-    pub(crate) const JOURNAL: &str = "journal.json";
-
     /// Locks a directory, unless one of the actions could not be done there or undone.
     pub(crate) fn lock<'a>(
         path: &Path,
@@ -105,7 +100,7 @@ impl DataDirectory {
                     writeln!(script, "{} {file} {name}", if exists { "restore" } else { "keep" });
             }
             self.replace(&undo.join("undo.sh"), script.as_bytes())?;
-            self.replace(&undo.join(Self::JOURNAL), journal).map(|()| undo)
+            self.replace(&undo.join(JOURNAL), journal).map(|()| undo)
         };
         self.undo = begun().map_err(|error| {
             let shown = shown_path(all.as_os_str());
@@ -147,7 +142,7 @@ impl DataDirectory {
 
     /// Replaces the journal, and returns the folder of this recovery.
     pub(crate) fn finish(self, journal: &[u8]) -> Result<PathBuf, Failure> {
-        let path = self.undo.join(Self::JOURNAL);
+        let path = self.undo.join(JOURNAL);
         self.replace(&path, journal).map_err(|error| not_written(&path, &error))?;
         Ok(self.undo)
     }

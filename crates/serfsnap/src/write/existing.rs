@@ -10,11 +10,11 @@ use std::path::{self, Path, PathBuf};
 use snapshot_format::Record;
 use snapshot_io::{FromUtf16, OsStorage, Storage};
 
-use super::UNDO_FOLDER;
 use super::atomic::not_written;
 use crate::failure::Failure;
 use crate::output::escape::shown_path;
 use crate::read::input::why_not_open;
+use crate::read::names::UNDO_FOLDER;
 use crate::read::{file_type, serf_crate};
 use crate::system::files::Identity;
 

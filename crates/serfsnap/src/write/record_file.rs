@@ -24,8 +24,8 @@ use super::{atomic, holders};
 use crate::failure::{self, Failure};
 use crate::output::escape::shown_path;
 use crate::read::input::why_not_open;
-use crate::read::reading::random_seed;
 use crate::read::serf_crate;
+use crate::seed::random_seed;
 
 /// How every file of a guard begins.
 const HEADER: &[u8] = b"#@format: ";

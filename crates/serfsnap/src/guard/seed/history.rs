@@ -7,7 +7,7 @@ use std::net::{IpAddr, SocketAddr};
 use snapshot_engine::{DocumentReader, Mode, Policy};
 use snapshot_format::{Addr, Name, Record, Trust, UnixMillis};
 
-use crate::read::reading::random_seed;
+use crate::seed::random_seed;
 
 /// The nodes of a snapshot, including those that later lines have removed.
 #[derive(Debug, Default)]

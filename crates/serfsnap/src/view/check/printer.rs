@@ -13,9 +13,9 @@ use crate::diagnosis::raft_data::doctor_command;
 use crate::failure::Failure;
 use crate::output::escape::shown_path;
 use crate::output::json;
-use crate::output::shell::Command;
 use crate::output::stdio::{Out, Tone};
 use crate::read::subject::Subject;
+use crate::shell::Command;
 use crate::view::check::prom::Exposition;
 use crate::view::check::verdict::{Checked, exit_code};
 
