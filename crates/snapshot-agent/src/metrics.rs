@@ -1,8 +1,9 @@
 //! Metrics in the text format of Prometheus.
 
-use std::fmt::Write;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
+
+use snapshot_io::MetricsPage;
 
 use crate::shared::Agent;
 
@@ -26,7 +27,7 @@ impl Timer {
 
 /// Returns all metrics of an agent.
 pub(crate) async fn render(agent: &Agent) -> String {
-    let mut page = Page(String::new());
+    let mut page = Page(MetricsPage::new());
     let (stats, health) = (agent.log.stats(), agent.log.health());
     // Names and units as in Serf, which measures the same two operations, so that its dashboards keep working.
     let recording = Duration::from_nanos(agent.recording.nanoseconds.load(Ordering::Relaxed));
@@ -79,35 +80,22 @@ pub(crate) async fn render(agent: &Agent) -> String {
     );
     let about = "Events delivered before they were safe on disk.";
     page.counter("events_at_risk", about, load(&counts.at_risk));
-    page.0
+    page.0.to_string()
 }
 
-struct Page(String);
+/// Gives names the prefix of this project.
+struct Page(MetricsPage);
 
 impl Page {
     fn gauge(&mut self, name: &str, about: &str, value: impl std::fmt::Display) {
-        self.family(&format!("serfsnap_{name}"), "gauge", about, &[("", value.to_string())]);
+        self.0.gauge(&format!("serfsnap_{name}"), about, &[], value);
     }
 
     fn counter(&mut self, name: &str, about: &str, value: u64) {
-        self.family(
-            &format!("serfsnap_{name}_total"),
-            "counter",
-            about,
-            &[("", value.to_string())],
-        );
+        self.0.counter(&format!("serfsnap_{name}_total"), about, &[], value);
     }
 
     fn summary(&mut self, name: &str, about: &str, sum: Duration, count: u64) {
-        let sum = (sum.as_secs_f64() * 1e3).to_string();
-        self.family(name, "summary", about, &[("_sum", sum), ("_count", count.to_string())]);
-    }
-
-    fn family(&mut self, name: &str, kind: &str, about: &str, samples: &[(&str, String)]) {
-        // Writing to a string cannot fail.
-        let _ = writeln!(self.0, "# HELP {name} {about}\n# TYPE {name} {kind}");
-        for (suffix, value) in samples {
-            let _ = writeln!(self.0, "{name}{suffix} {value}");
-        }
+        self.0.summary(name, about, sum.as_secs_f64() * 1e3, count);
     }
 }

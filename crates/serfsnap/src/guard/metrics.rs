@@ -1,10 +1,10 @@
 //! Metrics for the textfile collector of Prometheus.
 
-use std::fmt::Write as _;
 use std::path::{self, Path};
 use std::time::{Duration, Instant};
 
 use cluster_guard::Pool;
+use snapshot_io::MetricsPage;
 
 use crate::failure::Failure;
 use crate::output::stdio::complain;
@@ -17,8 +17,8 @@ const INTERVAL: Duration = Duration::from_secs(15);
 pub(super) struct Metrics {
     pub(super) values: Values,
     file: Option<Output>,
-    /// What follows the name of each series.
-    labels: String,
+    /// Whether each series names the pool.
+    has_label: bool,
     pool: Pool,
     /// What was written last, and when.
     written: Option<(Instant, Values)>,
@@ -53,10 +53,9 @@ impl Metrics {
             path.filter(is_directory).map(|path| path.join(format!("serfsnap-guard-{name}.prom")));
         // The series of a named file have no label, as scripts expect. But a WAN guard always has a LAN guard beside it.
         let has_label = inside.is_some() || pool == Pool::ConsulWan;
-        let labels = if has_label { format!("{{pool=\"{name}\"}}") } else { String::new() };
         let file = inside.as_deref().or(path).map(|path| Output::new(path, Generated::Metrics));
         let (file, values) = (file.transpose()?, Values::default());
-        Ok(Self { values, file, labels, pool, written: None, has_failed: false })
+        Ok(Self { values, file, has_label, pool, written: None, has_failed: false })
     }
 
     /// Writes the file if a value has changed, or after a while.
@@ -77,15 +76,12 @@ impl Metrics {
     }
 
     fn text(&self) -> String {
-        let mut text = String::new();
+        let mut page = MetricsPage::new();
+        let labels = self.has_label.then_some(("pool", self.pool.as_str()));
         let mut add = |name: &str, value: u64, help: &str| {
-            let kind = if name.ends_with("_total") { "counter" } else { "gauge" };
-            let (name, labels) = (format!("serfsnap_guard_{name}"), &self.labels);
-            // Writing to a string cannot fail.
-            let _ = writeln!(
-                text,
-                "# HELP {name} {help}\n# TYPE {name} {kind}\n{name}{labels} {value}"
-            );
+            let add =
+                if name.ends_with("_total") { MetricsPage::counter } else { MetricsPage::gauge };
+            add(&mut page, &format!("serfsnap_guard_{name}"), help, labels.as_slice(), value);
         };
         let now = self.values;
         add("isolated", now.is_isolated.into(), "Whether the agent lists no other member.");
@@ -111,6 +107,6 @@ impl Metrics {
             let has_leader = now.has_leader && servers > 0;
             add("has_leader", has_leader.into(), "Whether the servers of the agent have a leader.");
         }
-        text
+        page.to_string()
     }
 }
