@@ -36,6 +36,11 @@ impl<R: Read> FromUtf16<R> {
         matches!(self.encoding, Encoding::LittleEndian | Encoding::BigEndian)
     }
 
+    /// Returns the source, for example to add bytes to one that has failed with `WouldBlock`.
+    pub const fn get_mut(&mut self) -> &mut R {
+        &mut self.source
+    }
+
     /// Reads the first bytes into `space` and checks for a mark.
     fn start(&mut self, space: &mut [u8]) -> io::Result<usize> {
         let mut read = self.source.read(space)?;

@@ -1,61 +1,62 @@
 //! Converts UTF-16 to UTF-8 and leaves all other text unchanged.
 
-use encoding_rs::{UTF_16BE, UTF_16LE, WINDOWS_1252};
+use std::collections::VecDeque;
+use std::io::{self, ErrorKind, Read};
+
+use encoding_rs::WINDOWS_1252;
+use snapshot_io::FromUtf16;
 
 /// Decodes a text that arrives in pieces.
 ///
 /// Windows tools such as PowerShell save UTF-16. It is recognised by its byte-order mark, or by a first character that
 /// is ASCII: one of its two bytes is zero then, and no text in UTF-8 has a zero there.
-#[derive(Default)]
-pub(crate) struct Decoder(Encoding);
-
-#[derive(Default)]
-enum Encoding {
-    /// No byte has arrived.
-    #[default]
-    Unknown,
-    /// Only this first byte has arrived.
-    Held(u8),
+pub(crate) enum Decoder {
+    /// The first byte, if it is the only one that has arrived.
+    Unknown(Option<u8>),
     /// UTF-8, or names with other bytes, which Serf allows.
     Bytes,
-    Utf16(Box<encoding_rs::Decoder>),
+    Utf16(FromUtf16<Pieces>),
 }
+
+/// The bytes that have arrived, and whether more can follow.
+pub(crate) struct Pieces(VecDeque<u8>, bool);
 
 impl Decoder {
     /// Decodes bytes and appends them to `text`. `last` means that no more bytes follow.
     pub(crate) fn decode(&mut self, bytes: &[u8], last: bool, text: &mut Vec<u8>) {
-        let held = match &self.0 {
-            Encoding::Bytes => return text.extend_from_slice(bytes),
-            Encoding::Utf16(_) => return self.transcode(bytes, last, text),
-            Encoding::Unknown => None,
-            Encoding::Held(first) => Some(*first),
-        };
-        let start: Vec<u8> = held.into_iter().chain(bytes.iter().copied()).collect();
-        self.0 = match start[..] {
-            [] => Encoding::Unknown,
-            [first] if !last => Encoding::Held(first),
-            [0xff, 0xfe, ..] | [1..=u8::MAX, 0, ..] => utf16(UTF_16LE),
-            [0xfe, 0xff, ..] | [0, 1..=u8::MAX, ..] => utf16(UTF_16BE),
-            _ => Encoding::Bytes,
-        };
-        if matches!(self.0, Encoding::Bytes | Encoding::Utf16(_)) {
-            self.decode(&start, last, text);
-        }
-    }
-
-    fn transcode(&mut self, mut bytes: &[u8], last: bool, text: &mut Vec<u8>) {
-        let Encoding::Utf16(decoder) = &mut self.0 else { return };
-        loop {
-            let end = text.len();
-            let room = decoder.max_utf8_buffer_length(bytes.len()).unwrap_or(bytes.len());
-            text.resize(end + room, 0);
-            // Invalid characters become U+FFFD, which later steps refuse if necessary.
-            let (result, read, written, _) = decoder.decode_to_utf8(bytes, &mut text[end..], last);
-            text.truncate(end + written);
-            bytes = &bytes[read..];
-            if result == encoding_rs::CoderResult::InputEmpty {
-                return;
+        let start: Vec<u8> = match self {
+            Self::Unknown(held) => held.iter().chain(bytes).copied().collect(),
+            Self::Bytes => return text.extend_from_slice(bytes),
+            Self::Utf16(decoder) => {
+                decoder.get_mut().0.extend(bytes);
+                decoder.get_mut().1 = !last;
+                // The only error is that the next piece has not arrived. Invalid characters become U+FFFD.
+                return drop(decoder.read_to_end(text));
             }
+        };
+        let (mark, rest) = match &start[..] {
+            [] | [_] if !last => return *self = Self::Unknown(start.first().copied()),
+            [0xff, 0xfe, rest @ ..] | rest @ [1..=u8::MAX, 0, ..] => (Some([0xff, 0xfe]), rest),
+            [0xfe, 0xff, rest @ ..] | rest @ [0, 1..=u8::MAX, ..] => (Some([0xfe, 0xff]), rest),
+            rest => (None, rest),
+        };
+        *self = mark.map_or(Self::Bytes, |mark| {
+            let mut decoder = FromUtf16::new(Pieces(mark.into(), true));
+            // The mark is no part of the text.
+            drop(decoder.read_to_end(&mut Vec::new()));
+            Self::Utf16(decoder)
+        });
+        self.decode(rest, last, text);
+    }
+}
+
+impl Read for Pieces {
+    fn read(&mut self, space: &mut [u8]) -> io::Result<usize> {
+        let Self(bytes, has_more) = self;
+        if bytes.is_empty() && *has_more {
+            Err(ErrorKind::WouldBlock.into())
+        } else {
+            bytes.read(space)
         }
     }
 }
@@ -68,10 +69,6 @@ pub(crate) fn from_windows(bytes: &[u8]) -> Option<Vec<u8>> {
     (!is_utf8).then(|| WINDOWS_1252.decode_without_bom_handling(bytes).0.into_owned().into_bytes())
 }
 
-fn utf16(encoding: &'static encoding_rs::Encoding) -> Encoding {
-    Encoding::Utf16(Box::new(encoding.new_decoder_with_bom_removal()))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -79,7 +76,7 @@ mod tests {
     /// Decodes the bytes at once and one by one.
     fn check(bytes: &[u8], expect: &[u8]) {
         for size in [bytes.len().max(1), 1] {
-            let (mut decoder, mut text) = (Decoder::default(), Vec::new());
+            let (mut decoder, mut text) = (Decoder::Unknown(None), Vec::new());
             bytes.chunks(size).for_each(|piece| decoder.decode(piece, false, &mut text));
             decoder.decode(&[], true, &mut text);
             assert_eq!(text, expect, "{bytes:?} in pieces of {size}");

@@ -88,7 +88,7 @@ impl<S: Source> Stream<S> {
     pub(crate) fn new(source: S, max_len: usize) -> Self {
         Self {
             source,
-            decoder: Decoder::default(),
+            decoder: Decoder::Unknown(None),
             max_len,
             raw: vec![0; CHUNK],
             has_begun: false,
