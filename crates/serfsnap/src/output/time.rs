@@ -1,7 +1,7 @@
 //! UTC times for messages and file names.
 
 use std::fs::Metadata;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use snapshot_engine::UnixMillis;
 
@@ -17,49 +17,16 @@ pub(crate) fn modified(file: &Metadata) -> Option<UnixMillis> {
     Some(UnixMillis(u64::try_from(since.as_millis()).ok()?))
 }
 
-/// Formats a time as `2025-11-23T03:03:20Z`.
+/// Formats a time as `2025-11-23T03:03:20Z`. This format ends with the year 9999, so later times become its last second.
 pub(crate) fn utc(at: UnixMillis) -> String {
-    let ([year, month, day], [hour, minute, second]) = civil(at);
-    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}Z")
+    const LAST_SECOND: u64 = 253_402_300_799;
+    let since = Duration::from_secs((at.0 / 1000).min(LAST_SECOND));
+    humantime::format_rfc3339_seconds(UNIX_EPOCH + since).to_string()
 }
 
 /// Formats a time for a file name: `20251123T030320Z`.
 pub(crate) fn compact(at: UnixMillis) -> String {
     utc(at).replace(['-', ':'], "")
-}
-
-/// Returns year, month and day, and hour, minute and second.
-fn civil(at: UnixMillis) -> ([u64; 3], [u64; 3]) {
-    const DAYS_OF_400_YEARS: u64 = 146_097;
-    let seconds = at.0 / 1000;
-    let mut days = seconds / 86_400;
-    let mut year = 1970 + days / DAYS_OF_400_YEARS * 400;
-    days %= DAYS_OF_400_YEARS;
-    // At most 400 years are left.
-    while days >= days_of_year(year) {
-        days -= days_of_year(year);
-        year += 1;
-    }
-    let mut month = 1;
-    while days >= days_of_month(year, month) {
-        days -= days_of_month(year, month);
-        month += 1;
-    }
-    ([year, month, days + 1], [seconds / 3600 % 24, seconds / 60 % 60, seconds % 60])
-}
-
-fn days_of_year(year: u64) -> u64 {
-    (1..=12).map(|month| days_of_month(year, month)).sum()
-}
-
-const fn days_of_month(year: u64, month: u64) -> u64 {
-    let leap = year.is_multiple_of(4) && !year.is_multiple_of(100) || year.is_multiple_of(400);
-    match month {
-        2 if leap => 29,
-        2 => 28,
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    }
 }
 
 #[cfg(test)]
@@ -75,6 +42,6 @@ mod tests {
         check(1_763_867_000_000, "2025-11-23T03:03:20Z");
         check(4_107_542_400_000, "2100-03-01T00:00:00Z");
         check(32_503_680_000_000, "3000-01-01T00:00:00Z");
-        assert!(utc(UnixMillis(u64::MAX)).ends_with('Z'));
+        check(u64::MAX, "9999-12-31T23:59:59Z");
     }
 }
