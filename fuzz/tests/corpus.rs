@@ -7,6 +7,7 @@ use std::panic::catch_unwind;
 use std::path::Path;
 
 use serfsnap_fuzz::{Property, TARGETS, expand};
+use test_support::Rng;
 
 /// Number of mutations per file. All together take a few seconds in a debug build.
 const MUTATIONS: u32 = 8;
@@ -74,9 +75,9 @@ fn check(target: &str) {
             continue;
         }
         // The seed is fixed, but different for each file.
-        let mut random = Random(index as u64 + 1);
+        let mut random = Rng::new(index as u64 + 1);
         for mutation in 0..MUTATIONS {
-            let other = &corpus[random.below(corpus.len())].1;
+            let other = &corpus[random.index(corpus.len())].1;
             let mutant = mutate(input, other, mutation, &mut random);
             if expand(&mutant).len() <= MAX_MUTATED {
                 assert_holds(property, &format!("mutation {mutation} of {name}"), &mutant);
@@ -104,40 +105,27 @@ fn corpus(target: &str) -> Vec<(String, Vec<u8>)> {
     files
 }
 
-fn mutate(input: &[u8], other: &[u8], mutation: u32, random: &mut Random) -> Vec<u8> {
-    let cut = random.below(input.len() + 1);
+fn mutate(input: &[u8], other: &[u8], mutation: u32, random: &mut Rng) -> Vec<u8> {
+    let cut = random.index(input.len() + 1);
     let mut mutant = input.to_vec();
     match mutation % 4 {
         0 if !input.is_empty() => {
-            let at = random.below(input.len());
-            mutant[at] ^= 1 << random.below(8);
+            let at = random.index(input.len());
+            mutant[at] ^= 1 << random.index(8);
         }
         // Removes the end, as after a crash.
         1 => mutant.truncate(cut),
         // Replaces the end by that of another file.
         2 => {
             mutant.truncate(cut);
-            mutant.extend_from_slice(&other[random.below(other.len() + 1)..]);
+            mutant.extend_from_slice(&other[random.index(other.len() + 1)..]);
         }
         // Inserts a copy of a piece elsewhere.
         _ => {
-            let piece = &input[cut..input.len().min(cut + 1 + random.below(40))];
-            let at = random.below(input.len() + 1);
+            let piece = &input[cut..input.len().min(cut + 1 + random.index(40))];
+            let at = random.index(input.len() + 1);
             mutant.splice(at..at, piece.iter().copied());
         }
     }
     mutant
-}
-
-/// A xorshift generator.
-struct Random(u64);
-
-impl Random {
-    /// Returns a number below `end`, which must not be 0.
-    fn below(&mut self, end: usize) -> usize {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        usize::try_from(self.0 % end as u64).unwrap()
-    }
 }

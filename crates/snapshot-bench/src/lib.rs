@@ -13,4 +13,4 @@ mod hot;
 mod workload;
 
 pub use hot::{HOT_PATHS, HotPath, counted, member_event, parse_all};
-pub use workload::{Churn, Names, Random};
+pub use workload::{Churn, Names};

@@ -3,6 +3,8 @@
 use std::collections::HashSet;
 use std::io::Write;
 
+use test_support::Rng;
+
 /// The end of each name, as long as in host names of cloud providers.
 const DOMAIN: &str = ".eu-west-1.compute.internal.example.net";
 /// The length of `node-` and eight digits.
@@ -32,10 +34,6 @@ pub struct Churn {
     pub clocks: u64,
 }
 
-/// The random number generator `SplitMix64` (Steele, Lea, Flood, 2014).
-#[derive(Clone, Copy, Debug)]
-pub struct Random(u64);
-
 impl Names {
     /// Writes the name of a node.
     ///
@@ -59,7 +57,7 @@ impl Names {
     /// Returns lines about random nodes. Each line changes the state: a live node leaves, any other joins.
     #[must_use]
     pub fn flapping(self, lines: u64, nodes: u64, seed: u64) -> Vec<u8> {
-        let mut random = Random::new(seed);
+        let mut random = Rng::new(seed);
         let mut alive = HashSet::new();
         let mut file = Vec::new();
         for _ in 0..lines {
@@ -92,7 +90,7 @@ impl Churn {
     /// Generates the file.
     #[must_use]
     pub fn file(self, seed: u64) -> Vec<u8> {
-        let mut random = Random::new(seed);
+        let mut random = Rng::new(seed);
         let mut file = Vec::new();
         for line in 0..self.lines {
             let node = random.below(self.nodes);
@@ -106,22 +104,6 @@ impl Churn {
             }
         }
         file
-    }
-}
-
-impl Random {
-    /// Creates a generator with this seed.
-    #[must_use]
-    pub const fn new(seed: u64) -> Self {
-        Self(seed)
-    }
-
-    /// Returns the next number, which is smaller than `limit`.
-    pub const fn below(&mut self, limit: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (mixed ^ (mixed >> 31)) % limit
     }
 }
 

@@ -26,6 +26,7 @@ mod machine;
 mod namespace;
 mod process;
 pub mod raft_db;
+mod random;
 #[cfg(unix)]
 pub mod serf;
 mod skip;
@@ -37,6 +38,7 @@ mod watchdog;
 pub use contained::contained;
 pub use loopback::unused_host;
 pub use process::{KillOnDrop, command, wait_for_exit, wait_with_output};
+pub use random::Rng;
 pub use skip::{REQUIRE_PROGRAMS, find_program, has_programs, skip, skip_missing};
 pub use wait::{TIMEOUT, holds_within, pause, spin_until, wait_until};
 pub use watchdog::{watch, watch_for};

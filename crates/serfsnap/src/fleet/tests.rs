@@ -6,6 +6,8 @@ use std::io::Write as _;
 use clap::Parser;
 use tempfile::TempDir;
 
+use test_support::Rng;
+
 use super::hints::{Hint, Revive};
 use super::*;
 
@@ -158,17 +160,6 @@ fn a_clock_far_ahead_is_reported() {
     check(&files, "", "clock_outliers", "[]");
 }
 
-/// A generator with the same numbers in every run.
-struct Rng(u64);
-
-impl Rng {
-    fn below(&mut self, limit: u64) -> u64 {
-        self.0 =
-            self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) % limit
-    }
-}
-
 /// Returns a random log of joins and failures, and the nodes that are alive at its end.
 fn log(own: u64, agents: u64, rng: &mut Rng) -> (String, BTreeSet<u64>) {
     let mut text = format!("alive: n{own} 10.0.0.{own}:1\n");
@@ -191,7 +182,7 @@ fn log(own: u64, agents: u64, rng: &mut Rng) -> (String, BTreeSet<u64>) {
 
 #[test]
 fn with_all_hints_an_order_gives_one_cluster() {
-    let mut rng = Rng(11);
+    let mut rng = Rng::new(11);
     let (mut by_log, mut ordered) = (0, 0);
     for _ in 0..600 {
         let agents = 2 + rng.below(6);

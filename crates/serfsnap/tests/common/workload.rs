@@ -11,41 +11,12 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 use snapshot_model::{Model, Rules};
+pub use test_support::Rng;
 
 const RULES: Rules = Rules::hardened(false);
 
 /// Number of node names. With few names many records replace others, so a small file is soon worth compacting.
 const NAMES: u64 = 40;
-
-/// A random number generator with a seed.
-#[derive(Debug)]
-pub struct Rng(u64);
-
-impl Rng {
-    pub const fn new(seed: u64) -> Self {
-        Self(seed)
-    }
-
-    /// `SplitMix64` by Steele, Lea and Flood.
-    pub const fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        mixed ^ (mixed >> 31)
-    }
-
-    pub const fn below(&mut self, limit: u64) -> u64 {
-        self.next() % limit
-    }
-
-    pub const fn one_in(&mut self, many: u64) -> bool {
-        self.below(many) == 0
-    }
-
-    pub fn index(&mut self, len: usize) -> usize {
-        usize::try_from(self.below(len as u64)).unwrap()
-    }
-}
 
 /// Lines of input for a recorder, and the records that they must produce.
 #[derive(Debug)]

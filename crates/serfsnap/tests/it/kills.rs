@@ -170,7 +170,7 @@ fn kill_once(
         "1KiB",
     ];
     let mut recorder = Recorder::start(&mut command(&snapshot.path(), &options));
-    recorder.feed(&workload, Rng::new(rng.next()));
+    recorder.feed(&workload, Rng::new(rng.number()));
     moment.wait(&recorder, &snapshot.path(), workload.len());
     let ended = recorder.kill();
     assert_eq!(

@@ -161,7 +161,7 @@ fn cut_power_once(
     let options = ["--durability", level, "--flush-interval", "1ms", "--sync-interval", "5ms"];
     let mut command = command(path, &options);
     let mut recorder = Recorder::start(command.args(["--min-compact-size", "1KiB"]));
-    recorder.feed(&workload, Rng::new(rng.next()));
+    recorder.feed(&workload, Rng::new(rng.number()));
     // Without an acknowledgement, the recorder may still be opening its file.
     let least = rng.index(workload.len()).max(1);
     let rewrite = path.with_extension("snap.rewrite");

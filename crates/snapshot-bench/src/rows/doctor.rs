@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use snapshot_bench::Random;
+use test_support::Rng;
 use test_support::raft_db::{Entry, RaftDb};
 
 use crate::Outcome;
@@ -82,7 +82,7 @@ fn memory(bench: &Bench, path: &Path, peak: Samples) -> Outcome<Score> {
 
 /// Returns the log of a single server. Its entries have from half to one and a half times `data_bytes`.
 fn log(data_bytes: u64, entries: u64, is_shuffled: bool) -> Vec<u8> {
-    let mut random = Random::new(SEED);
+    let mut random = Rng::new(SEED);
     let command = |index| {
         let data = (0..data_bytes / 2 + random.below(data_bytes)).map(|_| b'x').collect();
         Entry { index, term: 2, kind: 0, data }

@@ -6,10 +6,11 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use snapshot_bench::{Names, Random, member_event};
+use snapshot_bench::{Names, member_event};
 use snapshot_engine::{Mode, Replay};
 use snapshot_format::{Lines, Record};
 use snapshot_io::{Durability, Event, Member, Options, Policy, Snapshotter};
+use test_support::Rng;
 
 use super::{SEED, TIME_LIMIT, peak_bytes};
 use crate::Outcome;
@@ -116,7 +117,7 @@ fn paced(
 ) -> Outcome<Vec<Duration>> {
     const INTERVAL: Duration = Duration::from_micros(10);
     let names = Names { bytes: 39 };
-    let mut random = Random::new(SEED);
+    let mut random = Rng::new(SEED);
     let (mut times, mut name) = (Vec::with_capacity(1 << 20), Vec::new());
     let mut due = Instant::now();
     while goes_on(times.len()) {

@@ -89,16 +89,3 @@ pub fn model_of(state: &State) -> Model {
         query_clock: clocks.query_clock.0,
     }
 }
-
-/// A deterministic random number generator.
-pub struct Dice(pub u64);
-
-impl Dice {
-    /// Returns a number below `sides`.
-    pub fn roll(&mut self, sides: usize) -> usize {
-        // The generator of Knuth's MMIX, of which the upper bits are the most random.
-        self.0 =
-            self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        usize::try_from((self.0 >> 33) % sides as u64).unwrap()
-    }
-}

@@ -3,7 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::common::{Dice, decode};
+use test_support::Rng;
+
+use crate::common::decode;
 use snapshot_engine::{Mode, Name, State, UnixMillis};
 
 fn state(lines: &str) -> State {
@@ -75,9 +77,9 @@ fn every_seed_gives_another_order_of_the_same_nodes() {
 #[test]
 fn the_order_is_uniform() {
     let state = state(&(0..4).map(|number| format!("alive: n{number} h:1\n")).collect::<String>());
-    let (mut places, mut dice) = ([[0_u32; 4]; 4], Dice(1));
+    let (mut places, mut dice) = ([[0_u32; 4]; 4], Rng::new(1));
     for _ in 0..4000 {
-        for (place, name) in names(&state, None, dice.roll(1 << 30) as u64).iter().enumerate() {
+        for (place, name) in names(&state, None, dice.index(1 << 30) as u64).iter().enumerate() {
             places[place][usize::from(name.as_bytes()[1] - b'0')] += 1;
         }
     }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use crate::common::decode;
 use snapshot_engine::{Instant, Membership, Mode, Next, Policy, Rejoin, State};
 use snapshot_format::{Addr, Name, Record};
+use test_support::Rng;
 
 /// Nodes that start one by one, each with a snapshot that names some others.
 struct Cluster {
@@ -127,22 +128,10 @@ impl Cluster {
     }
 }
 
-/// The generator `SplitMix64`.
-fn random(state: &mut u64) -> u64 {
-    *state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    let mixed = (*state ^ (*state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    mixed ^ (mixed >> 31)
-}
-
-fn below(state: &mut u64, limit: usize) -> usize {
-    usize::try_from(random(state) % limit as u64).unwrap()
-}
-
-fn shuffled(count: usize, seed: &mut u64) -> Vec<usize> {
+fn shuffled(count: usize, random: &mut Rng) -> Vec<usize> {
     let mut order: Vec<_> = (0..count).collect();
     for last in (1..count).rev() {
-        order.swap(last, below(seed, last + 1));
+        order.swap(last, random.index(last + 1));
     }
     order
 }
@@ -163,13 +152,13 @@ const HOUR: Duration = Duration::from_secs(3600);
 
 #[test]
 fn every_weakly_connected_graph_becomes_one_cluster_in_any_order() {
-    let mut seed = 7;
+    let mut random = Rng::new(7);
     let (mut graphs, mut orders, mut serf, mut ours, mut fewest, mut attempts) = (0, 0, 0, 0, 0, 0);
     for _ in 0..400 {
-        let count = 2 + below(&mut seed, 11);
+        let count = 2 + random.index(11);
         let mut contacts = vec![Vec::new(); count];
-        for _ in 0..below(&mut seed, 2 * count) {
-            let (from, to) = (below(&mut seed, count), below(&mut seed, count));
+        for _ in 0..random.index(2 * count) {
+            let (from, to) = (random.index(count), random.index(count));
             if from != to && !contacts[from].contains(&to) {
                 contacts[from].push(to);
             }
@@ -182,7 +171,7 @@ fn every_weakly_connected_graph_becomes_one_cluster_in_any_order() {
             Duration::from_secs(20),
             Duration::from_secs(400),
         ] {
-            let order = shuffled(count, &mut seed);
+            let order = shuffled(count, &mut random);
             orders += 1;
             let mut cluster = Cluster::new(contacts.clone());
             let islands = cluster.by_our_rule(&order, gap, 3 * HOUR);

@@ -6,7 +6,9 @@ use crate::common::disk::Call::{
     Check, Create, Discard, Pause, Replace, SyncDir, SyncLog, SyncNext, WriteLog, WriteNext,
 };
 use crate::common::driver::{Driver, Mark, START, lines, member};
-use crate::common::{Dice, decode, model_of, policy, sealed};
+use test_support::Rng;
+
+use crate::common::{decode, model_of, policy, sealed};
 use snapshot_engine::{
     Cause, Coordinate, Durability, Event, Identity, LamportTime, LogFile, Mode, Outcome, Policy,
 };
@@ -304,17 +306,17 @@ fn a_rewrite_makes_everything_up_to_its_last_swap_durable() {
 }
 
 /// Records a random event about one of 40 nodes or a clock.
-fn happen(driver: &mut Driver, dice: &mut Dice, len: usize) {
-    let name = name(dice.roll(40), len);
-    let addr = format!("1.1.1.1:{}", 1 + dice.roll(3));
+fn happen(driver: &mut Driver, dice: &mut Rng, len: usize) {
+    let name = name(dice.index(40), len);
+    let addr = format!("1.1.1.1:{}", 1 + dice.index(3));
     let member = member(&name, &addr);
-    let time = LamportTime(dice.roll(100) as u64);
-    driver.record(match dice.roll(8) {
+    let time = LamportTime(dice.index(100) as u64);
+    driver.record(match dice.index(8) {
         0..3 => Event::MemberJoin(member),
         3..5 => Event::MemberFailed(member),
         5 => Event::MemberLeave(member),
         6 => Event::MemberReap(member),
-        _ if dice.roll(2) == 0 => Event::User(time),
+        _ if dice.index(2) == 0 => Event::User(time),
         _ => Event::Clock(time),
     });
 }
@@ -322,27 +324,27 @@ fn happen(driver: &mut Driver, dice: &mut Dice, len: usize) {
 #[test]
 fn nodes_may_change_during_a_scan() {
     for seed in 0..16 {
-        let mut dice = Dice(seed);
+        let mut dice = Rng::new(seed);
         let mut policy = quiet();
-        policy.max_failed = [3, 10_000][dice.roll(2)];
-        policy.rejoin_after_leave = dice.roll(2) == 0;
-        policy.durability = [Durability::Os, Durability::Always][dice.roll(2)];
+        policy.max_failed = [3, 10_000][dice.index(2)];
+        policy.rejoin_after_leave = dice.index(2) == 0;
+        policy.durability = [Durability::Os, Durability::Always][dice.index(2)];
         let mut driver = populated(&policy, policy.max_failed.min(14), 14, 8 * KIB);
-        if dice.roll(2) == 0 {
+        if dice.index(2) == 0 {
             let mut log = driver.disk.at_path().unwrap().to_vec();
             log.pop();
             driver = Driver::open(&policy, &log);
         }
         driver.engine.request_rewrite();
-        let many = dice.roll(6);
+        let many = dice.index(6);
         while driver.engine.stats().rewrites == 0 {
-            for _ in 0..dice.roll(many + 1) {
+            for _ in 0..dice.index(many + 1) {
                 happen(&mut driver, &mut dice, 8 * KIB);
             }
-            driver.wait(u32::try_from(dice.roll(300)).unwrap() * MS);
+            driver.wait(u32::try_from(dice.index(300)).unwrap() * MS);
             driver.begin().unwrap();
             assert!(driver.calls.len() < 400, "the rewrite does not end");
-            for _ in 0..dice.roll(many + 1) {
+            for _ in 0..dice.index(many + 1) {
                 happen(&mut driver, &mut dice, 8 * KIB);
             }
             driver.end();

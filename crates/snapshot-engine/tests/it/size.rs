@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use crate::common::disk::Call::Create;
 use crate::common::driver::{Driver, Mark, member};
-use crate::common::{Dice, policy};
+use test_support::Rng;
+
+use crate::common::policy;
 use snapshot_engine::{Durability, Event, Identity, LamportTime, LogFile, Policy, State};
 use snapshot_format::Record;
 
@@ -85,7 +87,7 @@ fn a_log_of_many_nodes_is_rewritten_at_twice_the_size_of_the_new_one() {
 /// Checks the size of a log and the cost of its rewrites over many random events, on a fast disk or on one that makes
 /// only one call for each event.
 fn check_churn(nodes: usize, len: usize, slow: bool) {
-    let mut dice = Dice(nodes as u64);
+    let mut dice = Rng::new(nodes as u64);
     let mut driver = Driver::missing(&small()).without_ledger();
     for number in 0..nodes {
         driver.join(&format!("{number:05}{}", "n".repeat(len - 5)), "10.20.30.40:7946");
@@ -94,9 +96,9 @@ fn check_churn(nodes: usize, len: usize, slow: bool) {
     let from = driver.mark();
     let (mut time, mut most) = (1, 0);
     for _ in 0..3000 {
-        let name = format!("{:05}{}", dice.roll(nodes), "n".repeat(len - 5));
-        let addr = format!("10.20.30.{}:7946", dice.roll(200));
-        match dice.roll(6) {
+        let name = format!("{:05}{}", dice.index(nodes), "n".repeat(len - 5));
+        let addr = format!("10.20.30.{}:7946", dice.index(200));
+        match dice.index(6) {
             0 | 1 => _ = driver.join(&name, &addr),
             2 => _ = driver.fail_member(&name),
             3 => _ = driver.record(Event::MemberLeave(member(&name, &addr))),

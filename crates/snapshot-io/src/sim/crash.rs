@@ -5,11 +5,13 @@ use std::fmt;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 
+use rand::rngs::Xoshiro256PlusPlus as Random;
+use rand::{RngExt, SeedableRng};
+
 use super::SimStorage;
 use super::disk::{Disk, Node, Operation};
 use super::images::CrashImages;
 use super::inode::{Inode, Piece};
-use super::random::Random;
 
 /// What a reader finds in place of lost bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -53,7 +55,7 @@ pub(super) struct Choice {
 impl CrashImage {
     pub(super) fn random(disk: Disk, seed: u64) -> Self {
         let images = CrashImages::new(disk, seed, 0);
-        images.image(images.draw(&mut Random::new(seed)))
+        images.image(images.draw(&mut Random::seed_from_u64(seed)))
     }
 
     pub(super) fn new(disk: &Disk, choice: Choice, operations: Arc<[Operation]>) -> Self {
@@ -127,7 +129,10 @@ impl Choice {
                     bytes[lost].iter_mut().zip(stale).for_each(|(byte, stale)| *byte = *stale);
                 }
                 Fill::Garbage => {
-                    garbage(&mut bytes[lost], Random::new(self.garbage ^ piece.operation));
+                    garbage(
+                        &mut bytes[lost],
+                        Random::seed_from_u64(self.garbage ^ piece.operation),
+                    );
                 }
                 Fill::Missing | Fill::Zeros | Fill::Old => bytes[lost].fill(0),
             }
@@ -146,12 +151,12 @@ fn garbage(lost: &mut [u8], mut random: Random) {
         "query-clock: 281474976000002\n",
         "not-alive: forged\n",
     ];
-    if random.below(2) == 0 {
-        lost.fill_with(|| random.byte());
+    if random.random() {
+        lost.fill_with(|| random.random());
         return;
     }
-    let lines =
-        std::iter::once("\n").chain(std::iter::repeat_with(|| LINES[random.below(LINES.len())]));
+    let lines = std::iter::once("\n")
+        .chain(std::iter::repeat_with(|| LINES[random.random_range(0..LINES.len())]));
     lost.iter_mut().zip(lines.flat_map(str::bytes)).for_each(|(byte, made_up)| *byte = made_up);
 }
 

@@ -5,9 +5,11 @@ use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 
+use rand::rngs::Xoshiro256PlusPlus as Random;
+use rand::{RngExt, SeedableRng};
+
 use super::crash::{Choice, CrashImage, Fill};
 use super::disk::{Disk, Operation};
-use super::random::Random;
 
 /// Maximum number of unsynced operations for which every subset is tried.
 pub const EXHAUSTIVE: usize = 10;
@@ -51,7 +53,7 @@ impl CrashImages {
             operations,
             last_write,
             steps: 0..samples,
-            random: Some(Random::new(seed)),
+            random: Some(Random::seed_from_u64(seed)),
             seen: HashSet::new(),
             garbage: seed,
         };
@@ -67,7 +69,7 @@ impl CrashImages {
     pub fn at_most(mut self, draws: usize) -> Self {
         if self.steps.len() > draws {
             self.steps = 0..draws;
-            self.random.get_or_insert_with(|| Random::new(self.garbage));
+            self.random.get_or_insert_with(|| Random::seed_from_u64(self.garbage));
         }
         self
     }
@@ -133,19 +135,19 @@ impl CrashImages {
     pub(super) fn draw(&self, random: &mut Random) -> Choice {
         let count = self.operations.len();
         let mut kept = BTreeMap::new();
-        if random.below(2) == 0 {
-            let moment = random.below(count + 1);
+        if random.random() {
+            let moment = random.random_range(0..=count);
             keep(&mut kept, self.operations.iter(), |index| index < moment);
         } else {
-            let eighths = random.below(9);
-            keep(&mut kept, self.operations.iter(), |_| random.below(8) < eighths);
+            let eighths = random.random_range(0..9);
+            keep(&mut kept, self.operations.iter(), |_| random.random_range(0..8) < eighths);
         }
-        if let Some(last) = self.last_write.filter(|_| random.below(2) == 0) {
-            self.cut(&mut kept, random.below(last.len + 1));
+        if let Some(last) = self.last_write.filter(|_| random.random()) {
+            self.cut(&mut kept, random.random_range(0..=last.len));
         }
-        let fill = FILLS[random.below(FILLS.len())];
-        let length = (random.below(2) == 0).then(|| random.below(usize::MAX));
-        Choice { kept, fill, length, garbage: random.next() }
+        let fill = FILLS[random.random_range(0..FILLS.len())];
+        let length = random.random::<bool>().then(|| random.random_range(0..usize::MAX));
+        Choice { kept, fill, length, garbage: random.random() }
     }
 
     /// Keeps only the first `len` bytes of the last write.

@@ -35,7 +35,6 @@ mod file;
 mod images;
 mod inode;
 mod journal;
-mod random;
 mod stepper;
 
 use std::fmt;

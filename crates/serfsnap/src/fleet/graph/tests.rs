@@ -1,17 +1,8 @@
 use std::collections::BTreeSet;
 
+use test_support::Rng;
+
 use super::*;
-
-/// A generator with the same numbers in every run.
-struct Rng(u64);
-
-impl Rng {
-    fn below(&mut self, limit: u64) -> u64 {
-        self.0 =
-            self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) % limit
-    }
-}
 
 fn graph(agents: usize, edges: &[(u32, u32)]) -> Graph {
     let row = |agent| edges.iter().filter(|edge| edge.0 == agent).map(|edge| edge.1).collect();
@@ -60,7 +51,7 @@ fn orders(agents: usize) -> Vec<Vec<usize>> {
 
 #[test]
 fn the_order_gives_the_fewest_clusters_of_all_orders() {
-    let mut rng = Rng(7);
+    let mut rng = Rng::new(7);
     for agents in 1..=6 {
         let orders = orders(agents);
         for _ in 0..if agents < 6 { 300 } else { 60 } {
@@ -101,7 +92,7 @@ fn reach(graph: &Graph) -> Vec<Vec<bool>> {
 
 #[test]
 fn islands_are_strongly_connected_components() {
-    let mut rng = Rng(3);
+    let mut rng = Rng::new(3);
     for round in 0..2000 {
         let graph = random(1 + round % 12, &mut rng);
         let (islands, reach) = (graph.islands(), reach(&graph));
@@ -142,7 +133,7 @@ fn agents_that_stopped_one_by_one_start_in_reverse_order() {
     let islands = graph.islands();
     assert_eq!(islands.members, [[2], [1], [0]]);
     assert_eq!(graph.order(&islands), [2, 1, 0]);
-    assert_eq!(clusters(&graph, &[0, 1, 2], &mut Rng(1)), 3);
+    assert_eq!(clusters(&graph, &[0, 1, 2], &mut Rng::new(1)), 3);
     assert_eq!(islands.sinks().collect::<Vec<_>>(), [0]);
     assert_eq!(
         (&islands.leads_out[..], &islands.is_known[..]),

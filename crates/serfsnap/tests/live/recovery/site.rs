@@ -189,7 +189,7 @@ impl<'a> Site<'a> {
     /// Returns these new keys, or the last reason why the cluster does not serve.
     pub(super) fn serves_within(&mut self, limit: Duration) -> Result<Vec<String>, String> {
         // Only one cluster passes this key to all servers; the halves of a split one also accept writes.
-        let key = format!("{PREFIX}check-{}", self.rng.next());
+        let key = format!("{PREFIX}check-{}", self.rng.number());
         let mut result = Ok(Vec::new());
         let _ = holds_within(limit, || {
             result = self.serves(&key);
