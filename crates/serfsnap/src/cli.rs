@@ -21,7 +21,7 @@ use crate::{fleet, guard, import, members, record, report};
 /// Serf writes it to the path of `-snapshot`, Consul to `serf/local.snapshot` and `serf/remote.snapshot` in its data
 /// directory, and a Nomad server to `server/serf/snapshot`.
 #[derive(Parser)]
-#[command(name = "serfsnap", version, styles = STYLES, arg_required_else_help = true, after_help = EXAMPLES)]
+#[command(name = "serfsnap", version = env!("SERFSNAP_VERSION"), styles = STYLES, arg_required_else_help = true, after_help = EXAMPLES)]
 pub(crate) struct Cli {
     #[command(subcommand)]
     pub(crate) command: Command,
