@@ -1,26 +1,23 @@
 //! Builds the release packages, which contain the binary, manual pages and completions.
 //!
 //! Builds are reproducible: the same commit and toolchain give the same bytes. Times come from the commit, local paths
-//! are replaced, and the crates that write the archives are in the lock file. The RPM package also depends on the
-//! version of `rpmbuild`.
+//! are replaced, and the crates that write the archives are in the lock file. The packages for Linux also depend on
+//! the versions of cargo-deb and cargo-generate-rpm.
 
-#[cfg(feature = "dist")]
 mod contents;
-#[cfg(feature = "dist")]
-mod debian;
-#[cfg(feature = "dist")]
+mod licences;
+mod linux;
 mod pack;
-#[cfg(feature = "dist")]
-mod rpm;
 mod service;
 mod try_out;
-#[cfg(feature = "dist")]
 mod windows;
 
 use std::env;
+use std::fs;
 use std::path::PathBuf;
 
-use crate::process::{cargo, root, run};
+use crate::process::{cargo, output, root, run};
+use crate::skip::skip_missing;
 use crate::{Command, Outcome};
 
 pub(crate) use try_out::try_out;
@@ -30,8 +27,8 @@ pub(crate) const COMMAND: Command = Command {
     arguments: "",
     about: "Build the release packages in target/dist, with their checksums in SHA256SUMS.\n  \
               .tar.gz  any Linux: static binary, manual pages, completions, systemd service, alert rules\n  \
-              .deb     Debian and Ubuntu\n  \
-              .rpm     Fedora and openSUSE; needs rpmbuild\n  \
+              .deb     Debian and Ubuntu; needs cargo-deb\n  \
+              .rpm     Fedora and openSUSE; needs cargo-generate-rpm\n  \
               .zip     Windows; needs mingw-w64 and the Rust target x86_64-pc-windows-gnu\n\
             A package whose tools are missing is skipped, except in CI.\n\
             SOURCE_DATE_EPOCH sets the time of all files (default: that of the commit).",
@@ -47,20 +44,7 @@ fn from_arguments(arguments: &[String]) -> Outcome {
     if arguments.is_empty() { dist() } else { Err("dist takes no arguments".into()) }
 }
 
-/// Runs this command again with the feature `dist`, whose crates no other task needs.
-#[cfg(not(feature = "dist"))]
 fn dist() -> Outcome {
-    run(&mut cargo(["run", "--quiet", "--package", "xtask", "--features", "dist", "--", "dist"]))
-}
-
-#[cfg(feature = "dist")]
-fn dist() -> Outcome {
-    use std::fs;
-
-    use crate::skip::skip_missing;
-
-    use crate::process::output;
-
     let binary = build()?;
     let contents = contents::Contents::collect(&binary)?;
     let directory = directory();
@@ -68,28 +52,15 @@ fn dist() -> Outcome {
     let _ = fs::remove_dir_all(&directory);
     fs::create_dir_all(&directory)?;
     println!("the binary has {} bytes", fs::metadata(&binary)?.len());
-    let mut names = Vec::new();
-    let mut save = |(name, bytes): (String, Vec<u8>)| -> Outcome {
-        fs::write(directory.join(&name), &bytes)?;
-        println!("target/dist/{name} has {} bytes", bytes.len());
-        names.push(name);
-        Ok(())
-    };
+    let save = |(name, bytes): (String, Vec<u8>)| fs::write(directory.join(name), bytes);
     save(contents.archive()?)?;
-    save(debian::package(&contents)?)?;
-    match rpm::missing() {
-        None => save(rpm::package(&contents)?)?,
-        Some(missing) => skip_missing(&format!("the RPM package: {missing}"))?,
-    }
+    linux::packages(&contents, &directory)?;
     match windows::missing()? {
         None => save(windows::package(&contents)?)?,
         Some(missing) => skip_missing(&format!("the archive for Windows: {missing}"))?,
     }
-    let sums = output(
-        std::process::Command::new("sh")
-            .args(["-c", "cd target/dist && sha256sum \"$@\"", "sh"])
-            .args(names),
-    )?;
+    let list = "cd target/dist && sha256sum *";
+    let sums = output(std::process::Command::new("sh").args(["-c", list]))?;
     fs::write(directory.join("SHA256SUMS"), &sums)?;
     print!("{sums}");
     Ok(())
@@ -97,12 +68,15 @@ fn dist() -> Outcome {
 
 /// Builds the binary for this system: static and reproducible.
 pub(crate) fn build() -> Outcome<PathBuf> {
-    let binary =
-        build_for(&format!("{}-unknown-linux-gnu", env::consts::ARCH), &[])?.join("serfsnap");
-    if try_out::needs_libraries(&std::fs::read(&binary)?) {
+    let binary = build_for(&linux_target(), &[])?.join("serfsnap");
+    if try_out::needs_libraries(&fs::read(&binary)?) {
         return Err(format!("{} is not static", binary.display()).into());
     }
     Ok(binary)
+}
+
+fn linux_target() -> String {
+    format!("{}-unknown-linux-gnu", env::consts::ARCH)
 }
 
 /// Builds the binary for a target with these additional flags, and returns its directory.

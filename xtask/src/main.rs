@@ -1,13 +1,13 @@
 //! The project's own tasks: `cargo xtask --help`.
 //!
 //! There is one file per command. To add a command, add a file with a `COMMAND` and a line in [`COMMANDS`].
-//! Dependencies are optional features, so that the first task in a fresh clone starts at once.
 
 #![forbid(unsafe_code)]
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "printing is what tasks are for")]
 
 mod bench;
 mod ci;
+mod command;
 mod crash;
 mod demo;
 mod dist;
@@ -26,10 +26,12 @@ mod soak;
 mod tidy;
 mod tour;
 mod windows;
+mod workspace;
 
 use std::env;
-use std::error::Error;
 use std::process::ExitCode;
+
+use command::{Command, Outcome};
 
 /// Every task, in the order `--help` shows them.
 const COMMANDS: &[Command] = &[
@@ -51,28 +53,8 @@ const COMMANDS: &[Command] = &[
     windows::COMMAND,
 ];
 
-/// The result of a task. An error is one sentence for the user.
-type Outcome<T = ()> = Result<T, Box<dyn Error>>;
-
-/// One task.
-struct Command {
-    name: &'static str,
-    /// What follows the name on the command line.
-    arguments: &'static str,
-    /// The help text. The list of commands shows its first line only.
-    about: &'static str,
-    run: fn(&[String]) -> Outcome,
-}
-
 fn main() -> ExitCode {
-    let arguments: Vec<String> = env::args().skip(1).collect();
-    match dispatch(&arguments) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("xtask: {error}");
-            ExitCode::FAILURE
-        }
-    }
+    command::exit_code(dispatch(&env::args().skip(1).collect::<Vec<_>>()))
 }
 
 fn dispatch(arguments: &[String]) -> Outcome {

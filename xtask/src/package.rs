@@ -1,9 +1,7 @@
 //! Packages the published crates, and uses them as someone would who has only the packages.
 
 mod code_blocks;
-mod crates;
 mod embedded;
-mod json;
 mod oldest_rust;
 mod outside;
 mod sources;
@@ -12,8 +10,8 @@ mod tool;
 use std::fs;
 
 use crate::process::{cargo, root, run, run_in};
+use crate::workspace::{self, Crate};
 use crate::{Command, Outcome, readme};
-use crates::Crate;
 use outside::{Outside, TARGET};
 
 pub(crate) use oldest_rust::oldest_rust;
@@ -28,18 +26,13 @@ pub(crate) const COMMAND: Command = Command {
     run: |arguments| package(readme::takes_bless(arguments)?),
 };
 
-/// Returns the names of the published crates in the order of publication.
-pub(crate) fn published() -> Outcome<Vec<String>> {
-    Ok(crates::published()?.into_iter().map(|found| found.name).collect())
-}
-
 /// Packages the published crates, and installs and embeds them outside the checkout.
 pub(crate) fn try_out() -> Outcome {
     package(false)
 }
 
 fn package(bless: bool) -> Outcome {
-    let crates = crates::published()?;
+    let crates = workspace::published()?;
     let uncommitted = sources::uncommitted()?;
     let outside = Outside::new(&crates)?;
     make_packages(&crates, &outside)?;
@@ -69,7 +62,7 @@ fn make_packages(crates: &[Crate], outside: &Outside) -> Outcome {
 }
 
 fn install_package(crates: &[Crate], outside: &Outside, bless: bool) -> Outcome {
-    let tool = crates.iter().find(|found| !found.is_library()).ok_or("no tool is published")?;
+    let tool = crates.iter().find(|found| !found.is_library).ok_or("no tool is published")?;
     let unpacked = outside.unpacked(tool);
     // The lock file of the package expects its siblings from the registry. All other dependencies keep their versions.
     run_in(&unpacked, outside.with_packages(&mut cargo(["fetch", "--quiet"])))?;
@@ -95,7 +88,7 @@ fn install_from_git(outside: &Outside) -> Outcome {
 fn print_packages(crates: &[Crate]) -> Outcome {
     println!("\nPackages in {TARGET}/package:");
     for found in crates {
-        let bytes = fs::metadata(found.package())?.len();
+        let bytes = fs::metadata(outside::package(found))?.len();
         println!("{:>9} bytes  {}.crate", bytes, found.full_name());
     }
     println!("\nTo publish them, run these commands in this order:");

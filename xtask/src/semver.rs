@@ -120,8 +120,8 @@ fn unused<'a>(declarations: &'a str, contract: &str) -> Vec<&'a str> {
 
 /// Fails if cargo-semver-checks finds a breaking change since this commit; additions are fine.
 fn compare(commit: &str, features: &str) -> Outcome {
-    // The version in the manifests may be that of the commit. The tool would then refuse even `#[deprecated]`, which a
-    // minor release may add.
+    // By itself, the tool would allow any change from 0.1 to 0.2. `minor` refuses all that `patch` does, apart from
+    // `#[deprecated]` and `#[must_use]`, which break no program.
     let mut command = cargo(["semver-checks", "--release-type", "minor", "--baseline-rev", commit]);
     command.arg(features);
     // The tool has a target directory for each crate, commit and set of features. With a shared directory for

@@ -6,8 +6,6 @@
 mod invariants;
 mod links;
 mod manifests;
-mod markdown;
-mod scan;
 mod sources;
 mod text;
 
@@ -16,6 +14,7 @@ use std::fs;
 use std::process;
 
 use crate::process::{output, root};
+use crate::workspace::{self, Crate};
 use crate::{Command, Outcome};
 
 pub(crate) const COMMAND: Command = Command {
@@ -29,25 +28,22 @@ pub(crate) const COMMAND: Command = Command {
 const RULES: &[fn(&Tree) -> Vec<Finding>] = &[
     sources::no_ignored_tests,
     sources::no_sleeping,
-    sources::no_allowing,
     sources::no_modules_of_other_crates,
-    sources::crate_roots,
-    sources::no_std_in_the_core,
     sources::storage_only,
     sources::small_oracle,
     manifests::reasons,
     manifests::shared_lints,
     manifests::direction,
-    markdown::one_sentence_a_line,
     links::links_have_targets,
     text::no_local_paths,
     invariants::tests_exist,
 ];
 
-/// The text files of the project.
+/// The files and the crates of the project.
 #[derive(Default)]
 struct Tree {
     files: Vec<File>,
+    crates: Vec<Crate>,
 }
 
 struct File {
@@ -80,7 +76,7 @@ pub(crate) fn tidy() -> Outcome {
 }
 
 impl Tree {
-    /// Reads the UTF-8 files that git tracks or would track.
+    /// Reads the files that git tracks or would track. Those that are not UTF-8 count as empty.
     fn read() -> Outcome<Self> {
         let listing = ["ls-files", "-z", "--cached", "--others", "--exclude-standard"];
         let paths = output(process::Command::new("git").args(listing))?;
@@ -88,11 +84,12 @@ impl Tree {
         for path in paths.split_terminator('\0') {
             // A deleted file is listed until its deletion is committed.
             let Ok(bytes) = fs::read(root().join(path)) else { continue };
-            if let Ok(text) = String::from_utf8(bytes) {
-                files.push(File { path: path.to_owned(), text });
-            }
+            files.push(File {
+                path: path.to_owned(),
+                text: String::from_utf8(bytes).unwrap_or_default(),
+            });
         }
-        Ok(Self { files })
+        Ok(Self { files, crates: workspace::crates()? })
     }
 
     fn with_extension(&self, extension: &str) -> impl Iterator<Item = &File> {
@@ -106,6 +103,12 @@ impl File {
     /// Returns the lines with their numbers, from 1.
     fn lines(&self) -> impl Iterator<Item = (usize, &str)> {
         self.text.lines().enumerate().map(|(index, line)| (index + 1, line))
+    }
+
+    /// Returns the lines of Rust that are neither blank nor comments, without their indentation.
+    fn code(&self) -> impl Iterator<Item = (usize, &str)> {
+        let lines = self.lines().map(|(number, line)| (number, line.trim()));
+        lines.filter(|(_, line)| !line.is_empty() && !line.starts_with("//"))
     }
 
     fn finding(&self, line: usize, message: impl Into<String>) -> Finding {

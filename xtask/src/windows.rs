@@ -4,7 +4,7 @@ use std::process::Command as Process;
 
 use crate::process::{cargo, root, run, rustup};
 use crate::skip::skip_missing;
-use crate::{Command, Outcome, package};
+use crate::{Command, Outcome, workspace};
 
 pub(crate) mod wine;
 
@@ -82,13 +82,13 @@ fn for_windows(command: &str) -> Process {
 /// Checking links nothing, so the C code of dependencies is not needed. `true` stands for the C compiler and archiver,
 /// because those of other systems are rarely installed.
 pub(crate) fn platforms() -> Outcome {
-    let published = package::published()?;
+    let published = workspace::published()?;
     // Together, because that uses all cores most of the time.
     let mut check = cargo(["clippy"]);
     for (target, compilers) in OTHERS {
         rustup(["target", "add", target])?;
         check.args(["--target", target]).envs(compilers.map(|variable| (variable, "true")));
     }
-    check.args(published.iter().flat_map(|package| ["--package", package]));
+    check.args(published.iter().flat_map(|found| ["--package", &found.name]));
     run(check.args(["--", "-D", "warnings"]))
 }

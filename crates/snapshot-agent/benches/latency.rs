@@ -7,7 +7,7 @@
 #![expect(clippy::unwrap_used, reason = "a panic is how a measurement fails")]
 
 #[path = "../tests/life/agent.rs"]
-#[allow(dead_code, reason = "the tests use more of it")]
+#[expect(dead_code, reason = "the tests use more of it")]
 mod agent;
 
 use std::ffi::OsStr;

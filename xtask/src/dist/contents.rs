@@ -8,7 +8,7 @@ use std::process::Command;
 
 use crate::Outcome;
 use crate::dist::pack::{Entry, gzip, tar};
-use crate::dist::service;
+use crate::dist::{licences, linux_target, service};
 use crate::process::{output, root};
 
 /// The files of a release, without their paths in a package.
@@ -23,16 +23,6 @@ pub(super) struct Contents {
     /// The help texts of all commands, for systems that cannot show manual pages.
     pub(super) manual: String,
 }
-
-/// The packages show this line in lists.
-pub(super) const SUMMARY: &str =
-    "Inspect, repair and record the snapshots of Serf, Consul and Nomad agents";
-pub(super) const DESCRIPTION: &str = "\
-A gossip agent keeps a snapshot, a small log of the live nodes and its Lamport
-clocks, to find its cluster again after a restart. This tool shows the contents
-of a snapshot, its damage and the peers that the agent would contact, and
-repairs it.
-";
 
 /// A shell and the paths of its completions.
 #[derive(Clone, Copy)]
@@ -66,7 +56,7 @@ impl Contents {
     pub(super) fn collect(binary: &Path) -> Outcome<Self> {
         let serfsnap = |arguments: &[&str]| output(Command::new(binary).args(arguments));
         let version = serfsnap(&["--version"])?;
-        let version = version.trim().strip_prefix("serfsnap ").ok_or("no version")?.to_owned();
+        let version = version.split_whitespace().nth(1).ok_or("no version")?.to_owned();
         let pages = root().join("target/static/man");
         let _ = fs::remove_dir_all(&pages);
         output(Command::new(binary).args(["man", "--dir"]).arg(&pages))?;
@@ -98,12 +88,9 @@ impl Contents {
             entries.push(Entry::file(format!("completions/{}", shell.file), bytes));
         }
         for (file, _) in service::FILES {
-            entries.push(Entry::file(file, service::read(file)?));
+            entries.push(Entry::file(file, service::read(file)?.into_bytes()));
         }
-        entries.push(Entry::file(service::PAGE, fs::read(root().join(service::PAGE))?));
-        for text in ["README.md", "CHANGELOG.md", "LICENSE-MIT", "LICENSE-APACHE"] {
-            entries.push(Entry::file(text, fs::read(root().join(text))?));
-        }
+        entries.extend(documents(&linux_target())?);
         let entries = entries.into_iter().map(|entry| entry.below(&name)).collect();
         Ok((format!("{name}.tar.gz"), gzip(&tar(entries, self.time)?)?))
     }
@@ -112,11 +99,6 @@ impl Contents {
     pub(super) fn completions(&self, name: &str) -> Outcome<&[u8]> {
         let found = self.completions.iter().find(|(shell, _)| shell.name == name);
         found.map(|(_, bytes)| &**bytes).ok_or_else(|| format!("no completions for {name}").into())
-    }
-
-    /// Returns the version in the form that package managers sort correctly: `0.2.0~rc.1` is before `0.2.0`.
-    pub(super) fn sortable_version(&self) -> String {
-        self.version.replace('-', "~")
     }
 
     /// Returns the files that both packages for Linux install. `path` selects the path of completions.
@@ -132,12 +114,26 @@ impl Contents {
             entries.extend(path(shell).map(|path| Entry::file(path, bytes)));
         }
         for (file, path) in service::FILES {
-            entries.push(Entry::file(path, service::read(file)?));
+            entries.push(Entry::file(path, service::read(file)?.into_bytes()));
         }
-        let page = fs::read(root().join(service::PAGE))?;
-        entries.push(Entry::file("usr/share/doc/serfsnap/GUARD.md", page));
+        let documents = documents(&linux_target())?.into_iter();
+        entries.extend(documents.map(|entry| entry.below("usr/share/doc/serfsnap")));
         Ok(entries)
     }
+}
+
+/// Returns the manual, and the licences for the program of this target.
+pub(super) fn documents(target: &str) -> Outcome<Vec<Entry<'static>>> {
+    let patterns = ["README.md", "CHANGELOG.md", "SECURITY.md", "LICENSE-*", "docs"];
+    let paths = output(Command::new("git").arg("ls-files").args(patterns))?;
+    let mut entries = vec![Entry::file(
+        "LICENSES-OF-DEPENDENCIES.txt",
+        licences::of_dependencies(target)?.into_bytes(),
+    )];
+    for path in paths.lines() {
+        entries.push(Entry::file(path, fs::read(root().join(path))?));
+    }
+    Ok(entries)
 }
 
 /// Returns the help texts of all commands that have a manual page, such as `serfsnap-inspect.1`.

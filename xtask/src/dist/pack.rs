@@ -4,6 +4,7 @@ mod zip;
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
+use std::fs;
 use std::io::Write;
 use std::path::Path;
 
@@ -22,11 +23,11 @@ pub(super) struct Entry<'a> {
 }
 
 impl<'a> Entry<'a> {
-    pub(super) fn file(path: impl Into<String>, bytes: impl IntoBytes<'a>) -> Self {
-        Self { path: path.into(), bytes: bytes.into_bytes(), mode: 0o644 }
+    pub(super) fn file(path: impl Into<String>, bytes: impl Into<Cow<'a, [u8]>>) -> Self {
+        Self { path: path.into(), bytes: bytes.into(), mode: 0o644 }
     }
 
-    pub(super) fn program(path: impl Into<String>, bytes: impl IntoBytes<'a>) -> Self {
+    pub(super) fn program(path: impl Into<String>, bytes: impl Into<Cow<'a, [u8]>>) -> Self {
         Self { mode: 0o755, ..Self::file(path, bytes) }
     }
 
@@ -34,41 +35,18 @@ impl<'a> Entry<'a> {
         Self { path: format!("{directory}/{}", self.path), ..self }
     }
 
-    pub(super) fn path(&self) -> &str {
-        &self.path
+    /// Gives a text the line ends of Windows, because some editors show it as one line otherwise.
+    pub(super) fn with_crlf(self) -> Self {
+        match str::from_utf8(&self.bytes) {
+            Ok(text) => Self::file(self.path.clone(), text.replace('\n', "\r\n").into_bytes()),
+            Err(_) => self,
+        }
     }
 
-    pub(super) fn len(&self) -> usize {
-        self.bytes.len()
-    }
-}
-
-/// The types that the contents of a file may have.
-pub(super) trait IntoBytes<'a> {
-    fn into_bytes(self) -> Cow<'a, [u8]>;
-}
-
-impl<'a> IntoBytes<'a> for &'a [u8] {
-    fn into_bytes(self) -> Cow<'a, [u8]> {
-        self.into()
-    }
-}
-
-impl<'a> IntoBytes<'a> for &'a Vec<u8> {
-    fn into_bytes(self) -> Cow<'a, [u8]> {
-        self.into()
-    }
-}
-
-impl<'a> IntoBytes<'a> for Vec<u8> {
-    fn into_bytes(self) -> Cow<'a, [u8]> {
-        self.into()
-    }
-}
-
-impl<'a> IntoBytes<'a> for String {
-    fn into_bytes(self) -> Cow<'a, [u8]> {
-        self.into_bytes().into()
+    pub(super) fn write_below(&self, directory: &Path) -> Outcome {
+        let path = directory.join(&self.path);
+        fs::create_dir_all(path.parent().unwrap_or(directory))?;
+        Ok(fs::write(path, &self.bytes)?)
     }
 }
 
@@ -110,18 +88,6 @@ pub(super) fn gzip(bytes: &[u8]) -> Outcome<Vec<u8>> {
     Ok(packed.finish()?)
 }
 
-/// Returns an ar archive. The order is kept, because dpkg expects certain members first.
-pub(super) fn ar(members: &[(&str, Vec<u8>)], time: u64) -> Outcome<Vec<u8>> {
-    let mut archive = ar::Builder::new(Vec::new());
-    for (name, bytes) in members {
-        let mut header = ar::Header::new(name.as_bytes().to_vec(), bytes.len() as u64);
-        header.set_mode(0o100_644);
-        header.set_mtime(time);
-        archive.append(&header, &**bytes)?;
-    }
-    Ok(archive.into_inner()?)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -156,12 +122,5 @@ mod tests {
         let mut text = String::new();
         flate2::read::GzDecoder::new(&*packed).read_to_string(&mut text).unwrap();
         assert_eq!(text, "text");
-        let archive = ar(&[("one", vec![1]), ("two", vec![2, 3])], 5).unwrap();
-        let mut read = ar::Archive::new(&*archive);
-        let mut names = Vec::new();
-        while let Some(entry) = read.next_entry() {
-            names.push(String::from_utf8(entry.unwrap().header().identifier().to_vec()).unwrap());
-        }
-        assert_eq!(names, ["one", "two"]);
     }
 }

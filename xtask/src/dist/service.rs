@@ -20,10 +20,6 @@ pub(super) const FILES: [(&str, &str); 5] = [
     ("prometheus/serfsnap-guard.rules.yml", "usr/share/serfsnap/serfsnap-guard.rules.yml"),
 ];
 
-/// The page that says how to set up the service.
-#[cfg(feature = "dist")]
-pub(super) const PAGE: &str = "docs/GUARD.md";
-
 /// The scripts that restart and stop guards, by their names for dpkg and for rpm.
 pub(super) const SCRIPTS: [(&str, &str); 3] =
     [("postinst", "post"), ("prerm", "preun"), ("postrm", "postun")];

@@ -16,6 +16,7 @@ use crate::skip::skip_missing;
 
 /// The installed files that are checked.
 const BINARY: &str = "usr/bin/serfsnap";
+const DOCUMENTS: &str = "usr/share/doc/serfsnap";
 const PAGE: &str = "usr/share/man/man1/serfsnap-inspect.1.gz";
 
 /// Builds the packages and tests them.
@@ -24,8 +25,10 @@ pub(crate) fn try_out() -> Outcome {
     let directory = directory();
     let scratch = Scratch::new()?;
     archive(&found(&directory, "gz")?, &scratch.0)?;
-    debian(&found(&directory, "deb")?, &scratch.0.join("debian"))?;
     // These packages are not built everywhere.
+    if let Ok(package) = found(&directory, "deb") {
+        debian(&package, &scratch.0.join("debian"))?;
+    }
     if let Ok(package) = found(&directory, "rpm") {
         rpm::try_out(&package, &scratch.0.join("rpm"))?;
     }
@@ -54,7 +57,19 @@ fn archive(package: &Path, scratch: &Path) -> Outcome {
     let unpacked = only_directory(scratch)?;
     check_binary(&unpacked.join("serfsnap"))?;
     check_page(&unpacked.join("man/man1/serfsnap-inspect.1"))?;
+    check_documents(&unpacked)?;
     check_units(&unpacked)
+}
+
+/// Checks that a directory has the manual, and the licences of a direct and of an indirect dependency.
+fn check_documents(directory: &Path) -> Outcome {
+    let licences = fs::read_to_string(directory.join("LICENSES-OF-DEPENDENCIES.txt"))?;
+    let has_all =
+        ["\nclap v", "\nring v", "Apache License"].iter().all(|part| licences.contains(part));
+    if has_all && directory.join("docs/OPERATIONS.md").is_file() {
+        return Ok(());
+    }
+    Err(format!("{} lacks the manual or a licence", directory.display()).into())
 }
 
 /// Installs the Debian package if possible, and otherwise unpacks it.
@@ -69,9 +84,11 @@ fn debian(package: &Path, system: &Path) -> Outcome {
             return Err(format!("the Debian package has another script as {name}").into());
         }
     }
+    // A system may be set up to install no documents.
+    run(Command::new("dpkg-deb").arg("-x").arg(package).arg(system))?;
+    check_documents(&system.join(DOCUMENTS))?;
     let Some(why) = why_not_install() else { return install(package) };
     println!("unpacked instead of installed: {why}");
-    run(Command::new("dpkg-deb").arg("-x").arg(package).arg(system))?;
     check_binary(&system.join(BINARY))?;
     check_service(system)?;
     check_page(&system.join(PAGE))

@@ -5,10 +5,10 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::Outcome;
-use crate::dist::contents::Contents;
+use crate::dist::contents::{Contents, documents};
 use crate::dist::pack::{Entry, zip};
 use crate::dist::{build_for, has};
-use crate::process::{output, root};
+use crate::process::output;
 use crate::windows::WINDOWS;
 
 /// Otherwise the linker writes the current time into the program.
@@ -33,20 +33,11 @@ pub(super) fn missing() -> Outcome<Option<&'static str>> {
 pub(super) fn package(contents: &Contents) -> Outcome<(String, Vec<u8>)> {
     let program = fs::read(build_for(WINDOWS, &[WITHOUT_TIME])?.join("serfsnap.exe"))?;
     let name = format!("serfsnap-{}-x86_64-windows", contents.version);
-    let mut texts = vec![
-        ("MANUAL.txt", contents.manual.clone().into_bytes()),
-        ("completions/_serfsnap.ps1", contents.completions("powershell")?.to_vec()),
-    ];
-    for text in ["README.md", "CHANGELOG.md", "LICENSE-MIT", "LICENSE-APACHE"] {
-        texts.push((text, fs::read(root().join(text))?));
-    }
-    let texts = texts.into_iter().map(|(path, text)| Entry::file(path, with_crlf(&text)));
+    let mut texts = documents(WINDOWS)?;
+    texts.push(Entry::file("MANUAL.txt", contents.manual.as_bytes()));
+    texts.push(Entry::file("completions/_serfsnap.ps1", contents.completions("powershell")?));
+    let texts = texts.into_iter().map(Entry::with_crlf);
     let entries = std::iter::once(Entry::program("serfsnap.exe", &program)).chain(texts);
     let entries = entries.map(|entry| entry.below(&name)).collect();
     Ok((format!("{name}.zip"), zip(entries, contents.time)?))
-}
-
-/// Returns a text with the line ends of Windows, because some editors show a text without them as one line.
-fn with_crlf(text: &[u8]) -> Vec<u8> {
-    text.split(|&byte| byte == b'\n').collect::<Vec<_>>().join(&b"\r\n"[..])
 }

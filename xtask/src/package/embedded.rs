@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::code_blocks;
-use super::crates::Crate;
 use super::outside::{Outside, TARGET, output_in};
 use crate::Outcome;
 use crate::process::{cargo, root, run_in};
+use crate::workspace::Crate;
 
 /// The guide for authors of agents.
 const GUIDE: &str = "docs/EMBEDDING.md";
@@ -52,7 +52,7 @@ fn check_agent(agent: &Path, directory: &Path) -> Outcome {
 pub(super) fn examples(outside: &Outside, crates: &[Crate]) -> Outcome {
     let mut dependencies = String::new();
     let mut modules = String::new();
-    for library in crates.iter().filter(|found| found.is_library()) {
+    for library in crates.iter().filter(|found| found.is_library) {
         let features = if library.has_std { "\"std\"" } else { "" };
         let name = &library.name;
         writeln!(dependencies, "{name} = {{ version = \"*\", features = [{features}] }}")?;

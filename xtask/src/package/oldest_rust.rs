@@ -5,17 +5,17 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{self, Command};
 
-use super::crates::{self, Crate};
 use super::sources;
 use crate::Outcome;
 use crate::process::{output, root, run_in, rustup};
+use crate::workspace::{self, Crate};
 
 /// A separate directory, because a compiler cannot use the builds of another.
 const TARGET: &str = "target/oldest-rust";
 
 /// Builds the published crates with the oldest promised Rust, with the committed dependencies and the latest ones.
 pub(crate) fn oldest_rust() -> Outcome {
-    let crates = crates::published()?;
+    let crates = workspace::published()?;
     let toolchain = toolchain(&crates)?;
     rustup(["toolchain", "install", &toolchain, "--profile", "minimal", "--no-self-update"])?;
     println!("with the committed Cargo.lock:");
@@ -36,8 +36,7 @@ fn toolchain(crates: &[Crate]) -> Outcome<String> {
         let promised = &other.rust_version;
         return Err(format!("{} promises Rust {promised}, and not {version}", other.name).into());
     }
-    let has_patch = version.matches('.').count() == 2;
-    Ok(if has_patch { version.clone() } else { format!("{version}.0") })
+    Ok(version.clone())
 }
 
 fn check(directory: &Path, toolchain: &str, crates: &[Crate], is_locked: bool) -> Outcome {
@@ -62,18 +61,19 @@ fn copy_without_lock(path: &Path) -> Outcome<PathBuf> {
 
 #[cfg(test)]
 mod tests {
-    use super::toolchain;
-    use crate::package::crates::tests::promising;
+    use super::{Crate, toolchain};
 
     #[test]
     fn the_promised_version_names_the_toolchain() {
         for (versions, expect) in [
-            (&["1.89", "1.89"][..], Some("1.89.0")),
+            (&["1.89.0", "1.89.0"][..], Some("1.89.0")),
             (&["1.89.1"], Some("1.89.1")),
-            (&["1.89", "1.90"], None),
+            (&["1.89.0", "1.90.0"], None),
             (&[], None),
         ] {
-            let crates: Vec<_> = versions.iter().copied().map(promising).collect();
+            let promising =
+                |version: &&str| Crate { rust_version: (*version).into(), ..Crate::default() };
+            let crates: Vec<_> = versions.iter().map(promising).collect();
             assert_eq!(toolchain(&crates).ok().as_deref(), expect, "{versions:?}");
         }
     }

@@ -6,9 +6,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{self, Command};
 
-use super::crates::Crate;
 use crate::Outcome;
 use crate::process::{cargo, command_line, output, root, run};
+use crate::workspace::Crate;
 
 /// The directory of all builds, so that each dependency is built once. `cargo package` puts the packages there, too.
 pub(super) const TARGET: &str = "target/published";
@@ -44,7 +44,7 @@ impl Outside {
     pub(super) fn unpack(&self, crates: &[Crate]) -> Outcome {
         let mut patches = "[patch.crates-io]\n".to_owned();
         for found in crates {
-            output(Command::new("tar").arg("-xzf").arg(found.package()).arg("-C").arg(&self.path))?;
+            output(Command::new("tar").arg("-xzf").arg(package(found)).arg("-C").arg(&self.path))?;
             let directory = self.unpacked(found);
             writeln!(patches, "{}.path = '{}'", found.name, directory.display())?;
         }
@@ -77,6 +77,11 @@ impl Drop for Outside {
         // Nothing depends on the removal.
         let _ = fs::remove_dir_all(&self.path);
     }
+}
+
+/// Returns the file that `cargo package` makes.
+pub(super) fn package(found: &Crate) -> PathBuf {
+    root().join(TARGET).join("package").join(found.full_name() + ".crate")
 }
 
 /// Runs a program in this directory and returns its standard output and standard error.
@@ -122,8 +127,8 @@ fn development_profile(manifest: &str, crates: &[Crate]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::crates::tests::promising;
     use super::*;
+    use crate::workspace::tests::made_up;
 
     #[test]
     fn only_the_development_profile_is_taken() {
@@ -132,7 +137,7 @@ mod tests {
                         [profile.develop]\ninherits = \"dev\"\n";
         let expect = "[profile.dev]\ndebug = 1\n\n[profile.dev.package]\n# Slow.\ncrc.opt-level = 2\n\
                       library.opt-level = 0\n";
-        assert_eq!(development_profile(manifest, &[promising("1.89")]), expect);
+        assert_eq!(development_profile(manifest, &[made_up("library", &[])]), expect);
     }
 
     #[test]

@@ -1,6 +1,5 @@
 //! The rule that every invariant in docs/ARCHITECTURE.md names an existing test.
 
-use super::scan::Code;
 use super::{File, Finding, Tree};
 use crate::ci;
 
@@ -16,8 +15,7 @@ pub(super) fn tests_exist(tree: &Tree) -> Vec<Finding> {
         return vec![Finding { path: PAGE.to_owned(), line: 0, message: "missing".to_owned() }];
     }
     let tests = test_names(tree);
-    let pages = tree.with_extension("md").filter(|file| file.path.starts_with("docs/"));
-    pages.flat_map(|page| missing_tests(page, &tests)).collect()
+    tree.with_extension("md").flat_map(|page| missing_tests(page, &tests)).collect()
 }
 
 fn missing_tests(page: &File, tests: &[String]) -> Vec<Finding> {
@@ -57,9 +55,8 @@ fn exists(name: &str, tests: &[String]) -> bool {
 fn test_names(tree: &Tree) -> Vec<String> {
     let mut names = Vec::new();
     for file in tree.with_extension("rs") {
-        let code = Code::new(&file.text);
         let mut is_test = false;
-        for line in code.text().lines().map(str::trim).filter(|line| !line.is_empty()) {
+        for (_, line) in file.code() {
             if let Some(attribute) = line.strip_prefix("#[") {
                 let path = attribute.split(['(', ']']).next();
                 is_test |= path.is_some_and(|path| path.ends_with("test"));
@@ -114,7 +111,5 @@ mod tests {
         let found = "docs/B.md:1";
         let pages = [(PAGE, ""), ("docs/B.md", "Held by `other`; see `this`."), CODE];
         check(tests_exist, &pages, &[(found, "`other`")]);
-        let outside = [(PAGE, ""), ("B.md", "Held by `other`."), CODE];
-        check(tests_exist, &outside, &[]);
     }
 }

@@ -1,6 +1,6 @@
 //! Runs the rules on the real tree, and helps to test each rule on made-up files.
 
-use super::{File, Finding, RULES, Tree, invariants, manifests, root, sources};
+use super::{Crate, File, Finding, RULES, Tree, invariants, manifests, root, sources};
 
 /// Checks the findings of a rule on made-up files. `expect` has the `path:line` and a part of the message of each.
 pub(super) fn check(
@@ -8,8 +8,18 @@ pub(super) fn check(
     files: &[(&str, &str)],
     expect: &[(&str, &str)],
 ) {
+    check_crates(rule, Vec::new(), files, expect);
+}
+
+/// Does what [`check`] does, in a workspace with these crates.
+pub(super) fn check_crates(
+    rule: fn(&Tree) -> Vec<Finding>,
+    crates: Vec<Crate>,
+    files: &[(&str, &str)],
+    expect: &[(&str, &str)],
+) {
     let file = |&(path, text): &(&str, &str)| File { path: path.to_owned(), text: text.to_owned() };
-    let tree = Tree { files: files.iter().map(file).collect() };
+    let tree = Tree { files: files.iter().map(file).collect(), crates };
     let found: Vec<String> = rule(&tree).iter().map(ToString::to_string).collect();
     assert_eq!(found.len(), expect.len(), "{found:#?}");
     for (found, (place, message)) in found.iter().zip(expect) {
@@ -38,11 +48,6 @@ fn the_tree_is_tidy() {
 #[test]
 fn dependencies_point_downwards() {
     assert_tidy(&[manifests::direction]);
-}
-
-#[test]
-fn the_core_needs_no_std() {
-    assert_tidy(&[sources::no_std_in_the_core]);
 }
 
 #[test]

@@ -1,5 +1,5 @@
 //! Helpers for several test files: running the tool, temporary recorders, and waiting for conditions.
-#![allow(dead_code, unreachable_pub, reason = "each test file uses some of it")]
+#![allow(dead_code, unused_imports, unreachable_pub, reason = "each test file uses some of it")]
 
 pub mod changes;
 pub mod gossip_agent;
@@ -13,7 +13,6 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 
-#[allow(unused_imports, reason = "each test file uses some of them")]
 pub use test_support::{KillOnDrop, pause, spin_until, wait_until};
 
 pub fn serfsnap() -> Command {

@@ -8,10 +8,10 @@
 #![expect(clippy::print_stdout, reason = "figures are printed")]
 
 #[path = "../../src/demo/agent.rs"]
-#[allow(dead_code, reason = "the demo uses some of it, the tests another part")]
+#[expect(dead_code, reason = "the demo uses some of it, the tests another part")]
 mod agent;
 #[path = "../../src/demo/cluster.rs"]
-#[allow(dead_code, reason = "the demo uses some of it, the tests another part")]
+#[expect(dead_code, reason = "the demo uses some of it, the tests another part")]
 mod cluster;
 
 mod endurance;

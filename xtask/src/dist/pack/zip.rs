@@ -1,14 +1,13 @@
 //! Archives for Windows.
 
 use std::io::{Cursor, Write};
-use std::process::Command;
+use std::time::{Duration, UNIX_EPOCH};
 
 use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, DateTime, ZipWriter};
 
 use super::Entry;
 use crate::Outcome;
-use crate::process::output;
 
 /// Returns a zip archive of the files, sorted by path.
 pub(in crate::dist) fn zip(mut entries: Vec<Entry<'_>>, time: u64) -> Outcome<Vec<u8>> {
@@ -27,14 +26,11 @@ pub(in crate::dist) fn zip(mut entries: Vec<Entry<'_>>, time: u64) -> Outcome<Ve
 
 /// Converts a time to UTC. Zip archives start in 1980, so earlier times become that.
 fn date_and_time(time: u64) -> Outcome<DateTime> {
-    let mut date = Command::new("date");
-    let printed =
-        output(date.args(["--utc", "+%C %y %m %d %H %M %S", &format!("--date=@{time}")]))?;
-    let numbers: Vec<u8> = printed.split_whitespace().map(str::parse).collect::<Result<_, _>>()?;
-    let [century, year, month, day, hour, minute, second] = numbers[..] else {
-        return Err(format!("`date` printed {printed:?}").into());
-    };
-    let year = u16::from(century) * 100 + u16::from(year);
+    let text =
+        humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(time)).to_string();
+    let year = text[..4].parse()?;
+    let [month, day, hour, minute, second] =
+        [5, 8, 11, 14, 17].map(|at| text[at..at + 2].parse().unwrap_or(0));
     Ok(DateTime::from_date_and_time(year, month, day, hour, minute, second).unwrap_or_default())
 }
 

@@ -47,22 +47,18 @@ pub(super) fn try_out(package: &Path, system: &Path) -> Outcome {
     run(rpm().arg("--install").arg(package))?;
     check(system)?;
     run(rpm().args(["--erase", "serfsnap"]))?;
-    for path in [
-        BINARY,
-        PAGE,
-        "usr/share/licenses/serfsnap",
-        "usr/share/doc/serfsnap",
-        "usr/share/serfsnap",
-    ] {
-        if system.join(path).exists() {
-            return Err(format!("/{path} still exists after the package was removed").into());
-        }
+    let left = output(Command::new("find").arg(system.join("usr")).args(["-type", "f"]))?;
+    if !left.is_empty() {
+        return Err(
+            format!("these files still exist after the package was removed:\n{left}").into()
+        );
     }
     Ok(())
 }
 
 fn check(system: &Path) -> Outcome {
     check_binary(&system.join(BINARY))?;
+    super::check_documents(&system.join(super::DOCUMENTS))?;
     check_service(system)?;
     check_page(&system.join(PAGE))
 }

@@ -16,6 +16,7 @@ pub(super) fn try_out(package: &Path, directory: &Path) -> Outcome {
         return skip_missing("testing the archive for Windows needs unzip");
     }
     run(Command::new("unzip").arg("-q").arg(package).arg("-d").arg(directory))?;
+    super::check_documents(&only_directory(directory)?)?;
     let program = only_directory(directory)?.join("serfsnap.exe");
     if let Some(missing) = wine::missing() {
         return skip_missing(&missing);

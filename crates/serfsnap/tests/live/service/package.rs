@@ -29,7 +29,7 @@ cp -r $PWD/tree/usr %{buildroot}
 %preun -f $PWD/scripts/prerm
 %postun -f $PWD/scripts/postrm
 %files
-/usr/lib/sys*/*
+$(cd tree && find usr -type f -printf '/%p\n')
 END
 rpmbuild -bb --define "_rpmdir $PWD" --define '_build_name_fmt serfsnap-test.rpm' --define '__spec_install_post %{nil}' spec"#;
 
@@ -88,7 +88,7 @@ impl Package {
             assert_eq!(process(instance), 0, "{instance} is stopped");
             machine.run(&format!("test -s /var/lib/serfsnap/{instance}/guard.snapshot"));
         }
-        assert_eq!(machine.run("find /etc/systemd -name 'serfsnap*'"), "");
+        assert_eq!(machine.run("find /etc/systemd /usr/lib/systemd -name 'serfsnap*'"), "");
     }
 }
 
