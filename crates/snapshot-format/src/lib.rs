@@ -24,6 +24,7 @@
 //! | parse a file in memory | [`Lines`] |
 //! | parse a file in memory and check its seals | [`Blocks`] |
 //! | parse a file in pieces and check its seals | [`Decoder`] |
+//! | pass blocks to another thread | [`BlockCopies`] |
 //! | write lines and seals | [`Record::encode`], [`Sealer`] |
 //! | recover records from damaged lines | [`salvage()`] |
 //! | correct lines that were typed by hand | [`intended`] |
@@ -43,6 +44,7 @@ mod blocks;
 mod checksum;
 mod common_lines;
 mod coordinate;
+mod copies;
 mod decoder;
 mod error;
 mod grammar;
@@ -61,6 +63,7 @@ pub use common_lines::{CommonLine, CommonLines, LineSorter};
 #[expect(deprecated, reason = "the old names still work")]
 pub use common_lines::{Sorter, Usual, UsualLines};
 pub use coordinate::{Coordinate, DIMENSIONS, InvalidCoordinate};
+pub use copies::BlockCopies;
 pub use decoder::{Block, Decoder, Trust};
 pub use error::{ParseError, Problem};
 pub use lines::{Line, Lines, MAX_LINE};

@@ -74,7 +74,7 @@ pub struct Lines<'a> {
 
 /// What is known about the ends of the lines.
 #[derive(Clone, Debug)]
-enum Ends<'a> {
+pub(crate) enum Ends<'a> {
     Unknown,
     /// The positions of all newlines.
     Newlines(&'a [u32]),
@@ -110,6 +110,11 @@ impl<'a> Lines<'a> {
     /// Returns a single line that is too long to be held: its first bytes and its length.
     pub(crate) const fn of_long(kept: &'a [u8], number: u64, offset: u64, len: u64) -> Self {
         Self { bytes: kept, at: 0, ends: Ends::LongLine(len), number, base: offset }
+    }
+
+    /// Returns the start of the next line, and what is known about the ends, in positions of the same slice.
+    pub(crate) const fn ends(&self) -> (usize, &Ends<'a>) {
+        (self.at, &self.ends)
     }
 
     /// Returns the number of the next line, even if there is none.
