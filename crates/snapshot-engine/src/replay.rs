@@ -94,6 +94,13 @@ impl Replay {
 
     /// Reads the lines of a block, in order.
     pub fn block(&mut self, block: Block<'_>) {
+        self.watch_block(block, &mut |_, _| {});
+    }
+
+    /// Replays a block like [`block`](Self::block), and calls `before` with the replay so far and each unusual line.
+    ///
+    /// Every line is unusual unless it is a valid record of a node or a clock. Some of these can be, too.
+    pub fn watch_block(&mut self, block: Block<'_>, before: &mut dyn FnMut(&Self, &Line<'_>)) {
         let Block { trust, mut lines } = block;
         // Changes of members are queued, since many together are faster. The queue is finished before the state is
         // read.
@@ -112,6 +119,7 @@ impl Replay {
             self.state.alive.finish(&mut members);
             self.count_usual(end.0 - from, end.1);
             let Some(line) = line else { return };
+            before(self, &line);
             self.line(&line, trust);
             from = lines.number();
         }

@@ -186,15 +186,20 @@ impl State {
     /// Returns the approximate length of the [`records`](Self::records), in bytes.
     #[must_use]
     pub fn live_bytes(&self) -> u64 {
-        const ALIVE: usize = "alive:  \n".len();
         const FAILED: usize = "#@failed:   \n".len() + 13;
         const CLOCKS: usize = 3 * "event-clock: 1000000\n".len();
         /// Length of eleven numbers with up to 20 digits, and their names.
         const COORDINATE: usize = 300;
         let coordinate = self.coordinate.map_or(0, |_| COORDINATE);
-        let alive = self.alive.len() * ALIVE + self.alive.text_bytes();
         let failed = self.failed.len() * FAILED + self.failed.text_bytes();
-        (alive + failed + coordinate + CLOCKS) as u64
+        self.alive_bytes() + (failed + coordinate + CLOCKS) as u64
+    }
+
+    /// Returns the exact length of the `alive` lines among the [`records`](Self::records), in bytes.
+    #[must_use]
+    pub const fn alive_bytes(&self) -> u64 {
+        const ALIVE: usize = "alive:  \n".len();
+        (self.alive.len() * ALIVE + self.alive.text_bytes()) as u64
     }
 }
 

@@ -103,6 +103,17 @@ impl Arena {
         self.memory.prefetch(place.map_or(0, Place::address));
     }
 
+    /// Prefetches the rest of a node whose name is so long that the node takes more than a cache line.
+    #[inline]
+    pub(crate) fn prefetch_rest(&self, place: Option<Place>, name: Name<'_>) {
+        /// With this name, the header and an IPv4 address, a node still fits [`prefetch`](Self::prefetch).
+        const SHORT_NAME: usize = 40;
+        let rest = name.as_bytes().len().saturating_sub(SHORT_NAME);
+        if rest > 0 {
+            self.memory.prefetch(place.map_or(0, Place::address) + rest);
+        }
+    }
+
     /// Returns how often nodes have been moved. While this is the same, no place gets another node.
     pub(crate) const fn moves(&self) -> u64 {
         self.moves

@@ -138,6 +138,7 @@ impl Frame {
     }
 
     /// Returns the address, if the node is alive.
+    #[inline]
     pub(crate) fn addr(self, node: &[u8]) -> Option<&[u8]> {
         let is_alive = self.state == NodeState::Alive;
         is_alive.then(|| &node[self.addr_end() - self.addr_len..self.addr_end()])

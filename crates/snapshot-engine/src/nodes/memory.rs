@@ -11,8 +11,8 @@
 //! 2. `Table::finish` reads the buckets, and prefetches the nodes that they name.
 //! 3. Then it makes all changes, in their order.
 //!
-//! `Table::prefetch` does the first two steps for events, which are then handled one by one. No other module knows of
-//! prefetching: a change gives the same result without it.
+//! `Table::prefetch` does the first two steps for events, which are then handled one by one. A change gives the same
+//! result without prefetching.
 //!
 //! Nodes and index are in pages of 2 MiB if Linux has them ([`Memory`]). A processor then needs fewer entries of its
 //! TLB, and the system clears memory in larger pieces.

@@ -148,8 +148,9 @@ impl Table {
         Some((Name::known(self.arena.name(place)), Addr::known(self.arena.addr(place)?)))
     }
 
+    #[inline]
     pub(crate) fn iter(&self) -> impl Iterator<Item = (Name<'_>, Addr<'_>)> {
-        self.places().filter_map(|place| self.at(place))
+        self.arena.alive_nodes().map(|(_, name, addr)| (Name::known(name), Addr::known(addr)))
     }
 
     /// Returns the arena, for a scan that goes on while nodes change.

@@ -10,8 +10,8 @@ use alloc::vec::Vec;
 use core::mem::take;
 
 use super::{Arena, Books, CHUNK, Place};
-use crate::nodes::frame::{Frame, NodeState};
-use crate::nodes::memory::Spans;
+use crate::nodes::frame::Frame;
+use crate::nodes::memory::{Spans, prefetch};
 
 /// The position of a scan.
 #[derive(Debug, Default)]
@@ -87,20 +87,30 @@ impl Arena {
 
     /// Returns the places of the alive nodes.
     pub(crate) fn alive(&self) -> impl Iterator<Item = Place> {
-        let of_chunk = move |number| {
-            let nodes = self.books.nodes(&self.memory, number);
-            let mut next = 0;
-            core::iter::from_fn(move || {
-                let at = next;
-                let frame = (at < nodes.len()).then(|| Frame::read(&nodes[at..]))?;
-                next += frame.room;
-                Some((number * CHUNK + at, frame.state))
-            })
-        };
-        (0..self.books.chunks.len())
-            .flat_map(of_chunk)
-            .filter(|(_, state)| *state == NodeState::Alive)
-            .map(|(address, _)| Place::new(address))
+        self.alive_nodes().map(|(address, ..)| Place::new(address))
+    }
+
+    /// Returns the alive nodes: the address of each in memory, its name and its network address.
+    #[inline]
+    pub(crate) fn alive_nodes(&self) -> impl Iterator<Item = (usize, &[u8], &[u8])> {
+        /// Each node tells where the next one is, so without prefetching each would wait for the memory.
+        const AHEAD: usize = 2048;
+        let mut chunks = 0..self.books.chunks.len();
+        let (mut address, mut rest) = (0, &[][..]);
+        core::iter::from_fn(move || {
+            loop {
+                while rest.is_empty() {
+                    let number = chunks.next()?;
+                    (address, rest) = (number * CHUNK, self.books.nodes(&self.memory, number));
+                }
+                prefetch(rest, AHEAD);
+                let (at, node, frame) = (address, rest, Frame::read(rest));
+                (address, rest) = (at + frame.room, &node[frame.room..]);
+                if let Some(addr) = frame.addr(node) {
+                    return Some((at, frame.name(node), addr));
+                }
+            }
+        })
     }
 }
 

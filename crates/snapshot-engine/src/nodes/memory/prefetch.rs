@@ -60,6 +60,7 @@ impl Table {
             }
             for change in changes {
                 self.arena.prefetch(change.place);
+                self.arena.prefetch_rest(change.place, change.name);
             }
         }
         let moves = self.arena.moves();
