@@ -1,6 +1,7 @@
 //! Reads snapshots by the rules of an agent, and lists that people write.
 
 pub(crate) mod archive;
+pub(crate) mod blocks;
 pub(crate) mod file_type;
 pub(crate) mod from_end;
 pub(crate) mod gossip;

@@ -9,7 +9,7 @@ use crate::diagnosis::pool::Pool;
 use crate::output::escape::{count, cut, shown_name};
 use crate::read::reading::Reading;
 use crate::read::rules::Rules;
-use crate::read::self_records::SelfRecords;
+use crate::read::self_records::LogOwner;
 use crate::read::subject::Subject;
 use crate::shell::{Command, Sentence};
 
@@ -167,7 +167,7 @@ pub(crate) fn owner(subject: Subject<'_>, shared: &Shared, reading: &Reading) ->
     let Reading { state, report, rejoining, itself, .. } = reading;
     let clues = Clues { subject, shared, named: report.identity.node.as_deref() };
     let members = States([Some(state), rejoining.as_ref()].into_iter().flatten().collect());
-    Owner::new(&clues, &members, || itself.clone().or_else(|| SelfRecords::read(subject)))
+    Owner::new(&clues, &members, || itself.clone().or_else(|| LogOwner::read(subject)))
 }
 
 fn last_resort(peers: &Peers) -> String {

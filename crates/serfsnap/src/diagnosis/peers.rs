@@ -1,6 +1,7 @@
 //! Finds the peers that an agent would contact at its start.
 
 use std::borrow::Cow;
+use std::hint::select_unpredictable;
 
 use snapshot_engine::State;
 use snapshot_format::{Addr, Name};
@@ -170,11 +171,14 @@ pub(crate) fn is_mistyped_ip(addr: &[u8]) -> bool {
     let (mut dots, mut number, mut is_too_large) = (0_usize, 0_u32, false);
     for &byte in addr {
         match byte {
-            b'0'..=b'9' => number = number.min(256) * 10 + u32::from(byte - b'0'),
-            b'.' => (dots, number) = (dots + 1, 0),
+            b'0'..=b'9' | b'.' => {}
             b':' => break,
             _ => return false,
         }
+        // The places of the dots are unpredictable, so there is no branch on them.
+        let longer = number.min(256) * 10 + u32::from(byte.wrapping_sub(b'0'));
+        number = select_unpredictable(byte == b'.', 0, longer);
+        dots += usize::from(byte == b'.');
         is_too_large |= number > 255;
     }
     // Some resolvers accept shorter forms, such as `10.9.256`.

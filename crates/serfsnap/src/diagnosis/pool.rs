@@ -52,8 +52,9 @@ impl Pool {
         let (mut counts, mut total) = ([0_usize; 3], 0);
         for addr in addrs {
             total += 1;
+            let port = port(addr);
             for (count, pool) in counts.iter_mut().zip(&USUAL) {
-                *count += usize::from(ends_with_port(addr, pool.usual_port()));
+                *count += usize::from(port == Some(pool.usual_port()));
             }
         }
         let at = counts.iter().position(|count| count * 2 > total)?;
@@ -117,11 +118,12 @@ impl fmt::Display for Pool {
     }
 }
 
-fn ends_with_port(addr: &[u8], port: u16) -> bool {
-    let after_colon = |at| &addr[at + 1..];
-    memchr::memrchr(b':', addr)
-        .and_then(|at| str::from_utf8(after_colon(at)).ok()?.trim_end().parse().ok())
-        == Some(port)
+/// Returns the port of an address, if it has four digits like all default ports.
+fn port(addr: &[u8]) -> Option<u16> {
+    let [b':', digits @ ..] = addr.trim_ascii_end().last_chunk::<5>()? else { return None };
+    let add =
+        |port: u16, digit: &u8| digit.is_ascii_digit().then(|| port * 10 + u16::from(digit - b'0'));
+    digits.iter().try_fold(0, add)
 }
 
 #[cfg(test)]
@@ -149,7 +151,9 @@ mod tests {
         check(&["10.0.0.1:8301", "10.0.0.2:8301", "10.0.0.3:7946"], Some(Pool::Lan));
         check(&["10.0.0.1:8302"], Some(Pool::Wan));
         check(&["[fd00::1]:4648"], Some(Pool::Nomad));
+        check(&["10.0.0.1:8301\r"], Some(Pool::Lan));
         check(&["10.0.0.1:7946"], None);
+        check(&["10.0.0.1:18301"], None);
         check(&["10.0.0.1:8301", "10.0.0.1:8302"], None);
         check(&[], None);
     }

@@ -7,15 +7,16 @@ use std::ops::ControlFlow;
 use foldhash::fast::FixedState;
 use serde::Serialize;
 use snapshot_engine::{Clocks, State};
-use snapshot_format::Record;
+use snapshot_format::{Addr, Name, Record};
 
 use crate::diagnosis::known::Replaced;
 use crate::diagnosis::outlook::{Outlook, repair_command};
 use crate::diagnosis::peers::MAX_ALIASES;
 use crate::diagnosis::probe::Answers;
 use crate::output::escape::{count, shown_name};
+use crate::read::blocks::for_each_block;
 use crate::read::input::Input;
-use crate::read::reading::{Reading, for_each_block};
+use crate::read::reading::Reading;
 use crate::read::rules::{Reader, Rules};
 use crate::read::subject::Subject;
 use crate::read::{archive, from_end};
@@ -222,15 +223,11 @@ fn same_addresses(
     /// The maximum number of names in a command, which would otherwise grow with the file.
     const MAX_NAMES: usize = 1000;
     let own = outlook.owner.own_addr();
-    let mut repeated = Repeated::new(state.len());
-    state.alive().for_each(|(_, addr)| repeated.add(addr.as_bytes()));
-    if !repeated.any {
-        return Vec::new();
-    }
+    let repeated = repeated_addresses(state);
     let mut by_addr: HashMap<&[u8], Vec<&[u8]>> = HashMap::new();
-    for (name, addr) in state.alive() {
+    for (name, addr) in repeated {
         let addr: &[u8] = addr.as_bytes();
-        if Some(addr) != own && repeated.may_have(addr) && answers.agent_at(addr).is_none() {
+        if Some(addr) != own && answers.agent_at(addr).is_none() {
             by_addr.entry(addr).or_default().push(name.as_bytes());
         }
     }
@@ -255,44 +252,33 @@ fn same_addresses(
     pairs.into_iter().map(trouble).collect()
 }
 
-/// A Bloom filter for repeated items, which is much faster than a hash table. It can also report some unique items.
-struct Repeated {
-    hasher: FixedState,
-    seen: Vec<u64>,
-    again: Vec<u64>,
-    any: bool,
-}
-
-impl Repeated {
-    /// The number of bits per item. About one in 32 unique items is reported, too.
-    const BITS_PER_ITEM: usize = 32;
-
-    fn new(items: usize) -> Self {
-        let words = (items * Self::BITS_PER_ITEM / 64).next_power_of_two();
-        // Names come from the network, and a random seed prevents chosen collisions.
-        let hasher = FixedState::with_seed(random_seed());
-        Self { hasher, seen: vec![0; words], again: vec![0; words], any: false }
-    }
-
-    fn place(&self, item: &[u8]) -> (usize, u64) {
-        let hash = self.hasher.hash_one(item);
-        let word = usize::try_from(hash >> 6).unwrap_or(0) & (self.seen.len() - 1);
-        (word, 1 << (hash & 63))
-    }
-
-    fn add(&mut self, item: &[u8]) {
-        let (word, bit) = self.place(item);
-        if self.seen[word] & bit != 0 {
-            self.again[word] |= bit;
-            self.any = true;
+/// Returns the nodes that share an address, and a few others.
+///
+/// It uses a Bloom filter, which is much faster than a hash table of all nodes.
+fn repeated_addresses(state: &State) -> Vec<(Name<'_>, Addr<'_>)> {
+    /// With this many bits for each node, about one in 100 unique addresses is returned, too.
+    const BITS: usize = 16;
+    let words = (state.len() * BITS / 64).next_power_of_two();
+    // Addresses come from the network, and a random seed prevents chosen collisions.
+    let hasher = FixedState::with_seed(random_seed());
+    let place = |addr: Addr<'_>| {
+        let hash = hasher.hash_one(addr.as_bytes());
+        let word = usize::try_from(hash >> 32).unwrap_or(0) & (words - 1);
+        (word, 1_u64 << (hash & 63) | 1 << (hash >> 6 & 63))
+    };
+    let (mut seen, mut again) = (vec![0; words], vec![0; words]);
+    state.alive().for_each(|(_, addr)| {
+        let (word, bits) = place(addr);
+        if seen[word] & bits == bits {
+            again[word] |= bits;
         }
-        self.seen[word] |= bit;
-    }
-
-    fn may_have(&self, item: &[u8]) -> bool {
-        let (word, bit) = self.place(item);
-        self.again[word] & bit != 0
-    }
+        seen[word] |= bits;
+    });
+    let is_repeated = |&(_, addr): &(Name<'_>, Addr<'_>)| {
+        let (word, bits) = place(addr);
+        again[word] & bits == bits
+    };
+    state.alive().filter(is_repeated).collect()
 }
 
 /// Returns the node that was recorded last at each address. It reads the log again, from its end.
@@ -306,8 +292,13 @@ pub(crate) fn last_at(subject: Subject<'_>, addrs: &[&[u8]]) -> HashMap<Vec<u8>,
     if !input.is_regular() {
         return last;
     }
+    // Comparing the last bytes is much faster than parsing each line. A shorter address may be in any line.
+    let end = |text: &[u8]| text.last_chunk().copied().map(u64::from_ne_bytes);
+    let ends: Option<Vec<u64>> = addrs.iter().map(|addr| end(addr)).collect();
+    let may_match = |line: &[u8]| {
+        ends.as_ref().is_none_or(|ends| end(line).is_some_and(|end| ends.contains(&end)))
+    };
     let node_at = |line: &[u8]| {
-        // Much faster than parsing each line.
         addrs.iter().find(|addr| line.ends_with(addr))?;
         match Record::parse(line) {
             Ok(Record::Alive { name, addr }) if addrs.contains(&addr.as_bytes()) => {
@@ -325,7 +316,9 @@ pub(crate) fn last_at(subject: Subject<'_>, addrs: &[&[u8]]) -> HashMap<Vec<u8>,
         .is_ok()
     } else {
         let each = |line: &[u8]| {
-            if let Some((addr, name)) = node_at(line) {
+            if may_match(line)
+                && let Some((addr, name)) = node_at(line)
+            {
                 last.entry(addr).or_insert(name);
             }
             if last.len() < addrs.len() {

@@ -8,11 +8,11 @@ use crate::diagnosis::owner::{Clues, Owner, Shared, States};
 use crate::edit::departures::Departures;
 use crate::failure::{self, Failure};
 use crate::output::escape::{count, shown_path};
+use crate::read::blocks::for_each_block;
 use crate::read::input::Input;
 use crate::read::last_line;
-use crate::read::reading::for_each_block;
 use crate::read::rules::{Reader, policy};
-use crate::read::self_records::SelfRecords;
+use crate::read::self_records::LogOwner;
 use crate::read::subject::Subject;
 use crate::seed::random_seed;
 
@@ -93,7 +93,7 @@ fn owner(subject: Subject<'_>, document: &Document, report: &Report) -> Owner {
     let shared = Shared::default();
     let clues = Clues { subject, shared: &shared, named: report.identity.node.as_deref() };
     let members = States([false, true].map(|rejoins| document.state(rejoins)).into());
-    Owner::new(&clues, &members, || SelfRecords::read(subject))
+    Owner::new(&clues, &members, || LogOwner::read(subject))
 }
 
 fn refuse(

@@ -9,8 +9,8 @@ use crate::fleet::agent::Agent;
 use crate::fleet::graph::{Graph, Islands};
 use crate::fleet::ids::{Bits, Ids};
 use crate::fleet::read::map_in_parallel;
+use crate::read::blocks::for_each_block;
 use crate::read::input::Input;
-use crate::read::reading::for_each_block;
 use crate::read::rules::Reader;
 
 /// An agent, and the peer whose address it should learn.

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::io::{self, Write};
 
 use serde::Serialize;
+use serde::ser::SerializeSeq;
 use serde_json::ser::{Formatter, Serializer};
 use snapshot_engine::{Coordinate, Finding, UnixMillis};
 use snapshot_format::{Addr, Name};
@@ -52,6 +53,49 @@ impl<'a> Node<'a> {
     pub(crate) fn probed(mut self, answer: Option<AnswerRow<'a>>) -> Self {
         self.probe = answer;
         self
+    }
+}
+
+/// Serialises nodes like [`Node`], but several times faster if they need no escapes, as nearly all do.
+pub(crate) fn nodes<'a, S: serde::Serializer>(
+    nodes: impl Iterator<Item = (Name<'a>, Addr<'a>)>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    let mut list = serializer.serialize_seq(None)?;
+    let mut object = Vec::new();
+    for (name, addr) in nodes {
+        if is_plain(name.as_bytes()) && is_plain(addr.as_bytes()) {
+            object.clear();
+            object.extend_from_slice(b"{\"name\":\"");
+            object.extend_from_slice(name.as_bytes());
+            object.extend_from_slice(b"\",\"addr\":\"");
+            object.extend_from_slice(addr.as_bytes());
+            object.extend_from_slice(b"\"}");
+            list.serialize_element(&Verbatim(&object))?;
+        } else {
+            list.serialize_element(&Node::new(name, addr, None))?;
+        }
+    }
+    list.end()
+}
+
+/// Returns whether text is printable ASCII that needs no escapes.
+fn is_plain(text: &[u8]) -> bool {
+    let byte = |byte: u8| (b' '..=b'~').contains(&byte) && byte != b'"' && byte != b'\\';
+    // Without a branch for each byte, the compiler checks a part at once.
+    let part = |part: &[u8; 8]| part.iter().fold(true, |all, &next| all & byte(next));
+    match text.last_chunk() {
+        Some(last) => text.as_chunks().0.iter().all(part) && part(last),
+        None => text.iter().copied().all(byte),
+    }
+}
+
+/// Finished JSON, which [`TerminalSafe`] writes as it is.
+struct Verbatim<'a>(&'a [u8]);
+
+impl Serialize for Verbatim<'_> {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_bytes(self.0)
     }
 }
 
@@ -142,13 +186,21 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
 struct TerminalSafe;
 
 impl Formatter for TerminalSafe {
+    /// Only [`Verbatim`] is serialised as bytes.
+    fn write_byte_array<W: ?Sized + Write>(
+        &mut self,
+        writer: &mut W,
+        json: &[u8],
+    ) -> io::Result<()> {
+        writer.write_all(json)
+    }
+
     fn write_string_fragment<W: ?Sized + Write>(
         &mut self,
         writer: &mut W,
         fragment: &str,
     ) -> io::Result<()> {
-        // Nearly all fragments are printable ASCII, and `fold` checks them without a branch for each byte.
-        if fragment.bytes().fold(true, |all, byte| all & (b' '..=b'~').contains(&byte)) {
+        if is_plain(fragment.as_bytes()) {
             return writer.write_all(fragment.as_bytes());
         }
         for character in fragment.chars() {
@@ -182,6 +234,23 @@ mod tests {
             "\"a\\u001b[31m\\u009b2J\\u007f\\u202e\\udb40\\udc41\\\"\\\\\\n\u{e4}\u{4e2d}\""
         );
         assert_eq!(serde_json::from_str::<String>(&json).unwrap(), text);
+    }
+
+    #[test]
+    fn a_list_of_nodes_is_written_like_each_of_them() {
+        for byte in (0..=u8::MAX).filter(|byte| !b"\n ".contains(byte)) {
+            let place = usize::from(byte) % 12;
+            let mut texts = [b"a".repeat(place + 1 + usize::from(byte) % 7), b"b".to_vec()];
+            texts[0][place] = byte;
+            let all = [(0, 1), (1, 0), (1, 1)].map(|(name, addr)| {
+                (Name::new(&texts[name]).unwrap(), Addr::new(&texts[addr]).unwrap())
+            });
+            let (mut found, mut expect) = (Vec::new(), Vec::new());
+            nodes(all.into_iter(), &mut Serializer::with_formatter(&mut found, TerminalSafe))
+                .unwrap();
+            piece(&mut expect, &all.map(|(name, addr)| Node::new(name, addr, None))).unwrap();
+            assert_eq!(found, expect, "{byte}");
+        }
     }
 
     #[test]

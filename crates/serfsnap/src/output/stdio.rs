@@ -11,6 +11,9 @@ use clap::builder::styling::{AnsiColor, Style};
 
 use crate::output::escape::{MAX_SHOWN, cut};
 
+/// What a pipe of Linux holds.
+const BUFFER_BYTES: usize = 64 * 1024;
+
 /// Buffered standard output. The caller must flush it, because dropping it ignores errors.
 pub(crate) struct Out {
     writer: BufWriter<StdoutLock<'static>>,
@@ -56,7 +59,12 @@ impl Out {
             column: 0,
         });
         let width = screen.map(|screen| screen.columns);
-        Self { writer: BufWriter::new(stdout.lock()), colour, width, screen }
+        Self {
+            writer: BufWriter::with_capacity(BUFFER_BYTES, stdout.lock()),
+            colour,
+            width,
+            screen,
+        }
     }
 
     /// Returns whether the first line has scrolled out of the terminal, or will when the prompt appears.

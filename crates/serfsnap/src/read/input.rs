@@ -41,7 +41,8 @@ pub(crate) struct Input {
     head: Vec<u8>,
     /// How many bytes of `head` were returned.
     returned: usize,
-    regular: bool,
+    /// The size, unless it is a pipe or a device.
+    size: Option<u64>,
     progress: Progress,
     memory: MemoryWatch,
 }
@@ -74,7 +75,7 @@ impl Input {
             source,
             head: Vec::new(),
             returned: 0,
-            regular,
+            size: total,
             progress,
             memory: MemoryWatch::if_limited(),
         };
@@ -99,7 +100,12 @@ impl Input {
 
     /// Returns whether FILE can be opened and read again.
     pub(crate) const fn is_regular(&self) -> bool {
-        self.regular
+        self.size.is_some()
+    }
+
+    /// Returns the size of FILE in bytes, unless it is a pipe or a device.
+    pub(crate) const fn size(&self) -> Option<u64> {
+        self.size
     }
 
     /// Disables the progress bar.

@@ -5,6 +5,7 @@
 use std::ffi::OsStr;
 use std::fs;
 use std::io::{self, ErrorKind, Read};
+use std::thread;
 
 use memchr::{memchr_iter, memchr2_iter};
 
@@ -198,6 +199,11 @@ pub(crate) fn check_memory_to_parse(text: &[u8]) -> io::Result<()> {
 
 pub(crate) fn out_of_memory() -> io::Error {
     io::Error::new(ErrorKind::OutOfMemory, "not enough memory; shorten the input, or free memory")
+}
+
+/// Returns whether a second thread may share the work. Under a limit, its stack and heap could use up the memory.
+pub(crate) fn allows_threads() -> bool {
+    bytes_to_limit().is_none() && thread::available_parallelism().is_ok_and(|cores| cores.get() > 1)
 }
 
 /// Returns the memory that `ulimit -v` and `ulimit -d` leave, if one of them is set.

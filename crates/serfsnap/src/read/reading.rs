@@ -1,15 +1,14 @@
 //! Reads FILE to its end in one pass.
 
-use std::io::{self, Read};
-
 use snapshot_engine::{Mode, Replay, Report, State};
-use snapshot_format::{Block, Decoder};
+use snapshot_format::{Block, Decoder, Line};
 
 use crate::failure::Failure;
+use crate::read::blocks::read_ahead;
 use crate::read::input::Input;
 use crate::read::last_line;
 use crate::read::rules::{Reader, Rules};
-use crate::read::self_records::{LogOwner, SelfRecords};
+use crate::read::self_records::{self, LogOwner};
 use crate::seed::random_seed;
 
 /// What an agent recovers from a file by one set of rules.
@@ -30,10 +29,7 @@ impl Reading {
     /// Reads FILE to its end.
     pub(crate) fn new(input: &mut Input, rules: Rules) -> Result<Self, Failure> {
         let mut reader = ReadingReader::new(rules, input);
-        let decoder = for_each_block(input, |block| {
-            reader.block(block);
-            Ok(())
-        })?;
+        let decoder = read_ahead(input, &mut |block| reader.block(block))?;
         Ok(reader.finish(&decoder))
     }
 
@@ -52,12 +48,11 @@ impl Reading {
         let mut other = Replay::new(other, &rules.policy(), random_seed());
         // An agent cannot read UTF-16, so it must not see the converted text.
         let is_unreadable = input.is_utf16();
-        let decoder = for_each_block(input, |block| {
+        let decoder = read_ahead(input, &mut |block| {
             if !is_unreadable {
                 other.block(block.clone());
             }
             reader.block(block);
-            Ok(())
         })?;
         let (mut other, _) = other.finish(decoder.torn());
         if input.is_raw_utf16() && input.is_regular() {
@@ -76,55 +71,47 @@ struct ReadingReader {
     /// A copy from before the first `leave`, which skips every leave.
     rejoining: Option<Replay>,
     strikes_out: bool,
-    itself: Option<SelfRecords>,
+    /// The first lines of a pipe.
+    head: Option<Vec<u8>>,
 }
 
 impl ReadingReader {
     fn new(rules: Rules, input: &Input) -> Self {
         let replay = Replay::new(rules.reader.mode(), &rules.policy(), random_seed());
-        let itself = (!input.is_regular()).then(SelfRecords::new);
-        Self { replay, rejoins: rules.rejoins(), rejoining: None, strikes_out: false, itself }
+        let head = (!input.is_regular()).then(Vec::new);
+        Self { replay, rejoins: rules.rejoins(), rejoining: None, strikes_out: false, head }
     }
 
     fn block(&mut self, block: Block<'_>) {
-        if let Some(itself) = &mut self.itself {
-            itself.lines(block.lines.clone());
+        if let Some(head) = &mut self.head {
+            self_records::keep(head, block.lines.clone());
         }
-        // Replaying a whole block is faster than line by line, and nearly no block has a `leave`.
-        let bytes = block.lines.remainder();
-        // A search for the whole word `leave` would stop at every `alive`, which has its `v` at the same place.
-        // The other patterns find a `leave` with typing mistakes.
-        if ![b"\nl", b"\nL", b"\n ", b"\n\t"].iter().any(|begin| may_have(bytes, *begin)) {
-            self.strikes_out |= may_have(bytes, b"\nnot-alive: ");
-            if let Some(rejoining) = &mut self.rejoining {
-                rejoining.block(block.clone());
+        // Line numbers, or 0: the leave at which the copy was made, and the last leave.
+        let (mut copied_at, mut left_at) = (0, 0);
+        self.replay.watch_block(block.clone(), &mut |replay, line| {
+            if leaves(line) {
+                left_at = line.number;
+                if !self.rejoins && self.rejoining.is_none() {
+                    (self.rejoining, copied_at) = (Some(replay.clone()), line.number);
+                }
             }
-            self.replay.block(block);
-            return;
+        });
+        let after = |number| block.lines.clone().filter(move |line| line.number > number);
+        self.strikes_out = self.strikes_out && left_at == 0
+            || after(left_at).any(|line| line.bytes.starts_with(b"not-alive: "));
+        let Some(rejoining) = &mut self.rejoining else { return };
+        if left_at == 0 {
+            return rejoining.block(block);
         }
-        let Block { trust, lines } = block;
-        for line in lines {
-            // Spaces and letter case do not matter: without a seal they are typing mistakes, and under a seal such a
-            // line is not a record.
-            let leaves = line.bytes.trim_ascii().eq_ignore_ascii_case(b"leave");
-            if leaves && !self.rejoins && self.rejoining.is_none() {
-                self.rejoining = Some(self.replay.clone());
-            }
-            self.strikes_out =
-                !leaves && (self.strikes_out || line.bytes.starts_with(b"not-alive: "));
-            self.replay.line(&line, trust);
-            if let Some(rejoining) = &mut self.rejoining
-                && !leaves
-            {
-                rejoining.line(&line, trust);
-            }
+        for line in after(copied_at).filter(|line| !leaves(line)) {
+            rejoining.line(&line, block.trust);
         }
     }
 
     fn finish(self, decoder: &Decoder) -> Reading {
         let (state, report) = self.replay.finish(decoder.torn());
         let rejoining = self.rejoining.map(|replay| replay.finish(decoder.torn()).0);
-        let itself = self.itself.and_then(SelfRecords::finish);
+        let itself = self.head.and_then(|head| LogOwner::of_head(&head));
         let known = rejoining.as_ref().unwrap_or(&state);
         let torn = decoder.torn();
         let last_line = torn.and_then(|torn| last_line::whole(torn.bytes, known, &report));
@@ -132,30 +119,10 @@ impl ReadingReader {
     }
 }
 
-/// Returns whether a line may begin with the bytes that follow the newline in `begin`.
-fn may_have(bytes: &[u8], begin: &[u8]) -> bool {
-    bytes.starts_with(&begin[1..]) || memchr::memmem::find(bytes, begin).is_some()
-}
-
-/// Calls `each` with every block, and returns the decoder, which knows the torn end.
+/// Returns whether a line is a `leave`.
 ///
-/// Unlike `snapshot_io::read_blocks`, it stops if `each` fails, as with a closed pipe.
-pub(crate) fn for_each_block(
-    input: &mut Input,
-    mut each: impl FnMut(Block<'_>) -> io::Result<()>,
-) -> Result<Decoder, Failure> {
-    let mut decoder = Decoder::new();
-    loop {
-        let read = match input.read(decoder.space()) {
-            Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
-            read => read.map_err(|error| input.failure(&error))?,
-        };
-        decoder.filled(read);
-        while let Some(block) = decoder.next_block() {
-            each(block)?;
-        }
-        if read == 0 {
-            return Ok(decoder);
-        }
-    }
+/// Spaces and letter case do not matter: without a seal they are typing mistakes, and under a seal such a line is not a
+/// record.
+fn leaves(line: &Line<'_>) -> bool {
+    line.bytes.trim_ascii().eq_ignore_ascii_case(b"leave")
 }

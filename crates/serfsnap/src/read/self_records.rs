@@ -6,6 +6,7 @@
 //! If the agent has a new name, the line repeats nothing. A start then shows in another name at the agent's address.
 //! A compaction writes the nodes in random order; it can be recognised by its three clock lines.
 
+use std::borrow::Cow;
 use std::collections::HashMap;
 use std::mem;
 
@@ -29,11 +30,54 @@ pub(crate) struct LogOwner {
     pub(crate) newcomer: Option<(Vec<u8>, Vec<u8>)>,
 }
 
+impl LogOwner {
+    /// Reads the beginning of the file again; returns `None` for a pipe.
+    pub(crate) fn read(subject: Subject<'_>) -> Option<Self> {
+        /// A contradiction in this many bytes saves reading the rest.
+        const FIRST_BYTES: usize = 128 * 1024;
+        let mut input = Input::open(subject.path(), Reader::Ours).ok()?;
+        input.silence();
+        if input.size()? > MAX_BYTES as u64 {
+            let mut first = SelfRecords::new();
+            first.lines(Lines::new(input.first(FIRST_BYTES).ok()?));
+            if first.is_ambiguous {
+                return None;
+            }
+        }
+        Self::of_head(input.first(MAX_BYTES + 1).ok()?)
+    }
+
+    /// Searches the beginning of a log, which must be longer than [`MAX_BYTES`] if the log is.
+    pub(crate) fn of_head(head: &[u8]) -> Option<Self> {
+        let mut records = SelfRecords::new();
+        records.is_cut = head.len() > MAX_BYTES;
+        records.lines(Lines::new(&head[..head.len().min(MAX_BYTES)]));
+        records.finish()
+    }
+}
+
+/// Adds the next lines of a log to its beginning, as far as [`LogOwner::of_head`] needs them.
+pub(crate) fn keep(head: &mut Vec<u8>, lines: Lines<'_>) {
+    for line in lines {
+        if head.len() > MAX_BYTES {
+            return;
+        }
+        // The first bytes of a line that is too long could look like a record.
+        if line.len == line.bytes.len() as u64 {
+            head.extend_from_slice(line.bytes);
+        }
+        head.push(b'\n');
+    }
+}
+
+/// A name or an address. It is part of the log, unless its line had a typing mistake.
+type Bytes<'a> = Cow<'a, [u8]>;
+
 /// An `alive` line.
 #[derive(Clone, Debug)]
-struct Join {
-    name: Vec<u8>,
-    addr: Vec<u8>,
+struct Join<'a> {
+    name: Bytes<'a>,
+    addr: Bytes<'a>,
     /// Its number among the `alive` lines.
     number: u32,
 }
@@ -53,23 +97,23 @@ pub(crate) const MAX_BYTES: usize = 4 * 1024 * 1024;
 /// Searches a log for the lines with which its owner recorded itself.
 #[derive(Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "each is an observation of its own")]
-pub(crate) struct SelfRecords {
-    alive: HashMap<Box<[u8]>, Seen, FixedState>,
+struct SelfRecords<'a> {
+    alive: HashMap<Bytes<'a>, Seen, FixedState>,
     /// The node that was recorded last at each address.
-    by_addr: HashMap<Box<[u8]>, Box<[u8]>, FixedState>,
+    by_addr: HashMap<Bytes<'a>, Bytes<'a>, FixedState>,
     /// The number of `alive` lines so far.
     joins: u32,
     expects: Expects,
     /// The node of the previous line if it was new. It may be the owner under a new name.
-    joined: Option<Join>,
+    joined: Option<Join<'a>>,
     /// The first new node since the last start that has the address of an alive node, and the name of that node.
     ///
     /// A running agent soon records that the old node has failed. Otherwise the new one may be the agent itself.
-    successor: Option<(Join, Box<[u8]>)>,
+    successor: Option<(Join<'a>, Bytes<'a>)>,
     /// The line with which the last start began.
-    owner: Option<Join>,
+    owner: Option<Join<'a>>,
     /// The owner before it got a new name, if only an address shows that.
-    predecessor: Option<Join>,
+    predecessor: Option<Join<'a>>,
     /// Whether a clock line has come since the last `alive` line.
     follows_clock: bool,
     /// Whether `joined` came after a clock line and has not raised the member clock, as the join of a peer does.
@@ -91,8 +135,8 @@ enum Expects {
     Nothing,
 }
 
-impl SelfRecords {
-    pub(crate) fn new() -> Self {
+impl<'a> SelfRecords<'a> {
+    fn new() -> Self {
         let hasher = FixedState::with_seed(random_seed());
         Self {
             alive: HashMap::with_hasher(hasher.clone()),
@@ -110,31 +154,23 @@ impl SelfRecords {
         }
     }
 
-    /// Reads the file again; returns `None` for a pipe.
-    pub(crate) fn read(subject: Subject<'_>) -> Option<LogOwner> {
-        let mut input = Input::open(subject.path(), Reader::Ours).ok()?;
-        input.silence();
-        if !input.is_regular() {
-            return None;
-        }
-        let mut records = Self::new();
-        let head = input.first(MAX_BYTES + 1).ok()?;
-        records.lines(Lines::new(head));
-        records.finish()
-    }
-
-    /// Processes the next lines of the log.
-    pub(crate) fn lines(&mut self, lines: Lines<'_>) {
+    fn lines(&mut self, lines: Lines<'a>) {
         for line in lines {
-            if line.offset + line.len >= MAX_BYTES as u64 {
-                self.is_cut = true;
+            // No later line resolves a contradiction.
+            if self.is_ambiguous {
                 return;
             }
             let record = line.record();
             let knows = |name: Name<'_>| self.alive.contains_key(name.as_bytes());
             let meant = typos::meant(&line, &record, knows);
+            if let (None, Ok(Record::Alive { name, addr })) = (&meant, &record) {
+                self.alive(name.as_bytes().into(), &addr.as_bytes().into());
+                continue;
+            }
             match meant.as_deref().map_or(record, Record::parse) {
-                Ok(Record::Alive { name, addr }) => self.alive(name.as_bytes(), addr.as_bytes()),
+                Ok(Record::Alive { name, addr }) => {
+                    self.alive(name.as_bytes().to_vec().into(), &addr.as_bytes().to_vec().into());
+                }
                 Ok(Record::NotAlive { name }) => self.not_alive(name.as_bytes()),
                 Ok(Record::Leave) => {
                     self.alive.clear();
@@ -151,31 +187,32 @@ impl SelfRecords {
         }
     }
 
-    pub(crate) fn finish(self) -> Option<LogOwner> {
+    fn finish(self) -> Option<LogOwner> {
         // The lines after the first nodes were not read, so a compaction may have written the nodes.
         let is_undecided = self.is_cut && matches!(self.expects, Expects::Clocks(_));
         let owner = self.owner.filter(|_| !self.is_ambiguous && !is_undecided)?;
         let is_newcomer = self.is_newcomer && !self.is_cut;
         let newcomer = self.joined.filter(|joined| is_newcomer && joined.name != owner.name);
-        let newcomer = newcomer.map(|joined| (joined.name, joined.addr));
-        Some(LogOwner { name: owner.name, addr: owner.addr, newcomer })
+        let newcomer = newcomer.map(|joined| (joined.name.to_vec(), joined.addr.to_vec()));
+        Some(LogOwner { name: owner.name.to_vec(), addr: owner.addr.to_vec(), newcomer })
     }
 
-    fn alive(&mut self, name: &[u8], addr: &[u8]) {
+    fn alive(&mut self, key: Bytes<'a>, addr: &Bytes<'a>) {
+        let name = &*key;
         self.joins += 1;
-        let join = Join { name: name.to_vec(), addr: addr.to_vec(), number: self.joins };
+        let join = Join { name: key.clone(), addr: addr.clone(), number: self.joins };
         let joined = self.joined.take();
         let last = self.alive.get(name).copied();
         let was_owner = last.is_some_and(|last| last.was_owner);
-        let replaced = self.by_addr.insert(addr.into(), name.into());
+        let replaced = self.by_addr.insert(addr.clone(), key.clone());
         let replaced = replaced.filter(|old| self.is_of_this_run(old));
         if matches!(self.expects, Expects::Clocks(1..)) {
             self.settle();
         }
         // A record that was glued to a torn line has the address of the owner, but no real name.
-        let is_glued = memchr::memmem::find(name, b"alive: ").is_some();
+        let is_glued = name.contains(&b':') && memchr::memmem::find(name, b"alive: ").is_some();
         let has_own_addr =
-            self.owner.as_ref().is_some_and(|owner| owner.addr == addr && owner.name != name);
+            self.owner.as_ref().is_some_and(|owner| owner.addr == *addr && owner.name != name);
         if self.expects == Expects::Owner {
             // A leave ends the run, so another name after it is no contradiction.
             self.replace_owner(join);
@@ -200,7 +237,7 @@ impl SelfRecords {
             self.joined = Some(join);
         }
         self.is_newcomer = mem::take(&mut self.follows_clock);
-        self.alive.insert(name.into(), Seen { number: self.joins, was_owner });
+        self.alive.insert(key, Seen { number: self.joins, was_owner });
     }
 
     fn not_alive(&mut self, name: &[u8]) {
@@ -222,16 +259,16 @@ impl SelfRecords {
     }
 
     /// Notes a record of the owner. The last one counts, because the agent may have a new address.
-    fn vote(&mut self, itself: Join) {
+    fn vote(&mut self, itself: Join<'a>) {
         self.is_ambiguous |= self.owner.as_ref().is_some_and(|owner| owner.name != itself.name);
         self.replace_owner(itself);
     }
 
     /// Notes a start, and returns the owner until then.
-    fn replace_owner(&mut self, itself: Join) -> Option<Join> {
+    fn replace_owner(&mut self, itself: Join<'a>) -> Option<Join<'a>> {
         (self.successor, self.predecessor) = (None, None);
         let old = self.owner.replace(itself)?;
-        if let Some(seen) = self.alive.get_mut(old.name.as_slice()) {
+        if let Some(seen) = self.alive.get_mut(&*old.name) {
             seen.was_owner = true;
         }
         Some(old)
@@ -267,7 +304,6 @@ mod tests {
 
     #[track_caller]
     fn check(log: &str, expect: Option<&str>) {
-        let mut records = SelfRecords::new();
         let line = |line: &str| match (line.strip_prefix('+'), line.strip_prefix('~')) {
             // A node is at a host of its own, unless `@` names that of another.
             (Some(node), _) => {
@@ -278,8 +314,9 @@ mod tests {
             _ => line.to_owned(),
         };
         let log = log.split(", ").map(line).collect::<Vec<_>>().join("\n") + "\n";
-        records.lines(Lines::new(log.as_bytes()));
-        let found = records.finish().map(|itself| String::from_utf8(itself.name).unwrap());
+        let mut head = Vec::new();
+        keep(&mut head, Lines::new(log.as_bytes()));
+        let found = LogOwner::of_head(&head).map(|itself| String::from_utf8(itself.name).unwrap());
         assert_eq!(found.as_deref(), expect, "{log}");
     }
 

@@ -10,7 +10,7 @@ use snapshot_engine::{Mode, Replay, State};
 use snapshot_format::{Addr, Lines, Name, Record};
 
 use crate::read::rules::policy;
-use crate::read::self_records::{MAX_BYTES, SelfRecords};
+use crate::read::self_records::{LogOwner, MAX_BYTES};
 use crate::seed::random_seed;
 use crate::state::content::sorted;
 
@@ -20,10 +20,8 @@ pub(super) fn gossip(mut file: impl Read + Seek, facts: &Facts) -> io::Result<(G
     let mut head = Vec::new();
     file.rewind()?;
     file.take(MAX_BYTES as u64 + 1).read_to_end(&mut head)?;
-    let mut records = SelfRecords::new();
-    records.lines(Lines::new(&head));
     let mut gossip = Gossip::default();
-    gossip.owner = records.finish().and_then(|owner| node(&owner.name, &owner.addr));
+    gossip.owner = LogOwner::of_head(&head).and_then(|owner| node(&owner.name, &owner.addr));
     gossip.alive =
         sorted(&state).filter_map(|(name, addr)| node(name.as_bytes(), addr.as_bytes())).collect();
     // The last node at the address of each server gives `--lost` a name for it.

@@ -1,36 +1,53 @@
 //! The alive nodes of a state in order, and its size as a log.
 
+use std::array;
 use std::hint::black_box;
 
 use snapshot_engine::State;
-use snapshot_format::{Addr, Name};
+use snapshot_format::{Addr, Name, Record};
 
 /// Returns the alive nodes, sorted by the bytes of their names.
 ///
-/// The names are scattered in memory, so that cache misses cost more than printing. The nodes are therefore sorted by a
-/// key: the first bytes after the common prefix of all names, which differ for nearly all nodes. Then the names are
-/// prefetched in groups.
+/// The names are scattered in memory, so that cache misses cost more than printing. They are therefore sorted by keys,
+/// and then prefetched in groups.
 pub(crate) fn sorted(state: &State) -> impl ExactSizeIterator<Item = (Name<'_>, Addr<'_>)> {
     const AT_ONCE: usize = 64;
-    let mut nodes: Vec<_> = state.alive().map(|(name, addr)| (0, name, addr)).collect();
-    let names = nodes.iter().map(|(_, name, _)| name.as_bytes());
-    let alike = names.reduce(shared_start).map_or(0, <[u8]>::len);
-    for (key, name, _) in &mut nodes {
-        let mut first = [0; 8];
-        first.iter_mut().zip(&name.as_bytes()[alike..]).for_each(|(to, byte)| *to = *byte);
-        *key = u64::from_be_bytes(first);
-    }
-    nodes.sort_unstable();
-    (0..nodes.len()).map(move |at| {
+    /// Enough for names with a role, a zone and a number between constant parts.
+    const KEYS: usize = 4;
+    let mut nodes = Vec::with_capacity(state.len());
+    state.alive().for_each(|node| nodes.push(node));
+    let mut order: Vec<_> = (0..nodes.len()).map(|node| (0, node)).collect();
+    sort(&mut order, &|node| nodes[node].0.as_bytes(), KEYS);
+    (0..order.len()).map(move |at| {
         if at % AT_ONCE == 0 {
-            let next = nodes[at..].iter().take(AT_ONCE);
+            let next = order[at..].iter().take(AT_ONCE).map(|&(_, node)| nodes[node]);
             let ends =
-                next.flat_map(|(_, name, addr)| [name.as_bytes().first(), addr.as_bytes().last()]);
+                next.flat_map(|(name, addr)| [name.as_bytes().first(), addr.as_bytes().last()]);
             black_box(ends.flatten().fold(0, |all, byte| all ^ byte));
         }
-        let (_, name, addr) = nodes[at];
-        (name, addr)
+        nodes[order[at].1]
     })
+}
+
+/// Sorts nodes by a key: the first bytes after the common prefix of their names. Nodes with equal keys get new ones.
+fn sort<'a>(order: &mut [(u64, usize)], name: &impl Fn(usize) -> &'a [u8], keys: usize) {
+    /// Fewer names are compared faster than their keys are made.
+    const MIN_NODES: usize = 8;
+    if keys == 0 || order.len() < MIN_NODES {
+        return order.sort_unstable_by_key(|&(_, node)| name(node));
+    }
+    let mut alike = name(order[0].1);
+    for &(_, node) in order.iter() {
+        alike = shared_start(alike, name(node));
+    }
+    for (key, node) in order.iter_mut() {
+        let rest = &name(*node)[alike.len()..];
+        let padded = || array::from_fn(|at| rest.get(at).copied().unwrap_or(0));
+        *key = u64::from_be_bytes(rest.first_chunk().copied().unwrap_or_else(padded));
+    }
+    // Stable, so that the next keys are read in the order of the memory.
+    order.sort_by_key(|&(key, _)| key);
+    order.chunk_by_mut(|one, other| one.0 == other.0).for_each(|tied| sort(tied, name, keys - 1));
 }
 
 /// Returns the common prefix.
@@ -44,24 +61,21 @@ fn shared_start<'a>(one: &'a [u8], other: &[u8]) -> &'a [u8] {
 
 /// Returns the size of the shortest log of the state, in bytes.
 pub(crate) fn live_bytes(state: &State) -> u64 {
-    let mut line = Vec::new();
-    state
-        .records()
-        .map(|record| {
-            line.clear();
-            record.encode(&mut line);
-            line.len() as u64
-        })
-        .sum()
+    let mut others = Vec::new();
+    // The alive nodes come last.
+    let records = state.records().take_while(|record| !matches!(record, Record::Alive { .. }));
+    records.for_each(|record| record.encode(&mut others));
+    others.len() as u64 + state.alive_bytes()
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::*;
     use proptest::collection::{btree_set, vec};
     use proptest::prelude::*;
     use snapshot_engine::Policy;
-    use snapshot_format::Record;
 
     proptest! {
         #[test]
@@ -69,8 +83,11 @@ mod tests {
             alike in vec(any::<u8>(), 0..10),
             // Includes zeros, because the keys of short names are padded with them.
             ends in btree_set(vec(prop_oneof![Just(0), Just(b'a'), Just(0xff)], 0..12), 0..200),
+            // Many names then have the same key.
+            roles in vec(vec(0..2_u8, 0..20), 1..4),
         ) {
-            let names: Vec<_> = ends.iter().map(|end| [&*alike, end].concat()).collect();
+            let names = ends.iter().zip(roles.iter().cycle());
+            let names: BTreeSet<_> = names.map(|(end, role)| [&*alike, role, end].concat()).collect();
             let names: Vec<_> = names.iter().filter_map(|name| Name::new(name).ok()).collect();
             let mut state = State::new(&Policy::default(), 1);
             for &name in names.iter().rev() {

@@ -2,8 +2,11 @@
 
 pub(crate) mod page;
 
+use std::cell::LazyCell;
 use std::ffi::OsString;
 use std::io::Write;
+use std::panic::resume_unwind;
+use std::thread;
 
 use agent_client::gossip::Client;
 use serde::Serialize;
@@ -23,6 +26,7 @@ use crate::output::format::Format;
 use crate::output::json::{self, Found, Node, Place};
 use crate::output::stdio::Out;
 use crate::read::input::Input;
+use crate::read::limits::allows_threads;
 use crate::read::locate;
 use crate::read::reading::Reading;
 use crate::read::rules::Rules;
@@ -66,6 +70,9 @@ Examples:
 
 Exit codes: 0 for any readable file (use `check` for a verdict), 2 if the file cannot be read.";
 
+/// The number of nodes from which a second thread saves more time than its start takes.
+const MANY_NODES: usize = 1000;
+
 pub(crate) fn run(args: &Args) -> Outcome {
     let subject = Subject::new(&args.file);
     let client = args.probe.client(subject.path() == "-")?;
@@ -81,24 +88,46 @@ pub(crate) fn run(args: &Args) -> Outcome {
         Format::Json | Format::Jsonl => (Reading::new(&mut input, rules)?, None),
     };
     drop(input);
-    let outlook = Outlook::new(subject, &Shared::default(), rules, &reading);
-    let answers = client.map(|client| probe(&client, &reading.state, &outlook, rules));
-    let answers = answers.as_ref();
-    let none = Answers::default();
-    let troubles =
-        trouble::of_probed_file(subject, rules, &reading, &outlook, answers.unwrap_or(&none));
+    let diagnose = || Diagnosis::new(subject, rules, &reading, client.as_ref());
     let mut out = Out::new();
     if let Some(other_mode) = &other_mode {
-        let reading = &reading;
-        let page = Page { subject, rules, reading, other_mode, answers, troubles: &troubles };
-        page.print(&mut out, &outlook)?;
+        let Diagnosis { outlook, answers, troubles } = &diagnose();
+        let (reading, answers) = (&reading, answers.as_ref());
+        Page { subject, rules, reading, other_mode, answers, troubles }.print(&mut out, outlook)?;
     } else {
-        let mut inspection = inspection(subject, rules, &reading, &outlook, answers);
-        inspection.troubles = &troubles;
-        json::line(&mut out, &inspection)?;
+        thread::scope(|scope| {
+            // JSON has the diagnosis after the nodes, so another thread makes it while they are printed.
+            let spawn = || thread::Builder::new().spawn_scoped(scope, diagnose).ok();
+            let started =
+                (reading.state.len() >= MANY_NODES && allows_threads()).then(spawn).flatten();
+            let diagnosis = LazyCell::new(|| match started {
+                Some(thread) => thread.join().unwrap_or_else(|panic| resume_unwind(panic)),
+                None => diagnose(),
+            });
+            let answers = client.as_ref().and_then(|_| diagnosis.answers.as_ref());
+            json::line(&mut out, &inspection(subject, rules, &reading, answers, &|| &diagnosis))
+        })?;
     }
     out.flush()?;
     Ok(0)
+}
+
+/// What a file means for its agent.
+struct Diagnosis {
+    outlook: Outlook,
+    answers: Option<Answers>,
+    troubles: Vec<Trouble>,
+}
+
+impl Diagnosis {
+    fn new(subject: Subject<'_>, rules: Rules, reading: &Reading, client: Option<&Client>) -> Self {
+        let outlook = Outlook::new(subject, &Shared::default(), rules, reading);
+        let answers = client.map(|client| probe(client, &reading.state, &outlook, rules));
+        let none = Answers::default();
+        let known = answers.as_ref().unwrap_or(&none);
+        let troubles = trouble::of_probed_file(subject, rules, reading, &outlook, known);
+        Self { outlook, answers, troubles }
+    }
 }
 
 /// Asks at the address of each peer that the owner would contact.
@@ -145,6 +174,13 @@ struct Inspection<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     node_hex: Option<String>,
     live_bytes: u64,
+    #[serde(flatten, serialize_with = "conclusion")]
+    conclusion: (&'a Reading, &'a dyn Fn() -> &'a Diagnosis),
+}
+
+/// The last keys of the JSON object.
+#[derive(Serialize)]
+struct Conclusion<'a> {
     candidates: u64,
     #[serde(serialize_with = "findings")]
     findings: &'a [Finding],
@@ -162,8 +198,8 @@ fn inspection<'a>(
     subject: Subject<'_>,
     rules: Rules,
     reading: &'a Reading,
-    outlook: &'a Outlook,
     answers: Option<&'a Answers>,
+    diagnosis: &'a dyn Fn() -> &'a Diagnosis,
 ) -> Inspection<'a> {
     let nodes = Nodes { state: &reading.state, answers };
     let Reading { state, report, .. } = reading;
@@ -197,6 +233,16 @@ fn inspection<'a>(
         node,
         node_hex: node_hex.flatten(),
         live_bytes: live_bytes(state),
+        conclusion: (reading, diagnosis),
+    }
+}
+
+fn conclusion<'a, S: Serializer>(
+    &(reading, diagnosis): &(&'a Reading, &'a dyn Fn() -> &'a Diagnosis),
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    let (report, Diagnosis { outlook, troubles, .. }) = (&reading.report, diagnosis());
+    let conclusion = Conclusion {
         candidates: outlook.candidates(),
         findings: &report.findings,
         findings_total: report.findings_total,
@@ -204,11 +250,15 @@ fn inspection<'a>(
         owner: OwnerRow::new(outlook),
         pool: outlook.pool.as_json(),
         peers: PeersRow::new(outlook),
-        troubles: &[],
-    }
+        troubles,
+    };
+    conclusion.serialize(serializer)
 }
 
 fn alive<S: Serializer>(nodes: &Nodes<'_>, serializer: S) -> Result<S::Ok, S::Error> {
+    if nodes.answers.is_none() {
+        return json::nodes(sorted(nodes.state), serializer);
+    }
     let node =
         |(name, addr)| Node::new(name, addr, None).probed(nodes.answer(addr).map(Answer::row));
     serializer.collect_seq(sorted(nodes.state).map(node))

@@ -106,3 +106,28 @@ fn a_fleet_that_knows_many_nodes_at_one_address() {
     assert_eq!(troubles.len(), 1);
     assert_eq!(troubles[0]["kind"], "same-address");
 }
+
+/// A file of this size is read and diagnosed on two threads, but not under a limit of memory.
+#[test]
+fn inspect_of_a_large_file_is_the_same_on_one_thread() {
+    let Snapshot { path, directory: _directory } = Snapshot::new();
+    let nodes = fs::read_to_string(&path).unwrap();
+    let last = format!("alive: new {}:7946\nnot-alive: {}\n", ip(10, 7), name(9));
+    fs::write(&path, [&*nodes, "leave\n", &nodes, &last].concat()).unwrap();
+    let inspect = |limit: &str| {
+        let script = format!("{limit} exec \"$0\" inspect --format json \"$1\"");
+        let mut shell = test_support::command("sh");
+        let output = shell.args(["-c", &script, env!("CARGO_BIN_EXE_serfsnap")]).arg(&path);
+        let output = output.output().unwrap();
+        assert_code(&output, 0);
+        stdout(&output)
+    };
+    let found = inspect("");
+    assert!(found == inspect("ulimit -v 4000000;"));
+    let found: Value = serde_json::from_str(&found).unwrap();
+    assert_eq!(found["alive"].as_array().unwrap().len(), MANY);
+    assert_eq!(found["alive"][MANY - 1]["name"], name(MANY - 1));
+    assert_eq!(found["owner"]["name"], name(0));
+    let trouble = "new and node-00007 are both at 10.0.0.7:7946 (new was recorded last)";
+    assert_eq!(found["troubles"][0]["text"], trouble);
+}
