@@ -7,13 +7,13 @@ use std::fs;
 use std::process::{Command as Process, Stdio};
 
 use crate::process::{output, root};
-use crate::{Command, Outcome, bench};
+use crate::{Command, Outcome, bench, dist};
 
 pub(crate) const COMMAND: Command = Command {
     name: "instructions",
     arguments: "[--bless]",
-    about: "Count the instructions of the hot paths with Valgrind and compare them with the committed counts.\n\
-            Fails if a path executes over 3 % more instructions than before.\n\
+    about: "Count the instructions of the hot paths and of `serfsnap inspect` with Valgrind.\n\
+            Fails if a path executes over 3 % more instructions than the committed count.\n\
             --bless  accept the new counts and write them to the file",
     run: from_arguments,
 };
@@ -71,12 +71,24 @@ pub(crate) fn count(bless: bool) -> Outcome {
     .into())
 }
 
-/// Runs one path under Valgrind, which counts only inside the function `counted`.
+/// Runs one path under Valgrind, which counts all of `serfsnap inspect`, and of the others only the function `counted`.
 fn count_one(name: &str) -> Outcome<u64> {
+    const BENCH: &str = "target/release/snapshot-bench";
+    const CHURN: &str = "target/churn";
     let mut valgrind = Process::new("valgrind");
     valgrind.args(["--tool=callgrind", "--callgrind-out-file=/dev/null", "--log-fd=1"]);
-    valgrind.args(["--toggle-collect=snapshot_bench::hot::counted"]);
-    valgrind.args(["target/release/snapshot-bench", "alone", "hot", name]);
+    if name == "inspect" {
+        output(Process::new(root().join(BENCH)).args(["alone", "write-churn", CHURN]))?;
+        valgrind.arg(dist::build()?).args(["inspect", "--format", "json", CHURN]);
+    } else {
+        valgrind.args([
+            "--toggle-collect=snapshot_bench::hot::counted",
+            BENCH,
+            "alone",
+            "hot",
+            name,
+        ]);
+    }
     let output = output(&mut valgrind)?;
     collected(&output)
         .ok_or_else(|| format!("Valgrind counted no instructions of {name}: {output}").into())
@@ -84,7 +96,7 @@ fn count_one(name: &str) -> Outcome<u64> {
 
 /// Parses the total that Valgrind prints at the end. It is 0 if the function to count was not found.
 fn collected(output: &str) -> Option<u64> {
-    let (_, count) = output.split_once("Collected : ")?;
+    let (_, count) = output.rsplit_once("Collected : ")?;
     count.split_whitespace().next()?.parse().ok().filter(|&count| count > 0)
 }
 

@@ -133,7 +133,9 @@ fn rewrite() -> Box<dyn FnMut() -> u64> {
     })
 }
 
-fn churn() -> Vec<u8> {
+/// Returns the file that the hot paths read: 100,000 lines about 10,000 nodes.
+#[must_use]
+pub fn churn() -> Vec<u8> {
     Churn { lines: LINES, nodes: NODES, names: NAMES, clocks: 30 }.file(SEED)
 }
 

@@ -12,5 +12,5 @@
 mod hot;
 mod workload;
 
-pub use hot::{HOT_PATHS, HotPath, counted, member_event, parse_all};
+pub use hot::{HOT_PATHS, HotPath, churn, counted, member_event, parse_all};
 pub use workload::{Churn, Names};

@@ -19,7 +19,7 @@ use std::process::ExitCode;
 use std::time::Instant;
 
 use crate::bench::{Bench, Settings};
-use crate::rows::{Needs, ROWS};
+use crate::rows::{APART, Needs, ROWS};
 
 /// The result of a measurement.
 type Outcome<T = ()> = Result<T, Box<dyn Error>>;
@@ -42,7 +42,12 @@ fn main() -> ExitCode {
 
 fn measure(words: &[&str]) -> Outcome {
     let (settings, only) = parse(words)?;
-    let chosen = ROWS.iter().filter(|row| only.is_empty() || only.contains(&row.name));
+    let in_table = ROWS.iter().filter(|row| !APART.contains(&row.name));
+    let chosen: Vec<_> = match (only.is_empty(), settings.is_quick) {
+        (true, true) => ROWS.iter().collect(),
+        (true, false) => in_table.clone().collect(),
+        (false, _) => ROWS.iter().filter(|row| only.contains(&row.name)).collect(),
+    };
     let bench = Bench::new(settings)?;
     let mut all = Vec::new();
     for row in chosen {
@@ -71,13 +76,13 @@ fn measure(words: &[&str]) -> Outcome {
         all.push(found);
     }
     // The page is written after a complete run only, so that all figures have the same conditions.
-    if all.len() == ROWS.len() {
+    if only.is_empty() && all.len() == in_table.count() {
         page::write(&all)?;
     }
     Ok(())
 }
 
-/// Parses the settings and the names of the selected rows; without names, all are measured.
+/// Parses the settings and the names of the selected rows.
 fn parse<'a>(mut words: &[&'a str]) -> Outcome<(Settings, Vec<&'a str>)> {
     // Cargo builds all programs of a workspace in one directory.
     let serfsnap = env::current_exe()?.with_file_name("serfsnap");

@@ -31,6 +31,9 @@ pub(crate) enum Needs {
     Namespaces,
 }
 
+/// Rows that have a table of their own on the page. They are measured only on request.
+pub(crate) const APART: [&str; 2] = ["doctor", "guard"];
+
 /// Every row, in the order of the page.
 pub(crate) const ROWS: &[Row] = &[
     Row { name: "replay-churn", needs: Needs::Serf, run: replay::churn },

@@ -10,7 +10,7 @@ use std::io::Write;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use snapshot_bench::{HOT_PATHS, counted, parse_all};
+use snapshot_bench::{HOT_PATHS, churn, counted, parse_all};
 use snapshot_engine::{Mode, Replay};
 use snapshot_io::{Options, Policy};
 
@@ -60,6 +60,7 @@ pub(crate) fn run(work: &str, arguments: &[&dyn AsRef<OsStr>]) -> Outcome<Figure
 pub(crate) fn handle(arguments: &[&str]) -> Outcome {
     let seconds = |text: &str| Outcome::Ok(Duration::try_from_secs_f64(text.parse()?)?);
     match *arguments {
+        ["write-churn", file] => Ok(fs::write(file, churn())?),
         ["parse", file] => parse(file),
         ["replay", file, times] => replay(file, times.parse()?),
         ["open", log] => open(log),

@@ -5,19 +5,25 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
-use snapshot_bench::Names;
+use snapshot_bench::{Churn, Names};
 
 use super::replay::{churn_file, faster_than_serf, size};
 use crate::Outcome;
-use crate::bench::Bench;
+use crate::bench::{Bench, SEED};
 use crate::interleaved;
 use crate::score::{Curve, Goal, Plot, Results, Score, Unit};
 use crate::subprocess::{self, Figures};
 
 /// Compares a run of `serfsnap inspect` with a process in which Serf only replays the file.
 pub(super) fn inspect(bench: &Bench) -> Outcome<Results> {
-    let file = churn_file(bench);
-    let path = bench.input("churn", &file)?;
+    let (lines, nodes) = (bench.size(1_700_000), bench.size(200_000));
+    let long = Churn { lines, nodes, names: Names { bytes: 52 }, clocks: 30 }.file(SEED);
+    let usual = inspect_one(bench, &churn_file(bench), "churn")?;
+    Ok(vec![usual, inspect_one(bench, &long, "churn with long host names")?].into())
+}
+
+fn inspect_one(bench: &Bench, file: &[u8], kind: &str) -> Outcome<Score> {
+    let path = bench.input("churn", file)?;
     let [[ours], [serf]] = interleaved::measure(
         bench.rounds(),
         [
@@ -28,8 +34,8 @@ pub(super) fn inspect(bench: &Bench) -> Outcome<Results> {
             &mut || time_of(&mut bench.serf("replay", &[&path, &"1"])?),
         ],
     )?;
-    let what = format!("`serfsnap inspect --format json` of {}, the whole process", size(&file));
-    Ok(vec![faster_than_serf(what, ours, serf, 5.0)].into())
+    let what = format!("`serfsnap inspect --format json` of {} of {kind}", size(file));
+    Ok(faster_than_serf(what, ours, serf, 6.0))
 }
 
 /// Runs a program without showing its output; returns the time in seconds.
