@@ -1,9 +1,11 @@
 //! The steps of continuous integration.
 
+mod head_start;
 mod run;
 
 use std::process;
 
+use self::head_start::HeadStart;
 use crate::process::{cargo, run, rustup};
 use crate::skip::skip_missing;
 use crate::{
@@ -36,9 +38,9 @@ const ALONE: &[Step] = &[
     Step { name: "tour", about: "the tour prints what the README shows", run: tour },
 ];
 
-/// Steps that run at the same time, as many as there are cores. Most are builds, which cannot use all cores to their end.
+/// Steps that run at the same time. Most are builds, which cannot use all cores to their end.
 ///
-/// Long ones come first, so that no core is idle at the end. `bench` and `fleet` use what `dist` builds.
+/// Long ones come first, so that no core is idle at the end. `bench`, `instructions` and `fleet` use what `dist` builds.
 const BESIDE: &[Step] = &[
     Step {
         name: "dist",
@@ -146,6 +148,7 @@ fn from_arguments(arguments: &[String]) -> Outcome {
             |step: &&Step| names.is_empty() || names.iter().any(|name| name == step.name);
         steps.iter().filter(is_chosen).collect()
     };
+    let _builds = names.is_empty().then(|| HeadStart::new(dist::builds()?)).transpose()?;
     run::run(&chosen(ALONE), &chosen(BESIDE), &Options { fuzz_seconds })
 }
 

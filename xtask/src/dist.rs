@@ -15,9 +15,11 @@ mod windows;
 use std::env;
 use std::fs;
 use std::path::PathBuf;
+use std::process::Command as Process;
 
 use crate::process::{cargo, output, root, run};
 use crate::skip::skip_missing;
+use crate::windows::WINDOWS;
 use crate::{Command, Outcome};
 
 pub(crate) use try_out::try_out;
@@ -60,7 +62,7 @@ fn dist() -> Outcome {
         Some(missing) => skip_missing(&format!("the archive for Windows: {missing}"))?,
     }
     let list = "cd target/dist && sha256sum *";
-    let sums = output(std::process::Command::new("sh").args(["-c", list]))?;
+    let sums = output(Process::new("sh").args(["-c", list]))?;
     fs::write(directory.join("SHA256SUMS"), &sums)?;
     print!("{sums}");
     Ok(())
@@ -81,6 +83,20 @@ fn linux_target() -> String {
 
 /// Builds the binary for a target with these additional flags, and returns its directory.
 fn build_for(target: &str, flags: &[&str]) -> Outcome<PathBuf> {
+    run(&mut building(target, flags))?;
+    Ok(root().join("target/static").join(target).join("release"))
+}
+
+/// Returns the commands that build the programs of all packages.
+pub(crate) fn builds() -> Outcome<Vec<Process>> {
+    let mut builds = vec![building(&linux_target(), &[])];
+    if windows::missing()?.is_none() {
+        builds.push(building(WINDOWS, &[windows::WITHOUT_TIME]));
+    }
+    Ok(builds)
+}
+
+fn building(target: &str, flags: &[&str]) -> Process {
     let home = env::var_os("CARGO_HOME").map(PathBuf::from);
     let home = home.or_else(|| Some(PathBuf::from(env::var_os("HOME")?).join(".cargo")));
     let mut flags: Vec<_> = flags.iter().copied().map(str::to_owned).collect();
@@ -99,9 +115,9 @@ fn build_for(target: &str, flags: &[&str]) -> Outcome<PathBuf> {
         command.args(["--config", "profile.release.lto='off'"]);
         command.args(["--config", "profile.release.codegen-units=16"]);
     }
-    // This variable allows spaces in paths.
-    run(command.env_remove("RUSTFLAGS").env("CARGO_ENCODED_RUSTFLAGS", flags.join("\u{1f}")))?;
-    Ok(root().join("target/static").join(target).join("release"))
+    // This variable allows spaces in paths, and takes precedence over `RUSTFLAGS`.
+    command.env("CARGO_ENCODED_RUSTFLAGS", flags.join("\u{1f}"));
+    command
 }
 
 /// Returns whether a program is on the `PATH`.

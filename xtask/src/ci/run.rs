@@ -23,7 +23,7 @@ struct Done {
     failure: Option<String>,
 }
 
-/// Runs the steps that need the machine for themselves, then the others, as many at once as there are cores.
+/// Runs the steps that need the machine for themselves, then the others, several at once.
 ///
 /// Prints a summary. After a failure, no other step starts.
 pub(super) fn run(alone: &[&Step], beside: &[&Step], options: &Options) -> Outcome {
@@ -84,7 +84,8 @@ fn at_once(steps: &[&Step], options: &Options) -> Outcome<Vec<Option<Done>>> {
         }
     };
     thread::scope(|scope| {
-        for _ in 0..thread::available_parallelism().map_or(1, NonZero::get) {
+        // One more than there are cores, because steps also wait: for tests, for locks and for the head start.
+        for _ in 0..=thread::available_parallelism().map_or(1, NonZero::get) {
             scope.spawn(run);
         }
     });

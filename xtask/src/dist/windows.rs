@@ -12,7 +12,7 @@ use crate::process::output;
 use crate::windows::WINDOWS;
 
 /// Otherwise the linker writes the current time into the program.
-const WITHOUT_TIME: &str = "-Clink-arg=-Wl,--no-insert-timestamp";
+pub(super) const WITHOUT_TIME: &str = "-Clink-arg=-Wl,--no-insert-timestamp";
 
 /// Returns what is missing to build the program, as a sentence, or `None`.
 pub(super) fn missing() -> Outcome<Option<&'static str>> {
