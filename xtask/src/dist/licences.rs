@@ -14,6 +14,8 @@ serfsnap contains the following crates, each under the licence that is named bes
 It also contains the standard library of Rust (MIT OR Apache-2.0), and on Linux the GNU C Library (LGPL-2.1-or-later).
 ";
 
+const WITHOUT_FILE: &str = "These crates have no licence file of their own. LICENSE-MIT and LICENSE-APACHE have the terms.";
+
 /// Returns each licence text once, with the crates that have it.
 pub(super) fn of_dependencies(target: &str) -> Outcome<String> {
     let mut tree = cargo(["tree", "--locked", "--package", "serfsnap", "--target", target]);
@@ -42,10 +44,10 @@ pub(super) fn of_dependencies(target: &str) -> Outcome<String> {
             }
         }
         if !has_text {
-            texts
-                .entry("The crate has no file with its licence.".to_owned())
-                .or_default()
-                .insert(line);
+            if !package.license.as_deref().is_some_and(|licence| licence.starts_with("MIT")) {
+                return Err(format!("the text of this licence is missing: {line}").into());
+            }
+            texts.entry(WITHOUT_FILE.to_owned()).or_default().insert(line);
         }
     }
     let mut all = HEAD.to_owned();
