@@ -2,6 +2,7 @@
 //!
 //! The end of a value is found without decoding it. Each search continues where the last one stopped, so each byte is
 //! scanned once even if a value arrives in many pieces, and a value that is too long is recognised by its first bytes.
+//! `MessageLen` of rmp 0.8 cannot replace this, because it panics on extension types, which any peer can send.
 
 use std::ops::Range;
 

@@ -8,7 +8,6 @@
 #![expect(clippy::print_stdout, reason = "figures are printed")]
 
 #[path = "../../src/demo/agent.rs"]
-#[expect(dead_code, reason = "the demo uses some of it, the tests another part")]
 mod agent;
 #[path = "../../src/demo/cluster.rs"]
 #[expect(dead_code, reason = "the demo uses some of it, the tests another part")]

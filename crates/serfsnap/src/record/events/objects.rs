@@ -1,4 +1,6 @@
 //! JSON objects in lines of text: one a line, one over several lines, or the elements of an array.
+//!
+//! Unlike `read::text::json`, it does not check the syntax, so it finds the next object after an invalid one.
 
 use crate::read::limits::EVENT_BYTES;
 
