@@ -72,6 +72,18 @@ fn check_documents(directory: &Path) -> Outcome {
     Err(format!("{} lacks the manual or a licence", directory.display()).into())
 }
 
+/// Checks that the pages which the service names exist below this root.
+fn check_links(system: &Path) -> Outcome {
+    for (file, _) in service::FILES {
+        let text = service::read(file)?;
+        let mut pages = text.split_whitespace().filter_map(|word| word.strip_prefix("file:/"));
+        if let Some(page) = pages.find(|page| !system.join(page).is_file()) {
+            return Err(format!("{file} names /{page}, which the package does not install").into());
+        }
+    }
+    Ok(())
+}
+
 /// Installs the Debian package if possible, and otherwise unpacks it.
 fn debian(package: &Path, system: &Path) -> Outcome {
     if !has("dpkg-deb") {
@@ -87,6 +99,7 @@ fn debian(package: &Path, system: &Path) -> Outcome {
     // A system may be set up to install no documents.
     run(Command::new("dpkg-deb").arg("-x").arg(package).arg(system))?;
     check_documents(&system.join(DOCUMENTS))?;
+    check_links(system)?;
     let Some(why) = why_not_install() else { return install(package) };
     println!("unpacked instead of installed: {why}");
     check_binary(&system.join(BINARY))?;
