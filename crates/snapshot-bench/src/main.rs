@@ -1,4 +1,4 @@
-//! Measures every row of `docs/PERFORMANCE.md`. Run it with `cargo xtask bench`, which builds what it needs.
+//! Measures the rows of `docs/PERFORMANCE.md`. Run it with `cargo xtask bench`, which builds what it needs.
 
 #![forbid(unsafe_code)]
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "the output is for the user")]

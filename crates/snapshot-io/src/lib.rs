@@ -27,7 +27,7 @@
 //! | read or edit a file offline | [`Exclusive`], [`read_document`], [`replay`] |
 //! | test an agent on a simulated disk | the module `sim`, with the feature of this name |
 //!
-//! The guide, `docs/EMBEDDING.md` in the repository, covers errors and findings, rejoining, leaving, metrics and tests.
+//! In the repository, `docs/EMBEDDING.md` is the guide, and `docs/LIBRARY.md` covers errors, findings, metrics and tests.
 //!
 //! This crate does no gossip, and runs on Unix and Windows. [snapshot-engine](snapshot_engine) decides what is written
 //! and what a file means, and [snapshot-format](snapshot_format) parses and encodes its lines. You need only this crate

@@ -41,7 +41,7 @@ pub(crate) fn for_each_block(
     }
 }
 
-/// Works like [`for_each_block`], but reads on while `each` runs, which saves a quarter of the time of a replay.
+/// Works like [`for_each_block`], but reads the next blocks of a large file while `each` runs.
 pub(crate) fn read_ahead(
     input: &mut Input,
     each: &mut (dyn FnMut(Block<'_>) + Send),

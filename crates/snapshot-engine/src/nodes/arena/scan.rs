@@ -93,7 +93,7 @@ impl Arena {
     /// Returns the alive nodes: the address of each in memory, its name and its network address.
     #[inline]
     pub(crate) fn alive_nodes(&self) -> impl Iterator<Item = (usize, &[u8], &[u8])> {
-        /// Each node tells where the next one is, so without prefetching each would wait for the memory.
+        /// The place of a node depends on the one before, so without prefetching each would wait for the memory.
         const AHEAD: usize = 2048;
         let mut chunks = 0..self.books.chunks.len();
         let (mut address, mut rest) = (0, &[][..]);
