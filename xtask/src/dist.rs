@@ -70,7 +70,7 @@ fn dist() -> Outcome {
 
 /// Builds the binary for this system: static and reproducible.
 pub(crate) fn build() -> Outcome<PathBuf> {
-    let binary = build_for(&linux_target(), &[])?.join("serfsnap");
+    let binary = build_for(&linux_target())?.join("serfsnap");
     if try_out::needs_libraries(&fs::read(&binary)?) {
         return Err(format!("{} is not static", binary.display()).into());
     }
@@ -81,25 +81,30 @@ fn linux_target() -> String {
     format!("{}-unknown-linux-gnu", env::consts::ARCH)
 }
 
-/// Builds the binary for a target with these additional flags, and returns its directory.
-fn build_for(target: &str, flags: &[&str]) -> Outcome<PathBuf> {
-    run(&mut building(target, flags))?;
+/// Builds the binary for a target, and returns its directory.
+fn build_for(target: &str) -> Outcome<PathBuf> {
+    run(&mut building(target))?;
     Ok(root().join("target/static").join(target).join("release"))
 }
 
 /// Returns the commands that build the programs of all packages.
 pub(crate) fn builds() -> Outcome<Vec<Process>> {
-    let mut builds = vec![building(&linux_target(), &[])];
+    let mut builds = vec![building(&linux_target())];
     if windows::missing()?.is_none() {
-        builds.push(building(WINDOWS, &[windows::WITHOUT_TIME]));
+        builds.push(building(WINDOWS));
     }
     Ok(builds)
 }
 
-fn building(target: &str, flags: &[&str]) -> Process {
+fn building(target: &str) -> Process {
+    let is_windows = target == WINDOWS;
     let home = env::var_os("CARGO_HOME").map(PathBuf::from);
     let home = home.or_else(|| Some(PathBuf::from(env::var_os("HOME")?).join(".cargo")));
-    let mut flags: Vec<_> = flags.iter().copied().map(str::to_owned).collect();
+    let mut flags = Vec::new();
+    if is_windows {
+        // Otherwise the linker writes the current time into the program.
+        flags.push("-Clink-arg=-Wl,--no-insert-timestamp".to_owned());
+    }
     flags.extend(["-Ctarget-feature=+crt-static", "-Cstrip=symbols"].map(str::to_owned));
     flags.push(format!("--remap-path-prefix={}=/serfsnap", root().display()));
     flags.extend(
@@ -110,7 +115,7 @@ fn building(target: &str, flags: &[&str]) -> Process {
         cargo(["build", "--release", "--locked", "--package", "serfsnap", "--target", target]);
     // A separate directory, because the other flags would invalidate every other build of this target.
     command.args(["--target-dir", "target/static"]);
-    if target.contains("windows") {
+    if is_windows {
         // Takes a fraction of the time, and only long files are read more slowly.
         command.args(["--config", "profile.release.lto='off'"]);
         command.args(["--config", "profile.release.codegen-units=16"]);

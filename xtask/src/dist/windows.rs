@@ -11,9 +11,6 @@ use crate::dist::{build_for, has};
 use crate::process::output;
 use crate::windows::WINDOWS;
 
-/// Otherwise the linker writes the current time into the program.
-pub(super) const WITHOUT_TIME: &str = "-Clink-arg=-Wl,--no-insert-timestamp";
-
 /// Returns what is missing to build the program, as a sentence, or `None`.
 pub(super) fn missing() -> Outcome<Option<&'static str>> {
     if !has("x86_64-w64-mingw32-gcc") {
@@ -31,7 +28,7 @@ pub(super) fn missing() -> Outcome<Option<&'static str>> {
 
 /// Returns the name and the bytes of the archive.
 pub(super) fn package(contents: &Contents) -> Outcome<(String, Vec<u8>)> {
-    let program = fs::read(build_for(WINDOWS, &[WITHOUT_TIME])?.join("serfsnap.exe"))?;
+    let program = fs::read(build_for(WINDOWS)?.join("serfsnap.exe"))?;
     let name = format!("serfsnap-{}-x86_64-windows", contents.version);
     let mut texts = documents(WINDOWS)?;
     texts.push(Entry::file("MANUAL.txt", contents.manual.as_bytes()));
