@@ -53,9 +53,12 @@ impl Found {
     /// `had_lock` is what [`has_lock`](Self::has_lock) returned before this process took the lock.
     pub(crate) fn at(path: &Path, had_lock: bool) -> Result<Self, Failure> {
         let existing = look_at(path)?;
-        let contents =
+        let read =
             read(path).map_err(|error| Failure::told(why_not_open(path.as_os_str(), &error)))?;
-        let kind = kind(&existing, &contents, had_lock);
+        // A running guard can create the file at any moment, so only this one look says whether it is missing.
+        let kind =
+            read.as_ref().map_or(Some(Kind::New), |contents| kind(&existing, contents, had_lock));
+        let contents = read.unwrap_or_else(|| Reader::new(random_seed()).finish(None));
         let why = match kind {
             None if !contents.report.is_snapshot() => {
                 return Err(failure::no_snapshot(path.as_os_str()));
@@ -84,14 +87,15 @@ impl Found {
     }
 }
 
-fn read(path: &Path) -> io::Result<Contents> {
-    let mut reader = Reader::new(random_seed());
+/// Returns `None` if there is no file.
+fn read(path: &Path) -> io::Result<Option<Contents>> {
     let file = match File::open(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(reader.finish(None)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         opened => opened?,
     };
+    let mut reader = Reader::new(random_seed());
     let decoder = snapshot_io::read_blocks(file, |block| reader.block(block))?;
-    Ok(reader.finish(decoder.torn()))
+    Ok(Some(reader.finish(decoder.torn())))
 }
 
 /// Returns `None` for a file that may never have been a record.
@@ -104,9 +108,7 @@ fn kind(existing: &Existing, contents: &Contents, had_lock: bool) -> Option<Kind
         Condition::Usable => Some(Kind::Record),
         Condition::Empty => Some(Kind::New),
         Condition::Ruined => Some(Kind::Ruined),
-        _ if report.bytes == 0 => {
-            Some(if had_lock && existing.path.exists() { Kind::Ruined } else { Kind::New })
-        }
+        _ if report.bytes == 0 => Some(if had_lock { Kind::Ruined } else { Kind::New }),
         _ if head.starts_with(HEADER)
             && report.verdict() == Verdict::Clean
             && contents.record.nodes().next().is_none() =>

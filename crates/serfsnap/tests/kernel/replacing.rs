@@ -10,7 +10,7 @@ use std::thread;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
-use crate::common::{KillOnDrop, assert_code, copy_program, corpus, stderr, wait_until};
+use crate::common::{KillOnDrop, assert_code, copy_program, corpus, stderr, stdout, wait_until};
 use crate::environment::{Case, run};
 
 const NOBODY: u32 = 65_534;
@@ -139,11 +139,53 @@ fn an_agent_that_starts_during_an_edit_is_reported() {
         let edit = scope.spawn(|| place.check(line, 2, "opened the old file meanwhile"));
         wait_until("the edit has stopped", || trace().contains("stopped by SIGSTOP"));
         let _agent = agent(&path, NOBODY);
-        let pid = trace().lines().last().unwrap().split(' ').next().unwrap().parse().unwrap();
-        kill_process(Pid::from_raw(pid).unwrap(), Signal::CONT).unwrap();
+        resume(&trace());
         edit.join().unwrap();
     });
     case.proof("checks=1");
+}
+
+#[test]
+fn a_record_that_appears_during_a_check_is_not_ruined() {
+    let case = Case("late-record");
+    let Some(place) = Place::new(&case, &["strace"]) else { return };
+    if let Err(why) = run("strace", &["-e", "trace=none", "true"]) {
+        return case.skip(&why);
+    }
+    place.file("record.lock", "");
+    let [record, trace] = ["record", "trace"].map(|name| place.0.path().join(name));
+    let traced = || fs::read_to_string(&trace).unwrap_or_default();
+    // The check stops after one look at the missing record. Meanwhile a guard that has just started saves it.
+    let is_stopped = |call: &str, when: usize| {
+        let line = format!(
+            "strace -f -o trace -P $PWD/record -e inject={call}:signal=STOP:when={when} \
+             ./serfsnap guard --consul unix://$PWD/no-agent --state $PWD/record --check"
+        );
+        let (output, is_stopped) = thread::scope(|scope| {
+            let check = scope.spawn(|| place.run(&line));
+            let is_stopped = || traced().contains("stopped by SIGSTOP");
+            wait_until("the check has stopped or ended", || is_stopped() || check.is_finished());
+            let is_stopped = is_stopped();
+            place.file("record", include_str!("../inputs/guard-consul.snapshot"));
+            if is_stopped {
+                resume(&traced());
+            }
+            (check.join().unwrap(), is_stopped)
+        });
+        assert!(stdout(&output).contains("ok       record"), "{call} {when}: {}", stdout(&output));
+        [&record, &trace].map(fs::remove_file).into_iter().for_each(Result::unwrap);
+        is_stopped
+    };
+    let stops = |call| (1..100).take_while(|when| is_stopped(call, *when)).count();
+    let stops = [stops("openat"), stops("statx")];
+    assert!(stops[0] >= 3, "only {stops:?} looks at the record");
+    case.proof(&format!("stops={}", stops[0] + stops[1]));
+}
+
+/// Continues the process that has stopped at the end of a trace.
+fn resume(trace: &str) {
+    let pid = trace.lines().last().unwrap().split(' ').next().unwrap().parse().unwrap();
+    kill_process(Pid::from_raw(pid).unwrap(), Signal::CONT).unwrap();
 }
 
 /// Encodes `user::rw-, user:1234:rw-, group::GROUP, mask::rw-, other::---` as Linux stores it.
