@@ -105,9 +105,10 @@ impl Machine {
             [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
         assert!(
             output.status.success(),
-            "{}: {lines}\n{}\n{printed}{errors}",
+            "{}: {lines}\n{}\n{printed}{errors}{}",
             self.addr,
-            output.status
+            output.status,
+            self.last_lines()
         );
         printed.into_owned()
     }
@@ -151,6 +152,12 @@ impl Machine {
         let script = format!("cd; [ ! -e .profile ] || . ./.profile\n{lines}");
         command.args(["bash", "-e", "-o", "pipefail", "-c", &script]);
         wait_with_output(command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap())
+    }
+
+    /// Returns the end of the output of each service. `systemctl` does not say why one has failed.
+    fn last_lines(&self) -> String {
+        let tail = self.output("tail --verbose --lines 12 /var/log/*.log");
+        String::from_utf8_lossy(&tail.stdout).into_owned()
     }
 
     fn root(&self) -> String {
