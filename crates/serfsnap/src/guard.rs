@@ -42,7 +42,8 @@ use self::keys::Keys;
 use self::metrics::Metrics;
 use self::store::Store;
 use crate::failure::{self, Failure, Outcome};
-use crate::system::signals::Signals;
+use crate::output::stdio::complain;
+use crate::system::signals::{Signals, announce_start};
 
 /// Keep an unmodified agent in its cluster.
 ///
@@ -161,6 +162,10 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let mut store = Store::open(&args.state, args.dry_run)?;
     let metrics = Metrics::new(args.metrics.as_deref(), pool)?;
     let agent = Arc::new(args.agent(clients, Some(metrics), Some(store.record()))?);
+    // A boot must not wait until the agent answers.
+    if let Err(error) = announce_start() {
+        complain(&format_args!("cannot report the start to systemd at NOTIFY_SOCKET: {error}"));
+    }
     let Some(itself) = args.wait_for(&agent, &mut store, &signals) else {
         // The reason has been printed.
         let is_stopped = signals.wait(None, Some(Duration::ZERO)).is_ok_and(|ready| ready.signal);

@@ -103,6 +103,11 @@ impl Signals {
     }
 }
 
+/// Tells systemd that the service has started and may get signals. Without systemd, this does nothing.
+pub(crate) fn announce_start() -> io::Result<()> {
+    sd_notify::notify(&[sd_notify::NotifyState::Ready])
+}
+
 impl AsFd for Input<'_> {
     fn as_fd(&self) -> BorrowedFd<'_> {
         match self {

@@ -170,6 +170,12 @@ impl Signals {
     }
 }
 
+/// Does nothing, because Windows has no systemd.
+#[expect(clippy::unnecessary_wraps, reason = "it can fail on Unix")]
+pub(crate) const fn announce_start() -> io::Result<()> {
+    Ok(())
+}
+
 impl Pipe {
     pub(crate) fn new(input: impl Read + Send + 'static, signals: &Signals) -> io::Result<Self> {
         let reader = signals.clone();

@@ -47,6 +47,7 @@ fn the_recipe_for_consul_survives_an_outage() {
     first.run("ln -s /var/cache/serfsnap/nomad/serfsnap-guard-nomad.prom /var/lib/prometheus/node-exporter");
     check_exporter(first, &["consul", "consul-wan", "nomad"]);
     check_options(second);
+    check_start(second);
     Package::Deb.check_upgrade_and_removal(first, &["consul", "consul-wan", "nomad"]);
 }
 
@@ -83,4 +84,13 @@ fn check_options(machine: &Machine) {
     wait_until("the guard writes the other file", || {
         machine.read("/var/lib/serfsnap/consul/own.prom").contains("members{pool=\"consul-wan\"} 2")
     });
+}
+
+/// Checks that a start ends only when the guard has accepted its options and can be reloaded.
+fn check_start(machine: &Machine) {
+    let unit = "serfsnap-guard@consul";
+    machine.run(&format!("systemctl restart {unit}; systemctl kill --signal HUP {unit}"));
+    machine.run(&format!("systemctl reload {unit}"));
+    machine.write("/etc/default/serfsnap-guard-consul", "GUARD_OPTIONS=--no-such-option\n");
+    assert!(!machine.succeeds(&format!("systemctl restart {unit}")));
 }
