@@ -2,8 +2,8 @@
 
 use cluster_guard::{Pool, Run, Settings};
 
-use crate::Bench;
 use crate::common::{CONSUL, record};
+use crate::guard::Bench;
 
 #[test]
 fn a_client_joins_the_servers_that_replaced_two_of_three() {

@@ -2,7 +2,7 @@
 
 use snapshot_engine::Instant;
 
-use crate::Bench;
+use crate::guard::Bench;
 
 #[test]
 fn an_unchanged_cluster_is_listed_about_once_a_minute() {

@@ -5,8 +5,8 @@ use std::time::Duration;
 use cluster_guard::{AgentConfig, Encryption, Pool, Run, Settings};
 use snapshot_engine::Instant;
 
-use crate::Bench;
 use crate::common::{CONSUL, record};
+use crate::guard::Bench;
 
 const HOUR: u64 = 3600;
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use cluster_guard::{Agents, Journal, Members, Notice, OwnList, Record, Run, Runner};
 
-use crate::Bench;
 use crate::common::{CONSUL, members, own_list, record};
+use crate::guard::Bench;
 
 #[test]
 fn a_server_of_a_large_cluster_asks_only_clients_that_run_and_are_still_missing() {

@@ -1,5 +1,4 @@
 //! Member lists in a short notation.
-#![allow(dead_code, reason = "each test uses a part of it")]
 
 use std::net::SocketAddr;
 

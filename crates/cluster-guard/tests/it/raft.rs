@@ -1,11 +1,8 @@
 //! Which servers belong to one Raft group.
-#![forbid(unsafe_code)]
-#![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
-
-mod common;
 
 use cluster_guard::{Pool, Reason, Record, raft};
-use common::{members, record, reports};
+
+use crate::common::{members, record, reports};
 
 /// Returns the record of a guard here that knew both sides and all servers with a report.
 fn known(here: &str, there: &str, raft: &str) -> Record {

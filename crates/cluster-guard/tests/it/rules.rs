@@ -1,13 +1,10 @@
 //! The rules that keep clusters apart.
-#![forbid(unsafe_code)]
-#![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
-
-mod common;
 
 use cluster_guard::rules::{self, Verdict};
 use cluster_guard::{Encryption, Pool, Record, Settings, Status};
-use common::{CONSUL, members, own_list, record};
 use proptest::prelude::*;
+
+use crate::common::{CONSUL, at, members, own_list, record};
 
 /// Asks whether an agent with this record and this list may join a node that answers with the list `there`.
 fn verdict(settings: Settings, record: &Record, list: &str, node: &str, there: &str) -> Verdict {
@@ -235,7 +232,7 @@ fn nodes_without_an_id_are_not_joined_and_prove_no_move() {
     };
     assert!(refusal.to_string().contains("its node id was never recorded"), "{refusal}");
     // The agent may know it.
-    record.update(common::at(1), &own_list("s1 s3:failed"));
+    record.update(at(1), &own_list("s1 s3:failed"));
     assert_eq!(verdict(CONSUL, &record, "s1", "s3", "s3"), Verdict::Join);
 }
 

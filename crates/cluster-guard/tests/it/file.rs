@@ -1,6 +1,4 @@
 //! The file of a guard: appended changes, damage, and the pool to which it belongs.
-#![forbid(unsafe_code)]
-#![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

@@ -1,17 +1,15 @@
 //! What the guard does, and when, beside an agent with prepared answers.
-#![forbid(unsafe_code)]
-#![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
 mod behaviour;
-mod common;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use cluster_guard::{Encryption, Guard, Next, Notice, Record, Run, Settings, Status};
-use common::{CONSUL, addr, at, members, own_list, record, reports};
 use snapshot_engine::{Instant, Now};
+
+use crate::common::{CONSUL, addr, at, members, own_list, record, reports};
 
 /// A guard with an agent that answers at once.
 struct Bench {

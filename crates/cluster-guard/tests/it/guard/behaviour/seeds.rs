@@ -3,8 +3,8 @@
 use cluster_guard::{Encryption, Record, Run, Settings};
 use snapshot_engine::Instant;
 
-use crate::Bench;
 use crate::common::{CONSUL, record};
+use crate::guard::Bench;
 
 const NEW: &str = "s4 s5 s6";
 const NEW_RAFT: &str = "s4=456>4 s5=456>4 s6=456>4";

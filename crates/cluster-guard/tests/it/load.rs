@@ -1,8 +1,4 @@
 //! What single guards do in a cluster of thousands, and what all of them together would cost.
-#![forbid(unsafe_code)]
-#![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
-
-mod common;
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -11,8 +7,9 @@ use std::time::Duration;
 
 use cluster_guard::raft::{Report, View};
 use cluster_guard::{Guard, Member, Members, Next, OwnList, Question, Record, Run, State};
-use common::{CONSUL, at};
 use snapshot_engine::{Instant, Now};
+
+use crate::common::{CONSUL, at};
 
 /// The nodes with lower numbers are servers.
 const CLIENTS: u32 = 10;

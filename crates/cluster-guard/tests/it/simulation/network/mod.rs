@@ -1,7 +1,6 @@
 //! A simulated network of agents, each with a guard. Everything follows from a seed.
 //!
 //! An agent never looks for others by itself, so every connection is the work of a guard or an operator.
-#![allow(dead_code, reason = "each test uses a part of the network")]
 
 mod answers;
 mod guards;

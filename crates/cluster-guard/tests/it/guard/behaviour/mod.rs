@@ -6,7 +6,7 @@ mod pings;
 mod replaced;
 mod seeds;
 
-use crate::Bench;
+use crate::guard::Bench;
 
 impl Bench {
     /// Creates a guard with all rules, whose agent was in a cluster with `before` and lists `now`.

@@ -1,13 +1,10 @@
 //! Which nodes are to be found again.
-#![forbid(unsafe_code)]
-#![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
-
-mod common;
 
 use cluster_guard::{Changes, Node, Pool, Record, Status};
-use common::{addr, at, own_list, record};
 use snapshot_engine::{Document, DocumentReader, Mode, Policy, UnixMillis};
 use snapshot_format::{Decoder, Name, Record as Line};
+
+use crate::common::{addr, at, own_list, record};
 
 /// Checks the statuses of `s2` and `c3` after a sequence of lists.
 fn check(lists: &[&str], server: Status, client: Status) {

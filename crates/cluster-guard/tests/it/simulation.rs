@@ -1,6 +1,4 @@
 //! Lets guards work in a simulated network with crashes, splits, moves and copies.
-#![forbid(unsafe_code)]
-#![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
 mod network;
 
