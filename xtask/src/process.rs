@@ -21,6 +21,13 @@ pub(crate) fn root() -> PathBuf {
 pub(crate) fn cargo<'a>(arguments: impl IntoIterator<Item = &'a str>) -> Command {
     let mut command = Command::new("cargo");
     command.args(arguments);
+    // `cargo run` has set these for xtask. The build of ring, and of all that uses it, is repeated if they differ from
+    // those of the user's shell.
+    let is_of_xtask =
+        |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
+    for (name, _) in env::vars_os().filter(|(name, _)| name.to_str().is_some_and(is_of_xtask)) {
+        command.env_remove(name);
+    }
     command
 }
 
@@ -88,4 +95,19 @@ pub(crate) fn command_line(command: &Command) -> String {
         .chain(command.get_args())
         .map(|word| word.to_string_lossy().into_owned());
     variables.chain(words).collect::<Vec<_>>().join(" ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cargo_does_not_inherit_the_variables_of_this_package() {
+        let command = cargo(["build"]);
+        let removed: Vec<_> = command.get_envs().filter(|(_, value)| value.is_none()).collect();
+        for name in ["CARGO_MANIFEST_DIR", "CARGO_PKG_NAME", "CARGO_PKG_VERSION_MINOR"] {
+            assert!(removed.contains(&(name.as_ref(), None)), "{name}");
+        }
+        assert_eq!(command_line(&command), "cargo build");
+    }
 }

@@ -16,7 +16,12 @@ impl HeadStart {
         for build in builds {
             let mut nice = Command::new("nice");
             nice.args(["-n", "10"]).arg(build.get_program()).args(build.get_args());
-            nice.envs(build.get_envs().filter_map(|(name, value)| Some((name, value?))));
+            for (name, value) in build.get_envs() {
+                match value {
+                    Some(value) => nice.env(name, value),
+                    None => nice.env_remove(name),
+                };
+            }
             nice.current_dir(root()).stdout(Stdio::null()).stderr(Stdio::null());
             started
                 .0
