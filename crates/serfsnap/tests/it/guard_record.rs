@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 use std::process::Output;
+use std::thread;
 
 use tempfile::TempDir;
 
@@ -79,7 +80,7 @@ fn position(file: &[u8], text: &str) -> usize {
 fn a_ruined_record_is_kept_and_the_guard_begins_with_the_agents_snapshot() {
     let whole = released("consul");
     let first_node = position(&whole, "#@failed");
-    for (ruined, has_lock) in [
+    let cases = [
         (vec![], true),
         (vec![0; 4096], false),
         (garbage(4096), true),
@@ -89,7 +90,8 @@ fn a_ruined_record_is_kept_and_the_guard_begins_with_the_agents_snapshot() {
         (whole[..position(&whole, "alive: s2")].to_vec(), false),
         ([&whole[..first_node], &[0; 100]].concat(), false),
         ([&vec![0; first_node], &whole[first_node..]].concat(), true),
-    ] {
+    ];
+    let check = |(ruined, has_lock): (Vec<u8>, bool)| {
         let place = Place::with(&ruined, has_lock);
         fs::write(place.path("record.ruined"), "earlier").unwrap();
         let printed = stderr(&place.guard(&[]));
@@ -100,7 +102,13 @@ fn a_ruined_record_is_kept_and_the_guard_begins_with_the_agents_snapshot() {
             [b"earlier".to_vec(), ruined]
         );
         assert!(place.text().contains("\n# member: seeded "), "{}", place.text());
-    }
+    };
+    // The cases run together, because each guard waits for seconds.
+    thread::scope(|scope| {
+        for case in cases {
+            scope.spawn(move || check(case));
+        }
+    });
 }
 
 #[test]

@@ -135,22 +135,25 @@ fn a_file_with_a_running_recorder_is_refused() {
 fn files_of_100_mebibytes_need_little_memory() {
     /// Far less than the input. The program itself needs less than 64 MiB of address space.
     const LIMIT_KIB: u32 = 96 * 1024;
-    const MEBIBYTES: u64 = 100 << 20;
+    /// The size of the record of a clock.
+    const CLOCK_BYTES: u64 = 9;
+    const MEBIBYTES: u64 = (100_u64 << 20).next_multiple_of(CLOCK_BYTES);
     let program = env!("CARGO_BIN_EXE_serfsnap");
-    let check = |begin: &str, byte: &str, verdict: &str, records: u64| {
+    // After `begin`, the file repeats the byte `first` and eight times the byte `rest`.
+    let check = |begin: &str, [first, rest]: [&str; 2], verdict: &str, records: u64| {
+        let body = format!("yes abbbbbbb | head -c {MEBIBYTES} | tr 'ab\\n' '{first}{rest}{rest}'");
         let script = format!(
-            "ulimit -v {LIMIT_KIB} && (printf '{begin}'; head -c {MEBIBYTES} /dev/zero | tr '\\0' '{byte}') | \
-             {program} import - --format json"
+            "ulimit -v {LIMIT_KIB} && (printf '{begin}'; {body}) | {program} import - --format json"
         );
         let output = test_support::command("sh").args(["-c", &script]).output().unwrap();
         assert_code(&output, 0);
         let shown: Value = serde_json::from_slice(&output.stdout).unwrap();
         assert_eq!((&shown["verdict"], &shown["records"]), (&verdict.into(), &records.into()));
     };
-    check("", "\\007", "clean", MEBIBYTES);
+    check("", ["\\002", "\\000"], "clean", MEBIBYTES / CLOCK_BYTES);
     let clock = "\\002\\001\\000\\000\\000\\000\\000\\000\\000";
-    check(&format!("{clock}\\001\\377\\377\\377\\377"), "\\377", "damaged", 1);
-    check(clock, "\\000", "damaged", 1);
+    check(&format!("{clock}\\001\\377\\377\\377\\377"), ["\\377"; 2], "damaged", 1);
+    check(clock, ["\\000"; 2], "damaged", 1);
     // A node whose name could have the maximum length, followed by zeros.
-    check(&format!("{clock}\\000\\000\\000\\001\\000"), "\\000", "damaged", 1);
+    check(&format!("{clock}\\000\\000\\000\\001\\000"), ["\\000"; 2], "damaged", 1);
 }
