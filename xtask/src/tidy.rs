@@ -28,6 +28,7 @@ pub(crate) const COMMAND: Command = Command {
 const RULES: &[fn(&Tree) -> Vec<Finding>] = &[
     sources::no_ignored_tests,
     sources::no_sleeping,
+    sources::assertions_are_on,
     sources::no_modules_of_other_crates,
     sources::storage_only,
     sources::small_oracle,

@@ -24,6 +24,20 @@ pub(super) fn no_ignored_tests(tree: &Tree) -> Vec<Finding> {
     search(tree.with_extension("rs"), File::code, concat!("#[", "ignore"), "an ignored test")
 }
 
+/// Finds debug assertions in crates for which the development profile turns them off, so that they cannot fail.
+pub(super) fn assertions_are_on(tree: &Tree) -> Vec<Finding> {
+    let manifest = tree.files.iter().find(|file| file.path == "Cargo.toml");
+    let is_on = |file: &File| {
+        let name = file.path.trim_start_matches("crates/").split('/').next().unwrap_or_default();
+        let setting = format!("{name}.debug-assertions = true");
+        manifest.is_some_and(|manifest| manifest.lines().any(|(_, line)| line == setting))
+    };
+    let files = tree.with_extension("rs").filter(|file| !is_on(file));
+    let message =
+        "debug assertions are off in this crate: turn them on in the workspace's Cargo.toml";
+    search(files, File::code, concat!("debug_", "assert"), message)
+}
+
 /// Finds `#[path]` attributes that leave their crate, and so hide a dependency from Cargo.
 pub(super) fn no_modules_of_other_crates(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
@@ -109,6 +123,14 @@ mod tests {
         let sleeping = concat!("fn a() {\n    std::thread::", "sleep(b);\n}\n");
         check(no_sleeping, &[("a.rs", sleeping)], &[("a.rs:2", "sleep")]);
         check(no_sleeping, &[("xtask/src/tour.rs", sleeping)], &[]);
+    }
+
+    #[test]
+    fn assertions_that_are_off_are_found() {
+        let text = concat!("debug_", "assert!(a);\n");
+        let manifest = ("Cargo.toml", "a.debug-assertions = true\n");
+        let files = [manifest, ("crates/a/src/a.rs", text), ("crates/b/src/b.rs", text)];
+        check(assertions_are_on, &files, &[("crates/b/src/b.rs:1", "are off")]);
     }
 
     #[test]
