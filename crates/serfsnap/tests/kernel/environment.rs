@@ -51,6 +51,12 @@ impl Case {
         lacks.is_none()
     }
 
+    /// Returns whether strace is installed and may trace. Otherwise the test is skipped.
+    pub(crate) fn can_trace(&self) -> bool {
+        let trial = || run("strace", &["-e", "trace=none", "true"]);
+        self.has(&["strace"]) && trial().map_err(|why| self.skip(&why)).is_ok()
+    }
+
     /// Runs a test in its own mount namespace, as the only test of a child process.
     pub(crate) fn in_namespace(&self, test: &str, programs: &[&str], body: impl FnOnce(&Self)) {
         if env::var_os(CHILD).is_some() {

@@ -9,7 +9,7 @@ use std::process::Output;
 use tempfile::TempDir;
 
 use crate::common::{assert_code, copy_program, corpus, stderr, stdout};
-use crate::environment::{Case, run};
+use crate::environment::Case;
 
 /// Two servers exchange their addresses, so a move that is done twice undoes itself.
 const RECOVER: &str = "./serfsnap recover --yes --assume-stopped --lost s3 \
@@ -76,11 +76,8 @@ impl Servers {
 #[test]
 fn a_recovery_continues_after_a_crash_or_an_error_at_any_change() {
     let case = Case("recover-crash");
-    if !case.has(&["strace"]) {
+    if !case.can_trace() {
         return;
-    }
-    if let Err(why) = run("strace", &["-e", "trace=none", "true"]) {
-        return case.skip(&why);
     }
     let servers = Servers::new();
     servers.reset(OUTAGE);

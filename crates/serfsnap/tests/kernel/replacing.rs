@@ -127,10 +127,7 @@ fn a_check_that_is_impossible_is_a_refusal() {
 #[test]
 fn an_agent_that_starts_during_an_edit_is_reported() {
     let case = Case("late-agent");
-    let Some(place) = Place::new(&case, &["strace"]) else { return };
-    if let Err(why) = run("strace", &["-e", "trace=none", "true"]) {
-        return case.skip(&why);
-    }
+    let Some(place) = Place::new(&case, &[]).filter(|_| case.can_trace()) else { return };
     let path = place.file("late", SNAPSHOT);
     // The edit stops when it makes the backup.
     let line = "strace -f -o trace -e trace=linkat -e inject=linkat:signal=STOP ./serfsnap compact --yes late";
@@ -148,10 +145,7 @@ fn an_agent_that_starts_during_an_edit_is_reported() {
 #[test]
 fn a_record_that_appears_during_a_check_is_not_ruined() {
     let case = Case("late-record");
-    let Some(place) = Place::new(&case, &["strace"]) else { return };
-    if let Err(why) = run("strace", &["-e", "trace=none", "true"]) {
-        return case.skip(&why);
-    }
+    let Some(place) = Place::new(&case, &[]).filter(|_| case.can_trace()) else { return };
     place.file("record.lock", "");
     let [record, trace] = ["record", "trace"].map(|name| place.0.path().join(name));
     let traced = || fs::read_to_string(&trace).unwrap_or_default();
