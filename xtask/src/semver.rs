@@ -14,8 +14,14 @@ use crate::Outcome;
 use crate::process::{cargo, output, root, run};
 
 /// The libraries that users build on.
-const CRATES: [&str; 5] =
-    ["snapshot-format", "snapshot-engine", "snapshot-io", "agent-client", "cluster-guard"];
+const CRATES: [&str; 6] = [
+    "snapshot-format",
+    "snapshot-engine",
+    "snapshot-io",
+    "agent-client",
+    "cluster-guard",
+    "cluster-recovery",
+];
 /// The list of released commits.
 const RELEASED: &str = "xtask/released.txt";
 /// The sets of features to compare. No feature is on by default, so only the first set shows that an item now needs a

@@ -269,3 +269,62 @@ fn addresses_of_other_systems(error: http::OptionsError) {
         gives::<PathBuf>(path);
     }
 }
+
+fn further_options(options: http::Options, other: http::Options, path: &std::path::Path) {
+    let options = options.or_token_file(path).basic_auth("user", "password");
+    let options: http::Options = options.server_name_from(path).keep_connection().or(other);
+    gives::<bool>(options.is_https());
+    gives::<Result<http::Options, http::OptionsError>>(options.token_file(path));
+    gives::<http::Cause>(http::Cause::Options(http::OptionsError::NoPort(String::new())));
+}
+
+fn health_of_agents(consul: &consul::Client, nomad: &nomad::Client, pool: consul::Pool) {
+    type Answers<T> = [Result<T, http::Error>; 2];
+    gives::<Answers<Option<u64>>>([consul.member_time(pool), nomad.member_time()]);
+    gives::<Answers<agent_client::raft::Status>>([consul.raft_status(), nomad.raft_status()]);
+    gives::<Answers<bool>>([consul.has_leader(), consul.servers_know_token()]);
+    gives::<[u64; 2]>([consul.connections(), nomad.connections()]);
+}
+
+fn settings_of_agents(consul: consul::Agent, nomad: nomad::Agent) {
+    gives::<[http::Gossip; 3]>([consul.lan, consul.wan, nomad.gossip]);
+    gives::<[http::Raft; 2]>([consul.raft, nomad.raft]);
+    gives::<[bool; 3]>([consul.has_acls, consul.uses_mesh_gateways, nomad.has_acls]);
+    gives::<Option<PathBuf>>(nomad.server_data_dir);
+}
+
+fn statistics(gossip: http::Gossip, counts: &http::Counts, raft: http::Raft) {
+    gives::<(http::Counts, Option<SocketAddr>)>((gossip.counts, gossip.local_addr));
+    gives::<(Vec<String>, Option<Duration>)>((gossip.retry_join, gossip.reconnect_timeout));
+    gives::<[bool; 2]>([gossip.rejoin_after_leave, gossip.leave_on_terminate]);
+    gives::<[bool; 2]>([gossip.sends_unencrypted, gossip.accepts_unencrypted]);
+    gives::<[Option<u64>; 3]>([counts.members, counts.failed, counts.left]);
+    gives::<[Option<u64>; 2]>([counts.servers, counts.member_time]);
+    gives::<(Option<bool>, Vec<http::RaftServer>)>((raft.has_leader, raft.servers));
+}
+
+fn gossip_answers(client: gossip::Client, addr: SocketAddr, answer: gossip::Answer) {
+    let client: gossip::Client = client.send_unencrypted(true).accept_unencrypted(true);
+    gives::<Result<gossip::Answer, gossip::Error>>(client.ask(addr));
+    gives::<Result<gossip::Answer<u8>, gossip::Error>>(client.ask_with(addr, |_| 0));
+    gives::<Result<(), gossip::Error>>(client.ping(addr, b"web-1"));
+    gives::<Vec<gossip::Member>>(answer.members);
+    gives::<[Vec<Vec<u8>>; 2]>([answer.left, answer.failed]);
+}
+
+fn raft_client(options: &http::Options, addr: SocketAddr, group: agent_client::raft::Group<'_>) {
+    use agent_client::raft::{Client, Error, Group, Status};
+    match group {
+        Group::Consul(area) | Group::Nomad(area) => gives::<&str>(area),
+    }
+    let client = Client::new(options);
+    gives::<Result<Status, Error>>(client.ask_rpc(addr, group));
+    gives::<Result<Status, Error>>(client.ask_http(addr.ip(), group));
+}
+
+fn raft_answers(status: agent_client::raft::Status, addr: SocketAddr, error: http::Error) {
+    use agent_client::raft::Error;
+    gives::<(Option<String>, Vec<String>)>((status.leader, status.peers));
+    gives::<[Error; 2]>([Error::Options(http::OptionsError::Token), Error::Http(error)]);
+    gives::<[Error; 2]>([Error::Closed(addr), Error::Rpc(addr, io::ErrorKind::Other.into())]);
+}

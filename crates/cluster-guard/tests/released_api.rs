@@ -196,3 +196,94 @@ mod threads {
         runner.run(Engine, &mut Log);
     }
 }
+
+fn reading_a_record(block: snapshot_format::Block<'_>, torn: Option<snapshot_format::Line<'_>>) {
+    use cluster_guard::file::{Condition, Contents, Reader};
+    let mut reader = Reader::new(1_u64);
+    reader.block(block);
+    let contents: Contents = reader.finish(torn);
+    gives::<Option<String>>(contents.other_pool(Pool::Nomad, Some(b"web-1")));
+    gives::<(Record, Document)>((contents.record, contents.head));
+    gives::<(Condition, snapshot_engine::Report)>((contents.condition, contents.report));
+    gives::<[Condition; 3]>([Condition::Usable, Condition::Empty, Condition::Ruined]);
+    gives::<[Condition; 3]>([Condition::Foreign, Condition::Bare, Condition::Blank]);
+}
+
+fn writing_a_record(record: &mut Record, head: Document, pool: Pool, number: u64) {
+    use cluster_guard::file::{Saved, with_pool};
+    gives::<(bool, &'static str)>((record.forget(b"web-1"), pool.as_str()));
+    gives::<Option<Vec<u8>>>(record.lines().next());
+    gives::<Option<(Saved, Vec<Vec<u8>>)>>(
+        Saved::new(&head, record, number, number).update(record),
+    );
+    gives::<Document>(with_pool(head, pool));
+}
+
+fn configuring(guard: Guard, encryption: Encryption, now: Instant, addrs: Vec<SocketAddr>) {
+    let config = cluster_guard::AgentConfig::new(encryption);
+    gives::<(Encryption, bool)>((config.encryption, config.rejoin_after_leave));
+    gives::<Option<std::time::Duration>>(config.reconnect_timeout);
+    let mut guard: Guard = guard.with_raft_rule().with_seeds();
+    guard.configure(config);
+    gives::<bool>(guard.take_seed_request());
+    guard.handle_seeds(now, addrs);
+}
+
+fn checks_and_pings(guard: &mut Guard, now: Instant, question: Question) {
+    gives::<[bool; 2]>([guard.needs_whole_list(), guard.needs_whole_answer(question)]);
+    guard.handle_check(now, true);
+    guard.handle_ping(now, question, true);
+    guard.handle_removal(b"web-1");
+    let cluster_guard::Counts { known, alive, missing, servers_alive, .. } = guard.counts();
+    gives::<[usize; 4]>([known, alive, missing, servers_alive]);
+}
+
+fn raft_rule(guard: &mut Guard, question: Question, record: &Record, all: &Members, one: Member) {
+    use cluster_guard::raft::{self, Report, View};
+    let peers = std::collections::BTreeSet::<String>::new();
+    let view = View { own: String::new(), leader: Some(String::new()), peers };
+    let reports = vec![Report { server: one, view: Ok::<_, String>(view) }];
+    gives::<Vec<SocketAddr>>(raft::servers_to_ask(record, all, all));
+    gives::<Option<Reason>>(raft::check(Pool::Consul, record, all, all, &reports));
+    gives::<&[SocketAddr]>(guard.servers_to_ask(question));
+    guard.handle_reports(question, reports);
+}
+
+fn further_notices(name: fn() -> Vec<u8>, addr: SocketAddr, count: usize) {
+    gives::<Notice>(Notice::Forgotten { name: name() });
+    gives::<Notice>(Notice::Vouched { servers: vec![name()] });
+    gives::<[Notice; 2]>([Notice::NoServer { seeds: count }, Notice::WouldJoinSeed { addr }]);
+    gives::<Notice>(Notice::JoinedSeed { name: name(), addr });
+    gives::<[Notice; 2]>([Notice::AgentLeftUntilRestart, Notice::OtherFederation { count }]);
+}
+
+fn further_reasons(name: fn() -> Vec<u8>, text: fn() -> String) {
+    gives::<Reason>(Reason::TwoLeaders { servers: [name(), name()], leaders: [text(), text()] });
+    let peers = [vec![text()], vec![text()]];
+    gives::<Reason>(Reason::TwoQuorums { servers: [name(), name()], peers });
+    gives::<Reason>(Reason::RaftUnknown { server: name(), why: text() });
+    gives::<Reason>(Reason::KnownServerElsewhere { server: name() });
+}
+
+#[cfg(feature = "std")]
+mod threads_with_raft {
+    use std::net::SocketAddr;
+
+    use cluster_guard::raft::Report;
+    use cluster_guard::{AgentConfig, Agents, Guard, Handle, Journal, Runner};
+
+    use super::gives;
+
+    fn runner(runner: Runner, handle: &Handle, config: AgentConfig) {
+        gives::<Runner>(runner.with_raft_rule());
+        handle.configure(config);
+        handle.node_removed(b"web-1".to_vec());
+    }
+
+    fn defaults(agents: &impl Agents, journal: &mut impl Journal, guard: &Guard, at: SocketAddr) {
+        gives::<(Option<Report>, Option<bool>)>((agents.ask_raft(at), agents.ping(at)));
+        gives::<(bool, Vec<SocketAddr>)>((agents.has_changed(), agents.seeds()));
+        journal.progress(guard);
+        gives::<Vec<Vec<u8>>>(journal.nodes_to_forget());
+    }
+}

@@ -276,3 +276,13 @@ fn names_of_any_kind(text: &String, bytes: [u8; 2]) {
     let named: Result<Identity, InvalidText> = Identity::of_node(text);
     gives::<Result<Identity, InvalidText>>(named.and_then(|name| name.in_cluster(bytes)));
 }
+
+fn watching(replay: &mut Replay, block: Block<'_>, state: &State) {
+    replay.watch_block(block, &mut |_: &Replay, _: &Line<'_>| {});
+    gives::<u64>(state.alive_bytes());
+}
+
+fn poison_and_zeros(report: &Report) {
+    gives::<[bool; 2]>([report.has_damage_besides_poison(), report.ends_in_zeros]);
+    gives::<(u64, Clocks)>((report.poisoned_lines, report.poisoned_clocks));
+}

@@ -163,3 +163,10 @@ fn blocks<'a>(bytes: &'a [u8]) -> impl Iterator<Item = Block<'a>> {
 fn numbers_are_times(number: u64) {
     gives::<LamportTime>(number.into());
 }
+
+fn copies_of_blocks(copies: &mut snapshot_format::BlockCopies, block: &Block<'_>) {
+    gives::<snapshot_format::BlockCopies>(snapshot_format::BlockCopies::default());
+    copies.push(block);
+    gives::<(Option<Block<'_>>, usize)>((copies.blocks().next(), copies.bytes()));
+    copies.clear();
+}

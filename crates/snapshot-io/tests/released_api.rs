@@ -408,3 +408,20 @@ fn locks_and_open_files(file: &Exclusive, disk: &SimStorage) {
     disk.keep_open_files(true);
     disk.fail(At::Number(1), Fault::error(errno::ENOSPC));
 }
+
+fn lines_of_a_locked_file(file: &mut Exclusive, document: &Document, line: &[u8]) {
+    gives::<io::Result<u64>>(file.rewrite(document, [line.to_vec()]));
+    gives::<[io::Result<bool>; 2]>([file.append([line.to_vec()]), file.is_unchanged()]);
+}
+
+fn metrics(labels: &[(&str, &str)], count: u64, sum: f64) -> String {
+    let mut page = snapshot_io::MetricsPage::new();
+    page.gauge("name", "help", labels, sum);
+    page.counter("name", "help", labels, count);
+    page.summary("name", "help", sum, count);
+    page.to_string()
+}
+
+fn reader_below_utf16(reader: &mut FromUtf16<io::Empty>) {
+    gives::<&mut io::Empty>(reader.get_mut());
+}

@@ -1,0 +1,210 @@
+//! Uses the released API of this crate with the types that it was released with.
+//!
+//! The file is compiled and never run: a change that breaks the code of users breaks this file, too.
+//! `cargo xtask ci semver` reports released functions that are not called here.
+//! Add lines, but never change one; "Compatibility" in `CONTRIBUTING.md` says when.
+#![expect(dead_code, reason = "this code only has to compile")]
+#![allow(deprecated, reason = "deprecated functions have to work, too")]
+
+use std::error::Error;
+use std::fs::File;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use cluster_recovery::read::{
+    self, Content, DirectoryError, Disk, FileKind, Files, RaftError, Settings, SettingsError,
+};
+use cluster_recovery::{
+    Action, Block, Cause, Circumstances, Config, Configuration, Contacts, Facts, Gossip, Keyring,
+    Kind, Log, Member, Metadata, Missing, Node, PeersFile, Plan, Position, Product, Raft, Reach,
+    Server, Step, Store, Turn, Verdict, host_of,
+};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+/// Fails to compile unless the value has the type `T`.
+fn gives<T>(_: T) {}
+
+fn facts(facts: Facts) {
+    gives::<Facts>(Facts::default());
+    gives::<Option<&Log>>(facts.log());
+    gives::<String>(facts.path(Product::Nomad, "node-id"));
+    gives::<[String; 2]>([facts.host, facts.directory]);
+    gives::<(Option<Product>, Option<String>)>((facts.product, facts.id));
+    gives::<[bool; 3]>([facts.is_server_folder, facts.is_server, facts.is_running]);
+    gives::<(Raft, Option<PeersFile>, bool)>((facts.raft, facts.peers_file, facts.has_peers_info));
+    gives::<[Keyring; 2]>([facts.keyring, facts.wan_keyring]);
+    gives::<[Vec<String>; 2]>([facts.keystore, facts.warnings]);
+    gives::<(Option<Metadata>, Option<Config>)>((facts.metadata, facts.config));
+    gives::<[Gossip; 2]>([facts.gossip, facts.wan_gossip]);
+}
+
+fn products() {
+    gives::<[&'static str; 2]>([Product::Consul.name(), Product::Nomad.snapshot()]);
+    gives::<&'static str>(Product::WAN_SNAPSHOT);
+    gives::<&str>(host_of("10.0.0.1:8300"));
+}
+
+fn states_of_files(log: Log, servers: Vec<Server>, seconds: u64) {
+    gives::<[Raft; 3]>([Raft::default(), Raft::Empty, Raft::Log(log)]);
+    gives::<[Raft; 2]>([Raft::Damaged(String::new()), Raft::Unknown(String::new())]);
+    gives::<[PeersFile; 2]>([PeersFile::Servers(servers.clone()), PeersFile::Planned(servers)]);
+    gives::<[PeersFile; 2]>([PeersFile::OldFormat, PeersFile::Broken]);
+    gives::<[Keyring; 3]>([Keyring::default(), Keyring::Missing, Keyring::Broken]);
+    gives::<Keyring>(Keyring::Keys(vec![String::new()]));
+    gives::<[Metadata; 2]>([Metadata::LastSeen(seconds), Metadata::Broken]);
+}
+
+fn config(config: Config) {
+    gives::<Config>(Config::default());
+    gives::<[Option<String>; 3]>([config.name, config.id, config.key]);
+    gives::<[Option<String>; 2]>([config.rpc_address, config.gossip_address]);
+    gives::<(Vec<String>, Option<u64>)>((config.retry_join, config.max_age_seconds));
+    gives::<[bool; 2]>([config.rejoin_after_leave, config.bootstraps_alone]);
+}
+
+fn gossip(gossip: Gossip, name: String, address: String) {
+    gives::<Gossip>(Gossip::default());
+    gives::<(Option<Node>, [Vec<Node>; 2])>((gossip.owner, [gossip.alive, gossip.former]));
+    gives::<Node>(Node { name, address });
+}
+
+fn log(number: u64, sum: u32, id: String, address: String) {
+    let at = Position { term: number, index: number };
+    let log = Log {
+        store: Store::Bolt,
+        current_term: number,
+        last: Position::default(),
+        snapshot: Some(at),
+        terms: vec![at],
+        configurations: vec![Configuration {
+            at,
+            servers: vec![Server { id, address, is_voter: true }],
+        }],
+        blocks: vec![Block { first: number, last: at, sum }],
+    };
+    gives::<Store>(Store::Wal);
+    gives::<&[Server]>(log.servers());
+    gives::<[Option<&Server>; 2]>([log.voters().next(), log.ever_known().next()]);
+}
+
+fn planning(facts: &Facts, lost: &[String], now: u64, reach: Reach<'_>) {
+    gives::<&dyn Fn(Product, &[Contacts<'_>]) -> Vec<Vec<usize>>>(reach);
+    let moved: &dyn Fn(&str) -> Option<String> = &|_| None;
+    let circumstances = Circumstances { lost, now, moved, reach };
+    gives::<[Plan; 2]>([Plan::new(&[("s1", facts)], circumstances), Plan::default()]);
+}
+
+fn contacts<'a>(name: &'a str, address: Option<&'a str>, nodes: Vec<Node>) -> Contacts<'a> {
+    Contacts { name, address, nodes }
+}
+
+fn plan(plan: Plan) {
+    gives::<Verdict>(plan.verdict());
+    gives::<[Verdict; 4]>([Verdict::Serves, Verdict::Starts, Verdict::Steps, Verdict::Unknown]);
+    gives::<(String, Option<Product>, Option<String>)>((plan.id, plan.product, plan.refusal));
+    gives::<[Vec<String>; 3]>([plan.unconfirmed_losses, plan.warnings, plan.not_checked]);
+    gives::<Vec<(String, String)>>(plan.unconfirmed_moves);
+    gives::<(Vec<Cause>, Vec<Step>)>((plan.causes, plan.steps));
+    gives::<(Vec<Member>, Vec<Missing>)>((plan.agents, plan.missing));
+}
+
+fn parts_of_a_plan(cause: Cause, step: Step, member: Member, missing: Missing) {
+    gives::<(Kind, String)>((cause.kind, cause.text));
+    gives::<[Kind; 4]>([Kind::NoQuorum, Kind::RaftData, Kind::NodeId, Kind::Keyring]);
+    gives::<[Kind; 4]>([Kind::PeersFile, Kind::Metadata, Kind::Configuration, Kind::Gossip]);
+    gives::<(usize, Action, String)>((step.agent, step.action, step.text));
+    gives::<(usize, String, Option<String>)>((member.agent, member.title, member.address));
+    match member.turn {
+        Turn::First | Turn::Later | Turn::Client => {}
+    }
+    gives::<(String, String, Option<String>)>((missing.id, missing.address, missing.name));
+}
+
+fn actions(action: Action) {
+    gives::<Option<&str>>(action.file());
+    match action {
+        Action::MoveAway { file } | Action::Create { file } => gives::<String>(file),
+        Action::SetId { file, id } => gives::<[String; 2]>([file, id]),
+        Action::Copy { file, from, source } => {
+            gives::<(String, usize, String)>((file, from, source));
+        }
+        Action::EditSnapshot { file, owner, set, remove } => {
+            gives::<(String, Option<Node>, Vec<Node>, Vec<String>)>((file, owner, set, remove));
+        }
+        Action::WritePeers { file, servers } => gives::<(String, Vec<Server>)>((file, servers)),
+        Action::Configure => {}
+        Action::Join { address } => gives::<String>(address),
+    }
+}
+
+fn reading(path: &Path, files: &dyn Files, settings: Option<&Settings>, bytes: &[u8]) {
+    gives::<Result<Facts, DirectoryError>>(read::directory(path, settings));
+    gives::<Result<Facts, DirectoryError>>(read::directory_in(files, path, settings));
+    gives::<Result<Option<Log>, RaftError>>(read::raft(path));
+    gives::<Result<Option<Log>, RaftError>>(read::raft_db_bytes(bytes));
+    gives::<Result<Option<Log>, RaftError>>(read::wal_bytes(bytes, bytes));
+}
+
+fn settings(paths: &[PathBuf], path: &Path, bytes: &[u8]) {
+    gives::<Result<Settings, SettingsError>>(Settings::read(paths));
+    let mut settings = Settings::default();
+    gives::<Result<(), SettingsError>>(settings.add(path, bytes));
+    gives::<[Option<&str>; 2]>([settings.text("name"), settings.data_dir()]);
+    gives::<&[String]>(settings.list("retry_join"));
+    gives::<Config>(settings.config(Product::Consul));
+}
+
+fn errors(path: &Path, error: fn() -> io::Error, line: usize, cause: &'static str) {
+    let path = || path.to_owned();
+    gives::<RaftError>(RaftError::Damaged { path: path(), cause: String::new() });
+    gives::<RaftError>(RaftError::UnknownLayout { path: path(), cause: String::new() });
+    gives::<DirectoryError>(DirectoryError::Raft(RaftError::Io { path: path(), error: error() }));
+    gives::<DirectoryError>(DirectoryError::Io { path: path(), source: error() });
+    gives::<Box<dyn Error + Send + Sync>>(DirectoryError::NoAgent.into());
+    gives::<SettingsError>(SettingsError::Invalid { path: path(), line, cause });
+    gives::<SettingsError>(SettingsError::Io { path: path(), error: error() });
+}
+
+/// Implements only the methods that have no default.
+struct OwnFiles;
+
+impl Files for OwnFiles {
+    fn kind(&self, path: &Path) -> io::Result<FileKind> {
+        Disk.kind(path)
+    }
+
+    fn list(&self, folder: &Path, max: usize) -> io::Result<Vec<PathBuf>> {
+        Disk.list(folder, max)
+    }
+
+    fn open(&self, path: &Path) -> io::Result<Box<dyn Content>> {
+        Disk.open(path)
+    }
+}
+
+/// Implements only the methods that have no default.
+struct OwnContent(File);
+
+impl Content for OwnContent {
+    fn size_bytes(&self) -> io::Result<u64> {
+        self.0.size_bytes()
+    }
+
+    fn fill(&self, buffer: &mut [u8], at: u64) -> io::Result<()> {
+        self.0.fill(buffer, at)
+    }
+}
+
+fn files(bytes: &[u8]) {
+    gives::<io::Result<bool>>(Content::is_locked(&bytes));
+    gives::<[FileKind; 3]>([FileKind::File, FileKind::Folder, FileKind::Special]);
+}
+
+fn serialization() {
+    fn writes<T: Serialize>() {}
+    fn writes_and_reads<T: Serialize + DeserializeOwned>() {}
+    writes::<(Verdict, Cause, Kind, Action, Missing)>();
+    writes_and_reads::<(Facts, Product, Raft, PeersFile, Keyring, Metadata, Config, Gossip)>();
+    writes_and_reads::<(Node, Log, Store, Position, Configuration, Server, Block)>();
+}
