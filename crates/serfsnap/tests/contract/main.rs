@@ -9,6 +9,7 @@
 mod common;
 mod live;
 mod session;
+mod stored;
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,6 +1,8 @@
 //! Runs the sessions of a released version: commands, and the results on which programs may rely.
 
-use std::fs;
+use std::fs::{self, DirBuilder, File};
+use std::io::Write;
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::Path;
 
 use serde_json::Value;
@@ -33,7 +35,7 @@ pub(crate) fn check(path: &Path) -> Vec<String> {
     broken
 }
 
-/// Creates a directory with the snapshots of the corpus and those that the release wrote.
+/// Creates a directory with the snapshots of the corpus and those that the release wrote, and three Nomad servers.
 fn create_directory(release: &str) -> TempDir {
     let directory = tempfile::tempdir().unwrap();
     let released = corpus("released").join(release);
@@ -47,7 +49,22 @@ fn create_directory(release: &str) -> TempDir {
             }
         }
     }
+    copy_tree(&corpus("nomad-servers"), directory.path());
     directory
+}
+
+/// Copies the content of a folder as private files of this user, whatever the owners and modes in the checkout are.
+pub(crate) fn copy_tree(from: &Path, to: &Path) {
+    for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
+        let (from, to) = (entry.path(), to.join(entry.file_name()));
+        if from.is_dir() {
+            DirBuilder::new().mode(0o700).create(&to).unwrap();
+            copy_tree(&from, &to);
+        } else {
+            let copy = File::options().write(true).create_new(true).mode(0o600).open(to);
+            copy.unwrap().write_all(&fs::read(from).unwrap()).unwrap();
+        }
+    }
 }
 
 /// Compares JSON line by line. Any other line only has to be present, and may have additional columns.
