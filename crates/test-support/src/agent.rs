@@ -2,6 +2,7 @@
 
 mod api;
 mod product;
+mod release;
 
 use std::fs;
 use std::net::SocketAddr;
@@ -10,6 +11,7 @@ use std::path::PathBuf;
 use serde_json::{Value, json};
 
 pub use self::product::{Pool, Product};
+pub(crate) use self::release::Release;
 use crate::{Daemon, Signal, daemon, unused_host};
 
 /// An agent of Consul or Nomad with the standard ports. Changes of its fields apply at the next start.
@@ -27,6 +29,7 @@ pub struct Agent {
     pub token: Option<String>,
     /// If the test cannot connect to the API itself: a command line of `curl`, whose last word is the URL of the agent.
     pub curl: Option<Vec<String>>,
+    pub(crate) release: Release,
     /// The number of servers that elect the first leader; `None` for a client.
     servers: Option<usize>,
     settings: Value,
@@ -45,6 +48,7 @@ impl Agent {
             dir,
             token: None,
             curl: None,
+            release: Release::usual(product),
             servers,
             settings: json!({}),
             daemon: None,
@@ -62,7 +66,7 @@ impl Agent {
         let mut config = self.product.identity(&self.node_name, &self.addr, self.servers);
         config["data_dir"] = json!(self.dir);
         merge(&mut config, &self.settings);
-        merge(&mut config, &self.product.isolation());
+        merge(&mut config, &self.release.isolation());
         config
     }
 
@@ -79,11 +83,11 @@ impl Agent {
         assert!(!self.is_running(), "{} is already running", self.node_name);
         assert!(self.http_addr().ip().is_loopback(), "{} is not on loopback", self.addr);
         self.starts += 1;
-        let (program, etc) = (self.product.program(), self.dir.join("etc"));
+        let (name, etc) = (self.product.program(), self.dir.join("etc"));
         fs::create_dir_all(&etc).unwrap();
-        fs::write(etc.join(format!("{program}.json")), self.configuration().to_string()).unwrap();
+        fs::write(etc.join(format!("{name}.json")), self.configuration().to_string()).unwrap();
         let flag = format!("{}={}", self.product.choose("-config-dir", "-config"), etc.display());
-        self.daemon = Some(Daemon::start(&[], program, &[flag], &self.log()));
+        self.daemon = Some(Daemon::start(&[], self.release.program(), &[flag], &self.log()));
     }
 
     /// Waits until a spawned agent has started.
@@ -170,7 +174,7 @@ impl Agent {
 
     /// Runs a command of the product on the agent, in its directory, and returns the standard output.
     pub fn run(&self, arguments: &[&str]) -> String {
-        let mut command = daemon::client(self.product.program());
+        let mut command = daemon::client(self.release.program());
         command.env(self.product.choose("CONSUL_HTTP_ADDR", "NOMAD_ADDR"), self.url());
         let token = self.product.choose("CONSUL_HTTP_TOKEN", "NOMAD_TOKEN");
         command.envs(self.token.iter().map(|value| (token, value)));

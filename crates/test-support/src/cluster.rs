@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::agent::Release;
 use crate::{Agent, Pool, Product, Signal, TIMEOUT};
 use crate::{holds_within, print_logs_on_failure, wait_until};
 
@@ -37,15 +38,28 @@ impl Cluster {
     /// Returns agents that have not run yet, or `None` if the test is skipped. Only Consul may have clients.
     #[track_caller]
     pub fn new(product: Product, servers: usize, clients: usize) -> Option<Self> {
-        if !product.can_run() {
+        Self::of(Release::usual(product), servers, clients)
+    }
+
+    /// Returns servers of Nomad 1.11.3 that have not run yet, or `None` if the test is skipped.
+    #[track_caller]
+    pub fn current_nomad(servers: usize) -> Option<Self> {
+        Self::of(Release::CurrentNomad, servers, 0)
+    }
+
+    #[track_caller]
+    fn of(release: Release, servers: usize, clients: usize) -> Option<Self> {
+        if !release.can_run() {
             return None;
         }
+        let product = release.product();
         let root = tempfile::tempdir().unwrap();
         let servers = (1..=servers).map(|number| (format!("s{number}"), Some(servers)));
         let roles = servers.chain((1..=clients).map(|number| (format!("c{number}"), None)));
         let agents = roles
             .map(|(name, servers)| Agent::new(product, &name, root.path().join(&name), servers));
         let mut cluster = Self { agents: agents.collect(), root };
+        cluster.agents.iter_mut().for_each(|agent| agent.release = release);
         cluster.configure(&product.cluster_settings());
         Some(cluster)
     }

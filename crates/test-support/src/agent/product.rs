@@ -1,46 +1,29 @@
-//! The versions and configurations of Consul and Nomad.
-
-use std::sync::OnceLock;
+//! The configurations of Consul and Nomad.
 
 use serde_json::{Value, json};
 
-use crate::{daemon, has_programs, skip_missing};
+use super::Release;
 
 /// A program whose servers gossip with Serf and replicate with Raft.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Product {
     /// Consul 1.8, whose output the runbook shows.
     Consul,
-    /// Nomad 1.6.3, the last build of conda-forge under an open-source licence.
+    /// Nomad 1.6.3, or 1.11.3 in a [`Cluster::current_nomad`](crate::Cluster::current_nomad).
     Nomad,
 }
 
 impl Product {
-    /// Returns the name of the program.
+    /// Returns the name of the program, without a version.
     pub fn program(self) -> &'static str {
         self.choose("consul", "nomad")
     }
 
-    /// Returns whether the right version is installed; if not, calls [`skip_missing`].
+    /// Returns whether the right version is installed; if not, calls [`skip_missing`](crate::skip_missing).
     #[must_use]
     #[track_caller]
     pub fn can_run(self) -> bool {
-        static VERSIONS: [OnceLock<String>; 2] = [const { OnceLock::new() }; 2];
-        if !has_programs(&[self.program(), "setpriv", "timeout"]) {
-            return false;
-        }
-        let printed = VERSIONS[self as usize].get_or_init(|| {
-            let output = daemon::isolated(self.program()).arg("version").output().unwrap();
-            String::from_utf8_lossy(&output.stdout).into_owned()
-        });
-        let found = printed.lines().next().unwrap_or_default();
-        let needed = self.choose("Consul v1.8", "Nomad v1.6.3");
-        let fits =
-            found.strip_prefix(needed).is_some_and(|rest| !rest.starts_with(char::is_numeric));
-        if !fits {
-            skip_missing(format_args!("{needed} is needed, but the PATH has {found:?}"));
-        }
-        fits
+        Release::usual(self).can_run()
     }
 
     /// Returns the value for this product.
@@ -76,7 +59,7 @@ impl Product {
         }
     }
 
-    /// Returns the settings that keep an agent from contacting anything but its cluster. Tests cannot change them.
+    /// Returns the settings that keep every version from contacting anything but its cluster.
     pub(super) fn isolation(self) -> Value {
         match self {
             Self::Consul => json!({ "disable_update_check": true }),
@@ -84,7 +67,13 @@ impl Product {
                 "disable_update_check": true,
                 // A client probes the metadata services of clouds.
                 "client": { "enabled": false },
-                "consul": { "auto_advertise": false, "server_auto_join": false, "client_auto_join": false },
+                "consul": {
+                    // Even with its integrations off, a server connects to Consul, by default to that of this machine.
+                    "address": "unix:///dev/null",
+                    "auto_advertise": false,
+                    "server_auto_join": false,
+                    "client_auto_join": false,
+                },
             }),
         }
     }

@@ -12,7 +12,7 @@ impl Cluster {
     pub fn secure(&mut self) {
         let product = self.agents[0].product;
         for arguments in [&["tls", "ca", "create"][..], &["tls", "cert", "create", "-server"]] {
-            let mut command = daemon::client(product.program());
+            let mut command = daemon::client(self.agents[0].release.program());
             let output = command.args(arguments).current_dir(self.root()).output().unwrap();
             assert!(output.status.success(), "{arguments:?}: {output:?}");
         }

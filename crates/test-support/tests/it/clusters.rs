@@ -16,6 +16,21 @@ fn nomad_serves_only_with_a_quorum_and_its_data() {
     check(Product::Nomad, 0);
 }
 
+#[test]
+fn a_current_nomad_serves_with_tls_and_acls() {
+    let Some(mut cluster) = Cluster::current_nomad(3) else { return };
+    cluster.secure();
+    cluster.form();
+    cluster.assert_serves(&ALL);
+    for agent in &cluster.agents {
+        let itself = agent.ask("GET", "/v1/agent/self").expect("the agent answers");
+        assert_eq!(itself["config"]["Version"]["Version"], "1.11.3");
+        assert_eq!(itself["config"]["TLSConfig"]["EnableRPC"], true);
+    }
+    cluster["s1"].token = None;
+    assert!(!cluster["s1"].put("key", "without a token"));
+}
+
 fn check(product: Product, clients: usize) {
     let Some(mut cluster) = Cluster::running(product, 3, clients) else { return };
     assert_eq!(cluster[cluster.leader(&ALL)].raft().0, "Leader");

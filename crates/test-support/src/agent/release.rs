@@ -1,0 +1,73 @@
+//! The versions of Consul and Nomad that tests run.
+
+use std::sync::OnceLock;
+
+use serde_json::{Value, json};
+
+use super::Product;
+use crate::{daemon, has_programs, skip_missing};
+
+/// A version of a product, which is a program of its own on the `PATH`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Release {
+    Consul,
+    Nomad,
+    CurrentNomad,
+}
+
+impl Release {
+    /// Returns the version that runs unless a test asks for another one.
+    pub(crate) fn usual(product: Product) -> Self {
+        product.choose(Self::Consul, Self::Nomad)
+    }
+
+    pub(crate) fn product(self) -> Product {
+        match self {
+            Self::Consul => Product::Consul,
+            Self::Nomad | Self::CurrentNomad => Product::Nomad,
+        }
+    }
+
+    /// Returns the name on the `PATH`.
+    pub(crate) fn program(self) -> &'static str {
+        match self {
+            Self::Consul | Self::Nomad => self.product().program(),
+            Self::CurrentNomad => "nomad-1.11",
+        }
+    }
+
+    /// Returns whether this version is installed; if not, calls [`skip_missing`].
+    #[track_caller]
+    pub(crate) fn can_run(self) -> bool {
+        static VERSIONS: [OnceLock<String>; 3] = [const { OnceLock::new() }; 3];
+        if !has_programs(&[self.program(), "setpriv", "timeout"]) {
+            return false;
+        }
+        let printed = VERSIONS[self as usize].get_or_init(|| {
+            let output = daemon::isolated(self.program()).arg("version").output().unwrap();
+            String::from_utf8_lossy(&output.stdout).into_owned()
+        });
+        let found = printed.lines().next().unwrap_or_default();
+        let needed = match self {
+            Self::Consul => "Consul v1.8",
+            Self::Nomad => "Nomad v1.6.3",
+            Self::CurrentNomad => "Nomad v1.11.3",
+        };
+        let fits =
+            found.strip_prefix(needed).is_some_and(|rest| !rest.starts_with(char::is_numeric));
+        if !fits {
+            skip_missing(format_args!("{needed} is needed, but {} is {found:?}", self.program()));
+        }
+        fits
+    }
+
+    /// Returns the settings that keep an agent from contacting anything but its cluster. Tests cannot change them.
+    pub(super) fn isolation(self) -> Value {
+        let mut settings = self.product().isolation();
+        if self == Self::CurrentNomad {
+            settings["reporting"] =
+                json!({ "license": { "enabled": false }, "disable_usage_reporting": true });
+        }
+        settings
+    }
+}
