@@ -5,6 +5,7 @@ mod run;
 
 use std::process;
 
+use self::Scope::{Full, Gate};
 use self::head_start::HeadStart;
 use crate::process::{cargo, run, rustup};
 use crate::skip::skip_missing;
@@ -15,27 +16,29 @@ use crate::{
 
 pub(crate) const COMMAND: Command = Command {
     name: "ci",
-    arguments: "[STEP…] [--seconds N] [--list]",
-    about: "Run all steps of continuous integration, or only the named ones.\n\
+    arguments: "[STEP… | --full] [--seconds N] [--list]",
+    about: "Run the gate of continuous integration, all steps, or only the named ones.\n\
             Stops at the first step that fails. The later steps run at the same time, and print when they end.\n\
-            --seconds N  run each fuzz target for N seconds (default 30)\n\
-            --list       list the steps",
+            --full       run all steps, as before a release\n\
+            --seconds N  run each fuzz target for N seconds (default 10, and 30 with --full)\n\
+            --list       list the steps, and which of them are in the gate",
     run: from_arguments,
 };
 
 /// Steps that run one after another: fast ones, and tests with time limits, which other work would slow down.
 const ALONE: &[Step] = &[
-    Step { name: "fmt", about: "the code is formatted", run: fmt },
-    Step { name: "tidy", about: "the house rules hold", run: |_| tidy::tidy() },
-    Step { name: "clippy", about: "clippy has no warnings", run: clippy },
-    Step { name: "test", about: "the test command of the README passes", run: test },
-    Step { name: "agent", about: "the tests of the reference agent pass", run: agent },
+    Step { name: "fmt", scope: Gate, about: "the code is formatted", run: fmt },
+    Step { name: "tidy", scope: Gate, about: "the house rules hold", run: |_| tidy::tidy() },
+    Step { name: "clippy", scope: Gate, about: "clippy has no warnings", run: clippy },
+    Step { name: "test", scope: Gate, about: "the test command of the README passes", run: test },
+    Step { name: "agent", scope: Gate, about: "the tests of the reference agent pass", run: agent },
     Step {
         name: "demo",
+        scope: Full,
         about: "the demo of the agent prints what its README shows",
         run: |_| demo::demo(false),
     },
-    Step { name: "tour", about: "the tour prints what the README shows", run: tour },
+    Step { name: "tour", scope: Gate, about: "the tour prints what the README shows", run: tour },
 ];
 
 /// Steps that run at the same time. Most are builds, which cannot use all cores to their end.
@@ -44,67 +47,99 @@ const ALONE: &[Step] = &[
 const BESIDE: &[Step] = &[
     Step {
         name: "dist",
+        scope: Full,
         about: "the release package installs, runs and uninstalls",
         run: |_| dist::try_out(),
     },
-    Step { name: "deny", about: "dependencies, licences and sources are allowed", run: deny },
-    Step { name: "doc", about: "the documentation builds, including private items", run: doc },
     Step {
-        name: "bare-metal",
-        about: "format, engine and cluster-guard build without std",
-        run: bare_metal,
+        name: "semver",
+        scope: Gate,
+        about: "released programs still compile",
+        run: |_| semver::check(),
+    },
+    Step {
+        name: "deny",
+        scope: Gate,
+        about: "dependencies, licences and sources are allowed",
+        run: deny,
+    },
+    Step {
+        name: "doc",
+        scope: Gate,
+        about: "the documentation builds, including private items",
+        run: doc,
     },
     Step {
         name: "windows",
+        scope: Full,
         about: "the tests for Windows pass under wine",
         run: |_| windows::test(),
     },
-    Step { name: "mutants", about: "the tests notice every mutant of the protocol", run: mutants },
+    Step {
+        name: "mutants",
+        scope: Full,
+        about: "the tests notice every mutant of the protocol",
+        run: mutants,
+    },
     Step {
         name: "soak",
+        scope: Full,
         about: "agents work the same after two minutes of failures",
         run: |_| soak::soak(2),
     },
     Step {
         name: "package",
+        scope: Full,
         about: "the published crates install and embed outside the checkout",
         run: |_| package::try_out(),
     },
-    Step { name: "fuzz", about: "no fuzz target fails", run: fuzz_all },
-    Step { name: "semver", about: "released programs still compile", run: |_| semver::check() },
+    Step { name: "fuzz", scope: Gate, about: "no fuzz target fails", run: fuzz_all },
     Step {
         name: "oldest-rust",
+        scope: Full,
         about: "the published crates build with the oldest promised Rust",
         run: |_| package::oldest_rust(),
     },
     Step {
+        name: "platforms",
+        scope: Gate,
+        about: "the crates compile for macOS and FreeBSD",
+        run: |_| windows::platforms(),
+    },
+    Step {
         name: "model",
+        scope: Gate,
         about: "every interleaving of recording threads and writer is correct",
         run: model,
     },
     Step {
         name: "interop",
+        scope: Gate,
         about: "the real Serf library reads and writes the same",
         run: interop,
     },
     Step {
-        name: "platforms",
-        about: "the crates compile for macOS and FreeBSD",
-        run: |_| windows::platforms(),
+        name: "bare-metal",
+        scope: Gate,
+        about: "format, engine and cluster-guard build without std",
+        run: bare_metal,
     },
     Step {
         name: "test-core",
+        scope: Full,
         about: "the tests of format and engine pass without std",
         run: test_core,
     },
-    Step { name: "bench", about: "every benchmark runs", run: |_| bench::try_out() },
+    Step { name: "bench", scope: Full, about: "every benchmark runs", run: |_| bench::try_out() },
     Step {
         name: "instructions",
+        scope: Full,
         about: "no hot path executes more instructions than before",
         run: instructions,
     },
     Step {
         name: "fleet",
+        scope: Full,
         about: "`serfsnap fleet` reads 2,000 files within a minute",
         run: large_fleet,
     },
@@ -113,8 +148,22 @@ const BESIDE: &[Step] = &[
 /// A target without an operating system, for which there is no std.
 const BARE_METAL: &str = "thumbv7m-none-eabi";
 
+/// Time per fuzz target in the gate: enough to replay the corpus and to find shallow faults.
+const GATE_FUZZ_SECONDS: u64 = 10;
+
+/// A set of steps. Each includes the one before it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Scope {
+    /// The steps for every change.
+    Gate,
+    /// All steps.
+    Full,
+}
+
 struct Step {
     name: &'static str,
+    /// The smallest set that has this step.
+    scope: Scope,
     about: &'static str,
     run: fn(&Options) -> Outcome,
 }
@@ -134,22 +183,62 @@ pub(crate) fn has_step(name: &str) -> bool {
 
 fn from_arguments(arguments: &[String]) -> Outcome {
     if arguments.iter().any(|argument| argument == "--list") {
-        for step in steps() {
-            println!("{:<14}{}", step.name, step.about);
+        for (scope, title) in [(Gate, "The gate:"), (Full, "\nOnly with --full, or by name:")] {
+            println!("{title}");
+            for step in steps().filter(|step| step.scope == scope) {
+                println!("  {:<14}{}", step.name, step.about);
+            }
         }
         return Ok(());
     }
-    let (fuzz_seconds, names) = fuzz::take_seconds(arguments)?;
-    if let Some(unknown) = names.iter().find(|name| !has_step(name)) {
-        return Err(format!("unknown step {unknown:?}; see `cargo xtask ci --list`").into());
+    let request = Request::parse(arguments)?;
+    let _builds = HeadStart::new(request.early_builds()?)?;
+    run::run(&request.choose(ALONE), &request.choose(BESIDE), &request.options)
+}
+
+/// What the command line asks for.
+struct Request {
+    /// The steps that run if none is named.
+    scope: Scope,
+    names: Vec<String>,
+    options: Options,
+}
+
+impl Request {
+    fn parse(arguments: &[String]) -> Outcome<Self> {
+        let (full, others): (Vec<_>, Vec<_>) =
+            arguments.iter().cloned().partition(|argument| argument == "--full");
+        let (scope, seconds) =
+            if full.is_empty() { (Gate, GATE_FUZZ_SECONDS) } else { (Full, fuzz::SECONDS) };
+        let (fuzz_seconds, names) = fuzz::take_seconds(&others, seconds)?;
+        if let Some(unknown) = names.iter().find(|name| !has_step(name)) {
+            return Err(format!("unknown step {unknown:?}; see `cargo xtask ci --list`").into());
+        }
+        if scope == Full && !names.is_empty() {
+            return Err("--full runs all steps; leave it out to run only the named ones".into());
+        }
+        Ok(Self { scope, names, options: Options { fuzz_seconds } })
     }
-    let chosen = |steps: &'static [Step]| -> Vec<&Step> {
-        let is_chosen =
-            |step: &&Step| names.is_empty() || names.iter().any(|name| name == step.name);
+
+    fn choose(&self, steps: &'static [Step]) -> Vec<&'static Step> {
+        let is_chosen = |step: &&Step| match self.names.as_slice() {
+            [] => step.scope <= self.scope,
+            names => names.iter().any(|name| name == step.name),
+        };
         steps.iter().filter(is_chosen).collect()
-    };
-    let _builds = names.is_empty().then(|| HeadStart::new(dist::builds()?)).transpose()?;
-    run::run(&chosen(ALONE), &chosen(BESIDE), &Options { fuzz_seconds })
+    }
+
+    /// Returns the builds that get a head start. None uses `target/debug`, whose lock the tests would wait for.
+    fn early_builds(&self) -> Outcome<Vec<process::Command>> {
+        if !self.names.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut builds = vec![fuzz::build(), crash::build_quickly("model")?];
+        if self.scope == Full {
+            builds.extend(dist::builds()?);
+        }
+        Ok(builds)
+    }
 }
 
 fn fmt(_: &Options) -> Outcome {
@@ -232,4 +321,39 @@ fn instructions(_: &Options) -> Outcome {
 
 fn fuzz_all(options: &Options) -> Outcome {
     fuzz::fuzz(&[], options.fuzz_seconds)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(line: &str) -> Outcome<Request> {
+        Request::parse(&line.split_whitespace().map(str::to_owned).collect::<Vec<_>>())
+    }
+
+    /// Checks the chosen steps, the seconds of fuzzing, and whether a release package is built early.
+    #[track_caller]
+    fn check(line: &str, names: &str, seconds: u64, builds_package: bool) {
+        let request = parse(line).unwrap();
+        let chosen = [request.choose(ALONE), request.choose(BESIDE)].concat();
+        assert_eq!(chosen.iter().map(|step| step.name).collect::<Vec<_>>().join(" "), names);
+        assert_eq!(request.options.fuzz_seconds, seconds);
+        let is_package =
+            |build: &process::Command| build.get_args().any(|word| word == "--release");
+        assert_eq!(request.early_builds().unwrap().iter().any(is_package), builds_package);
+    }
+
+    #[test]
+    fn the_gate_is_short_and_every_step_runs_with_full_or_by_name() {
+        let gate = "fmt tidy clippy test agent tour semver deny doc fuzz platforms model interop bare-metal";
+        let all = steps().map(|step| step.name).collect::<Vec<_>>().join(" ");
+        check("", gate, 10, false);
+        check("--seconds 5", gate, 5, false);
+        check("--full", &all, 30, true);
+        check("--seconds 5 --full", &all, 5, true);
+        check("soak fmt", "fmt soak", 10, false);
+        for bad in ["--full fmt", "--ful", "pray"] {
+            assert!(parse(bad).is_err(), "{bad}");
+        }
+    }
 }

@@ -30,6 +30,14 @@ pub(crate) fn run_quickly(part: &str) -> Outcome {
     from_arguments(&["--quick".to_owned(), part.to_owned()])
 }
 
+/// Returns the command that builds what [`run_quickly`] runs.
+pub(crate) fn build_quickly(name: &str) -> Outcome<process::Command> {
+    let part = PARTS.iter().find(|part| part.name == name).ok_or("unknown part")?;
+    let mut command = cargo(["test", "--no-run"]);
+    (part.prepare)(command.args(part.test), QUICK);
+    Ok(command)
+}
+
 /// The number of random cases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Volume {

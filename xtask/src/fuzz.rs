@@ -23,13 +23,13 @@ pub(crate) const COMMAND: Command = Command {
 pub(crate) const SECONDS: u64 = 30;
 
 fn from_arguments(arguments: &[String]) -> Outcome {
-    let (seconds, names) = take_seconds(arguments)?;
+    let (seconds, names) = take_seconds(arguments, SECONDS)?;
     fuzz(&names, seconds)
 }
 
-/// Splits `--seconds N` from the other arguments. The default is [`SECONDS`].
-pub(crate) fn take_seconds(arguments: &[String]) -> Outcome<(u64, Vec<String>)> {
-    let mut seconds = SECONDS;
+/// Splits `--seconds N` from the other arguments.
+pub(crate) fn take_seconds(arguments: &[String], default: u64) -> Outcome<(u64, Vec<String>)> {
+    let mut seconds = default;
     let mut others = Vec::new();
     let mut arguments = arguments.iter();
     while let Some(argument) = arguments.next() {
@@ -57,7 +57,7 @@ pub(crate) fn fuzz(names: &[String], seconds: u64) -> Outcome {
     }
     let chosen = if names.is_empty() { &known } else { names };
     // Builds all targets first, so that compiling does not count towards the time limit.
-    run(&mut cargo_fuzz("build"))?;
+    run(&mut build())?;
     // A target uses one core.
     let cores = thread::available_parallelism().map_or(1, NonZero::get);
     for targets in chosen.chunks(cores) {
@@ -70,6 +70,11 @@ pub(crate) fn fuzz(names: &[String], seconds: u64) -> Outcome {
         outcomes.into_iter().collect::<Result<(), String>>()?;
     }
     Ok(())
+}
+
+/// Returns the command that builds all targets.
+pub(crate) fn build() -> Process {
+    cargo_fuzz("build")
 }
 
 /// Returns the sorted names of the targets: one per file of the directory.
@@ -121,7 +126,7 @@ mod tests {
 
     fn check(arguments: &str, expect: Result<(u64, &str), &str>) {
         let arguments: Vec<String> = arguments.split_whitespace().map(str::to_owned).collect();
-        let outcome = take_seconds(&arguments)
+        let outcome = take_seconds(&arguments, SECONDS)
             .map(|(seconds, others)| (seconds, others.join(" ")))
             .map_err(|error| error.to_string());
         let expect =

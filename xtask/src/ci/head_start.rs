@@ -5,7 +5,7 @@ use std::process::{Child, Command, Stdio};
 use crate::Outcome;
 use crate::process::root;
 
-/// Builds that run with a low priority. They are ended on drop.
+/// Builds that run with a low priority. They are ended on drop, but programs that they have started run to their end.
 ///
 /// Their results do not count: a later step runs the same build, which waits for this one and reports its errors.
 pub(super) struct HeadStart(Vec<Child>);

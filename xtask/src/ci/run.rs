@@ -135,7 +135,7 @@ mod tests {
     use super::*;
 
     fn step(run: fn(&Options) -> Outcome) -> Step {
-        Step { name: "fmt", about: "", run }
+        Step { name: "fmt", scope: crate::ci::Scope::Gate, about: "", run }
     }
 
     #[test]
