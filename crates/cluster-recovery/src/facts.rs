@@ -3,6 +3,7 @@
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 
+use crate::details::Details;
 use crate::log::{Log, Server};
 
 /// The facts of one agent. They are small, and may be sent to other machines as JSON.
@@ -46,6 +47,9 @@ pub struct Facts {
     pub wan_gossip: Gossip,
     /// Faults that the caller has found, and that do not keep the cluster from serving.
     pub warnings: Vec<String>,
+    /// The facts that version 0.2.0 did not gather.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub details: Details,
 }
 
 /// A program whose servers gossip with Serf and replicate with Raft.
@@ -170,6 +174,21 @@ impl Facts {
         }
     }
 
+    /// Returns whether both describe the same files. A detail that one of them lacks is no difference.
+    #[must_use]
+    pub fn matches(&self, other: &Self) -> bool {
+        if self.details.is_gathered && other.details.is_gathered {
+            self == other
+        } else {
+            self.without_details() == other.without_details()
+        }
+    }
+
+    /// Returns the facts that version 0.2.0 has, too.
+    pub(crate) fn without_details(&self) -> Self {
+        Self { details: Details::default(), ..self.clone() }
+    }
+
     /// Returns the path of one of the agent's files, such as `node-id`, from the directory.
     #[must_use]
     pub fn path(&self, product: Product, file: &str) -> String {
@@ -213,6 +232,10 @@ impl Product {
             Self::Nomad => nomad,
         }
     }
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 /// Returns the host of `host:port`.

@@ -25,11 +25,13 @@
 //! ```
 #![forbid(unsafe_code)]
 
+mod details;
 mod facts;
 mod log;
 mod plan;
 pub mod read;
 
+pub use crate::details::{Details, RaftDetails, Snapshot, TermHead};
 pub use crate::facts::{
     Config, Facts, Gossip, Keyring, Metadata, Node, PeersFile, Product, Raft, host_of,
 };

@@ -29,6 +29,8 @@ pub(super) struct Agent<'a> {
     /// Whether only its gossip address suggests that the RPC address has changed.
     pub(super) is_rpc_inferred: bool,
     pub(super) gossip: Option<String>,
+    /// Whether it starts only after an election, although it has a log.
+    pub(super) waits: bool,
 }
 
 impl<'a> Draft<'a> {
@@ -82,7 +84,8 @@ impl<'a> Draft<'a> {
         let with_steps = |agent: &Agent<'_>| {
             let own = self.plan.steps.iter().filter(|step| step.agent == agent.number);
             let actions: Vec<_> = own.map(|step| &step.action).collect();
-            serde_json::json!([agent.facts, actions]).to_string()
+            // A journal of version 0.2.0 must give the same id, so the details count only through the steps.
+            serde_json::json!([agent.facts.without_details(), actions]).to_string()
         };
         let id = short_hash(self.agents.iter().map(with_steps).collect::<String>().as_bytes());
         Plan { id, agents: self.agents.iter().map(member).collect(), ..self.plan }
@@ -204,6 +207,7 @@ impl<'a> Agent<'a> {
             rpc: None,
             is_rpc_inferred: false,
             gossip: None,
+            waits: false,
         }
     }
 
@@ -221,6 +225,7 @@ impl<'a> Agent<'a> {
 
     pub(super) fn turn(&self) -> Turn {
         match self.log {
+            Some(_) if self.waits => Turn::Later,
             Some(_) => Turn::First,
             None if self.facts.is_server => Turn::Later,
             None => Turn::Client,

@@ -8,9 +8,8 @@ use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 
 use super::files::{Content, Disk, FileKind, Files, beginning};
-use super::raft::raft_in;
-use super::{RaftError, Settings};
-use crate::facts::{Facts, Keyring, Metadata, PeersFile, Product, Raft, short_hash};
+use super::{RaftError, Settings, raft};
+use crate::facts::{Facts, Keyring, Metadata, PeersFile, Product, short_hash};
 use crate::log::Server;
 
 /// The maximum size of an id, a keyring, `peers.json` and the like. Real ones have some hundred bytes.
@@ -83,13 +82,14 @@ pub fn directory_in(
         is_server: is_server || has_server_files || is_server_folder,
         ..Facts::default()
     };
+    facts.details.is_gathered = true;
     let Some(product) = facts.product else { return Ok(facts) };
     facts.config = settings.map(|settings| settings.config(product));
     let base = path.join(facts.path(product, ""));
     let read = |file: &str| small_file(files, &base.join(file));
     facts.is_running = is_locked(files, &base.join("raft/raft.db"))?
         || is_locked(files, &base.join("raft/wal/wal-meta.db"))?;
-    facts.raft = raft(files, &base)?;
+    (facts.raft, facts.details.raft) = raft::facts(files, &base).map_err(DirectoryError::Raft)?;
     facts.id = read("node-id")?.as_deref().map(id);
     facts.peers_file = read("raft/peers.json")?.as_deref().map(peers_file);
     facts.has_peers_info = read("raft/peers.info")?.is_some();
@@ -104,20 +104,6 @@ pub fn directory_in(
 pub(super) fn fingerprint(key: &str) -> Option<String> {
     let key = STANDARD.decode(key).ok().filter(|key| [16, 24, 32].contains(&key.len()))?;
     Some(short_hash(&[b"fingerprint of a gossip key:", key.as_slice()].concat()))
-}
-
-fn raft(files: &dyn Files, base: &Path) -> Result<Raft, DirectoryError> {
-    // The facts must not depend on how the path was typed.
-    let told = |path: &Path, cause: &str| {
-        let file = path.strip_prefix(base).unwrap_or(path).to_string_lossy();
-        format!("{}: {cause}", file.replace('\\', "/"))
-    };
-    match raft_in(files, &base.join("raft")) {
-        Ok(log) => Ok(log.map_or(Raft::Empty, Raft::Log)),
-        Err(RaftError::Damaged { path, cause }) => Ok(Raft::Damaged(told(&path, &cause))),
-        Err(RaftError::UnknownLayout { path, cause }) => Ok(Raft::Unknown(told(&path, &cause))),
-        Err(error) => Err(DirectoryError::Raft(error)),
-    }
 }
 
 /// Returns the id, or what a cut file still has of it. Any other content might be a secret, and gives `?`.

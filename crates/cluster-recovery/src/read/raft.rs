@@ -13,7 +13,7 @@ use super::raft_db;
 use super::summary::Summary;
 use super::wal::{Segment, Wal};
 use super::window::{Fault, Window, damaged, unknown};
-use crate::{Configuration, Log, Position, Store};
+use crate::{Configuration, Log, Position, Raft, RaftDetails, Store};
 
 /// The number of snapshots that Consul and Nomad keep, and try to load.
 const RETAINED_SNAPSHOTS: usize = 2;
@@ -67,7 +67,23 @@ pub fn raft(raft_dir: &Path) -> Result<Option<Log>, RaftError> {
     raft_in(&Disk, raft_dir)
 }
 
-pub(super) fn raft_in(files: &dyn Files, raft_dir: &Path) -> Result<Option<Log>, RaftError> {
+/// Returns the facts of the folder `raft` in `base`. Only an error of the system is an error.
+pub(super) fn facts(files: &dyn Files, base: &Path) -> Result<(Raft, RaftDetails), RaftError> {
+    // The facts must not depend on how the path was typed.
+    let told = |path: &Path, cause: &str| {
+        let file = path.strip_prefix(base).unwrap_or(path).to_string_lossy();
+        format!("{}: {cause}", file.replace('\\', "/"))
+    };
+    let raft = match raft_in(files, &base.join("raft")) {
+        Ok(log) => log.map_or(Raft::Empty, Raft::Log),
+        Err(RaftError::Damaged { path, cause }) => Raft::Damaged(told(&path, &cause)),
+        Err(RaftError::UnknownLayout { path, cause }) => Raft::Unknown(told(&path, &cause)),
+        Err(error) => return Err(error),
+    };
+    Ok((raft, RaftDetails::default()))
+}
+
+fn raft_in(files: &dyn Files, raft_dir: &Path) -> Result<Option<Log>, RaftError> {
     let (bolt_path, wal_dir) = (raft_dir.join("raft.db"), raft_dir.join("wal"));
     let Snapshots { usable, skipped } = Snapshots::read(files, &raft_dir.join("snapshots"))?;
     let has_snapshot = !usable.is_empty();

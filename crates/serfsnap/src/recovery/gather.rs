@@ -16,6 +16,7 @@ use super::places::Configs;
 use super::{packed, snapshot};
 use crate::failure::Failure;
 use crate::output::escape::shown_path;
+use crate::output::time::now;
 use crate::read::archive;
 use crate::read::input::why_not_open;
 use crate::read::names::{JOURNAL, UNDO_FOLDER};
@@ -34,19 +35,25 @@ pub(super) struct Given {
     pub(super) directory: Option<PathBuf>,
     /// The recovery that has last changed the directory, unless the agent has run since.
     pub(super) journal: Option<Journal>,
+    /// The newest recovery of the directory, if its files have changed since.
+    pub(super) past: Option<Journal>,
+    /// The Unix time, in seconds, at which the facts were gathered. Those of version 0.2.0 have none.
+    pub(super) time: Option<u64>,
 }
 
 /// The output of `facts`.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Sheet {
     serfsnap_facts: u64,
+    /// The Unix time, in seconds. It is not among the facts, so it changes neither a comparison nor a plan.
+    time: Option<u64>,
     #[serde(flatten)]
     facts: Facts,
 }
 
 impl Sheet {
-    pub(super) const fn new(facts: Facts) -> Self {
-        Self { serfsnap_facts: VERSION, facts }
+    pub(super) fn new(facts: Facts) -> Self {
+        Self { serfsnap_facts: VERSION, time: Some(now().0 / 1000), facts }
     }
 }
 
@@ -61,8 +68,9 @@ pub(super) fn gather(
     let (named, files) = directories_and_files(paths, continues)?;
     let mut all = Vec::new();
     for file in files {
-        for facts in sheets(file)? {
-            all.push(Given { label: shown_path(file), facts, directory: None, journal: None });
+        for Sheet { facts, time, .. } in sheets(file)? {
+            let label = shown_path(file);
+            all.push(Given { label, facts, directory: None, journal: None, past: None, time });
         }
     }
     let host = host()?;
@@ -85,10 +93,11 @@ pub(super) fn gather(
         for (at, given) in all.iter().enumerate().filter(|(_, given)| is_here(given)) {
             let own = directory(&path, configs.of(&path), Some(&given.facts))?;
             let is_before = |journal: &Journal| {
-                (continues || journal.after.is_none()) && journal.before == given.facts
+                (continues || journal.after.is_none()) && journal.before.matches(&given.facts)
             };
-            if own.facts == given.facts || own.journal.as_ref().is_some_and(is_before) {
-                found = Some((at, own));
+            if own.facts.matches(&given.facts) || own.journal.as_ref().is_some_and(is_before) {
+                // Every machine must judge the age of the facts alike.
+                found = Some((at, Given { time: given.time, ..own }));
                 break;
             }
             stale = Some(given.label.clone());
@@ -109,7 +118,7 @@ pub(super) fn gather(
     }
     let mut unique: Vec<Given> = Vec::new();
     for given in all {
-        if !unique.iter().any(|other| other.facts == given.facts) {
+        if !unique.iter().any(|other| other.facts.matches(&given.facts)) {
             unique.push(given);
         }
     }
@@ -190,8 +199,18 @@ pub(super) fn directory(
         (facts.gossip, facts.wan_gossip) =
             (read(product.snapshot())?, read(Product::WAN_SNAPSHOT)?);
     }
-    let journal = journal.filter(|journal| journal.explains(&facts));
-    Ok(Given { label, facts, directory: Some(path.into()), journal })
+    let (journal, past) = match journal {
+        Some(journal) if !journal.explains(&facts) => (None, Some(journal)),
+        journal => (journal, None),
+    };
+    Ok(Given {
+        label,
+        facts,
+        directory: Some(path.into()),
+        journal,
+        past,
+        time: Some(now().0 / 1000),
+    })
 }
 
 /// Reads a snapshot, and returns whether it has a poisoned clock. A missing one is empty.
@@ -231,7 +250,7 @@ fn packed_journal(directory: &Path) -> Result<Option<Journal>, Failure> {
 }
 
 /// Reads a file with the output of `facts`, of one machine or of several.
-fn sheets(path: &OsStr) -> Result<Vec<Facts>, Failure> {
+fn sheets(path: &OsStr) -> Result<Vec<Sheet>, Failure> {
     let shown = shown_path(path);
     let refused = |why: &dyn std::fmt::Display| Failure::told(format!("{shown}: {why}"));
     let neither = || refused(&"neither a data directory nor the output of `serfsnap facts`");
@@ -256,12 +275,9 @@ fn sheets(path: &OsStr) -> Result<Vec<Facts>, Failure> {
         }
     };
     let sheet = |value: Value| match value.get("serfsnap_facts").and_then(Value::as_u64) {
-        Some(VERSION) => match serde_json::from_value::<Sheet>(value) {
-            Ok(sheet) => Ok(sheet.facts),
-            Err(why) => {
-                Err(refused(&format_args!("damaged facts: {why}; run `serfsnap facts` again")))
-            }
-        },
+        Some(VERSION) => serde_json::from_value(value).map_err(|why| {
+            refused(&format_args!("damaged facts: {why}; run `serfsnap facts` again"))
+        }),
         Some(_) => Err(refused(
             &"another version of serfsnap wrote these facts; use the same on all machines",
         )),

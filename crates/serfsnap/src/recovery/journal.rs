@@ -65,7 +65,7 @@ impl Journal {
     pub(super) fn explains(&self, now: &Facts) -> bool {
         let is_untouched =
             || !now.is_running && (now.raft == self.before.raft || now.raft == Raft::Empty);
-        self.after.as_ref().map_or_else(is_untouched, |after| after == now)
+        self.after.as_ref().map_or_else(is_untouched, |after| after.matches(now))
     }
 
     pub(super) fn to_bytes(&self) -> io::Result<Vec<u8>> {
