@@ -20,6 +20,8 @@ pub struct Facts {
     /// Whether the directory is Nomad's `server` folder itself, and not the one above it.
     pub is_server_folder: bool,
     /// Whether the agent is a server. An empty directory counts as that of a wiped server.
+    ///
+    /// If the configuration says that it is none, that counts, also beside an old log.
     pub is_server: bool,
     /// Whether a process has the lock of the log.
     pub is_running: bool,
@@ -127,7 +129,7 @@ pub struct Config {
     pub name: Option<String>,
     /// Consul's `node_id`, which counts instead of the file.
     pub id: Option<String>,
-    /// The advertised RPC address.
+    /// The address in Raft: the host of gossip, with the RPC port.
     pub rpc_address: Option<String>,
     /// The advertised gossip address.
     pub gossip_address: Option<String>,

@@ -22,70 +22,112 @@ impl Settings {
 
     /// Returns whether the agent is a server, if a setting says so. A flag may do it instead.
     pub(super) fn is_server(&self) -> Option<bool> {
-        self.text("server.enabled").or_else(|| self.text("server")).map(|text| text == "true")
+        self.switch(Product::Nomad, "server.enabled").or(self.switch(Product::Consul, "server"))
     }
 
     /// Returns the settings that matter for a recovery, as an agent of this product reads them.
     #[must_use]
     pub fn config(&self, product: Product) -> Config {
         // Nomad has most of Consul's settings in its `server` block.
-        let own = |key: &str| self.text(&format!("{}{key}", product.choose("", "server.")));
-        let consul: &[&str] = &["retry_join", "start_join"];
-        let nomad: &[&str] = &[
-            "server.server_join.retry_join",
-            "server.server_join.start_join",
-            "server.retry_join",
-            "server.start_join",
-        ];
-        let seeds = product.choose(consul, nomad).iter().flat_map(|key| self.list(key));
-        let (name, rpc_address, gossip_address) = match product {
-            Product::Consul => {
-                let hosts = ["advertise_addr", "advertise_addr_ipv4", "bind_addr"];
-                (
-                    self.text("node_name").map(str::to_owned),
-                    self.address(hosts, "ports.server", product.rpc_port()),
-                    self.address(hosts, "ports.serf_lan", product.gossip_port()),
-                )
-            }
+        let own = |key: &str| format!("{}{key}", product.choose("", "server."));
+        let is_on = |key: &str| self.switch(product, &own(key)) == Some(true);
+        let name = match product {
+            Product::Consul => self.value(product, "node_name").map(str::to_owned),
             Product::Nomad => {
-                let region = self.text("region").unwrap_or("global");
-                let rpc = ["advertise.rpc", "addresses.rpc", "bind_addr"];
-                let gossip = ["advertise.serf", "addresses.serf", "bind_addr"];
-                (
-                    self.text("name").map(|name| format!("{name}.{region}")),
-                    self.address(rpc, "ports.rpc", product.rpc_port()),
-                    self.address(gossip, "ports.serf", product.gossip_port()),
-                )
+                let region = self.value(product, "region").unwrap_or("global");
+                self.value(product, "name").map(|name| format!("{name}.{region}"))
             }
         };
+        let gossip = self.gossip_address(product);
+        // Both products give Raft the host of gossip.
+        let rpc =
+            gossip.and_then(|gossip| Some(SocketAddr::new(gossip.ip(), self.rpc_port(product)?)));
         let max_age = self.text("server_rejoin_age_max").map(humantime::parse_duration);
         Config {
             name,
-            id: self.text("node_id").filter(|id| !id.is_empty()).map(str::to_ascii_lowercase),
-            rpc_address,
-            gossip_address,
-            retry_join: seeds.filter_map(|seed| literal(seed, product.gossip_port())).collect(),
-            rejoin_after_leave: own("rejoin_after_leave") == Some("true"),
-            key: own("encrypt").and_then(fingerprint),
-            bootstraps_alone: own("bootstrap") == Some("true")
-                || own("bootstrap_expect") == Some("1"),
+            id: self.value(product, "node_id").map(str::to_ascii_lowercase),
+            rpc_address: rpc.map(|address| address.to_string()),
+            gossip_address: gossip.map(|address| address.to_string()),
+            retry_join: self.seeds(product),
+            rejoin_after_leave: is_on("rejoin_after_leave"),
+            key: self.value(product, &own("encrypt")).and_then(fingerprint),
+            bootstraps_alone: is_on("bootstrap")
+                || self.value(product, &own("bootstrap_expect")) == Some("1"),
             max_age_seconds: max_age.and_then(Result::ok).map(|age| age.as_secs()),
         }
     }
 
-    /// Returns the address in the first of the keys that is set. If that is a template, later keys do not count.
-    fn address(&self, keys: [&str; 3], port_key: &str, port: &str) -> Option<String> {
-        let text = keys.iter().find_map(|key| self.text(key).filter(|text| !text.is_empty()))?;
-        literal(text, self.text(port_key).unwrap_or(port))
+    /// Returns the advertised gossip address: that in the first key that is set, unless it is a template or a name.
+    ///
+    /// Consul's `serf_lan` only binds, and `advertise_addr_ipv4` is only for its catalog.
+    fn gossip_address(&self, product: Product) -> Option<SocketAddr> {
+        let hosts: &[&str] = product.choose(
+            &["advertise_addr", "bind_addr"][..],
+            &["advertise.serf", "addresses.serf", "bind_addr"],
+        );
+        let host = hosts.iter().find_map(|key| self.value(product, key))?;
+        let port = self.value(product, product.choose("ports.serf_lan", "ports.serf"));
+        literal(host, port.unwrap_or(product.gossip_port()))
+    }
+
+    /// Returns the port of the address in Raft.
+    ///
+    /// The host in Nomad's `advertise.rpc` is only for clients, but its port counts for servers too. With
+    /// `serf = "10.0.0.1"` and `rpc = "192.0.2.1:5647"` in `advertise`, Raft has the server at 10.0.0.1:5647.
+    fn rpc_port(&self, product: Product) -> Option<u16> {
+        let advertised = self.value(product, "advertise.rpc").filter(|_| product == Product::Nomad);
+        let own = advertised
+            .filter(|text| text.parse::<IpAddr>().is_err())
+            .and_then(|text| text.rsplit_once(':')?.1.parse().ok());
+        let port = self.value(product, product.choose("ports.server", "ports.rpc"));
+        own.or_else(|| port.unwrap_or(product.rpc_port()).parse().ok())
+    }
+
+    /// Returns the IP addresses that the agent joins. Lists grow from file to file, apart from those in `server_join`.
+    fn seeds(&self, product: Product) -> Vec<String> {
+        let lists = match product {
+            Product::Consul => vec![self.list("retry_join"), self.list("start_join")],
+            Product::Nomad => vec![
+                self.last_list("server.server_join.retry_join"),
+                self.last_list("server.server_join.start_join"),
+                self.list("server.retry_join"),
+                self.list("server.start_join"),
+            ],
+        };
+        let seeds =
+            lists.into_iter().flatten().filter_map(|seed| literal(seed, product.gossip_port()));
+        seeds.map(|seed| seed.to_string()).collect()
+    }
+
+    /// Returns the value that counts. An empty one unsets a key of Consul; Nomad skips it, and also a 0.
+    fn value(&self, product: Product, key: &str) -> Option<&str> {
+        let mut values = self.list(key).iter().rev().map(String::as_str);
+        match product {
+            Product::Consul => values.next().filter(|text| !text.is_empty()),
+            Product::Nomad => values.find(|text| !matches!(*text, "" | "0")),
+        }
+    }
+
+    /// Returns a boolean setting. No later file can turn off what one of Nomad's files has turned on.
+    fn switch(&self, product: Product, key: &str) -> Option<bool> {
+        let mut values =
+            self.list(key).iter().map(|text| match text.to_ascii_lowercase().as_str() {
+                "true" | "t" | "1" => Some(true),
+                "false" | "f" | "0" => Some(false),
+                _ => None,
+            });
+        match product {
+            Product::Consul => values.next_back()?,
+            Product::Nomad => values.max()?,
+        }
     }
 }
 
 /// Returns `ip:port` for an IP address with or without a port, and `None` for names, templates and `0.0.0.0`.
-fn literal(text: &str, port: &str) -> Option<String> {
+fn literal(text: &str, port: &str) -> Option<SocketAddr> {
     let bare = || {
         let ip: IpAddr = text.trim_matches(['[', ']']).parse().ok()?;
         Some(SocketAddr::new(ip, port.parse().ok()?))
     };
-    let address = text.parse().ok().or_else(bare)?;
-    (!address.ip().is_unspecified()).then(|| address.to_string())
+    text.parse().ok().or_else(bare).filter(|address| !address.ip().is_unspecified())
 }

@@ -3,8 +3,8 @@
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
+use base64::engine::general_purpose::{GeneralPurpose, PAD};
+use base64::{Engine, alphabet};
 use serde::Deserialize;
 
 use super::files::{Content, Disk, FileKind, Files, beginning};
@@ -75,11 +75,11 @@ pub fn directory_in(
         return Err(DirectoryError::NoAgent);
     }
     let has_server_files = has(&["raft", "server", Product::WAN_SNAPSHOT, Product::WAN_KEYRING]);
-    let is_server = settings.and_then(Settings::is_server).unwrap_or(found.is_none());
+    let looks_like_server = found.is_none() || has_server_files || is_server_folder;
     let mut facts = Facts {
         product: found.or_else(|| settings?.product()),
         is_server_folder,
-        is_server: is_server || has_server_files || is_server_folder,
+        is_server: settings.and_then(Settings::is_server).unwrap_or(looks_like_server),
         ..Facts::default()
     };
     facts.details.is_gathered = true;
@@ -102,8 +102,15 @@ pub fn directory_in(
 
 /// Returns the fingerprint of a gossip key, or `None` if agents refuse the key.
 pub(super) fn fingerprint(key: &str) -> Option<String> {
-    let key = STANDARD.decode(key).ok().filter(|key| [16, 24, 32].contains(&key.len()))?;
+    let key = base64(key).filter(|key| [16, 24, 32].contains(&key.len()))?;
     Some(short_hash(&[b"fingerprint of a gossip key:", key.as_slice()].concat()))
+}
+
+/// Decodes as Go does, which skips line ends and ignores the spare bits of the last digit.
+pub(super) fn base64(text: &str) -> Option<Vec<u8>> {
+    let engine =
+        GeneralPurpose::new(&alphabet::STANDARD, PAD.with_decode_allow_trailing_bits(true));
+    engine.decode(text.replace(['\r', '\n'], "")).ok()
 }
 
 /// Returns the id, or what a cut file still has of it. Any other content might be a secret, and gives `?`.

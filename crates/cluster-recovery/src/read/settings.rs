@@ -1,6 +1,6 @@
 //! Collects the configuration of an agent from its files.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::fs::{self, File};
 use std::io::{self, Read};
@@ -18,8 +18,16 @@ const OVERHEAD_BYTES: usize = 192;
 /// The configuration of a Consul or Nomad agent, with flat keys such as `server.retry_join`.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Settings {
-    values: BTreeMap<String, Vec<String>>,
+    values: BTreeMap<String, Values>,
     stored_bytes: usize,
+}
+
+/// The values of one key.
+#[derive(Clone, Default, PartialEq, Eq)]
+struct Values {
+    all: Vec<String>,
+    /// The position in `all` of the first value from the last file that has the key.
+    last_file_at: usize,
 }
 
 /// The reason why a configuration cannot be read. It never has a value, which may be a secret.
@@ -78,12 +86,17 @@ impl Settings {
         if bytes.len() > MAX_FILE_BYTES {
             return Err(invalid((1, "the file is larger than 1 MiB")));
         }
+        let mut seen = BTreeSet::new();
         let mut store = |key: &str, value: String| {
             self.stored_bytes += key.len() + value.len() + OVERHEAD_BYTES;
             if self.stored_bytes > MAX_STORED_BYTES {
                 return Err("the configuration has too many values");
             }
-            self.values.entry(key.to_ascii_lowercase()).or_default().push(value);
+            let values = self.values.entry(key.to_ascii_lowercase()).or_default();
+            if seen.insert(key.to_ascii_lowercase()) {
+                values.last_file_at = values.all.len();
+            }
+            values.all.push(value);
             Ok(())
         };
         hcl::parse(&String::from_utf8_lossy(bytes), &mut store).map_err(invalid)
@@ -98,7 +111,12 @@ impl Settings {
     /// Returns the values of a key, in any case, from all files. A single value counts as a list of one.
     #[must_use]
     pub fn list(&self, key: &str) -> &[String] {
-        self.values.get(&key.to_ascii_lowercase()).map_or(&[], Vec::as_slice)
+        self.values.get(&key.to_ascii_lowercase()).map_or(&[], |values| &values.all)
+    }
+
+    /// Returns the values of a key in lower case from the last file that has any.
+    pub(super) fn last_list(&self, key: &str) -> &[String] {
+        self.values.get(key).map_or(&[], |values| &values.all[values.last_file_at..])
     }
 }
 

@@ -7,4 +7,6 @@ mod damage;
 mod oracle;
 mod raft_db;
 mod settings;
+#[cfg(unix)]
+mod startup;
 mod wal;

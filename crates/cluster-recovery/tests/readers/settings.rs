@@ -3,8 +3,9 @@
 use std::fs;
 use std::path::Path;
 
-use cluster_recovery::Metadata;
+use cluster_recovery::Product::{Consul, Nomad};
 use cluster_recovery::read::{self, Settings, SettingsError};
+use cluster_recovery::{Keyring, Metadata};
 
 const PREFIX: &str = "telemetry.prefix_filter";
 const NAME: &str = "telemetry.circonus_check_display_name";
@@ -113,6 +114,110 @@ fn the_age_of_a_server_and_its_limit_are_read() {
     check(written, r#"{"server_rejoin_age_max": "6h30m0s"}"#, (seen, Some(23_400)));
     check("", "", (Metadata::Broken, None));
     check(&written[..20], "", (Metadata::Broken, None));
+}
+
+#[test]
+fn addresses_are_derived_as_each_product_does() {
+    let usual = [Some("10.0.0.1:4647"), Some("10.0.0.1:4648")];
+    let other_port = [Some("10.0.0.1:5647"), Some("10.0.0.1:4648")];
+    for (product, text, expect) in [
+        (
+            Consul,
+            r#"advertise_addr_ipv4 = "10.0.0.2""#,
+            [Some("10.0.0.1:8300"), Some("10.0.0.1:8301")],
+        ),
+        (Consul, r#"serf_lan = "10.0.0.2""#, [Some("10.0.0.1:8300"), Some("10.0.0.1:8301")]),
+        (Consul, r#"advertise_addr = "::2""#, [Some("[::2]:8300"), Some("[::2]:8301")]),
+        (Consul, "ports { server = 1, serf_lan = 2 }", [Some("10.0.0.1:1"), Some("10.0.0.1:2")]),
+        (Consul, r#"advertise_addr = "{{ GetPrivateIP }}""#, [None, None]),
+        (Consul, r#"bind_addr = """#, [None, None]),
+        (Nomad, r#"bind_addr = "", ports { rpc = 0 }"#, usual),
+        (Nomad, r#"advertise { rpc = "10.0.0.2" }"#, usual),
+        (Nomad, r#"advertise { rpc = "fd00::2" }"#, usual),
+        (Nomad, r#"addresses { rpc = "10.0.0.2" }"#, usual),
+        (Nomad, "ports { rpc = 5647 }", other_port),
+        (Nomad, r#"ports { rpc = 1 } advertise { rpc = "10.0.0.2:5647" }"#, other_port),
+        (Nomad, r#"advertise { rpc = "{{ GetPublicIP }}:5647" }"#, other_port),
+        (
+            Nomad,
+            r#"addresses { serf = "10.0.0.2" }"#,
+            [Some("10.0.0.2:4647"), Some("10.0.0.2:4648")],
+        ),
+        (
+            Nomad,
+            r#"advertise { serf = "10.0.0.2:1" }"#,
+            [Some("10.0.0.2:4647"), Some("10.0.0.2:1")],
+        ),
+        (Nomad, r#"advertise { rpc = "10.0.0.2", serf = "s1.example" }"#, [None, None]),
+        (Nomad, r#"bind_addr = "0.0.0.0", advertise { rpc = "10.0.0.2" }"#, [None, None]),
+    ] {
+        let config = merged(&[r#"bind_addr = "10.0.0.1""#, text]).config(product);
+        assert_eq!(
+            [config.rpc_address.as_deref(), config.gossip_address.as_deref()],
+            expect,
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn files_are_merged_as_each_product_does() {
+    let nomad = merged(&[
+        r#"name = "s1", server { rejoin_after_leave = true, server_join { retry_join = ["::1"] } }"#,
+        r#"server { rejoin_after_leave = false, server_join { retry_join = ["::2", "::3"] } }"#,
+        r#"region = "", server { server_join { retry_join = [] } }"#,
+    ])
+    .config(Nomad);
+    assert_eq!(nomad.retry_join, ["[::2]:4648", "[::3]:4648"]);
+    assert_eq!((nomad.name.as_deref(), nomad.rejoin_after_leave), (Some("s1.global"), true));
+    let consul = merged(&[
+        r#"rejoin_after_leave = true, retry_join = ["::1"]"#,
+        r#"rejoin_after_leave = false, retry_join = ["::2"]"#,
+    ])
+    .config(Consul);
+    assert_eq!(consul.retry_join, ["[::1]:8301", "[::2]:8301"]);
+    assert!(!consul.rejoin_after_leave);
+}
+
+#[test]
+fn a_gossip_key_may_have_line_ends() {
+    let dir = tempfile::tempdir().unwrap();
+    fs::create_dir(dir.path().join("serf")).unwrap();
+    let read = |end: &str| {
+        let key = format!("\"{}=={end}\"", "A".repeat(22));
+        fs::write(dir.path().join("serf/local.keyring"), format!("[{key}]")).unwrap();
+        let facts =
+            read::directory(dir.path(), Some(&merged(&[&format!("encrypt = {key}")]))).unwrap();
+        (facts.keyring, facts.config.unwrap().key)
+    };
+    assert!(matches!(read(""), (Keyring::Keys(_), Some(_))));
+    assert_eq!([read("\\n"), read("\\r\\n")], [read(""), read("")]);
+    assert_eq!(read(" "), (Keyring::Broken, None));
+}
+
+#[test]
+fn only_the_configuration_makes_a_former_server_a_client() {
+    for (folder, files, expect) in [
+        ("raft", &["server = false"][..], false),
+        ("raft", &["server = false", "server = true"], true),
+        ("raft", &[r#"node_name = "s1""#], true),
+        ("server/raft", &["server { enabled = false }"], false),
+        ("server/raft", &["server { enabled = true }", "server { enabled = false }"], true),
+        ("server/raft", &["client { enabled = true }"], true),
+    ] {
+        let dir = tempfile::tempdir().unwrap();
+        fs::create_dir_all(dir.path().join(folder)).unwrap();
+        let facts = read::directory(dir.path(), Some(&merged(files))).unwrap();
+        assert_eq!(facts.is_server, expect, "{files:?}");
+    }
+}
+
+fn merged(files: &[&str]) -> Settings {
+    let mut settings = Settings::default();
+    for text in files {
+        settings.add(Path::new("a.hcl"), text.as_bytes()).unwrap();
+    }
+    settings
 }
 
 fn parse(text: &str) -> Result<Settings, SettingsError> {
