@@ -26,12 +26,14 @@
 #![forbid(unsafe_code)]
 
 mod details;
+mod empty_log;
 mod facts;
 mod log;
 mod plan;
 pub mod read;
 
 pub use crate::details::{Details, RaftDetails, Snapshot, TermHead};
+pub use crate::empty_log::empty_log;
 pub use crate::facts::{
     Config, Facts, Gossip, Keyring, Metadata, Node, PeersFile, Product, Raft, host_of,
 };

@@ -1,6 +1,6 @@
 //! Readers for the files in and beside a data directory.
 
-mod bolt;
+pub(crate) mod bolt;
 mod config;
 mod directory;
 mod entry;

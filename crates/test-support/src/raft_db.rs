@@ -1,11 +1,14 @@
 //! Writes a `raft.db` with made-up entries, as BoltDB and raft-boltdb would.
 
+use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// The size of the header of a page, and of each of its elements.
 const UNIT_BYTES: usize = 16;
 const BRANCH: u16 = 1;
 const LEAF: u16 = 2;
+const FREELIST: u64 = 0x10;
+const TIME: &[u8] = b"\xAF\x01\0\0\0\x0E\xDC\0\0\0\0\0\0\0\xFF\xFF";
 
 /// The layout and the term of a `raft.db`.
 #[derive(Clone, Copy, Debug)]
@@ -31,26 +34,65 @@ pub struct Entry {
     pub data: Vec<u8>,
 }
 
+/// What a `raft.db` can have beside its entries.
+#[derive(Clone, Debug, Default)]
+pub struct Extras {
+    /// The MessagePack of the time of the last entry. The others are from 2023.
+    pub last_time: Option<Vec<u8>>,
+    /// The extensions of entries, by their index.
+    pub extensions: BTreeMap<u64, Vec<u8>>,
+    /// The number of unused pages, of which the first has the id 2.
+    pub unused_pages: usize,
+    /// The list of free pages. It is at the end of the file.
+    pub free_pages: Option<Vec<u64>>,
+    /// Whether there is a bucket that Raft does not read, with another one in it.
+    pub has_other_bucket: bool,
+}
+
 type Pair = (Vec<u8>, Vec<u8>);
 
 impl RaftDb {
     /// Returns the bytes of a file with these entries.
     pub fn file(self, entries: impl IntoIterator<Item = Entry>) -> Vec<u8> {
-        let mut file = vec![0; 2 * self.page_bytes];
-        let logs =
-            entries.into_iter().map(|entry| (entry.index.to_be_bytes().into(), entry.encode()));
+        self.file_with(entries, &Extras::default())
+    }
+
+    /// Returns the bytes of a file with these entries and extras.
+    pub fn file_with(self, entries: impl IntoIterator<Item = Entry>, extras: &Extras) -> Vec<u8> {
+        let mut file = vec![0; (2 + extras.unused_pages) * self.page_bytes];
+        let mut entries = entries.into_iter().peekable();
+        let logs = std::iter::from_fn(|| {
+            let entry = entries.next()?;
+            let time = extras.last_time.as_deref().filter(|_| entries.peek().is_none());
+            let extensions = extras.extensions.get(&entry.index).map(Vec::as_slice);
+            Some((entry.index.to_be_bytes().into(), entry.encode(time.unwrap_or(TIME), extensions)))
+        });
         let conf = [(b"CurrentTerm".to_vec(), self.term.to_be_bytes().to_vec())];
         // Small buckets lie within their value.
         let conf = [vec![0; UNIT_BYTES], page(LEAF, &conf, 0)].concat();
         let logs = [self.tree(&mut file, LEAF, logs), vec![0; 8]].concat();
-        let buckets = [(b"conf".to_vec(), conf), (b"logs".to_vec(), logs)];
+        let mut buckets = vec![(b"conf".to_vec(), conf), (b"logs".to_vec(), logs)];
+        if extras.has_other_bucket {
+            let pairs = (0..40).map(|key| (vec![key], vec![0; 40]));
+            let inner = [self.tree(&mut file, LEAF, pairs), vec![0; 8]].concat();
+            let outer = self.append(&mut file, page(LEAF, &[(b"inner".to_vec(), inner)], 1));
+            buckets.push((b"other".to_vec(), [outer, 0].map(u64::to_le_bytes).concat()));
+        }
         let root = self.append(&mut file, page(LEAF, &buckets, 1));
+        let list = extras.free_pages.as_ref().map(|ids| self.append(&mut file, free_list(ids)));
 
         let pages = (file.len() / self.page_bytes) as u64;
         for id in 0..2 {
-            // The magic number, the version, the page size, the root, no list of free pages, and the transaction.
-            let fields =
-                [0x2_ED0C_DAED, self.page_bytes as u64, root, 0, u64::MAX, pages, id as u64];
+            // The magic number, the version, the page size, the root, the list of free pages, and the transaction.
+            let fields = [
+                0x2_ED0C_DAED,
+                self.page_bytes as u64,
+                root,
+                0,
+                list.unwrap_or(u64::MAX),
+                pages,
+                id as u64,
+            ];
             let fields = fields.map(u64::to_le_bytes).concat();
             let fnv = |sum: u64, &byte| (sum ^ u64::from(byte)).wrapping_mul(0x100_0000_01B3);
             let sum = fields.iter().fold(0xCBF2_9CE4_8422_2325, fnv).to_le_bytes();
@@ -118,16 +160,20 @@ impl Entry {
     }
 
     /// Returns the MessagePack of the entry.
-    fn encode(&self) -> Vec<u8> {
+    fn encode(&self, time: &[u8], extensions: Option<&[u8]>) -> Vec<u8> {
         let number = |number: u64| match u32::try_from(number) {
             Ok(0..0x80) => vec![number.to_le_bytes()[0]],
             Ok(number) => [&[0xCE][..], &number.to_be_bytes()].concat(),
             Err(_) => [&[0xCF][..], &number.to_be_bytes()].concat(),
         };
-        let fields: [&[u8]; 8] = [
-            b"\x86\xAAAppendedAt\xAF\x01\0\0\0\x0E\xDC\0\0\0\0\0\0\0\xFF\xFF\xA4Data",
+        let fields: [&[u8]; 12] = [
+            b"\x86\xAAAppendedAt",
+            time,
+            b"\xA4Data",
             &string(&self.data),
-            b"\xAAExtensions\xC0\xA5Index",
+            b"\xAAExtensions",
+            &extensions.map_or(vec![0xC0], string),
+            b"\xA5Index",
             &number(self.index),
             b"\xA4Term",
             &number(self.term),
@@ -156,6 +202,14 @@ fn page(kind: u16, pairs: &[Pair], flags: u32) -> Vec<u8> {
         }
     }
     [page, data].concat()
+}
+
+/// Returns a list of free pages without its id. A long one has its count as the first element.
+fn free_list(ids: &[u64]) -> Vec<u8> {
+    let count = ids.len() as u64;
+    let head = [0, FREELIST | count.min(0xFFFF) << 16, count];
+    let head = &head[..if count < 0xFFFF { 2 } else { 3 }];
+    head.iter().chain(ids).flat_map(|number| number.to_le_bytes()).collect()
 }
 
 fn string(bytes: &[u8]) -> Vec<u8> {

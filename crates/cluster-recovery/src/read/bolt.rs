@@ -1,14 +1,20 @@
 //! Reads the buckets of a BoltDB file, without a lock or a memory map.
 
+use std::sync::Arc;
+
 use super::window::{Fault, Window, damaged, number, unknown};
 
-const MAGIC: u32 = 0xED0C_DAED;
-const VERSION: u64 = 2;
+pub(crate) const MAGIC: u32 = 0xED0C_DAED;
+pub(crate) const VERSION: u64 = 2;
 /// The size of the header of a page, of one of its elements, and of the header of a bucket.
-const UNIT_BYTES: u64 = 16;
+pub(crate) const UNIT_BYTES: u64 = 16;
 const BRANCH: u64 = 1;
-const LEAF: u64 = 2;
-const FREELIST: u64 = 0x10;
+pub(crate) const LEAF: u64 = 2;
+pub(crate) const FREELIST: u64 = 0x10;
+/// The count with which a list of free pages says that its first element is the real count.
+const LONG_LIST: u64 = 0xFFFF;
+/// The number of pages up to which a file is read. That is 1 TB on most machines, and 32 MB for a bit of each.
+const MAX_PAGES: u64 = 1 << 28;
 /// The page sizes that bbolt tries if the first header is damaged, as powers of two.
 const PAGE_BITS: std::ops::RangeInclusive<u32> = 10..=24;
 /// The maximum depth of a tree, which bounds the stack. A log of 1 TB has five levels.
@@ -27,6 +33,17 @@ pub(super) struct Bolt<'a> {
     pages_left: u64,
     /// The only leaf of the current bucket, if it lies within the bucket's value. Its id is 0.
     inline: Option<Span>,
+    /// The free pages. BoltDB will overwrite them, so it is damage if a walk meets one.
+    free: Arc<PageSet>,
+}
+
+/// A key and its value.
+pub(super) struct Pair<'a> {
+    pub(super) key: &'a [u8],
+    pub(super) value: &'a [u8],
+    /// The offset of the value in the file.
+    at: u64,
+    is_bucket: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -52,6 +69,10 @@ struct Page {
     count: u64,
 }
 
+/// A set of page ids, with a bit for each page up to the highest.
+#[derive(Default)]
+struct PageSet(Vec<u64>);
+
 type VisitLeaves<'v, 'a> = &'v mut dyn FnMut(&mut Bolt<'a>, &[u64]) -> Result<(), Fault>;
 
 impl<'a> Bolt<'a> {
@@ -60,12 +81,41 @@ impl<'a> Bolt<'a> {
         if header.pages.saturating_mul(header.page_bytes) > file.file_bytes() {
             return Err(damaged("the file is shorter than its header says"));
         }
-        let mut bolt = Self { file, header, pages_left: header.pages, inline: None };
+        if header.pages > MAX_PAGES {
+            return Err(unknown(format!("it has more than {MAX_PAGES} pages")));
+        }
+        let mut bolt =
+            Self { file, header, pages_left: header.pages, inline: None, free: Arc::default() };
         // The agent reads the list of free pages when it starts, unless it was told to store none.
-        if header.freelist != u64::MAX && bolt.page(header.freelist)?.kind != FREELIST {
-            return Err(damaged("the list of free pages is missing"));
+        if header.freelist != u64::MAX {
+            bolt.free = Arc::new(bolt.free_pages()?);
         }
         Ok(bolt)
+    }
+
+    /// Checks all pages that can be reached, apart from those of a large bucket that the caller reads anyway.
+    pub(super) fn check_pages(&mut self, except: Option<&[u8]>) -> Result<(), Fault> {
+        let except = except.map(|name| self.bucket(name)).transpose()?.flatten();
+        // Each page is read once for its type, and once for its content.
+        (self.inline, self.pages_left) = (None, 2 * self.header.pages);
+        let mut ids = vec![self.header.root];
+        while let Some(id) = ids.pop() {
+            if self.page(id)?.kind == BRANCH {
+                ids.extend(self.children(id)?);
+            } else {
+                self.pairs(id, |pair| {
+                    let root = pair.value.first_chunk().filter(|_| pair.is_bucket);
+                    let root = root.copied().map(u64::from_le_bytes);
+                    // A bucket that lies within its value has neither pages nor further buckets.
+                    ids.extend(root.filter(|&root| root != 0 && Some(root) != except));
+                    Ok(())
+                })?;
+            }
+            if ids.len() as u64 > self.header.pages {
+                return Err(damaged("the pages form a loop"));
+            }
+        }
+        Ok(())
     }
 
     /// Returns the value of a key.
@@ -84,11 +134,11 @@ impl<'a> Bolt<'a> {
         self.bucket(bucket)?.map_or(Ok(()), |root| self.tree(root, visit))
     }
 
-    /// Visits each key and value of a leaf, with the offset of the value.
+    /// Visits each key and value of a leaf.
     pub(super) fn pairs(
         &mut self,
         id: u64,
-        mut visit: impl FnMut(&[u8], &[u8], u64) -> Result<(), Fault>,
+        mut visit: impl FnMut(Pair<'_>) -> Result<(), Fault>,
     ) -> Result<(), Fault> {
         let Page { span, kind, count } = self.page(id)?;
         if kind != LEAF {
@@ -99,6 +149,7 @@ impl<'a> Bolt<'a> {
             let element = self.file.bytes(span.at + at, UNIT_BYTES)?;
             let (start, key_bytes) = (at + number::<4>(element, 4), number::<4>(element, 8));
             let len = key_bytes + number::<4>(element, 12);
+            let is_bucket = element[0] & 1 == 1;
             // Pairs do not overlap, so the time is linear in the size of the file.
             if start < used || start + len > span.len {
                 return Err(invalid(id));
@@ -106,9 +157,46 @@ impl<'a> Bolt<'a> {
             used = start + len;
             let pair = self.file.bytes(span.at + start, len)?;
             let (key, value) = pair.split_at(key_bytes.try_into().map_err(|_| invalid(id))?);
-            visit(key, value, span.at + start + key_bytes)?;
+            visit(Pair { key, value, at: span.at + start + key_bytes, is_bucket })?;
         }
         Ok(())
+    }
+
+    /// Reads the list of free pages, which BoltDB trusts without any check.
+    ///
+    /// A disk that loses a write can leave an older list in its place. The agent then panics, or starts and overwrites
+    /// entries of its log.
+    fn free_pages(&mut self) -> Result<PageSet, Fault> {
+        let Header { page_bytes, pages, freelist, .. } = self.header;
+        let Page { span, kind, mut count } = self.page(freelist)?;
+        if kind != FREELIST {
+            return Err(damaged("the list of free pages is missing"));
+        }
+        let mut start = UNIT_BYTES;
+        if count == LONG_LIST {
+            count = number::<8>(self.file.bytes(span.at + start, 8)?, 0);
+            start += 8;
+        }
+        if count > (span.len - start) / 8 {
+            return Err(damaged(format!("the list of free pages has no room for {count} pages")));
+        }
+        let own = freelist..freelist + span.len / page_bytes;
+        let mut free = PageSet::default();
+        for place in 0..count {
+            let id = number::<8>(self.file.bytes(span.at + start + 8 * place, 8)?, 0);
+            if id >= pages {
+                return Err(damaged(format!("the free page {id} is after the end of the file")));
+            }
+            // The first two pages are the headers.
+            if id < 2 || own.contains(&id) {
+                return Err(used_and_free(id));
+            }
+            if free.contains(id) {
+                return Err(damaged(format!("page {id} is twice in the list of free pages")));
+            }
+            free.insert(id);
+        }
+        Ok(free)
     }
 
     /// Returns the id of the root of a bucket, or `None` if the file has no buckets yet.
@@ -130,10 +218,10 @@ impl<'a> Bolt<'a> {
     /// Returns the value of a key in a small tree, and the number of its keys.
     fn find(&mut self, root: u64, key: &[u8]) -> Result<(Option<Span>, u64), Fault> {
         let (mut found, mut keys) = (None, 0);
-        let mut compare = |other: &[u8], value: &[u8], at| {
+        let mut compare = |pair: Pair<'_>| {
             keys += 1;
-            if other == key {
-                found = Some(Span { at, len: value.len() as u64 });
+            if pair.key == key {
+                found = Some(Span { at: pair.at, len: pair.value.len() as u64 });
             }
             Ok(())
         };
@@ -202,6 +290,9 @@ impl<'a> Bolt<'a> {
                 if number::<8>(page, 0) != id || count > pages - id {
                     return Err(invalid(id));
                 }
+                if let Some(id) = (id..id + count).find(|&id| self.free.contains(id)) {
+                    return Err(used_and_free(id));
+                }
                 let left = self.pages_left.checked_sub(count);
                 self.pages_left = left.ok_or_else(|| damaged("the pages form a loop"))?;
                 Span { at: id * page_bytes, len: count * page_bytes }
@@ -238,8 +329,7 @@ impl Header {
         if bytes.starts_with(&MAGIC.to_be_bytes()) {
             return Err(unknown("a big-endian machine has written it"));
         }
-        let fnv = |sum: u64, &byte| (sum ^ u64::from(byte)).wrapping_mul(0x100_0000_01B3);
-        let sum = bytes[..56].iter().fold(0xCBF2_9CE4_8422_2325, fnv);
+        let sum = checksum(&bytes[..56]);
         if !bytes.starts_with(&MAGIC.to_le_bytes()) || number::<8>(bytes, 56) != sum {
             return Ok(None);
         }
@@ -251,6 +341,29 @@ impl Header {
             [16, 32, 40, 48].map(|at| number::<8>(bytes, at));
         Ok(Some(Self { transaction, page_bytes, pages, root, freelist }))
     }
+}
+
+#[expect(clippy::cast_possible_truncation, reason = "ids are below `MAX_PAGES`")]
+impl PageSet {
+    fn contains(&self, id: u64) -> bool {
+        self.0.get(id as usize / 64).is_some_and(|word| word >> (id % 64) & 1 == 1)
+    }
+
+    fn insert(&mut self, id: u64) {
+        let place = id as usize / 64;
+        self.0.resize(self.0.len().max(place + 1), 0);
+        self.0[place] |= 1 << (id % 64);
+    }
+}
+
+/// Returns the checksum of the fields of a header, which is FNV-1a.
+pub(crate) fn checksum(fields: &[u8]) -> u64 {
+    let add = |sum: u64, &byte| (sum ^ u64::from(byte)).wrapping_mul(0x100_0000_01B3);
+    fields.iter().fold(0xCBF2_9CE4_8422_2325, add)
+}
+
+fn used_and_free(id: u64) -> Fault {
+    damaged(format!("page {id} is in use, but in the list of free pages"))
 }
 
 fn invalid(id: u64) -> Fault {

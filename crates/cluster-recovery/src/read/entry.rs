@@ -6,12 +6,23 @@ use crate::{Position, Server};
 
 /// The depth of MessagePack that a configuration may have, which bounds the stack. It needs three levels.
 const MAX_DEPTH: usize = 8;
+/// The type of an entry that the product applies to its data.
+const COMMAND: u64 = 0;
+/// The beginning of the extensions of a checkpoint, with which raft-wal's verifier compares the logs of servers.
+const CHECKPOINT: [u8; 8] = 0xAFD1_F9D6_0392_A503_u64.to_le_bytes();
+/// The seconds from the year 1, with which the times of Go begin, to 1970.
+const UNIX_EPOCH_SECONDS: u64 = 62_135_596_800;
+/// The Unix time of the year 10000. An entry has no checksum, and a later time can only be damage.
+const MAX_UNIX_SECONDS: u64 = 253_402_300_800;
 
 /// An entry of the log.
 pub(super) struct Entry<'a> {
     pub(super) at: Position,
     pub(super) kind: u64,
     pub(super) data: &'a [u8],
+    extensions: &'a [u8],
+    /// The encoded time. Few entries need it, so it is decoded on demand.
+    appended_at: &'a [u8],
 }
 
 impl<'a> Entry<'a> {
@@ -21,16 +32,20 @@ impl<'a> Entry<'a> {
     pub(super) fn from_msgpack(mut bytes: &'a [u8]) -> Option<Self> {
         let fields = bytes.split_off_first()?.checked_sub(0x80).filter(|&count| count < 16)?;
         let (mut index, mut term, mut kind, mut data) = (None, None, None, None);
+        let (mut extensions, mut appended_at) = (&[][..], &[][..]);
         for _ in 0..fields {
             match (scalar(&mut bytes)?, scalar(&mut bytes)?) {
                 (Scalar::Bytes(b"Index"), Scalar::Number(value)) => index = Some(value),
                 (Scalar::Bytes(b"Term"), Scalar::Number(value)) => term = Some(value),
                 (Scalar::Bytes(b"Type"), Scalar::Number(value)) => kind = Some(value),
                 (Scalar::Bytes(b"Data"), Scalar::Bytes(value)) => data = Some(value),
+                (Scalar::Bytes(b"Extensions"), Scalar::Bytes(value)) => extensions = value,
+                (Scalar::Bytes(b"AppendedAt"), Scalar::Bytes(value)) => appended_at = value,
                 _ => {}
             }
         }
-        Some(Self { at: Position { term: term?, index: index? }, kind: kind?, data: data? })
+        let at = Position { term: term?, index: index? };
+        Some(Self { at, kind: kind?, data: data?, extensions, appended_at })
     }
 
     /// Returns the CRC-32C of the data, with a start value that depends on the index, the term and the type.
@@ -47,7 +62,35 @@ impl<'a> Entry<'a> {
     pub(super) fn from_varints(mut bytes: &'a [u8]) -> Option<Self> {
         let mut next = || varint(&mut bytes);
         let (index, term, kind, len) = (next()?, next()?, next()?, next()?);
-        Some(Self { at: Position { term, index }, kind, data: take(&mut bytes, len)? })
+        let data = take(&mut bytes, len)?;
+        let extensions = varint(&mut bytes).and_then(|len| take(&mut bytes, len))?;
+        Some(Self { at: Position { term, index }, kind, data, extensions, appended_at: bytes })
+    }
+
+    /// Returns whether the entry has only a part of a large value.
+    ///
+    /// Consul takes each command with extensions for a chunk, unless it is a checkpoint.
+    pub(super) fn is_chunk(&self) -> bool {
+        self.kind == COMMAND
+            && !self.extensions.is_empty()
+            && !self.extensions.starts_with(&CHECKPOINT)
+    }
+
+    /// Returns the Unix time, in seconds, at which the leader wrote the entry, if it has one.
+    pub(super) fn time(&self) -> Option<u64> {
+        let bytes = self.appended_at;
+        let seconds = match (bytes.len(), bytes) {
+            // Go's own format has a version, the seconds, the nanoseconds and the zone.
+            (15, [1, rest @ ..]) | (16, [2, rest @ ..]) => {
+                big_endian(&rest[..8]).checked_sub(UNIX_EPOCH_SECONDS)?
+            }
+            // A timestamp of MessagePack has three sizes. It is stored as an extension of type -1, or as a string.
+            (5, [0xFF, stamp @ ..]) | (4, stamp) => big_endian(stamp),
+            (9, [0xFF, stamp @ ..]) | (8, stamp) => big_endian(stamp) % (1 << 34),
+            (13, [0xFF, stamp @ ..]) | (12, stamp) => big_endian(&stamp[4..]),
+            _ => return None,
+        };
+        (1..MAX_UNIX_SECONDS).contains(&seconds).then_some(seconds)
     }
 }
 
@@ -93,9 +136,7 @@ enum Scalar<'a> {
 #[inline(always)]
 fn scalar<'a>(bytes: &mut &'a [u8]) -> Option<Scalar<'a>> {
     let marker = *bytes.split_off_first()?;
-    let mut number = |len: u64| {
-        Some(take(bytes, len)?.iter().fold(0, |number, &byte| number << 8 | u64::from(byte)))
-    };
+    let mut number = |len: u64| take(bytes, len).map(big_endian);
     let len = match marker {
         0x00..=0x7F => return Some(Scalar::Number(marker.into())),
         0xCC..=0xD3 => return number(1 << (marker & 3)).map(Scalar::Number),
@@ -109,6 +150,11 @@ fn scalar<'a>(bytes: &mut &'a [u8]) -> Option<Scalar<'a>> {
         _ => return None,
     };
     take(bytes, len).map(Scalar::Bytes)
+}
+
+#[inline]
+fn big_endian(bytes: &[u8]) -> u64 {
+    bytes.iter().fold(0, |number, &byte| number << 8 | u64::from(byte))
 }
 
 fn varint(bytes: &mut &[u8]) -> Option<u64> {

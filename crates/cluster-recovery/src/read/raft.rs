@@ -1,5 +1,6 @@
 //! Reads a Raft directory as hashicorp/raft does when a server starts.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -10,10 +11,10 @@ use serde::Deserialize;
 use super::entry::Servers;
 use super::files::{Content, Disk, FileKind, Files, beginning};
 use super::raft_db;
-use super::summary::Summary;
+use super::summary::{Summary, SummedLog};
 use super::wal::{Segment, Wal};
 use super::window::{Fault, Window, damaged, unknown};
-use crate::{Configuration, Log, Position, Raft, RaftDetails, Store};
+use crate::{Configuration, Log, Position, Raft, RaftDetails, Snapshot, Store};
 
 /// The number of snapshots that Consul and Nomad keep, and try to load.
 const RETAINED_SNAPSHOTS: usize = 2;
@@ -64,30 +65,102 @@ pub enum RaftError {
 ///
 /// Fails if a file is damaged, has an unknown layout, or cannot be read.
 pub fn raft(raft_dir: &Path) -> Result<Option<Log>, RaftError> {
-    raft_in(&Disk, raft_dir)
+    match Snapshots::read(&Disk, raft_dir)? {
+        Snapshots { obstacle: Some(obstacle), unknown: None, .. } => Err(obstacle),
+        snapshots => Ok(complete_log(&Disk, raft_dir, snapshots)?.map(|summed| summed.log)),
+    }
 }
 
 /// Returns the facts of the folder `raft` in `base`. Only an error of the system is an error.
+///
+/// Unlike [`raft`], it gives the log that the server has once the `damaged_snapshots` have moved away.
 pub(super) fn facts(files: &dyn Files, base: &Path) -> Result<(Raft, RaftDetails), RaftError> {
+    let raft_dir = base.join("raft");
+    let mut details = RaftDetails::default();
+    let mut read = || {
+        details.store = store(files, &raft_dir)?;
+        let mut snapshots = Snapshots::read(files, &raft_dir)?;
+        details.snapshot = snapshots.intact.take();
+        let in_the_way = snapshots.in_the_way.clone();
+        let Some(summed) = complete_log(files, &raft_dir, snapshots)? else {
+            return Ok(Raft::Empty);
+        };
+        details.damaged_snapshots = in_the_way;
+        details.term_heads = summed.term_heads;
+        details.last_time = summed.last_time;
+        details.last_chunk = summed.last_chunk;
+        Ok(Raft::Log(summed.log))
+    };
     // The facts must not depend on how the path was typed.
     let told = |path: &Path, cause: &str| {
         let file = path.strip_prefix(base).unwrap_or(path).to_string_lossy();
         format!("{}: {cause}", file.replace('\\', "/"))
     };
-    let raft = match raft_in(files, &base.join("raft")) {
-        Ok(log) => log.map_or(Raft::Empty, Raft::Log),
+    let raft = match read() {
+        Ok(raft) => raft,
         Err(RaftError::Damaged { path, cause }) => Raft::Damaged(told(&path, &cause)),
         Err(RaftError::UnknownLayout { path, cause }) => Raft::Unknown(told(&path, &cause)),
         Err(error) => return Err(error),
     };
-    Ok((raft, RaftDetails::default()))
+    Ok((raft, details))
 }
 
-fn raft_in(files: &dyn Files, raft_dir: &Path) -> Result<Option<Log>, RaftError> {
+/// Returns the format of the log by the names of the files. Consul prefers `raft.db` if it has both.
+fn store(files: &dyn Files, raft_dir: &Path) -> Result<Option<Store>, RaftError> {
+    if open(files, &raft_dir.join("raft.db"))?.is_some() {
+        return Ok(Some(Store::Bolt));
+    }
+    let is_of_wal = |path: &PathBuf| path.ends_with("wal-meta.db") || has_extension(path, &["wal"]);
+    Ok(list(files, &raft_dir.join("wal"))?.iter().any(is_of_wal).then_some(Store::Wal))
+}
+
+/// Returns the log without the damaged snapshots, if it has all that they had.
+///
+/// For example, a server keeps 10,000 entries before its newest snapshot. In a young cluster its log so begins at
+/// entry 1, and it can do without any snapshot.
+fn complete_log(
+    files: &dyn Files,
+    raft_dir: &Path,
+    snapshots: Snapshots,
+) -> Result<Option<SummedLog>, RaftError> {
+    if let Some(error) = snapshots.unknown {
+        return Err(error);
+    }
+    let summed = match (log(files, raft_dir, snapshots.usable), snapshots.obstacle) {
+        // The log seems to lack its beginning, but the cause is the snapshot that had it.
+        (Err(RaftError::Damaged { .. }) | Ok(None), Some(obstacle)) => return Err(obstacle),
+        (summed, _) => summed?,
+    };
+    // A folder with another name and no metadata has the index 0, and was never a snapshot.
+    let is_replaced = |end: Position| {
+        end.index == 0 || summed.as_ref().is_some_and(|summed| reaches(&summed.log, end))
+    };
+    let lost = snapshots.damaged.iter().filter(|damage| !is_replaced(damage.end));
+    match lost.max_by_key(|damage| damage.end.index) {
+        Some(damage) => Err(damage.error()),
+        None => Ok(summed),
+    }
+}
+
+/// Returns whether a log has the entry with which a snapshot ended.
+///
+/// The index is not enough: a follower that was sent the snapshot may have kept entries of another leader up to it.
+fn reaches(log: &Log, end: Position) -> bool {
+    // There is no such term if the entry is within the intact snapshot, or older than all terms that a `Log` keeps.
+    let term = log.terms.iter().rfind(|first| first.index <= end.index);
+    let is_in_snapshot = log.snapshot.unwrap_or_default().index >= end.index;
+    is_in_snapshot || log.last.index >= end.index && term.is_none_or(|first| first.term == end.term)
+}
+
+/// Reads the log that continues the first of these snapshots.
+fn log(
+    files: &dyn Files,
+    raft_dir: &Path,
+    snapshots: Vec<Configuration>,
+) -> Result<Option<SummedLog>, RaftError> {
     let (bolt_path, wal_dir) = (raft_dir.join("raft.db"), raft_dir.join("wal"));
-    let Snapshots { usable, skipped } = Snapshots::read(files, &raft_dir.join("snapshots"))?;
-    let has_snapshot = !usable.is_empty();
-    let mut summary = Summary::new(usable);
+    let has_snapshot = !snapshots.is_empty();
+    let mut summary = Summary::new(snapshots);
     let bolt = open(files, &bolt_path)?;
     // Consul ignores `wal` if `raft.db` exists, but the newer entries may be in either.
     if bolt.is_some() && list(files, &wal_dir)?.iter().any(|path| has_extension(path, &["wal"])) {
@@ -98,21 +171,17 @@ fn raft_in(files: &dyn Files, raft_dir: &Path) -> Result<Option<Log>, RaftError>
             _ => return Err(at(raft_dir)(unknown("it has both raft.db and a log in wal"))),
         }
     }
-    let log = if let Some(file) = bolt {
-        Window::new(&*file).and_then(|file| raft_db::read(file, summary)).map_err(at(&bolt_path))?
+    if let Some(file) = bolt {
+        Window::new(&*file).and_then(|file| raft_db::read(file, summary)).map_err(at(&bolt_path))
     } else if let Some(term) = wal(files, &wal_dir, &mut summary)? {
-        summary.finish(Store::Wal, term).map_err(at(&wal_dir))?
+        summary.finish(Store::Wal, term).map_err(at(&wal_dir))
     } else if let Some(path) = list(files, raft_dir)?.iter().find(|path| may_be_store(files, path))
     {
-        return Err(at(path)(unknown("it may be a log, and there is neither raft.db nor wal")));
+        Err(at(path)(unknown("it may be a log, and there is neither raft.db nor wal")))
     } else if has_snapshot {
-        return Err(at(&bolt_path)(damaged("it is missing, but there are snapshots")));
+        Err(at(&bolt_path)(damaged("it is missing, but there are snapshots")))
     } else {
-        None
-    };
-    match skipped {
-        Some((index, error)) if log.as_ref().is_none_or(|log| log.last.index < index) => Err(error),
-        _ => Ok(log),
+        Ok(None)
     }
 }
 
@@ -120,7 +189,7 @@ fn raft_in(files: &dyn Files, raft_dir: &Path) -> Result<Option<Log>, RaftError>
 #[doc(hidden)]
 pub fn raft_db_bytes(file: &[u8]) -> Result<Option<Log>, RaftError> {
     let read = || raft_db::read(Window::new(&file)?, Summary::new(Vec::new()));
-    read().map_err(at(Path::new("raft.db")))
+    Ok(read().map_err(at(Path::new("raft.db")))?.map(|summed| summed.log))
 }
 
 /// Reads a list of segments that all have the same content. It is for fuzzing, and may change.
@@ -133,7 +202,7 @@ pub fn wal_bytes(list: &[u8], file: &[u8]) -> Result<Option<Log>, RaftError> {
         }
         summary.finish(Store::Wal, u64::MAX)
     };
-    read().map_err(at(Path::new("wal")))
+    Ok(read().map_err(at(Path::new("wal")))?.map(|summed| summed.log))
 }
 
 /// Adds the entries of a write-ahead log, and returns the current term, or `None` if there is no such log.
@@ -164,12 +233,38 @@ fn wal(files: &dyn Files, wal_dir: &Path, summary: &mut Summary) -> Result<Optio
     Ok(Some(wal.current_term))
 }
 
-/// The snapshots of a server. It skips a damaged one, which does no harm if the log has its entries.
+/// The snapshots of a server.
+///
+/// The server ignores a folder whose `meta.json` it cannot parse. Of the others it tries the two newest, by term and
+/// then by index, and exits if it can load neither.
+#[derive(Default)]
 struct Snapshots {
-    /// The snapshot that the server loads, and then the older one.
+    /// The newest intact snapshot.
+    intact: Option<Snapshot>,
+    /// That snapshot, and then the older one if the server would try it, too.
     usable: Vec<Configuration>,
-    /// The last index of the newest damaged snapshot, and its damage.
-    skipped: Option<(u64, RaftError)>,
+    /// The damaged snapshots whose entries the log must have.
+    damaged: Vec<Damage>,
+    /// The reason why the server would not start, or would load wrong data.
+    obstacle: Option<RaftError>,
+    /// The folders that must move away to remove that obstacle.
+    in_the_way: Vec<String>,
+    /// The first snapshot with an unknown layout, which prevents any judgement.
+    unknown: Option<RaftError>,
+}
+
+/// A damaged snapshot.
+struct Damage {
+    /// Its last entry.
+    end: Position,
+    path: PathBuf,
+    cause: String,
+}
+
+/// The name of the folder of a snapshot, `TERM-INDEX-MILLISECONDS`.
+struct Name {
+    end: Position,
+    time_ms: Option<u64>,
 }
 
 #[derive(Deserialize)]
@@ -177,71 +272,118 @@ struct Snapshots {
 struct Meta {
     #[serde(default)]
     version: u64,
+    /// The name of the folder in which the server looks for the files.
+    #[serde(rename = "ID")]
+    id: Option<String>,
     term: u64,
     index: u64,
     #[serde(default)]
     configuration: Servers,
+    #[serde(default)]
+    configuration_index: u64,
     #[serde(rename = "CRC")]
     crc: Option<String>,
 }
 
 impl Snapshots {
-    fn read(files: &dyn Files, folder: &Path) -> Result<Self, RaftError> {
-        let mut snapshots = Self { usable: Vec::new(), skipped: None };
-        let mut newest = Vec::new();
-        for dir in list(files, folder)? {
-            if has_extension(&dir, &["tmp"]) || matches!(files.kind(&dir), Ok(FileKind::File)) {
-                continue;
+    fn read(files: &dyn Files, raft_dir: &Path) -> Result<Self, RaftError> {
+        let mut snapshots = Self::default();
+        let listed = snapshots.list(files, &raft_dir.join("snapshots"))?;
+        let all: BTreeSet<_> = listed.iter().collect();
+        let mut listed = listed.iter();
+        let (mut refused, mut is_misled) = (Vec::new(), false);
+        let first_refused = snapshots.damaged.len();
+        for dir in listed.by_ref() {
+            // For a copy under another name, the server opens the original.
+            let home = Meta::read(files, dir)?.id.map(|id| dir.with_file_name(id));
+            let home = home.as_ref().filter(|home| all.contains(home)).unwrap_or(dir);
+            let meta = Meta::read(files, home)?;
+            let in_meta = |cause| at(&home.join("meta.json"))(damaged(cause));
+            if meta.id.as_ref().is_some_and(|id| !home.ends_with(id)) {
+                snapshots
+                    .add_failure(meta.end(), in_meta("its ID is not the name of its folder"))?;
+            } else if let Some(end) = meta.other_end_in_name(home) {
+                // The server cannot notice this damage, and would go on from the wrong entry.
+                is_misled = true;
+                snapshots.add_failure(end, in_meta("its term or index is not that in its ID"))?;
+            } else if let Err(error) = meta.check_state(files, &home.join("state.bin")) {
+                snapshots.add_failure(meta.end(), error)?;
+            } else {
+                snapshots.intact = Some(meta.into_snapshot(home));
+                break;
             }
-            match Meta::read(files, &dir.join("meta.json")) {
-                Ok(meta) => newest.push((meta, dir)),
-                Err(error) => {
-                    // The name is `TERM-INDEX-TIME`.
-                    let name = dir.file_name().unwrap_or_default().to_string_lossy();
-                    let index = name.split('-').nth(1).and_then(|index| index.parse().ok());
-                    snapshots.skip(index.unwrap_or(0), error)?;
-                }
-            }
-            newest.sort_by(|(a, x), (b, y)| (b.term, b.index, y).cmp(&(a.term, a.index, x)));
-            newest.truncate(RETAINED_SNAPSHOTS);
+            refused.push(dir);
         }
-        let mut refused = None;
-        for (meta, dir) in newest {
-            if snapshots.usable.is_empty() {
-                match meta.check_state(files, &dir.join("state.bin")) {
-                    Ok(()) => {}
-                    Err(error @ RaftError::Damaged { .. }) => {
-                        refused.get_or_insert((meta.index, error));
-                        continue;
-                    }
-                    Err(error) => return Err(error),
-                }
-            }
-            let at = Position { term: meta.term, index: meta.index };
-            snapshots.usable.push(Configuration { at, servers: meta.configuration.sorted() });
+        if is_misled || snapshots.intact.is_none() || refused.len() >= RETAINED_SNAPSHOTS {
+            snapshots.obstacle = snapshots.damaged.get(first_refused).map(Damage::error);
         }
-        match refused {
-            // A server that can load none of the listed snapshots does not start.
-            Some((_, error)) if snapshots.usable.is_empty() => return Err(error),
-            Some((index, error)) => snapshots.skip(index, error)?,
-            None => {}
+        if snapshots.obstacle.is_some() {
+            snapshots.in_the_way = refused.iter().map(|dir| folder_name(dir)).collect();
+        }
+        if let Some(Snapshot { at, servers, .. }) = snapshots.intact.clone() {
+            snapshots.usable.push(Configuration { at, servers });
+            // Once those in the way have moved, the intact snapshot is the first.
+            let place = refused.len() - snapshots.in_the_way.len();
+            for dir in listed.take(RETAINED_SNAPSHOTS.saturating_sub(1 + place)) {
+                let meta = Meta::read(files, dir)?;
+                let at = meta.end();
+                snapshots.usable.push(Configuration { at, servers: meta.configuration.sorted() });
+            }
         }
         Ok(snapshots)
     }
 
-    fn skip(&mut self, index: u64, error: RaftError) -> Result<(), RaftError> {
-        if !matches!(error, RaftError::Damaged { .. }) {
-            return Err(error);
+    /// Returns the folders whose `meta.json` can be parsed, the newest first.
+    ///
+    /// The metadata is read again when it is needed, so that the memory does not grow with that of all folders.
+    fn list(&mut self, files: &dyn Files, folder: &Path) -> Result<Vec<PathBuf>, RaftError> {
+        let mut listed = Vec::new();
+        for dir in list(files, folder)? {
+            if has_extension(&dir, &["tmp"]) || matches!(files.kind(&dir), Ok(FileKind::File)) {
+                continue;
+            }
+            match Meta::read(files, &dir) {
+                Ok(meta) => listed.push((meta.end(), dir)),
+                Err(error) => {
+                    self.add_failure(
+                        Name::of(&dir).map(|name| name.end).unwrap_or_default(),
+                        error,
+                    )?;
+                }
+            }
         }
-        if index > self.skipped.as_ref().map_or(0, |(newest, _)| *newest) {
-            self.skipped = Some((index, error));
+        listed.sort();
+        Ok(listed.into_iter().rev().map(|(_, dir)| dir).collect())
+    }
+
+    /// Notes why a snapshot cannot be used, so that the search for an intact one can go on.
+    fn add_failure(&mut self, end: Position, error: RaftError) -> Result<(), RaftError> {
+        match error {
+            RaftError::Damaged { path, cause } => self.damaged.push(Damage { end, path, cause }),
+            RaftError::UnknownLayout { .. } => self.unknown = self.unknown.take().or(Some(error)),
+            RaftError::Io { .. } => return Err(error),
         }
         Ok(())
     }
 }
 
+impl Damage {
+    fn error(&self) -> RaftError {
+        RaftError::Damaged { path: self.path.clone(), cause: self.cause.clone() }
+    }
+}
+
+impl Name {
+    fn of(dir: &Path) -> Option<Self> {
+        let mut numbers = dir.file_name()?.to_str()?.split('-').map(|part| part.parse().ok());
+        let end = Position { term: numbers.next()??, index: numbers.next()?? };
+        Some(Self { end, time_ms: numbers.next().flatten() })
+    }
+}
+
 impl Meta {
-    fn read(files: &dyn Files, path: &Path) -> Result<Self, RaftError> {
+    fn read(files: &dyn Files, dir: &Path) -> Result<Self, RaftError> {
+        let path = &dir.join("meta.json");
         let file = open(files, path)?.ok_or_else(|| at(path)(damaged("it is missing")))?;
         let bytes = beginning(&*file, MAX_META_BYTES).map_err(Fault::Io).map_err(at(path))?;
         let fault = match serde_json::from_slice::<Self>(&bytes) {
@@ -250,6 +392,25 @@ impl Meta {
             Err(_) => damaged("it is not the metadata of a snapshot"),
         };
         Err(at(path)(fault))
+    }
+
+    fn end(&self) -> Position {
+        Position { term: self.term, index: self.index }
+    }
+
+    /// Returns the last entry according to the name, if the fields differ from it. No checksum covers `meta.json`.
+    fn other_end_in_name(&self, dir: &Path) -> Option<Position> {
+        Name::of(dir).map(|name| name.end).filter(|&end| self.id.is_some() && end != self.end())
+    }
+
+    fn into_snapshot(self, dir: &Path) -> Snapshot {
+        Snapshot {
+            folder: folder_name(dir),
+            at: self.end(),
+            time: Name::of(dir).and_then(|name| name.time_ms).map(|time_ms| time_ms / 1000),
+            servers_index: self.configuration_index,
+            servers: self.configuration.sorted(),
+        }
     }
 
     fn check_state(&self, files: &dyn Files, path: &Path) -> Result<(), RaftError> {
@@ -267,6 +428,11 @@ impl Meta {
         };
         check(open(files, path)?).map_err(at(path))
     }
+}
+
+/// Returns the folder of a snapshot as facts name it.
+fn folder_name(dir: &Path) -> String {
+    format!("raft/snapshots/{}", dir.file_name().unwrap_or_default().to_string_lossy())
 }
 
 /// Returns whether a file or folder could be a log in a format that this crate does not know.

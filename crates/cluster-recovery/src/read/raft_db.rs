@@ -6,18 +6,18 @@
 use std::num::NonZero;
 use std::thread;
 
-use super::bolt::Bolt;
+use super::bolt::{Bolt, Pair};
 use super::entry::Entry;
-use super::summary::{Stretch, Summary};
+use super::summary::{Stretch, Summary, SummedLog};
 use super::window::{Fault, Window, damaged};
-use crate::{Log, Store};
+use crate::Store;
 
 /// The maximum number of threads of the first pass. More would only wait for the disk.
 const MAX_THREADS: usize = 4;
 /// The number of leaves below which a further thread saves less time than its start takes.
 const MIN_LEAVES_PER_THREAD: usize = 1024;
 
-pub(super) fn read(file: Window<'_>, mut summary: Summary) -> Result<Option<Log>, Fault> {
+pub(super) fn read(file: Window<'_>, mut summary: Summary) -> Result<Option<SummedLog>, Fault> {
     // BoltDB treats an empty file as a new one.
     if file.file_bytes() == 0 {
         return match summary.finish(Store::Bolt, 0)? {
@@ -26,6 +26,7 @@ pub(super) fn read(file: Window<'_>, mut summary: Summary) -> Result<Option<Log>
         };
     }
     let mut bolt = Bolt::open(file)?;
+    bolt.check_pages(Some(b"logs"))?;
     let term = bolt.value(b"conf", b"CurrentTerm")?.map_or(Ok([0; 8]), TryInto::try_into);
     let term = u64::from_be_bytes(term.map_err(|_| damaged("the term is invalid"))?);
     bolt.leaves(b"logs", &mut |bolt, leaves| {
@@ -33,7 +34,7 @@ pub(super) fn read(file: Window<'_>, mut summary: Summary) -> Result<Option<Log>
         let end = stretches.iter().flatten().map(|stretch| stretch.last.index).max().unwrap_or(0);
         for (&leaf, stretch) in leaves.iter().zip(stretches) {
             if !stretch.is_some_and(|stretch| summary.try_skip(stretch, end)) {
-                bolt.pairs(leaf, |key, value, _| summary.add(&entry(key, value)?))?;
+                bolt.pairs(leaf, |pair| summary.add(&entry(&pair)?))?;
             }
         }
         Ok(())
@@ -50,8 +51,8 @@ fn stretches(bolt: &Bolt<'_>, leaves: &[u64]) -> Vec<Option<Stretch>> {
         let mut bolt = bolt.clone();
         for (leaf, result) in jobs {
             let (mut stretch, mut is_plain) = (None, true);
-            let read = bolt.pairs(*leaf, |key, value, _| {
-                stretch = Stretch::of(stretch, &entry(key, value)?);
+            let read = bolt.pairs(*leaf, |pair| {
+                stretch = Stretch::of(stretch, &entry(&pair)?);
                 is_plain &= stretch.is_some();
                 Ok(())
             });
@@ -76,7 +77,7 @@ fn stretches(bolt: &Bolt<'_>, leaves: &[u64]) -> Vec<Option<Stretch>> {
     stretches
 }
 
-fn entry<'a>(key: &[u8], value: &'a [u8]) -> Result<Entry<'a>, Fault> {
+fn entry<'a>(&Pair { key, value, .. }: &Pair<'a>) -> Result<Entry<'a>, Fault> {
     let index = u64::from_be_bytes(key.try_into().map_err(|_| damaged("a key is invalid"))?);
     let entry = Entry::from_msgpack(value).filter(|entry| entry.at.index == index);
     entry.ok_or_else(|| damaged(format!("entry {index} is invalid")))

@@ -5,7 +5,7 @@ use std::num::NonZeroU16;
 
 use super::entry::{Entry, Servers};
 use super::window::{Fault, damaged, unknown};
-use crate::{Block, Configuration, Log, Position, Store};
+use crate::{Block, Configuration, Log, Position, Store, TermHead};
 
 /// The number of configurations that are kept. It covers the replacement of five servers, and keeps facts small.
 const MAX_CONFIGURATIONS: usize = 16;
@@ -28,6 +28,16 @@ pub(super) struct Summary {
     last: Position,
     configurations: VecDeque<Configuration>,
     run: Run,
+    last_time: Option<u64>,
+    last_chunk: Option<u64>,
+}
+
+/// The result of a pass: the log, and its part of [`RaftDetails`](crate::RaftDetails).
+pub(super) struct SummedLog {
+    pub(super) log: Log,
+    pub(super) term_heads: Vec<TermHead>,
+    pub(super) last_time: Option<u64>,
+    pub(super) last_chunk: Option<u64>,
 }
 
 /// Consecutive entries of one term, none of which changes the servers.
@@ -35,6 +45,8 @@ pub(super) struct Summary {
 pub(super) struct Stretch {
     pub(super) last: Position,
     count: NonZeroU16,
+    /// The place of the last chunk among them, from 1.
+    last_chunk: Option<NonZeroU16>,
     sum: u32,
 }
 
@@ -45,6 +57,7 @@ pub(super) struct Stretch {
 #[derive(Default)]
 struct Run {
     terms: VecDeque<Position>,
+    heads: VecDeque<TermHead>,
     /// The sum of the checksums of all entries so far.
     total: u32,
     /// For each `k`, the last three positions whose index is a multiple of `2^k`, each with the total at it.
@@ -59,6 +72,8 @@ impl Summary {
             last: Position::default(),
             configurations: VecDeque::new(),
             run: Run::default(),
+            last_time: None,
+            last_chunk: None,
         }
     }
 
@@ -83,6 +98,10 @@ impl Summary {
             return Err(damaged(format!("entry {index} has a lower term than the one before it")));
         }
         self.last = entry.at;
+        self.last_time = entry.time();
+        if entry.is_chunk() {
+            self.last_chunk = Some(index);
+        }
         self.run.add(entry);
         if entry.kind == CONFIGURATION {
             let servers = Some(entry.data)
@@ -100,18 +119,22 @@ impl Summary {
 
     /// Adds entries without reading them, if that gives the same result; returns whether it did.
     ///
-    /// The log must reach at least the index `end`.
+    /// The log must reach at least the index `end`. Its last entry is never skipped, so its time is known.
     pub(super) fn try_skip(&mut self, stretch: Stretch, end: u64) -> bool {
         let (before, last) = (self.last.index, stretch.last.index);
         let continues = self.has_entries()
             && before.checked_add(stretch.count.get().into()) == Some(last)
             && stretch.last.term == self.last.term
+            && self.run.open_head().is_none()
             && !(before..last).contains(&self.snapshot.index);
         // An index among them is a multiple of `2^k`. Its mark does not matter if three more follow.
         let can_skip = continues && (end - last) >> (before ^ last).ilog2() >= 3;
         if can_skip {
             self.last = stretch.last;
             self.run.total = self.run.total.wrapping_add(stretch.sum);
+            if let Some(place) = stretch.last_chunk {
+                self.last_chunk = Some(before + u64::from(place.get()));
+            }
         }
         can_skip
     }
@@ -122,7 +145,11 @@ impl Summary {
     }
 
     /// Returns the log, or `None` if there is neither an entry nor a snapshot.
-    pub(super) fn finish(self, store: Store, current_term: u64) -> Result<Option<Log>, Fault> {
+    pub(super) fn finish(
+        self,
+        store: Store,
+        current_term: u64,
+    ) -> Result<Option<SummedLog>, Fault> {
         let snapshot = self.snapshots.first().map(|snapshot| snapshot.at);
         if !self.has_entries() && snapshot.is_none() {
             return Ok(None);
@@ -132,6 +159,7 @@ impl Summary {
             return Err(damaged("the last entry has a higher term than the server"));
         }
         let last = if self.last.index > self.snapshot.index { self.last } else { self.snapshot };
+        let last_time = self.last_time.filter(|_| last == self.last);
         let run = if last == self.last { self.run } else { Run::default() };
 
         // The sort is stable, so a snapshot comes before an entry with its index.
@@ -149,22 +177,29 @@ impl Summary {
         configurations.retain(|configuration| !configuration.servers.is_empty());
         configurations.truncate(MAX_CONFIGURATIONS);
         let (blocks, terms) = (run.blocks(), run.terms.into());
-        Ok(Some(Log { store, current_term, last, snapshot, terms, configurations, blocks }))
+        let log = Log { store, current_term, last, snapshot, terms, configurations, blocks };
+        Ok(Some(SummedLog {
+            log,
+            term_heads: run.heads.into(),
+            last_time,
+            last_chunk: self.last_chunk,
+        }))
     }
 }
 
 impl Stretch {
     /// Returns the entries `before` with one more, or `None` if they are no stretch.
     pub(super) fn of(before: Option<Self>, entry: &Entry<'_>) -> Option<Self> {
-        let (count, sum) = match before {
-            None => (NonZeroU16::MIN, 0),
-            Some(Self { last, count, sum }) => {
+        let (count, sum, last_chunk) = match before {
+            None => (NonZeroU16::MIN, 0, None),
+            Some(Self { last, count, last_chunk, sum }) => {
                 let next = Position { term: last.term, index: last.index.checked_add(1)? };
-                (count.checked_add(1).filter(|_| entry.at == next)?, sum)
+                (count.checked_add(1).filter(|_| entry.at == next)?, sum, last_chunk)
             }
         };
         let sum = sum.wrapping_add(entry.sum());
-        PLAIN.contains(&entry.kind).then_some(Self { last: entry.at, count, sum })
+        let last_chunk = if entry.is_chunk() { Some(count) } else { last_chunk };
+        PLAIN.contains(&entry.kind).then_some(Self { last: entry.at, count, last_chunk, sum })
     }
 }
 
@@ -175,9 +210,22 @@ impl Run {
                 self.terms.pop_front();
             }
             self.terms.push_back(entry.at);
+            if self.heads.len() == TermHead::MAX_TERMS {
+                self.heads.pop_front();
+            }
+            self.heads.push_back(TermHead { first: entry.at, sums: Vec::new() });
         }
-        self.total = self.total.wrapping_add(entry.sum());
+        let sum = entry.sum();
+        if let Some(head) = self.open_head() {
+            head.sums.push(sum);
+        }
+        self.total = self.total.wrapping_add(sum);
         self.mark(entry.at);
+    }
+
+    /// Returns the head of the newest term, if it needs more entries.
+    fn open_head(&mut self) -> Option<&mut TermHead> {
+        self.heads.back_mut().filter(|head| head.sums.len() < TermHead::MAX_ENTRIES)
     }
 
     fn mark(&mut self, at: Position) {

@@ -42,6 +42,7 @@ pub(super) struct Segment {
 impl Wal {
     pub(super) fn open(meta: Window<'_>) -> Result<Self, Fault> {
         let mut bolt = Bolt::open(meta)?;
+        bolt.check_pages(None)?;
         let term = bolt.value(b"stable", b"CurrentTerm")?.map_or(Ok([0; 8]), TryInto::try_into);
         let current_term = u64::from_le_bytes(term.map_err(|_| damaged("the term is invalid"))?);
         let segments =

@@ -2,8 +2,10 @@
 
 use std::fs;
 use std::path::Path;
+use std::thread;
+use std::time::UNIX_EPOCH;
 
-use cluster_recovery::{Log, read};
+use cluster_recovery::{Log, Raft, RaftDetails, empty_log, read};
 use serde_json::json;
 use test_support::{Agent, Cluster, Product, wait_until};
 
@@ -37,6 +39,116 @@ fn both_agents_accept_the_spellings() {
     }
 }
 
+#[test]
+fn consul_does_without_a_damaged_snapshot_or_log() {
+    check_salvage(Cluster::new(Product::Consul, 1, 0));
+}
+
+#[test]
+fn nomad_does_without_a_damaged_snapshot_or_log() {
+    check_salvage(Cluster::new(Product::Nomad, 1, 0));
+}
+
+#[test]
+fn current_nomad_does_without_a_damaged_snapshot_or_log() {
+    check_salvage(Cluster::current_nomad(1));
+}
+
+#[test]
+fn a_large_value_of_consul_has_chunks() {
+    let Some(mut cluster) = Cluster::running(Product::Consul, 1, 0) else { return };
+    // With the JSON around it, this is the largest value that Consul accepts.
+    let large = "x".repeat((512 << 10) - 22);
+    assert!(cluster["s1"].put("half", &large[256 << 10..]));
+    cluster.kill(&["s1"]);
+    let (before, details) = facts(&cluster["s1"]);
+    assert_eq!(details.last_chunk, None);
+
+    cluster.start(&["s1"]);
+    wait_until("a large value is written", || cluster["s1"].put("large", &large));
+    cluster.assert_serves(&["s1"]);
+    cluster.kill(&["s1"]);
+    let (after, details) = facts(&cluster["s1"]);
+    assert!((before.last.index + 2..after.last.index).contains(&details.last_chunk.unwrap()));
+}
+
+#[test]
+fn a_server_that_is_killed_while_it_writes_has_an_intact_log() {
+    let usual = [Product::Consul, Product::Nomad].map(|product| Cluster::new(product, 1, 0));
+    for mut cluster in usual.into_iter().chain([Cluster::current_nomad(1)]).flatten() {
+        let trailing = json!({ "raft_trailing_logs": 4 });
+        let product = cluster["s1"].product;
+        cluster.configure(&product.choose(trailing.clone(), json!({ "server": trailing })));
+        cluster.form();
+        let server = cluster["s1"].remote();
+        thread::scope(|scope| {
+            for writer in 1..=4 {
+                let server = server.remote();
+                let value = "x".repeat(writer * 3000);
+                scope
+                    .spawn(move || (0..2000).all(|n| server.put(&format!("{writer}/{n}"), &value)));
+            }
+            wait_until("the log has grown", || server.own_copy("4/10").is_some());
+            // The compaction frees many pages, which the next entries use again.
+            save_snapshot(&server);
+            cluster.kill(&["s1"]);
+        });
+        assert!(facts(&cluster["s1"]).0.snapshot.is_some());
+    }
+}
+
+fn check_salvage(cluster: Option<Cluster>) {
+    let Some(mut cluster) = cluster else { return };
+    let now = || UNIX_EPOCH.elapsed().unwrap().as_secs();
+    let (began, product) = (now(), cluster["s1"].product);
+    let raft_dir = cluster["s1"].raft_dir();
+    cluster.form();
+    save_snapshot(&cluster["s1"]);
+    cluster.kill(&["s1"]);
+    let (log, details) = facts(&cluster["s1"]);
+    let snapshot = details.snapshot.unwrap();
+    assert_eq!((Some(snapshot.at), &snapshot.servers[..]), (log.snapshot, log.servers()));
+    assert_eq!((snapshot.servers_index, details.last_chunk), (1, None));
+    let is_of_this_test = |time: u64| (began..=now()).contains(&time);
+    assert!(is_of_this_test(snapshot.time.unwrap()));
+    // Consul 1.8 stores no times.
+    assert_eq!(details.last_time.map(is_of_this_test), product.choose(None, Some(true)));
+
+    let folder = raft_dir.with_file_name(&snapshot.folder);
+    fs::write(folder.join("state.bin"), "damaged").unwrap();
+    assert!(read::raft(&raft_dir).is_err());
+    cluster["s1"].spawn();
+    assert!(!cluster["s1"].becomes_ready());
+    assert_eq!(facts(&cluster["s1"]).1.damaged_snapshots, [snapshot.folder]);
+    fs::remove_dir_all(folder).unwrap();
+    cluster.start(&["s1"]);
+    cluster.assert_serves(&["s1"]);
+
+    save_snapshot(&cluster["s1"]);
+    cluster.kill(&["s1"]);
+    let snapshot = facts(&cluster["s1"]).1.snapshot.unwrap().at;
+    assert!(snapshot.term > 2, "a server without a term would reach this one, too");
+    fs::write(raft_dir.join("raft.db"), empty_log(snapshot.term)).unwrap();
+    cluster.start(&["s1"]);
+    cluster.assert_serves(&["s1"]);
+    cluster.kill(&["s1"]);
+    let log = facts(&cluster["s1"]).0;
+    assert!(log.terms[0].term > snapshot.term && log.terms[0].index == snapshot.index + 1);
+}
+
+/// Makes the leader write a snapshot and remove old entries.
+fn save_snapshot(leader: &Agent) {
+    leader.run(&["operator", "snapshot", "save", "backup"][leader.product.choose(1, 0)..]);
+    fs::remove_file(leader.dir.join("backup")).unwrap();
+}
+
+#[track_caller]
+fn facts(agent: &Agent) -> (Log, RaftDetails) {
+    let facts = read::directory(&agent.dir, None).unwrap();
+    let Raft::Log(log) = facts.raft else { panic!("{:?}", facts.raft) };
+    (log, facts.details.raft)
+}
+
 fn check_log(product: Product) {
     let Some(mut cluster) = Cluster::new(product, 3, 0) else { return };
     let trailing = json!({ "raft_trailing_logs": 4 });
@@ -44,9 +156,8 @@ fn check_log(product: Product) {
     cluster.form();
     cluster.agents.iter().for_each(wait_until_equal);
 
-    // A backup makes the leader write a snapshot and remove old entries.
     let leader = cluster.leader(&ALL);
-    cluster[leader].run(&["operator", "snapshot", "save", "backup"][product.choose(1, 0)..]);
+    save_snapshot(&cluster[leader]);
     wait_until("a large value is written", || cluster[leader].put("large", &"x".repeat(15_000)));
     cluster.agents.iter().for_each(wait_until_equal);
     cluster.kill(&ALL);

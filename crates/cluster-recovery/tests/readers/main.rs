@@ -4,6 +4,8 @@
 #[cfg(unix)]
 mod agents;
 mod damage;
+mod details;
+mod free_pages;
 mod oracle;
 mod raft_db;
 mod settings;

@@ -1,6 +1,6 @@
 //! Computes the terms and blocks of a log slowly, from all of its entries.
 
-use cluster_recovery::{Block, Log, Position};
+use cluster_recovery::{Block, Log, Position, TermHead};
 use test_support::raft_db::Entry;
 
 /// Checks the terms and blocks of a log against the consecutive entries at its end.
@@ -23,6 +23,18 @@ pub(crate) fn assert_sums_up(log: &Log, entries: &[Entry]) {
         }));
     }
     assert_eq!(log.blocks, blocks);
+}
+
+/// Checks the heads of the terms against the consecutive entries at the end of a log.
+#[track_caller]
+pub(crate) fn assert_heads(heads: &[TermHead], entries: &[Entry]) {
+    let head = |term: &[Entry]| {
+        let first = Position { term: term[0].term, index: term[0].index };
+        (first, term.iter().take(32).map(sum).collect::<Vec<_>>())
+    };
+    let all: Vec<_> = entries.chunk_by(|a, b| a.term == b.term).map(head).collect();
+    let heads: Vec<_> = heads.iter().map(|head| (head.first, head.sums.clone())).collect();
+    assert_eq!(heads, all[all.len().saturating_sub(8)..]);
 }
 
 /// Returns the checksum of an entry. Machines exchange it in their facts, so it must never change.

@@ -11,7 +11,7 @@ use test_support::raft_db::{Entry, RaftDb};
 
 use crate::oracle::assert_sums_up;
 
-const DB: RaftDb = RaftDb { page_bytes: 1024, is_shuffled: true, term: 200 };
+pub(crate) const DB: RaftDb = RaftDb { page_bytes: 1024, is_shuffled: true, term: 200 };
 
 #[test]
 fn a_log_is_summed_up_whatever_its_pages_are() {
@@ -214,14 +214,15 @@ fn db_as(layout: RaftDb, entries: &[Entry]) -> Files {
 }
 
 /// Returns a snapshot whose only voter is `snapshot-INDEX`.
-fn snapshot(index: u64, term: u64) -> Files {
+pub(crate) fn snapshot(index: u64, term: u64) -> Files {
     let server = json!({ "ID": format!("snapshot-{index}"), "Address": "b:1", "Suffrage": 0 });
+    let name = format!("{term}-{index}-0");
     // The checksum is the published test value of CRC-64/XZ.
     let meta = json!({
-        "Version": 1, "Index": index, "Term": term, "CRC": "mV3Ju98ZOfo=",
+        "Version": 1, "ID": name, "Index": index, "Term": term, "CRC": "mV3Ju98ZOfo=",
         "Configuration": { "Servers": [server] }, "ConfigurationIndex": 1,
     });
-    let path = |name| format!("snapshots/{term}-{index}-0/{name}");
+    let path = |file| format!("snapshots/{name}/{file}");
     [file(&path("meta.json"), &meta.to_string()), file(&path("state.bin"), "123456789")].concat()
 }
 

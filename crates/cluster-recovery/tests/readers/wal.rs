@@ -8,7 +8,8 @@ use cluster_recovery::{Position, Server, Store, read};
 use serde::Deserialize;
 use test_support::raft_db::Entry;
 
-use crate::oracle::assert_sums_up;
+use crate::details::facts;
+use crate::oracle::{assert_heads, assert_sums_up};
 use crate::raft_db::{Files, check, db, file, voters};
 
 const SEALED: &str = "wal/00000000000000000024-0000000000000002.wal";
@@ -25,7 +26,8 @@ struct Library {
 
 #[test]
 fn the_log_is_what_the_library_reads() {
-    for dir in ["truncated", "torn", "emptied"].map(folder) {
+    for name in ["truncated", "torn", "emptied"] {
+        let dir = folder(name);
         let mut library: Library =
             serde_json::from_slice(&fs::read(dir.join("library.json")).unwrap()).unwrap();
         let entry = |(index, term, kind, data): (_, _, _, Option<String>)| Entry {
@@ -43,7 +45,35 @@ fn the_log_is_what_the_library_reads() {
         assert_eq!((Some(log.last), log.snapshot), (last.or(library.snapshot), library.snapshot));
         assert_eq!(log.configurations[0].servers, library.servers);
         assert_sums_up(&log, &entries);
+        let details = facts(&[files(name)]).1;
+        assert_heads(&details.term_heads, &entries);
+        assert_eq!(details.snapshot.map(|snapshot| snapshot.at), library.snapshot);
+        assert_eq!(details.last_time, last.map(|_| 1_700_000_000));
     }
+}
+
+#[test]
+fn the_details_of_a_write_ahead_log() {
+    let details = facts(&[files("truncated")]).1;
+    assert_eq!((details.store, details.last_chunk), (Some(Store::Wal), Some(37)));
+    let snapshot = details.snapshot.clone().unwrap();
+    assert_eq!(snapshot.folder, "raft/snapshots/2-34-1798222786508");
+    assert_eq!(snapshot.time, Some(1_798_222_786));
+    for lost in [META, SEALED] {
+        let rest = facts(&[without(lost)]).1;
+        assert_eq!((rest.store, &rest.snapshot), (details.store, &details.snapshot));
+    }
+}
+
+#[test]
+fn the_list_of_segments_must_not_be_on_a_free_page() {
+    let files = changed(META, |bytes| {
+        let number = |at: usize| usize::from(bytes[at]);
+        let newest = if number(64) > number(4096 + 64) { 0 } else { 4096 };
+        let list = 4096 * number(newest + 48);
+        bytes.copy_within(newest + 32..newest + 40, list + 16);
+    });
+    check(&[files], "is in use, but in the list of free pages");
 }
 
 #[test]
