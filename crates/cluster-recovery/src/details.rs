@@ -13,6 +13,8 @@ pub struct Details {
     pub is_gathered: bool,
     /// What the folder `raft` has beside the summary of its log.
     pub raft: RaftDetails,
+    /// What the gossip snapshots have beside their nodes, which the caller fills in.
+    pub gossip: GossipDetails,
 }
 
 /// Further facts of the folder `raft`.
@@ -32,6 +34,19 @@ pub struct RaftDetails {
     pub last_time: Option<u64>,
     /// The index of the last entry that has only a part of a large value of Consul.
     pub last_chunk: Option<u64>,
+}
+
+/// Further facts of the gossip snapshots.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct GossipDetails {
+    /// The node with which the log ends, if that may be the agent itself under a new name at a new address.
+    pub newcomer: Option<crate::Node>,
+    /// Whether the snapshot is in UTF-16, which the agent cannot read. The facts have the nodes of the converted text.
+    pub is_utf16: bool,
+    /// Whether the snapshot of Consul's WAN is in UTF-16.
+    pub is_wan_utf16: bool,
 }
 
 /// An intact snapshot of Raft.

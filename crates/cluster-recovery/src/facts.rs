@@ -155,6 +155,11 @@ pub struct Gossip {
     pub alive: Vec<Node>,
     /// Nodes at the addresses of servers that the log has since removed.
     pub former: Vec<Node>,
+    /// The caller's key for the alive nodes, while it keeps a long list elsewhere to save memory.
+    ///
+    /// Equal lists need equal keys. The key is not stored, and a plan sees only `alive`.
+    #[serde(skip)]
+    pub alive_key: Option<usize>,
 }
 
 /// A member of a gossip pool.

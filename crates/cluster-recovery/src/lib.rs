@@ -32,7 +32,7 @@ mod log;
 mod plan;
 pub mod read;
 
-pub use crate::details::{Details, RaftDetails, Snapshot, TermHead};
+pub use crate::details::{Details, GossipDetails, RaftDetails, Snapshot, TermHead};
 pub use crate::empty_log::empty_log;
 pub use crate::facts::{
     Config, Facts, Gossip, Keyring, Metadata, Node, PeersFile, Product, Raft, host_of,

@@ -446,12 +446,47 @@ fn gossip_is_mended_for_any_start_order() {
     staggered
         .with(&[3], |facts| config(facts).retry_join = vec![node(1).address, node(2).address])
         .check_gossip("");
-    base.clone().with(&[1], |facts| config(facts).name = Some("new".into())).check_gossip("s1 -s1");
+    let rename = |facts: &mut Facts| config(facts).name = Some(format!("new-{}", facts.host));
+    let renamed = base.clone().with(&[1], rename);
+    renamed.check_gossip("s1 join 10.0.1.2:8301");
+    renamed.clone().with(&[1], |facts| facts.gossip.owner = None).check("s1 join 10.0.1.2:8301");
+    renamed.moved(&[3]).check_gossip("s1 +s3-s1, s2 +s3");
+    let joins = "s1 join 10.0.1.2:8301, s2 join 10.0.1.1:8301, s3 join 10.0.1.1:8301";
+    base.clone().with(ALL, rename).check_gossip(joins);
+    base.clone().with(&[2], |facts| facts.details.gossip.is_utf16 = true).check_gossip("s2 ");
     base.clone().client(&[2]).check_gossip("");
     base.clone().client(&[]).check_gossip("s9 +s1+s2+s3");
     base.clone().client(&[]).without(ALL).check("!knows no other node");
     base.clone().client(&[1]).without(ALL).moved(&[1]).check_gossip("s9 +s1");
     base.client(&[1]).with(&[9], |facts| facts.id = Some(id(1))).check("s9 -node-id");
+}
+
+#[test]
+fn each_fault_of_gossip_is_a_cause_of_its_own() {
+    let outage = cluster(Consul, 3).client(&[]).with(&[3], |facts| facts.gossip.alive.clear());
+    let causes = outage.moved(&[3]).plan().causes;
+    let causes = causes.iter().filter(|cause| cause.kind == cluster_recovery::Kind::Gossip);
+    let expected = [
+        "s1 and s2 would contact old addresses",
+        "s3 would not contact every server, so gossip can stay split",
+        "s9 would contact none of the servers that start first",
+    ];
+    assert_eq!(causes.map(|cause| &cause.text).collect::<Vec<_>>(), expected);
+}
+
+#[test]
+fn the_wan_follows_a_server_from_the_host_that_it_has_recorded() {
+    let wan = |n, host| Node { name: format!("s{n}.dc1"), address: format!("{host}:8302") };
+    let outage = cluster(Consul, 3)
+        .with(&[3], |facts| facts.gossip.owner.as_mut().unwrap().address = "10.0.20.3:8301".into())
+        .with(&[3], |facts| config(facts).gossip_address = Some("10.0.2.3:8301".into()))
+        .with(&[1], |facts| {
+            facts.wan_gossip.alive = vec![wan(2, "192.0.2.2"), wan(3, "10.0.20.3")]
+        });
+    let steps = outage.moved(&[3]).plan().steps;
+    let edit = steps.iter().find(|step| step.action.file() == Some(Product::WAN_SNAPSHOT));
+    let Action::EditSnapshot { set, .. } = &edit.unwrap().action else { panic!("no edit") };
+    assert_eq!(*set, [wan(3, "10.0.2.3")]);
 }
 
 /// Gives each of three servers one of five states, in all ways, and moves none to all of them.

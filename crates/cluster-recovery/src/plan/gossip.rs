@@ -1,6 +1,13 @@
-//! Edits snapshots so that the agents form one cluster, in whichever order the servers start.
+//! Edits snapshots so that the agents form one cluster, in whichever order those of one turn start.
 //!
 //! A leader removes the voters that gossip does not show, so this is needed even with a right `peers.json`.
+//!
+//! An agent contacts the nodes of its snapshot once, at its start, and stops at the first that answers.
+//! So each server of the first turn must know all others of that turn: if s1 and s3 know only s2, and both start before it,
+//! s2 joins one of them, and the other stays alone.
+//! An agent of a later turn finds all of them running, so one of them is enough.
+//!
+//! An interrupted recovery continues only if its facts give the same actions again, also with a later version.
 
 use std::collections::BTreeMap;
 
@@ -8,63 +15,116 @@ use super::draft::{Agent, Draft, listed};
 use super::{Action, Contacts, Kind, Turn};
 use crate::facts::{Gossip, Node, Product, at_host_of, host_of};
 
-/// Lets each server with data know all others, and each other agent at least one of them.
+/// What one agent needs to find the others.
+#[derive(Default)]
+struct Need {
+    /// The nodes that its snapshot must have, at these addresses.
+    set: Vec<Node>,
+    /// The names under which it would contact itself.
+    remove: Vec<String>,
+    /// A server that it must join by hand, because a snapshot cannot hold a server without its name.
+    join: Option<usize>,
+    faults: Vec<Fault>,
+}
+
+/// Why an agent may not find the others.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Fault {
+    Utf16,
+    OldAddress,
+    LacksServer,
+    NoServer,
+    OldName,
+    WanUtf16,
+    WanOldAddress,
+}
+
+/// Lets each server of the first turn know all others of that turn, and each other agent at least one of them.
 pub(super) fn connect(draft: &mut Draft<'_>) -> Result<(), String> {
-    let agents = draft.agents.clone();
-    let first: Vec<_> = draft.logs().into_iter().map(|(at, _)| at).collect();
-    let contacts: Vec<_> = agents.iter().map(|agent| contacts(&agents, agent)).collect();
+    let mut needs = needs(draft, &draft.agents)?;
+    let wan: Vec<_> = (0..draft.agents.len()).map(|at| wan_need(draft, at)).collect();
+    let is_untouched = draft.plan.steps.iter().all(|step| step.action.file().is_none());
+    if is_untouched && !wan.iter().any(Need::writes) && is_only_renamed(draft, &needs)? {
+        join_renamed(draft)?;
+        needs.iter_mut().for_each(|need| *need = Need::default());
+    }
+    let mut faults: BTreeMap<Fault, Vec<String>> = BTreeMap::new();
+    for (at, (need, wan)) in needs.into_iter().zip(wan).enumerate() {
+        if !gossips(draft, &draft.agents[at]) {
+            let title = draft.title(at);
+            let text =
+                format!("the servers in the configuration of {title}, a client without gossip");
+            draft.plan.not_checked.push(text);
+            continue;
+        }
+        for fault in need.faults.iter().chain(&wan.faults) {
+            faults.entry(*fault).or_default().push(draft.title(at));
+        }
+        if need.writes() {
+            let owner = node(&draft.agents[at]);
+            step(draft, at, draft.product.snapshot(), owner, need.set, need.remove);
+        }
+        if let Some(other) = need.join {
+            join(draft, at, other)?;
+        }
+        if wan.writes() {
+            let owner = draft.agents[at].facts.wan_gossip.owner.as_ref();
+            let owner = owner.map(|owner| moved_in_wan(draft, owner));
+            step(draft, at, Product::WAN_SNAPSHOT, owner, wan.set, wan.remove);
+        }
+    }
+    for (fault, titles) in faults {
+        draft.cause(Kind::Gossip, fault.text(&listed(titles)));
+    }
+    Ok(())
+}
+
+/// Returns what each of the agents needs in the pool through which the servers find each other.
+fn needs(draft: &Draft<'_>, agents: &[Agent<'_>]) -> Result<Vec<Need>, String> {
+    let first: Vec<_> = (0..agents.len()).filter(|at| agents[*at].turn() == Turn::First).collect();
+    let contacts: Vec<_> = agents.iter().map(|agent| contacts(agents, agent)).collect();
     let reached = (draft.circumstances.reach)(draft.product, &contacts);
     let addresses: BTreeMap<_, _> = agents
         .iter()
         .filter_map(|agent| agent.name.as_deref().zip(agent.gossip.as_deref()))
         .collect();
-    let mut strangers = Vec::new();
+    let mut needs = Vec::new();
     for (at, (agent, reached)) in agents.iter().zip(&reached).enumerate() {
-        if draft.product == Product::Nomad && agent.turn() == Turn::Client {
-            let text = format!(
-                "the servers in the configuration of {}, a client without gossip",
-                agent.title()
-            );
-            draft.plan.not_checked.push(text);
+        if !gossips(draft, agent) {
+            needs.push(Need::default());
             continue;
         }
-        let knows_none = !agent.facts.gossip.alive.iter().any(|node| !is_own(agent, node));
-        if first.is_empty()
-            && knows_none
-            && agent.config().is_none_or(|config| config.retry_join.is_empty())
-        {
+        let knows_none = agent.facts.gossip.alive.iter().all(|node| is_own(agent, node));
+        let has_seeds = agent.config().is_some_and(|config| !config.retry_join.is_empty());
+        if first.is_empty() && knows_none && !has_seeds {
             return Err(format!(
                 "{} knows no other node; add the directories or facts of the servers",
                 agent.title()
             ));
         }
-        let mut unknown: Vec<_> =
-            first.iter().filter(|other| **other != at && !reached.contains(other)).collect();
-        if agent.turn() != Turn::First && unknown.len() < first.len() {
-            unknown.clear();
+        let mut unreached: Vec<_> = first
+            .iter()
+            .copied()
+            .filter(|other| *other != at && !reached.contains(other))
+            .collect();
+        if agent.turn() != Turn::First && unreached.len() < first.len() {
+            unreached.clear();
         }
-        let unknown: Vec<_> = unknown.into_iter().map(|other| &agents[*other]).collect();
-        if edit(draft, at, &unknown, &addresses) {
-            strangers.push(agent.title());
+        let mut need = corrections(draft, agent, &addresses);
+        need.add_servers(agent, agents, &unreached);
+        // A single server has no peer that its old names could hide.
+        if need.set.is_empty() && draft.logs().iter().all(|(other, _)| *other == at) {
+            need.remove.clear();
         }
-        if let Some(other) = unknown.iter().find(|other| node(other).is_none()) {
-            join(draft, at, other)?;
-            strangers.push(agent.title());
-        }
-        edit_wan(draft, at);
+        need.faults.extend((!need.remove.is_empty()).then_some(Fault::OldName));
+        needs.push(need);
     }
-    strangers.dedup();
-    if !strangers.is_empty() {
-        let text = format!(
-            "{} would contact old addresses or too few servers, so gossip can stay split",
-            listed(strangers)
-        );
-        draft.cause(Kind::Gossip, text);
-    }
-    Ok(())
+    Ok(needs)
 }
 
 /// Returns the nodes that an agent would contact as it is. `retry_join` adds the agents at its addresses.
+///
+/// The nodes of a snapshot in UTF-16 count, because that file is always written again.
 fn contacts<'a>(agents: &[Agent<'_>], agent: &'a Agent<'_>) -> Contacts<'a> {
     let seeds = agent.config().map_or(&[][..], |config| &config.retry_join);
     let seeds = seeds.iter().filter_map(|seed| {
@@ -75,61 +135,142 @@ fn contacts<'a>(agents: &[Agent<'_>], agent: &'a Agent<'_>) -> Contacts<'a> {
     Contacts { name: agent.title(), address: agent.gossip.as_deref(), nodes }
 }
 
-/// Plans the edit of an agent's snapshot, and returns whether one is needed. `addresses` are those of all agents.
-fn edit(
-    draft: &mut Draft<'_>,
-    at: usize,
-    unknown: &[&Agent<'_>],
-    addresses: &BTreeMap<&str, &str>,
-) -> bool {
-    let agent = &draft.agents[at];
-    let mut set: Vec<_> = unknown.iter().filter_map(|other| node(other)).collect();
-    let mut remove = Vec::new();
+/// Corrects the nodes that a snapshot already has. `addresses` are those of all given agents, by name.
+fn corrections(draft: &Draft<'_>, agent: &Agent<'_>, addresses: &BTreeMap<&str, &str>) -> Need {
+    let mut need = Need::default();
     for known in agent.facts.gossip.alive.iter().filter(|known| !is_own(agent, known)) {
         let address = addresses.get(known.name.as_str()).map(|address| (*address).to_owned());
         let address = address.unwrap_or_else(|| draft.after_move(&known.address));
         // An agent stops at the first node that answers, even if that is itself under an old name.
         if Some(&address) == agent.gossip.as_ref() {
-            remove.push(known.name.clone());
+            need.remove.push(known.name.clone());
         } else if address != known.address {
-            set.push(Node { name: known.name.clone(), address });
+            need.set.push(Node { name: known.name.clone(), address });
         }
     }
-    // A single server has no peer that its old names could hide.
-    let is_needed =
-        !set.is_empty() || !remove.is_empty() && draft.logs().iter().any(|(other, _)| *other != at);
-    if is_needed {
-        let owner = node(agent);
-        step(draft, at, draft.product.snapshot(), owner, set, remove);
+    need.faults.extend(agent.facts.details.gossip.is_utf16.then_some(Fault::Utf16));
+    need.faults.extend((!need.set.is_empty()).then_some(Fault::OldAddress));
+    need
+}
+
+/// Returns whether the agents would need nothing under the names that they have recorded, but do under the configured ones.
+///
+/// A flag can override the name in a configuration, so that name proves nothing. If s1 has always run with `-node s1`
+/// and `node_name = "old"`, its cluster is healthy, and must not be changed.
+fn is_only_renamed(draft: &Draft<'_>, configured: &[Need]) -> Result<bool, String> {
+    let is_renamed = |agent: &Agent<'_>| other_name(agent).is_some();
+    if !configured.iter().any(Need::writes) || !draft.agents.iter().any(is_renamed) {
+        return Ok(false);
     }
-    is_needed
+    let mut recorded = draft.agents.clone();
+    for agent in &mut recorded {
+        agent.name = other_name(agent).map(str::to_owned).or_else(|| agent.name.take());
+    }
+    Ok(needs(draft, &recorded)?.iter().all(|need| need.faults.is_empty()))
+}
+
+/// Plans a join for each agent that would contact itself if its configured name counts. That is right for either name.
+fn join_renamed(draft: &mut Draft<'_>) -> Result<(), String> {
+    for at in 0..draft.agents.len() {
+        let agent = &draft.agents[at];
+        let Some(recorded) = other_name(agent) else { continue };
+        let knows_itself = agent.facts.gossip.alive.iter().any(|node| node.name == recorded);
+        let others = draft.logs().into_iter().map(|(other, _)| other).filter(|other| *other != at);
+        let other = others.min_by_key(|other| draft.agents[*other].turn());
+        let Some(other) = other.filter(|_| knows_itself) else { continue };
+        let text = format!(
+            "{recorded} is named {} in its configuration; unless a flag overrides that, it can contact itself under \
+             its old name and stay alone",
+            agent.title()
+        );
+        draft.cause(Kind::Gossip, text);
+        join(draft, at, other)?;
+    }
+    Ok(())
+}
+
+/// Returns the name that an agent has recorded, if its configuration has another one.
+fn other_name<'a>(agent: &Agent<'a>) -> Option<&'a str> {
+    let Gossip { owner, alive, .. } = &agent.facts.gossip;
+    // A compacted snapshot does not show its owner, but has it at its address.
+    let at_own_address = || {
+        let there = alive.iter().find(|node| Some(&node.address) == agent.gossip.as_ref());
+        there.filter(|_| !alive.iter().any(|node| is_own(agent, node)))
+    };
+    let recorded = owner.as_ref().or_else(at_own_address)?;
+    let is_configured = agent.config().is_some_and(|config| config.name.is_some());
+    (is_configured && !is_own(agent, recorded)).then_some(&recorded.name)
 }
 
 /// Moves the nodes of Consul's WAN. The servers of one datacenter join it by themselves, so none is added.
-fn edit_wan(draft: &mut Draft<'_>, at: usize) {
-    let moved = |known: &Node| {
-        let short = known.name.rsplit_once('.').map(|(short, _)| short);
-        let server =
-            draft.agents.iter().position(|agent| short.is_some() && agent.name.as_deref() == short);
-        let now = server.and_then(|server| draft.agents[server].gossip.as_deref());
-        let old = server.and_then(|server| super::addresses::in_raft(draft, server));
-        let is_at = |address: Option<&str>| address.map(host_of) == Some(host_of(&known.address));
-        let address = match now {
-            Some(now) if is_at(Some(now)) || is_at(old) => at_host_of(&known.address, now),
-            _ => draft.after_move(&known.address),
-        };
-        Node { name: known.name.clone(), address }
-    };
-    let Gossip { owner, alive, .. } = &draft.agents[at].facts.wan_gossip;
+fn wan_need(draft: &Draft<'_>, at: usize) -> Need {
+    let facts = draft.agents[at].facts;
+    let Gossip { owner, alive, .. } = &facts.wan_gossip;
     let others =
         alive.iter().filter(|known| owner.as_ref().is_none_or(|own| own.name != known.name));
-    let set: Vec<_> =
-        others.filter_map(|known| Some(moved(known)).filter(|new| new != known)).collect();
-    if !set.is_empty() {
-        let owner = owner.as_ref().map(moved);
-        step(draft, at, Product::WAN_SNAPSHOT, owner, set, Vec::new());
-        if !draft.plan.causes.iter().any(|cause| cause.kind == Kind::Gossip) {
-            draft.cause(Kind::Gossip, "the snapshots of the WAN have old addresses".into());
+    let moved = |known: &Node| Some(moved_in_wan(draft, known)).filter(|new| new != known);
+    let mut need = Need { set: others.filter_map(moved).collect(), ..Need::default() };
+    need.faults.extend(facts.details.gossip.is_wan_utf16.then_some(Fault::WanUtf16));
+    need.faults.extend((!need.set.is_empty()).then_some(Fault::WanOldAddress));
+    need
+}
+
+/// Returns a node of the WAN at its present address.
+///
+/// A given server takes its entry along if that has the host which Raft has for it, or the one that it has recorded in
+/// the LAN, as after a recovery with a wrong map. An entry at another host is an address for the WAN alone.
+fn moved_in_wan(draft: &Draft<'_>, known: &Node) -> Node {
+    let short = known.name.rsplit_once('.').map(|(short, _)| short);
+    let server =
+        draft.agents.iter().position(|agent| short.is_some() && agent.name.as_deref() == short);
+    let now = server.and_then(|server| draft.agents[server].gossip.as_deref());
+    let in_raft = server.and_then(|server| super::addresses::in_raft(draft, server));
+    let in_lan = server.and_then(|server| draft.agents[server].facts.gossip.owner.as_ref());
+    let hosts = [now, in_raft, in_lan.map(|own| own.address.as_str())];
+    let follows = hosts.into_iter().flatten().any(|own| host_of(own) == host_of(&known.address));
+    let address = match now {
+        Some(now) if follows => at_host_of(&known.address, now),
+        _ => draft.after_move(&known.address),
+    };
+    Node { name: known.name.clone(), address }
+}
+
+impl Need {
+    /// Adds the servers that the agent would not reach. One that it has at an old address is no second fault.
+    fn add_servers(&mut self, agent: &Agent<'_>, agents: &[Agent<'_>], unreached: &[usize]) {
+        let is_corrected =
+            |other: &usize| self.set.iter().any(|node| is_own(&agents[*other], node));
+        if agent.turn() == Turn::First {
+            self.faults.extend((!unreached.iter().all(is_corrected)).then_some(Fault::LacksServer));
+        } else if !unreached.is_empty() && !unreached.iter().any(is_corrected) {
+            self.faults.push(Fault::NoServer);
+        }
+        self.set.extend(unreached.iter().filter_map(|other| node(&agents[*other])));
+        self.join = unreached.iter().copied().find(|other| node(&agents[*other]).is_none());
+    }
+
+    fn writes(&self) -> bool {
+        let is_utf16 = |fault: &Fault| matches!(fault, Fault::Utf16 | Fault::WanUtf16);
+        !self.set.is_empty() || !self.remove.is_empty() || self.faults.iter().any(is_utf16)
+    }
+}
+
+impl Fault {
+    fn text(self, titles: &str) -> String {
+        match self {
+            Self::Utf16 => format!("{titles} cannot read the gossip snapshot, which is in UTF-16"),
+            Self::OldAddress => format!("{titles} would contact old addresses"),
+            Self::LacksServer => {
+                format!("{titles} would not contact every server, so gossip can stay split")
+            }
+            Self::NoServer => {
+                format!("{titles} would contact none of the servers that start first")
+            }
+            Self::OldName => format!(
+                "{titles} would contact its own address under an old name, and can stay alone"
+            ),
+            Self::WanUtf16 => format!("{titles} cannot read the WAN snapshot, which is in UTF-16"),
+            Self::WanOldAddress => format!("{titles} would contact old addresses in the WAN"),
         }
     }
 }
@@ -147,6 +288,7 @@ fn step(
     let file = draft.path(at, file);
     let added = listed(set.iter().map(|node| format!("{} at {}", node.name, node.address)));
     let text = match (added.as_str(), listed(&remove).as_str()) {
+        ("", "") => format!("Convert {file} to UTF-8"),
         (added, "") => format!("Put {added} into {file}"),
         ("", removed) => format!("Remove the old name {removed} from {file}"),
         (added, removed) => format!("Put {added} into {file}, and remove the old name {removed}"),
@@ -154,12 +296,18 @@ fn step(
     draft.step(at, Action::EditSnapshot { file, owner, set, remove }, text);
 }
 
-/// Plans a join by hand, because a snapshot cannot hold a server without its name.
-fn join(draft: &mut Draft<'_>, at: usize, other: &Agent<'_>) -> Result<(), String> {
-    let unknown = || format!("no file shows the gossip address of {}; add --config", other.title());
-    let address = other.gossip.clone().ok_or_else(unknown)?;
-    draft.step(at, Action::Join { address }, format!("Join it to {}", other.title()));
+/// Plans a join by hand.
+fn join(draft: &mut Draft<'_>, at: usize, other: usize) -> Result<(), String> {
+    let title = draft.title(other);
+    let unknown = || format!("no file shows the gossip address of {title}; add --config");
+    let address = draft.agents[other].gossip.clone().ok_or_else(unknown)?;
+    draft.step(at, Action::Join { address }, format!("Join it to {title}"));
     Ok(())
+}
+
+/// Returns whether an agent takes part in gossip. A client of Nomad does not.
+fn gossips(draft: &Draft<'_>, agent: &Agent<'_>) -> bool {
+    draft.product != Product::Nomad || agent.turn() != Turn::Client
 }
 
 fn node(agent: &Agent<'_>) -> Option<Node> {
