@@ -69,6 +69,12 @@ impl DocumentReader {
         Self { rejoining, leaving, comments: Comments::default() }
     }
 
+    /// Returns the rules by which it reads.
+    #[must_use]
+    pub const fn mode(&self) -> Mode {
+        self.leaving.mode
+    }
+
     /// Reads the lines of a block, in order.
     pub fn block(&mut self, block: Block<'_>) {
         self.rejoining.block(block.clone());

@@ -229,6 +229,12 @@ impl Replay {
         }
     }
 
+    /// Returns the rules by which it reads.
+    #[must_use]
+    pub const fn mode(&self) -> Mode {
+        self.mode
+    }
+
     /// Returns the state so far.
     #[must_use]
     pub const fn state(&self) -> &State {

@@ -2,7 +2,7 @@
 
 use std::io::{self, Read};
 
-use snapshot_engine::{Document, DocumentReader, Replay, Report, State};
+use snapshot_engine::{Document, DocumentReader, Mode, Replay, Report, State};
 use snapshot_format::{Block, Decoder};
 
 use crate::FromUtf16;
@@ -13,10 +13,12 @@ pub(crate) const MAX_INTERRUPTIONS: usize = 100;
 
 /// Reads a snapshot from any source to its end. Apart from the state, this takes constant memory.
 ///
+/// UTF-16 is converted as in [`read_blocks`], except in [`Mode::Serf`]: Serf does not convert it.
+///
 /// # Errors
 /// The error of the source. A read error never counts as the end of the file.
 pub fn replay(from: impl Read, mut replay: Replay) -> io::Result<(State, Report)> {
-    let decoder = read_blocks(from, |block| replay.block(block))?;
+    let decoder = read_in_mode(from, replay.mode(), |block| replay.block(block))?;
     Ok(replay.finish(decoder.torn()))
 }
 
@@ -28,7 +30,7 @@ pub fn read_document(
     from: impl Read,
     mut reader: DocumentReader,
 ) -> io::Result<(Document, Report)> {
-    let decoder = read_blocks(from, |block| reader.block(block))?;
+    let decoder = read_in_mode(from, reader.mode(), |block| reader.block(block))?;
     Ok(reader.finish(decoder.torn()))
 }
 
@@ -38,8 +40,19 @@ pub fn read_document(
 ///
 /// # Errors
 /// As [`replay`].
-pub fn read_blocks(from: impl Read, mut each: impl FnMut(Block<'_>)) -> io::Result<Decoder> {
-    let mut from = FromUtf16::new(from);
+pub fn read_blocks(from: impl Read, each: impl FnMut(Block<'_>)) -> io::Result<Decoder> {
+    read_in_mode(from, Mode::Hardened, each)
+}
+
+fn read_in_mode(
+    from: impl Read,
+    mode: Mode,
+    mut each: impl FnMut(Block<'_>),
+) -> io::Result<Decoder> {
+    let mut from = match mode {
+        Mode::Hardened => FromUtf16::new(from),
+        Mode::Serf => FromUtf16::unconverted(from),
+    };
     let mut decoder = Decoder::new();
     let mut interruptions = 0;
     loop {

@@ -31,6 +31,11 @@ impl<R: Read> FromUtf16<R> {
         Self { source, encoding: Encoding::Unknown, bytes, text, handed_out: 0 }
     }
 
+    /// Wraps a source that is passed through even if it has a mark.
+    pub(crate) fn unconverted(source: R) -> Self {
+        Self { encoding: Encoding::Other, ..Self::new(source) }
+    }
+
     /// Returns whether the source is UTF-16, once its first bytes were read.
     pub const fn is_utf16(&self) -> bool {
         matches!(self.encoding, Encoding::LittleEndian | Encoding::BigEndian)

@@ -113,6 +113,18 @@ fn content(state: &State) -> Content {
     (state.alive().map(owned).collect(), [clocks.clock, clocks.event_clock, clocks.query_clock])
 }
 
+#[test]
+fn serf_reads_no_line_of_utf_16() {
+    for file in [utf16_little, utf16_big].map(|encode| encode("clock: 1\nalive: a 10.0.0.1:1\n")) {
+        for (mode, nodes) in [(Mode::Serf, 0), (Mode::Hardened, 1)] {
+            let (state, _) = replay(&*file, Replay::new(mode, &Policy::default(), 7)).unwrap();
+            let reader = snapshot_engine::DocumentReader::new(mode, &Policy::default(), 7);
+            let (_, report) = snapshot_io::read_document(&*file, reader).unwrap();
+            assert_eq!((state.len(), report.records), (nodes, 2 * nodes as u64));
+        }
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(2000))]
 
