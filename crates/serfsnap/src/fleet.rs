@@ -32,7 +32,11 @@ pub(crate) use self::advice::{
     advice, gaps, headline, join_command, not_checked, revive_command, sentence, verdict,
 };
 pub(crate) use self::comparison::{Assumptions, Connectivity, Fleet};
+pub(crate) use self::ids::Ids;
+pub(crate) use self::nodes::NodeInterner;
 pub(crate) use self::reach::reach;
+pub(crate) use self::read::map_in_parallel;
+pub(crate) use self::recreated::{Ending, Evidence, weigh};
 pub(crate) use self::survey::Survey;
 pub(crate) use self::table::finds;
 

@@ -11,9 +11,11 @@ mod case;
 mod gather;
 mod journal;
 mod json;
+mod long_lists;
 mod packed;
 mod page;
 mod snapshot;
+mod view;
 
 pub(crate) use self::case::Case;
 pub(crate) use self::page::{headline, sections};

@@ -14,6 +14,7 @@ mod cluster;
 mod contained;
 #[cfg(unix)]
 mod daemon;
+pub mod fleet;
 #[cfg(target_os = "linux")]
 mod halves;
 pub mod http;

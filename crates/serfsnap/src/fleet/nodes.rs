@@ -7,7 +7,6 @@ use std::collections::HashMap;
 use std::sync::{PoisonError, RwLock};
 
 use snapshot_engine::State;
-use snapshot_format::{Addr, Name};
 
 use crate::fleet::ids::Ids;
 
@@ -21,23 +20,24 @@ pub(crate) struct NodeInterner {
 impl NodeInterner {
     /// Returns the numbers of the alive nodes.
     pub(crate) fn alive(&self, state: &State) -> Ids {
-        self.numbers_of(state.alive())
+        self.numbers_of(state.alive().map(|(name, addr)| (name.as_bytes(), addr.as_bytes())))
     }
 
     /// Returns the numbers of the failed nodes.
     pub(crate) fn failed(&self, state: &State) -> Ids {
-        self.numbers_of(state.failed().map(|(name, addr, _)| (name, addr)))
+        self.numbers_of(state.failed().map(|(name, addr, _)| (name.as_bytes(), addr.as_bytes())))
     }
 
-    fn numbers_of<'a>(&self, nodes: impl Iterator<Item = (Name<'a>, Addr<'a>)>) -> Ids {
+    /// Returns the numbers of nodes, each given as a name and an address without a space.
+    pub(crate) fn numbers_of<'a>(&self, nodes: impl Iterator<Item = (&'a [u8], &'a [u8])>) -> Ids {
         let (mut numbers, mut new) = (Vec::new(), Vec::new());
         let mut key = Vec::new();
         let known = self.numbers.read().unwrap_or_else(PoisonError::into_inner);
         for (name, addr) in nodes {
             key.clear();
-            key.extend_from_slice(name.as_bytes());
+            key.extend_from_slice(name);
             key.push(b' ');
-            key.extend_from_slice(addr.as_bytes());
+            key.extend_from_slice(addr);
             match known.get(&*key) {
                 Some(number) => numbers.push(*number),
                 None => new.push(key.as_slice().into()),
@@ -52,6 +52,12 @@ impl NodeInterner {
             }
         }
         Ids::new(numbers)
+    }
+
+    /// Returns a copy of the nodes so far.
+    pub(crate) fn so_far(&self) -> Nodes {
+        let numbers = self.numbers.read().unwrap_or_else(PoisonError::into_inner).clone();
+        Self { numbers: RwLock::new(numbers) }.finish()
     }
 
     pub(crate) fn finish(self) -> Nodes {

@@ -12,9 +12,53 @@ use crate::fleet::nodes::Nodes;
 use crate::output::escape::shown_name;
 use crate::shell::Command;
 
+/// The end of an agent's log.
+pub(crate) struct Ending<'a> {
+    /// The name under which the agent has run before.
+    pub(crate) owner: &'a [u8],
+    /// The name of the node with which the log ends, if that may be the agent itself.
+    pub(crate) newcomer: Option<&'a [u8]>,
+}
+
+/// What the files show about the node with which a log ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Evidence {
+    /// There is none, or other files have it, too, so it is a peer.
+    Peer,
+    /// No other file has it. It is the agent itself, or a peer whose join the others have not flushed yet.
+    Doubtful,
+    /// The log of a peer also ends with a node that no other file has. So both agents have new names.
+    Itself,
+}
+
+/// Judges the ending of each log.
+///
+/// `files` returns the number of files in which a name is alive, and `names` the names that are alive in one file.
+pub(crate) fn weigh<'a, Names: Iterator<Item = &'a [u8]>>(
+    endings: &[Ending<'_>],
+    files: impl Fn(&[u8]) -> u32,
+    names: impl Fn(usize) -> Names,
+) -> Vec<Evidence> {
+    let owners: HashSet<_> = endings.iter().map(|ending| ending.owner).collect();
+    let is_suspect = |ending: &Ending<'_>| {
+        ending.newcomer.is_some_and(|name| files(name) == 1 && !owners.contains(name))
+    };
+    let suspects = endings.iter().filter(|ending| is_suspect(ending));
+    let suspects: HashSet<_> = suspects.map(|ending| ending.owner).collect();
+    let evidence = |(at, ending): (usize, &Ending<'_>)| {
+        if !is_suspect(ending) {
+            Evidence::Peer
+        } else if names(at).any(|name| name != ending.owner && suspects.contains(name)) {
+            Evidence::Itself
+        } else {
+            Evidence::Doubtful
+        }
+    };
+    endings.iter().enumerate().map(evidence).collect()
+}
+
 /// Gives agents their new names, if their logs and that of a peer each end with a node that no other file has.
 ///
-/// One such file is not enough, because the other agents may not have flushed a join yet.
 /// `counts` has for each node the number of files in which it is alive.
 pub(crate) fn rename(
     agents: &mut [Agent],
@@ -26,18 +70,19 @@ pub(crate) fn rename(
     for (number, count) in counts.iter().enumerate() {
         *files.entry(nodes.name(number)).or_default() += count;
     }
-    let owners: HashSet<_> = agents.iter().map(|agent| agent.node.clone()).collect();
-    let is_suspect = |agent: &Agent| {
-        let is_unshared = |name: &[u8]| files.get(name) == Some(&1) && !owners.contains(name);
-        agent.newcomer.as_ref().is_some_and(|(name, _)| is_unshared(name))
-    };
-    let suspects = agents.iter().filter(|agent| is_suspect(agent));
-    let suspects: HashSet<_> = suspects.map(|agent| agent.node.clone()).collect();
-    for agent in agents.iter_mut().filter(|agent| is_suspect(agent)) {
-        let is_other_suspect = |name: &[u8]| name != agent.node && suspects.contains(name);
-        if !agent.alive.iter().any(|number| is_other_suspect(nodes.name(number))) {
-            continue;
-        }
+    let endings: Vec<_> = agents
+        .iter()
+        .map(|agent| Ending {
+            owner: &agent.node,
+            newcomer: agent.newcomer.as_ref().map(|(name, _)| name.as_slice()),
+        })
+        .collect();
+    let evidence = weigh(
+        &endings,
+        |name| files.get(name).copied().unwrap_or_default(),
+        |at| agents[at].alive.iter().map(|number| nodes.name(number)),
+    );
+    for (agent, _) in agents.iter_mut().zip(evidence).filter(|(_, it)| *it == Evidence::Itself) {
         let Some((name, addr)) = agent.newcomer.take() else { continue };
         let old = mem::replace(&mut agent.node, name.clone());
         let text = format!(

@@ -5,7 +5,7 @@
 //! Pipes can stay open, because each document is processed as soon as it is complete.
 
 pub(crate) mod cells;
-mod encoding;
+pub(crate) mod encoding;
 mod file;
 mod json;
 pub(crate) mod list;

@@ -10,7 +10,9 @@ use snapshot_format::Addr;
 
 use super::gather::{Given, directories_and_files, gather};
 use super::journal::Journal;
+use super::long_lists::packed_nodes;
 use super::places::Configs;
+use super::view::{self, Unseen};
 use crate::diagnosis::raft_data::data_directory;
 use crate::edit::readdress::{self, Map, Moves};
 use crate::failure::{CODE, Failure};
@@ -55,6 +57,8 @@ pub(crate) struct Case {
     pub(super) plan: Plan,
     /// Whether a recovery has begun this plan, so that the journals have the facts from which it was made.
     pub(super) is_begun: bool,
+    /// What the edits of the plan leave out in a large fleet.
+    pub(super) unseen: Unseen,
     /// The command that carries out the plan.
     pub(super) recover: Command,
     /// The command that shows it.
@@ -83,10 +87,10 @@ impl Arguments {
         };
         let case = |paths: &Vec<OsString>| {
             let given = gather(paths, &configs, continues)?;
-            let (plan, is_begun) = plan(&given, &moves, &self.lost, continues);
+            let (plan, unseen, is_begun) = plan(&given, &moves, &self.lost, continues);
             let (doctor, recover) =
                 (self.command("serfsnap doctor", paths), self.recover_command(paths));
-            Ok(Case { given, plan, is_begun, recover, doctor })
+            Ok(Case { given, plan, is_begun, unseen, recover, doctor })
         };
         groups.iter().map(case).collect()
     }
@@ -178,14 +182,14 @@ impl Given {
 }
 
 /// Returns the plan, and whether it is one that a recovery has begun. Only with `continues` may that be a finished one.
-fn plan(given: &[Given], moves: &Moves, lost: &[String], continues: bool) -> (Plan, bool) {
+fn plan(given: &[Given], moves: &Moves, lost: &[String], continues: bool) -> (Plan, Unseen, bool) {
     let new_address = |address: &str| moves.apply(Addr::new(address.as_bytes()).ok()?);
     let circumstances =
         Circumstances { lost, now: now().0 / 1000, moved: &new_address, reach: &fleet::reach };
     let plan_for = |facts: &dyn Fn(&Given) -> &Facts| {
         let agents: Vec<_> =
             given.iter().map(|given| (given.label.as_str(), facts(given))).collect();
-        Plan::new(&agents, circumstances)
+        view::plan(&agents, &new_address, |agents| Plan::new(agents, circumstances))
     };
     let journals = || given.iter().filter_map(|given| given.journal.as_ref());
     let unfinished = journals().find(|journal| journal.after.is_none());
@@ -195,10 +199,10 @@ fn plan(given: &[Given], moves: &Moves, lost: &[String], continues: bool) -> (Pl
         let plan = plan_for(&|given| {
             given.journal_of(&begun.plan).map_or(&given.facts, |journal| &journal.before)
         });
-        (plan.id == begun.plan).then_some(plan)
+        (plan.0.id == begun.plan).then_some(plan)
     });
     let is_begun = begun.is_some();
-    let mut plan = begun.unwrap_or_else(|| plan_for(&|given| &given.facts));
+    let (mut plan, unseen) = begun.unwrap_or_else(|| plan_for(&|given| &given.facts));
     if let Some(journal) = unfinished.filter(|_| !is_begun) {
         plan.steps.clear();
         plan.refusal = Some(format!(
@@ -209,7 +213,7 @@ fn plan(given: &[Given], moves: &Moves, lost: &[String], continues: bool) -> (Pl
     if let Some(unused) = unused(moves, given, &plan) {
         plan.warnings.push(format!("no address in the files matches {unused} of the map"));
     }
-    (plan, is_begun)
+    (plan, unseen, is_begun)
 }
 
 /// Returns an entry of the map that applies to nothing, and so may be misspelt. After a recovery, that is normal.
@@ -220,10 +224,11 @@ fn unused(moves: &Moves, given: &[Given], plan: &Plan) -> Option<String> {
         .filter_map(Facts::log)
         .flat_map(Log::ever_known)
         .map(|server| &server.address);
+    let packed = packed_nodes(facts.clone());
     let nodes = facts
         .flat_map(|facts| [&facts.gossip, &facts.wan_gossip])
         .flat_map(|gossip| gossip.alive.iter().chain(&gossip.owner));
-    let addresses = servers.chain(nodes.map(|node| &node.address));
+    let addresses = servers.chain(nodes.chain(&packed).map(|node| &node.address));
     let mut unused =
         moves.unused(addresses.filter_map(|address| Addr::new(address.as_bytes()).ok()));
     let is_recovered = given.iter().any(|given| given.journal.is_some());

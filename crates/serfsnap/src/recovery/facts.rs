@@ -53,5 +53,5 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let unfinished = given.journal.filter(|journal| journal.after.is_none());
     let facts = unfinished.map_or(given.facts, |journal| journal.before);
     let mut out = Out::new();
-    printed(json::line(&mut out, &Sheet::new(facts)).and_then(|()| out.flush()), 0)
+    printed(json::line(&mut out, &Sheet::new(&facts)).and_then(|()| out.flush()), 0)
 }

@@ -1,24 +1,30 @@
 //! Turns the arguments into facts: of directories on this machine, and from files for those on others.
 
+use std::collections::HashSet;
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
-use std::io;
+use std::io::{self, BufRead, Read};
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 
 use cluster_recovery::read::{self, DirectoryError, Settings};
-use cluster_recovery::{Facts, Gossip, Product};
+use cluster_recovery::{Facts, Product};
 use memchr::memmem;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::journal::Journal;
 use super::places::Configs;
-use super::{packed, snapshot};
+use super::snapshot::{self, Snapshot};
+use super::{long_lists, packed};
 use crate::failure::Failure;
+use crate::fleet::map_in_parallel;
 use crate::output::escape::shown_path;
+use crate::output::progress::Progress;
 use crate::output::time::now;
 use crate::read::archive;
 use crate::read::input::why_not_open;
+use crate::read::limits::check_memory_to_parse;
 use crate::read::names::{JOURNAL, UNDO_FOLDER};
 use crate::read::text::list::List;
 use crate::system::files::canonicalize;
@@ -26,10 +32,17 @@ use crate::system::files::canonicalize;
 /// The version of the JSON of `facts`. Another one is refused, because a plan must know all facts.
 const VERSION: u64 = 1;
 
+/// The maximum number of arguments that are read one after another. Each server's log is read by several threads.
+const MAX_SERVERS: usize = 9;
+
+/// The maximum length of a line of facts that is parsed alone, which is enough for 100,000 nodes.
+const MAX_LINE_BYTES: u64 = 8 * 1024 * 1024;
+
 /// An agent that the command line names.
 pub(super) struct Given {
     /// The argument.
     pub(super) label: String,
+    /// Its facts. Those of a client may be [packed](long_lists), also in the journals.
     pub(super) facts: Facts,
     /// Its directory, if that is on this machine.
     pub(super) directory: Option<PathBuf>,
@@ -52,8 +65,14 @@ pub(super) struct Sheet {
 }
 
 impl Sheet {
-    pub(super) fn new(facts: Facts) -> Self {
+    pub(super) fn new(facts: &Facts) -> Self {
+        let facts = long_lists::unpacked(facts).into_owned();
         Self { serfsnap_facts: VERSION, time: Some(now().0 / 1000), facts }
+    }
+
+    fn packed(mut self) -> Self {
+        long_lists::pack(&mut self.facts);
+        self
     }
 }
 
@@ -67,8 +86,9 @@ pub(super) fn gather(
 ) -> Result<Vec<Given>, Failure> {
     let (named, files) = directories_and_files(paths, continues)?;
     let mut all = Vec::new();
-    for file in files {
-        for Sheet { facts, time, .. } in sheets(file)? {
+    let read = read_all(&files, |file| size_bytes(Path::new(file)), |file| sheets(file))?;
+    for (file, sheets) in files.iter().zip(read) {
+        for Sheet { facts, time, .. } in sheets {
             let label = shown_path(file);
             all.push(Given { label, facts, directory: None, journal: None, past: None, time });
         }
@@ -81,48 +101,106 @@ pub(super) fn gather(
             here.map(|given| PathBuf::from(&given.facts.directory)).filter(|path| path.is_dir()),
         );
     }
+    let (mut places, mut different) = (HashSet::new(), Vec::new());
     for path in directories {
         let place = absolute(&path)?;
-        let is_here = |given: &Given| given.facts.host == host && given.facts.directory == place;
-        if all.iter().any(|given| is_here(given) && given.directory.is_some()) {
-            continue;
+        if places.insert(place.clone()) {
+            let is_here = |facts: &Facts| facts.host == host && facts.directory == place;
+            let sheets: Vec<_> = (0..all.len()).filter(|at| is_here(&all[*at].facts)).collect();
+            different.push((path, sheets));
         }
-        // Several machines can have the same name and path. Then the content decides.
-        let mut stale = None;
-        let mut found = None;
-        for (at, given) in all.iter().enumerate().filter(|(_, given)| is_here(given)) {
-            let own = directory(&path, configs.of(&path), Some(&given.facts))?;
-            let is_before = |journal: &Journal| {
-                (continues || journal.after.is_none()) && journal.before.matches(&given.facts)
-            };
-            if own.facts.matches(&given.facts) || own.journal.as_ref().is_some_and(is_before) {
-                // Every machine must judge the age of the facts alike.
-                found = Some((at, Given { time: given.time, ..own }));
-                break;
-            }
-            stale = Some(given.label.clone());
-        }
-        match (found, stale) {
-            (Some((at, own)), _) if named.is_empty() => {
-                all[at] = Given { label: all[at].label.clone(), ..own }
-            }
-            (Some((at, own)), _) => all[at] = own,
-            (None, None) => all.push(directory(&path, configs.of(&path), None)?),
-            (None, Some(file)) => {
-                return Err(Failure::told(format!(
-                    "{file}: these facts no longer match {}; run `serfsnap facts` again on every machine",
-                    shown_path(path.as_os_str())
-                )));
-            }
+    }
+    let read = read_all(
+        &different,
+        |(path, _)| snapshot_bytes(path),
+        |(path, sheets)| {
+            let sheets = sheets.iter().map(|at| (*at, &all[*at]));
+            directory_of_sheet(path, configs.of(path), sheets, continues)
+        },
+    )?;
+    for (sheet, own) in read {
+        match sheet {
+            Some(at) if named.is_empty() => all[at] = Given { label: all[at].label.clone(), ..own },
+            Some(at) => all[at] = own,
+            None => all.push(own),
         }
     }
     let mut unique: Vec<Given> = Vec::new();
     for given in all {
-        if !unique.iter().any(|other| other.facts.matches(&given.facts)) {
+        // A comparison of whole facts can copy them, which is too slow for each pair of a fleet.
+        let is_same = |other: &Facts| {
+            (&other.host, &other.directory) == (&given.facts.host, &given.facts.directory)
+                && other.matches(&given.facts)
+        };
+        if !unique.iter().any(|other| is_same(&other.facts)) {
             unique.push(given);
         }
     }
     Ok(unique)
+}
+
+/// Reads a directory, and returns which of the numbered facts with its host name and path describes it.
+///
+/// Several machines can have the same name and path. Then the content decides.
+fn directory_of_sheet<'a>(
+    path: &Path,
+    settings: Option<&Settings>,
+    sheets: impl Iterator<Item = (usize, &'a Given)>,
+    continues: bool,
+) -> Result<(Option<usize>, Given), Failure> {
+    let mut stale = None;
+    for (at, given) in sheets {
+        let mut own = directory(path, settings, Some(&given.facts))?;
+        let is_before = |journal: &Journal| {
+            (continues || journal.after.is_none()) && journal.before.matches(&given.facts)
+        };
+        if own.facts.matches(&given.facts) || own.journal.as_ref().is_some_and(is_before) {
+            // Every machine must judge alike: the age of the facts, and the name if older facts do not show a new one.
+            own.time = given.time;
+            if given.facts.details.gossip.newcomer.is_none() {
+                own.facts.details.gossip.newcomer = None;
+            }
+            return Ok((Some(at), own));
+        }
+        stale = Some(&given.label);
+    }
+    match stale {
+        None => Ok((None, directory(path, settings, None)?)),
+        Some(file) => Err(Failure::told(format!(
+            "{file}: these facts no longer match {}; run `serfsnap facts` again on every machine",
+            shown_path(path.as_os_str())
+        ))),
+    }
+}
+
+/// Reads files or directories, those of a fleet in parallel, with a progress bar. Returns the first error in their order.
+fn read_all<T: Sync, R: Send>(
+    items: &[T],
+    size_bytes: impl Fn(&T) -> u64 + Sync,
+    read: impl Fn(&T) -> Result<R, Failure> + Sync,
+) -> Result<Vec<R>, Failure> {
+    if items.len() <= MAX_SERVERS {
+        return items.iter().map(read).collect();
+    }
+    let progress = Mutex::new(Progress::new(Some(items.iter().map(&size_bytes).sum())));
+    let read = |item: &T| {
+        let found = read(item);
+        let size = usize::try_from(size_bytes(item)).unwrap_or(usize::MAX);
+        progress.lock().unwrap_or_else(PoisonError::into_inner).advance(size);
+        found
+    };
+    map_in_parallel(items, read).into_iter().collect()
+}
+
+/// Returns the size of the gossip snapshot in a directory, for the progress bar.
+fn snapshot_bytes(directory: &Path) -> u64 {
+    let names = ["serf/local.snapshot", "serf/snapshot", "server/serf/snapshot"];
+    names.iter().map(|name| size_bytes(&directory.join(name))).sum()
+}
+
+/// Returns the size of a file, for the progress bar. An error is reported when the file is read.
+fn size_bytes(file: &Path) -> u64 {
+    file.metadata().map_or(0, |metadata| metadata.len())
 }
 
 /// Separates the directories, also those in archives, from the other arguments. `recover` takes no archives.
@@ -181,24 +259,12 @@ pub(super) fn directory(
         facts.product = facts.product.or(earlier.product);
         facts.is_server = earlier.is_server;
     }
-    let journal = if is_packed { packed_journal(path)? } else { Journal::newest(path)? };
-    if let Some(journal) = &journal {
+    let mut journal = if is_packed { packed_journal(path)? } else { Journal::newest(path)? };
+    if let Some(journal) = &mut journal {
+        journal.after.iter_mut().chain([&mut journal.before]).for_each(long_lists::pack);
         journal.complete(&mut facts);
     }
-    if let Some(product) = facts.product {
-        let mut read = |name: &str| {
-            let name = facts.path(product, name);
-            let (gossip, is_poisoned) = gossip(&path.join(&name), is_packed, &facts)?;
-            if is_poisoned {
-                facts
-                    .warnings
-                    .push(format!("{name} has a poisoned clock; `serfsnap check` shows the fix"));
-            }
-            Ok::<_, Failure>(gossip)
-        };
-        (facts.gossip, facts.wan_gossip) =
-            (read(product.snapshot())?, read(Product::WAN_SNAPSHOT)?);
-    }
+    add_gossip(&mut facts, path, is_packed)?;
     let (journal, past) = match journal {
         Some(journal) if !journal.explains(&facts) => (None, Some(journal)),
         journal => (journal, None),
@@ -213,17 +279,37 @@ pub(super) fn directory(
     })
 }
 
-/// Reads a snapshot, and returns whether it has a poisoned clock. A missing one is empty.
-fn gossip(file: &Path, is_packed: bool, facts: &Facts) -> Result<(Gossip, bool), Failure> {
-    let empty = || snapshot::gossip(io::empty(), facts);
+/// Adds what the gossip snapshots of a directory show.
+fn add_gossip(facts: &mut Facts, directory: &Path, is_packed: bool) -> Result<(), Failure> {
+    let Some(product) = facts.product else { return Ok(()) };
+    let mut read = |name: &str| {
+        let is_lan = name != Product::WAN_SNAPSHOT;
+        let name = facts.path(product, name);
+        let snapshot = gossip(&directory.join(&name), is_packed, facts, is_lan)?;
+        if snapshot.is_poisoned {
+            let text = format!("{name} has a poisoned clock; `serfsnap check` shows the fix");
+            facts.warnings.push(text);
+        }
+        Ok::<_, Failure>(snapshot)
+    };
+    let (lan, wan) = (read(product.snapshot())?, read(Product::WAN_SNAPSHOT)?);
+    let details = &mut facts.details.gossip;
+    (details.is_utf16, details.is_wan_utf16) = (lan.is_utf16, wan.is_utf16);
+    (facts.gossip, facts.wan_gossip, details.newcomer) = (lan.gossip, wan.gossip, lan.newcomer);
+    Ok(())
+}
+
+/// Reads a snapshot. A missing one is empty.
+fn gossip(file: &Path, is_packed: bool, facts: &Facts, is_lan: bool) -> Result<Snapshot, Failure> {
+    let empty = || snapshot::read(io::empty(), facts, is_lan);
     if is_packed {
         let read = packed::open(file)
-            .and_then(|found| found.map_or_else(empty, |found| snapshot::gossip(found, facts)));
+            .and_then(|found| found.map_or_else(empty, |it| snapshot::read(it, facts, is_lan)));
         return read
             .map_err(|why| Failure::told(format!("{}: {why}", shown_path(file.as_os_str()))));
     }
     let read = if file.is_file() {
-        File::open(file).and_then(|file| snapshot::gossip(file, facts))
+        File::open(file).and_then(|file| snapshot::read(file, facts, is_lan))
     } else {
         file.try_exists().and_then(|_| empty())
     };
@@ -251,6 +337,9 @@ fn packed_journal(directory: &Path) -> Result<Option<Journal>, Failure> {
 
 /// Reads a file with the output of `facts`, of one machine or of several.
 fn sheets(path: &OsStr) -> Result<Vec<Sheet>, Failure> {
+    if let Some(sheets) = unchanged_sheets(path) {
+        return Ok(sheets);
+    }
     let shown = shown_path(path);
     let refused = |why: &dyn std::fmt::Display| Failure::told(format!("{shown}: {why}"));
     let neither = || refused(&"neither a data directory nor the output of `serfsnap facts`");
@@ -275,7 +364,7 @@ fn sheets(path: &OsStr) -> Result<Vec<Sheet>, Failure> {
         }
     };
     let sheet = |value: Value| match value.get("serfsnap_facts").and_then(Value::as_u64) {
-        Some(VERSION) => serde_json::from_value(value).map_err(|why| {
+        Some(VERSION) => serde_json::from_value(value).map(Sheet::packed).map_err(|why| {
             refused(&format_args!("damaged facts: {why}; run `serfsnap facts` again"))
         }),
         Some(_) => Err(refused(
@@ -284,6 +373,25 @@ fn sheets(path: &OsStr) -> Result<Vec<Sheet>, Failure> {
         None => Err(neither()),
     };
     values.filter(|values| !values.is_empty()).ok_or_else(neither)?.into_iter().map(sheet).collect()
+}
+
+/// Reads a file that has nothing but lines as `facts` prints them, in the memory for one line.
+///
+/// Returns `None` for any other file, and after any error. The caller then reads it again, and reports what is wrong.
+fn unchanged_sheets(path: &OsStr) -> Option<Vec<Sheet>> {
+    // A pipe cannot be read again.
+    if path == "-" || !Path::new(path).is_file() {
+        return None;
+    }
+    let mut file = io::BufReader::new(File::open(path).ok()?);
+    let (mut sheets, mut line) = (Vec::new(), Vec::new());
+    while file.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', &mut line).ok()? > 0 {
+        check_memory_to_parse(&line).ok()?;
+        let sheet: Sheet = serde_json::from_slice(&line).ok()?;
+        sheets.push((sheet.serfsnap_facts == VERSION).then(|| sheet.packed())?);
+        line.clear();
+    }
+    (!sheets.is_empty()).then_some(sheets)
 }
 
 fn host() -> Result<String, Failure> {

@@ -69,6 +69,10 @@ impl Journal {
     }
 
     pub(super) fn to_bytes(&self) -> io::Result<Vec<u8>> {
-        Ok(serde_json::to_vec(self)?)
+        let mut whole = self.clone();
+        for facts in whole.after.iter_mut().chain([&mut whole.before]) {
+            *facts = super::long_lists::unpacked(facts).into_owned();
+        }
+        Ok(serde_json::to_vec(&whole)?)
     }
 }

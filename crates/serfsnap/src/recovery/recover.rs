@@ -144,7 +144,8 @@ fn carry_out(case: &Case, assume_stopped: bool) -> Result<Vec<PathBuf>, Failure>
         else {
             continue;
         };
-        apply(case, &step.action, path, &journal.before, directory).map_err(|error| {
+        let action = case.unseen.complete(&step.action, &journal.before);
+        apply(case, &action, path, &journal.before, directory).map_err(|error| {
             let file = path.join(step.action.file().unwrap_or_default());
             Failure::told(format!(
                 "{}: {error}; start no agent yet: remove the cause, and run the same command again",

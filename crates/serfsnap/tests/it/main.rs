@@ -9,6 +9,7 @@ mod common;
 
 mod archives;
 mod command_line;
+mod doctor_gossip;
 mod edits;
 mod exports;
 mod follow;

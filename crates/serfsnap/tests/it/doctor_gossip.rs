@@ -1,0 +1,186 @@
+//! What `doctor` and `recover` make of gossip snapshots: in UTF-16, after a rename, and in a large fleet.
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::Output;
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use test_support::fleet::Fleet;
+
+use crate::common::{assert_code, inspect, nodes, program, serfsnap, stderr, stdout};
+
+const SERVERS: Fleet = Fleet { servers: 3, directories: 3, nodes: 3 };
+/// Its clients have more entries than the plan gets in full.
+const LARGE: Fleet = Fleet { servers: 3, directories: 110, nodes: 1000 };
+const MOVE_ALL: &str = "--map 10.1.0.0/16=10.2.0.0/16";
+
+struct Site {
+    root: TempDir,
+    /// The arguments for the agents.
+    agents: Vec<String>,
+}
+
+impl Site {
+    fn new(fleet: Fleet) -> Self {
+        let root = tempfile::tempdir().unwrap();
+        fleet.write(root.path()).unwrap();
+        Self { root, agents: (0..fleet.directories).map(|node| format!("node-{node}")).collect() }
+    }
+
+    fn snapshot(&self, node: usize) -> PathBuf {
+        self.root.path().join(format!("node-{node}/serf/local.snapshot"))
+    }
+
+    fn append(&self, node: usize, text: &str) {
+        let old = fs::read(self.snapshot(node)).unwrap();
+        fs::write(self.snapshot(node), [&old, text.as_bytes()].concat()).unwrap();
+    }
+
+    /// Returns the nodes that an agent reads from its snapshot.
+    fn alive(&self, node: usize) -> Vec<String> {
+        nodes(&inspect(&self.snapshot(node), &["--as", "consul"]).unwrap(), "alive")
+    }
+
+    fn run(&self, words: &str) -> Output {
+        let mut command = serfsnap();
+        command.args(words.split_whitespace()).args(&self.agents);
+        command.current_dir(&self.root).output().unwrap()
+    }
+
+    fn plan(&self, flags: &str) -> Value {
+        let output = self.run(&format!("doctor --json {flags}"));
+        serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", stderr(&output)))
+    }
+
+    /// Replaces the argument for an agent with a file of its facts.
+    fn use_facts(&mut self, node: usize) {
+        let mut facts = serfsnap();
+        let facts = facts.args(["facts", &format!("node-{node}")]).current_dir(&self.root);
+        self.agents[node] = format!("node-{node}.json");
+        fs::write(self.root.path().join(&self.agents[node]), facts.output().unwrap().stdout)
+            .unwrap();
+    }
+
+    /// Moves an agent's directory to another machine.
+    fn take_away(&self, node: usize) {
+        fs::remove_dir_all(self.root.path().join(format!("node-{node}"))).unwrap();
+    }
+}
+
+fn says(plan: &Value, field: &str, part: &str) -> bool {
+    plan[field].to_string().contains(part)
+}
+
+#[test]
+fn snapshots_in_utf_16_are_converted_without_a_loss() {
+    type Encode = fn(u16) -> [u8; 2];
+    let late = "alive: node-1 10.1.0.2:8301\nalive: late 10.1.9.9:8301\n";
+    let forms: [(&str, &str, Encode, &str); 4] = [
+        ("\u{feff}", "\n", u16::to_le_bytes, ""),
+        ("\u{feff}", "\r\n", u16::to_be_bytes, ""),
+        ("", "\n", u16::to_le_bytes, ""),
+        // The agent has run on the file, and appended lines of its own.
+        ("\u{feff}", "\r\n", u16::to_le_bytes, late),
+    ];
+    for (mark, newline, encode, appended) in forms {
+        let site = Site::new(Fleet { nodes: 5, ..SERVERS });
+        let text = fs::read_to_string(site.snapshot(1)).unwrap();
+        site.append(1, appended);
+        let mut expected = site.alive(1);
+        expected.retain(|node| !node.contains("node-1"));
+        let text = format!("{mark}{}", text.replace('\n', newline));
+        fs::write(site.snapshot(1), text.encode_utf16().flat_map(encode).collect::<Vec<_>>())
+            .unwrap();
+        site.append(1, appended);
+        let plan = site.plan("");
+        assert!(plan["verdict"] == "steps" && says(&plan, "causes", "UTF-16"), "{plan}");
+        assert_code(&site.run("recover --yes"), 0);
+        assert_eq!(site.alive(1), expected);
+        assert!(fs::read_to_string(site.snapshot(1)).unwrap().contains("\nclock: 7\n"));
+        assert_code(&site.run("doctor"), 0);
+    }
+}
+
+#[test]
+fn recreated_servers_get_their_present_names_on_every_machine() {
+    let mut site = Site::new(SERVERS);
+    for node in 0..3 {
+        site.append(node, &format!("alive: task-{node} 10.2.0.{}:8301\n", node + 1));
+    }
+    let plan = site.plan("");
+    let names: Vec<_> = plan["agents"].as_array().unwrap().iter().map(|it| &it["name"]).collect();
+    assert_eq!(names, ["task-0", "task-1", "task-2"]);
+    let task = |node| json!({ "name": format!("task-{node}"), "address": format!("10.2.0.{}:8301", node + 1) });
+    assert_eq!(plan["steps"][0]["set"], json!([task(1), task(2)]), "{plan}");
+    (0..3).for_each(|node| site.use_facts(node));
+    site.take_away(1);
+    site.take_away(2);
+    assert_eq!(site.plan("")["plan"], plan["plan"]);
+    assert_code(&site.run("recover --yes"), 0);
+    assert!(site.alive(0).iter().any(|node| node.contains("task-2")));
+}
+
+#[test]
+fn one_server_that_may_have_a_new_name_is_reported() {
+    let site = Site::new(SERVERS);
+    site.append(0, "alive: task 10.2.0.1:8301\n");
+    let plan = site.plan("");
+    assert!(says(&plan, "warnings", "node-0 may have started again as task"), "{plan}");
+    assert_eq!(plan["steps"], json!([]));
+    assert_eq!(site.plan("--map 10.1.0.1=10.2.0.1")["agents"][0]["name"], "task");
+    // A node that another snapshot has, too, has joined.
+    site.append(1, "alive: task 10.2.0.1:8301\n");
+    assert!(!says(&site.plan(""), "warnings", "task"));
+}
+
+#[test]
+fn a_large_fleet_is_judged_in_little_memory() {
+    if !cfg!(target_os = "linux") || program::lacks("ulimit") {
+        return;
+    }
+    // Its 500,000 entries alone would take 56 MB as nodes.
+    let site = Site::new(Fleet { directories: 250, nodes: 2000, ..LARGE });
+    let script = format!("ulimit -d 40000 && {} doctor {MOVE_ALL} node-*", program::command_line());
+    let mut shell = test_support::command("sh");
+    let output = shell.args(["-c", &script]).current_dir(&site.root).output().unwrap();
+    assert_code(&output, 1);
+    assert!(stdout(&output).contains("would contact old addresses"));
+}
+
+#[test]
+fn clients_of_a_large_fleet_are_mended_like_those_of_a_small_one() {
+    let mut site = Site::new(LARGE);
+    site.append(5, "not-alive: node-0\nnot-alive: node-1\nnot-alive: node-2\n");
+    let old = fs::read_to_string(site.snapshot(6)).unwrap();
+    let renamed = "alive: node-6 10.1.0.7:8301\nclock: 1\nalive: new 10.1.0.7:8301\n";
+    fs::write(site.snapshot(6), old.replace(&Fleet::alive(6), renamed)).unwrap();
+    let steps = site.plan("")["steps"].clone();
+    assert_eq!((&steps[0]["agent"], &steps[1]["remove"]), (&json!("node-5"), &json!(["node-6"])));
+    assert_eq!(steps.as_array().unwrap().len(), 2);
+
+    // Only clients move, and only other clients know one of them.
+    let map = "--map 10.1.3.0/24=10.2.3.0/24 --map 10.1.9.9=10.2.9.9";
+    site.append(7, "alive: far 10.1.9.9:8301\nclock: 8\n");
+    let plan = site.plan(map);
+    assert!(plan["verdict"] == "steps" && !says(&plan, "warnings", "10.1.9.9"), "{plan}");
+    let moved = |node: &String| node.replace("10.1.3.", "10.2.3.").replace("10.1.9.", "10.2.9.");
+    let expected = site.alive(7).into_iter().filter(|node| !node.starts_with("node-7 "));
+    let expected: Vec<_> = expected.map(|node| moved(&node)).collect();
+    (7..9).for_each(|node| site.use_facts(node));
+    site.take_away(8);
+    site.agents.push("node-7".into());
+    assert_eq!(site.plan(map)["plan"], plan["plan"]);
+
+    // The facts are stale even if only a node has changed that the plan does not see.
+    let unchanged = fs::read(site.snapshot(7)).unwrap();
+    site.append(7, "not-alive: node-500\n");
+    assert!(stderr(&site.run("doctor")).contains("no longer match"));
+    fs::write(site.snapshot(7), unchanged).unwrap();
+
+    assert_code(&site.run(&format!("recover --yes --assume-stopped {map}")), 0);
+    assert_eq!(site.alive(7), expected);
+    // The journals have all nodes, so they give the same plan again.
+    let again = site.run(&format!("recover --json {map}"));
+    assert_eq!(serde_json::from_slice::<Value>(&again.stdout).unwrap()["plan"], plan["plan"]);
+}
