@@ -32,7 +32,7 @@ pub(crate) enum Needs {
 }
 
 /// Rows that have a table of their own on the page. They are measured only on request.
-pub(crate) const APART: [&str; 2] = ["doctor", "guard"];
+pub(crate) const APART: [&str; 3] = ["doctor", "doctor-fleet", "guard"];
 
 /// Every row, in the order of the page.
 pub(crate) const ROWS: &[Row] = &[
@@ -49,5 +49,6 @@ pub(crate) const ROWS: &[Row] = &[
     Row { name: "commits", needs: Needs::Nothing, run: record::commits },
     Row { name: "rewrite", needs: Needs::Nothing, run: file::rewrite },
     Row { name: "doctor", needs: Needs::Nothing, run: doctor::doctor },
+    Row { name: "doctor-fleet", needs: Needs::Nothing, run: doctor::fleet },
     Row { name: "guard", needs: Needs::Namespaces, run: guard::guard },
 ];

@@ -1,12 +1,14 @@
-//! Runs `serfsnap doctor` on a server with a large `raft.db`.
+//! Runs `serfsnap doctor` on a server with a large `raft.db`, and on a large fleet.
 
 use std::fs::{self, File};
 use std::io::Read;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::slice;
 use std::time::{Duration, Instant};
 
 use test_support::Rng;
+use test_support::fleet::Fleet;
 use test_support::raft_db::{Entry, RaftDb};
 
 use crate::Outcome;
@@ -40,7 +42,7 @@ pub(super) fn doctor(bench: &Bench) -> Outcome<Results> {
             doctor.arg("doctor").arg(&dir);
             let [[seconds, cpu, peak], [plain, ..]] = interleaved::measure(
                 bench.rounds(),
-                [&mut || run(&mut doctor), &mut || read(&path)],
+                [&mut || run(&mut doctor, 0), &mut || read(&path)],
             )?;
             let what =
                 format!("`serfsnap doctor` on {size} of entries of {data_bytes} bytes, {order}");
@@ -62,12 +64,62 @@ pub(super) fn doctor(bench: &Bench) -> Outcome<Results> {
     Ok(scores.into())
 }
 
+/// Compares `doctor` with `fleet` on 500 directories with 5,000 nodes each.
+pub(super) fn fleet(bench: &Bench) -> Outcome<Results> {
+    let size = |full| usize::try_from(bench.size(full)).map(|size| size.max(10));
+    let cluster = Fleet { servers: 5, directories: size(500)?, nodes: size(5000)? };
+    let directories = cluster.write(&bench.path("fleet"))?;
+    let serfsnap = |words: &[&str], paths: &[PathBuf]| {
+        let mut command = Command::new(&bench.settings.serfsnap);
+        command.args(words).args(paths);
+        command
+    };
+    let mut files = Vec::new();
+    for (number, directory) in directories.iter().enumerate() {
+        let facts = serfsnap(&["facts"], slice::from_ref(directory)).output()?.stdout;
+        // On their own machine, the directories would be read, too.
+        let facts = String::from_utf8(facts)?.replacen(r#""host":""#, r#""host":"other-"#, 1);
+        files.push(bench.input(&format!("facts-{number}.json"), facts.as_bytes())?);
+    }
+    let moved = ["doctor", "--map", "10.1.0.0/16=10.2.0.0/16"];
+    let mut scores = Vec::new();
+    for (what, mut doctor, code) in [
+        ("directories", serfsnap(&["doctor"], &directories), 0),
+        ("directories that all move", serfsnap(&moved, &directories), 1),
+        ("files of facts that all move", serfsnap(&moved, &files), 1),
+    ] {
+        let mut fleet = serfsnap(&["fleet"], &directories);
+        let [[seconds, _, peak], [fleet_seconds, _, fleet_peak]] = interleaved::measure(
+            bench.rounds(),
+            [&mut || run(&mut doctor, code), &mut || run(&mut fleet, 0)],
+        )?;
+        let what = format!("`serfsnap doctor` on {} {what}", directories.len());
+        let memory = Score {
+            what: format!("memory of {what}"),
+            reached: Unit::Bytes.of(peak.clone()),
+            ours: Unit::Bytes.of(peak),
+            baseline: Some(("`serfsnap fleet`", Unit::Bytes.of(fleet_peak))),
+            goal: Goal::AtMost(100e6),
+        };
+        let time = Score {
+            what,
+            reached: Unit::Times.of(seconds.over(&fleet_seconds)),
+            ours: Unit::Seconds.of(seconds),
+            baseline: Some(("`serfsnap fleet`", Unit::Seconds.of(fleet_seconds))),
+            goal: Goal::AtMost(3.0),
+        };
+        scores.extend([time, memory]);
+    }
+    Ok(scores.into())
+}
+
 fn memory(bench: &Bench, path: &Path, peak: Samples) -> Outcome<Score> {
     let mut baseline = None;
     if test_support::has_programs(&["nomad"]) {
         let mut nomad = Command::new("nomad");
         nomad.args(["operator", "raft", "info"]).arg(path).env("CHECKPOINT_DISABLE", "1");
-        let [[seconds, _, peak]] = interleaved::measure(bench.rounds(), [&mut || run(&mut nomad)])?;
+        let [[seconds, _, peak]] =
+            interleaved::measure(bench.rounds(), [&mut || run(&mut nomad, 0)])?;
         println!("  `nomad operator raft info`: {}", Unit::Seconds.of(seconds));
         baseline = Some(("`nomad operator raft info`", Unit::Bytes.of(peak)));
     }
@@ -92,8 +144,8 @@ fn log(data_bytes: u64, entries: u64, is_shuffled: bool) -> Vec<u8> {
     RaftDb { page_bytes: 4096, is_shuffled, term: 2 }.file(entries)
 }
 
-/// Runs a program, and returns its time, its CPU time and its peak memory.
-fn run(program: &mut Command) -> Outcome<[f64; 3]> {
+/// Runs a program that must exit with `code`, and returns its time, its CPU time and its peak memory.
+fn run(program: &mut Command, code: i32) -> Outcome<[f64; 3]> {
     let (start, cpu_before) = (Instant::now(), cpu_of_children()?);
     let mut child = test_support::KillOnDrop(program.stdout(Stdio::null()).spawn()?);
     let mut peak = 0;
@@ -101,7 +153,7 @@ fn run(program: &mut Command) -> Outcome<[f64; 3]> {
         // A process that has ended no longer reports its memory.
         peak = peak_bytes_of(&child.0.id().to_string()).unwrap_or(peak);
         match child.0.try_wait()? {
-            Some(status) if status.success() => {
+            Some(status) if status.code() == Some(code) => {
                 return Ok([
                     start.elapsed().as_secs_f64(),
                     cpu_of_children()? - cpu_before,
