@@ -5,7 +5,7 @@ use std::path::Path;
 
 use cluster_recovery::read;
 use serde_json::json;
-use test_support::raft_db::{Entry, RaftDb};
+use test_support::raft_db::{Entry, Extras, RaftDb};
 
 use crate::Seeds;
 
@@ -30,6 +30,17 @@ pub(crate) fn seeds() -> Seeds {
         assert!(read::raft_db_bytes(&file).unwrap().is_some());
         seeds.insert(format!("raft_db/made-{name}"), file);
     }
+    let extras = Extras {
+        last_time: Some(b"\xD6\xFF\x65\x53\xF1\0".into()),
+        extensions: [(1, b"\x08\x01".into())].into(),
+        unused_pages: 2,
+        free_pages: Some(vec![2, 3]),
+        has_other_bucket: true,
+    };
+    let first = Entry::configuration(1, 1, &[("a", "10.0.0.1:8300")]);
+    let file = RaftDb { page_bytes: 1024, is_shuffled: false, term: 1 }.file_with([first], &extras);
+    assert!(read::raft_db_bytes(&file).unwrap().is_some());
+    seeds.insert("raft_db/made-free-pages".to_owned(), file);
     let logs =
         Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/cluster-recovery/tests/readers/wal");
     let file = fs::read(logs.join("torn/wal/00000000000000000001-0000000000000000.wal")).unwrap();

@@ -16,7 +16,9 @@ const CHECKPOINT: &[u8] = b"\x03\xA5\x92\x03\xD6\xF9\xD1\xAF0123456701234567";
 fn the_heads_of_terms_do_not_depend_on_the_pages() {
     for term_len in [1, 31, 32, 33, 700, 5000] {
         let mut entries = log(3000);
-        entries.iter_mut().for_each(|entry| entry.term = 1 + entry.index / term_len);
+        for entry in &mut entries {
+            entry.term = 1 + entry.index / term_len;
+        }
         for page_bytes in [1024, 16384] {
             let bytes = RaftDb { page_bytes, term: 4000, ..DB }.file(entries.clone());
             assert_heads(&facts(&[raft_db(bytes)]).1.term_heads, &entries);
