@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::facts::Keyring;
 use crate::log::{Position, Server, Store};
 
 /// Further facts of an agent. Those that version 0.2.0 has stored have the default value.
@@ -15,6 +16,105 @@ pub struct Details {
     pub raft: RaftDetails,
     /// What the gossip snapshots have beside their nodes, which the caller fills in.
     pub gossip: GossipDetails,
+    /// Whether the user of the agent may use its files.
+    pub owners: Owners,
+    /// The state of the keys of Nomad's variables.
+    pub keystore: Keystore,
+}
+
+/// Further settings of an agent.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct ConfigDetails {
+    /// Consul's `datacenter` or Nomad's `region`, if it is set.
+    pub datacenter: Option<String>,
+    /// The store that `raft_logstore.backend` names.
+    pub store: Option<Store>,
+    /// Consul's `disable_keyring_file`: only `encrypt` or a flag gives the key.
+    pub ignores_keyrings: bool,
+    /// Whether Consul's WAN is switched off.
+    pub has_no_wan: bool,
+    /// Nomad's keyring, if `server.data_dir` separates the other files from it.
+    pub outside_keyring: Option<OutsideKeyring>,
+    /// The name of the first file that the agent refuses, the line and the cause.
+    pub refused: Option<String>,
+    /// A file of Consul's data directory that is among those of the configuration.
+    pub state_file: Option<String>,
+}
+
+/// A keyring that is not in the directory of the facts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct OutsideKeyring {
+    /// Its path, unless a flag gives `data_dir`.
+    pub path: Option<String>,
+    /// Its content, unless the directory is a copy or the path is unknown.
+    pub content: Option<Keyring>,
+}
+
+/// The result of comparing owners and modes with what the agent needs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Owners {
+    /// The files do not show it, as in an archive or on Windows.
+    #[default]
+    Unknown,
+    /// The agent can use every file.
+    Usable,
+    /// The agent cannot use some files.
+    Unusable {
+        /// The id of the user that owns the other files.
+        user: u32,
+        /// The files and folders, sorted by path.
+        files: Vec<Unusable>,
+    },
+}
+
+/// A file or folder that lacks a permission for the agent.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Unusable {
+    /// The path from the data directory, which itself is `.`.
+    pub path: String,
+    /// Whether it is a folder.
+    pub is_folder: bool,
+    /// Whether it is a folder whose present files the agent can reach.
+    pub only_changes_fail: bool,
+    /// Whether the path has a symbolic link.
+    pub is_behind_link: bool,
+}
+
+/// What is known of Nomad's keys beside the intact files in [`Facts::keystore`](crate::Facts::keystore).
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Keystore {
+    /// Whether the folder exists. Since Nomad 1.4, a server creates it at every start.
+    pub has_folder: bool,
+    /// The names of the key files with which the agent would exit.
+    pub damaged: Vec<String>,
+    /// The name of the intact file with the newest key.
+    pub newest: Option<String>,
+    /// What Raft has. It is searched only if a key file is damaged, or there is none.
+    pub in_raft: KeysInRaft,
+}
+
+/// What the log and the snapshots have of the keys of Nomad's variables. A later variant includes the earlier ones.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum KeysInRaft {
+    /// Nothing was found, or searched for.
+    #[default]
+    Unknown,
+    /// The description of a key that only files have, as from Nomad 1.4 to 1.8.
+    Names,
+    /// Variables that need such a key.
+    Variables,
+    /// The keys themselves, as since Nomad 1.9.
+    Keys,
 }
 
 /// Further facts of the folder `raft`.

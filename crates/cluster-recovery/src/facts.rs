@@ -3,7 +3,7 @@
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 
-use crate::details::Details;
+use crate::details::{ConfigDetails, Details};
 use crate::log::{Log, Server};
 
 /// The facts of one agent. They are small, and may be sent to other machines as JSON.
@@ -37,7 +37,7 @@ pub struct Facts {
     pub keyring: Keyring,
     /// The keyring of Consul's WAN.
     pub wan_keyring: Keyring,
-    /// The names of the files in Nomad's `keystore`.
+    /// The names of the intact files in Nomad's `keystore`.
     pub keystore: Vec<String>,
     /// Consul's `server_metadata.json`.
     pub metadata: Option<Metadata>,
@@ -143,6 +143,9 @@ pub struct Config {
     pub bootstraps_alone: bool,
     /// Consul's `server_rejoin_age_max`, in seconds.
     pub max_age_seconds: Option<u64>,
+    /// The settings that version 0.2.0 did not read.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub details: ConfigDetails,
 }
 
 /// What an agent recovers from a snapshot.
@@ -193,7 +196,11 @@ impl Facts {
 
     /// Returns the facts that version 0.2.0 has, too.
     pub(crate) fn without_details(&self) -> Self {
-        Self { details: Details::default(), ..self.clone() }
+        let config = self
+            .config
+            .clone()
+            .map(|config| Config { details: ConfigDetails::default(), ..config });
+        Self { details: Details::default(), config, ..self.clone() }
     }
 
     /// Returns the path of one of the agent's files, such as `node-id`, from the directory.
@@ -260,6 +267,11 @@ pub(crate) fn at_host_of(address: &str, other: &str) -> String {
 pub(crate) fn is_id(text: &str) -> bool {
     let is_digit = |byte: u8| byte == b'-' || byte.is_ascii_hexdigit();
     text.split('-').map(str::len).eq([8, 4, 4, 4, 12]) && text.bytes().all(is_digit)
+}
+
+/// Returns the id in the name of one of Nomad's key files, such as `ID.aead.nks.json`.
+pub(crate) fn key_id(file: &str) -> &str {
+    file.split_once('.').map_or(file, |(id, _)| id)
 }
 
 /// Returns the first 32 bits of a SHA-256, enough to tell keys or plans apart and too few to find a key.

@@ -32,7 +32,10 @@ mod log;
 mod plan;
 pub mod read;
 
-pub use crate::details::{Details, GossipDetails, RaftDetails, Snapshot, TermHead};
+pub use crate::details::{
+    ConfigDetails, Details, GossipDetails, KeysInRaft, Keystore, OutsideKeyring, Owners,
+    RaftDetails, Snapshot, TermHead, Unusable,
+};
 pub use crate::empty_log::empty_log;
 pub use crate::facts::{
     Config, Facts, Gossip, Keyring, Metadata, Node, PeersFile, Product, Raft, host_of,

@@ -9,10 +9,12 @@ mod ids;
 mod keys;
 mod logs;
 mod lost;
+mod startup;
 
 use serde::Serialize;
 
 use self::draft::Draft;
+pub(crate) use self::startup::loaded_paths;
 use crate::facts::{Facts, Node, Product};
 use crate::log::Server;
 
@@ -117,6 +119,8 @@ pub enum Kind {
     Configuration,
     /// An agent may not find the others.
     Gossip,
+    /// The user of an agent may not read or write one of its files.
+    Permissions,
 }
 
 /// A change for one agent.
@@ -255,6 +259,7 @@ impl std::fmt::Debug for Circumstances<'_> {
 /// Lists the stages of a plan. Faults of single machines come first, so that a refusal still reports them.
 fn mend(draft: &mut Draft<'_>) -> Result<(), String> {
     files::metadata(draft);
+    startup::check(draft)?;
     logs::check_readable(draft)?;
     let keyrings = keys::keyrings(draft);
     ids::restore(draft)?;
@@ -268,5 +273,7 @@ fn mend(draft: &mut Draft<'_>) -> Result<(), String> {
     ids::renew(draft, peers.as_deref());
     logs::forbid_bootstrap(draft);
     keys::keystore(draft);
-    gossip::connect(draft)
+    gossip::connect(draft)?;
+    startup::owners(draft);
+    Ok(())
 }

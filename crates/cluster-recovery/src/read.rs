@@ -6,6 +6,8 @@ mod directory;
 mod entry;
 mod files;
 mod hcl;
+mod keystore;
+mod owners;
 mod raft;
 mod raft_db;
 mod settings;
@@ -14,6 +16,6 @@ mod wal;
 mod window;
 
 pub use self::directory::{DirectoryError, directory, directory_in};
-pub use self::files::{Content, Disk, FileKind, Files};
+pub use self::files::{Content, Disk, FileKind, Files, Ownership};
 pub use self::raft::{RaftError, raft, raft_db_bytes, wal_bytes};
 pub use self::settings::{Settings, SettingsError};

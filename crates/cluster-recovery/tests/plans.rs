@@ -385,7 +385,9 @@ fn ids_come_back_from_raft() {
 #[test]
 fn the_keyring_of_most_servers_counts() {
     let base = cluster(Consul, 3);
-    for ring in [Keyring::Missing, Keyring::Broken, keys(&["b"]), keys(&["b", "a"])] {
+    // Without any keyring, it may run with the key from a flag.
+    base.clone().with(&[1], |facts| facts.keyring = Keyring::Missing).check("s1 configure");
+    for ring in [Keyring::Broken, keys(&["b"]), keys(&["b", "a"])] {
         base.clone()
             .with(&[1], |facts| facts.keyring = ring.clone())
             .check("s1 serf/local.keyring<s2");

@@ -182,14 +182,8 @@ impl<'a> Draft<'a> {
                 "the address of {open}, which the configuration leaves open: if it has changed, add --map"
             ));
         }
-        let rest = if self.agents.iter().any(|agent| agent.facts.is_server) {
-            "the stored data, agents that were not given"
-        } else {
-            "the servers"
-        };
-        self.plan
-            .not_checked
-            .push(format!("{rest}, the network, certificates, ACLs and disk space"));
+        let rest = super::startup::limits(self);
+        self.plan.not_checked.extend(rest);
     }
 }
 

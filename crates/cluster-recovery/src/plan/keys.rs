@@ -3,45 +3,176 @@
 use std::collections::BTreeMap;
 
 use super::draft::{Agent, Draft};
-use super::{Kind, Turn};
-use crate::facts::{Facts, Keyring, Product};
+use super::{Action, Kind, Turn};
+use crate::details::{KeysInRaft, OutsideKeyring};
+use crate::facts::{Config, Facts, Keyring, Product, key_id};
 
 /// Picks the keyring of one pool from the facts.
 type Pick = fn(&Facts) -> &Keyring;
+
+/// The way out if no server has a key of Nomad's variables.
+const WITHOUT_KEY: &str = "without one, the old variables are lost, and new ones need `nomad operator root keyring rotate`";
 
 /// Copies the keyring of most servers to the agents that cannot talk to them.
 pub(super) fn keyrings(draft: &mut Draft<'_>) -> Result<(), String> {
     let is_consul = draft.product == Product::Consul;
     let gossips = |agent: &Agent<'_>| is_consul || agent.facts.is_server;
-    pool(draft, draft.product.keyring(), |facts| &facts.keyring, gossips)?;
+    let lan: Pick = |facts| in_use(facts, &facts.keyring);
+    pool(draft, draft.product.keyring(), lan, |agent| gossips(agent) && shows_keys(agent))?;
+    let wan: Pick = |facts| in_use(facts, &facts.wan_keyring);
     let is_in_wan = |agent: &Agent<'_>| {
+        let has_no_file =
+            |config: &Config| config.details.has_no_wan || config.details.ignores_keyrings;
         // Without a file, the WAN may be switched off. A wiped server still needs the keys of the others.
         is_consul
             && agent.facts.is_server
+            && !agent.config().is_some_and(has_no_file)
             && (agent.log.is_none() || agent.facts.wan_keyring != Keyring::Missing)
     };
-    pool(draft, Product::WAN_KEYRING, |facts| &facts.wan_keyring, is_in_wan)
+    pool(draft, Product::WAN_KEYRING, wan, is_in_wan)
 }
 
-/// Copies the keys of Nomad's variables to the servers that start first. Later ones fetch them from those.
+/// Replaces the damaged key files of Nomad's variables, and copies the missing ones.
+///
+/// Every version exits if it cannot load a key file. Up to 1.8, the files are the only copies of the keys, and a
+/// cluster without them has a leader, but can neither read nor write variables. Later versions keep the keys in Raft.
 pub(super) fn keystore(draft: &mut Draft<'_>) {
-    let mut sources = BTreeMap::new();
-    for (at, agent) in draft.agents.iter().enumerate().rev() {
-        sources.extend(agent.facts.keystore.iter().map(|name| (name, at)));
+    if draft.product != Product::Nomad {
+        return;
     }
-    if draft.product == Product::Nomad && sources.is_empty() && draft.newest().is_some() {
-        let text = "no server has a keystore; since Nomad 1.4, variables need the keys in it";
-        draft.plan.warnings.push(text.into());
+    let agents = draft.agents.clone();
+    let servers = || agents.iter().enumerate().filter(|(_, agent)| agent.facts.is_server);
+    let mut sources = Sources::new();
+    for (at, agent) in servers().rev() {
+        sources.extend(agent.facts.keystore.iter().map(|name| (key_id(name), (at, name.as_str()))));
     }
-    for (at, _) in draft.logs() {
-        let own = &draft.agents[at].facts.keystore;
-        let lacking: Vec<_> = sources.iter().filter(|(name, _)| !own.contains(name)).collect();
-        if !lacking.is_empty() {
-            let text = format!("{} lacks a key of Nomad's variables", draft.title(at));
-            draft.cause(Kind::Keyring, text);
+    let in_raft =
+        servers().map(|(_, agent)| agent.facts.details.keystore.in_raft).max().unwrap_or_default();
+    let mut has_damage = false;
+    for (at, agent) in servers() {
+        for name in &agent.facts.details.keystore.damaged {
+            has_damage = true;
+            replace_key(draft, at, name, &sources, in_raft);
         }
-        for (name, from) in lacking {
-            draft.copy(at, *from, &format!("keystore/{name}"));
+    }
+    if in_raft == KeysInRaft::Keys {
+        return;
+    }
+    if sources.is_empty() && !has_damage {
+        report_no_keys(draft, in_raft);
+    }
+    copy_missing_keys(draft, &sources);
+}
+
+/// Returns the lines of "Not checked" about keys.
+pub(super) fn limits(draft: &Draft<'_>) -> Vec<String> {
+    let is_consul = draft.product == Product::Consul;
+    let mut lines = Vec::new();
+    let unseen = draft.titles(|agent| (is_consul || agent.facts.is_server) && !shows_keys(agent));
+    if !unseen.is_empty() {
+        lines.push(format!("the gossip key of {unseen}, which is not in the given files"));
+    }
+    let has_no_trace = |agent: &Agent<'_>| {
+        let details = &agent.facts.details.keystore;
+        agent.facts.keystore.is_empty()
+            && details.damaged.is_empty()
+            && details.in_raft == KeysInRaft::Unknown
+    };
+    if !is_consul && draft.newest().is_some() && draft.agents.iter().all(has_no_trace) {
+        lines.push(
+            "the keys of variables: no server has a key file, which Nomad 1.4 to 1.8 need".into(),
+        );
+    }
+    lines
+}
+
+/// For the id of each key, a server with an intact file, and the name of that file.
+type Sources<'a> = BTreeMap<&'a str, (usize, &'a str)>;
+
+fn replace_key(
+    draft: &mut Draft<'_>,
+    at: usize,
+    name: &str,
+    sources: &Sources<'_>,
+    in_raft: KeysInRaft,
+) {
+    let file = format!("keystore/{name}");
+    draft.cause(
+        Kind::Keyring,
+        format!("{} has an empty or damaged {file}, and would exit", draft.title(at)),
+    );
+    match sources.get(key_id(name)) {
+        Some(&(from, intact)) => {
+            // Since 1.8, the name also has the service that encrypts the key.
+            if intact != name {
+                draft.move_away(at, &file);
+            }
+            draft.copy(at, from, &format!("keystore/{intact}"));
+        }
+        None if in_raft == KeysInRaft::Keys => draft.move_away(at, &file),
+        None => {
+            let file = draft.path(at, &file);
+            let text = format!(
+                "Replace {file} from a backup or another server, or else remove it; {WITHOUT_KEY}"
+            );
+            draft.step(at, Action::Configure, text);
+        }
+    }
+}
+
+/// Says what it means that no server has a key file.
+fn report_no_keys(draft: &mut Draft<'_>, in_raft: KeysInRaft) {
+    let Some(&(first, _)) = draft.logs().first() else { return };
+    let has_folder = draft.agents.iter().any(|agent| agent.facts.details.keystore.has_folder);
+    match in_raft {
+        // `limits` says so.
+        KeysInRaft::Unknown => {}
+        // A copy that leaves out the whole folder with the secrets looks like this, and no stored data depends on it.
+        KeysInRaft::Names if !has_folder => {
+            let text = "no server has a keystore; since Nomad 1.4, variables need the keys in it";
+            draft.plan.warnings.push(text.into());
+        }
+        _ => {
+            draft.cause(Kind::Keyring, "no server has the key file of Nomad's variables".into());
+            let folder = draft.path(first, "keystore");
+            let text = format!("Restore {folder} from a backup or another server; {WITHOUT_KEY}");
+            draft.step(first, Action::Configure, text);
+        }
+    }
+}
+
+/// Copies keys to the servers with a log. The others fetch them from those.
+///
+/// A server keeps the file of a key that the cluster has deleted, and one that joins later never gets it. So in a
+/// cluster that needs no other change, only the lack of a newest key is a fault.
+fn copy_missing_keys(draft: &mut Draft<'_>, sources: &Sources<'_>) {
+    let is_changed = draft.plan.steps.iter().any(|step| step.action.file().is_some());
+    for (at, _) in draft.logs() {
+        let facts = draft.agents[at].facts;
+        let has = |id: &str| {
+            facts
+                .keystore
+                .iter()
+                .chain(&facts.details.keystore.damaged)
+                .any(|name| key_id(name) == id)
+        };
+        let lacking: Vec<_> =
+            sources.iter().filter(|(id, _)| !has(id)).map(|(_, source)| *source).collect();
+        let is_newest = |&(from, name): &(usize, &str)| {
+            draft.agents[from]
+                .facts
+                .details
+                .keystore
+                .newest
+                .as_ref()
+                .is_none_or(|newest| newest == name)
+        };
+        if lacking.is_empty() || !is_changed && !lacking.iter().any(is_newest) {
+            continue;
+        }
+        draft.cause(Kind::Keyring, format!("{} lacks a key of Nomad's variables", draft.title(at)));
+        for (from, name) in lacking {
+            draft.copy(at, from, &format!("keystore/{name}"));
         }
     }
 }
@@ -67,6 +198,9 @@ fn pool(
         let fault = match ring {
             Keyring::Broken => format!("has an empty or damaged {file}, and would exit"),
             _ if !matches!(model, Ok(Some(_))) => continue,
+            Keyring::Missing if ignores_keyrings(agent.facts) => {
+                "has another key in `encrypt`".into()
+            }
             Keyring::Missing => format!("has no {file}"),
             Keyring::Keys(keys) => {
                 format!("has other keys in {file} (fingerprint {})", keys.join(", "))
@@ -74,19 +208,42 @@ fn pool(
         };
         draft.cause(Kind::Keyring, format!("{} {fault}", agent.title()));
         let Ok(model) = model else { continue };
-        let is_source = |other: &&(usize, &Agent<'_>)| matches!((pick(other.1.facts), model), (Keyring::Keys(keys), Some(model)) if keys == model);
+        let holders = members.iter().filter(|(_, other)| {
+            model.is_some_and(|model| !model.is_empty() && keys(other, pick) == Some(model))
+        });
+        let has_file = |other: &Agent<'_>| {
+            *pick(other.facts) != Keyring::Missing && outside(other.facts).is_none()
+        };
+        let source = holders.clone().find(|(_, other)| has_file(other));
         let configured = configured(agent);
-        if let Some((from, _)) = members.iter().find(is_source) {
-            draft.copy(at, *from, file);
-        } else if !configured.is_empty() && model.is_none_or(|model| can_talk(configured, model)) {
-            draft.move_away(at, file);
-            let text = format!(
-                "{} will use the key in its configuration, without later rotations",
-                agent.title()
-            );
-            draft.plan.warnings.push(text);
-        } else {
-            undecided = true;
+        let can_fall_back =
+            !configured.is_empty() && model.is_none_or(|model| can_talk(configured, model));
+        match (by_hand(agent, draft.product, file), source, holders.clone().next()) {
+            (None, Some((from, _)), _) => draft.copy(at, *from, file),
+            (None, None, _) if can_fall_back => {
+                draft.move_away(at, file);
+                let text = format!(
+                    "{} will use the key in its configuration, without later rotations",
+                    agent.title()
+                );
+                draft.plan.warnings.push(text);
+            }
+            (place, _, Some((_, holder))) => {
+                let place = place.unwrap_or_else(|| draft.path(at, file));
+                draft.step(
+                    at,
+                    Action::Configure,
+                    format!("Put the gossip keys of {} into {place}", holder.title()),
+                );
+            }
+            (Some(place), _, None) if can_fall_back => {
+                draft.step(
+                    at,
+                    Action::Configure,
+                    format!("Remove {place}, so that `encrypt` counts"),
+                );
+            }
+            _ => undecided = true,
         }
     }
     if undecided || model.is_err() {
@@ -95,6 +252,57 @@ fn pool(
         ));
     }
     Ok(())
+}
+
+/// Returns where the operator must put the keys of an agent, if the plan must not write its keyring.
+///
+/// A file in the wrong place would do nothing, or would change a healthy agent. Consul with `-disable-keyring-file`
+/// and `-encrypt` has no keyring at all, and Nomad with `server.data_dir` has it in another directory.
+fn by_hand(agent: &Agent<'_>, product: Product, file: &str) -> Option<String> {
+    const NOMADS: &str = "server/serf.keyring in its data_dir";
+    let facts = agent.facts;
+    if ignores_keyrings(facts) {
+        return Some("`encrypt`, unless a flag gives them".into());
+    }
+    if let Some(outside) = outside(facts) {
+        return Some(outside.path.clone().unwrap_or_else(|| NOMADS.into()));
+    }
+    let has_no_file = facts.keyring == Keyring::Missing && facts.wan_keyring == Keyring::Missing;
+    let has_gossiped = facts.gossip.owner.is_some() || !facts.gossip.alive.is_empty();
+    let folder = facts.directory.rsplit_once(['/', '\\']).map(|(_, name)| name);
+    let may_be_apart = facts.is_server_folder
+        && facts.config.is_none()
+        && folder.is_some_and(|name| name != "server");
+    match product {
+        _ if !has_no_file || !has_gossiped => None,
+        Product::Consul => Some(format!("{file}, unless it runs with -disable-keyring-file")),
+        Product::Nomad => may_be_apart.then(|| format!("{NOMADS}, unless they are there")),
+    }
+}
+
+/// Returns the keyring that an agent loads, given the one in its directory.
+fn in_use<'a>(facts: &'a Facts, own: &'a Keyring) -> &'a Keyring {
+    match outside(facts) {
+        Some(outside) => outside.content.as_ref().unwrap_or(own),
+        None if ignores_keyrings(facts) => &Keyring::Missing,
+        None => own,
+    }
+}
+
+/// Returns whether the facts have the keys of an agent, or show that it has none.
+fn shows_keys(agent: &Agent<'_>) -> bool {
+    match outside(agent.facts) {
+        Some(outside) => outside.content.is_some(),
+        None => !ignores_keyrings(agent.facts) || !configured(agent).is_empty(),
+    }
+}
+
+fn outside(facts: &Facts) -> Option<&OutsideKeyring> {
+    facts.config.as_ref()?.details.outside_keyring.as_ref()
+}
+
+fn ignores_keyrings(facts: &Facts) -> bool {
+    facts.config.as_ref().is_some_and(|config| config.details.ignores_keyrings)
 }
 
 /// Returns the keys with which most servers can talk. Clients and configurations decide a tie, which is an error.

@@ -4,13 +4,15 @@ use std::net::{IpAddr, SocketAddr};
 
 use super::Settings;
 use super::directory::fingerprint;
+use crate::details::ConfigDetails;
 use crate::facts::{Config, Product};
+use crate::log::Store;
 
 impl Settings {
     /// Returns the directory in which the agent keeps its Raft data, or would keep it as a server.
     #[must_use]
     pub fn data_dir(&self) -> Option<&str> {
-        self.text("server.data_dir").or_else(|| self.text("data_dir"))
+        self.value(Product::Nomad, "server.data_dir").or_else(|| self.text("data_dir"))
     }
 
     /// Returns the product, if a setting shows it.
@@ -54,6 +56,43 @@ impl Settings {
             bootstraps_alone: is_on("bootstrap")
                 || self.value(product, &own("bootstrap_expect")) == Some("1"),
             max_age_seconds: max_age.and_then(Result::ok).map(|age| age.as_secs()),
+            details: self.details(product),
+        }
+    }
+
+    fn details(&self, product: Product) -> ConfigDetails {
+        let backend = product.choose("raft_logstore.backend", "server.raft_logstore.backend");
+        let store = match self.value(product, backend) {
+            Some("boltdb") => Some(Store::Bolt),
+            Some("wal") => Some(Store::Wal),
+            _ => None,
+        };
+        let common =
+            ConfigDetails { store, refused: self.refusal(product), ..ConfigDetails::default() };
+        if product == Product::Nomad {
+            return ConfigDetails {
+                datacenter: self.value(product, "region").map(Into::into),
+                ..common
+            };
+        }
+        // No configuration may have the keys of these files.
+        let state_files = [
+            ("server_metadata.json", &["last_seen_unix"][..]),
+            (
+                "acl-tokens.json",
+                &["agent", "default", "replication", "agent_master", "agent_recovery"],
+            ),
+        ];
+        let has = |keys: &[&str]| keys.iter().any(|key| self.text(key).is_some());
+        ConfigDetails {
+            datacenter: self.value(product, "datacenter").map(str::to_lowercase),
+            ignores_keyrings: self.switch(product, "disable_keyring_file") == Some(true),
+            has_no_wan: self.text("ports.serf_wan").is_some_and(|port| port.starts_with('-')),
+            state_file: state_files
+                .iter()
+                .find(|(_, keys)| has(keys))
+                .map(|(file, _)| (*file).into()),
+            ..common
         }
     }
 
@@ -100,7 +139,7 @@ impl Settings {
     }
 
     /// Returns the value that counts. An empty one unsets a key of Consul; Nomad skips it, and also a 0.
-    fn value(&self, product: Product, key: &str) -> Option<&str> {
+    pub(super) fn value(&self, product: Product, key: &str) -> Option<&str> {
         let mut values = self.list(key).iter().rev().map(String::as_str);
         match product {
             Product::Consul => values.next().filter(|text| !text.is_empty()),

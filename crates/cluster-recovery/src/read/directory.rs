@@ -8,7 +8,10 @@ use base64::{Engine, alphabet};
 use serde::Deserialize;
 
 use super::files::{Content, Disk, FileKind, Files, beginning};
+use super::keystore::keystore;
+use super::owners::owners;
 use super::{RaftError, Settings, raft};
+use crate::details::OutsideKeyring;
 use crate::facts::{Facts, Keyring, Metadata, PeersFile, Product, short_hash};
 use crate::log::Server;
 
@@ -63,7 +66,8 @@ pub fn directory_in(
     let is_server_folder = has(&["serf/snapshot", "serf.keyring", "keystore"])
         || path.ends_with("server")
             && !has(&["serf/local.snapshot", "serf/local.keyring", "server"])
-        || settings.is_some_and(|settings| settings.text("server.data_dir").is_some())
+        || settings
+            .is_some_and(|settings| settings.value(Product::Nomad, "server.data_dir").is_some())
             && !has(&["server"]);
     let found = if is_server_folder || has(&["server", "client"]) {
         Some(Product::Nomad)
@@ -96,7 +100,13 @@ pub fn directory_in(
     facts.keyring = read(product.keyring())?.as_deref().map_or(Keyring::Missing, keyring);
     facts.wan_keyring = read(Product::WAN_KEYRING)?.as_deref().map_or(Keyring::Missing, keyring);
     facts.metadata = read("server_metadata.json")?.as_deref().map(metadata);
-    facts.keystore = keystore(files, &base.join("keystore"))?;
+    facts.details.owners = owners(files, path, &facts, product)?;
+    if product == Product::Nomad {
+        (facts.keystore, facts.details.keystore) = keystore(files, &base, !facts.is_running)?;
+        if let (Some(config), Some(settings)) = (&mut facts.config, settings) {
+            config.details.outside_keyring = outside_keyring(files, &base, settings)?;
+        }
+    }
     Ok(facts)
 }
 
@@ -159,21 +169,27 @@ fn metadata(bytes: &[u8]) -> Metadata {
     content.map_or(Metadata::Broken, |content| Metadata::LastSeen(content.last_seen_unix))
 }
 
-/// Returns the names of the key files that are not empty.
-fn keystore(files: &dyn Files, folder: &Path) -> Result<Vec<String>, DirectoryError> {
-    let mut keys = Vec::new();
-    let may_be_folder = files
-        .kind(folder)
-        .map_or_else(|error| error.kind() != ErrorKind::NotFound, |kind| kind == FileKind::Folder);
-    for name in if may_be_folder { names(files, folder)? } else { Vec::new() } {
-        let is_key = name.ends_with(".nks.json");
-        if is_key && small_file(files, &folder.join(&name))?.is_some_and(|bytes| !bytes.is_empty())
-        {
-            keys.push(name);
-        }
+/// Reads the keyring that Nomad keeps in `data_dir/server` even if `server.data_dir` is another folder.
+fn outside_keyring(
+    files: &dyn Files,
+    base: &Path,
+    settings: &Settings,
+) -> Result<Option<OutsideKeyring>, DirectoryError> {
+    let value = |key| settings.value(Product::Nomad, key);
+    let Some(own) = value("server.data_dir").map(Path::new) else { return Ok(None) };
+    let Some(top) = value("data_dir") else { return Ok(Some(OutsideKeyring::default())) };
+    let folder = Path::new(top).join("server");
+    if folder == own || files.is_same(&folder, own) {
+        return Ok(None);
     }
-    keys.sort_unstable();
-    Ok(keys)
+    let path = format!("{top}/server/{}", Product::Nomad.keyring());
+    // Beside a copy of the directory, that path has the keyring of another agent, or none.
+    let content = if files.is_same(own, base) {
+        Some(small_file(files, Path::new(&path))?.as_deref().map_or(Keyring::Missing, keyring))
+    } else {
+        None
+    };
+    Ok(Some(OutsideKeyring { path: Some(path), content }))
 }
 
 /// Returns whether an agent has the lock of a BoltDB file.
@@ -186,12 +202,18 @@ fn names(files: &dyn Files, folder: &Path) -> Result<Vec<String>, DirectoryError
     Ok(paths.iter().filter_map(|path| Some(path.file_name()?.to_string_lossy().into())).collect())
 }
 
-fn small_file(files: &dyn Files, path: &Path) -> Result<Option<Vec<u8>>, DirectoryError> {
+pub(super) fn small_file(
+    files: &dyn Files,
+    path: &Path,
+) -> Result<Option<Vec<u8>>, DirectoryError> {
     open(files, path)?.map(|file| beginning(&*file, MAX_BYTES)).transpose().map_err(at(path))
 }
 
 /// Opens a regular file. Opening a pipe would wait for its writer.
-fn open(files: &dyn Files, path: &Path) -> Result<Option<Box<dyn Content>>, DirectoryError> {
+pub(super) fn open(
+    files: &dyn Files,
+    path: &Path,
+) -> Result<Option<Box<dyn Content>>, DirectoryError> {
     match files.kind(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         Ok(kind) if kind != FileKind::File => Err(at(path)(io::Error::other("not a regular file"))),
@@ -199,6 +221,6 @@ fn open(files: &dyn Files, path: &Path) -> Result<Option<Box<dyn Content>>, Dire
     }
 }
 
-fn at(path: &Path) -> impl Fn(io::Error) -> DirectoryError {
+pub(super) fn at(path: &Path) -> impl Fn(io::Error) -> DirectoryError {
     move |source| DirectoryError::Io { path: path.to_owned(), source }
 }

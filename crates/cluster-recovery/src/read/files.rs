@@ -26,6 +26,34 @@ pub trait Files {
     ///
     /// Fails if the file cannot be read.
     fn open(&self, path: &Path) -> io::Result<Box<dyn Content>>;
+
+    /// Returns the owner and the mode of what is at a path, or `None` if this tree has no such thing as owners.
+    ///
+    /// # Errors
+    ///
+    /// Fails with [`ErrorKind::NotFound`] only if nothing is there.
+    fn ownership(&self, _path: &Path) -> io::Result<Option<Ownership>> {
+        Ok(None)
+    }
+
+    /// Returns whether two paths are known to lead to the same folder. A copy is not the same.
+    fn is_same(&self, _one: &Path, _other: &Path) -> bool {
+        false
+    }
+}
+
+/// The owner and the mode of a file on Unix, after following links.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Ownership {
+    /// The id of the user.
+    pub user: u32,
+    /// The id of the group.
+    pub group: u32,
+    /// The permission bits, such as `0o600`.
+    pub mode: u32,
+    /// Whether the path itself is a symbolic link.
+    pub is_link: bool,
 }
 
 /// What a path leads to.
@@ -85,6 +113,22 @@ impl Files for Disk {
 
     fn open(&self, path: &Path) -> io::Result<Box<dyn Content>> {
         Ok(Box::new(File::open(path)?))
+    }
+
+    #[cfg(unix)]
+    fn ownership(&self, path: &Path) -> io::Result<Option<Ownership>> {
+        use std::os::unix::fs::MetadataExt;
+        let (found, is_link) = (fs::metadata(path)?, fs::symlink_metadata(path)?.is_symlink());
+        Ok(Some(Ownership {
+            user: found.uid(),
+            group: found.gid(),
+            mode: found.mode() & 0o7777,
+            is_link,
+        }))
+    }
+
+    fn is_same(&self, one: &Path, other: &Path) -> bool {
+        matches!((fs::canonicalize(one), fs::canonicalize(other)), (Ok(one), Ok(other)) if one == other)
     }
 }
 

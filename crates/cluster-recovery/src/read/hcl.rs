@@ -8,14 +8,19 @@ const MAX_DEPTH: usize = 32;
 type Parsed<T> = Result<T, &'static str>;
 type Store<'a> = &'a mut dyn FnMut(&str, String) -> Parsed<()>;
 
-/// Calls `store` with the dotted key of each value. An error has the line and the cause.
-pub(super) fn parse(text: &str, store: Store<'_>) -> Result<(), (usize, &'static str)> {
+/// A line, from 1, and what is wrong there.
+type Fault = (usize, &'static str);
+
+/// Calls `store` with the dotted key of each value. Returns the first fault that the agents refuse, but this accepts.
+pub(super) fn parse(text: &str, store: Store<'_>) -> Result<Option<Fault>, Fault> {
     let rest = text.strip_prefix('\u{FEFF}').unwrap_or(text);
     let is_json = rest.trim_start().starts_with('{');
-    let mut parser = Parser { rest, is_json, key: String::new(), store };
-    parser
-        .file()
-        .map_err(|cause| (1 + text[..text.len() - parser.rest.len()].matches('\n').count(), cause))
+    let mut parser = Parser { rest, is_json, key: String::new(), store, comment: None };
+    let line = |rest: &str| 1 + text[..text.len() - rest.len()].matches('\n').count();
+    parser.file().map_err(|cause| (line(parser.rest), cause))?;
+    let mark = (rest.len() < text.len()).then_some((1, "the file begins with a byte-order mark"));
+    let comment = parser.comment.filter(|_| is_json);
+    Ok(mark.or(comment.map(|rest| (line(rest), "JSON allows no comments"))))
 }
 
 struct Parser<'a, 'b> {
@@ -24,6 +29,8 @@ struct Parser<'a, 'b> {
     /// The names of the enclosing blocks, each after a dot.
     key: String,
     store: Store<'b>,
+    /// The text from the first comment on.
+    comment: Option<&'a str>,
 }
 
 impl<'a> Parser<'a, '_> {
@@ -150,6 +157,9 @@ impl<'a> Parser<'a, '_> {
     fn peek(&mut self) -> Parsed<Option<char>> {
         loop {
             self.rest = self.rest.trim_start();
+            if self.rest.starts_with(['#', '/']) {
+                self.comment.get_or_insert(self.rest);
+            }
             if self.rest.starts_with('#') || self.rest.starts_with("//") {
                 self.rest = self.rest.split_once('\n').unwrap_or_default().1;
             } else if let Some(comment) = self.rest.strip_prefix("/*") {

@@ -6,7 +6,10 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
+use serde::de::IgnoredAny;
+
 use super::hcl;
+use crate::facts::Product;
 
 /// The size of the largest file that is read. Configurations have a few KiB.
 const MAX_FILE_BYTES: usize = 1 << 20;
@@ -20,6 +23,10 @@ const OVERHEAD_BYTES: usize = 192;
 pub struct Settings {
     values: BTreeMap<String, Values>,
     stored_bytes: usize,
+    /// The first place that is readable, but that both agents refuse.
+    refused: Option<String>,
+    /// The first place that is readable, but that Consul refuses.
+    refused_by_consul: Option<String>,
 }
 
 /// The values of one key.
@@ -99,7 +106,30 @@ impl Settings {
             values.all.push(value);
             Ok(())
         };
-        hcl::parse(&String::from_utf8_lossy(bytes), &mut store).map_err(invalid)
+        let text = String::from_utf8_lossy(bytes);
+        let leniency = hcl::parse(&text, &mut store).map_err(invalid)?;
+        // Only the name counts, because facts must not depend on how a path was typed.
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        // A file without values leaves the settings empty.
+        if let Some((line, cause)) = leniency.filter(|_| !seen.is_empty()) {
+            self.refused.get_or_insert_with(|| format!("{name}, line {line}: {cause}"));
+        }
+        // Consul reads such files with a strict parser, and Nomad with that of HCL.
+        if path.extension().is_some_and(|extension| extension == "json")
+            && !seen.is_empty()
+            && let Err(error) = serde_json::from_str::<IgnoredAny>(&text)
+        {
+            let cause = "this is not JSON, which allows no comma before `}` or `]`, for example";
+            self.refused_by_consul
+                .get_or_insert_with(|| format!("{name}, line {}: {cause}", error.line()));
+        }
+        Ok(())
+    }
+
+    /// Returns the first place that an agent of this product refuses, although its values could be read.
+    pub(super) fn refusal(&self, product: Product) -> Option<String> {
+        let strict = self.refused_by_consul.as_ref().filter(|_| product == Product::Consul);
+        self.refused.as_ref().or(strict).cloned()
     }
 
     /// Returns the last value of a key, in any case. Numbers and booleans are returned as written.

@@ -11,4 +11,6 @@ mod raft_db;
 mod settings;
 #[cfg(unix)]
 mod startup;
+#[cfg(unix)]
+mod startup_plans;
 mod wal;

@@ -1,0 +1,430 @@
+//! The plans for copies of three real servers, whose keys, owners and configurations are changed.
+
+use std::fs::{self, Permissions};
+use std::io;
+use std::os::unix::fs::{PermissionsExt, symlink};
+use std::path::{Path, PathBuf};
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use cluster_recovery::Product::{Consul, Nomad};
+use cluster_recovery::read::{self, Content, Disk, FileKind, Files, Ownership, Settings};
+use cluster_recovery::{Action, Circumstances, Facts, Node, Plan, Product, Raft, Store};
+use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
+use serde_json::json;
+use tempfile::TempDir;
+
+const CORPUS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../corpus/nomad-servers");
+const ALL: [&str; 3] = ["s1", "s2", "s3"];
+const OLD_KEY: &str = "11111111-0000-0000-0000-000000000000.nks.json";
+const NEW_KEY: &str = "22222222-0000-0000-0000-000000000000.nks.json";
+const RING: &str = r#"["AAAAAAAAAAAAAAAAAAAAAA=="]"#;
+const OTHER_RING: &str = r#"["BAAAAAAAAAAAAAAAAAAAAA=="]"#;
+
+#[test]
+fn a_damaged_key_file_is_replaced_and_never_copied() {
+    let intact = key_file(OLD_KEY, 1);
+    let other = key_file(NEW_KEY, 1);
+    let flipped = intact.replace("\"DEK\":\"A", "\"DEK\":\"B");
+    for damaged in ["", &intact[..100], &"\0".repeat(intact.len()), &flipped, &other] {
+        let servers = Servers::new(Nomad);
+        servers.key("s1", OLD_KEY, damaged);
+        servers.check(&["s1: Replace server/keystore/1111"]);
+        servers.key("s3", OLD_KEY, &intact);
+        let copy = format!("Copy server/keystore/{OLD_KEY} from s3");
+        let copies = [format!("s1: {copy}"), format!("s2: {copy}")];
+        servers.check(&[&copies[0], &copies[1]]);
+        // A server that starts later would exit, too.
+        let mut facts = servers.facts();
+        facts[0].raft = Raft::Empty;
+        assert!(steps(&plan(&facts)).iter().any(|step| step.starts_with(&copies[0])));
+    }
+}
+
+#[test]
+fn raft_shows_whether_key_files_are_needed() {
+    let servers = Servers::new(Nomad);
+    servers.check(&[]);
+    assert!(servers.plan().warnings.concat().contains("no server has a keystore"));
+    fs::create_dir(servers.path("s2/server/keystore")).unwrap();
+    servers.check(&["s1: Restore server/keystore"]);
+
+    // After an upgrade, only an old server has a file. The mark crosses the border of two chunks of the search.
+    servers.key("s1", OLD_KEY, &key_file(OLD_KEY, 1));
+    let state = [&vec![0; (128 << 10) - 9][..], b"\xB8WrappedDataEncryptionKey"].concat();
+    servers.write("s2/server/raft/snapshots/2-7-1.tmp/state.bin", state);
+    servers.check(&[]);
+    let plan = servers.plan();
+    assert!(![plan.warnings, plan.not_checked].concat().concat().contains("key"));
+    servers.key("s1", OLD_KEY, "");
+    servers.check(&["s1: Move server/keystore/1111"]);
+
+    let mut facts = Servers::new(Nomad).facts();
+    facts
+        .iter_mut()
+        .for_each(|facts| facts.details.keystore = cluster_recovery::Keystore::default());
+    assert!(self::plan(&facts).not_checked.concat().contains("the keys of variables"));
+}
+
+#[test]
+fn a_healthy_server_may_lack_an_old_key_but_not_the_newest() {
+    let servers = Servers::new(Nomad);
+    servers.key("s1", OLD_KEY, &key_file(OLD_KEY, 1));
+    ALL.iter().for_each(|name| servers.key(name, NEW_KEY, &key_file(NEW_KEY, 2)));
+    servers.key("s2", "notes.nks.json", "");
+    servers.check(&[]);
+    fs::remove_file(servers.path("s1/server/keystore").join(NEW_KEY)).unwrap();
+    assert!(steps(&servers.plan())[0].starts_with("s1: Copy server/keystore/2222"));
+}
+
+#[test]
+fn a_file_that_the_agent_cannot_use_gets_a_step() {
+    const AGENT: (u32, u32) = (100, 100);
+    const ROOT: (u32, u32) = (0, 0);
+    let db = "chown 100 raft/raft.db && chmod u+rw raft/raft.db";
+    let cases: [(_, &[Change<'_>], &[&str]); 13] = [
+        (AGENT, &[], &[]),
+        (AGENT, &[("raft/raft.db", ROOT, 0o644)], &[db]),
+        (AGENT, &[("raft/raft.db", AGENT, 0o400)], &[db]),
+        (AGENT, &[(".", ROOT, 0o755), ("raft/raft.db", ROOT, 0o660)], &[db]),
+        (AGENT, &[(".", ROOT, 0o700)], &["chown 100 . && chmod u+rwx ."]),
+        (AGENT, &[("node-id", ROOT, 0o600), ("raft/raft.db", ROOT, 0o600)], &["u+rw node-id", db]),
+        (AGENT, &[("node-id", ROOT, 0o644)], &[]),
+        // Mount points.
+        (AGENT, &[(".", ROOT, 0o755), ("raft", ROOT, 0o755)], &[]),
+        // Groups, also those of Kubernetes and OpenShift.
+        (AGENT, &[("raft/raft.db", (0, 100), 0o660)], &[]),
+        (AGENT, &[(".", (0, 7), 0o2775), ("raft/raft.db", (101, 7), 0o600)], &[]),
+        ((100, 0), &[("raft/raft.db", ROOT, 0o660)], &[]),
+        // Agents that run as root.
+        (ROOT, &[(".", AGENT, 0o700)], &[]),
+        (ROOT, &[("node-id", AGENT, 0o400)], &[]),
+    ];
+    let servers = Servers::new(Consul);
+    for (usual, changes, expect) in cases {
+        let found =
+            steps(&plan(&servers.facts_in(&Owned { top: servers.path("s1"), usual, changes })));
+        let are_equal = found.iter().zip(expect).all(|(found, expect)| found.ends_with(expect));
+        assert!(found.len() == expect.len() && are_equal, "{changes:?}: {found:?}");
+    }
+}
+
+#[test]
+fn a_folder_must_be_writable_if_its_files_change() {
+    let servers = Servers::new(Consul);
+    servers.write("s1/raft/peers.json", "");
+    let files =
+        Owned { top: servers.path("s1"), usual: (100, 100), changes: &[("raft", (0, 0), 0o755)] };
+    assert!(
+        steps(&plan(&servers.facts_in(&files)))[1].ends_with("chown 100 raft && chmod u+rwx raft")
+    );
+}
+
+#[test]
+fn no_command_has_a_link_or_an_odd_name() {
+    let servers = Servers::new(Consul);
+    servers.write("s1/services/a;b", "");
+    servers.write("elsewhere/c", "");
+    symlink(servers.path("elsewhere"), servers.path("s1/checks")).unwrap();
+    let changes = &[("checks/c", (0, 0), 0o600), ("services/a;b", (0, 0), 0o600)];
+    let files = Owned { top: servers.path("s1"), usual: (100, 100), changes };
+    let found = steps(&plan(&servers.facts_in(&files)));
+    assert!(found.len() == 2 && found.iter().all(|step| step.contains("Check where")), "{found:?}");
+}
+
+#[test]
+fn the_owners_of_a_read_only_copy_are_not_checked() {
+    let servers = Servers::new(Nomad);
+    let is_checked = || !servers.plan().not_checked.concat().contains("the user of s1");
+    assert!(is_checked());
+    let set = |mode| {
+        for path in ["", "node-id", "raft", "raft/raft.db", "raft/version"] {
+            fs::set_permissions(servers.path("s1/server").join(path), Permissions::from_mode(mode))
+                .unwrap();
+        }
+    };
+    set(0o555);
+    servers.check(&[]);
+    assert!(!is_checked());
+    set(0o755);
+}
+
+#[test]
+fn another_datacenter_or_region_stops_the_plan() {
+    for (product, key, old) in [(Consul, "datacenter", "dc1"), (Nomad, "region", "global")] {
+        let mut servers = Servers::new(product);
+        servers.configs[0] = format!("{key} = \"{old}\"");
+        servers.check(&[]);
+        servers.configs[0] = format!("{key} = \"east\"");
+        let recorded = format!("{key} east by its configuration, but last ran in {old}");
+        let mut facts = servers.facts();
+        assert!(plan(&facts).refusal.unwrap().contains(&recorded));
+        // After a compaction, and then without the node.
+        (facts[0].gossip.owner, facts[0].wan_gossip.owner) = (None, None);
+        assert!(plan(&facts).refusal.unwrap().contains(&recorded));
+        facts[0].gossip.alive.remove(0);
+        facts[0].wan_gossip.alive.clear();
+        let refusal = plan(&facts).refusal.unwrap();
+        assert!(
+            refusal.contains(&format!("{key} east, but s2")) && refusal.contains(old),
+            "{refusal}"
+        );
+    }
+}
+
+#[test]
+fn a_region_from_a_flag_stays() {
+    let mut servers = Servers::new(Nomad);
+    (servers.suffix, servers.configs[0]) = ("us.east", "name = \"s1\"".into());
+    servers.configs[1] = "region = \"us.east\"".into();
+    servers.check(&[]);
+    assert_eq!(servers.plan().agents[0].title, "s1.us.east");
+}
+
+#[test]
+fn no_keyring_is_written_for_an_agent_that_may_not_use_it() {
+    let mut servers = Servers::new(Consul);
+    for name in ["s2", "s3"] {
+        servers.write(&format!("{name}/serf/local.keyring"), RING);
+    }
+    servers.check(&["s1: Put the gossip keys of s2 into serf/local.keyring, unless"]);
+    servers.write("s1/serf/remote.keyring", OTHER_RING);
+    assert!(steps(&servers.plan())[0].starts_with("s1: Copy serf/local.keyring"));
+
+    servers.write("s1/serf/local.keyring", OTHER_RING);
+    let disabled = "disable_keyring_file = true";
+    servers.configs[0] = disabled.into();
+    servers.check(&[]);
+    assert!(servers.plan().not_checked.concat().contains("the gossip key of s1"));
+    servers.configs[0] = format!("{disabled}, encrypt = {}", RING.trim_matches(['[', ']']));
+    servers.check(&[]);
+    servers.configs[0] = format!("{disabled}, encrypt = {}", OTHER_RING.trim_matches(['[', ']']));
+    servers.check(&["s1: Put the gossip keys of s2 into `encrypt`"]);
+}
+
+#[test]
+fn the_keyring_of_nomad_stays_in_its_data_dir() {
+    let mut servers = Servers::new(Nomad);
+    let (own, top) = (servers.path("s1"), servers.path("top"));
+    fs::rename(&own, &top).unwrap();
+    fs::rename(top.join("server"), &own).unwrap();
+    servers.write("s1/serf/snapshot", "");
+    for name in ["top", "s2", "s3"] {
+        servers.write(&format!("{name}/server/serf.keyring"), RING);
+    }
+    servers
+        .check(&["s1: Put the gossip keys of s2.global into server/serf.keyring in its data_dir"]);
+    let config = |own: &Path| json!({ "data_dir": top, "server": { "data_dir": own } }).to_string();
+    servers.configs[0] = config(&own);
+    servers.check(&[]);
+    servers.write("top/server/serf.keyring", "");
+    servers.check(&[&format!(
+        "s1: Put the gossip keys of s2.global into {}/server/serf.keyring",
+        top.display()
+    )]);
+    // The directory is a copy.
+    servers.configs[0] = config(&servers.path("original"));
+    servers.check(&[]);
+    assert!(servers.plan().not_checked.concat().contains("the gossip key of s1"));
+}
+
+#[test]
+fn a_configuration_with_which_the_agent_exits_gets_a_step() {
+    let mut servers = Servers::new(Consul);
+    servers.configs[0] = "\u{FEFF}server = true".into();
+    servers.check(&["s1: Correct that line"]);
+    assert!(
+        servers.plan().causes[0]
+            .text
+            .ends_with("a.hcl, line 1: the file begins with a byte-order mark")
+    );
+    servers.configs[0] = r#"{"last_seen_unix":1700000000}"#.into();
+    servers.check(&["s1: Keep its configuration in a folder other"]);
+}
+
+#[test]
+fn the_configuration_must_name_the_store_that_was_read() {
+    for (product, backend, store, is_refused) in [
+        (Consul, "boltdb", Store::Bolt, false),
+        (Consul, "boltdb", Store::Wal, true),
+        (Consul, "wal", Store::Bolt, false),
+        (Nomad, "boltdb", Store::Wal, true),
+        (Nomad, "wal", Store::Bolt, true),
+        (Nomad, "wal", Store::Wal, false),
+    ] {
+        let mut servers = Servers::new(product);
+        let block = if product == Nomad { "server" } else { "" };
+        servers.configs[0] = format!("{block} raft_logstore {{ backend = \"{backend}\" }}");
+        let mut facts = servers.facts();
+        let Raft::Log(log) = &mut facts[0].raft else { panic!("no log") };
+        log.store = store;
+        let refusal = plan(&facts).refusal;
+        assert_eq!(refusal.map(|text| text.contains("raft_logstore")), is_refused.then_some(true));
+    }
+}
+
+#[test]
+fn a_log_alone_may_be_of_another_product() {
+    let servers = Servers::new(Consul);
+    fs::remove_file(servers.path("s1/raft/peers.info")).unwrap();
+    let facts = read::directory(&servers.path("s1"), None).unwrap();
+    assert!(plan(&[facts]).refusal.unwrap().contains("may be of another product"));
+}
+
+#[test]
+fn facts_without_details_still_match() {
+    let mut servers = Servers::new(Consul);
+    servers.configs[0] = "datacenter = \"dc1\"".into();
+    let new = servers.facts().remove(0);
+    let mut old = serde_json::to_value(&new).unwrap();
+    old["config"].as_object_mut().unwrap().remove("details").unwrap();
+    old.as_object_mut().unwrap().remove("details").unwrap();
+    assert!(new.matches(&serde_json::from_value(old).unwrap()));
+}
+
+/// Three healthy servers with the Raft data of the corpus, in the layout of a product.
+struct Servers {
+    root: TempDir,
+    product: Product,
+    /// The configuration of each server. An empty one is not given.
+    configs: [String; 3],
+    /// The datacenter or region in which they last ran.
+    suffix: &'static str,
+}
+
+impl Servers {
+    fn new(product: Product) -> Self {
+        let (suffix, folder) = if product == Nomad { ("global", "server") } else { ("dc1", ".") };
+        let servers = Self {
+            root: tempfile::tempdir().unwrap(),
+            product,
+            configs: Default::default(),
+            suffix,
+        };
+        for name in ALL {
+            for file in ["node-id", "raft/raft.db", "raft/peers.info", "raft/version"] {
+                let bytes = fs::read(format!("{CORPUS}/{name}/server/{file}")).unwrap();
+                servers.write(&format!("{name}/{folder}/{file}").replace("/./", "/"), bytes);
+            }
+        }
+        servers
+    }
+
+    fn path(&self, path: &str) -> PathBuf {
+        self.root.path().join(path)
+    }
+
+    fn write(&self, path: &str, content: impl AsRef<[u8]>) {
+        fs::create_dir_all(self.path(path).parent().unwrap()).unwrap();
+        fs::write(self.path(path), content).unwrap();
+    }
+
+    fn key(&self, server: &str, name: &str, content: &str) {
+        self.write(&format!("{server}/server/keystore/{name}"), content);
+    }
+
+    fn facts(&self) -> Vec<Facts> {
+        self.facts_in(&Disk)
+    }
+
+    fn facts_in(&self, files: &dyn Files) -> Vec<Facts> {
+        let long = format!(".{}", self.suffix);
+        let node = |at: usize, end: &str| Node {
+            name: format!("{}{end}", ALL[at]),
+            address: format!("10.0.1.1{}:4648", at + 1),
+        };
+        let facts = |at: usize| {
+            let mut settings = Settings::default();
+            settings.add(Path::new("a.hcl"), self.configs[at].as_bytes()).unwrap();
+            let (path, settings) =
+                (self.path(ALL[at]), Some(&settings).filter(|_| !self.configs[at].is_empty()));
+            let mut facts = read::directory_in(files, &path, settings).unwrap();
+            (facts.host, facts.directory) = (ALL[at].into(), path.display().to_string());
+            let pools = match self.product {
+                Consul => vec![(&mut facts.gossip, ""), (&mut facts.wan_gossip, &long)],
+                _ => vec![(&mut facts.gossip, long.as_str())],
+            };
+            for (pool, end) in pools {
+                (pool.owner, pool.alive) =
+                    (Some(node(at, end)), (0..3).map(|at| node(at, end)).collect());
+            }
+            facts
+        };
+        (0..3).map(facts).collect()
+    }
+
+    fn plan(&self) -> Plan {
+        plan(&self.facts())
+    }
+
+    /// Compares the beginnings of the steps.
+    #[track_caller]
+    fn check(&self, expect: &[&str]) {
+        let found = steps(&self.plan());
+        let are_equal = found.iter().zip(expect).all(|(found, expect)| found.starts_with(expect));
+        assert!(found.len() == expect.len() && are_equal, "{found:?}");
+    }
+}
+
+/// A path from the directory, its user and group, and its mode.
+type Change<'a> = (&'a str, (u32, u32), u32);
+
+/// The disk with made-up owners, which need no root.
+struct Owned<'a> {
+    top: PathBuf,
+    usual: (u32, u32),
+    changes: &'a [Change<'a>],
+}
+
+impl Files for Owned<'_> {
+    fn kind(&self, path: &Path) -> io::Result<FileKind> {
+        Disk.kind(path)
+    }
+
+    fn list(&self, folder: &Path, max: usize) -> io::Result<Vec<PathBuf>> {
+        Disk.list(folder, max)
+    }
+
+    fn open(&self, path: &Path) -> io::Result<Box<dyn Content>> {
+        Disk.open(path)
+    }
+
+    fn ownership(&self, path: &Path) -> io::Result<Option<Ownership>> {
+        let mut found = Disk.ownership(path)?.unwrap();
+        let change = self.changes.iter().find(|(name, ..)| self.top.join(name) == path);
+        ((found.user, found.group), found.mode) =
+            change.map_or((self.usual, 0o700), |&(_, owner, mode)| (owner, mode));
+        Ok(Some(found))
+    }
+}
+
+fn plan(facts: &[Facts]) -> Plan {
+    let agents: Vec<_> = ALL.into_iter().zip(facts).collect();
+    let circumstances = Circumstances {
+        lost: &[],
+        now: 0,
+        moved: &|_| None,
+        reach: &|_, agents| vec![(0..agents.len()).collect(); agents.len()],
+    };
+    Plan::new(&agents, circumstances)
+}
+
+/// Returns the texts of the steps, apart from those that mend gossip.
+#[track_caller]
+fn steps(plan: &Plan) -> Vec<String> {
+    assert_eq!(plan.refusal, None);
+    let steps =
+        plan.steps.iter().filter(|step| !matches!(step.action, Action::EditSnapshot { .. }));
+    steps.map(|step| format!("{}: {}", ALL[step.agent], step.text)).collect()
+}
+
+/// Returns a key file as Nomad 1.6 writes it, with keys of zeros.
+fn key_file(name: &str, time: u64) -> String {
+    let outer = LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &[0; 32]).unwrap());
+    let mut key = vec![0; 32];
+    outer
+        .seal_in_place_append_tag(Nonce::assume_unique_for_key([0; 12]), Aad::empty(), &mut key)
+        .unwrap();
+    let meta = json!({ "KeyID": name[..36], "Algorithm": "aes256-gcm", "State": "active", "CreateTime": time });
+    let inner = BASE64_STANDARD.encode([&[0; 12], &key[..]].concat());
+    json!({ "Meta": meta, "DEK": inner, "KEK": BASE64_STANDARD.encode([0; 32]) }).to_string()
+}
