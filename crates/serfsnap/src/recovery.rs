@@ -15,6 +15,7 @@ mod long_lists;
 mod packed;
 mod page;
 mod snapshot;
+mod undo;
 mod view;
 
 pub(crate) use self::case::Case;

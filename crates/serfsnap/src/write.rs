@@ -18,9 +18,10 @@ mod holders;
 mod output;
 mod record_file;
 mod request;
+mod tree;
 
 pub(crate) use agent_file::AgentFile;
-pub(crate) use data_directory::DataDirectory;
+pub(crate) use data_directory::{DataDirectory, Kept};
 pub(crate) use existing::is_same;
 pub(crate) use generated::Generated;
 pub(crate) use holders::refuse_if_open;

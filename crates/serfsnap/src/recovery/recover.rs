@@ -13,7 +13,7 @@ use serde_json::json;
 
 use super::case::{Arguments, Case};
 use super::journal::Journal;
-use super::{gather, json, page, snapshot};
+use super::{gather, json, page, snapshot, undo};
 use crate::failure::{CODE, Failure, Outcome, printed};
 use crate::output::escape::shown_path;
 use crate::output::format::Format;
@@ -41,6 +41,10 @@ pub(crate) struct Args {
     /// Do not check whether another process has a snapshot open; the lock of Raft's log still counts
     #[arg(long)]
     assume_stopped: bool,
+
+    /// Put back the files from before the recovery that has this folder in serfsnap-recover/, as its undo.sh does
+    #[arg(long, value_name = "FOLDER", conflicts_with_all = ["Arguments", "json"])]
+    undo: Option<PathBuf>,
 }
 
 const EXAMPLES: &str = "\
@@ -51,10 +55,15 @@ Examples:
       Two of three servers are gone for good.
   serfsnap recover --yes s1.json s2.json s3.json
       On each machine: change the directory that one of the files describes.
+  serfsnap recover --undo /opt/consul/serfsnap-recover/001-*
+      Check whether this recovery can be undone; --yes undoes it.
 
 Exit codes: 0 done, or nothing to change; 1 without --yes if there are changes; 2 refused or failed.";
 
 pub(crate) fn run(args: &Args) -> Outcome {
+    if let Some(folder) = &args.undo {
+        return undo::run(folder, args.yes, args.assume_stopped);
+    }
     let cases = args.shared.cases(true)?;
     let [case] = cases.as_slice() else {
         let found: Vec<_> =
@@ -96,49 +105,41 @@ pub(crate) fn run(args: &Args) -> Outcome {
 
 /// Does the steps of this machine, and returns the folders with the old files.
 fn carry_out(case: &Case, assume_stopped: bool) -> Result<Vec<PathBuf>, Failure> {
-    let steps: Vec<_> = case.plan.steps.iter().filter(|step| case.is_here(step)).collect();
-    let actions = |agent: usize| {
-        steps.iter().filter(move |step| step.agent == agent).map(|step| &step.action)
-    };
+    let changes_files = case.plan.steps.iter().any(|step| !case.is_by_hand(step));
     let mut locked = Vec::new();
     let mut undo = Vec::new();
     for (agent, given) in case.given.iter().enumerate() {
         let Some(path) = &given.directory else { continue };
-        if let Some(product) = case.plan.product.filter(|_| !assume_stopped && !steps.is_empty()) {
+        if let Some(product) = case.plan.product.filter(|_| !assume_stopped && changes_files) {
             refuse_if_open(&path.join(given.facts.path(product, product.snapshot())))?;
         }
+        // A server without a step will run with the recovered cluster, so it must take part in an undo.
+        let takes_part =
+            actions(case, agent).next().is_some() || changes_files && given.facts.is_server;
         match given.journal_of(&case.plan.id).filter(|_| case.is_begun) {
             Some(journal) if journal.after.is_some() => undo.push(journal.folder.clone()),
-            _ if actions(agent).next().is_none() => {}
+            None if !takes_part => {}
             journal => {
-                locked.push((agent, path, journal, DataDirectory::lock(path, actions(agent))?));
+                let directory = DataDirectory::lock(path, actions(case, agent))?;
+                locked.push((agent, path, journal, directory));
             }
         }
     }
-    let mut begun = Vec::new();
+    let (mut begun, mut new) = (Vec::<(_, _, _, DataDirectory)>::new(), Vec::<usize>::new());
     for (agent, path, journal, mut directory) in locked {
         let journal = if let Some(journal) = journal {
             directory.resume(&journal.folder);
             journal.clone()
         } else {
-            let peers = actions(agent).find_map(|action| match action {
-                Action::WritePeers { servers, .. } => Some(servers.clone()),
-                _ => None,
-            });
-            let before = case.given[agent].facts.clone();
-            let journal = Journal {
-                plan: case.plan.id.clone(),
-                before,
-                peers,
-                after: None,
-                folder: PathBuf::new(),
-            };
-            directory.begin(actions(agent), &journal.to_bytes()?)?;
+            // No step has followed the copies that this run has made, and they may be what fills the disk.
+            let journal = begin(case, agent, &mut directory)
+                .map_err(|cause| new.iter().fold(cause, |cause, at| begun[*at].3.abandon(cause)))?;
+            new.push(begun.len());
             journal
         };
         begun.push((agent, path, journal, directory));
     }
-    for step in steps {
+    for step in case.plan.steps.iter().filter(|step| case.is_here(step)) {
         let Some((_, path, journal, directory)) =
             begun.iter().find(|(agent, ..)| *agent == step.agent)
         else {
@@ -155,9 +156,35 @@ fn carry_out(case: &Case, assume_stopped: bool) -> Result<Vec<PathBuf>, Failure>
     }
     for (_, path, mut journal, directory) in begun {
         journal.after = Some(gather::directory(path, None, Some(&journal.before))?.facts);
-        undo.push(directory.finish(&journal.to_bytes()?)?);
+        undo.push(directory.write_journal(&journal.to_bytes()?)?);
     }
     Ok(undo)
+}
+
+/// Keeps the old files of an agent, and writes its journal.
+fn begin(case: &Case, agent: usize, directory: &mut DataDirectory) -> Result<Journal, Failure> {
+    let record = undo::Record::new(case, agent, actions(case, agent), directory)?;
+    let files = record.files.clone();
+    let peers = actions(case, agent).find_map(|action| match action {
+        Action::WritePeers { servers, .. } => Some(servers.clone()),
+        _ => None,
+    });
+    let journal = Journal {
+        plan: case.plan.id.clone(),
+        before: case.given[agent].facts.clone(),
+        peers,
+        after: None,
+        undo: Some(record),
+        folder: PathBuf::new(),
+    };
+    directory.begin(actions(case, agent), &files, &journal.to_bytes()?)?;
+    Ok(journal)
+}
+
+/// Returns the changes that this run makes to an agent.
+fn actions(case: &Case, agent: usize) -> impl Iterator<Item = &Action> {
+    let own = case.plan.steps.iter().filter(move |step| step.agent == agent && case.is_here(step));
+    own.map(|step| &step.action)
 }
 
 fn apply(

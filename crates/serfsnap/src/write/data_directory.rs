@@ -1,30 +1,23 @@
-//! Changes the files of a stopped agent for a recovery, and keeps what an undo needs.
+//! Changes the files of a stopped agent for a recovery, keeps what an undo needs, and puts it back.
 
-use std::fmt::Write as _;
+use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{env, io};
 
 use cluster_recovery::Action;
+use serde::{Deserialize, Serialize};
 use snapshot_io::{OsStorage, Storage};
 
 use super::atomic::{self, not_written, sync_name};
+use super::tree;
 use crate::failure::Failure;
 use crate::output::escape::shown_path;
 use crate::output::time;
 use crate::read::names::{JOURNAL, UNDO_FOLDER};
-use crate::system::files::Identity;
 
-/// The beginning of `undo.sh`. Without its journal a recovery no longer counts, and the script cannot run twice.
-const UNDO_SCRIPT: &str = "\
-#!/bin/sh
-# Puts back the files from before this recovery, and keeps the present ones here. Stop the agent first.
-set -e
-cd \"$(dirname \"$0\")\"
-mv journal.json journal.undone
-keep() { if [ -e \"../../$1\" ]; then mv \"../../$1\" \"$2.undone\"; fi; }
-restore() { if [ -e \"$2.bak\" ]; then keep \"$1\" \"$2\"; mv \"$2.bak\" \"../../$1\"; fi; }
-";
+/// The folder for copies that are not complete yet. If a crash leaves it, the next recovery removes it.
+const PARTIAL: &str = ".partial";
 
 /// A data directory that no other recovery changes. Files are named from it, with slashes.
 pub(crate) struct DataDirectory {
@@ -36,6 +29,15 @@ pub(crate) struct DataDirectory {
     undo: PathBuf,
 }
 
+/// A file or folder that an undo makes as it was before the recovery.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Kept {
+    /// Its name, from the data directory.
+    pub(crate) file: String,
+    /// Whether it existed. If not, an undo only moves the present one away.
+    pub(crate) existed: bool,
+}
+
 impl DataDirectory {
     /// Locks a directory, unless one of the actions could not be done there or undone.
     pub(crate) fn lock<'a>(
@@ -43,12 +45,13 @@ impl DataDirectory {
         actions: impl Iterator<Item = &'a Action>,
     ) -> Result<Self, Failure> {
         for action in actions {
-            let file = kept(action).unwrap_or_default();
-            let is_plain =
-                file.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-/".contains(&byte));
-            let is_moved = matches!(action, Action::MoveAway { .. });
-            if !is_plain || file.contains("..") || is_moved && is_elsewhere(&path.join(file), path)
-            {
+            let Some(file) = action.file() else { continue };
+            // A rename would move only a link, and cannot leave a disk.
+            let folder = path.join(file).with_file_name(".");
+            let is_stuck = matches!(action, Action::MoveAway { .. })
+                && (tree::is_elsewhere(&path.join(file), path)
+                    || tree::is_elsewhere(&folder, path));
+            if !is_plain(file) || is_stuck {
                 return Err(Failure::told(format!(
                     "{}: it has an unusual name, is a link, or is on another disk, so move or copy its content \
                      by hand and run this again; nothing was changed",
@@ -61,6 +64,9 @@ impl DataDirectory {
         let owned = ["raft", "server/raft", "serf", "server"].map(|name| path.join(name));
         let owned = owned.iter().find(|folder| folder.is_dir()).map_or(path, PathBuf::as_path);
         let lock = make_folder(&all, owned).and_then(|()| {
+            if model.is_symlink() {
+                return Err(io::Error::other("its lock is a symbolic link"));
+            }
             let file = File::options().create(true).append(true).open(&model)?;
             give_to_owner(&model, owned)?;
             file.try_lock()?;
@@ -76,40 +82,62 @@ impl DataDirectory {
         Ok(Self { path: path.to_owned(), model, _lock: lock, undo: PathBuf::new() })
     }
 
-    /// Copies what the actions will overwrite, and then writes the journal. No file of the agent changes.
+    /// Returns what must be kept to undo the actions, and to put back the `others`. None is inside another.
+    pub(crate) fn to_keep<'a>(
+        &self,
+        actions: impl Iterator<Item = &'a Action>,
+        others: &[String],
+    ) -> Result<Vec<Kept>, Failure> {
+        let mut all: Vec<Kept> = Vec::new();
+        let mut files: BTreeSet<&str> = others.iter().map(String::as_str).collect();
+        for file in actions.filter_map(changed) {
+            files.insert(file);
+        }
+        // A folder is sorted before its content.
+        for file in files {
+            if all.iter().any(|kept| Path::new(file).starts_with(&kept.file)) {
+                continue;
+            }
+            // If a folder on the way is missing, an undo must leave none.
+            let mut kept = Kept { file: file.to_owned(), existed: true };
+            for end in file.match_indices('/').map(|(at, _)| at).chain([file.len()]) {
+                let path = self.path.join(&file[..end]);
+                if !path.try_exists().map_err(|error| self.not_kept(&error))? {
+                    kept = Kept { file: file[..end].to_owned(), existed: false };
+                    break;
+                }
+            }
+            all.push(kept);
+        }
+        Ok(all)
+    }
+
+    /// Copies the files that the actions do not move away, and then writes the journal.
+    ///
+    /// No file of the agent changes. After an error, no copy stays.
     pub(crate) fn begin<'a>(
         &mut self,
         actions: impl Iterator<Item = &'a Action>,
+        files: &[Kept],
         journal: &[u8],
     ) -> Result<(), Failure> {
-        let all = self.path.join(UNDO_FOLDER);
-        let begun = || {
-            // The number comes first, so that the last name is the newest even if the clock was set back.
-            let number = fs::read_dir(&all)?.count();
-            let undo = all.join(format!("{number:03}-{}", time::compact(time::now())));
-            make_folder(&undo, &self.model)?;
-            let mut script = UNDO_SCRIPT.to_owned();
-            for action in actions {
-                let Some(file) = kept(action) else { continue };
-                let (path, name) = (self.path.join(file), flat(file));
-                let exists = path.try_exists()?;
-                if exists && !matches!(action, Action::MoveAway { .. }) {
-                    self.copy(&path, &undo.join(format!("{name}.bak")))?;
-                }
-                let _ =
-                    writeln!(script, "{} {file} {name}", if exists { "restore" } else { "keep" });
+        let moves = actions.filter(|action| matches!(action, Action::MoveAway { .. }));
+        let moved: Vec<_> = moves.filter_map(Action::file).collect();
+        let copied = files.iter().filter(|kept| kept.existed && !moved.contains(&&*kept.file));
+        self.undo = self.path.join(UNDO_FOLDER).join(PARTIAL);
+        self.back_up(copied, journal).map_err(|error| self.abandon(self.not_kept(&error)))
+    }
+
+    /// Removes the folder of a recovery that `cause` has stopped before its first step, and returns what to report.
+    pub(crate) fn abandon(&self, cause: Failure) -> Failure {
+        // The journal goes first, so that no recovery continues with a part of its copies.
+        match tree::remove(&self.undo.join(JOURNAL)).and_then(|()| tree::remove(&self.undo)) {
+            Ok(()) => cause,
+            Err(error) => {
+                let shown = shown_path(self.undo.as_os_str());
+                Failure::told(format!("{cause}; {shown} cannot be removed: {error}"))
             }
-            self.replace(&undo.join("undo.sh"), script.as_bytes())?;
-            self.replace(&undo.join(JOURNAL), journal).map(|()| undo)
-        };
-        self.undo = begun().map_err(|error| {
-            let shown = shown_path(all.as_os_str());
-            Failure::told(format!(
-                "{shown}: cannot keep copies for an undo: {error}; no file of an agent was changed; remove the cause, \
-                 and run the same command again"
-            ))
-        })?;
-        Ok(())
+        }
     }
 
     /// Continues the recovery that has this folder.
@@ -119,21 +147,13 @@ impl DataDirectory {
 
     /// Replaces or creates a file.
     pub(crate) fn write(&self, file: &str, bytes: &[u8]) -> io::Result<()> {
-        let folders: Vec<_> = Path::new(file).ancestors().skip(1).collect();
-        for folder in folders
-            .iter()
-            .rev()
-            .map(|folder| self.path.join(folder))
-            .filter(|folder| !folder.is_dir())
-        {
-            make_folder(&folder, &self.model)?;
-        }
+        self.make_folders_above(file)?;
         self.replace(&OsStorage.resolve(&self.path.join(file))?, bytes)
     }
 
     /// Moves a file or folder into the folder of this recovery, unless it is already there.
     pub(crate) fn move_away(&self, file: &str) -> io::Result<()> {
-        let (from, to) = (self.path.join(file), self.undo.join(format!("{}.bak", flat(file))));
+        let (from, to) = (self.path.join(file), self.in_folder(file, "bak"));
         if !to.try_exists()? {
             fs::rename(&from, &to)?;
         }
@@ -141,10 +161,86 @@ impl DataDirectory {
     }
 
     /// Replaces the journal, and returns the folder of this recovery.
-    pub(crate) fn finish(self, journal: &[u8]) -> Result<PathBuf, Failure> {
+    pub(crate) fn write_journal(&self, journal: &[u8]) -> Result<PathBuf, Failure> {
         let path = self.undo.join(JOURNAL);
         self.replace(&path, journal).map_err(|error| not_written(&path, &error))?;
-        Ok(self.undo)
+        Ok(self.undo.clone())
+    }
+
+    /// Returns whether the old file is in the folder of this recovery. Fails if it is not safe to put it back.
+    ///
+    /// The agent's user can write the journal, so its names are not trusted.
+    pub(crate) fn has_backup(&self, kept: &Kept) -> io::Result<bool> {
+        if !is_plain(&kept.file) {
+            return Err(io::Error::other("this is no name of an agent's file"));
+        }
+        let backup = self.in_folder(&kept.file, "bak");
+        tree::check_links(&self.path.join(&kept.file), &self.path)?;
+        tree::check_links(&backup, &self.path)?;
+        backup.try_exists()
+    }
+
+    /// Puts back an old file or folder, and keeps the present one. It can be repeated after a crash at any point.
+    ///
+    /// The backup loses its name last, so without it there is nothing left to do.
+    pub(crate) fn put_back(&self, kept: &Kept) -> io::Result<()> {
+        let (place, backup) = (self.path.join(&kept.file), self.in_folder(&kept.file, "bak"));
+        if kept.existed && (!backup.try_exists()? || tree::are_equal_files(&backup, &place)?) {
+            return Ok(());
+        }
+        tree::move_content(&place, &self.unused_name(&kept.file, "undone"))?;
+        if !kept.existed {
+            return Ok(());
+        }
+        self.make_folders_above(&kept.file)?;
+        if !place.is_symlink() && !place.try_exists()? {
+            match tree::rename(&backup, &place) {
+                Err(error) if error.kind() == io::ErrorKind::CrossesDevices => {}
+                renamed => return renamed,
+            }
+        }
+        tree::copy(&backup, &place)?;
+        tree::rename(&backup, &self.unused_name(&kept.file, "restored"))
+    }
+
+    /// Ends an undo. Without its journal, a recovery no longer counts.
+    pub(crate) fn retire_journal(self) -> io::Result<()> {
+        tree::rename(&self.undo.join(JOURNAL), &self.undo.join("journal.undone"))
+    }
+
+    fn back_up<'a>(
+        &mut self,
+        files: impl Iterator<Item = &'a Kept>,
+        journal: &[u8],
+    ) -> io::Result<()> {
+        tree::remove(&self.undo)?;
+        make_folder(&self.undo, &self.model)?;
+        for Kept { file, .. } in files {
+            tree::copy(&self.path.join(file), &self.in_folder(file, "bak"))?;
+        }
+        // The number comes first, so that the last name is the newest even if the clock was set back.
+        let number = last_number(&self.path.join(UNDO_FOLDER))? + 1;
+        let named = self.undo.with_file_name(format!("{number:03}-{}", time::compact(time::now())));
+        fs::rename(&self.undo, &named)?;
+        self.undo = named;
+        sync_name(&self.undo)?;
+        self.replace(&self.undo.join("undo.sh"), script().as_bytes())?;
+        self.replace(&self.undo.join(JOURNAL), journal)
+    }
+
+    fn not_kept(&self, error: &io::Error) -> Failure {
+        Failure::told(format!(
+            "{}: cannot keep copies for an undo: {error}; no file of an agent was changed; remove the cause, and run \
+             the same command again",
+            shown_path(self.path.join(UNDO_FOLDER).as_os_str())
+        ))
+    }
+
+    fn make_folders_above(&self, file: &str) -> io::Result<()> {
+        let folders = file.match_indices('/').map(|(end, _)| self.path.join(&file[..end]));
+        folders
+            .filter(|folder| !folder.is_dir())
+            .try_for_each(|folder| make_folder(&folder, &self.model))
     }
 
     fn replace(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
@@ -152,33 +248,61 @@ impl DataDirectory {
         atomic::watching_rights(path, || atomic::replace(path, model, |out| out.write_all(bytes)))
     }
 
-    /// Copies a file or a folder. A hard link would not do: the agent changes its log in place.
-    fn copy(&self, from: &Path, to: &Path) -> io::Result<()> {
-        if from.is_file() {
-            return atomic::replace(to, from, |out| {
-                io::copy(&mut File::open(from)?, out).map(drop)
-            });
+    /// Returns the name that a file of the agent has in the folder of this recovery.
+    fn in_folder(&self, file: &str, ending: &str) -> PathBuf {
+        self.undo.join(format!("{}.{ending}", file.replace('/', "-")))
+    }
+
+    /// Adds a number to the name if an interrupted undo has used it.
+    fn unused_name(&self, file: &str, ending: &str) -> PathBuf {
+        let (mut name, mut number) = (self.in_folder(file, ending), 0_u64);
+        while name.symlink_metadata().is_ok() {
+            number += 1;
+            name = self.in_folder(file, &format!("{ending}.{number}"));
         }
-        make_folder(to, &self.model)?;
-        fs::read_dir(from)?.try_for_each(|entry| {
-            let name = entry?.file_name();
-            self.copy(&from.join(&name), &to.join(&name))
-        })
+        name
     }
 }
 
-/// Returns what must be kept to undo an action. An agent that applies `peers.json` empties the log beside it.
-fn kept(action: &Action) -> Option<&str> {
+/// Returns what an action changes. With a new `peers.json` or log, the agent rewrites the whole folder.
+fn changed(action: &Action) -> Option<&str> {
     match action {
-        Action::WritePeers { file, .. } => file.rsplit_once('/').map(|(folder, _)| folder),
-        // It comes only with a `peers.json` in the same folder.
-        Action::Create { .. } => None,
+        Action::WritePeers { file, .. } | Action::Create { file } => {
+            Some(file.rsplit_once('/').map_or(file, |(folder, _)| folder))
+        }
         _ => action.file(),
     }
 }
 
-fn flat(file: &str) -> String {
-    file.replace('/', "-")
+/// Returns whether a name stays inside the data directory, and outside the folders of recoveries.
+fn is_plain(file: &str) -> bool {
+    let is_usual = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+    file.split('/').all(|part| {
+        !part.is_empty()
+            && !part.ends_with('.')
+            && part != UNDO_FOLDER
+            && part.bytes().all(is_usual)
+    })
+}
+
+/// Returns the highest number of a recovery, or 0. The operator may have deleted earlier ones.
+fn last_number(all: &Path) -> io::Result<u64> {
+    fs::read_dir(all)?.try_fold(0, |last, entry| {
+        let name = entry?.file_name();
+        let number = name.to_str().and_then(|name| name.split_once('-')?.0.parse::<u32>().ok());
+        Ok(last.max(number.map_or(0, u64::from)))
+    })
+}
+
+/// Returns `undo.sh`, which calls this program, or else the one on the `PATH`.
+fn script() -> String {
+    let program = env::current_exe().ok();
+    let word = program.as_deref().and_then(|path| shlex::try_quote(path.to_str()?).ok());
+    format!(
+        "#!/bin/sh\n# Puts back the files from before this recovery, and keeps the present ones here.\ntool={}\n{}",
+        word.unwrap_or_default(),
+        include_str!("undo.sh")
+    )
 }
 
 /// Creates a folder that only the owner of `owned` can enter, because it may get keys.
@@ -216,9 +340,48 @@ fn give_to_owner(_path: &Path, _owned: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Returns whether renaming `path` into `folder` would fail, or move only a link.
-fn is_elsewhere(path: &Path, folder: &Path) -> bool {
-    let device = |path: &Path| Identity::at(path).ok().map(|(identity, _)| identity.device());
-    // In an overlay file system, a file can have another device than its folder.
-    path.is_symlink() || path.is_dir() && device(path) != device(folder)
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const FILES: [&str; 3] = ["raft/peers.json", "raft/raft.db", "raft/snapshots/2-3-4/state.bin"];
+
+    /// Does the actions, changes all files as a running agent would, and expects the old ones after an undo.
+    #[track_caller]
+    fn check(actions: &[Action]) {
+        let root = tempfile::tempdir().unwrap();
+        let mut directory = DataDirectory::lock(root.path(), actions.iter()).unwrap();
+        for file in FILES {
+            directory.write(file, b"old").unwrap();
+        }
+        let files = directory.to_keep(actions.iter(), &[]).unwrap();
+        assert!(matches!(&files[..], [Kept { file, existed: true }] if file == "raft"));
+        directory.begin(actions.iter(), &files, b"").unwrap();
+        for action in actions {
+            match action {
+                Action::MoveAway { file } => directory.move_away(file).unwrap(),
+                _ => directory.write(action.file().unwrap(), b"planned").unwrap(),
+            }
+        }
+        for file in FILES.into_iter().chain(["raft/snapshots/3-9-9/state.bin"]) {
+            directory.write(file, b"new").unwrap();
+        }
+        directory.put_back(&files[0]).unwrap();
+        for file in FILES {
+            assert_eq!(fs::read(root.path().join(file)).unwrap(), b"old", "{file}");
+        }
+        assert!(!root.path().join("raft/snapshots/3-9-9").exists());
+    }
+
+    #[test]
+    fn steps_inside_a_kept_folder_are_undone_with_it() {
+        let moved = |file: &str| Action::MoveAway { file: file.into() };
+        let log = || Action::Create { file: "raft/raft.db".into() };
+        let peers = || Action::WritePeers { file: "raft/peers.json".into(), servers: Vec::new() };
+        check(&[log()]);
+        check(&[moved("raft/raft.db"), log(), peers()]);
+        check(&[moved("raft/snapshots/2-3-4"), peers()]);
+        check(&[moved("raft/snapshots/2-3-4"), moved("raft/peers.json"), log()]);
+        check(&[moved("raft"), log()]);
+    }
 }

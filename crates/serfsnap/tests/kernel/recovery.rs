@@ -23,6 +23,21 @@ const OUTAGE: &str = r#"
     rm s2/server/node-id s1/server/raft/peers.info
     truncate -s 5000 s3/server/raft/raft.db"#;
 
+/// The script of every server.
+const UNDO: &str =
+    "for s in s?; do sh $s/serfsnap-recover/*/undo.sh --assume-stopped || exit; done";
+
+/// Gives a `peers.json` to every server with a log.
+const MOVED: &str =
+    "./serfsnap recover --yes --assume-stopped --map 10.0.1.0/24=10.0.2.0/24 s1 s2 s3";
+
+/// Changes the files as a run of the recovered cluster does: s3 gets an id, a log and keys.
+const RUN: &str = "set -e; mkdir -p s3/server; cp -RL s1/server/raft s1/server/node-id s3/server
+    for s in s?/server; do
+        rm -f $s/raft/peers.json; mkdir -p $s/keystore $s/raft/snapshots/3-9-9
+        echo run | tee -a $s/keystore/a.nks.json $s/raft/raft.db $s/raft/snapshots/3-9-9/state.bin $s/serf/snapshot
+    done";
+
 /// A copy of three Nomad servers, and of the program.
 struct Servers(TempDir);
 
@@ -54,6 +69,14 @@ impl Servers {
         stdout(&output) + &stderr(&output)
     }
 
+    /// Asserts that a command is refused for this reason, and changes no file of an agent.
+    #[track_caller]
+    fn check_refusal(&self, line: &str, reason: &str) {
+        let (before, said) = (self.files(), self.check(line, 2));
+        assert!(said.contains(reason), "{said}");
+        assert!(self.files() == before, "a refusal has changed files");
+    }
+
     /// Returns the files that the agents read.
     fn files(&self) -> BTreeMap<PathBuf, Vec<u8>> {
         fn walk(path: &Path, files: &mut BTreeMap<PathBuf, Vec<u8>>) {
@@ -61,7 +84,7 @@ impl Servers {
                 for entry in fs::read_dir(path).unwrap() {
                     walk(&entry.unwrap().path(), files);
                 }
-            } else if !path.to_str().unwrap().contains(".tmp-") {
+            } else if path.exists() && !path.to_str().unwrap().contains(".tmp-") {
                 files.insert(path.to_owned(), fs::read(path).unwrap());
             }
         }
@@ -105,11 +128,230 @@ fn a_recovery_continues_after_a_crash_or_an_error_at_any_change() {
         }
         servers.check(RECOVER, 0);
         assert!(servers.files() == after, "stop {stops} gives other files");
-        servers.check("for j in s?/serfsnap-recover/*/journal.json; do sh -e \"${j%/*}/undo.sh\" || exit; done", 0);
+        servers.check(UNDO, 0);
         assert!(servers.files() == before, "stop {stops} cannot be undone");
     }
     assert!(stops > 20, "only {stops} changes");
     case.proof(&format!("stops={stops}"));
+}
+
+#[test]
+fn an_undo_continues_after_a_crash_or_an_error_at_any_change() {
+    let case = Case("undo-crash");
+    if case.can_trace() {
+        let servers = Servers::new();
+        let plain = interrupt_undo(&servers, "true", "true");
+        let link = "mv s1/server/raft s1/disk; ln -s ../disk s1/server/raft";
+        let linked = interrupt_undo(&servers, link, "test -L s1/server/raft");
+        case.proof(&format!("stops={}", plain + linked));
+    }
+}
+
+#[test]
+fn an_undo_exchanges_the_content_of_a_mount_point() {
+    let test = "recovery::an_undo_exchanges_the_content_of_a_mount_point";
+    Case("undo-mount").in_namespace(test, &["umount"], |case| {
+        let servers = Servers::new();
+        if !case.can_trace() {
+            return;
+        }
+        if !servers.shell("mkdir disk && mount -t tmpfs tmpfs disk && umount disk").status.success() {
+            return case.skip("no tmpfs");
+        }
+        let mount = |what: &str| {
+            format!("mv s1/server/raft s1/old; mkdir s1/server/raft s1/disk; mount {what} s1/server/raft
+                cp -R s1/old/. s1/server/raft")
+        };
+        let stops = interrupt_undo(&servers, &mount("-t tmpfs tmpfs"), "umount s1/server/raft");
+        // This one has the device of its folder.
+        servers.reset(&mount("--bind s1/disk"));
+        let before = servers.files();
+        servers.check(&format!("set -e; {MOVED}; {RUN}; {UNDO}"), 0);
+        assert!(servers.files() == before);
+        servers.check("umount s1/server/raft", 0);
+        case.proof(&format!("stops={stops}"));
+    });
+}
+
+/// Stops the undo of s1 at each change in turn, and repeats it. `end` checks that the `layout` is still there.
+fn interrupt_undo(servers: &Servers, layout: &str, end: &str) -> usize {
+    const ONE: &str = "./serfsnap recover --yes --assume-stopped --undo s1/serfsnap-recover/0*";
+    let mut stops = 0;
+    for calls in ["?rename,?renameat,renameat2", "?unlink,unlinkat", "?mkdir,mkdirat"] {
+        for number in 1.. {
+            servers.reset(layout);
+            let own = || {
+                servers.files().into_iter().filter(|(path, _)| path.starts_with(servers.path("s1")))
+            };
+            let before: Vec<_> = own().collect();
+            servers.check(&format!("set -e; {MOVED}; {RUN}"), 0);
+            let ran: Vec<_> = own().collect();
+            let fault = if number % 2 == 0 { "signal=KILL" } else { "error=EIO" };
+            let inject = format!("-e 'trace={calls}' -e 'inject={calls}:{fault}:when={number}'");
+            let is_done =
+                servers.shell(&format!("strace -o trace {inject} {ONE}")).status.success();
+            if !is_done {
+                stops += 1;
+                if !own().eq(ran.iter().cloned()) {
+                    let said =
+                        servers.check("./serfsnap facts s1 || ./serfsnap doctor s1 s2 s3", 2);
+                    assert!(said.contains("an undo was interrupted"), "{said}");
+                }
+                servers.check(ONE, 0);
+            }
+            assert!(own().eq(before.iter().cloned()), "{calls} {number} gives other files");
+            let kept = servers.check("find s1/serfsnap-recover -type f -path '*.undone*'", 0);
+            let kept: Vec<_> =
+                kept.lines().map(|path| fs::read(servers.path(path)).unwrap()).collect();
+            for file in ran.iter().filter(|file| !before.contains(file)) {
+                assert!(kept.contains(&file.1), "{calls} {number} loses {}", file.0.display());
+            }
+            servers.check(end, 0);
+            if is_done {
+                break;
+            }
+        }
+    }
+    assert!(stops > 5, "only {stops} changes");
+    stops
+}
+
+#[test]
+fn a_new_history_is_undone_on_every_server_also_in_a_copy() {
+    let servers = Servers::new();
+    // In the second outage, s3 has no step.
+    for outage in [
+        "rm -r s3/server",
+        "rm -r s3/server/raft s3/server/node-id; cp s1/server/serf/snapshot s3/server/serf
+        sed -i s/10.0.1/10.0.2/ s3/server/serf/snapshot",
+    ] {
+        servers.reset(outage);
+        let (before, facts) = (servers.files(), servers.check("./serfsnap doctor s1 s2 s3", 1));
+        servers.check(
+            &format!("set -e; {MOVED} --lost s3; {RUN}; rm -rf copy; mkdir copy; cp -R s? copy"),
+            0,
+        );
+        let ran = servers.files();
+        servers.check(&format!("cd copy; {UNDO}"), 0);
+        assert!(servers.files() == ran, "the undo of a copy has changed the original");
+        servers.check("./serfsnap recover --assume-stopped --undo s1/serfsnap-recover/0*", 1);
+        assert!(servers.files() == ran, "files have changed without --yes");
+        servers.check(&format!("{UNDO}; {UNDO}; for s in s?; do diff -r -x serfsnap-recover $s copy/$s || exit; done"), 0);
+        assert!(servers.files() == before);
+        assert_eq!(servers.check("./serfsnap doctor s1 s2 s3", 1), facts);
+    }
+}
+
+#[test]
+fn a_recovery_without_copies_of_the_logs_is_undone_only_before_a_run() {
+    const MEND: &str = "./serfsnap recover --yes --assume-stopped s1 s2 s3";
+    let undo = |name: &str| format!("sh {name}/serfsnap-recover/*/undo.sh --assume-stopped");
+    let servers = Servers::new();
+    servers.check(&format!("{MEND} && ! ls s?/serfsnap-recover"), 0);
+    servers.reset("truncate -s 5000 s3/server/raft/raft.db");
+    let before = servers.files();
+    servers.check(&format!("{MEND} && {UNDO}"), 0);
+    assert!(servers.files() == before);
+    // Only s3 has steps, and it has not started yet.
+    servers.check(&format!("{MEND} && : > s1/server/raft/raft.db"), 0);
+    servers.check_refusal(&undo("s1"), "this server has run since");
+    servers.check_refusal(&undo("s3"), "s1 has run since");
+    servers.check("cp -R s2/server/raft s3/server", 0);
+    servers.check_refusal(&undo("s3"), "this server has run since");
+}
+
+#[test]
+fn an_undo_is_refused_before_its_first_change() {
+    const FIRST: &str = "sh s1/serfsnap-recover/001*/undo.sh";
+    let servers = Servers::new();
+    let (before, undo) = (servers.files(), format!("{FIRST} --assume-stopped"));
+    servers.check(MOVED, 0);
+    for (file, reason) in [
+        ("server/raft/raft.db", "an agent still runs"),
+        ("serfsnap-recover/lock", "another recovery"),
+    ] {
+        let holder = File::open(servers.path("s1").join(file)).unwrap();
+        holder.lock().unwrap();
+        servers.check_refusal(&undo, reason);
+        holder.unlock().unwrap();
+    }
+    servers.check_refusal(
+        &format!("exec 3>> s1/server/serf/snapshot; {FIRST} 3>&-; exit $?"),
+        "--assume-stopped",
+    );
+    servers.check_refusal(&format!("{FIRST} --dry-run"), "usage");
+    servers.check_refusal("./serfsnap recover --yes --undo s1/server", "this is no recovery");
+    servers.check_refusal(
+        "./serfsnap recover --yes --undo s1/serfsnap-recover/0* s2",
+        "cannot be used with",
+    );
+    // Each of these changes the folder, which is then restored.
+    let renamed = |name: &str| format!("sed -i 's,\"server/node-id\",\"{name}\",' journal.json");
+    let above = "rm server-node-id.bak; ln -s ../../.. server-node-id.bak";
+    for (change, reason) in [
+        (renamed("../s2/server/node-id"), "no name of an agent's file"),
+        (renamed(servers.path("s2").to_str().unwrap()), "no name of an agent's file"),
+        (renamed("serfsnap-recover"), "no name of an agent's file"),
+        (above.to_owned(), "above the data directory"),
+        ("rm -r server-raft.bak".to_owned(), "the copy of server/raft is missing"),
+    ] {
+        servers.check(
+            &format!("cp -R s1/serfsnap-recover saved && cd s1/serfsnap-recover/0* && {change}"),
+            0,
+        );
+        servers.check_refusal(&undo, reason);
+        servers.check("rm -r s1/serfsnap-recover && mv saved s1/serfsnap-recover", 0);
+    }
+    servers.check(
+        "./serfsnap recover --yes --assume-stopped --map 10.0.2.0/24=10.0.3.0/24 s1 s2 s3",
+        0,
+    );
+    servers.check_refusal(&undo, "a newer recovery must be undone first");
+    servers.check("mkdir bin && mv serfsnap bin", 0);
+    servers.check_refusal(&format!("PATH=/nowhere /bin/{undo}"), "serfsnap is not on the PATH");
+    servers.check(&format!("PATH=$PWD/bin:$PATH; {UNDO}"), 0);
+    assert!(servers.files() == before);
+}
+
+#[test]
+fn an_undo_follows_no_link_of_the_agent_to_the_files_of_root() {
+    let servers = Servers::new();
+    servers.check(MOVED, 0);
+    let link = "mv s1/server/raft disk && ln -s ../../disk s1/server/raft && chown -h 65534 s1/server/raft";
+    if !servers.shell(link).status.success() {
+        return Case("undo-owner").skip("only root can give files away");
+    }
+    servers.check_refusal(UNDO, "files of another user");
+    servers.check(&format!("chown -R 65534 disk && {UNDO}"), 0);
+}
+
+#[test]
+fn a_recovery_of_the_first_release_can_be_undone() {
+    let servers = Servers::new();
+    let (before, from) = (servers.files(), corpus("released/dc97166/interrupted"));
+    servers.reset(&format!("rm -r s?; cp -R '{}'/s? .", from.display()));
+    assert!(servers.files() != before);
+    let undo = "./serfsnap recover --yes --assume-stopped --undo $s/serfsnap-recover/0*";
+    servers.check(&format!("for s in s?; do {undo} || exit; done"), 0);
+    assert!(servers.files() == before);
+}
+
+#[test]
+fn a_full_disk_leaves_no_copies() {
+    let test = "recovery::a_full_disk_leaves_no_copies";
+    Case("recover-full").in_namespace(test, &["umount"], |case| {
+        let servers = Servers::new();
+        // s1 gets all its copies, and s2 only the first few.
+        let mount =
+            "mkdir s2/serfsnap-recover && mount -t tmpfs -o size=16k tmpfs s2/serfsnap-recover";
+        if !servers.shell(mount).status.success() {
+            return case.skip("no tmpfs");
+        }
+        servers.check_refusal(MOVED, "No space left on device");
+        assert_eq!(servers.check("find s?/serfsnap-recover -mindepth 1 ! -name lock", 0), "");
+        servers.check(&format!("umount s2/serfsnap-recover && {MOVED}"), 0);
+        case.proof("copies=0");
+    });
 }
 
 #[test]

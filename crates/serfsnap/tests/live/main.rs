@@ -30,3 +30,4 @@ mod serf_library;
 #[cfg(target_os = "linux")]
 mod service;
 mod start_order;
+mod undo;
