@@ -8,7 +8,6 @@
 
 use std::borrow::Cow;
 use std::collections::HashMap;
-use std::mem;
 
 use foldhash::fast::FixedState;
 use snapshot_format::{Lines, Name, Record};
@@ -114,8 +113,8 @@ struct SelfRecords<'a> {
     owner: Option<Join<'a>>,
     /// The owner before it got a new name, if only an address shows that.
     predecessor: Option<Join<'a>>,
-    /// Whether a clock line has come since the last `alive` line.
-    follows_clock: bool,
+    /// Whether a clock line has come, as after the first join of a cluster. Later joins do not always raise a clock.
+    has_clock: bool,
     /// Whether `joined` came after a clock line and has not raised the member clock, as the join of a peer does.
     is_newcomer: bool,
     /// The records contradict each other.
@@ -147,7 +146,7 @@ impl<'a> SelfRecords<'a> {
             successor: None,
             owner: None,
             predecessor: None,
-            follows_clock: false,
+            has_clock: false,
             is_newcomer: false,
             is_ambiguous: false,
             is_cut: false,
@@ -236,7 +235,7 @@ impl<'a> SelfRecords<'a> {
             }
             self.joined = Some(join);
         }
-        self.is_newcomer = mem::take(&mut self.follows_clock);
+        self.is_newcomer = self.has_clock;
         self.alive.insert(key, Seen { number: self.joins, was_owner });
     }
 
@@ -276,7 +275,7 @@ impl<'a> SelfRecords<'a> {
 
     /// Notes a clock line; `number` is its position in a compaction.
     fn clock(&mut self, number: usize) {
-        self.follows_clock = true;
+        self.has_clock = true;
         self.is_newcomer &= number != 0;
         self.expects = match self.expects {
             Expects::Owner => Expects::Owner,

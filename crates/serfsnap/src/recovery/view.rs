@@ -71,6 +71,9 @@ fn rename(all: &mut [Cow<'_, Facts>], lists: &LongLists, moved: Moved<'_>) -> Ve
         let (old, Node { name, address }) = (&old.name, new);
         match evidence {
             Evidence::Peer => {}
+            Evidence::Doubtful if is_other_server(facts, new) => {}
+            // A client that is given alone shares no node with another file, and any name of it reaches the servers.
+            Evidence::Doubtful if !is_confirmed && !facts.is_server => {}
             Evidence::Doubtful if !is_confirmed => warnings.push(format!(
                 "{old} may have started again as {name} at {address}, which no other snapshot has; the plan takes that \
                  for another node, so if it is {old}, add --map or --config"
@@ -85,6 +88,16 @@ fn rename(all: &mut [Cow<'_, Facts>], lists: &LongLists, moved: Moved<'_>) -> Ve
         }
     }
     warnings
+}
+
+/// Returns whether Raft has another server at the host of a node, and the snapshot no other name for it.
+///
+/// The log of a server that is given alone often ends with the join of a peer.
+fn is_other_server(facts: &Facts, node: &Node) -> bool {
+    let mut servers = facts.log().into_iter().flat_map(Log::ever_known);
+    servers.any(|server| {
+        Some(&server.id) != facts.id.as_ref() && host_of(&server.address) == host_of(&node.address)
+    }) && facts.gossip.alive.iter().all(|other| other == node || other.address != node.address)
 }
 
 /// Judges the node with which each log ends, as `fleet` does.

@@ -105,6 +105,8 @@ fn snapshots_in_utf_16_are_converted_without_a_loss() {
 #[test]
 fn recreated_servers_get_their_present_names_on_every_machine() {
     let mut site = Site::new(SERVERS);
+    // The last join of the old run need not raise the clock.
+    site.append(1, "not-alive: node-0\nalive: node-0 10.1.0.1:8301\n");
     for node in 0..3 {
         site.append(node, &format!("alive: task-{node} 10.2.0.{}:8301\n", node + 1));
     }
@@ -132,6 +134,16 @@ fn one_server_that_may_have_a_new_name_is_reported() {
     // A node that another snapshot has, too, has joined.
     site.append(1, "alive: task 10.2.0.1:8301\n");
     assert!(!says(&site.plan(""), "warnings", "task"));
+}
+
+#[test]
+fn the_join_of_a_server_or_in_a_client_is_no_new_name() {
+    let mut site = Site::new(Fleet { directories: 4, nodes: 4, ..SERVERS });
+    for node in [0, 3] {
+        site.append(node, "not-alive: node-2\nalive: node-2 10.1.0.3:8301\n");
+        site.agents = vec![format!("node-{node}")];
+        assert!(!says(&site.plan(""), "warnings", "started again"));
+    }
 }
 
 #[test]
