@@ -76,7 +76,7 @@ pub(super) fn connect(draft: &mut Draft<'_>) -> Result<(), String> {
     for (fault, titles) in faults {
         draft.cause(Kind::Gossip, fault.text(&listed(titles)));
     }
-    Ok(())
+    join_doubtful(draft)
 }
 
 /// Returns what each of the agents needs in the pool through which the servers find each other.
@@ -175,9 +175,7 @@ fn join_renamed(draft: &mut Draft<'_>) -> Result<(), String> {
         let agent = &draft.agents[at];
         let Some(recorded) = other_name(agent) else { continue };
         let knows_itself = agent.facts.gossip.alive.iter().any(|node| node.name == recorded);
-        let others = draft.logs().into_iter().map(|(other, _)| other).filter(|other| *other != at);
-        let other = others.min_by_key(|other| draft.agents[*other].turn());
-        let Some(other) = other.filter(|_| knows_itself) else { continue };
+        let Some(other) = other_server(draft, at).filter(|_| knows_itself) else { continue };
         let text = format!(
             "{recorded} is named {} in its configuration; unless a flag overrides that, it can contact itself under \
              its old name and stay alone",
@@ -187,6 +185,28 @@ fn join_renamed(draft: &mut Draft<'_>) -> Result<(), String> {
         join(draft, at, other)?;
     }
     Ok(())
+}
+
+/// Plans a join for each server whose log ends with a node that may be itself.
+///
+/// If s1 now starts as task1 at a new address, its peers do not know it, and it stays alone if it starts first.
+/// If task1 is another node, the join does no harm, but an edit for the wrong owner would.
+fn join_doubtful(draft: &mut Draft<'_>) -> Result<(), String> {
+    for at in 0..draft.agents.len() {
+        let facts = draft.agents[at].facts;
+        let Some(name) = &facts.details.gossip.doubtful_name else { continue };
+        let Some(other) = other_server(draft, at) else { continue };
+        let title = draft.title(at);
+        draft.cause(Kind::Gossip, format!("{title} can stay alone if it now runs as {name}"));
+        join(draft, at, other)?;
+    }
+    Ok(())
+}
+
+/// Returns another server with a log, if possible one of the first turn.
+fn other_server(draft: &Draft<'_>, at: usize) -> Option<usize> {
+    let others = draft.logs().into_iter().map(|(other, _)| other).filter(|other| *other != at);
+    others.min_by_key(|other| draft.agents[*other].turn())
 }
 
 /// Returns the name that an agent has recorded, if its configuration has another one.
@@ -266,9 +286,9 @@ impl Fault {
             Self::NoServer => {
                 format!("{titles} would contact none of the servers that start first")
             }
-            Self::OldName => format!(
-                "{titles} would contact its own address under an old name, and can stay alone"
-            ),
+            Self::OldName => {
+                format!("{titles} can stay alone, because an old name leads to the same agent")
+            }
             Self::WanUtf16 => format!("{titles} cannot read the WAN snapshot, which is in UTF-16"),
             Self::WanOldAddress => format!("{titles} would contact old addresses in the WAN"),
         }

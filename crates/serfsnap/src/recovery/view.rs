@@ -74,10 +74,14 @@ fn rename(all: &mut [Cow<'_, Facts>], lists: &LongLists, moved: Moved<'_>) -> Ve
             Evidence::Doubtful if is_other_server(facts, new) => {}
             // A client that is given alone shares no node with another file, and any name of it reaches the servers.
             Evidence::Doubtful if !is_confirmed && !facts.is_server => {}
-            Evidence::Doubtful if !is_confirmed => warnings.push(format!(
-                "{old} may have started again as {name} at {address}, which no other snapshot has; the plan takes that \
-                 for another node, so if it is {old}, add --map or --config"
-            )),
+            Evidence::Doubtful if !is_confirmed => {
+                warnings.push(format!(
+                    "{old} may have started again as {name} at {address}, which no other snapshot has; if so, add --map \
+                     or --config"
+                ));
+                let name = name.clone();
+                facts.to_mut().details.gossip.doubtful_name = Some(name);
+            }
             Evidence::Doubtful | Evidence::Itself => {
                 warnings.push(format!(
                     "{old} seems to have started again as {name} at {address}; the plan is for that name and address"

@@ -124,12 +124,14 @@ fn recreated_servers_get_their_present_names_on_every_machine() {
 }
 
 #[test]
-fn one_server_that_may_have_a_new_name_is_reported() {
+fn one_server_that_may_have_a_new_name_gets_a_join() {
     let site = Site::new(SERVERS);
     site.append(0, "alive: task 10.2.0.1:8301\n");
     let plan = site.plan("");
     assert!(says(&plan, "warnings", "node-0 may have started again as task"), "{plan}");
-    assert_eq!(plan["steps"], json!([]));
+    let steps = plan["steps"].as_array().unwrap().iter();
+    let steps: Vec<_> = steps.map(|step| [&step["agent"], &step["action"]]).collect();
+    assert_eq!(steps, [["node-0", "join"]]);
     assert_eq!(site.plan("--map 10.1.0.1=10.2.0.1")["agents"][0]["name"], "task");
     // A node that another snapshot has, too, has joined.
     site.append(1, "alive: task 10.2.0.1:8301\n");
