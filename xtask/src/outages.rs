@@ -5,16 +5,18 @@ use crate::{Command, Outcome};
 
 pub(crate) const COMMAND: Command = Command {
     name: "outages",
-    arguments: "[--bless] [--jobs N] [--random N [--seed S] | [--guard] NAME...]",
+    arguments: "[--bless] [--no-control] [--tool PATH] [--jobs N] [--random N [--seed S] | [--guard] NAME...]",
     about: "Cause outages on real Consul and Nomad servers, and check `doctor` and `recover` by starting the agents.\n\
-            Runs all named outages, or those that have a NAME in their name, such as nomad-all_moved.\n\
+            Runs all named outages, or those that have a NAME in their name, such as nomad-all_moved; $ ends a name.\n\
             --random N  runs N random outages under write load instead, with the seeds S, S+1, ... (default 1).\n\
             --guard     runs outages that must end without an operator instead, each with retry_join, with guards and\n\
             \x20           with both, such as consul-staggered-guard. It prints a table, and keeps all logs.\n\
             --jobs N    sets the number of clusters that run at the same time (default 8).\n\
+            --no-control  does not first start the agents of a named outage without the fix.\n\
+            --tool PATH  judges another build of serfsnap, such as a released one.\n\
             --bless     stores the facts and plans of the named outages, which `cargo test` checks without agents.\n\
             A failed or refused outage keeps its directories and logs in target/tmp/outages.\n\
-            Needs consul and nomad on the PATH; see CONTRIBUTING.md.",
+            Needs consul, nomad and nomad-1.11 on the PATH; see CONTRIBUTING.md.",
     run: from_arguments,
 };
 
@@ -43,6 +45,16 @@ fn variables(arguments: &[String]) -> Outcome<Vec<(&'static str, String)>> {
                 variables.push(("OUTAGES_BLESS", "1".to_owned()));
                 continue;
             }
+            "--no-control" => {
+                variables.push(("OUTAGES_NO_CONTROL", "1".to_owned()));
+                continue;
+            }
+            "--tool" => {
+                // The test runs the tool in another directory.
+                let tool = std::path::absolute(arguments.next().ok_or("--tool needs a path")?)?;
+                variables.push(("OUTAGES_TOOL", tool.display().to_string()));
+                continue;
+            }
             "--guard" => {
                 is_guard = true;
                 continue;
@@ -59,8 +71,11 @@ fn variables(arguments: &[String]) -> Outcome<Vec<(&'static str, String)>> {
         variables.push((variable, number.to_string()));
     }
     let has = |name: &str| variables.iter().any(|(variable, _)| *variable == name);
+    if has("OUTAGES_TOOL") && has("OUTAGES_BLESS") {
+        return Err("--bless stores only the plans of this build, not those of --tool".into());
+    }
     if is_guard {
-        if ["OUTAGES_RANDOM", "OUTAGES_SEED", "OUTAGES_BLESS"].into_iter().any(has) {
+        if variables.iter().any(|(variable, _)| *variable != "OUTAGES_JOBS") {
             return Err("--guard takes only names and --jobs".into());
         }
         variables.push(("OUTAGES_GUARD", names.join(",")));
@@ -95,6 +110,9 @@ mod tests {
         check("--random 5 --seed 7", Some("OUTAGES_RANDOM=5 OUTAGES_SEED=7"));
         check("--guard --jobs 2 a", Some("OUTAGES_JOBS=2 OUTAGES_GUARD=a"));
         check("--guard --bless", None);
+        check("--no-control a", Some("OUTAGES_NO_CONTROL=1 OUTAGES_NAMED=a"));
+        check("--tool old --bless", None);
+        check("--tool", None);
         for wrong in
             ["--random", "--jobs 0", "--seed 1", "--random 1 a", "--random 1 --bless", "-x"]
         {

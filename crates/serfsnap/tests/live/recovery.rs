@@ -2,12 +2,14 @@
 //!
 //! `cargo test` runs a few of them. `cargo xtask outages` selects others through the variables `OUTAGES_*`.
 
+mod damage;
 mod fault;
 mod load;
 mod named;
 mod operator;
 mod outage;
 mod random;
+mod remains;
 mod report;
 mod site;
 mod stored;
@@ -27,14 +29,13 @@ const FEW: [&str; 3] = ["nomad-all_moved", "consul-two_lost", "consul-ids_and_ke
 const JOBS: u64 = 8;
 /// The time that a cluster gets to serve without the fix. An election takes about two seconds.
 const CONTROL: Duration = Duration::from_secs(30);
-const SHORT_CONTROL: Duration = Duration::from_secs(6);
 
 #[test]
 fn clusters_serve_after_outages() {
     let started = Instant::now();
     let (mut outages, options) = selection();
     assert!(!outages.is_empty(), "no outage has such a name");
-    outages.retain(|outage| outage.product.can_run());
+    outages.retain(|outage| outage.release.cluster(1, 0).is_some());
     let reports = in_parallel(&outages, None, |outage| trial::run(outage, options));
     println!("\n{}in {} s", report::figures(&reports), started.elapsed().as_secs());
     let failed = reports.iter().filter(|report| report.has_failed());
@@ -51,13 +52,14 @@ fn selection() -> (Vec<Outage>, Options) {
     }
     let mut outages = named::outages();
     if let Ok(names) = env::var("OUTAGES_NAMED") {
-        outages.retain(|outage| names.split(',').any(|name| outage.name.contains(name)));
-        options.control = Some(CONTROL);
+        // A `$` marks the end of a name.
+        let is_chosen = |own: &str| names.split(',').any(|name| format!("{own}$").contains(name));
+        outages.retain(|outage| is_chosen(&outage.name));
+        options.control = env::var_os("OUTAGES_NO_CONTROL").is_none().then_some(CONTROL);
         options.stores = env::var_os("OUTAGES_BLESS").is_some();
     } else {
         outages.retain(|outage| FEW.contains(&outage.name.as_str()));
         assert_eq!(outages.len(), FEW.len());
-        options.control = Some(SHORT_CONTROL);
         options.prints_logs = true;
     }
     (outages, options)

@@ -1,13 +1,12 @@
 //! The small faults of which outages consist.
 
-use std::fs::{self, File};
-use std::io::Write;
-use std::path::Path;
+use std::fs;
 use std::time::Duration;
 
 use serde_json::json;
-use test_support::{Agent, Pool, Signal, holds_within, pause, unused_host, wait_until};
+use test_support::{Agent, Pool, Signal, holds_within, http, pause, unused_host, wait_until};
 
+use super::damage::{Harm, Part};
 use super::operator::Operator;
 use super::site::Site;
 
@@ -17,15 +16,27 @@ const AFTERMATHS: [Duration; 2] = [Duration::from_secs(3), Duration::from_secs(2
 const RESTART: Duration = Duration::from_secs(10);
 /// Limits the wait for the removal of a server that has left, which never happens without a quorum.
 const REMOVAL: Duration = Duration::from_secs(10);
-/// The size of the two headers of `raft.db`, with pages of 4 KiB.
-const HEADER_BYTES: usize = 8192;
+/// The size of a value that Consul accepts, but splits into several entries.
+const CHUNKED_BYTES: usize = 512 * 1024 - 2;
+/// Limits the attempts to copy a server before a promotion, which may come at any time.
+const PROMOTIONS: usize = 4;
 
 /// A fault. Those of an outage happen in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Fault {
+    /// Consul stores a value in chunks.
+    BigValue,
+    /// The first server joins anew. The second one is restored from a backup in which the first has no vote yet.
+    Promote,
+    /// The servers are restored from backups that were made while the whole cluster was stopped.
+    ColdBackup,
+    /// The servers are restored from images of their running machines, each of another age.
+    Backup,
     /// The leader dies with a write that only it has, and the others write on without it.
     Fork,
-    /// The servers are killed before the others, so their logs are stale.
+    /// The servers are killed, and the others confirm further writes.
+    Stale,
+    /// The servers are killed some time before the others.
     Crash,
     /// The servers leave one after another.
     Leave,
@@ -33,31 +44,33 @@ pub(super) enum Fault {
     LeaveWriting,
     /// The servers get new addresses. From here on, all agents are stopped.
     Move,
+    /// Each server gets the address of the next one, and the last that of the first.
+    Rotate,
+    /// Each server gets the address of the next one, and the last a new one.
+    Shift,
+    /// The servers get new node names.
+    Rename,
     /// The servers get the ID of another one.
     CloneId,
-    EmptyId,
-    CutId,
-    RemoveId,
     /// The servers get a gossip key that no other one has.
     OtherKey,
-    EmptyKeyring,
-    CutKeyring,
     /// The servers have a `peers.json` that lists only them.
     LeftoverPeers,
     /// The servers have a `peers.json` in the format of Raft protocol 2, a list of addresses.
     OldPeers,
-    /// `raft.db` ends after its headers.
-    CutLog,
-    /// The headers of `raft.db` are zeros.
-    ZeroLog,
+    Damage(Part, Harm),
     /// The data directories are empty.
     Wipe,
-    /// The machines are gone for good.
+    /// The machines are gone.
     Lose,
+    /// Machines that were lost before the last recovery are back, with their old data.
+    Return,
     /// The operator first tries to start the agents as they are.
     Restart,
     /// The operator runs `recover`, starts one server, and stops it again.
     Interrupt,
+    /// The cluster is recovered and serves. The faults after this one are a second outage.
+    Recover,
 }
 
 impl Fault {
@@ -65,8 +78,24 @@ impl Fault {
         self < Self::Move
     }
 
-    pub(super) fn destroys_log(self) -> bool {
-        matches!(self, Self::CutLog | Self::ZeroLog | Self::Wipe | Self::Lose)
+    pub(super) fn removes_directory(self) -> bool {
+        matches!(self, Self::Wipe | Self::Lose)
+    }
+
+    pub(super) fn may_destroy_log(self) -> bool {
+        self.removes_directory() || matches!(self, Self::Damage(part, _) if part.may_be_of_raft())
+    }
+
+    pub(super) fn restores_backup(self) -> bool {
+        matches!(self, Self::Promote | Self::ColdBackup | Self::Backup)
+    }
+
+    pub(super) fn moves(self) -> bool {
+        self == Self::Move || self.exchanges_addresses()
+    }
+
+    pub(super) fn exchanges_addresses(self) -> bool {
+        matches!(self, Self::Rotate | Self::Shift)
     }
 
     pub(super) fn may_change_voters(self) -> bool {
@@ -75,7 +104,28 @@ impl Fault {
 
     pub(super) fn cause(self, site: &mut Site<'_>, names: &[&'static str]) {
         match self {
+            Self::BigValue => write_big_value(site),
+            Self::Promote => promote(site, names[0], names[1]),
+            Self::ColdBackup => {
+                let running = site.running_servers();
+                site.end(&running, Signal::INT);
+                for name in names {
+                    site.back_up(name);
+                }
+                site.cluster.start(&running);
+                site.write_keys();
+            }
+            Self::Backup => {
+                for name in names {
+                    site.back_up(name);
+                    site.write_keys();
+                }
+            }
             Self::Fork => fork(site),
+            Self::Stale => {
+                site.end(names, Signal::KILL);
+                site.write_keys();
+            }
             Self::Crash => {
                 site.end(names, Signal::KILL);
                 pause(AFTERMATHS[usize::from(site.outage.seed % 2 == 1)]);
@@ -85,8 +135,15 @@ impl Fault {
                     leave(site, name, self == Self::LeaveWriting);
                 }
             }
+            Self::Rotate | Self::Shift => {
+                let first = site.cluster[names[0]].addr.clone();
+                let mut free = if self == Self::Rotate { first } else { unused_host().to_string() };
+                for name in names.iter().rev() {
+                    std::mem::swap(&mut site.cluster[name].addr, &mut free);
+                }
+            }
             Self::Restart => {
-                site.start_all();
+                site.start_all(false);
                 pause(RESTART);
                 site.stop_all();
             }
@@ -97,26 +154,19 @@ impl Fault {
 
     fn change_machine(self, site: &mut Site<'_>, name: &'static str, all: &[&'static str]) {
         let agent = &site.cluster[name].remote();
-        let log = agent.raft_dir().join("raft.db");
+        let away = site.path(&format!("lost-{name}"));
         match self {
-            Self::Move => {
-                site.cluster[name].addr = unused_host().to_string();
-                site.moves.push(format!("{}={}", agent.addr, site.cluster[name].addr));
-            }
+            Self::Move => site.cluster[name].addr = unused_host().to_string(),
+            Self::Rename => site.cluster[name].node_name = format!("new-{name}"),
             Self::CloneId => {
                 let source = site.servers().into_iter().find(|other| !all.contains(other));
                 let id = site.cluster[source.unwrap()].node_id();
                 fs::write(agent.node_id_file(), id).unwrap();
             }
-            Self::EmptyId => cut(&agent.node_id_file(), 0),
-            Self::CutId => cut(&agent.node_id_file(), 10),
-            Self::RemoveId => fs::remove_file(agent.node_id_file()).unwrap(),
             Self::OtherKey => {
                 let keys = json!([site.new_gossip_key()]);
                 fs::write(agent.keyring(Pool::Lan), keys.to_string()).unwrap();
             }
-            Self::EmptyKeyring => cut(&agent.keyring(Pool::Lan), 0),
-            Self::CutKeyring => cut(&agent.keyring(Pool::Lan), 20),
             Self::LeftoverPeers => {
                 let peers = all.iter().map(|name| {
                     json!({ "id": site.ids[name], "address": site.cluster[name].raft_addr() })
@@ -128,22 +178,61 @@ impl Fault {
                 let peers = servers.map(|name| json!(site.cluster[name].raft_addr()));
                 write_peers(agent, &peers.collect());
             }
-            Self::CutLog => cut(&log, HEADER_BYTES),
-            Self::ZeroLog => {
-                let mut file = File::options().write(true).open(log).unwrap();
-                file.write_all(&[0; HEADER_BYTES]).unwrap();
+            Self::Damage(part, harm) => {
+                let files = part.files(agent, &mut site.rng);
+                assert!(!files.is_empty() || !site.outage.is_named(), "{name} has no {part:?}");
+                for file in files {
+                    harm.apply(&file, &mut site.rng);
+                    site.note(&format!("{harm:?}: {}", file.display()));
+                }
             }
             Self::Wipe => {
                 fs::remove_dir_all(&agent.dir).unwrap();
                 fs::create_dir(&agent.dir).unwrap();
             }
             Self::Lose => {
-                fs::remove_dir_all(&agent.dir).unwrap();
+                fs::rename(&agent.dir, away).unwrap();
                 site.machines.retain(|other| *other != name);
+            }
+            Self::Return => {
+                fs::rename(away, &agent.dir).unwrap();
+                site.machines.push(name);
             }
             _ => unreachable!("{self:?} changes more than one machine"),
         }
     }
+}
+
+fn write_big_value(site: &Site<'_>) {
+    let servers: Vec<_> = site.servers().iter().map(|name| &site.cluster[name]).collect();
+    let value = "x".repeat(CHUNKED_BYTES);
+    wait_until("Consul takes a big value", || {
+        matches!(servers[0].request("PUT", "/v1/kv/big", &value), Ok((200, _)))
+    });
+    wait_until("all servers have the big value", || {
+        servers.iter().all(|server| server.ask("GET", "/v1/kv/big?stale&keys").is_some())
+    });
+}
+
+fn promote(site: &mut Site<'_>, joiner: &'static str, witness: &'static str) {
+    let has_role = |site: &Site<'_>, is_voter: bool| {
+        let group = site.cluster[witness].ask("GET", "/v1/operator/raft/configuration?stale");
+        let servers = &group.unwrap_or_default()["Servers"];
+        http::names(servers, "ID", |server| server["Voter"] == is_voter).contains(&site.ids[joiner])
+    };
+    for _ in 0..PROMOTIONS {
+        leave(site, joiner, false);
+        site.cluster[joiner].start();
+        wait_until("the server joins", || site.cluster[joiner].join(&site.cluster[witness]));
+        wait_until("the server is added", || has_role(site, false) || has_role(site, true));
+        site.back_up(witness);
+        let is_in_time = has_role(site, false);
+        wait_until("the server is promoted", || site.all_vote());
+        if is_in_time {
+            return;
+        }
+    }
+    panic!("each backup came after the promotion");
 }
 
 fn fork(site: &mut Site<'_>) {
@@ -151,14 +240,14 @@ fn fork(site: &mut Site<'_>) {
     let leader = site.cluster.leader(&others);
     others.retain(|name| *name != leader);
     site.end(&others, Signal::KILL);
-    site.load.write(&site.cluster[leader], "unconfirmed");
+    site.load.write(&site.cluster[leader]);
     site.end(&[leader], Signal::KILL);
     site.cluster.start(&others);
     let first = &site.cluster[others[0]];
     for other in &others[1..] {
         wait_until("the followers join", || site.cluster[other].join(first));
     }
-    wait_until("the followers accept a write", || site.load.write(first, "after-fork"));
+    wait_until("the followers accept a write", || site.load.write(first));
 }
 
 fn leave(site: &mut Site<'_>, name: &'static str, writes: bool) {
@@ -167,7 +256,7 @@ fn leave(site: &mut Site<'_>, name: &'static str, writes: bool) {
     let (other, address) = (&site.cluster[other], site.cluster[name].raft_addr().to_string());
     if holds_within(REMOVAL, || !other.voters().contains(&address)) && writes {
         // A fault before this one may have taken the quorum.
-        let _ = holds_within(REMOVAL, || site.load.write(other, &format!("after-{name}")));
+        let _ = holds_within(REMOVAL, || site.load.write(other));
     }
 }
 
@@ -175,7 +264,7 @@ fn interrupt(site: &mut Site<'_>) {
     let mut operator = Operator::new(site);
     let plan = operator.consult(site);
     // The second attempt meets the same refusal or failure, and reports it.
-    if plan.verdict() != "unknown" && operator.recover(site, &plan).is_ok() {
+    if plan.verdict() != "unknown" && operator.recover(site).is_ok() {
         site.start(plan.group("first")[0]);
         site.stop_all();
     }
@@ -183,10 +272,4 @@ fn interrupt(site: &mut Site<'_>) {
 
 fn write_peers(agent: &Agent, peers: &serde_json::Value) {
     fs::write(agent.raft_dir().join("peers.json"), peers.to_string()).unwrap();
-}
-
-/// Shortens a file, unless an earlier fault has made it even shorter.
-fn cut(file: &Path, bytes: usize) {
-    let content = fs::read(file).unwrap();
-    fs::write(file, &content[..bytes.min(content.len())]).unwrap();
 }

@@ -1,6 +1,6 @@
 //! Threads that write through all servers, and remember the writes that were confirmed.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
@@ -12,7 +12,7 @@ pub(super) const PREFIX: &str = "load/";
 /// Limits the writes of a thread, so that a forgotten load ends by itself.
 const MOST_WRITES: usize = 3000;
 /// The time between two writes of a thread, which leaves the processor to the other clusters.
-const INTERVAL: Duration = Duration::from_millis(40);
+const INTERVAL: Duration = Duration::from_millis(120);
 
 /// The writers of a cluster, one for each server. They stop when this is dropped.
 #[derive(Debug, Default)]
@@ -25,6 +25,7 @@ pub(super) struct Load {
 struct Shared {
     ends: AtomicBool,
     hurries: AtomicBool,
+    attempts: AtomicUsize,
     confirmed: Mutex<Vec<String>>,
 }
 
@@ -33,8 +34,8 @@ impl Load {
     pub(super) fn start(&mut self, server: &Agent) {
         let (shared, server) = (Arc::clone(&self.shared), server.remote());
         self.writers.push(thread::spawn(move || {
-            for number in (0..MOST_WRITES).take_while(|_| !shared.ends.load(Ordering::Relaxed)) {
-                shared.write(&server, &format!("{}-{number}", server.node_name));
+            for _ in (0..MOST_WRITES).take_while(|_| !shared.ends.load(Ordering::Relaxed)) {
+                shared.write(&server);
                 if !shared.hurries.load(Ordering::Relaxed) {
                     pause(INTERVAL);
                 }
@@ -42,15 +43,15 @@ impl Load {
         }));
     }
 
-    /// Writes one key on this thread, and returns whether the write was confirmed.
-    pub(super) fn write(&self, server: &Agent, name: &str) -> bool {
-        self.shared.write(server, name)
+    /// Writes a new key on this thread, and returns whether the write was confirmed.
+    pub(super) fn write(&self, server: &Agent) -> bool {
+        self.shared.write(server)
     }
 
     /// Calls a function while the writers make no pauses, so that it meets writes in flight.
     pub(super) fn at_full_speed(&self, call: impl FnOnce()) {
         self.shared.hurries.store(true, Ordering::Relaxed);
-        pause(2 * INTERVAL);
+        pause(INTERVAL + INTERVAL / 2);
         call();
         self.shared.hurries.store(false, Ordering::Relaxed);
     }
@@ -59,8 +60,10 @@ impl Load {
     pub(super) fn stop(&mut self) {
         self.shared.ends.store(true, Ordering::Relaxed);
         self.writers.drain(..).for_each(|writer| writer.join().unwrap());
+        self.shared.ends.store(false, Ordering::Relaxed);
     }
 
+    /// Returns the confirmed keys, in the order of their confirmation.
     pub(super) fn confirmed(&self) -> Vec<String> {
         self.shared.confirmed.lock().unwrap().clone()
     }
@@ -73,8 +76,8 @@ impl Drop for Load {
 }
 
 impl Shared {
-    fn write(&self, server: &Agent, name: &str) -> bool {
-        let key = format!("{PREFIX}{name}");
+    fn write(&self, server: &Agent) -> bool {
+        let key = format!("{PREFIX}{}", self.attempts.fetch_add(1, Ordering::Relaxed));
         let is_confirmed = server.put(&key, "load");
         self.confirmed.lock().unwrap().extend(is_confirmed.then_some(key));
         is_confirmed

@@ -1,14 +1,19 @@
-//! The outages that operators report, each on both products.
+//! The outages that operators report, and those that a release has got wrong, each on all agents that can have it.
 
-use test_support::Product;
-
+use super::damage::Harm::{Cut, Empty, Flip, Remove, Zero};
+use super::damage::Part::{Id, KeyFiles, Keyring, Log, States};
 use super::fault::Fault::{
-    self, CloneId, Crash, CutId, CutKeyring, CutLog, EmptyId, EmptyKeyring, Fork, Interrupt, Leave,
-    LeaveWriting, LeftoverPeers, Lose, Move, OldPeers, OtherKey, RemoveId, Restart, Wipe, ZeroLog,
+    self, Backup, BigValue, CloneId, ColdBackup, Crash, Damage, Fork, Interrupt, Leave,
+    LeaveWriting, LeftoverPeers, Lose, Move, OldPeers, OtherKey, Promote, Recover, Rename, Restart,
+    Return, Rotate, Shift, Stale, Wipe,
 };
-use super::outage::Expect::{self, Any, Peers, Serves, Steps};
-use super::outage::Feature::{self, Client, Config, Facts, NamesLost, Secured};
-use super::outage::Outage;
+use super::outage::Expect::{self, Any, Healthy, Names, Order, Peers, Salvage, Sides, Steps};
+use super::outage::Feature::{
+    self, Advertises, Client, Compaction, Config, Facts, KeepsDead, KeepsReturned, NamesLost,
+    NoMap, Repeats, Secured, Slips, Snapshots, StalestFirst,
+};
+use super::outage::Slip::{Mistyped, RaftPort, Reversed};
+use super::outage::{Outage, RELEASES, Release, Round};
 
 const ALL: &str = "s1 s2 s3";
 
@@ -17,13 +22,13 @@ type Row = (&'static str, usize, &'static [(Fault, &'static str)], &'static [Fea
 
 #[rustfmt::skip]
 const TABLE: &[Row] = &[
-    ("healthy",           3, &[],                                           &[],          [Serves, Serves]),
+    ("healthy",           3, &[],                                           &[],          [Healthy, Healthy]),
     ("all_moved",         3, &[(Move, ALL)],                                &[],          [Steps, Peers]),
     ("all_moved_config",  3, &[(Move, ALL)],                                &[Config, Secured], [Steps, Peers]),
     ("all_moved_facts",   3, &[(Move, ALL)],                                &[Facts],     [Steps, Peers]),
     ("two_moved",         3, &[(Move, "s2 s3")],                            &[Config],    [Steps, Peers]),
     ("one_moved",         3, &[(Move, "s3")],                               &[],          [Steps, Steps]),
-    ("solo_moved",        1, &[(Move, "s1")],                               &[Config],    [Any, Any]),
+    ("solo_moved",        1, &[(Move, "s1")],                               &[Config],    [Any, Peers]),
     ("forked_moved",      3, &[(Fork, ""), (Move, ALL)],                    &[],          [Steps, Peers]),
     ("stranded_client",   3, &[(Move, ALL)],                                &[Client],    [Steps, Peers]),
     ("two_lost",          3, &[(Crash, "s2 s3"), (Lose, "s2 s3")],          &[],          [Peers, Peers]),
@@ -32,42 +37,77 @@ const TABLE: &[Row] = &[
     ("last_leaver_lost",  3, &[(Leave, ALL), (Lose, "s3")],                 &[NamesLost], [Peers, Peers]),
     ("last_voter_moved",  3, &[(Leave, "s3 s2"), (Move, ALL)],              &[],          [Steps, Peers]),
     ("wiped",             3, &[(Wipe, "s3")],                               &[Config],    [Steps, Steps]),
-    ("cut_log",           3, &[(CutLog, "s3")],                             &[],          [Steps, Steps]),
-    ("zeroed_logs",       3, &[(ZeroLog, "s2 s3")],                         &[],          [Peers, Peers]),
+    ("cut_log",           3, &[(Damage(Log, Cut), "s3")],                   &[],          [Steps, Steps]),
+    ("zeroed_logs",       3, &[(Damage(Log, Zero), "s2 s3")],               &[],          [Peers, Peers]),
     ("cloned_id",         3, &[(CloneId, "s3")],                            &[],          [Steps, Steps]),
     ("cloned_id_ran",     3, &[(CloneId, "s3"), (Restart, "")],             &[Config],    [Steps, Steps]),
-    ("empty_id",          3, &[(EmptyId, "s3")],                            &[],          [Steps, Steps]),
-    ("cut_ids",           3, &[(CutId, ALL)],                               &[],          [Steps, Steps]),
-    ("removed_ids",       3, &[(RemoveId, ALL)],                            &[Config],    [Steps, Steps]),
+    ("empty_id",          3, &[(Damage(Id, Empty), "s3")],                  &[],          [Steps, Steps]),
+    ("cut_ids",           3, &[(Damage(Id, Cut), ALL)],                     &[],          [Steps, Steps]),
+    ("removed_ids",       3, &[(Damage(Id, Remove), ALL)],                  &[Config],    [Steps, Steps]),
     ("other_key",         3, &[(OtherKey, "s3")],                           &[],          [Steps, Steps]),
-    ("cut_keys",          3, &[(EmptyKeyring, "s2"), (CutKeyring, "s3")],   &[],          [Steps, Steps]),
-    ("ids_and_keyrings",  3, &[(CutId, "s1 s2"), (OtherKey, "s3")],         &[Facts],     [Steps, Steps]),
+    ("cut_keys",          3, &[(Damage(Keyring, Empty), "s2"), (Damage(Keyring, Cut), "s3")], &[], [Steps, Steps]),
+    ("ids_and_keyrings",  3, &[(OtherKey, "s3"), (Damage(Id, Cut), "s1 s2")], &[Facts],   [Steps, Steps]),
     ("leftover_peers",    3, &[(LeftoverPeers, "s3")],                      &[],          [Steps, Steps]),
     ("old_peers",         3, &[(OldPeers, ALL)],                            &[],          [Steps, Steps]),
     ("half_applied",      3, &[(Move, ALL), (Interrupt, "")],               &[],          [Any, Any]),
     ("half_applied_lost", 5, &[(Lose, "s3 s4 s5"), (Interrupt, "")],        &[NamesLost], [Any, Any]),
+
+    ("healthy_advertise", 3, &[],                                           &[Advertises, Config], [Healthy, Healthy]),
+    ("renamed",           3, &[(Move, ALL), (Rename, ALL), (Restart, "")],  &[NoMap],     [Any, Peers]),
+    ("remap",             3, &[(Move, ALL)],                                &[Slips(Mistyped)], [Any, Any]),
+    ("remap_reversed",    3, &[(Move, ALL)],                                &[Slips(Reversed)], [Any, Any]),
+    ("remap_port",        3, &[(Move, ALL)],                                &[Slips(RaftPort)], [Any, Any]),
+    ("swap_repeated",     3, &[(Rotate, "s1 s2")],                          &[Repeats],   [Peers, Peers]),
+    ("swapstale",         3, &[(Stale, "s1"), (Rotate, "s1 s2")],           STALE,        [Peers, Peers]),
+    ("swapstale_rotated", 3, &[(Stale, "s1"), (Rotate, ALL)],               STALE,        [Peers, Peers]),
+    ("swapstale_shifted", 3, &[(Stale, "s1"), (Move, "s3"), (Shift, "s1 s2")], STALE,     [Peers, Peers]),
+    ("backups",           3, &[(ColdBackup, "s1 s2")],                      &[StalestFirst], [Order, Order]),
+    ("backups_compact",   3, &[(ColdBackup, "s1 s2")],                      &[Compaction, StalestFirst], [Order, Order]),
+    ("backups_uneven",    3, &[(Backup, "s1 s2")],                          &[StalestFirst], [Order, Order]),
+    ("forked_keep_new",   3, FORKED,                                        &[],          [Sides, Sides]),
+    ("forked_keep_old",   3, FORKED,                                        &[KeepsReturned], [Sides, Sides]),
+    ("nonvoter",          3, &[(Promote, "s3 s2"), (Lose, "s1")],           &[NamesLost], [Any, Peers]),
+    ("chunked",           3, &[(BigValue, ""), (Lose, "s2 s3")],            &[NamesLost], [Names("chunk"), Any]),
+    ("keystore",          3, &[(Damage(KeyFiles, Cut), "s1")],              &[],          [Any, Steps]),
+    ("keystore_cut",      3, &[(Damage(KeyFiles, Cut), ALL)],               &[],          [Any, Names("key")]),
+    ("keystore_gone",     3, &[(Damage(KeyFiles, Remove), ALL)],            &[],          [Any, Names("key")]),
+    ("salvage_solo",      1, &[(Damage(Log, Zero), "s1")],                  &[Compaction], [Salvage, Salvage]),
+    ("salvage",           3, &[(Damage(Log, Cut), ALL)],                    &[Compaction], [Salvage, Salvage]),
+    ("ages",              3, &[(Backup, "s1 s2"), (Damage(Log, Zero), ALL)], &[Compaction, StalestFirst], [Salvage, Salvage]),
+    ("onelog",            3, &[(Stale, "s3"), (Damage(Log, Zero), "s1")],   STALE_SNAPSHOTS, [Steps, Steps]),
+    ("flipsnap",          3, &[(Stale, "s3"), (Damage(States, Flip), "s1"), (Lose, "s2")], STALE_SNAPSHOTS, [Steps, Steps]),
 ];
+
+/// The stale server is still a voter, and starts first.
+const STALE: &[Feature] = &[KeepsDead, StalestFirst, Config];
+const STALE_SNAPSHOTS: &[Feature] = &[KeepsDead, StalestFirst, Snapshots];
+/// A stale server is recovered alone and takes writes, and then one with the writes that it had missed returns.
+const FORKED: &[(Fault, &str)] = &[(Stale, "s1"), (Lose, "s2 s3"), (Recover, ""), (Return, "s2")];
 
 pub(super) fn outages() -> Vec<Outage> {
     let mut outages = Vec::new();
-    for (seed, &(name, servers, faults, features, plans)) in (1..).zip(TABLE) {
-        for (product, expect) in [Product::Consul, Product::Nomad].into_iter().zip(plans) {
-            if product == Product::Nomad && features.contains(&Client) {
-                continue;
-            }
-            let split = |&(fault, names): &(Fault, &'static str)| {
-                (fault, names.split_whitespace().collect())
-            };
-            outages.push(Outage {
-                name: format!("{}-{name}", product.program()),
-                seed,
-                product,
-                servers,
-                faults: faults.iter().map(split).collect(),
-                features: features.to_vec(),
-                expect: Some(expect),
-            });
-        }
+    for (seed, &(name, servers, faults, features, [consul, nomad])) in (1..).zip(TABLE) {
+        let split =
+            |&(fault, names): &(Fault, &'static str)| (fault, names.split_whitespace().collect());
+        outages.extend(RELEASES.map(|release| Outage {
+            name: format!("{}-{name}", release.word()),
+            seed,
+            release,
+            servers,
+            faults: faults.iter().map(split).collect(),
+            features: features.to_vec(),
+            expect: Some(release.product().choose(consul, nomad)),
+        }));
     }
+    outages.retain(is_possible);
     outages
+}
+
+/// Returns whether the agent has what the outage needs.
+fn is_possible(outage: &Outage) -> bool {
+    let faults = Round(&outage.faults);
+    if outage.has(Client) || faults.has(|fault| fault == BigValue) {
+        return outage.release == Release::Consul;
+    }
+    outage.release == Release::Nomad || !faults.has(|fault| matches!(fault, Damage(KeyFiles, _)))
 }

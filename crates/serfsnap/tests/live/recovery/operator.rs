@@ -1,62 +1,147 @@
 //! An operator who knows what has happened to the machines, and does only what the tool says.
 
-use std::fs;
 use std::path::Path;
 use std::process::Stdio;
+use std::{env, fs};
 
 use serde_json::Value;
-use test_support::{TIMEOUT, holds_within, http};
+use test_support::{TIMEOUT, command, holds_within, http, unused_host};
 
 use super::fault::Fault;
-use super::outage::{Feature, SERVERS};
+use super::outage::{Feature, SERVERS, Slip};
 use super::site::Site;
 use crate::common::{serfsnap, stderr, stdout};
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Operator {
     gives_config: bool,
+    /// The values of `--map`.
+    moves: Vec<String>,
     /// The values of `--lost`.
     lost: Vec<String>,
-    /// The flags that were added because `doctor` could not judge without them.
+    /// The value of `--back-to`.
+    back_to: Option<u64>,
+    /// The servers of the side that was chosen.
+    pub(super) kept: Option<Vec<&'static str>>,
+    /// What the operator has done because `doctor` could not judge without it.
     pub(super) added: Vec<&'static str>,
 }
 
 impl Operator {
     pub(super) fn new(site: &Site<'_>) -> Self {
         let outage = site.outage;
-        let lost = outage.hit(|fault| fault.destroys_log() && outage.has(Feature::NamesLost));
+        let mut lost =
+            site.round.hit(|fault| fault.may_destroy_log() && outage.has(Feature::NamesLost));
+        lost.retain(|name| site.remains.get(name).is_none_or(|remains| remains.end.is_none()));
         let word = |name: &str| match outage.seed % 3 {
-            0 => site.ids[name].clone(),
-            1 => site.cluster[name].addr.clone(),
-            _ => name.to_owned(),
+            // After an exchange, an address names two servers.
+            1 if !site.round.has(Fault::exchanges_addresses) => site.cluster[name].addr.clone(),
+            2 => name.to_owned(),
+            _ => site.ids[name].clone(),
         };
-        let lost = lost.into_iter().map(word).collect();
-        Self { gives_config: outage.has(Feature::Config), lost, added: Vec::new() }
+        Self {
+            gives_config: outage.has(Feature::Config),
+            moves: moves(site, |_| !outage.has(Feature::NoMap)),
+            lost: lost.into_iter().map(word).collect(),
+            back_to: None,
+            kept: None,
+            added: Vec::new(),
+        }
     }
 
-    /// Runs `doctor`, and again with more flags for as long as it cannot judge.
-    ///
-    /// Of the voters that it misses, the operator names only those whose logs are really gone.
+    /// Runs `recover` with the wrong flags of the outage, if it has any, and undoes that run if `doctor` demands it.
+    pub(super) fn slip(&mut self, site: &Site<'_>) -> Result<(), String> {
+        let Some(slip) = site.outage.slip() else { return Ok(()) };
+        let mut careless = self.clone();
+        careless.consult(site);
+        let port = site.cluster.agents[0].raft_addr().port();
+        for change in &mut careless.moves {
+            let (old, new) = change.split_once('=').unwrap();
+            *change = match slip {
+                Slip::Mistyped => format!("{old}={}", unused_host()),
+                Slip::Reversed => format!("{new}={old}"),
+                Slip::RaftPort if !old.contains(':') => format!("{old}:{port}={new}:{port}"),
+                Slip::RaftPort | Slip::Omitted => continue,
+            };
+        }
+        if slip == Slip::Omitted {
+            careless.moves.pop().or_else(|| careless.lost.pop());
+        }
+        let mut folders = Vec::new();
+        for arguments in careless.calls(site) {
+            let (_, output) = run(site, &["recover", "--yes", "--json"], &arguments);
+            let output: Value = serde_json::from_str(&output).unwrap_or_default();
+            folders.extend(list(&output["undo"]).map(|folder| site.path(text(folder))));
+        }
+        if self.clone().consult(site).refusal().contains("undo.sh") {
+            self.added.push("undo.sh");
+            for script in folders.iter().map(|folder| folder.join("undo.sh")) {
+                let output = command("sh").arg(&script).stdin(Stdio::null()).output().unwrap();
+                site.note(&format!("$ sh {}\n{output:?}", script.display()));
+                if !output.status.success() {
+                    return Err(format!("undo.sh fails: {}", stderr(&output)));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs `doctor`, and again with other flags for as long as it cannot judge.
     pub(super) fn consult(&mut self, site: &Site<'_>) -> Plan {
         loop {
             let plan = self.doctor(site);
-            if plan.verdict() != "unknown" {
-                return plan;
-            }
-            let missing = http::names(&plan.0["missing"], "id", |_| true);
-            let gone = site.outage.hit(Fault::destroys_log).into_iter();
-            let mut gone: Vec<_> = gone.map(|name| site.ids[name].clone()).collect();
-            gone.retain(|id| missing.contains(id) && !self.lost.contains(id));
-            if !gone.is_empty() {
-                self.lost.extend(gone);
-                self.added.push("--lost");
-            } else if !self.gives_config {
-                self.gives_config = true;
-                self.added.push("--config");
-            } else {
-                return plan;
-            }
+            let answer = (plan.verdict() == "unknown").then(|| self.answer(site, &plan)).flatten();
+            let Some(answer) = answer else { return plan };
+            self.added.push(answer);
         }
+    }
+
+    /// Changes the flags as a refusal asks, and returns a word for that change, or `None` if nothing is left to try.
+    ///
+    /// Of the voters that the tool misses, the operator names only those whose logs are really gone.
+    fn answer(&mut self, site: &Site<'_>, plan: &Plan) -> Option<&'static str> {
+        let mut asked: Vec<_> = list(&plan.0["moves"]).map(|word| text(word).to_owned()).collect();
+        asked.retain(|word| !self.moves.contains(word));
+        if !asked.is_empty() {
+            self.moves.extend(asked);
+            return Some("--map");
+        }
+        if let Some(side) = choose_side(site, plan).filter(|_| self.kept.is_none()) {
+            self.kept = Some(list(&side["keep"]).map(agent).collect());
+            self.lost.extend(list(&side["lost"]).map(|word| text(word).to_owned()));
+            return Some("a side");
+        }
+        let fallback = plan.0["fallback"]["index"].as_u64();
+        if fallback.is_some() && self.back_to.is_none() {
+            self.back_to = fallback;
+            return Some("--back-to");
+        }
+        // A server that is named as lost gives up its snapshots, too.
+        let is_gone = |name: &str| {
+            let remains = site.remains.get(name);
+            remains.is_none_or(|it| if fallback.is_some() { it.end.is_none() } else { !it.has_log })
+        };
+        let mut gone = http::names(&plan.0["missing"], "id", |_| true);
+        gone.retain(|id| site.ids.iter().any(|(name, own)| own == id && is_gone(name)));
+        gone.retain(|id| !self.lost.contains(id));
+        if !gone.is_empty() {
+            self.lost.extend(gone);
+            return Some("--lost");
+        }
+        if !self.gives_config {
+            self.gives_config = true;
+            return Some("--config");
+        }
+        if self.moves.is_empty() && site.round.has(Fault::moves) && !self.added.contains(&"--map") {
+            self.moves = moves(site, |_| true);
+            return Some("--map");
+        }
+        // No file may know the address of a server that has left and lost its directory.
+        let emptied = site.round.hit(Fault::removes_directory);
+        let needless = moves(site, |name| emptied.contains(&name));
+        let is_needless = |word: &String| needless.contains(word) && plan.refusal().contains(word);
+        self.moves.remove(self.moves.iter().position(is_needless)?);
+        Some("fewer --map")
     }
 
     pub(super) fn doctor(&self, site: &Site<'_>) -> Plan {
@@ -68,35 +153,42 @@ impl Operator {
     }
 
     /// Runs `recover` once, or on each machine, and does the changes of files that it leaves to the operator.
-    pub(super) fn recover(&self, site: &Site<'_>, plan: &Plan) -> Result<(), String> {
-        let arguments = self.arguments(site);
-        let calls = if site.outage.has(Feature::Facts) {
-            let with_own = |name: &&str| [&arguments[..], &[(*name).to_owned()]].concat();
-            site.machines.iter().map(with_own).collect()
-        } else {
-            vec![arguments]
-        };
-        for arguments in calls {
+    ///
+    /// Returns the plan that it has printed.
+    pub(super) fn recover(&self, site: &Site<'_>) -> Result<Plan, String> {
+        let mut plans = Vec::new();
+        for arguments in self.calls(site) {
             let (code, output) = run(site, &["recover", "--yes", "--json"], &arguments);
             if code != 0 {
                 return Err(format!("recover exits with {code}: {output}"));
             }
-            let own = Plan(serde_json::from_str(&output).expect("recover prints JSON"));
-            if own.0["plan"] != plan.0["plan"] || own.actions() != plan.actions() {
-                return Err(format!("recover has another plan than doctor: {:?}", own.actions()));
-            }
+            plans.push(Plan(serde_json::from_str(&output).expect("recover prints JSON")));
+        }
+        let plan = plans.pop().unwrap();
+        if let Some(other) = plans.iter().find(|other| !other.equals(&plan)) {
+            return Err(format!("two machines have different plans: {:?}", other.actions()));
         }
         if site.outage.has(Feature::Facts) {
             for step in plan.steps().filter(|step| step["action"] == "copy") {
                 copy_between_machines(site, step);
             }
         }
-        Ok(())
+        Ok(plan)
+    }
+
+    /// Returns the arguments of each call of `recover`.
+    fn calls(&self, site: &Site<'_>) -> Vec<Vec<String>> {
+        let arguments = self.arguments(site);
+        if !site.outage.has(Feature::Facts) {
+            return vec![arguments];
+        }
+        let with_own = |name: &&str| [&arguments[..], &[(*name).to_owned()]].concat();
+        site.machines.iter().map(with_own).collect()
     }
 
     /// Returns the flags and the inputs of `doctor` and `recover`, and writes the files that they name.
     fn arguments(&self, site: &Site<'_>) -> Vec<String> {
-        let mut arguments = self.flags(site);
+        let mut arguments = self.flags();
         for name in &site.machines {
             if site.outage.has(Feature::Facts) {
                 let file = format!("{name}.json");
@@ -110,10 +202,11 @@ impl Operator {
         arguments
     }
 
-    /// Returns `--map` for each move and `--lost` for each server that the operator has given up.
-    pub(super) fn flags(&self, site: &Site<'_>) -> Vec<String> {
-        let moves = site.moves.iter().map(|change| format!("--map={change}"));
-        moves.chain(self.lost.iter().map(|word| format!("--lost={word}"))).collect()
+    /// Returns `--map` for each move, and `--lost` and `--back-to` for what the operator has given up.
+    pub(super) fn flags(&self) -> Vec<String> {
+        let moves = self.moves.iter().map(|change| format!("--map={change}"));
+        let lost = self.lost.iter().map(|word| format!("--lost={word}"));
+        moves.chain(lost).chain(self.back_to.map(|index| format!("--back-to={index}"))).collect()
     }
 
     /// Returns the output of `facts` for a machine.
@@ -152,8 +245,18 @@ impl Plan {
         actions
     }
 
-    pub(super) fn writes_peers(&self) -> bool {
-        self.steps().any(|step| step["action"] == "write-peers")
+    pub(super) fn equals(&self, other: &Self) -> bool {
+        self.0["plan"] == other.0["plan"] && self.actions() == other.actions()
+    }
+
+    pub(super) fn has_action(&self, action: &str) -> bool {
+        self.steps().any(|step| step["action"] == action)
+    }
+
+    /// Returns whether the refusal, or a step that only the operator can do, has this word.
+    pub(super) fn gives_up_because_of(&self, word: &str) -> bool {
+        let by_hand = self.steps().filter(|step| step["action"] == "configure");
+        by_hand.map(|step| text(&step["text"])).chain([self.refusal()]).any(|it| it.contains(word))
     }
 
     pub(super) fn changes_files(&self) -> bool {
@@ -169,19 +272,24 @@ impl Plan {
     pub(super) fn start(&self, site: &mut Site<'_>) -> Result<(), String> {
         let mut joins = self.joins(site)?;
         for group in ["first", "later", "clients"] {
-            if let Some(name) = site.start_each(self.group(group)).first() {
-                return Err(format!("{name} exits at its start"));
-            }
-            let cluster = &site.cluster;
-            let runs = |name: &str| cluster[name].is_running();
-            for (name, target) in joins.extract_if(.., |join| runs(join.0) && runs(join.1)) {
-                if !holds_within(TIMEOUT, || cluster[name].join(&cluster[target])) {
-                    return Err(format!("{name} cannot join {target}"));
+            for (place, name) in site.start_order(self.group(group)).into_iter().enumerate() {
+                if place > 0 {
+                    site.linger();
                 }
-                site.note(&format!("{name} has joined {target}"));
+                if !site.start(name) {
+                    return Err(format!("{name} exits at its start"));
+                }
+                let cluster = &site.cluster;
+                let runs = |name: &str| cluster[name].is_running();
+                for (name, target) in joins.extract_if(.., |join| runs(join.0) && runs(join.1)) {
+                    if !holds_within(TIMEOUT, || cluster[name].join(&cluster[target])) {
+                        return Err(format!("{name} cannot join {target}"));
+                    }
+                    site.note(&format!("{name} has joined {target}"));
+                }
             }
             let has_leader =
-                || self.group(group).iter().any(|name| cluster[name].put("probe", name));
+                || self.group(group).iter().any(|name| site.load.write(&site.cluster[name]));
             if group == "first" && !holds_within(TIMEOUT, has_leader) {
                 return Err("the first servers elect no leader".to_owned());
             }
@@ -216,6 +324,22 @@ pub(super) fn agent(argument: &Value) -> &'static str {
     SERVERS.into_iter().chain(["c1"]).find(|name| stem == *name).expect("an agent of the cluster")
 }
 
+/// Returns `OLD=NEW` for each of some servers that has moved.
+fn moves(site: &Site<'_>, counts: impl Fn(&str) -> bool) -> Vec<String> {
+    let moved = site.round.hit(Fault::moves).into_iter().filter(|name| counts(name));
+    moved.map(|name| format!("{}={}", site.addresses[name], site.cluster[name].addr)).collect()
+}
+
+/// Returns the side that the operator prefers: by the servers that have returned, and then by the confirmed writes.
+fn choose_side<'a>(site: &Site<'_>, plan: &'a Plan) -> Option<&'a Value> {
+    let returned = site.round.hit(|fault| fault == Fault::Return);
+    list(&plan.0["sides"]).max_by_key(|side| {
+        let servers: Vec<_> = list(&side["keep"]).map(agent).collect();
+        let has_returned = servers.iter().any(|name| returned.contains(name));
+        (has_returned == site.outage.has(Feature::KeepsReturned), site.writes_of(&servers).len())
+    })
+}
+
 /// Does what `scp` does on real machines.
 fn copy_between_machines(site: &Site<'_>, step: &Value) {
     let target = site.path(agent(&step["agent"])).join(text(&step["file"]));
@@ -224,15 +348,20 @@ fn copy_between_machines(site: &Site<'_>, step: &Value) {
 }
 
 /// Runs the tool beside the data directories, and returns its exit code with its output or its error message.
-fn run(site: &Site<'_>, command: &[&str], arguments: &[String]) -> (usize, String) {
-    let mut tool = serfsnap();
-    tool.args(command).args(arguments).current_dir(site.cluster.root()).stdin(Stdio::null());
+fn run(site: &Site<'_>, words: &[&str], arguments: &[String]) -> (usize, String) {
+    let mut tool = env::var_os("OUTAGES_TOOL").map_or_else(serfsnap, command);
+    tool.args(words).args(arguments).current_dir(site.cluster.root()).stdin(Stdio::null());
     let output = tool.output().unwrap();
     let (printed, errors) = (stdout(&output), stderr(&output));
     let code = output.status.code().unwrap();
-    let line = format!("{} {}", command.join(" "), arguments.join(" "));
+    let line = format!("{} {}", words.join(" "), arguments.join(" "));
     site.note(&format!("$ serfsnap {line}\n{printed}{errors}exit code {code}"));
     (code.try_into().unwrap(), if printed.is_empty() { errors } else { printed })
+}
+
+/// Returns the items of a list. A field that the output lacks has none.
+fn list(value: &Value) -> impl Iterator<Item = &Value> {
+    value.as_array().into_iter().flatten()
 }
 
 fn text(value: &Value) -> &str {

@@ -2,25 +2,37 @@
 
 use std::fmt;
 
-use test_support::Product;
+use test_support::{Cluster, Product};
 
 use super::fault::Fault;
 
 pub(super) const SERVERS: [&str; 5] = ["s1", "s2", "s3", "s4", "s5"];
+pub(super) const RELEASES: [Release; 3] = [Release::Consul, Release::Nomad, Release::CurrentNomad];
+
+/// A fault with the servers that it hits.
+pub(super) type Hit = (Fault, Vec<&'static str>);
 
 /// A cluster and what happens to it.
 #[derive(Clone, Debug)]
 pub(super) struct Outage {
     pub(super) name: String,
-    /// Decides the gossip keys, the order of starts, and how the operator names lost servers.
+    /// Decides the gossip keys, the damaged bytes, the order of starts, and how the operator names lost servers.
     pub(super) seed: u64,
-    pub(super) product: Product,
+    pub(super) release: Release,
     pub(super) servers: usize,
-    /// The faults with the servers that they hit, in the order of [`Fault`].
-    pub(super) faults: Vec<(Fault, Vec<&'static str>)>,
+    /// The faults in the order of [`Fault`], which begins anew after [`Fault::Recover`].
+    pub(super) faults: Vec<Hit>,
     pub(super) features: Vec<Feature>,
-    /// What a named outage must show. A random one may also be refused.
+    /// What the last plan of a named outage must show. A random one may also be refused.
     pub(super) expect: Option<Expect>,
+}
+
+/// The program that the agents run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Release {
+    Consul,
+    Nomad,
+    CurrentNomad,
 }
 
 /// A property of the cluster or a habit of its operator.
@@ -32,28 +44,69 @@ pub(super) enum Feature {
     Secured,
     /// The cluster has the Consul client `c1`.
     Client,
-    /// Raft writes a snapshot and drops its log every few entries.
+    /// Raft writes a snapshot every few entries, and keeps its whole log. Each server has two before the first fault.
+    Snapshots,
+    /// Raft writes such snapshots, and drops the log before them.
     Compaction,
+    /// Autopilot removes no dead server.
+    KeepsDead,
+    /// Each configuration advertises a further address, which neither Raft nor gossip uses.
+    Advertises,
     /// After the outage, each configuration lists the current addresses of all servers.
     RetryJoin,
     /// The operator passes `--config` without being asked for it.
     Config,
     /// The operator passes `--lost` without being asked for it.
     NamesLost,
+    /// The operator passes `--map` only when asked for it.
+    NoMap,
     /// Each machine sees only its own directory, and the facts of all.
     Facts,
+    /// The operator first runs `recover` with wrong flags, and notices that before starting an agent.
+    Slips(Slip),
+    /// The operator runs `recover` twice, and follows the second output.
+    Repeats,
+    /// The operator runs `doctor` after `recover`, and starts the agents as that output says.
+    AsksAgain,
+    /// Of two sides, the operator keeps the one with the servers that have returned.
+    KeepsReturned,
+    /// After each start of a server, there is time for an election and a write.
+    Pauses,
+    /// There are such pauses, and within each group the servers with the oldest logs start first.
+    StalestFirst,
+}
+
+/// A mistake in the flags.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Slip {
+    /// The new addresses in `--map` belong to no machine.
+    Mistyped,
+    /// `--map` has `NEW=OLD`.
+    Reversed,
+    /// `--map` names only the port of Raft.
+    RaftPort,
+    /// The last `--map` or `--lost` is left out.
+    Omitted,
 }
 
 /// The plan that a named outage needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Expect {
-    /// The verdict is `serves`.
-    Serves,
-    /// The verdict is `steps`, and none of them writes `peers.json`.
+    /// There is no step and no warning. A start order is right only if the logs are unequal.
+    Healthy,
+    /// There is no step, but a start order.
+    Order,
+    /// There are steps, and none of them writes `peers.json` or a log.
     Steps,
-    /// A step writes `peers.json`.
+    /// A step writes `peers.json`, and none a log.
     Peers,
-    /// Either verdict is right, because it depends on the moment at which the servers stopped.
+    /// A step writes an empty log.
+    Salvage,
+    /// The operator has to choose a side.
+    Sides,
+    /// No plan of the tool can help. It refuses or leaves a step to the operator, and names the cause with this word.
+    Names(&'static str),
+    /// Several plans are right, or the right one depends on the moment at which the servers stopped.
     Any,
 }
 
@@ -62,25 +115,65 @@ impl Outage {
         self.features.contains(&feature)
     }
 
-    /// Returns the servers that are hit by a fault of some kind.
-    pub(super) fn hit(&self, counts: impl Fn(Fault) -> bool) -> Vec<&'static str> {
-        let is_hit = |name: &&str| {
-            self.faults.iter().any(|(fault, names)| counts(*fault) && names.contains(name))
-        };
-        SERVERS.into_iter().filter(is_hit).collect()
+    pub(super) fn has_snapshots(&self) -> bool {
+        self.has(Feature::Snapshots) || self.has(Feature::Compaction)
     }
 
-    /// Returns whether the faults of some kind certainly spare a quorum of the voters.
-    pub(super) fn spares_quorum(&self, counts: impl Fn(Fault) -> bool) -> bool {
-        let hit = self.hit(counts).len();
-        let same_voters = !self.faults.iter().any(|(fault, _)| fault.may_change_voters());
-        hit == 0 || same_voters && 2 * hit < self.servers
+    pub(super) fn slip(&self) -> Option<Slip> {
+        self.features.iter().find_map(|feature| match feature {
+            Feature::Slips(slip) => Some(*slip),
+            _ => None,
+        })
+    }
+
+    pub(super) fn is_named(&self) -> bool {
+        self.expect.is_some()
+    }
+
+    /// Returns the faults before the first recovery, and those before the second one.
+    pub(super) fn rounds(&self) -> Vec<Round<'_>> {
+        self.faults.split(|(fault, _)| *fault == Fault::Recover).map(Round).collect()
+    }
+}
+
+/// The faults that one recovery has to mend.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Round<'a>(pub(super) &'a [Hit]);
+
+impl Round<'_> {
+    pub(super) fn has(self, counts: impl Fn(Fault) -> bool) -> bool {
+        self.0.iter().any(|(fault, _)| counts(*fault))
+    }
+
+    /// Returns the servers that are hit by a fault of some kind.
+    pub(super) fn hit(self, counts: impl Fn(Fault) -> bool) -> Vec<&'static str> {
+        let is_hit = |name: &&str| self.0.iter().any(|hit| counts(hit.0) && hit.1.contains(name));
+        SERVERS.into_iter().filter(is_hit).collect()
+    }
+}
+
+impl Release {
+    pub(super) fn product(self) -> Product {
+        if self == Self::Consul { Product::Consul } else { Product::Nomad }
+    }
+
+    /// Returns the word with which the names of its outages begin.
+    pub(super) fn word(self) -> &'static str {
+        if self == Self::CurrentNomad { "nomad1.11" } else { self.product().program() }
+    }
+
+    /// Returns agents that have not run yet, or `None` if the program is not installed.
+    pub(super) fn cluster(self, servers: usize, clients: usize) -> Option<Cluster> {
+        match self {
+            Self::CurrentNomad => Cluster::current_nomad(servers),
+            _ => Cluster::new(self.product(), servers, clients),
+        }
     }
 }
 
 impl fmt::Display for Outage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} x{}", self.product.program(), self.servers)?;
+        write!(f, "{} x{}", self.release.word(), self.servers)?;
         for (fault, names) in &self.faults {
             write!(f, " {fault:?}({})", names.join(" "))?;
         }

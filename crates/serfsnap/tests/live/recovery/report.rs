@@ -4,10 +4,10 @@ use std::fmt::{self, Write};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use test_support::Product;
-
+use super::fault::Fault;
 use super::operator::{Operator, Plan};
-use super::outage::{Feature, Outage};
+use super::outage::{Feature, Outage, Release, Round};
+use super::site::Site;
 
 /// The goal for random outages: at most one of this many is refused.
 const OUTAGES_PER_REFUSAL: usize = 20;
@@ -21,14 +21,16 @@ pub(super) struct Report {
     actions: Vec<String>,
     /// Whether the logs of the servers end at different entries.
     has_unequal_logs: bool,
-    /// The flags that `doctor` had to ask for.
+    /// What `doctor` had to ask for.
     added: Vec<&'static str>,
+    /// Whether no plan can help, and the tool has said why.
+    pub(super) is_beyond_help: bool,
     pub(super) control: Option<Control>,
     /// Whether the cluster serves, but some server has not become a voter.
     pub(super) lacks_voters: bool,
-    /// The numbers of confirmed writes, of those that a surviving server had, and of those among them that are lost.
+    /// The numbers of confirmed writes, of those that an intact log or snapshot had, and of those among them that are lost.
     pub(super) writes: [usize; 3],
-    pub(super) failure: Option<(Failure, String)>,
+    pub(super) failure: Option<Failed>,
     pub(super) kept: Option<PathBuf>,
     pub(super) time: Duration,
 }
@@ -39,8 +41,12 @@ pub(super) enum Control {
     Serves,
     /// They serve, but some server does not count all as voters.
     LacksVoters,
+    /// They do not serve, or have lost writes.
     Fails,
 }
+
+/// A failure with its description.
+pub(super) type Failed = (Failure, String);
 
 /// The reason why an outage does not count as recovered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,15 +55,19 @@ pub(super) enum Failure {
     FalseVerdict,
     NotServing,
     LostWrites,
+    CopiesDiffer,
+    NothingLeft,
     WrongPlan,
     Test,
 }
 
-const FAILURES: [(Failure, &str); 6] = [
+const FAILURES: [(Failure, &str); 8] = [
     (Failure::Refused, "refused with a cause"),
     (Failure::FalseVerdict, "\"will serve\", but does not"),
     (Failure::NotServing, "plan carried out, but does not serve"),
-    (Failure::LostWrites, "serves without writes that a survivor had"),
+    (Failure::LostWrites, "serves without writes that an intact log or snapshot had"),
+    (Failure::CopiesDiffer, "takes writes, but the copies differ"),
+    (Failure::NothingLeft, "nothing was left to recover from, which is a fault of the generator"),
     (Failure::WrongPlan, "plan breaks a rule or is not carried out"),
     (Failure::Test, "the test has panicked"),
 ];
@@ -71,6 +81,7 @@ impl Report {
             actions: Vec::new(),
             has_unequal_logs: false,
             added: Vec::new(),
+            is_beyond_help: false,
             control: None,
             lacks_voters: false,
             writes: [0; 3],
@@ -80,21 +91,18 @@ impl Report {
         }
     }
 
-    pub(super) fn set_plan(&mut self, plan: &Plan, operator: &Operator) {
+    pub(super) fn set_plan(&mut self, site: &Site<'_>, plan: &Plan, operator: &Operator) {
         plan.verdict().clone_into(&mut self.verdict);
         self.actions = plan.actions().iter().map(|(_, action)| (*action).to_owned()).collect();
         self.actions.sort_unstable();
         self.actions.dedup();
-        let agents = plan.0["agents"].as_array().unwrap().iter();
-        let ends: Vec<_> =
-            agents.map(|agent| &agent["last"]).filter(|end| !end.is_null()).collect();
-        self.has_unequal_logs = ends.iter().any(|end| *end != ends[0]);
-        self.added.clone_from(&operator.added);
+        self.has_unequal_logs = site.has_unequal_logs();
+        self.added.extend(&operator.added);
     }
 
     /// Returns whether the outage fails the test. Only a random one may be refused.
     pub(super) fn has_failed(&self) -> bool {
-        self.failure.is_some() && (!self.is(Failure::Refused) || self.outage.expect.is_some())
+        self.failure.is_some() && (!self.is(Failure::Refused) || self.outage.is_named())
     }
 
     fn is(&self, failure: Failure) -> bool {
@@ -135,34 +143,42 @@ pub(super) fn figures(reports: &[Report]) -> String {
     let count = |counts: &dyn Fn(&Report) -> bool| reports.iter().filter(|r| counts(r)).count();
     let writes = |at: usize| reports.iter().map(|report| report.writes[at]).sum();
     let has_control = |r: &Report, control| r.control == Some(control);
+    let with = |counts: fn(Fault) -> bool| count(&|r| Round(&r.outage.faults).has(counts));
+    let does = |action: &str| count(&|r| r.failure.is_none() && r.actions.contains(&action.into()));
+    let after = |answer| count(&|r| r.failure.is_none() && r.added.contains(&answer));
     let rows = [
         (reports.len(), "outages"),
-        (count(&|r| r.outage.product == Product::Nomad), "  on Nomad"),
+        (count(&|r| r.outage.release == Release::Nomad), "  on Nomad 1.6.3"),
+        (count(&|r| r.outage.release == Release::CurrentNomad), "  on Nomad 1.11.3"),
         (count(&|r| r.outage.servers == 1), "  with one server"),
         (count(&|r| r.outage.servers == 5), "  with five servers"),
-        (count(&|r| r.outage.faults.len() == 2), "  with two faults"),
+        (count(&|r| r.outage.faults.len() > 1), "  with several faults"),
+        (with(Fault::exchanges_addresses), "  with exchanged addresses"),
+        (with(Fault::restores_backup), "  with restored backups"),
+        (with(|fault| matches!(fault, Fault::Damage(..))), "  with damaged files"),
+        (with(|fault| fault == Fault::Recover), "  with a second outage"),
+        (count(&|r| r.outage.slip().is_some()), "  with wrong flags at first"),
+        (count(&|r| r.outage.has(Feature::StalestFirst)), "  in which the stalest starts first"),
         (count(&|r| r.outage.has(Feature::Secured)), "  with ACLs and TLS"),
         (count(&|r| r.has_unequal_logs), "  with logs that end at different entries"),
-        (count(&|r| r.failure.is_none()), "serve with their data"),
+        (count(&|r| r.is_beyond_help), "cannot be helped, and the tool says why"),
+        (count(&|r| r.failure.is_none() && !r.is_beyond_help), "serve with their data"),
         (count(&|r| r.failure.is_none() && r.verdict == "serves"), "  as they are"),
-        (
-            count(&|r| r.failure.is_none() && r.actions.contains(&"write-peers".into())),
-            "  with peers.json",
-        ),
-        (count(&|r| r.failure.is_none() && r.added.contains(&"--config")), "  only with --config"),
-        (
-            count(&|r| r.failure.is_none() && r.added.contains(&"--lost")),
-            "  after doctor has asked for --lost",
-        ),
+        (does("write-peers"), "  with peers.json"),
+        (does("empty-log"), "  from a snapshot"),
+        (after("--config"), "  only with --config"),
+        (after("--lost"), "  after doctor has asked for --lost"),
+        (after("a side"), "  after the choice of a side"),
+        (after("undo.sh"), "  after undo.sh"),
         (count(&|r| r.failure.is_none() && r.lacks_voters), "  but not all servers vote"),
-        (count(&|r| has_control(r, Control::Fails)), "controls do not serve without the steps"),
+        (count(&|r| has_control(r, Control::Fails)), "controls fail without the steps"),
         (
             count(&|r| has_control(r, Control::LacksVoters)),
             "controls serve, but not all servers vote",
         ),
         (count(&|r| has_control(r, Control::Serves)), "controls serve without the steps"),
         (writes(0), "confirmed writes"),
-        (writes(1), "  that a surviving server had"),
+        (writes(1), "  that an intact log or snapshot had"),
         (writes(2), "  of those are lost"),
     ];
     let mut table = String::new();

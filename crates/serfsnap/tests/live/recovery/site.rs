@@ -7,33 +7,45 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde_json::json;
-use test_support::{Agent, Cluster, Product, Signal, command, holds_within, http, wait_until};
+use test_support::{
+    Agent, Cluster, Product, Rng, Signal, TIMEOUT, command, holds_within, http, unused_host,
+    wait_until,
+};
 
 use super::fault::Fault;
 use super::load::{Load, PREFIX};
-use super::outage::{Feature, Outage, SERVERS};
+use super::outage::{Feature, Outage, Round, SERVERS};
 use super::random::shuffled;
-use crate::common::workload::Rng;
+use super::remains::Remains;
+use super::report::{Failed, Failure};
 
 /// The directory in which the data directories are kept as the outage left them.
 const SAVED: &str = "outage";
-/// The number of confirmed writes before the first fault, which is enough for a compaction.
-const WARM_UP_WRITES: usize = 60;
+/// The directory with the backups that replace their data directories once the agents have stopped.
+const BACKUPS: &str = "backups";
+/// The number of writes by which a server falls behind. It is also the number of entries between two snapshots.
+const WRITES: usize = 20;
+/// Limits the wait for a write in a random outage, whose earlier faults may have taken the quorum.
+const QUORUM: Duration = Duration::from_secs(15);
+/// The pause after the start of a server. Consul first waits for a leader for two to four seconds.
+const ELECTION: Duration = Duration::from_secs(8);
 
 #[derive(Debug)]
 pub(super) struct Site<'a> {
     pub(super) outage: &'a Outage,
+    /// The faults since the cluster last served.
+    pub(super) round: Round<'a>,
     pub(super) load: Load,
     pub(super) cluster: Cluster,
     /// The agents whose machines still exist.
     pub(super) machines: Vec<&'static str>,
     /// The node IDs before the outage.
     pub(super) ids: BTreeMap<&'static str, String>,
-    /// The changes of addresses, as `OLD=NEW`.
-    pub(super) moves: Vec<String>,
-    /// The keys that each server had applied just before it ended.
-    applied: BTreeMap<&'static str, Vec<String>>,
-    rng: Rng,
+    /// The addresses before the outage.
+    pub(super) addresses: BTreeMap<&'static str, String>,
+    /// What the faults have left on the servers, before the tool has changed anything.
+    pub(super) remains: BTreeMap<&'static str, Remains>,
+    pub(super) rng: Rng,
 }
 
 impl<'a> Site<'a> {
@@ -42,48 +54,42 @@ impl<'a> Site<'a> {
         let clients = usize::from(outage.has(Feature::Client));
         Self {
             outage,
+            round: Round(&[]),
             load: Load::default(),
-            cluster: Cluster::new(outage.product, outage.servers, clients).unwrap(),
+            cluster: outage.release.cluster(outage.servers, clients).unwrap(),
             machines: [&SERVERS[..outage.servers], &["c1"][..clients]].concat(),
             ids: BTreeMap::new(),
-            moves: Vec::new(),
-            applied: BTreeMap::new(),
+            addresses: BTreeMap::new(),
+            remains: BTreeMap::new(),
             rng: Rng::new(!outage.seed),
         }
     }
 
-    /// Forms the cluster, causes the faults, and saves the directories of the stopped agents.
-    pub(super) fn cause_outage(&mut self) {
-        self.form();
-        let faults = self.outage.faults.iter();
-        let (early, late): (Vec<_>, _) = faults.partition(|fault| fault.0.needs_running_agents());
-        for (fault, names) in early {
-            fault.cause(self, names);
-        }
-        let signal = if self.outage.has(Feature::Load) { Signal::KILL } else { Signal::INT };
-        self.end(&self.machines.clone(), signal);
-        self.load.stop();
-        self.configure_retry_join();
-        for (fault, names) in late {
-            fault.cause(self, names);
-            self.configure_retry_join();
-        }
-        fs::create_dir(self.path(SAVED)).unwrap();
-        for name in &self.machines {
-            copy(&self.path(name), &self.path(SAVED));
-        }
-    }
-
-    fn form(&mut self) {
+    /// Starts a cluster that serves.
+    pub(super) fn form(&mut self) {
+        let product = self.outage.release.product();
         let mut settings = json!({ "encrypt": self.new_gossip_key() });
-        if self.outage.has(Feature::Compaction) {
-            settings["raft_snapshot_threshold"] = json!(20);
+        if self.outage.has_snapshots() {
+            settings["raft_snapshot_threshold"] = json!(WRITES);
             settings["raft_snapshot_interval"] = json!("500ms");
-            settings["raft_trailing_logs"] = json!(10);
         }
-        let nomad = json!({ "server": settings });
-        self.cluster.configure(self.outage.product.choose(&settings, &nomad));
-        if self.outage.product == Product::Consul {
+        if self.outage.has(Feature::Compaction) {
+            settings["raft_trailing_logs"] = json!(WRITES / 2);
+        }
+        let mut nomad = json!({ "server": settings });
+        // With the default, a leader on a busy machine may never last until it has made its first key.
+        nomad["server"]["raft_multiplier"] = json!(2);
+        self.cluster.configure(product.choose(&settings, &nomad));
+        if self.outage.has(Feature::KeepsDead) {
+            self.cluster.configure(&json!({ "autopilot": { "cleanup_dead_servers": false } }));
+        }
+        for agent in self.cluster.agents.iter_mut().filter(|_| self.outage.has(Feature::Advertises))
+        {
+            let host = unused_host();
+            let consul = json!({ "advertise_addr_ipv4": host });
+            agent.configure(&product.choose(consul, json!({ "advertise": { "rpc": host } })));
+        }
+        if product == Product::Consul {
             // With the short times of `Cluster`, many clusters on a busy machine keep losing their leaders.
             let performance = json!({ "raft_multiplier": 2 });
             let times =
@@ -94,15 +100,104 @@ impl<'a> Site<'a> {
             self.cluster.secure();
         }
         self.cluster.form();
+    }
+
+    /// Causes the faults in a cluster that serves, and leaves all agents stopped.
+    pub(super) fn cause_outage(&mut self, round: Round<'a>) {
+        self.round = round;
+        self.note(&format!("outage: {:?}", round.0));
+        let earlier = self.load.confirmed().len();
+        self.warm_up();
+        let (early, late): (Vec<_>, _) =
+            round.0.iter().partition(|hit| hit.0.needs_running_agents());
+        for (fault, names) in early {
+            fault.cause(self, names);
+        }
+        let signal = if self.outage.has(Feature::Load) { Signal::KILL } else { Signal::INT };
+        self.end(&self.machines.clone(), signal);
+        self.load.stop();
+        // This checks the witness: so far, each confirmed write is on some disk.
+        self.examine();
+        let found = self.surviving_writes(None);
+        let unseen =
+            self.load.confirmed().into_iter().skip(earlier).find(|key| !found.contains(key));
+        assert_eq!(unseen, None, "no server has a confirmed write");
+        for name in SERVERS.into_iter().filter(|name| self.path(BACKUPS).join(name).exists()) {
+            fs::remove_dir_all(self.path(name)).unwrap();
+            fs::rename(self.path(BACKUPS).join(name), self.path(name)).unwrap();
+        }
+        self.examine();
+        self.configure_retry_join();
+        for (fault, names) in late {
+            fault.cause(self, names);
+            self.configure_retry_join();
+            // What an interrupted recovery loses counts against the tool.
+            if *fault != Fault::Interrupt {
+                self.examine();
+            }
+        }
+        for (name, remains) in &self.remains {
+            let (Remains { has_log, end, .. }, keys) = (remains, remains.keys.len());
+            self.note(&format!("{name}: intact log: {has_log}, end: {end:?}, keys: {keys}"));
+        }
+    }
+
+    /// Notes the IDs and the addresses, starts the load, and waits until the servers have something to lose.
+    fn warm_up(&mut self) {
         for name in self.servers() {
             self.ids.insert(name, self.cluster[name].node_id());
+            self.addresses.insert(name, self.cluster[name].addr.clone());
             if self.outage.has(Feature::Load) {
                 self.load.start(&self.cluster[name]);
             }
         }
-        if self.outage.has(Feature::Load) {
-            wait_until("writes are confirmed", || self.load.confirmed().len() >= WARM_UP_WRITES);
-        }
+        self.write_keys();
+        wait_until("each server has two snapshots", || {
+            let has_two = |name: &&str| {
+                Remains::read_snapshots(&self.cluster[name].raft_dir()).snapshots >= 2
+            };
+            let is_ready = !self.outage.has_snapshots() || self.servers().iter().all(has_two);
+            if !is_ready {
+                self.write_keys();
+            }
+            is_ready
+        });
+    }
+
+    fn examine(&mut self) {
+        let read = |name| (name, Remains::read(&self.cluster[name].raft_dir()));
+        self.remains = self.servers().into_iter().map(read).collect();
+    }
+
+    /// Writes some keys, and waits until all running servers have them.
+    pub(super) fn write_keys(&self) {
+        let servers: Vec<_> =
+            self.running_servers().iter().map(|name| &self.cluster[name]).collect();
+        let limit = if self.outage.is_named() { TIMEOUT } else { QUORUM };
+        let are_confirmed =
+            (0..WRITES).all(|_| holds_within(limit, || self.load.write(servers[0])));
+        let last = self.load.confirmed().pop().filter(|_| are_confirmed);
+        let have_arrived = last.is_some_and(|key| {
+            holds_within(limit, || servers.iter().all(|server| server.own_copy(&key).is_some()))
+        });
+        assert!(have_arrived || !self.outage.is_named(), "the running servers take no writes");
+    }
+
+    /// Copies the directory of a server, which is frozen meanwhile if it runs.
+    pub(super) fn back_up(&self, name: &str) {
+        let (agent, backup) = (&self.cluster[name], self.path(BACKUPS).join(name));
+        fs::create_dir_all(self.path(BACKUPS)).unwrap();
+        let signal = |signal| agent.is_running().then(|| agent.daemon().signal(signal));
+        signal(Signal::STOP);
+        // A signal takes effect a little later, so the first copy may be torn.
+        wait_until("the backup equals the directory", || {
+            if backup.exists() {
+                fs::remove_dir_all(&backup).unwrap();
+            }
+            let copied = command("cp").arg("-a").arg(&agent.dir).arg(&backup).status().unwrap();
+            copied.success() && are_equal(&agent.dir, &backup)
+        });
+        signal(Signal::CONT);
     }
 
     fn configure_retry_join(&mut self) {
@@ -111,7 +206,7 @@ impl<'a> Site<'a> {
             let seeds: Vec<_> = servers.map(|name| self.cluster[name].gossip_addr()).collect();
             let consul = json!({ "retry_join": seeds, "retry_interval": "1s" });
             let nomad = json!({ "server": { "server_join": consul } });
-            self.cluster.configure(self.outage.product.choose(&consul, &nomad));
+            self.cluster.configure(self.outage.release.product().choose(&consul, &nomad));
         }
     }
 
@@ -121,17 +216,11 @@ impl<'a> Site<'a> {
         (0..42).map(|_| letters[self.rng.index(letters.len())]).chain("A=".chars()).collect()
     }
 
-    /// Notes what these agents have applied, and ends those that run at the same time.
+    /// Ends those of these agents that run, at the same time.
     pub(super) fn end(&mut self, names: &[&'static str], signal: Signal) {
         let mut names = names.to_vec();
         names.retain(|name| self.cluster[name].is_running());
         self.load.at_full_speed(|| {
-            for name in names.iter().filter(|name| self.cluster[name].is_server()) {
-                wait_until("the server lists its keys", || {
-                    let keys = self.cluster[name].own_keys(PREFIX);
-                    keys.map(|keys| self.applied.insert(name, keys)).is_some()
-                });
-            }
             for name in &names {
                 self.cluster[name].daemon().signal(signal);
             }
@@ -149,22 +238,57 @@ impl<'a> Site<'a> {
         runs
     }
 
-    /// Starts agents one after another in a random order, and returns those that have exited.
-    pub(super) fn start_each(&mut self, names: Vec<&'static str>) -> Vec<&'static str> {
+    /// Returns the order in which the operator starts these agents.
+    pub(super) fn start_order(&mut self, names: Vec<&'static str>) -> Vec<&'static str> {
         let mut names = shuffled(&mut self.rng, names);
-        names.retain(|name| !self.start(name));
+        if self.outage.has(Feature::StalestFirst) {
+            // A named outage has one order that is the most dangerous.
+            if self.outage.is_named() {
+                names.sort_unstable();
+            }
+            names.sort_by_cached_key(|name| Remains::read(&self.cluster[name].raft_dir()).end);
+        }
         names
     }
 
+    /// Gives the running servers the time to elect a leader and to confirm a write, if the operator is that slow.
+    pub(super) fn linger(&self) {
+        if self.outage.has(Feature::Pauses) || self.outage.has(Feature::StalestFirst) {
+            let writes = |name: &&str| {
+                self.cluster[name].leader().is_some() && self.load.write(&self.cluster[name])
+            };
+            let has_written = holds_within(ELECTION, || self.running_servers().iter().any(writes));
+            self.note(&format!("paused, a write is confirmed: {has_written}"));
+        }
+    }
+
     /// Starts the servers and then the clients, and returns the agents that have exited.
-    pub(super) fn start_all(&mut self) -> Vec<&'static str> {
-        let (servers, clients) =
+    pub(super) fn start_all(&mut self, may_linger: bool) -> Vec<&'static str> {
+        let (servers, clients): (Vec<_>, _) =
             self.machines.iter().partition(|name| self.cluster[name].is_server());
-        [self.start_each(servers), self.start_each(clients)].concat()
+        let mut exited = Vec::new();
+        for (place, name) in [self.start_order(servers), clients].concat().into_iter().enumerate() {
+            if place > 0 && may_linger {
+                self.linger();
+            }
+            exited.extend((!self.start(name)).then_some(name));
+        }
+        exited
     }
 
     pub(super) fn stop_all(&mut self) {
         self.cluster.agents.iter_mut().filter(|agent| agent.is_running()).for_each(Agent::kill);
+    }
+
+    /// Keeps the data directories as they are now.
+    pub(super) fn save(&self) {
+        if self.path(SAVED).exists() {
+            fs::rename(self.path(SAVED), self.path("first-outage")).unwrap();
+        }
+        fs::create_dir(self.path(SAVED)).unwrap();
+        for name in &self.machines {
+            copy(&self.path(name), &self.path(SAVED));
+        }
     }
 
     /// Replaces the data directories by those that the outage left.
@@ -177,17 +301,13 @@ impl<'a> Site<'a> {
 
     /// Returns whether the data directories are as the outage left them.
     pub(super) fn is_unchanged(&self) -> bool {
-        self.machines.iter().all(|name| {
-            let mut diff = command("diff");
-            diff.arg("-rq").arg(self.path(name)).arg(self.path(SAVED).join(name));
-            diff.status().unwrap().success()
-        })
+        self.machines.iter().all(|name| are_equal(&self.path(name), &self.path(SAVED).join(name)))
     }
 
     /// Waits until a write works through every agent, and all servers have the old keys and the same new ones.
     ///
     /// Returns these new keys, or the last reason why the cluster does not serve.
-    pub(super) fn serves_within(&mut self, limit: Duration) -> Result<Vec<String>, String> {
+    pub(super) fn serves_within(&mut self, limit: Duration) -> Result<Vec<String>, Failed> {
         // Only one cluster passes this key to all servers; the halves of a split one also accept writes.
         let key = format!("{PREFIX}check-{}", self.rng.number());
         let mut result = Ok(Vec::new());
@@ -199,25 +319,27 @@ impl<'a> Site<'a> {
         result
     }
 
-    fn serves(&self, key: &str) -> Result<Vec<String>, String> {
+    fn serves(&self, key: &str) -> Result<Vec<String>, Failed> {
         let servers = self.servers();
-        self.cluster.serves(&servers)?;
+        let fails = |why: String| (Failure::NotServing, why);
+        self.cluster.serves(&servers).map_err(fails)?;
         let first = &self.cluster[servers[0]];
         let has_key = |agent: &Agent| agent.own_copy(key).is_some();
         if !has_key(first) && !first.put(key, "check") {
-            return Err(format!("a write through {} fails", servers[0]));
+            return Err(fails(format!("a write through {} fails", servers[0])));
         }
         let keys = first.own_keys(PREFIX);
         for name in &self.machines {
             let agent = &self.cluster[name];
             if !agent.is_server() && !agent.put("probe", name) {
-                return Err(format!("a write through {name} fails"));
+                return Err(fails(format!("a write through {name} fails")));
             }
             if !has_key(agent) || agent.own_keys(PREFIX) != keys {
-                return Err(format!("{name} and {} have different keys", servers[0]));
+                let why = format!("{name} and {} have different keys", servers[0]);
+                return Err((Failure::CopiesDiffer, why));
             }
         }
-        keys.ok_or_else(|| "the servers do not list their keys".to_owned())
+        keys.ok_or_else(|| fails("the servers do not list their keys".to_owned()))
     }
 
     /// Returns whether every server counts all as voters, so that no leader will remove one of them any more.
@@ -236,17 +358,25 @@ impl<'a> Site<'a> {
         })
     }
 
-    /// Returns the confirmed writes that a server with an intact log is known to have had.
-    pub(super) fn surviving_writes(&self) -> Vec<String> {
-        let mut writes = self.load.confirmed();
-        // A confirmed write is in the logs of a quorum, even before the followers apply it.
-        if !self.outage.spares_quorum(Fault::destroys_log) {
-            let destroyed = self.outage.hit(Fault::destroys_log);
-            let survivors = self.applied.iter().filter(|(name, _)| !destroyed.contains(name));
-            let applied: BTreeSet<_> = survivors.flat_map(|(_, keys)| keys).collect();
-            writes.retain(|key| applied.contains(key));
-        }
-        writes
+    /// Returns the confirmed writes that an intact log or snapshot has.
+    ///
+    /// If a server has returned, two sides may have confirmed writes, and only those of the `kept` one can survive.
+    pub(super) fn surviving_writes(&self, kept: Option<&[&str]>) -> BTreeSet<String> {
+        let kept = kept.filter(|_| self.round.has(|fault| fault == Fault::Return));
+        self.writes_of(kept.unwrap_or(&SERVERS))
+    }
+
+    /// Returns the confirmed writes that the faults have left on these servers.
+    pub(super) fn writes_of(&self, names: &[&str]) -> BTreeSet<String> {
+        let remains: Vec<_> = names.iter().filter_map(|name| self.remains.get(name)).collect();
+        let is_left = |key: &String| remains.iter().any(|remains| remains.keys.contains(key));
+        self.load.confirmed().into_iter().filter(is_left).collect()
+    }
+
+    /// Returns whether the intact logs end at different entries.
+    pub(super) fn has_unequal_logs(&self) -> bool {
+        let logs = self.remains.values().filter(|remains| remains.has_log);
+        logs.map(|remains| remains.end).collect::<BTreeSet<_>>().len() > 1
     }
 
     /// Returns the servers whose machines still exist.
@@ -267,6 +397,10 @@ impl<'a> Site<'a> {
         let log = File::options().create(true).append(true).open(self.path("operator.log"));
         writeln!(log.unwrap(), "{text}").unwrap();
     }
+}
+
+fn are_equal(folder: &Path, other: &Path) -> bool {
+    command("diff").arg("-rq").arg(folder).arg(other).status().unwrap().success()
 }
 
 /// Copies a directory with the owners, modes and times of its files.

@@ -28,7 +28,7 @@ pub(super) fn collect(site: &Site<'_>, operator: &Operator, plan: &Plan) -> Valu
     let causes = plan.0["causes"].as_array().unwrap().iter();
     json!({
         "outage": site.outage.to_string(),
-        "flags": operator.flags(site),
+        "flags": operator.flags(),
         "facts": site.machines.iter().map(facts).collect::<Value>(),
         "plan": {
             "verdict": plan.verdict(),

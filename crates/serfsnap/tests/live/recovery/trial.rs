@@ -1,16 +1,17 @@
 //! Causes one outage, follows the tool, and checks its verdict by starting the agents.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::panic::{self, AssertUnwindSafe};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use test_support::{Product, holds_within};
+use test_support::holds_within;
 
 use super::fault::Fault;
 use super::operator::{Operator, Plan};
-use super::outage::{Expect, Outage};
-use super::report::{Control, Failure, Report};
+use super::outage::{Expect, Feature, Outage, Release};
+use super::report::{Control, Failed, Failure, Report};
 use super::site::{Site, copy};
 use super::stored;
 
@@ -24,6 +25,12 @@ pub(super) struct Options {
     /// Whether the facts and the plan of a recovered outage replace the stored ones.
     pub(super) stores: bool,
     pub(super) prints_logs: bool,
+}
+
+/// A cluster that serves.
+struct Served {
+    keys: Vec<String>,
+    all_vote: bool,
 }
 
 pub(super) fn run(outage: &Outage, options: Options) -> Report {
@@ -46,100 +53,187 @@ pub(super) fn run(outage: &Outage, options: Options) -> Report {
     report
 }
 
-fn check(
+fn check(site: &mut Site<'_>, options: Options, report: &mut Report) -> Result<(), Failed> {
+    site.form();
+    let rounds = site.outage.rounds();
+    let (last, earlier) = rounds.split_last().unwrap();
+    for round in earlier {
+        site.cause_outage(*round);
+        recover(site, Options { control: None, stores: false, ..options }, None, report)?;
+    }
+    site.cause_outage(*last);
+    recover(site, options, site.outage.expect, report)
+}
+
+/// Follows the tool until the cluster serves, and checks that it has every write that it can have.
+fn recover(
     site: &mut Site<'_>,
     options: Options,
+    expect: Option<Expect>,
     report: &mut Report,
-) -> Result<(), (Failure, String)> {
+) -> Result<(), Failed> {
     let wrong = |why: String| (Failure::WrongPlan, why);
-    site.cause_outage();
+    if site.remains.values().all(|remains| remains.end.is_none()) {
+        return Err((Failure::NothingLeft, "no log and no snapshot is intact".to_owned()));
+    }
     let mut operator = Operator::new(site);
+    operator.slip(site).map_err(wrong)?;
+    site.save();
     let plan = operator.consult(site);
-    report.set_plan(&plan, &operator);
+    report.set_plan(site, &plan, &operator);
     if !site.is_unchanged() {
         return Err(wrong("doctor has changed a file".to_owned()));
     }
-    if plan.verdict() == "unknown" {
-        if operator.recover(site, &plan).is_ok() || !site.is_unchanged() {
-            return Err(wrong("recover acts although doctor cannot judge".to_owned()));
-        }
+    let is_refused = plan.verdict() == "unknown";
+    if is_refused && (operator.recover(site).is_ok() || !site.is_unchanged()) {
+        return Err(wrong("recover acts although doctor cannot judge".to_owned()));
+    }
+    if matches!(expect, Some(Expect::Names(word)) if plan.gives_up_because_of(word)) {
+        report.is_beyond_help = true;
+        return Ok(());
+    } else if is_refused {
         return Err((Failure::Refused, plan.refusal().to_owned()));
     }
-    let facts = options.stores.then(|| stored::collect(site, &operator, &plan));
-    let (keys, all_vote) = if plan.verdict() == "serves" {
-        start_as_they_are(site, RECOVERY).map_err(|why| (Failure::FalseVerdict, why))?
-    } else {
-        report.control = options.control.map(|limit| control(site, limit));
-        operator.recover(site, &plan).map_err(wrong)?;
-        let again = operator.doctor(site);
-        if again.verdict() == "unknown" || again.changes_files() {
-            return Err(wrong(format!("after recover: {:?} {}", again.actions(), again.refusal())));
-        }
-        let served = plan.start(site).and_then(|()| settle(site, RECOVERY));
-        served.map_err(|why| (Failure::NotServing, why))?
-    };
-    report.lacks_voters = !all_vote;
-    let surviving = site.surviving_writes();
-    let lost: Vec<_> = surviving.iter().filter(|key| !keys.contains(key)).collect();
-    report.writes = [site.load.confirmed().len(), surviving.len(), lost.len()];
+    let stores = options.stores && site.outage.slip().is_none();
+    let facts = stores.then(|| stored::collect(site, &operator, &plan));
+    let mut due = site.surviving_writes(operator.kept.as_deref());
+    if plan.verdict() != "serves" {
+        report.control = options.control.map(|limit| control(site, limit, &due));
+    }
+    let earlier = site.load.confirmed().len();
+    let done = operator.recover(site).map_err(wrong)?;
+    // A broken rule is reported last, so that it does not hide a loss.
+    let rules = check_recover(site, &operator, &plan, &done);
+    let repeated = site.outage.has(Feature::Repeats).then(|| operator.recover(site));
+    let done = repeated.transpose().map_err(wrong)?.unwrap_or(done);
+    let last = if site.outage.has(Feature::AsksAgain) { operator.doctor(site) } else { done };
+    if last.verdict() == "unknown" {
+        return Err(wrong(format!("after recover: {}", last.refusal())));
+    }
+    let served = start(site, &last)?;
+    report.lacks_voters = !served.all_vote;
+    due.extend(site.load.confirmed().split_off(earlier));
+    let lost: Vec<_> = due.iter().filter(|key| !served.keys.contains(key)).collect();
+    report.writes = [site.load.confirmed().len(), due.len(), lost.len()];
     if let Some(key) = lost.first() {
         return Err((Failure::LostWrites, format!("{} writes, such as {key}", lost.len())));
     }
-    check_plan(site.outage, &plan).map_err(wrong)?;
+    rules.map_err(wrong)?;
+    check_expectation(site, &operator, &plan, expect.unwrap_or(Expect::Any)).map_err(wrong)?;
+    if plan.has_action("write-peers") && can_elect(site) {
+        return Err(wrong("it writes peers.json although an election can be won".to_owned()));
+    }
     if let Some(facts) = facts {
         stored::write(site.outage, &facts);
     }
     Ok(())
 }
 
+/// Checks that `recover` has `done` the plan of `doctor`, no more and no less.
+fn check_recover(
+    site: &Site<'_>,
+    operator: &Operator,
+    plan: &Plan,
+    done: &Plan,
+) -> Result<(), String> {
+    // After an earlier run, `recover` may repeat the plan of its journal.
+    let has_run = site.outage.slip().is_some() || site.round.has(|fault| fault == Fault::Interrupt);
+    if !has_run && !done.equals(plan) {
+        return Err(format!("recover has another plan than doctor: {:?}", done.actions()));
+    }
+    if !done.changes_files() && !site.is_unchanged() {
+        return Err("recover has changed a file without a step".to_owned());
+    }
+    let again = operator.doctor(site);
+    if again.verdict() == "unknown" || again.changes_files() {
+        return Err(format!("after recover: {:?} {}", again.actions(), again.refusal()));
+    }
+    Ok(())
+}
+
+/// Starts the agents as the plan says, and waits until they serve.
+fn start(site: &mut Site<'_>, plan: &Plan) -> Result<Served, Failed> {
+    if plan.verdict() == "serves" {
+        return start_as_they_are(site, RECOVERY).map_err(|(failure, why)| match failure {
+            Failure::NotServing => (Failure::FalseVerdict, why),
+            _ => (failure, why),
+        });
+    }
+    plan.start(site).map_err(|why| (Failure::NotServing, why))?;
+    settle(site, RECOVERY)
+}
+
 /// Starts the agents without any fix, and then restores their directories.
-fn control(site: &mut Site<'_>, limit: Duration) -> Control {
+fn control(site: &mut Site<'_>, limit: Duration, due: &BTreeSet<String>) -> Control {
     let served = start_as_they_are(site, limit);
     site.stop_all();
     site.restore();
     match served {
-        Ok((_, true)) => Control::Serves,
-        Ok((_, false)) => Control::LacksVoters,
+        Ok(served) if due.iter().any(|key| !served.keys.contains(key)) => Control::Fails,
+        Ok(served) if served.all_vote => Control::Serves,
+        Ok(_) => Control::LacksVoters,
         Err(_) => Control::Fails,
     }
 }
 
-fn start_as_they_are(site: &mut Site<'_>, limit: Duration) -> Result<(Vec<String>, bool), String> {
-    match site.start_all().first() {
-        Some(name) => Err(format!("{name} exits at its start")),
+fn start_as_they_are(site: &mut Site<'_>, limit: Duration) -> Result<Served, Failed> {
+    match site.start_all(true).first() {
+        Some(name) => Err((Failure::NotServing, format!("{name} exits at its start"))),
         None => settle(site, limit),
     }
 }
 
-/// Waits until the cluster serves, and returns its keys and whether all servers vote.
+/// Waits until the cluster serves.
 ///
 /// It checks again when the voters are final, because a leader that has moved may serve and then remove itself.
-fn settle(site: &mut Site<'_>, limit: Duration) -> Result<(Vec<String>, bool), String> {
+fn settle(site: &mut Site<'_>, limit: Duration) -> Result<Served, Failed> {
     site.serves_within(limit)?;
     let all_vote = holds_within(limit, || site.all_vote());
-    Ok((site.serves_within(limit)?, all_vote))
+    Ok(Served { keys: site.serves_within(limit)?, all_vote })
 }
 
-/// Checks that the plan is the expected one, and that it has no `peers.json` if an election can be won.
-fn check_plan(outage: &Outage, plan: &Plan) -> Result<(), String> {
+fn check_expectation(
+    site: &Site<'_>,
+    operator: &Operator,
+    plan: &Plan,
+    expect: Expect,
+) -> Result<(), String> {
     let found = match plan.verdict() {
-        "serves" => Expect::Serves,
-        _ if plan.writes_peers() => Expect::Peers,
+        _ if plan.has_action("empty-log") => Expect::Salvage,
+        _ if operator.kept.is_some() => Expect::Sides,
+        _ if plan.has_action("write-peers") => Expect::Peers,
+        "serves" => Expect::Healthy,
+        _ if plan.steps().next().is_none() => Expect::Order,
         _ => Expect::Steps,
     };
-    if let Some(expect) = outage.expect.filter(|expect| ![found, Expect::Any].contains(expect)) {
-        return Err(format!("the plan is {found:?}, not {expect:?}"));
+    // Even a clean stop may leave one server an entry ahead.
+    let fits = match (expect, found) {
+        (Expect::Healthy, Expect::Order) => site.has_unequal_logs(),
+        (Expect::Steps, Expect::Peers) => site.has_unequal_logs() && site.round.has(Fault::moves),
+        _ => expect == found || expect == Expect::Any,
+    };
+    let warnings = plan.0["warnings"].as_array().unwrap();
+    match warnings.first().filter(|_| expect == Expect::Healthy) {
+        _ if !fits => Err(format!("the plan is {found:?}, not {expect:?}")),
+        Some(warning) => Err(format!("a healthy cluster gets the warning {warning}")),
+        None => Ok(()),
     }
-    // Nomad dials the old address of a voter. Consul finds it, but removes it for a moment, and then needs the others.
-    let minds_moves =
-        outage.product == Product::Nomad || !outage.hit(Fault::destroys_log).is_empty();
-    let takes_votes = |fault: Fault| fault.destroys_log() || fault == Fault::Move && minds_moves;
+}
+
+/// Returns whether the faults certainly leave a quorum that can safely elect a leader without `peers.json`.
+fn can_elect(site: &Site<'_>) -> bool {
+    let (outage, round) = (site.outage, site.round);
     // Agents that have run with a fault may have removed voters, or applied a `peers.json`.
-    let has_run = outage.faults.iter().any(|(fault, _)| *fault == Fault::Restart);
-    if found == Expect::Peers && outage.spares_quorum(takes_votes) && !has_run {
-        return Err("it writes peers.json although an election can be won".to_owned());
-    }
-    Ok(())
+    let has_run = round.has(|fault| fault == Fault::Restart) || outage.rounds().len() > 1;
+    // A server may have to stay without a vote, so that a stale log cannot win.
+    let is_risky =
+        round.has(Fault::exchanges_addresses) || round.has(Fault::moves) && site.has_unequal_logs();
+    // Nomad dials the old address of a voter. Consul finds it, but removes it for a moment, and then needs the others.
+    let minds_moves = outage.release != Release::Consul || round.has(Fault::may_destroy_log);
+    let hit = round.hit(|fault| fault.may_destroy_log() || fault.moves() && minds_moves).len();
+    let spares_quorum =
+        hit == 0 || 2 * hit < outage.servers && !round.has(Fault::may_change_voters);
+    spares_quorum && !has_run && !is_risky && !round.has(Fault::restores_backup)
 }
 
 /// Copies the directories and the logs to a place that outlasts the test.
