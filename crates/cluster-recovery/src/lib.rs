@@ -8,6 +8,7 @@
 //! | gather the [`Facts`] of a directory | [`read::directory`] |
 //! | read only Raft's data, or a configuration | [`read::raft`], [`read::Settings`] |
 //! | judge a cluster | [`Plan::new`], a pure function of the facts |
+//! | go back to a snapshot if no log is intact | [`Plan::back_to`] |
 //!
 //! ```
 //! use cluster_recovery::{Circumstances, Plan, Verdict, read};
@@ -42,5 +43,6 @@ pub use crate::facts::{
 };
 pub use crate::log::{Block, Configuration, Log, Position, Server, Store};
 pub use crate::plan::{
-    Action, Cause, Circumstances, Contacts, Kind, Member, Missing, Plan, Reach, Step, Turn, Verdict,
+    Action, Cause, Circumstances, Contacts, Fallback, Kind, Member, Missing, Plan, Reach, Role,
+    Side, Step, Turn, Verdict,
 };

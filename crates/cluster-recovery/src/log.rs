@@ -86,6 +86,11 @@ impl Log {
         self.servers().iter().filter(|server| server.is_voter)
     }
 
+    /// Returns the number of votes that an election or a write needs.
+    pub(crate) fn majority(&self) -> usize {
+        self.voters().count() / 2 + 1
+    }
+
     /// Returns the servers of all configurations, the newest first.
     pub fn ever_known(&self) -> impl Iterator<Item = &Server> {
         self.configurations.iter().flat_map(|configuration| &configuration.servers)

@@ -1,14 +1,26 @@
 //! The verdict on a cluster and the steps after which it serves, as a pure function of the facts.
+//!
+//! A plan promises that the newest log becomes that of the cluster. Four modules make that argument, in this order:
+//!
+//! | module | question |
+//! |---|---|
+//! | [`salvage`] | Does a snapshot have confirmed writes that no intact log has? |
+//! | [`history`] | Do the logs tell one history, so that the newest has every confirmed write of the others? |
+//! | [`order`] | Which servers may run together, so that no stale log can win an election? |
+//! | [`election`] | Will the newest log win then, or does it need a `peers.json`? |
 
 mod addresses;
 mod draft;
 mod election;
 mod files;
 mod gossip;
+mod history;
 mod ids;
 mod keys;
 mod logs;
 mod lost;
+mod order;
+mod salvage;
 mod startup;
 
 use serde::Serialize;
@@ -16,7 +28,7 @@ use serde::Serialize;
 use self::draft::Draft;
 pub(crate) use self::startup::loaded_paths;
 use crate::facts::{Facts, Node, Product};
-use crate::log::Server;
+use crate::log::{Position, Server, Store};
 
 /// What is wrong with a cluster, and how to bring it back. Agents are numbered in the order of the given facts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -44,6 +56,40 @@ pub struct Plan {
     pub warnings: Vec<String>,
     /// What the facts do not show.
     pub not_checked: Vec<String>,
+    /// Whether servers that were not given, and new ones at their addresses, may start only after the election.
+    pub missing_start_later: bool,
+    /// The two histories between which the operator can choose, if the logs may have forked.
+    pub sides: Vec<Side>,
+    /// The newest snapshot, if no intact log reaches as far.
+    pub fallback: Option<Fallback>,
+}
+
+/// One of two histories, and the arguments that choose it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Side {
+    /// The numbers of the agents whose data stays.
+    pub keep: Vec<usize>,
+    /// The words to add to [`Circumstances::lost`].
+    pub lost: Vec<String>,
+    /// The index for [`Plan::back_to`], if one is needed.
+    pub back_to: Option<u64>,
+}
+
+/// A snapshot of Raft to which a cluster can go back.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Fallback {
+    /// The number of an agent that has it.
+    pub agent: usize,
+    /// Its folder; see [`Facts::path`].
+    pub folder: String,
+    /// Its last entry, whose index [`Plan::back_to`] takes.
+    pub at: Position,
+    /// The Unix time, in seconds, at which it was made.
+    pub time: Option<u64>,
+    /// The format of the damaged log. Only `raft.db` can be replaced.
+    pub store: Store,
 }
 
 /// What the operator knows besides the facts.
@@ -133,6 +179,10 @@ pub struct Step {
     pub action: Action,
     /// An instruction for people.
     pub text: String,
+    /// If set, the file of this [`Action::Create`] gets the content [`empty_log`](crate::empty_log) of this term.
+    ///
+    /// Only [`Plan::back_to`] returns such a step. It cannot be undone without a copy of the file's folder.
+    pub empty_log_term: Option<u64>,
 }
 
 /// A change. Files are named from the data directory. Doing a change twice gives the same result as doing it once.
@@ -177,14 +227,33 @@ pub struct Member {
     pub address: Option<String>,
     /// When to start it.
     pub turn: Turn,
+    /// Its node id.
+    pub id: Option<String>,
+    /// What it is in the newest log.
+    pub role: Role,
+}
+
+/// What an agent is in the newest log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Role {
+    /// A server that votes.
+    Voter,
+    /// A server that gets the log, but does not vote.
+    NonVoter,
+    /// A server that has left, or has not joined yet.
+    Unlisted,
+    /// A client.
+    Client,
 }
 
 /// When an agent starts. Those of one turn start one after another, in any order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Turn {
-    /// A server with data.
+    /// A server that takes part in the election.
     First,
-    /// A server without data, which must wait for a leader because it would vote for any log.
+    /// A server without data or with a stale log. It waits until a write has succeeded, or a stale log could win.
     Later,
     /// A client.
     Client,
@@ -206,15 +275,22 @@ impl Plan {
     /// Judges the agents, each given as a label for people and its facts.
     ///
     /// The steps depend neither on the order nor on the labels, so every machine arrives at the same plan.
+    /// If only a snapshot is left, this refuses and names it as [`fallback`](Self::fallback).
     #[must_use]
     pub fn new(agents: &[(&str, &Facts)], circumstances: Circumstances<'_>) -> Self {
-        match Draft::new(agents, circumstances) {
-            Ok(mut draft) => {
-                let refusal = mend(&mut draft).err();
-                draft.finish(refusal)
-            }
-            Err(refusal) => Self { refusal: Some(refusal), ..Self::default() },
-        }
+        Self::judge(agents, circumstances, None)
+    }
+
+    /// Judges the agents as [`new`](Self::new) does, but may give up all writes after the entry `index`.
+    ///
+    /// The index must be one that a refusal has named. The caller must carry out [`Step::empty_log_term`].
+    #[must_use]
+    pub fn back_to(
+        index: u64,
+        agents: &[(&str, &Facts)],
+        circumstances: Circumstances<'_>,
+    ) -> Self {
+        Self::judge(agents, circumstances, Some(index))
     }
 
     /// Returns the short answer.
@@ -223,12 +299,27 @@ impl Plan {
         let has = |turn| self.agents.iter().any(|agent| agent.turn == turn);
         if self.refusal.is_some() {
             Verdict::Unknown
-        } else if !self.steps.is_empty() || has(Turn::Later) {
+        } else if !self.steps.is_empty() || has(Turn::Later) || self.missing_start_later {
             Verdict::Steps
         } else if has(Turn::First) {
             Verdict::Serves
         } else {
             Verdict::Starts
+        }
+    }
+
+    fn judge(
+        agents: &[(&str, &Facts)],
+        circumstances: Circumstances<'_>,
+        back_to: Option<u64>,
+    ) -> Self {
+        let salvaged: Vec<_> = agents.iter().map(|(_, facts)| salvage::log_of(facts)).collect();
+        match Draft::new(agents, &salvaged, circumstances, back_to) {
+            Ok(mut draft) => {
+                let refusal = mend(&mut draft).err();
+                draft.finish(refusal)
+            }
+            Err(refusal) => Self { refusal: Some(refusal), ..Self::default() },
         }
     }
 }
@@ -264,9 +355,14 @@ fn mend(draft: &mut Draft<'_>) -> Result<(), String> {
     let keyrings = keys::keyrings(draft);
     ids::restore(draft)?;
     addresses::locate(draft)?;
-    let lost = lost::resolve(draft)?;
-    logs::settle(draft, &lost)?;
+    let mut lost = lost::resolve(draft)?;
+    if draft.agents.iter().any(draft::Agent::is_salvaged) {
+        salvage::go_back(draft, &mut lost)?;
+    } else {
+        history::settle(draft, &lost.with_logs(draft))?;
+    }
     let peers = election::decide(draft, &lost);
+    logs::mend_snapshots(draft);
     files::peers(draft, peers.as_ref().ok().and_then(Option::as_deref));
     let peers = peers?;
     keyrings?;

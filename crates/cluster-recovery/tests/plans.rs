@@ -4,7 +4,8 @@
 use cluster_recovery::Product::{Consul, Nomad};
 use cluster_recovery::{
     Action, Block, Circumstances, Config, Configuration, Contacts, Facts, Keyring, Log, Metadata,
-    Node, PeersFile, Plan, Position, Product, Raft, Server, Store, Turn,
+    Node, PeersFile, Plan, Position, Product, Raft, Server, Snapshot, Store, TermHead, Turn,
+    Verdict,
 };
 
 const NOW: u64 = 2_000_000_000;
@@ -16,6 +17,9 @@ struct Outage {
     agents: Vec<(String, Facts)>,
     moved: Vec<usize>,
     lost: Vec<String>,
+    back_to: Option<u64>,
+    /// Further old and new hosts, by their last numbers in 10.0.1.0/24.
+    map: Vec<(usize, usize)>,
 }
 
 fn id(n: usize) -> String {
@@ -56,6 +60,31 @@ fn apply_peers(facts: &mut Facts, voters: &[usize]) {
     log.configurations.insert(0, Configuration { at: log.last, servers: servers(voters) });
 }
 
+/// Returns a change that lets the log end at this entry.
+fn ending(term: u64, index: u64) -> impl Fn(&mut Facts) {
+    move |facts| (log(facts).last, log(facts).current_term) = (at(term, index), term)
+}
+
+/// Returns a change that adds a term from this entry on, whose entries have these checksums.
+fn with_term(first: Position, sums: Vec<u32>) -> impl Fn(&mut Facts) {
+    move |facts| {
+        ending(first.term, first.index + sums.len() as u64 - 1)(facts);
+        log(facts).terms.push(first);
+        let mut head = TermHead::default();
+        (head.first, head.sums) = (first, sums.clone());
+        facts.details.raft.term_heads.push(head);
+    }
+}
+
+/// Returns a change that damages the log, and leaves a snapshot up to this entry of term 2.
+fn only_snapshot(index: u64) -> impl Fn(&mut Facts) {
+    move |facts| {
+        let mut snapshot = Snapshot::default();
+        (snapshot.at, snapshot.servers) = (at(2, index), log(facts).servers().into());
+        (facts.raft, facts.details.raft.snapshot) = (Raft::Damaged("cut".into()), Some(snapshot));
+    }
+}
+
 fn cluster(product: Product, size: usize) -> Outage {
     let all: Vec<_> = (1..=size).collect();
     let server = |&n: &usize| {
@@ -72,11 +101,18 @@ fn cluster(product: Product, size: usize) -> Outage {
             blocks: vec![Block { first: 1, last: at(2, 32), sum: 7 }],
         });
         facts.keyring = keys(&["a"]);
+        facts.details.is_gathered = true;
         facts.gossip.owner = Some(node(n));
         facts.gossip.alive = all.iter().copied().map(node).collect();
         (format!("s{n}"), facts)
     };
-    Outage { agents: all.iter().map(server).collect(), moved: Vec::new(), lost: Vec::new() }
+    Outage {
+        agents: all.iter().map(server).collect(),
+        moved: Vec::new(),
+        lost: Vec::new(),
+        back_to: None,
+        map: Vec::new(),
+    }
 }
 
 impl Outage {
@@ -119,8 +155,22 @@ impl Outage {
         Self { lost: words.iter().map(ToString::to_string).collect(), ..self }
     }
 
+    fn back_to(self, index: u64) -> Self {
+        Self { back_to: Some(index), ..self }
+    }
+
+    fn map(self, map: &[(usize, usize)]) -> Self {
+        Self { map: map.into(), ..self }
+    }
+
     fn plan(&self) -> Plan {
         let moved = |address: &str| {
+            let port = |old: usize| address.strip_prefix(&format!("10.0.1.{old}:"));
+            if let Some((port, new)) =
+                self.map.iter().find_map(|(old, new)| Some((port(*old)?, new)))
+            {
+                return Some(format!("10.0.1.{new}:{port}"));
+            }
             let is_moved = self.moved.iter().any(|n| address.starts_with(&format!("10.0.1.{n}:")));
             is_moved.then(|| address.replace("10.0.1.", "10.0.2."))
         };
@@ -133,10 +183,12 @@ impl Outage {
         };
         let agents: Vec<_> =
             self.agents.iter().map(|(label, facts)| (label.as_str(), facts)).collect();
-        Plan::new(
-            &agents,
-            Circumstances { lost: &self.lost, now: NOW, moved: &moved, reach: &reach },
-        )
+        let circumstances =
+            Circumstances { lost: &self.lost, now: NOW, moved: &moved, reach: &reach };
+        match self.back_to {
+            Some(index) => Plan::back_to(index, &agents, circumstances),
+            None => Plan::new(&agents, circumstances),
+        }
     }
 
     /// Describes the steps and the servers that must wait. Edits of snapshots count only if `with_gossip`.
@@ -153,6 +205,9 @@ impl Outage {
                 Action::MoveAway { file } => format!("-{file}"),
                 Action::SetId { id, .. } => format!("id={}", short(id)),
                 Action::Copy { file, from, .. } => format!("{file}<{}", label(*from)),
+                Action::Create { .. } if step.empty_log_term.is_some() => {
+                    format!("term={}", step.empty_log_term?)
+                }
                 Action::Create { file } => format!("+{file}"),
                 Action::EditSnapshot { set, remove, .. } if with_gossip => {
                     let set = set.iter().map(|node| format!("+{}", node.name));
@@ -209,7 +264,11 @@ fn no_peers_file_is_written_if_an_election_can_be_won() {
     for product in [Consul, Nomad] {
         cluster(product, 3).check_gossip("");
         cluster(product, 1).check_gossip("");
-        cluster(product, 1).moved(&[1]).check_gossip("");
+        cluster(product, 1).moved(&[1]).check_gossip(if product == Nomad {
+            "s1 peers=1"
+        } else {
+            ""
+        });
         cluster(product, 3).moved(&[3]).check("");
         cluster(product, 5).moved(&[4, 5]).check("");
         cluster(product, 3).without(&[3]).lost(&["s3"]).check("");
@@ -225,12 +284,8 @@ fn no_peers_file_is_written_if_an_election_can_be_won() {
         left.clone().with(&[3], |facts| log(facts).last = at(3, 60)).check("");
         left.clone().with(ALL, |facts| facts.id = None).check("s1 id=1, s2 id=2, s3 id=3");
         let last_moved = left.clone().with(&[3], |facts| log(facts).last = at(3, 60)).moved(ALL);
-        last_moved.check(if product == Nomad {
-            "s1 -raft, s2 -raft, s3 peers=3, s1 later, s2 later"
-        } else {
-            ""
-        });
-        left.without(&[3]).lost(&["s3"]).check("s1 -raft, s2 peers=2, s1 later");
+        last_moved.check(if product == Nomad { "s3 peers=3, s1 later, s2 later" } else { "" });
+        left.without(&[3]).lost(&["s3"]).check("s2 peers=2, s1 later");
     }
     cluster(Consul, 3).moved(ALL).check("");
 }
@@ -434,9 +489,7 @@ fn an_address_is_never_guessed_for_a_peers_file() {
     };
     advertising("10.0.1.1:8300").check(&format!("s1 configure, {PEERS_FOR_ALL}"));
     advertising("10.0.3.1:8300").check("!correct one of them");
-    cluster(Nomad, 3)
-        .with(ALL, |facts| config(facts).rpc_address = Some("127.0.0.1:4647".into()))
-        .check("!would both be at");
+    cluster(Nomad, 3).map(&[(1, 2)]).check("!would both be at");
 }
 
 #[test]
@@ -530,4 +583,242 @@ fn no_plan_gives_up_the_newest_log_or_writes_different_files() {
         plans += 1;
     }
     assert_eq!(plans, 2 * 4 * (125 - 8));
+}
+
+#[test]
+fn restored_backups_get_a_start_order_and_no_change() {
+    let matters = |outage: &Outage, why: &str| {
+        outage.check_gossip("s2 later");
+        let plan = outage.plan();
+        assert!(plan.verdict() == Verdict::Steps && plan.warnings[0].contains(why), "{plan:?}");
+    };
+    let crash = cluster(Consul, 3).with(&[3], ending(2, 52));
+    matters(&crash, "after an ordinary crash, only unconfirmed writes");
+    matters(&crash.with(&[3], |facts| log(facts).snapshot = Some(at(2, 51))), "a snapshot shows");
+    matters(
+        &cluster(Consul, 3).with(&[3], with_term(at(3, 51), vec![0, 1])),
+        "never heard of the newest term",
+    );
+    cluster(Consul, 3).with(&[2, 3], ending(2, 52)).check_gossip("");
+    cluster(Nomad, 5).with(&[5], ending(2, 52)).check_gossip("s3 later, s4 later");
+    // The third server may be stale, or come back empty.
+    let two = cluster(Consul, 3).without(&[3]);
+    assert_eq!(two.plan().verdict(), Verdict::Serves);
+    let uneven = two.with(&[1], ending(2, 52)).plan();
+    assert!(
+        uneven.missing_start_later && uneven.verdict() == Verdict::Steps && uneven.steps.is_empty()
+    );
+}
+
+#[test]
+fn a_server_at_the_address_of_another_voter_never_counts_twice() {
+    for product in [Consul, Nomad] {
+        let swapped = cluster(product, 3).map(&[(1, 2), (2, 1)]);
+        swapped.check(PEERS_FOR_ALL);
+        swapped.with(&[1], ending(2, 30)).check("s1 -raft, s2 peers=23, s3 peers=23, s1 later");
+    }
+    // At a new address, the same stale log cannot win, and stays.
+    cluster(Nomad, 3)
+        .moved(ALL)
+        .with(&[1], ending(2, 30))
+        .check("s2 peers=23, s3 peers=23, s1 later");
+}
+
+#[test]
+fn a_voter_that_knows_the_candidate_as_a_non_voter_gives_no_vote() {
+    let behind = |facts: &mut Facts| {
+        ending(2, 40)(facts);
+        log(facts).configurations[0].servers[2].is_voter = false;
+    };
+    let promoted = |facts: &mut Facts| {
+        let all = Configuration { at: at(2, 45), servers: servers(ALL) };
+        log(facts).configurations[0].servers[2].is_voter = false;
+        log(facts).configurations.insert(0, all);
+    };
+    let outage = cluster(Nomad, 3).without(&[1]).with(&[2], behind).with(&[3], promoted);
+    outage.lost(&["s1"]).check("s2 -raft, s3 peers=3, s2 later");
+}
+
+#[test]
+fn after_a_peers_file_only_checksums_prove_a_common_history() {
+    let recovered = cluster(Consul, 3).without(&[3]).lost(&["s3"]).with(&[1], |facts| {
+        apply_peers(facts, &[1]);
+        (log(facts).terms, log(facts).blocks) = (Vec::new(), Vec::new());
+    });
+    let led = |ours: Vec<u32>, theirs: Vec<u32>| {
+        recovered
+            .clone()
+            .with(&[1], with_term(at(3, 51), ours))
+            .with(&[2], with_term(at(3, 51), theirs))
+    };
+    let forked = led(vec![0, 0, 1], vec![0, 0, 2, 3]);
+    forked.check("!contradict each other at or before entry 53");
+    let words: Vec<_> = forked.plan().sides.into_iter().map(|side| side.lost).collect();
+    assert_eq!(words, [["s1"], ["s2"]]);
+    forked.clone().lost(&["s1", "s3"]).check("s1 -raft, s2 peers=2, s1 later");
+    forked.clone().lost(&["s2", "s3"]).check("s2 -raft, s2 later");
+    forked.with(ALL, |facts| facts.details.raft.term_heads.clear()).check("!no checksum shows");
+    assert_eq!(led(vec![0, 0, 1, 2], vec![0, 0, 1]).plan().refusal, None);
+}
+
+#[test]
+fn backups_that_have_run_do_not_replace_a_long_tail() {
+    let ran = cluster(Consul, 3).with(&[1, 2], with_term(at(3, 51), vec![0, 0]));
+    ran.clone()
+        .with(&[3], ending(2, 500))
+        .check("!s3 has 450 entries that the newer log of s1 lacks");
+    let later = cluster(Consul, 3).with(&[1, 2], with_term(at(4, 51), vec![0, 0]));
+    later.with(&[3], with_term(at(3, 51), vec![0, 0, 7])).check("!s3 has 3 entries");
+    // A short tail is that of a leader which was cut off, but the operator may know better.
+    let short = ran.with(&[3], ending(2, 55));
+    short.check("");
+    assert!(short.plan().warnings[0].contains("entries 51 to 55 of s3 will be dropped"));
+    short.clone().lost(&["s1"]).check("!its log is intact");
+    short.lost(&["s1", "s2"]).check("s1 -raft, s2 -raft, s3 peers=3, s1 later, s2 later");
+}
+
+#[test]
+fn only_the_newest_snapshots_get_an_empty_log() {
+    let solo = cluster(Consul, 1).with(&[1], only_snapshot(40));
+    solo.check("!use --back-to 40");
+    assert_eq!(solo.plan().fallback.unwrap().at, at(2, 40));
+    solo.clone().back_to(39).check("!use --back-to 40");
+    solo.clone().back_to(40).check("s1 term=2");
+    solo.with(&[1], |facts| facts.details.raft.store = Some(Store::Wal))
+        .back_to(40)
+        .check("!cannot write a new raft/wal");
+    let all = cluster(Nomad, 3).with(ALL, only_snapshot(40)).back_to(40);
+    all.check("s1 term=2, s2 term=2, s3 term=2");
+    all.clone().lost(&["s1", "s2", "s3"]).check("s1 term=2, s2 term=2, s3 term=2");
+    all.clone().without(&[3]).check("!needs the Raft data of s3");
+    all.without(&[3]).lost(&["s3"]).check("s1 term=2, s2 term=2, s1 peers=12, s2 peers=12");
+    let ages = cluster(Consul, 3).with(&[1, 2], only_snapshot(20)).with(&[3], only_snapshot(40));
+    ages.clone().back_to(20).check("!use --back-to 40");
+    ages.back_to(40).check("s1 -raft, s2 -raft, s3 term=2, s3 peers=3, s1 later, s2 later");
+    cluster(Consul, 3).back_to(40).check("!has no effect");
+}
+
+#[test]
+fn no_log_is_emptied_beside_an_intact_one() {
+    let behind = cluster(Consul, 3).with(&[1], only_snapshot(40));
+    behind.check("s1 -raft, s1 -node-id, s1 later");
+    behind.back_to(40).check("!has no effect");
+    let beyond = cluster(Consul, 3).with(&[1], only_snapshot(60));
+    for refused in [beyond.clone(), beyond.clone().lost(&["s1"]), beyond.clone().back_to(60)] {
+        refused.check("!confirmed writes up to entry 60");
+    }
+    let sides: Vec<_> =
+        beyond.plan().sides.into_iter().map(|it| (it.lost.join(","), it.back_to)).collect();
+    assert_eq!(sides, [("s2,s3".into(), Some(60)), (String::new(), Some(50))]);
+    beyond.clone().back_to(50).check("s1 -raft, s1 -node-id, s1 later");
+    beyond
+        .lost(&["s2", "s3"])
+        .back_to(60)
+        .check("s2 -raft, s3 -raft, s1 term=2, s1 peers=1, s2 later, s3 later");
+}
+
+#[test]
+fn what_a_server_loads_from_raft_is_checked() {
+    let flipped =
+        |facts: &mut Facts| facts.details.raft.damaged_snapshots = vec!["raft/snapshots/x".into()];
+    cluster(Consul, 3).with(&[1], flipped).check("s1 -raft/snapshots/x");
+    let chunked = cluster(Consul, 3).with(ALL, |facts| facts.details.raft.last_chunk = Some(45));
+    chunked.check("");
+    let alone = chunked.without(&[2, 3]).lost(&["s2", "s3"]);
+    alone.check("!entry 45 of s1 is a part of a large value");
+    alone.with(&[1], |facts| log(facts).snapshot = Some(at(2, 46))).check("s1 peers=1");
+    let trapped =
+        cluster(Consul, 1).with(&[1], |facts| log(facts).snapshot = Some(at(7, 40))).plan();
+    assert!(trapped.warnings[0].contains("s1 is in term 2, but its snapshot is of term 7"));
+    // A former server keeps a log that no other one shares.
+    let former = |facts: &mut Facts| {
+        (facts.is_server, facts.id) = (false, Some(id(7)));
+        log(facts).configurations[0].servers = servers(&[7]);
+    };
+    cluster(Consul, 3).with(&[3], former).check("");
+}
+
+#[test]
+fn a_lost_server_can_be_named_as_people_know_it() {
+    let wan = |facts: &mut Facts| {
+        facts.wan_gossip.owner = Some(Node { name: "s1.dc1".into(), ..node(1) })
+    };
+    let survivor = cluster(Consul, 3).without(&[2, 3]).with(&[1], wan);
+    for word in ["10.0.1.3:8301", "s3.dc1", "./s3", "./s3/", " s3"] {
+        survivor.clone().lost(&["s2", word]).check("s1 peers=1");
+    }
+    survivor.lost(&["s2", "s3.dc2"]).check("!needs the Raft data of s3");
+    let damaged =
+        cluster(Consul, 3).with(&[2, 3], |facts| facts.raft = Raft::Damaged("cut".into()));
+    damaged.check("!which cannot be used; if there is no intact copy");
+}
+
+#[test]
+fn a_configuration_alone_moves_no_server() {
+    let configured = cluster(Consul, 3).with(&[3], |facts| {
+        config(facts).rpc_address = Some("10.0.1.7:8300".into());
+        config(facts).gossip_address = Some("10.0.1.7:8301".into());
+    });
+    configured.check("!confirm a move with --map");
+    let plan = configured.plan();
+    assert_eq!(
+        plan.causes[0].text,
+        "s3 last ran at 10.0.1.3:8300, but its configuration has 10.0.1.7:8300"
+    );
+    assert_eq!(plan.unconfirmed_moves, [("10.0.1.3".into(), "10.0.1.7".into())]);
+    configured.clone().map(&[(3, 7)]).check_gossip("s1 +s3, s2 +s3");
+    configured.map(&[(3, 3)]).check_gossip("");
+}
+
+/// Flags can override every setting, so a cluster may have run with any of these configurations.
+#[test]
+fn no_configuration_causes_a_write_to_a_cleanly_stopped_cluster() {
+    for seed in 0..3000 {
+        let rng = &mut test_support::Rng::new(seed);
+        let size = [1, 3, 5][rng.index(3)];
+        let mut outage = cluster([Consul, Nomad][rng.index(2)], size);
+        if rng.one_in(2) && outage.agents[0].1.product == Some(Consul) {
+            outage = outage.client(&(1..=size).chain([9]).collect::<Vec<_>>());
+        }
+        for (_, facts) in &mut outage.agents {
+            if facts.is_server {
+                log(facts).last.index += rng.below(3);
+            }
+            let own = facts.gossip.owner.clone().unwrap();
+            let host = own.address.replace(":8301", "");
+            let mut either = |right: &str, wrong: &str| {
+                [None, Some(right), Some(right), Some(right), Some(right), Some(wrong)]
+                    [rng.index(6)]
+                .map(str::to_owned)
+            };
+            let own_id = facts.id.clone().unwrap();
+            let config = config(facts);
+            config.name = either(&own.name, ["other", "s1"][usize::from(seed % 2 == 0)]);
+            config.id = either(&own_id, &id([2, 8][usize::from(seed % 3 == 0)]));
+            config.key = either("a", "b");
+            config.rpc_address = either(
+                &format!("{host}:8300"),
+                ["10.0.1.2:8300", &format!("{host}:9300")][usize::from(seed % 5 == 0)],
+            );
+            config.gossip_address = either(&own.address, "10.0.9.9:8301");
+            config.retry_join = either(&node(1).address, "10.0.9.9:8301").into_iter().collect();
+            (config.bootstraps_alone, config.rejoin_after_leave) = (rng.one_in(4), rng.one_in(4));
+        }
+        let plan = outage.plan();
+        let write = plan.steps.iter().find(|step| step.action.file().is_some());
+        assert_eq!(write, None, "seed {seed}: {:?}", plan.causes);
+    }
+}
+
+#[test]
+fn a_second_map_corrects_the_first() {
+    let mistyped = cluster(Consul, 3).with(ALL, |facts| {
+        for node in facts.gossip.alive.iter_mut().chain(&mut facts.gossip.owner) {
+            node.address = node.address.replace("10.0.1.", "10.0.20.");
+        }
+    });
+    let plan = mistyped.moved(ALL).plan();
+    let Action::EditSnapshot { owner, set, .. } = &plan.steps[0].action else { panic!("{plan:?}") };
+    let addresses: Vec<_> = owner.iter().chain(set).map(|node| node.address.as_str()).collect();
+    assert_eq!(addresses, ["10.0.2.1:8301", "10.0.2.2:8301", "10.0.2.3:8301"]);
 }

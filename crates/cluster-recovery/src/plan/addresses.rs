@@ -1,58 +1,224 @@
 //! Finds the name and the addresses with which each agent will start.
+//!
+//! Only two sources count: what the agent recorded in its last run, and the operator's `--map`. A configuration can be
+//! overridden by flags, so it only confirms one of them, or places an agent that has never run. For example, a healthy
+//! server with `bind_addr = "10.0.0.9"` may always have run with `-bind 10.0.0.1`. Taking the file for a move would
+//! send all others to an address at which nothing listens.
+//!
+//! In both products, the address in Raft is the host of the gossip address with the RPC port.
 
 use super::draft::Draft;
 use super::{Action, Kind};
 use crate::facts::{PeersFile, at_host_of, host_of};
 
-/// Takes addresses from the configuration, otherwise from the files, after the moves that the operator has named.
+/// The addresses of an agent, as far as they are known.
+#[derive(Clone, Default, PartialEq)]
+struct Place {
+    rpc: Option<String>,
+    gossip: Option<String>,
+}
+
+/// Gives each agent its name and its addresses.
 pub(super) fn locate(draft: &mut Draft<'_>) -> Result<(), String> {
+    let mut doubts = Vec::new();
     for at in 0..draft.agents.len() {
         let old = in_raft(draft, at);
-        let new = old.and_then(draft.circumstances.moved);
-        let facts = draft.agents[at].facts;
-        // A compacted snapshot does not show its owner, but Raft does.
-        let own = facts.gossip.owner.as_ref();
-        let own = own.or_else(|| {
-            [old, new.as_deref()].into_iter().flatten().find_map(|address| draft.node_at(address))
+        let planned = planned(draft, at);
+        let recorded = recorded(draft, at, old, planned);
+        let mapped = mapped(draft, at, old, &recorded)?;
+        let config = draft.agents[at].config();
+        let configured = config.map_or_else(Place::default, |config| Place {
+            rpc: config.rpc_address.clone(),
+            gossip: config.gossip_address.clone(),
         });
-        let recorded = own.map(|own| match &new {
-            // If two servers have exchanged their addresses, a second move would undo the first.
-            Some(new) if host_of(new) == host_of(&own.address) => own.address.clone(),
-            _ => draft.after_move(&own.address),
-        });
-        let (rpc, gossip) = configured(draft, at, old, new.as_deref())?;
-        let planned = match &facts.peers_file {
-            Some(PeersFile::Planned(servers)) => {
-                let own = servers.iter().find(|server| draft.agents[at].has_id(&server.id));
-                own.map(|own| own.address.clone())
-            }
-            _ => None,
-        };
-        let stated = rpc.or(new).or(planned);
-        let is_lost = stated.is_none() && own.is_none() && !facts.gossip.alive.is_empty();
-        if let Some(old) = old.filter(|_| is_lost && draft.agents[at].log.is_some()) {
-            let is_there = |address: &str| host_of(address) == host_of(old);
-            if !facts.gossip.alive.iter().any(|node| is_there(&node.address)) {
-                return Err(format!(
-                    "Raft has {} at {old}, but its snapshot has no node there; if it has moved, add --map or --config",
-                    draft.title(at)
-                ));
-            }
+        if let Some(mapped) = &mapped {
+            compare_with_map(draft, at, &configured, &recorded, mapped)?;
+        } else if let Some(doubt) = ask_for_map(draft, at, &configured, &recorded) {
+            doubts.push(doubt);
+        } else if planned.is_none() && configured.rpc.is_none() {
+            require_trace(draft, at, old, &recorded)?;
+            draft.agents[at].is_rpc_inferred = recorded.rpc.as_deref() != old;
         }
-        let inferred = old.map(|old| at_host_of(old, recorded.as_deref().unwrap_or(old)));
+        let place = mapped.unwrap_or(recorded);
         let usual = format!(":{}", draft.product.gossip_port());
         let agent = &mut draft.agents[at];
-        agent.is_rpc_inferred = stated.is_none() && inferred.as_deref() != old;
-        agent.rpc = stated.or(inferred);
-        agent.gossip =
-            gossip.or(recorded).or_else(|| Some(at_host_of(&usual, agent.rpc.as_ref()?)));
-        agent.name = agent.name.take().or_else(|| own.map(|own| own.name.clone()));
+        agent.rpc = place.rpc.or(configured.rpc);
+        agent.gossip = (place.gossip.or(configured.gossip))
+            .or_else(|| Some(at_host_of(&usual, agent.rpc.as_ref()?)));
     }
-    for (at, agent) in draft.agents.iter().enumerate() {
-        let address = agent.rpc.as_ref().filter(|_| agent.log.is_some());
-        let mut earlier = draft.agents[..at].iter().filter(|other| other.log.is_some());
-        if let Some(address) = address
-            && let Some(other) = earlier.find(|other| other.rpc.as_ref() == Some(address))
+    if !doubts.is_empty() {
+        doubts.into_iter().for_each(|text| draft.cause(Kind::Configuration, text));
+        return Err("a configuration has another address than the last run, and a flag may override it; confirm a \
+                    move with --map OLD=NEW, or that there was none with --map OLD=OLD"
+            .into());
+    }
+    require_distinct(draft)
+}
+
+/// Refuses a `peers.json` with an address that only a gossip snapshot suggests. That run may have been a mistake.
+pub(super) fn require_confirmed(draft: &mut Draft<'_>) -> Result<(), String> {
+    let doubtful = draft.logs().into_iter().filter(|(at, _)| draft.agents[*at].is_rpc_inferred);
+    let moves = doubtful.filter_map(|(at, _)| {
+        let (old, new) = (in_raft(draft, at)?, draft.agents[at].rpc.as_ref()?);
+        Some((host_of(old).to_owned(), host_of(new).to_owned()))
+    });
+    draft.plan.unconfirmed_moves = moves.collect();
+    if draft.plan.unconfirmed_moves.is_empty() {
+        return Ok(());
+    }
+    Err("servers gossip at other addresses than Raft has for them, and if they have moved, none can stay the leader; \
+         confirm the moves with --map or --config"
+        .into())
+}
+
+/// Returns the RPC address that the newest log has for an agent.
+pub(super) fn in_raft<'a>(draft: &Draft<'a>, at: usize) -> Option<&'a str> {
+    let agent = &draft.agents[at];
+    let known = draft.ever_known().into_iter().find(|server| agent.has_id(&server.id));
+    // An agent without a log may have copied the id of a server.
+    known
+        .filter(|known| {
+            agent.facts.is_server && (agent.log.is_some() || draft.holder(known).is_none())
+        })
+        .map(|known| known.address.as_str())
+}
+
+/// Returns the RPC address that an earlier plan has given a server, if the server has not started since.
+fn planned<'a>(draft: &Draft<'a>, at: usize) -> Option<&'a str> {
+    let agent = &draft.agents[at];
+    let Some(PeersFile::Planned(servers)) = &agent.facts.peers_file else { return None };
+    servers.iter().find(|server| agent.has_id(&server.id)).map(|own| own.address.as_str())
+}
+
+/// Returns the addresses in an agent's files, and gives it the name that they have unless it has one.
+fn recorded(draft: &mut Draft<'_>, at: usize, old: Option<&str>, planned: Option<&str>) -> Place {
+    // A compacted snapshot does not show its owner, but Raft does.
+    let own = draft.agents[at].facts.gossip.owner.as_ref().or_else(|| {
+        let old = old?;
+        draft.node_at(old).or_else(|| draft.node_at(&draft.after_move(old)))
+    });
+    let agent = &mut draft.agents[at];
+    agent.name = agent.name.take().or_else(|| own.map(|own| own.name.clone()));
+    let gossip = own.map(|own| at_host_of(&own.address, planned.unwrap_or(&own.address)));
+    let inferred = old.map(|old| at_host_of(old, gossip.as_deref().unwrap_or(old)));
+    Place { rpc: planned.map(str::to_owned).or(inferred), gossip }
+}
+
+/// Returns the addresses after the operator's moves, if one of them applies. A host takes all its ports along.
+fn mapped(
+    draft: &Draft<'_>,
+    at: usize,
+    old: Option<&str>,
+    recorded: &Place,
+) -> Result<Option<Place>, String> {
+    let moved = |address: Option<&str>| address.and_then(draft.circumstances.moved);
+    let from_raft = moved(old);
+    let has_left_raft = old.map(host_of) != recorded.host();
+    // The files already have the move. If two servers have exchanged their addresses, a second move would undo it.
+    if has_left_raft && from_raft.as_deref().map(host_of) == recorded.host() && from_raft.is_some()
+    {
+        return Ok(Some(Place { rpc: from_raft, gossip: recorded.gossip.clone() }));
+    }
+    let mut new =
+        Place { rpc: moved(recorded.rpc.as_deref()), gossip: moved(recorded.gossip.as_deref()) };
+    // A second run corrects the first one by Raft's address, unless another agent has run there since.
+    let mut others = draft.agents.iter().filter(|other| other.number != draft.agents[at].number);
+    let is_taken = others.any(|other| {
+        other.facts.gossip.owner.as_ref().map(|own| host_of(&own.address)) == old.map(host_of)
+    });
+    if new == Place::default() && !is_taken {
+        new.rpc = from_raft;
+    }
+    if let Place { rpc: Some(rpc), gossip: Some(gossip) } = &new
+        && host_of(rpc) != host_of(gossip)
+    {
+        return Err(format!(
+            "--map puts {} at {rpc} and at {gossip}, but Raft and gossip share one host; correct it",
+            draft.title(at)
+        ));
+    }
+    let Some(host) = new.rpc.clone().or_else(|| new.gossip.clone()) else { return Ok(None) };
+    let along =
+        |address: &Option<String>| address.as_ref().map(|address| at_host_of(address, &host));
+    Ok(Some(Place {
+        rpc: new.rpc.or_else(|| along(&recorded.rpc)),
+        gossip: new.gossip.or_else(|| along(&recorded.gossip)),
+    }))
+}
+
+/// Asks to change a configuration that is from before a move, and refuses one that has a third address.
+fn compare_with_map(
+    draft: &mut Draft<'_>,
+    at: usize,
+    configured: &Place,
+    recorded: &Place,
+    mapped: &Place,
+) -> Result<(), String> {
+    let Some((own, new)) = configured.differences(mapped).next() else { return Ok(()) };
+    let title = draft.title(at);
+    let old_hosts = [recorded.host(), in_raft(draft, at).map(host_of)];
+    if in_raft(draft, at).is_none_or(|old| Some(old) == mapped.rpc.as_deref()) && mapped == recorded
+    {
+        let text = format!(
+            "{title} stays at {new} by --map, so a flag must override the {own} of its configuration"
+        );
+        draft.plan.warnings.push(text);
+    } else if old_hosts.contains(&Some(host_of(own))) {
+        draft.cause(Kind::Configuration, format!("{title} has moved, but still advertises {own}"));
+        let text = format!("Let its configuration bind and advertise {}", host_of(new));
+        draft.step(at, Action::Configure, text);
+    } else {
+        return Err(format!(
+            "{title} is at {own} by its configuration, but at {new} by --map; correct one of them"
+        ));
+    }
+    Ok(())
+}
+
+/// Names both addresses if the configuration contradicts the last run, and notes the move that would confirm it.
+fn ask_for_map(
+    draft: &mut Draft<'_>,
+    at: usize,
+    configured: &Place,
+    recorded: &Place,
+) -> Option<String> {
+    for (new, old) in configured.differences(recorded) {
+        let has_same_port = at_host_of(old, new) == new;
+        let (old, new) = if has_same_port { (host_of(old), host_of(new)) } else { (old, new) };
+        let entry = (old.to_owned(), new.to_owned());
+        if !draft.plan.unconfirmed_moves.contains(&entry) {
+            draft.plan.unconfirmed_moves.push(entry);
+        }
+    }
+    let (new, old) = configured.differences(recorded).next()?;
+    Some(format!("{} last ran at {old}, but its configuration has {new}", draft.title(at)))
+}
+
+/// Refuses a server whose snapshot shows neither its owner nor any node at the address that Raft has.
+fn require_trace(
+    draft: &Draft<'_>,
+    at: usize,
+    old: Option<&str>,
+    recorded: &Place,
+) -> Result<(), String> {
+    let agent = &draft.agents[at];
+    let nodes = &agent.facts.gossip.alive;
+    match old.filter(|_| agent.log.is_some() && recorded.gossip.is_none() && !nodes.is_empty()) {
+        Some(old) if nodes.iter().all(|node| host_of(&node.address) != host_of(old)) => {
+            Err(format!(
+                "Raft has {} at {old}, but its snapshot has no node there; if it has moved, add --map",
+                agent.title()
+            ))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn require_distinct(draft: &Draft<'_>) -> Result<(), String> {
+    let servers: Vec<_> = draft.agents.iter().filter(|agent| agent.log.is_some()).collect();
+    for (count, agent) in servers.iter().enumerate() {
+        if let Some(address) = &agent.rpc
+            && let Some(other) = servers[..count].iter().find(|other| other.is_at(address))
         {
             return Err(format!(
                 "{} and {} would both be at {address}; correct --map, or the addresses that they advertise",
@@ -64,43 +230,16 @@ pub(super) fn locate(draft: &mut Draft<'_>) -> Result<(), String> {
     Ok(())
 }
 
-/// Returns the RPC address that the newest log has for an agent.
-pub(super) fn in_raft<'a>(draft: &Draft<'a>, at: usize) -> Option<&'a str> {
-    let agent = &draft.agents[at];
-    // An agent without a log may have copied the id of a server.
-    let is_owner = |id: &str| {
-        agent.log.is_some()
-            || !draft.logs().iter().any(|(other, _)| draft.agents[*other].has_id(id))
-    };
-    let known = draft.ever_known().into_iter().find(|server| agent.has_id(&server.id));
-    known
-        .filter(|known| agent.facts.is_server && is_owner(&known.id))
-        .map(|known| known.address.as_str())
-}
+impl Place {
+    fn host(&self) -> Option<&str> {
+        self.gossip.as_deref().or(self.rpc.as_deref()).map(host_of)
+    }
 
-/// Returns the RPC and gossip addresses of the configuration, and asks to change them if they are from before a move.
-fn configured(
-    draft: &mut Draft<'_>,
-    at: usize,
-    old: Option<&str>,
-    new: Option<&str>,
-) -> Result<(Option<String>, Option<String>), String> {
-    let Some(config) = draft.agents[at].config() else { return Ok((None, None)) };
-    let (rpc, gossip) = (config.rpc_address.clone(), config.gossip_address.clone());
-    let (Some(own), Some(new)) = (config.rpc_address.as_deref(), new) else {
-        return Ok((rpc, gossip));
-    };
-    let title = draft.title(at);
-    if own == new {
-        Ok((rpc, gossip))
-    } else if Some(own) == old {
-        draft.cause(Kind::Configuration, format!("{title} has moved, but still advertises {own}"));
-        let text = format!("Let its configuration bind and advertise {}", host_of(new));
-        draft.step(at, Action::Configure, text);
-        Ok((Some(new.to_owned()), gossip.map(|gossip| draft.after_move(&gossip))))
-    } else {
-        Err(format!(
-            "{title} is at {own} by its configuration, but at {new} by --map; correct one of them"
-        ))
+    /// Returns the pairs of addresses that both know, and that differ.
+    fn differences<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = (&'a str, &'a str)> {
+        let pairs = [(&self.rpc, &other.rpc), (&self.gossip, &other.gossip)];
+        let known =
+            pairs.into_iter().filter_map(|(ours, theirs)| ours.as_deref().zip(theirs.as_deref()));
+        known.filter(|(ours, theirs)| ours != theirs)
     }
 }

@@ -1,6 +1,7 @@
 //! A plan under construction.
 
-use super::{Action, Cause, Circumstances, Kind, Member, Plan, Step, Turn};
+use super::order::Group;
+use super::{Action, Cause, Circumstances, Kind, Member, Plan, Role, Step, Turn};
 use crate::facts::{Config, Facts, Node, Product, host_of, short_hash};
 use crate::log::{Log, Server};
 
@@ -12,6 +13,8 @@ pub(super) struct Draft<'a> {
     pub(super) product: Product,
     pub(super) agents: Vec<Agent<'a>>,
     pub(super) circumstances: Circumstances<'a>,
+    /// The entry after which the operator gives up all writes.
+    pub(super) back_to: Option<u64>,
     pub(super) plan: Plan,
 }
 
@@ -23,6 +26,8 @@ pub(super) struct Agent<'a> {
     pub(super) facts: &'a Facts,
     pub(super) name: Option<String>,
     pub(super) id: Option<String>,
+    /// The log of a server, or else the one that its snapshot would give.
+    pub(super) stored: Option<&'a Log>,
     /// The log with which it will start.
     pub(super) log: Option<&'a Log>,
     pub(super) rpc: Option<String>,
@@ -36,7 +41,9 @@ pub(super) struct Agent<'a> {
 impl<'a> Draft<'a> {
     pub(super) fn new(
         given: &[(&'a str, &'a Facts)],
+        salvaged: &'a [Option<Log>],
         circumstances: Circumstances<'a>,
+        back_to: Option<u64>,
     ) -> Result<Self, String> {
         let mut products = given.iter().filter_map(|(_, facts)| facts.product);
         let product =
@@ -45,9 +52,12 @@ impl<'a> Draft<'a> {
             return Err("these are directories of Consul and of Nomad; judge each alone".into());
         }
         let mut agents: Vec<_> = given.iter().enumerate().map(Agent::new).collect();
+        for (agent, log) in agents.iter_mut().zip(salvaged) {
+            agent.stored = agent.log.or(log.as_ref()).filter(|_| agent.facts.is_server);
+        }
         agents.sort_by_key(|agent| (&agent.facts.host, &agent.facts.directory, &agent.facts.id));
         let plan = Plan { product: Some(product), ..Plan::default() };
-        Ok(Self { product, agents, circumstances, plan })
+        Ok(Self { product, agents, circumstances, back_to, plan })
     }
 
     pub(super) fn finish(mut self, refusal: Option<String>) -> Plan {
@@ -63,6 +73,8 @@ impl<'a> Draft<'a> {
         if !running.is_empty() {
             self.plan.unconfirmed_losses.clear();
             self.plan.unconfirmed_moves.clear();
+            self.plan.sides.clear();
+            self.plan.fallback = None;
         }
         if self.plan.refusal.is_some() {
             self.plan.steps.clear();
@@ -80,6 +92,8 @@ impl<'a> Draft<'a> {
             title: agent.title().to_owned(),
             address: agent.rpc.clone(),
             turn: agent.turn(),
+            id: agent.id.clone(),
+            role: self.role(agent),
         };
         let with_steps = |agent: &Agent<'_>| {
             let own = self.plan.steps.iter().filter(|step| step.agent == agent.number);
@@ -96,7 +110,8 @@ impl<'a> Draft<'a> {
     }
 
     pub(super) fn step(&mut self, at: usize, action: Action, text: String) {
-        self.plan.steps.push(Step { agent: self.agents[at].number, action, text });
+        let agent = self.agents[at].number;
+        self.plan.steps.push(Step { agent, action, text, empty_log_term: None });
     }
 
     pub(super) fn move_away(&mut self, at: usize, file: &str) {
@@ -139,9 +154,30 @@ impl<'a> Draft<'a> {
         self.agents.iter().filter_map(|agent| agent.log).max_by_key(|log| log.last)
     }
 
+    /// Returns the servers with the newest log.
+    pub(super) fn fresh(&self) -> Group {
+        let newest = self.newest().map(|log| log.last);
+        self.logs()
+            .into_iter()
+            .filter(|(_, log)| Some(log.last) == newest)
+            .map(|(at, _)| at)
+            .collect()
+    }
+
+    /// Returns the servers with an older log.
+    pub(super) fn stale(&self) -> Group {
+        let fresh = self.fresh();
+        self.logs().into_iter().map(|(at, _)| at).filter(|at| !fresh.contains(at)).collect()
+    }
+
+    /// Returns the agent that has the id of a server, and a log.
+    pub(super) fn holder(&self, server: &Server) -> Option<usize> {
+        self.agents.iter().position(|agent| agent.log.is_some() && agent.has_id(&server.id))
+    }
+
     /// Returns the servers of every configuration in the facts, those of newer logs first.
     pub(super) fn ever_known(&self) -> Vec<&'a Server> {
-        let mut logs: Vec<_> = self.agents.iter().filter_map(|agent| agent.facts.log()).collect();
+        let mut logs: Vec<_> = self.agents.iter().filter_map(|agent| agent.stored).collect();
         logs.sort_by_key(|log| std::cmp::Reverse(log.last));
         logs.into_iter().flat_map(Log::ever_known).collect()
     }
@@ -164,6 +200,16 @@ impl<'a> Draft<'a> {
         (self.circumstances.moved)(address).unwrap_or_else(|| address.to_owned())
     }
 
+    fn role(&self, agent: &Agent<'_>) -> Role {
+        let mut servers = self.newest().map_or(&[][..], Log::servers).iter();
+        match servers.find(|server| agent.has_id(&server.id)) {
+            _ if !agent.facts.is_server => Role::Client,
+            Some(server) if server.is_voter => Role::Voter,
+            Some(_) => Role::NonVoter,
+            None => Role::Unlisted,
+        }
+    }
+
     fn note_limits(&mut self) {
         for agent in &self.agents {
             let own = agent.facts.warnings.iter().map(|text| format!("{}: {text}", agent.title()));
@@ -172,7 +218,7 @@ impl<'a> Draft<'a> {
         let unseen = self.titles(|agent| agent.config().is_none());
         if !unseen.is_empty() {
             self.plan.not_checked.push(format!(
-                "the configuration of {unseen}: an address that has changed needs --map or --config"
+                "the configuration of {unseen}: an address that has changed needs --map"
             ));
         }
         let is_open = |config: &Config| config.rpc_address.is_none();
@@ -197,7 +243,8 @@ impl<'a> Agent<'a> {
             facts,
             name: config.and_then(|config| config.name.as_ref()).or(recorded).cloned(),
             id: config.and_then(|config| config.id.as_ref()).or(facts.id.as_ref()).cloned(),
-            log: facts.log(),
+            stored: None,
+            log: facts.log().filter(|_| facts.is_server),
             rpc: None,
             is_rpc_inferred: false,
             gossip: None,
@@ -215,6 +262,16 @@ impl<'a> Agent<'a> {
 
     pub(super) fn has_id(&self, id: &str) -> bool {
         self.id.as_deref() == Some(id)
+    }
+
+    /// Returns whether it will start with this RPC address.
+    pub(super) fn is_at(&self, address: &str) -> bool {
+        self.rpc.as_deref() == Some(address)
+    }
+
+    /// Returns whether a snapshot stands for its damaged log.
+    pub(super) fn is_salvaged(&self) -> bool {
+        self.log.is_some() && self.facts.log().is_none()
     }
 
     pub(super) fn turn(&self) -> Turn {

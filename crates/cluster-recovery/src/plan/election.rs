@@ -1,77 +1,50 @@
-//! Decides whether the servers can elect a lasting leader, and otherwise who the new voters are.
+//! Decides how the newest log becomes that of a lasting leader: by a start order, or else by a `peers.json`.
+//!
+//! [`order`] answers "can a stale log win?" and assumes the worst. This module answers "will the newest log win?", and
+//! counts only the votes that are certain.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::draft::{Draft, listed};
 use super::lost::{self, Lost};
-use super::{Kind, Missing};
-use crate::facts::{PeersFile, Product, host_of};
+use super::order::{self, Group, Order};
+use super::{Kind, addresses, files};
+use crate::facts::{PeersFile, Product};
 use crate::log::{Log, Server};
 
-/// Returns the servers for a `peers.json`, or `None` if an election can be won without one.
+/// Gives each server its turn, and returns the servers for a `peers.json` if no start order is enough.
 ///
-/// Only the newest logs are listed, because two stale ones would outvote a good one.
+/// The file is the last resort, because it commits unconfirmed entries, empties the log and drops voters.
 pub(super) fn decide(draft: &mut Draft<'_>, lost: &Lost) -> Result<Option<Vec<Server>>, String> {
     let Some(newest) = draft.newest() else { return Ok(None) };
-    let (fresh, stale): (Vec<_>, Vec<_>) =
-        draft.logs().into_iter().partition(|(_, log)| log.last == newest.last);
-    let voters = fresh.iter().flat_map(|(_, log)| log.voters());
+    let fresh = draft.fresh();
+    let voters = fresh.iter().filter_map(|at| draft.agents[*at].log).flat_map(Log::voters);
     let voters: BTreeMap<_, _> = voters.map(|voter| (&voter.id, voter)).collect();
-    let absent = voters.values().filter(|voter| present(draft, voter).is_none());
-    draft.plan.missing = absent.map(|voter| missing(draft, voter)).collect();
-    let missing = draft.plan.missing.clone();
-    let unnamed = unnamed(draft, lost);
-    // A `peers.json` changes the voters without a log entry, so Raft never carries it to the others.
-    let is_half_applied = fresh.iter().any(|(_, log)| log.servers() != newest.servers());
-    if !is_half_applied && draft.logs().iter().any(|(at, log)| can_lead(draft, *at, log)) {
-        if draft.product == Product::Nomad
-            && voters.len() == 1
-            && voters.values().any(|only| has_moved(draft, only))
-        {
-            let text = "Raft has the old address of the only server; it needs a peers.json before more servers can join";
-            draft.plan.warnings.push(text.into());
-        }
-        if !unnamed.is_empty() {
-            let text =
-                format!("the Raft data of {}; the others are a majority", described(&unnamed));
-            draft.plan.not_checked.push(text);
-        }
+    let absent = voters.values().filter(|voter| draft.holder(voter).is_none());
+    draft.plan.missing = absent.map(|voter| lost::missing(draft, voter)).collect();
+    let obstacle = obstacle(draft, newest);
+    let has_leader = |first: &Group| fresh.iter().any(|at| can_lead(draft, *at, first));
+    if let Some(order) = obstacle.is_none().then(|| order::find(draft, has_leader)).flatten() {
+        lost::note_unseen(draft, lost);
+        explain_order(draft, newest);
+        follow(draft, &order);
         return Ok(None);
     }
-    if !unnamed.is_empty() {
-        draft.plan.unconfirmed_losses =
-            unnamed.iter().map(|voter| lost::word(draft, voter)).collect();
-        draft.plan.unconfirmed_losses.sort_unstable();
-        return Err(format!(
-            "a leader needs the Raft data of {}; add the directories, or the output of `serfsnap facts` on those \
-             machines, or name with --lost what is gone for good",
-            described(&unnamed)
-        ));
-    }
+    lost::require_named(draft, lost)?;
     let peers = peers(draft, &fresh)?;
-    if !fresh.iter().all(|(at, _)| super::files::has_peers(draft.agents[*at].facts, &peers)) {
-        let text = why(draft, newest, is_half_applied);
-        draft.cause(Kind::NoQuorum, text);
+    if !fresh.iter().all(|at| files::has_peers(draft.agents[*at].facts, &peers)) {
+        for text in obstacle.map_or_else(|| lacking_votes(draft, newest), |text| vec![text]) {
+            draft.cause(Kind::NoQuorum, text);
+        }
     }
-    if !missing.is_empty() {
-        draft.plan.warnings.push(format!(
-            "writes after entry {} are lost if only {} had them; no file here can show that",
-            newest.last.index,
-            described(&missing)
-        ));
+    refuse_chunks(draft, &fresh)?;
+    lost::warn_of_losses(draft, newest);
+    let order = order::after_peers_file(draft);
+    follow(draft, &order);
+    for at in draft.stale() {
         let text =
-            "a lost server may return only without its raft folder, or it can erase newer writes";
-        draft.plan.warnings.push(text.into());
-    }
-    for (at, log) in stale {
-        let text = format!(
-            "the log of {} ends at entry {} of term {}, before the newest, so it must be fetched again",
-            draft.title(at),
-            log.last.index,
-            log.last.term
-        );
+            format!("{} has a stale log, so it must join after the election", draft.title(at));
         draft.cause(Kind::RaftData, text);
-        draft.discard_log(at);
     }
     Ok(Some(peers))
 }
@@ -82,7 +55,7 @@ pub(super) fn are_rivals(draft: &Draft<'_>, one: usize, other: usize) -> bool {
         let log = draft.agents[at].log?;
         let mut votes = votes(draft, at, log, |_, _| true);
         votes.remove(&rival);
-        (votes.len() >= majority(log)).then_some((votes, majority(log)))
+        (votes.len() >= log.majority()).then_some((votes, log.majority()))
     };
     let groups = group(one, other).zip(group(other, one));
     groups.is_some_and(|((ours, needs), (theirs, needed))| {
@@ -90,27 +63,53 @@ pub(super) fn are_rivals(draft: &Draft<'_>, one: usize, other: usize) -> bool {
     })
 }
 
-/// Returns whether a server can win an election, and keeps a majority afterwards.
+/// Describes a fault of the newest list of voters that no start order can make up for.
+fn obstacle(draft: &Draft<'_>, newest: &Log) -> Option<String> {
+    let fresh = || draft.fresh().into_iter().map(|at| &draft.agents[at]);
+    // A `peers.json` changes the voters without a log entry, so Raft never carries it to the others.
+    if fresh().filter_map(|agent| agent.log).any(|log| log.servers() != newest.servers()) {
+        return Some("equal logs have different voters, because a peers.json was applied on only some servers".into());
+    }
+    // The log of a voter that a salvage has left out was lost, so its vote would prove nothing.
+    let is_salvaged = fresh().all(|agent| {
+        let is_planned = matches!(agent.facts.peers_file, Some(PeersFile::Planned(_)));
+        agent.is_salvaged() || is_planned && agent.log.is_some_and(|log| log.terms.is_empty())
+    });
+    if is_salvaged && !draft.plan.missing.is_empty() {
+        return Some("some voters of the newest snapshot do not have it".into());
+    }
+    // Such a server counts twice, so two leaders of one term could each have a "majority".
+    newest.voters().find_map(|voter| {
+        let mut others = newest.voters().filter(|other| other.id != voter.id);
+        let at = others.find_map(|other| {
+            draft.holder(other).filter(|at| draft.agents[*at].is_at(&voter.address))
+        })?;
+        Some(format!(
+            "{} is now at {}, where Raft dials another voter, so its vote would count twice",
+            draft.title(at),
+            voter.address
+        ))
+    })
+}
+
+/// Returns whether a server wins an election among the `first` servers, and keeps a majority afterwards.
 ///
-/// A leader removes each server that has moved, itself included, and adds it again later.
-fn can_lead(draft: &Draft<'_>, at: usize, log: &Log) -> bool {
-    // Nomad's only voter cannot remove itself, and then adds no other server.
-    let has_peers = draft.agents.iter().filter(|agent| agent.facts.is_server).count() > 1
-        || log.ever_known().any(|server| !draft.agents[at].has_id(&server.id));
-    let is_alone = log.voters().count() == 1 && !has_peers;
-    // Consul finds a voter by its id through gossip. Nomad dials the address in the log.
-    let is_reached =
-        |voter: &Server| draft.product == Product::Consul || is_alone || !has_moved(draft, voter);
-    // Newer versions of Raft give no vote to a candidate that they do not know.
-    let is_known =
-        |log: &Log| log.servers().iter().any(|server| draft.agents[at].has_id(&server.id));
-    let votes = votes(draft, at, log, |voter, log| is_reached(voter) && is_known(log));
-    let count =
-        |is_meant: &dyn Fn(&Server) -> bool| log.voters().filter(|voter| is_meant(voter)).count();
-    let (absent, moved) =
-        (count(&|voter| present(draft, voter).is_none()), count(&|voter| has_moved(draft, voter)));
-    let staying = count(&|_| true) - absent - moved;
-    votes.len() >= majority(log) && staying.max(1) > absent
+/// Some versions remove each voter that has moved, the leader included, and add it again later. Meanwhile the voters
+/// that have stayed must outnumber those that do not run. If all run, any that remain are a majority.
+fn can_lead(draft: &Draft<'_>, at: usize, first: &Group) -> bool {
+    let agent = &draft.agents[at];
+    let Some(log) = agent.log else { return false };
+    let runs = |voter: &Server| draft.holder(voter).is_some_and(|at| first.contains(&at));
+    // Consul finds a voter by its id through gossip. Nomad dials the address in the log. Its only voter needs no vote,
+    // but cannot remove itself, and so would fail at that for ever and add no other server.
+    let is_reached = |voter: &Server| draft.product == Product::Consul || !has_moved(draft, voter);
+    // Newer versions of Raft vote only for a candidate that is a voter in their own configuration.
+    let is_known = |log: &Log| log.voters().any(|voter| agent.has_id(&voter.id));
+    let votes =
+        votes(draft, at, log, |voter, log| runs(voter) && is_reached(voter) && is_known(log));
+    let absent = log.voters().filter(|voter| !runs(voter)).count();
+    let staying = log.voters().filter(|voter| runs(voter) && !has_moved(draft, voter)).count();
+    votes.len() >= log.majority() && staying.max(1) > absent
 }
 
 /// Returns the servers that would vote for a candidate; none if it has no vote itself.
@@ -119,58 +118,77 @@ fn votes(
     candidate: usize,
     log: &Log,
     answers: impl Fn(&Server, &Log) -> bool,
-) -> BTreeSet<usize> {
+) -> Group {
     let agrees = |voter: &Server| {
-        let at = present(draft, voter)?;
+        let at = draft.holder(voter)?;
         draft.agents[at].log.filter(|own| own.last <= log.last && answers(voter, own)).map(|_| at)
     };
-    let votes: BTreeSet<_> = log.voters().filter_map(agrees).collect();
-    if votes.contains(&candidate) { votes } else { BTreeSet::new() }
-}
-
-fn majority(log: &Log) -> usize {
-    log.voters().count() / 2 + 1
-}
-
-/// Returns the agent that has the id of a server, and a log.
-fn present(draft: &Draft<'_>, server: &Server) -> Option<usize> {
-    draft.agents.iter().position(|agent| agent.log.is_some() && agent.has_id(&server.id))
+    let votes: Group = log.voters().filter_map(agrees).collect();
+    if votes.contains(&candidate) { votes } else { Group::new() }
 }
 
 fn has_moved(draft: &Draft<'_>, server: &Server) -> bool {
-    present(draft, server).is_some_and(|at| draft.agents[at].rpc.as_ref() != Some(&server.address))
+    draft.holder(server).is_some_and(|at| !draft.agents[at].is_at(&server.address))
 }
 
-fn missing(draft: &Draft<'_>, voter: &Server) -> Missing {
-    let name = lost::name_of(draft, voter).map(str::to_owned);
-    Missing { id: voter.id.clone(), address: voter.address.clone(), name }
-}
-
-/// Returns the missing voters that the operator has not named, now or for the `peers.json` of an earlier plan.
-fn unnamed(draft: &Draft<'_>, lost: &Lost) -> Vec<Missing> {
-    let is_left_out = |id: &String| {
-        draft.agents.iter().filter(|agent| agent.log.is_some()).any(|agent| {
-            matches!(&agent.facts.peers_file, Some(PeersFile::Planned(peers)) if peers.iter().all(|peer| peer.id != *id))
-        })
-    };
-    let is_unnamed = |voter: &&Missing| !lost.ids.contains(&voter.id) && !is_left_out(&voter.id);
-    draft.plan.missing.iter().filter(is_unnamed).cloned().collect()
-}
-
-fn peers(draft: &mut Draft<'_>, fresh: &[(usize, &Log)]) -> Result<Vec<Server>, String> {
-    // Nomad can advertise RPC and gossip on different hosts, so a new gossip address is no proof of a move.
-    let doubtful = draft.logs().into_iter().filter(|(at, _)| draft.agents[*at].is_rpc_inferred);
-    let moves = doubtful.filter_map(|(at, _)| {
-        let (old, new) = (super::addresses::in_raft(draft, at)?, draft.agents[at].rpc.as_ref()?);
-        Some((host_of(old).to_owned(), host_of(new).to_owned()))
-    });
-    draft.plan.unconfirmed_moves = moves.collect();
-    if !draft.plan.unconfirmed_moves.is_empty() {
-        return Err("servers gossip at other addresses than Raft has for them, and if they have moved, none can stay \
-                    the leader; confirm the moves with --map or --config"
-            .into());
+fn follow(draft: &mut Draft<'_>, order: &Order) {
+    for (at, log) in draft.logs() {
+        if order.aside.contains(&at) {
+            let text = format!(
+                "the log of {} ends at entry {} of term {}, before the newest, and is safe in no start order",
+                draft.title(at),
+                log.last.index,
+                log.last.term
+            );
+            draft.cause(Kind::RaftData, text);
+            draft.discard_log(at);
+        } else {
+            draft.agents[at].waits = !order.first.contains(&at);
+        }
     }
-    let peer = |(at, _): &(usize, &Log)| {
+}
+
+/// Says why the order matters, if a stale log could win without it.
+///
+/// A kill often leaves one server ahead, with entries that no client was told of. The files of two restored backups
+/// look the same, but there the entries were confirmed. So the plan treats both alike, and tells them apart if it can.
+fn explain_order(draft: &mut Draft<'_>, newest: &Log) {
+    let Some(winner) = order::stale_winner(draft) else { return };
+    let mut voters = draft.logs().into_iter().flat_map(|(_, log)| log.voters());
+    let is_given = |voter: &Server| draft.agents.iter().any(|agent| agent.has_id(&voter.id));
+    draft.plan.missing_start_later = !voters.all(is_given);
+    let fresh = listed(draft.fresh().into_iter().map(|at| draft.title(at)));
+    let behind = draft.titles(|agent| agent.log.is_some_and(|log| log.last <= winner.last));
+    let Log { last, snapshot, .. } = newest;
+    let text = format!(
+        "without {fresh}, a leader could be elected that has only the log of {behind}, and lacks entry {} of term {}",
+        last.index, last.term
+    );
+    draft.cause(Kind::RaftData, text);
+    // A leader was elected by a majority, each of which stored its term. A snapshot has only confirmed entries.
+    let has_heard = |voter: &&Server| {
+        let log = draft.holder(voter).and_then(|at| draft.agents[at].log);
+        log.is_none_or(|log| log.current_term >= last.term)
+    };
+    let has_forgotten = newest.voters().filter(has_heard).count() < newest.majority();
+    let text = if snapshot.is_some_and(|end| end > winner.last) {
+        "the order matters: a snapshot shows that the older logs lack confirmed writes"
+    } else if has_forgotten {
+        "the order matters: most servers have never heard of the newest term, so they were restored from backups, or \
+         their facts are outdated"
+    } else if draft.plan.missing.is_empty() {
+        "the order matters if a server was restored from a backup; after an ordinary crash, only unconfirmed writes \
+         are at stake"
+    } else {
+        "the order matters: the newest entries may have been confirmed by a voter whose log is not here"
+    };
+    draft.plan.warnings.push(text.into());
+}
+
+/// Returns the content of the `peers.json`: only the newest logs, because two stale ones would outvote a good one.
+fn peers(draft: &mut Draft<'_>, fresh: &Group) -> Result<Vec<Server>, String> {
+    addresses::require_confirmed(draft)?;
+    let peer = |at: &usize| {
         let agent = &draft.agents[*at];
         let known = agent.id.clone().zip(agent.rpc.clone());
         known.map(|(id, address)| Server { id, address, is_voter: true }).ok_or_else(|| {
@@ -182,42 +200,57 @@ fn peers(draft: &mut Draft<'_>, fresh: &[(usize, &Log)]) -> Result<Vec<Server>, 
     Ok(peers)
 }
 
-fn why(draft: &Draft<'_>, newest: &Log, is_half_applied: bool) -> String {
-    if is_half_applied {
-        return "equal logs have different voters, because a peers.json was applied on only some servers".into();
+/// Refuses a `peers.json` that would crash Consul.
+///
+/// It stores a large value, such as one of 512 KiB, as several entries. To apply the file, it replays the entries after
+/// its snapshot without joining them, and panics.
+fn refuse_chunks(draft: &Draft<'_>, fresh: &Group) -> Result<(), String> {
+    for agent in fresh.iter().map(|at| &draft.agents[*at]) {
+        let applied = agent.log.and_then(|log| log.snapshot).map_or(0, |end| end.index);
+        if let Some(index) = agent.facts.details.raft.last_chunk.filter(|index| *index > applied) {
+            return Err(format!(
+                "a leader needs a peers.json, but entry {index} of {} is a part of a large value, at which Consul \
+                 would crash when it applies the file; give the servers their old addresses, and start an empty \
+                 server with the node id and the address of each lost voter, without bootstrap_expect, beside only \
+                 the servers with the newest log",
+                agent.title()
+            ));
+        }
     }
-    if let [only] = newest.voters().collect::<Vec<_>>()[..]
-        && has_moved(draft, only)
-    {
-        return format!(
-            "the only voter has left {}, and Nomad would add no other server",
-            only.address
-        );
-    }
-    let moved = newest.voters().filter(|voter| has_moved(draft, voter));
-    let moved: BTreeSet<_> = moved.filter_map(|voter| present(draft, voter)).collect();
-    let moved = (!moved.is_empty()).then(|| {
-        let rule =
-            draft.product.choose("a leader removes such servers first", "Nomad dials only those");
-        format!(
-            "it has old addresses for {}, and {rule}",
-            listed(moved.iter().map(|at| draft.title(*at)))
-        )
-    });
-    let missing = &draft.plan.missing;
-    let missing = (!missing.is_empty()).then(|| format!("it has lost {}", described(missing)));
-    let reasons: Vec<_> = missing.into_iter().chain(moved).collect();
-    let reasons = if reasons.is_empty() { "none gets them".into() } else { reasons.join("; ") };
-    format!("Raft needs {} of {} votes, but {reasons}", majority(newest), newest.voters().count())
+    Ok(())
 }
 
-fn described(voters: &[Missing]) -> String {
-    let mut names: Vec<_> = voters
-        .iter()
-        .map(|voter| {
-            format!("{} at {}", voter.name.as_deref().unwrap_or("the voter"), voter.address)
-        })
-        .collect();
-    names.sort_unstable();
-    listed(names)
+/// Lists the reasons why no server with the newest log can lead.
+fn lacking_votes(draft: &Draft<'_>, newest: &Log) -> Vec<String> {
+    let needs = format!("Raft needs {} of {} votes", newest.majority(), newest.voters().count());
+    let mut reasons = Vec::new();
+    if !draft.plan.missing.is_empty() {
+        reasons.push(format!("{needs}, but it has lost {}", lost::described(&draft.plan.missing)));
+    }
+    let moved = newest.voters().filter(|voter| has_moved(draft, voter));
+    let moved: BTreeSet<_> = moved.filter_map(|voter| draft.holder(voter)).collect();
+    if !moved.is_empty() {
+        let moved = listed(moved.iter().map(|at| draft.title(*at)));
+        reasons.push(match draft.product {
+            Product::Nomad if newest.voters().count() == 1 => format!(
+                "Raft has the old address of {moved}, its only voter, and Nomad would add no other server"
+            ),
+            Product::Nomad => {
+                format!("{needs}, but it has old addresses for {moved}, and Nomad dials only those")
+            }
+            Product::Consul => format!(
+                "Raft has old addresses for {moved}, and a leader of Consul 1.8 removes such servers first; newer \
+                 versions change the address in place, so for them the peers.json is only a precaution"
+            ),
+        });
+    }
+    if reasons.is_empty()
+        || moved.is_empty() && 2 * draft.plan.missing.len() < newest.voters().count()
+    {
+        let fresh = listed(draft.fresh().into_iter().map(|at| draft.title(at)));
+        reasons.push(format!(
+            "the newest log is that of {fresh}, but too few of the other servers know it as a voter"
+        ));
+    }
+    reasons
 }

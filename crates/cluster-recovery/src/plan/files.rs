@@ -26,11 +26,11 @@ pub(super) fn metadata(draft: &mut Draft<'_>) {
     }
 }
 
-/// Gives the same `peers.json` to every server with a log if one is needed, and moves any other away.
+/// Gives the same `peers.json` to every server that starts first if one is needed, and moves any other away.
 pub(super) fn peers(draft: &mut Draft<'_>, peers: Option<&[Server]>) {
     for at in 0..draft.agents.len() {
         let (facts, has_log) = (draft.agents[at].facts, draft.agents[at].log.is_some());
-        let peers = peers.filter(|_| has_log);
+        let peers = peers.filter(|_| has_log && !draft.agents[at].waits);
         let is_moved_with_log = !has_log && facts.raft != Raft::Empty;
         if is_moved_with_log || peers.is_some_and(|peers| has_peers(facts, peers)) {
             continue;

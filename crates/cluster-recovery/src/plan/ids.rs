@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::draft::{Agent, Draft};
-use super::{Action, Kind, Turn};
+use super::{Action, Kind};
 use crate::facts::{host_of, is_id};
 use crate::log::{Log, Server};
 
@@ -37,7 +37,10 @@ pub(super) fn restore(draft: &mut Draft<'_>) -> Result<(), String> {
             fitting_id(draft, agent, log, log.ever_known()).filter(|_| twin.is_none() && !is_id(id))
         };
         let right = right_id(draft, agent, log).or_else(former);
-        if right.map_or(twin.is_none() && is_id(id), |right| right == id) {
+        // A server that left long ago is in no configuration, and may now have the address of another one.
+        let is_free = |right: &&str| !before.iter().any(|it| it.log.is_some() && it.has_id(right));
+        let is_own = twin.is_none() && is_id(id);
+        if right == Some(id) || is_own && right.filter(is_free).is_none() {
             continue;
         }
         draft.cause(Kind::NodeId, fault);
@@ -79,7 +82,7 @@ pub(super) fn renew(draft: &mut Draft<'_>, peers: Option<&[Server]>) {
     let mut taken: BTreeSet<_> = with_log.filter_map(|agent| agent.id.clone()).collect();
     for at in 0..draft.agents.len() {
         let (agent, title) = (&draft.agents[at], draft.title(at));
-        let Some(id) = agent.id.clone().filter(|_| agent.turn() != Turn::First) else { continue };
+        let Some(id) = agent.id.clone().filter(|_| agent.log.is_none()) else { continue };
         let is_configured = agent.config().is_some_and(|config| config.id.is_some());
         let is_voter = voters.iter().any(|voter| voter.id == id);
         let fault = if !is_id(&id) {

@@ -1,26 +1,31 @@
-//! Decides which logs can be trusted, and whether they tell one history.
+//! Decides which logs a server can start with, and gives up the smallest damaged piece of the others.
 
 use super::draft::Draft;
-use super::election;
-use super::lost::Lost;
-use super::{Action, Kind};
+use super::{Action, Kind, salvage};
 use crate::facts::Raft;
-use crate::log::{Log, Position};
 
 /// Refuses an unknown layout, and sets damaged logs aside.
+///
+/// A server whose log is damaged loses its whole `raft`, also an intact snapshot: with the snapshot alone it would vote
+/// for logs that lack writes which it has confirmed.
 pub(super) fn check_readable(draft: &mut Draft<'_>) -> Result<(), String> {
+    let salvage = salvage::consider(draft);
     for at in 0..draft.agents.len() {
         let (facts, title) = (draft.agents[at].facts, draft.title(at));
         match &facts.raft {
+            // A client does not read the `raft` that is left from its time as a server.
+            _ if !facts.is_server => {}
             Raft::Unknown(why) => {
                 return Err(format!("the Raft data of {title} has an unknown layout: {why}"));
             }
             // A log that is being written can look damaged.
             Raft::Damaged(why) if !facts.is_running => {
                 draft.cause(Kind::RaftData, format!("{title} has damaged Raft data: {why}"));
-                draft.discard_log(at);
+                if draft.agents[at].log.is_none() {
+                    draft.discard_log(at);
+                }
             }
-            Raft::Empty if facts.is_server => {
+            Raft::Empty => {
                 let text =
                     format!("{title} has no Raft data, so it must not take part in an election");
                 draft.cause(Kind::RaftData, text);
@@ -28,46 +33,49 @@ pub(super) fn check_readable(draft: &mut Draft<'_>) -> Result<(), String> {
             _ => {}
         }
     }
-    if draft.newest().is_none() && draft.agents.iter().any(|agent| agent.facts.is_server) {
-        return Err(
-            "no server here has Raft data that can be read; add the directories or facts of the \
-                    other servers, or begin a new cluster and restore a backup"
-                .into(),
-        );
+    let servers: Vec<_> = draft.agents.iter().filter(|agent| agent.facts.is_server).collect();
+    if draft.newest().is_some() || servers.is_empty() {
+        return salvage;
     }
-    Ok(())
+    // Old facts do not list the snapshots beside a damaged log.
+    if servers
+        .iter()
+        .any(|agent| agent.facts.raft != Raft::Empty && !agent.facts.details.is_gathered)
+    {
+        return Err("the given logs are damaged, and these facts do not show whether a snapshot is intact; run \
+                    `serfsnap facts` again with this version"
+            .into());
+    }
+    let is_damaged = servers.iter().any(|agent| agent.facts.raft != Raft::Empty);
+    let fault = if is_damaged {
+        "the given logs are damaged, and no snapshot is intact"
+    } else {
+        "no server here has Raft data"
+    };
+    Err(format!(
+        "{fault}; only if no other server has a log or a snapshot either, begin a new cluster and restore a backup"
+    ))
 }
 
-/// Refuses logs that contradict each other, unless the operator has given up one side.
-pub(super) fn settle(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), String> {
-    let given_up: Vec<_> =
-        lost.agents.iter().filter(|at| draft.agents[**at].log.is_some()).collect();
-    if let Some(at) = given_up.first()
-        && contradiction(draft).is_none()
-    {
-        return Err(format!(
-            "{} is named by --lost, but its log is intact and may have writes that no other has; leave out --lost",
-            draft.title(**at)
-        ));
+/// Moves damaged snapshots away from the logs that stay, and warns of a term that makes new snapshots look old.
+pub(super) fn mend_snapshots(draft: &mut Draft<'_>) {
+    for (at, log) in draft.logs() {
+        let title = draft.title(at);
+        for folder in &draft.agents[at].facts.details.raft.damaged_snapshots {
+            let text =
+                format!("{title} has a damaged snapshot in {folder}, and can start without it");
+            draft.cause(Kind::RaftData, text);
+            draft.move_away(at, folder);
+        }
+        if let Some(end) = log.snapshot.filter(|end| end.term > log.current_term) {
+            draft.plan.warnings.push(format!(
+                "{title} is in term {}, but its snapshot is of term {}, as after a deleted raft.db; new snapshots \
+                 count as older and are dropped, so a later start can fail: save a snapshot as soon as the cluster \
+                 serves, and restore it into a new cluster",
+                log.current_term, end.term
+            ));
+        }
     }
-    for &at in given_up {
-        let text = format!(
-            "{} is named as lost, so its writes since the split are given up",
-            draft.title(at)
-        );
-        draft.cause(Kind::RaftData, text);
-        draft.discard_log(at);
-    }
-    if let Some(what) = contradiction(draft) {
-        return Err(format!(
-            "{what}; do not start or join both sides: check the paths, or choose the side whose data counts, and \
-             name each server of the other with --lost"
-        ));
-    }
-    if draft.newest().is_none() && !lost.agents.is_empty() {
-        return Err("--lost names every server; keep the side whose data counts".into());
-    }
-    Ok(())
 }
 
 /// Asks to stop a server without data from beginning a cluster of its own.
@@ -81,46 +89,4 @@ pub(super) fn forbid_bootstrap(draft: &mut Draft<'_>) {
             draft.step(at, Action::Configure, text.into());
         }
     }
-}
-
-/// Describes two logs that Raft alone cannot have written.
-fn contradiction(draft: &Draft<'_>) -> Option<String> {
-    let logs = draft.logs();
-    let pairs = logs.iter().flat_map(|one| logs.iter().map(move |other| (one, other)));
-    pairs.filter(|(one, other)| one.0 != other.0).find_map(|(&(a, one), &(b, other))| {
-        let (first, second) = (draft.title(a), draft.title(b));
-        let is_newest = draft.newest().is_some_and(|newest| newest.last == one.last);
-        let is_shared = |id: &String| other.ever_known().any(|server| server.id == *id);
-        if is_newest && !one.ever_known().any(|server| is_shared(&server.id)) {
-            return Some(format!("{first} and {second} have no server in common, so they are of two clusters"));
-        }
-        if let Some(index) = fork(one, other) {
-            return Some(format!("the logs of {first} and {second} contradict each other at or before entry {index}"));
-        }
-        let can_split = one.last != other.last && election::are_rivals(draft, a, b);
-        can_split.then(|| format!("{first} and {second} can each be elected by other servers, as after a peers.json on only one side"))
-    })
-}
-
-/// Returns an index up to which the logs should be equal, but are not.
-fn fork(one: &Log, other: &Log) -> Option<u64> {
-    let differing = one.blocks.iter().find(|a| {
-        other.blocks.iter().any(|b| (a.first, a.last) == (b.first, b.last) && a.sum != b.sum)
-    });
-    if let Some(block) = differing {
-        return Some(block.last.index);
-    }
-    // A snapshot has only committed entries, which every later leader keeps.
-    let end = one.snapshot?;
-    let overwrites = |entry: &Position| entry.term > end.term && entry.index <= end.index;
-    let is_overwritten = other.terms.iter().chain([&other.last]).any(overwrites);
-    // A `peers.json` changes the servers without an entry, and ends the log there. The other log went on without it.
-    let (ours, theirs) =
-        (one.configurations.iter().find(|ours| ours.at == end), other.configurations.first());
-    let is_unlogged = ours.zip(theirs).is_some_and(|(ours, theirs)| {
-        theirs.at.index <= end.index && theirs.servers != ours.servers
-    });
-    let went_on = other.last.index > end.index && other.last.term >= end.term;
-    let went_together = one.last.term == other.last.term && one.last.term > end.term;
-    (is_overwritten || is_unlogged && went_on && !went_together).then_some(end.index)
 }

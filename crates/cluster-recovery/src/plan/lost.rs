@@ -1,12 +1,15 @@
-//! Finds the servers that the operator has named as lost.
+//! Finds the servers that the operator has named as lost, and asks for those that a plan would give up.
+//!
+//! The files of a stale survivor do not show that it is stale. For example, s1 was down while s2 and s3 confirmed more
+//! writes. Recovered alone, it serves without them. So only the operator can say that a voter's log is gone for good.
 
 use std::collections::BTreeSet;
 
 use super::Missing;
-use super::draft::{Agent, Draft};
+use super::draft::{Agent, Draft, listed};
 use super::ids::MIN_PREFIX;
-use crate::facts::host_of;
-use crate::log::Server;
+use crate::facts::{PeersFile, Product, Raft, host_of};
+use crate::log::{Log, Server};
 
 /// Servers whose Raft data the operator has given up.
 #[derive(Default)]
@@ -17,16 +20,26 @@ pub(super) struct Lost {
     pub(super) agents: BTreeSet<usize>,
 }
 
+impl Lost {
+    /// Returns the named agents that would start with a log.
+    pub(super) fn with_logs(&self, draft: &Draft<'_>) -> Vec<usize> {
+        self.agents.iter().copied().filter(|at| draft.agents[*at].log.is_some()).collect()
+    }
+}
+
 /// Resolves each word. One that names no server gives up nothing, so a misspelt name still leaves its voter unnamed.
 pub(super) fn resolve(draft: &mut Draft<'_>) -> Result<Lost, String> {
     let (mut lost, mut unknown) = (Lost::default(), Vec::new());
-    for word in draft.circumstances.lost {
+    for word in
+        draft.circumstances.lost.iter().map(|word| plain(word)).filter(|word| !word.is_empty())
+    {
+        let word = without_datacenter(draft, word);
         let given = draft.agents.iter().enumerate();
         let given: Vec<_> = given.filter(|(_, agent)| is_agent(word, agent)).collect();
         let is_meant = |server: &&Server| {
-            let is_present = |agent: &Agent<'_>| agent.log.is_some() && agent.has_id(&server.id);
+            let is_intact = draft.holder(server).is_some_and(|at| !draft.agents[at].is_salvaged());
             given.iter().any(|(_, agent)| is_same(draft, agent, server))
-                || !draft.agents.iter().any(is_present) && is_server(draft, word, server)
+                || !is_intact && is_server(draft, word, server)
         };
         let ids: Vec<_> = draft.ever_known().into_iter().filter(is_meant).collect();
         if given.is_empty() && ids.is_empty() {
@@ -45,8 +58,88 @@ pub(super) fn resolve(draft: &mut Draft<'_>) -> Result<Lost, String> {
     Ok(lost)
 }
 
+/// Refuses to go on without voters that the operator has not named.
+pub(super) fn require_named(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), String> {
+    let unnamed = unnamed(draft, lost);
+    if unnamed.is_empty() {
+        return Ok(());
+    }
+    draft.plan.unconfirmed_losses = unnamed.iter().map(|voter| word(draft, voter)).collect();
+    draft.plan.unconfirmed_losses.sort_unstable();
+    let is_given = |voter: &Missing| {
+        draft.agents.iter().any(|agent| agent.has_id(&voter.id) && agent.facts.raft != Raft::Empty)
+    };
+    let advice = if unnamed.iter().all(is_given) {
+        ", which cannot be used; if there is no intact copy, name it with --lost"
+    } else {
+        "; add the directories, or the output of `serfsnap facts` on those machines, or name with --lost what is gone \
+         for good"
+    };
+    Err(format!("a leader needs the Raft data of {}{advice}", described(&unnamed)))
+}
+
+/// Notes the voters that a plan does without, although they may still exist.
+pub(super) fn note_unseen(draft: &mut Draft<'_>, lost: &Lost) {
+    let unnamed = unnamed(draft, lost);
+    if !unnamed.is_empty() {
+        let text = format!("the Raft data of {}; the others are a majority", described(&unnamed));
+        draft.plan.not_checked.push(text);
+    }
+}
+
+/// Warns of what a `peers.json` without the missing voters can cost.
+pub(super) fn warn_of_losses(draft: &mut Draft<'_>, newest: &Log) {
+    if draft.plan.missing.is_empty() {
+        return;
+    }
+    if draft.plan.fallback.is_none() {
+        draft.plan.warnings.push(format!(
+            "writes after entry {} are lost if only {} had them; no file here can show that",
+            newest.last.index,
+            described(&draft.plan.missing)
+        ));
+    }
+    let text =
+        "a lost server may return only without its raft folder, or it can erase newer writes";
+    draft.plan.warnings.push(text.into());
+}
+
+pub(super) fn missing(draft: &Draft<'_>, voter: &Server) -> Missing {
+    let name = name_of(draft, voter).map(str::to_owned);
+    Missing { id: voter.id.clone(), address: voter.address.clone(), name }
+}
+
+/// Lists voters for a sentence.
+pub(super) fn described(voters: &[Missing]) -> String {
+    let describe = |voter: &Missing| {
+        format!("{} at {}", voter.name.as_deref().unwrap_or("the voter"), voter.address)
+    };
+    let mut names: Vec<_> = voters.iter().map(describe).collect();
+    names.sort_unstable();
+    listed(names)
+}
+
+/// Returns the word for a given server: its name, unless that also means another one.
+pub(super) fn word_for_agent(draft: &Draft<'_>, at: usize) -> String {
+    let agent = &draft.agents[at];
+    let is_clear =
+        |name: &&str| draft.agents.iter().filter(|other| is_agent(name, other)).count() == 1;
+    agent.name.as_deref().filter(is_clear).or(agent.id.as_deref()).unwrap_or(agent.label).to_owned()
+}
+
+/// Returns the missing voters that the operator has not named, now or for the `peers.json` of an earlier plan.
+fn unnamed(draft: &Draft<'_>, lost: &Lost) -> Vec<Missing> {
+    let is_left_out = |id: &String| {
+        draft.agents.iter().filter(|agent| agent.log.is_some()).any(|agent| {
+            matches!(&agent.facts.peers_file, Some(PeersFile::Planned(peers)) if peers.iter().all(|peer| peer.id != *id))
+        })
+    };
+    let is_unnamed = |voter: &&Missing| !lost.ids.contains(&voter.id) && !is_left_out(&voter.id);
+    draft.plan.missing.iter().filter(is_unnamed).cloned().collect()
+}
+
 /// Returns the word for a missing voter: its name, unless that also means another server.
-pub(super) fn word(draft: &Draft<'_>, voter: &Missing) -> String {
+fn word(draft: &Draft<'_>, voter: &Missing) -> String {
     let is_clear = |name: &&String| {
         let is_other = |server: &&Server| server.id != voter.id && is_server(draft, name, server);
         !draft.agents.iter().any(|agent| agent.log.is_some() && is_agent(name, agent))
@@ -56,21 +149,24 @@ pub(super) fn word(draft: &Draft<'_>, voter: &Missing) -> String {
 }
 
 /// Returns the node name of a server that only Raft and the snapshots of others know.
-pub(super) fn name_of<'a>(draft: &Draft<'a>, server: &Server) -> Option<&'a str> {
+fn name_of<'a>(draft: &Draft<'a>, server: &Server) -> Option<&'a str> {
     let node = draft.node_at(&server.address);
     node.or_else(|| draft.node_at(&draft.after_move(&server.address)))
         .map(|node| node.name.as_str())
 }
 
 fn is_agent(word: &str, agent: &Agent<'_>) -> bool {
-    let is_label = agent.label.trim_end_matches(['/', '\\']) == word.trim_end_matches(['/', '\\']);
+    let is_label = plain(agent.label) == word;
     let is_named = agent.name.as_deref().is_some_and(|name| is_name(word, name));
     agent.facts.is_server && (is_label || is_named || agent.log.is_some() && agent.has_id(word))
 }
 
 fn is_server(draft: &Draft<'_>, word: &str, server: &Server) -> bool {
     let is_address = |address: &str| {
+        let gossip = format!("{}:{}", host_of(address), draft.product.gossip_port());
         address == word
+            || gossip == word
+            || draft.node_at(address).is_some_and(|node| node.address == word)
             || host_of(address).trim_matches(['[', ']']) == word.trim_matches(['[', ']'])
     };
     word.len() >= MIN_PREFIX && server.id.starts_with(&word.to_ascii_lowercase())
@@ -87,6 +183,25 @@ fn is_same(draft: &Draft<'_>, agent: &Agent<'_>, server: &Server) -> bool {
         || agent.log.is_none()
             && (agent.rpc == Some(draft.after_move(&server.address))
                 || name_of(draft, server).is_some_and(|known| is_name(name, known)))
+}
+
+/// Removes what people add to a name or a directory: spaces after a comma, `./` and a final slash.
+fn plain(word: &str) -> &str {
+    let word = word.trim().trim_end_matches(['/', '\\']);
+    word.strip_prefix("./").or_else(|| word.strip_prefix(".\\")).unwrap_or(word)
+}
+
+/// Turns a name of Consul's WAN, such as `s2.dc1`, into the node name, if the given servers are of that datacenter.
+fn without_datacenter<'a>(draft: &Draft<'_>, word: &'a str) -> &'a str {
+    let is_ours = |datacenter: &str| {
+        let mut owners =
+            draft.agents.iter().filter_map(|agent| agent.facts.wan_gossip.owner.as_ref());
+        owners.any(|own| own.name.rsplit_once('.').is_some_and(|(_, ours)| ours == datacenter))
+    };
+    match word.rsplit_once('.') {
+        Some((name, datacenter)) if draft.product == Product::Consul && is_ours(datacenter) => name,
+        _ => word,
+    }
 }
 
 /// Compares a word with a node name, to which Nomad adds the region.

@@ -82,6 +82,10 @@ pub(super) fn facts(files: &dyn Files, base: &Path) -> Result<(Raft, RaftDetails
         let mut snapshots = Snapshots::read(files, &raft_dir)?;
         details.snapshot = snapshots.intact.take();
         let in_the_way = snapshots.in_the_way.clone();
+        // With a damaged log, the server can only go back to the intact snapshot.
+        let folders = snapshots.damaged.iter().filter(|damage| damage.end.index > 0);
+        details.damaged_snapshots =
+            folders.filter_map(|it| it.path.parent().map(folder_name)).collect();
         let Some(summed) = complete_log(files, &raft_dir, snapshots)? else {
             return Ok(Raft::Empty);
         };

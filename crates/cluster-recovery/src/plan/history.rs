@@ -1,0 +1,307 @@
+//! Decides whether the logs tell one history, and lets the operator choose a side if they may not.
+//!
+//! Raft guarantees that a term has one leader, so two logs with the same term at an index are equal up to it. A
+//! `peers.json` or a restored backup breaks that: two groups can then each elect a leader of the same term. Each
+//! function below looks for one trace of that.
+
+use super::draft::{Agent, Draft, listed};
+use super::{Kind, Side, election, lost};
+use crate::details::{RaftDetails, TermHead};
+use crate::log::{Log, Position, Server};
+
+/// The maximum number of entries that a leader is believed to have taken after it lost its majority. It steps down
+/// within about a second, and each client waits for its answer.
+const MAX_UNCONFIRMED: u64 = 64;
+/// The number of entries that a new leader writes before it has any answer from a follower.
+const OPENING_ENTRIES: u64 = 2;
+
+/// The log of a server, with the checksums that belong to it.
+#[derive(Clone, Copy)]
+struct History<'a> {
+    log: &'a Log,
+    details: &'a RaftDetails,
+}
+
+/// Refuses logs that may have forked, unless the operator has given up one side. `named` are the lost agents.
+pub(super) fn settle(draft: &mut Draft<'_>, named: &[usize]) -> Result<(), String> {
+    let is_forked = find(draft, conflict).is_some();
+    // An intact log is given up only to choose a side. With a mere tail, the words must be exactly those of a side.
+    let is_side = find(draft, tail)
+        .is_some_and(|(pair, _)| pair.iter().any(|tip| opponents(draft, *tip, tail) == named));
+    for &at in named {
+        let title = draft.title(at);
+        if is_forked || is_side {
+            let text =
+                format!("{title} is named as lost, so its writes since the split are given up");
+            draft.cause(Kind::RaftData, text);
+            draft.discard_log(at);
+        } else if !draft.agents[at].is_salvaged() {
+            return Err(format!(
+                "{title} is named by --lost, but its log is intact and may have writes that no other has; leave out \
+                 --lost, or, if its facts are outdated, leave out their file"
+            ));
+        }
+    }
+    if let Some((pair, what)) = find(draft, conflict) {
+        draft.plan.sides = sides(draft, pair, conflict);
+        return Err(format!(
+            "{what}; do not start or join both sides: check the paths, or choose the side whose data counts, and \
+             name each server of the other with --lost"
+        ));
+    }
+    if let Some((pair, what)) = find(draft, tail) {
+        draft.plan.sides = sides(draft, pair, tail);
+        draft.plan.warnings.push(what);
+    }
+    if draft.newest().is_none() && !named.is_empty() {
+        return Err("--lost names every server; keep the side whose data counts".into());
+    }
+    Ok(())
+}
+
+/// A function that describes a difference between the logs of two servers.
+type Comparison = fn(&Draft<'_>, usize, usize) -> Option<String>;
+
+/// Returns the newest log that differs from another one, the newest of those others, and the difference.
+fn find(draft: &Draft<'_>, compare: Comparison) -> Option<([usize; 2], String)> {
+    let mut logs = draft.logs();
+    logs.sort_by_key(|(_, log)| std::cmp::Reverse(log.last));
+    let mut pairs = logs
+        .iter()
+        .enumerate()
+        .flat_map(|(n, one)| logs[n + 1..].iter().map(|other| [one.0, other.0]));
+    pairs.find_map(|[a, b]| Some(([a, b], compare(draft, a, b).or_else(|| compare(draft, b, a))?)))
+}
+
+fn sides(draft: &Draft<'_>, tips: [usize; 2], compare: Comparison) -> Vec<Side> {
+    let side = |tip: usize| {
+        let lost = opponents(draft, tip, compare);
+        let keep = draft.logs().into_iter().filter(|(at, _)| !lost.contains(at));
+        Side {
+            keep: keep.map(|(at, _)| draft.agents[at].number).collect(),
+            lost: lost.iter().map(|at| lost::word_for_agent(draft, *at)).collect(),
+            back_to: None,
+        }
+    };
+    tips.map(side).into()
+}
+
+/// Returns the logs that must go so that this one counts: those that differ from it, or would win against it.
+fn opponents(draft: &Draft<'_>, tip: usize, compare: Comparison) -> Vec<usize> {
+    let last = draft.agents[tip].log.map(|log| log.last);
+    let differs = |at: usize| compare(draft, tip, at).or_else(|| compare(draft, at, tip)).is_some();
+    let others = draft.logs().into_iter().filter(|(at, _)| *at != tip);
+    others.filter(|(at, log)| Some(log.last) > last || differs(*at)).map(|(at, _)| at).collect()
+}
+
+/// Describes why Raft alone cannot have written both logs, or why nothing shows that it has.
+fn conflict(draft: &Draft<'_>, a: usize, b: usize) -> Option<String> {
+    let (one, other) = (History::of(&draft.agents[a])?, History::of(&draft.agents[b])?);
+    let (first, second) = (draft.title(a), draft.title(b));
+    let is_newest = draft.newest().is_some_and(|newest| newest.last == one.log.last);
+    let is_shared = |id: &String| other.log.ever_known().any(|server| server.id == *id);
+    if is_newest && !one.log.ever_known().any(|server| is_shared(&server.id)) {
+        return Some(format!(
+            "{first} and {second} have no server in common, so they are of two clusters"
+        ));
+    }
+    if let Some(index) = one.other_entry_of_a_term(other).or_else(|| one.overwritten_commit(other))
+    {
+        return Some(format!(
+            "the logs of {first} and {second} contradict each other at or before entry {index}"
+        ));
+    }
+    if let Some(index) = one.unproven_after_peers_file(other) {
+        return Some(format!(
+            "the logs of {first} and {second} may contradict each other: {first} has applied a peers.json at or \
+             before entry {index}, and no checksum shows that {second} has followed it"
+        ));
+    }
+    if is_cut_off(draft, one, other) {
+        return Some(format!(
+            "the logs of {first} and {second} may contradict each other: {first} knows no server with a newer log, as \
+             after a peers.json, and {second} no longer has the entries to compare"
+        ));
+    }
+    if let Some(count) = one.unlikely_tail(other) {
+        return Some(format!(
+            "the logs of {first} and {second} may contradict each other: {second} has {count} entries that the newer \
+             log of {first} lacks, as if {first} had been restored from a backup and then started"
+        ));
+    }
+    let can_split = one.log.last != other.log.last && election::are_rivals(draft, a, b);
+    can_split.then(|| format!("{first} and {second} can each be elected by other servers, as after a peers.json on only one side"))
+}
+
+/// Returns whether an older log may have gone on in a group of its own, where the newer one has only a snapshot.
+fn is_cut_off(draft: &Draft<'_>, older: History<'_>, newer: History<'_>) -> bool {
+    let is_ahead = |server: &Server| {
+        let log = draft.holder(server).and_then(|at| draft.agents[at].log);
+        log.is_some_and(|log| log.last > older.log.last)
+    };
+    let since = older.log.configurations.first().map_or(0, |configuration| configuration.at.index);
+    older.log.last < newer.log.last
+        && since <= newer.log.last.index
+        && newer.servers_at(since).is_none()
+        && newer.log.servers() != older.log.servers()
+        && !older.log.servers().iter().any(is_ahead)
+}
+
+/// Describes a few entries that a newer log has replaced. That is normal for a leader that was cut off.
+fn tail(draft: &Draft<'_>, a: usize, b: usize) -> Option<String> {
+    let (one, other) = (History::of(&draft.agents[a])?, History::of(&draft.agents[b])?);
+    let (from, to) = (one.first_replaced(other)?, other.log.last.index);
+    let newer = draft.logs().into_iter().filter(|(_, log)| log.last.term > other.log.last.term);
+    Some(format!(
+        "entries {from} to {to} of {} will be dropped; they were never confirmed, unless {} ran after a restore from \
+         a backup",
+        draft.title(b),
+        listed(newer.map(|(at, _)| draft.title(at)))
+    ))
+}
+
+impl<'a> History<'a> {
+    fn of(agent: &Agent<'a>) -> Option<Self> {
+        Some(Self { log: agent.log?, details: &agent.facts.details.raft })
+    }
+
+    /// Returns an index at which the logs have different entries of one term, so that the term had two leaders.
+    ///
+    /// For example, s1 was recovered alone and led term 3, while s2 had already followed another leader of term 3.
+    fn other_entry_of_a_term(self, other: Self) -> Option<u64> {
+        let differing = self.comparisons(other).filter(|(_, is_equal)| !is_equal);
+        // The oldest stored term may have begun earlier, but the beginning of each later one is exact.
+        let begins_earlier = |ours: &&Position| {
+            other
+                .log
+                .terms
+                .iter()
+                .any(|theirs| theirs.term == ours.term && theirs.index < ours.index)
+        };
+        let beginnings = self.log.terms.iter().skip(1).filter(begins_earlier);
+        differing.map(|(index, _)| index).chain(beginnings.map(|first| first.index)).min()
+    }
+
+    /// Returns the end of this snapshot if a later leader of the other log did not have it.
+    ///
+    /// A snapshot has only committed entries, and Raft guarantees that every later leader has those.
+    fn overwritten_commit(self, other: Self) -> Option<u64> {
+        let end = self.log.snapshot?;
+        let overwrites = |entry: &Position| entry.term > end.term && entry.index <= end.index;
+        let is_skipped = other.log.last.term > end.term
+            && other.term_at(end.index).is_some_and(|term| term != end.term);
+        (is_skipped || other.log.terms.iter().chain([&other.log.last]).any(overwrites))
+            .then_some(end.index)
+    }
+
+    /// Returns the place of a `peers.json` in this log, if the other one went on and no checksums show that it followed.
+    ///
+    /// For example, s1 applied the file at entry 30 and wrote entries 31 to 38 of term 3. s2 has 60 entries, the last 30
+    /// of term 3. It looks as if s2 were just ahead, but its term 3 had another leader unless the entries are equal.
+    fn unproven_after_peers_file(self, other: Self) -> Option<u64> {
+        let split = self.peers_file_unknown_to(other)?;
+        let shorter_end = self.log.last.index.min(other.log.last.index);
+        // The first entries of any two leaders are equal, so a few equal ones prove nothing if more follow.
+        let needed = shorter_end.min(split.saturating_add(TermHead::MAX_ENTRIES as u64));
+        let is_proven = |(index, is_equal): (u64, bool)| is_equal && index >= needed;
+        let went_together = self.log.last.index > split && self.comparisons(other).any(is_proven);
+        (!went_together).then_some(split)
+    }
+
+    /// Returns an index at or before which this server applied a `peers.json`, unless the other log had ended by then.
+    ///
+    /// The file leaves no entry. Its trace is that both logs have different servers at the same place.
+    fn peers_file_unknown_to(self, other: Self) -> Option<u64> {
+        let differs = |at: Position, ours: &[Server]| {
+            other.term_at(at.index) == Some(at.term)
+                && other.servers_at(at.index).is_some_and(|theirs| theirs != ours)
+        };
+        let mut oldest_first = self.log.configurations.iter().rev();
+        let visible =
+            oldest_first.find(|ours| ours.at < other.log.last && differs(ours.at, &ours.servers));
+        // A snapshot far beyond the other log still shows the file: it claims that its servers never changed.
+        let compacted = || {
+            let snapshot = self.details.snapshot.as_ref()?;
+            let is_unlogged = snapshot.servers_index == 1
+                && other.log.last <= snapshot.at
+                && other.log.servers() != snapshot.servers;
+            (is_unlogged && self.beginning().is_none_or(|at| at < other.log.last))
+                .then_some(snapshot.at.index)
+        };
+        visible.map(|ours| ours.at.index).or_else(compacted)
+    }
+
+    /// Returns the length of the other's tail, if a leader that was cut off would hardly have written so much.
+    ///
+    /// For example, s1 and s2 are restored from last night's backups and elect a leader. Their term is now the newest,
+    /// and would replace the day of confirmed writes that only s3 has.
+    fn unlikely_tail(self, other: Self) -> Option<u64> {
+        let from = self.first_replaced(other)?;
+        let count = other.log.last.index.saturating_sub(from).saturating_add(1);
+        // A leader that is cut off has usually been followed before, so the newer log has some entry of its term.
+        let has_own_term = other.log.terms.iter().skip(1).any(|first| first.index >= from);
+        (count > if has_own_term { OPENING_ENTRIES } else { MAX_UNCONFIRMED }).then_some(count)
+    }
+
+    /// Returns the first index at which this log, of a newer term, is known to have replaced entries of the other.
+    fn first_replaced(self, other: Self) -> Option<u64> {
+        if self.log.last.term <= other.log.last.term {
+            return None;
+        }
+        // Terms change only at these places.
+        let places =
+            [self, other].into_iter().flat_map(|one| one.log.terms.iter().chain([&one.log.last]));
+        let differs = |index: &u64| match (self.term_at(*index), other.term_at(*index)) {
+            (Some(ours), Some(theirs)) => ours != theirs,
+            _ => false,
+        };
+        places.map(|at| at.index).filter(differs).min()
+    }
+
+    /// Compares the checksums that both logs have for the same entries. Each result has the last of those entries.
+    fn comparisons(self, other: Self) -> impl Iterator<Item = (u64, bool)> {
+        let blocks = self.log.blocks.iter().filter_map(move |ours| {
+            let mut blocks = other.log.blocks.iter();
+            let theirs =
+                blocks.find(|theirs| (theirs.first, theirs.last) == (ours.first, ours.last))?;
+            Some((ours.last.index, ours.sum == theirs.sum))
+        });
+        let entries = self.single_sums().filter_map(move |(at, ours)| {
+            let (_, theirs) = other.single_sums().find(|(place, _)| *place == at)?;
+            Some((at.index, ours == theirs))
+        });
+        blocks.chain(entries)
+    }
+
+    fn single_sums(self) -> impl Iterator<Item = (Position, u32)> {
+        self.details.term_heads.iter().flat_map(|head| {
+            let places =
+                (head.first.index..=u64::MAX).map(|index| Position { index, ..head.first });
+            places.zip(head.sums.iter().copied())
+        })
+    }
+
+    /// Returns the end of the snapshot that directly precedes the stored entries, as that of a `peers.json` does.
+    fn beginning(self) -> Option<Position> {
+        let Some(first) = self.log.terms.first() else { return self.log.snapshot };
+        let mut ends = self.log.configurations.iter().map(|configuration| configuration.at);
+        ends.find(|at| at.index.checked_add(1) == Some(first.index))
+    }
+
+    /// Returns the term of an entry, unless the log ends before it or has dropped it.
+    fn term_at(self, index: u64) -> Option<u64> {
+        let Log { last, snapshot, terms, .. } = self.log;
+        let exact = [Some(*last), *snapshot].into_iter().flatten().find(|at| at.index == index);
+        let stored = terms.iter().rfind(|first| first.index <= index && index <= last.index);
+        exact.or(stored.copied()).map(|at| at.term)
+    }
+
+    /// Returns the servers that were in force at an entry, unless a change may have been dropped from the log.
+    fn servers_at(self, index: u64) -> Option<&'a [Server]> {
+        let Log { snapshot, terms, configurations, .. } = self.log;
+        let found = configurations.iter().find(|configuration| configuration.at.index <= index)?;
+        let is_complete = snapshot.is_none_or(|end| end.index <= index)
+            || terms.first().is_some_and(|first| first.index <= found.at.index.saturating_add(1));
+        is_complete.then_some(&found.servers)
+    }
+}

@@ -1,0 +1,163 @@
+//! Goes back to the newest snapshot of Raft if no intact log reaches as far.
+//!
+//! A server starts from a snapshot if it gets a new, empty `raft.db` with the snapshot's term. Without that file its
+//! term would begin at 1, and it would take each new snapshot for older than this one.
+//!
+//! A server with an empty log has forgotten what it confirmed, so its vote is dangerous:
+//!
+//! - s1 and s2 had the newest writes, and s3 is stale. If s1 gets an empty log, it elects s3, which erases the writes
+//!   on s2. So no log is emptied while one is intact, and every voter must be given or named as lost.
+//! - s1 and s2 have older snapshots than s3. With empty logs they elect each other. So only the servers with the newest
+//!   snapshot get one, and the others start later, without `raft`.
+
+use super::draft::{Agent, Draft};
+use super::lost::{self, Lost};
+use super::{Action, Fallback, Kind, Side, Step, history};
+use crate::facts::{Facts, Raft};
+use crate::log::{Configuration, Log, Store};
+
+/// Returns the log with which a server would start if its damaged one were replaced by an empty one.
+pub(super) fn log_of(facts: &Facts) -> Option<Log> {
+    let details = &facts.details.raft;
+    let snapshot = details.snapshot.as_ref().filter(|_| matches!(facts.raft, Raft::Damaged(_)))?;
+    Some(Log {
+        store: details.store.unwrap_or(Store::Bolt),
+        current_term: snapshot.at.term,
+        last: snapshot.at,
+        snapshot: Some(snapshot.at),
+        terms: Vec::new(),
+        configurations: vec![Configuration { at: snapshot.at, servers: snapshot.servers.clone() }],
+        blocks: Vec::new(),
+    })
+}
+
+/// Lets the snapshots of damaged servers stand for their logs, if one has confirmed writes that no intact log has.
+pub(super) fn consider(draft: &mut Draft<'_>) -> Result<(), String> {
+    let intact = draft.newest().map(|newest| newest.last);
+    let snapshots =
+        draft.agents.iter().filter_map(|agent| agent.stored.filter(|_| agent.log.is_none()));
+    let beyond = snapshots
+        .map(|log| log.last)
+        .filter(|end| intact.is_none_or(|last| *end > last || end.index > last.index));
+    match (beyond.max(), intact, draft.back_to) {
+        (Some(end), Some(last), Some(index)) if index == last.index && index != end.index => {
+            let text = format!(
+                "the confirmed writes after entry {index} are given up, although a snapshot has them up to entry {}",
+                end.index
+            );
+            draft.plan.warnings.push(text);
+        }
+        (Some(_), ..) => draft.agents.iter_mut().for_each(|agent| agent.log = agent.stored),
+        // After a salvage, the same command finds the snapshot in an intact log.
+        (None, _, Some(index)) if !draft.logs().iter().any(|(_, log)| has_end_at(log, index)) => {
+            return Err(format!(
+                "--back-to {index} has no effect, because no snapshot reaches beyond the intact logs; leave it out"
+            ));
+        }
+        (None, ..) => {}
+    }
+    Ok(())
+}
+
+/// Keeps only the servers with the newest snapshot, and plans their empty logs, if the operator has agreed to the loss.
+pub(super) fn go_back(draft: &mut Draft<'_>, lost: &mut Lost) -> Result<(), String> {
+    give_up_intact_logs(draft, lost)?;
+    history::settle(draft, &lost.with_logs(draft))?;
+    let fresh = draft.fresh();
+    let has_bolt = |at: &usize| draft.agents[*at].log.is_some_and(|log| log.store == Store::Bolt);
+    let kept: Vec<_> = fresh.iter().copied().filter(has_bolt).collect();
+    let Some(fallback) = kept.first().or(fresh.first()).and_then(|at| fallback(&draft.agents[*at]))
+    else {
+        return Ok(());
+    };
+    let index = fallback.at.index;
+    draft.plan.fallback = Some(fallback);
+    // The files of these servers were read, and have nothing newer.
+    let servers = draft.agents.iter().filter(|agent| agent.facts.is_server);
+    lost.ids.extend(servers.filter_map(|agent| agent.id.clone()));
+    let voters = draft.newest().into_iter().flat_map(Log::voters);
+    let absent = voters.filter(|voter| draft.holder(voter).is_none());
+    draft.plan.missing = absent.map(|voter| lost::missing(draft, voter)).collect();
+    lost::require_named(draft, lost)?;
+    if kept.is_empty() {
+        return Err(format!(
+            "no log is intact, and `recover` cannot write a new raft/wal; restore the snapshot of entry {index} into \
+             a new cluster"
+        ));
+    }
+    if draft.back_to != Some(index) {
+        return Err(format!(
+            "no log is intact, but a snapshot has the data up to entry {index}; to go back to it and lose all later \
+             writes, use --back-to {index}"
+        ));
+    }
+    for (at, log) in draft.logs() {
+        if kept.contains(&at) {
+            empty_log(draft, at, log.last.term);
+        } else {
+            draft.discard_log(at);
+        }
+    }
+    draft.plan.warnings.push(format!("all writes after entry {index} are lost"));
+    Ok(())
+}
+
+/// Stops the plan if intact logs end before the snapshot, unless the operator has named them all as lost.
+///
+/// Either side loses something: the logs lack confirmed writes, and may in turn have some of another history.
+fn give_up_intact_logs(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), String> {
+    let (salvaged, intact): (Vec<_>, Vec<_>) =
+        draft.logs().into_iter().partition(|(at, _)| draft.agents[*at].is_salvaged());
+    let newest = |logs: &[(usize, &Log)]| logs.iter().map(|(at, log)| (log.last, *at)).max();
+    let (Some((end, holder)), Some((last, _))) = (newest(&salvaged), newest(&intact)) else {
+        return Ok(());
+    };
+    if intact.iter().any(|(at, _)| !lost.agents.contains(at)) {
+        let numbers =
+            |logs: &[(usize, &Log)]| logs.iter().map(|(at, _)| draft.agents[*at].number).collect();
+        let words = intact.iter().map(|(at, _)| lost::word_for_agent(draft, *at)).collect();
+        draft.plan.sides = vec![
+            Side { keep: numbers(&salvaged), lost: words, back_to: Some(end.index) },
+            Side { keep: numbers(&intact), lost: Vec::new(), back_to: Some(last.index) },
+        ];
+        draft.plan.fallback = fallback(&draft.agents[holder]);
+        return Err(format!(
+            "the snapshot of {} has confirmed writes up to entry {}, but its log is damaged, and the intact logs end \
+             at entry {}; add any other server, or choose the side whose data counts",
+            draft.title(holder),
+            end.index,
+            last.index
+        ));
+    }
+    for (at, _) in intact {
+        let text = format!(
+            "{} is named as lost, so its log is given up for the snapshot",
+            draft.title(at)
+        );
+        draft.cause(Kind::RaftData, text);
+        draft.discard_log(at);
+    }
+    Ok(())
+}
+
+fn empty_log(draft: &mut Draft<'_>, at: usize, term: u64) {
+    let file = draft.path(at, "raft/raft.db");
+    let text = format!("Replace {file} by an empty log of term {term}");
+    let (agent, action) = (draft.agents[at].number, Action::Create { file });
+    draft.plan.steps.push(Step { agent, action, text, empty_log_term: Some(term) });
+}
+
+fn fallback(agent: &Agent<'_>) -> Option<Fallback> {
+    let snapshot = agent.facts.details.raft.snapshot.as_ref()?;
+    Some(Fallback {
+        agent: agent.number,
+        folder: snapshot.folder.clone(),
+        at: snapshot.at,
+        time: snapshot.time,
+        store: agent.log?.store,
+    })
+}
+
+fn has_end_at(log: &Log, index: u64) -> bool {
+    log.last.index == index || log.configurations.iter().any(|listed| listed.at.index == index)
+}
