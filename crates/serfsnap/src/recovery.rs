@@ -8,12 +8,14 @@ pub(crate) mod places;
 pub(crate) mod recover;
 
 mod case;
+mod evidence;
 mod gather;
 mod journal;
 mod json;
 mod long_lists;
 mod packed;
 mod page;
+mod slips;
 mod snapshot;
 mod undo;
 mod view;

@@ -5,16 +5,15 @@ use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use cluster_recovery::{Action, Circumstances, Facts, Log, Member, Plan, Step, Verdict};
-use snapshot_format::Addr;
+use cluster_recovery::{Action, Circumstances, Facts, Member, Plan, Step, Verdict};
 
 use super::gather::{Given, directories_and_files, gather};
 use super::journal::Journal;
-use super::long_lists::packed_nodes;
 use super::places::Configs;
+use super::slips::{self, Mapping};
 use super::view::{self, Unseen};
 use crate::diagnosis::raft_data::data_directory;
-use crate::edit::readdress::{self, Map, Moves};
+use crate::edit::readdress::{self, Map};
 use crate::failure::{CODE, Failure};
 use crate::fleet;
 use crate::output::escape::shown_path;
@@ -42,6 +41,10 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "SERVER", value_delimiter = ',')]
     lost: Vec<String>,
 
+    /// Agree to lose all writes after this entry of Raft, if no intact log has them; `doctor` names it
+    #[arg(long, value_name = "ENTRY")]
+    back_to: Option<u64>,
+
     /// An agent's configuration, a file or a folder; it belongs to DIR, or to its `data_dir`; may be repeated
     #[arg(long, value_name = "[DIR=]PATH")]
     config: Vec<OsString>,
@@ -59,10 +62,14 @@ pub(crate) struct Case {
     pub(super) is_begun: bool,
     /// What the edits of the plan leave out in a large fleet.
     pub(super) unseen: Unseen,
-    /// The command that carries out the plan.
+    /// Whether the operator has named moves.
+    pub(super) has_map: bool,
+    /// The command that carries out the plan, without `--back-to`.
     pub(super) recover: Command,
-    /// The command that shows it.
+    /// The command that shows it, without `--back-to`.
     pub(super) doctor: Command,
+    /// The entry of `--back-to`.
+    pub(super) back_to: Option<u64>,
 }
 
 impl Arguments {
@@ -79,6 +86,9 @@ impl Arguments {
                 "the new address `{name}` is no IP address, which Raft needs; correct the map"
             )));
         }
+        let has_file = self.map_file.is_some();
+        let has_map = has_file || !maps.is_empty();
+        let mapping = Mapping { moves, flags: maps, has_file };
         let groups = if self.paths.is_empty() {
             let found = configs.directories(!self.config.is_empty())?;
             found.into_iter().map(|path| vec![PathBuf::into_os_string(path)]).collect()
@@ -87,12 +97,67 @@ impl Arguments {
         };
         let case = |paths: &Vec<OsString>| {
             let given = gather(paths, &configs, continues)?;
-            let (plan, unseen, is_begun) = plan(&given, &moves, &self.lost, continues);
+            let (plan, unseen, is_begun) = self.plan(&given, &mapping, continues);
             let (doctor, recover) =
                 (self.command("serfsnap doctor", paths), self.recover_command(paths));
-            Ok(Case { given, plan, is_begun, unseen, recover, doctor })
+            Ok(Case {
+                given,
+                plan,
+                is_begun,
+                unseen,
+                has_map,
+                recover,
+                doctor,
+                back_to: self.back_to,
+            })
         };
-        groups.iter().map(case).collect()
+        let cases: Vec<_> = groups.iter().map(case).collect::<Result<_, Failure>>()?;
+        if !self.config.is_empty() {
+            let given = cases.iter().flat_map(|case| &case.given);
+            let read: Vec<_> = given.filter_map(|given| given.directory.as_deref()).collect();
+            configs.require_used(&read)?;
+        }
+        Ok(cases)
+    }
+
+    /// Returns the plan, and whether a recovery has begun it. Only with `continues` may that be a finished one.
+    fn plan(&self, given: &[Given], mapping: &Mapping, continues: bool) -> (Plan, Unseen, bool) {
+        let (now, moved) = (now().0 / 1000, |address: &str| mapping.apply(address));
+        let circumstances =
+            Circumstances { lost: &self.lost, now, moved: &moved, reach: &fleet::reach };
+        let plan_for = |facts: &dyn Fn(&Given) -> &Facts| {
+            let agents: Vec<_> =
+                given.iter().map(|given| (given.label.as_str(), facts(given))).collect();
+            view::plan(&agents, &moved, |agents| match self.back_to {
+                Some(index) => Plan::back_to(index, agents, circumstances),
+                None => Plan::new(agents, circumstances),
+            })
+        };
+        let journals = || given.iter().filter_map(|given| given.journal.as_ref());
+        let unfinished = journals().find(|journal| journal.after.is_none());
+        // Folders are numbered, so the last name is that of the newest recovery.
+        let newest = journals().max_by_key(|journal| journal.folder.file_name());
+        let begun = unfinished.or(newest.filter(|_| continues)).and_then(|begun| {
+            let plan = plan_for(&|given| {
+                given.journal_of(&begun.plan).map_or(&given.facts, |journal| &journal.before)
+            });
+            (plan.0.id == begun.plan).then_some(plan)
+        });
+        let is_begun = begun.is_some();
+        let (mut plan, unseen) = begun.unwrap_or_else(|| plan_for(&|given| &given.facts));
+        let interrupted = unfinished.filter(|_| !is_begun).map(|journal| {
+            format!(
+                "an earlier recovery was interrupted; run it again with the same arguments and version, or undo it \
+                 with undo.sh in {}",
+                shown_path(journal.folder.as_os_str())
+            )
+        });
+        if let Some(why) =
+            interrupted.or_else(|| slips::check(given, mapping, now, &mut plan).err())
+        {
+            refuse(&mut plan, why);
+        }
+        (plan, unseen, is_begun)
     }
 
     /// Returns the command that carries out the plan. It needs the real directories in place of an archive.
@@ -140,6 +205,7 @@ impl Case {
             map: Vec::new(),
             map_file: None,
             lost: Vec::new(),
+            back_to: None,
             config: Vec::new(),
             format: Format::Table,
         };
@@ -169,6 +235,12 @@ impl Case {
         self.given[step.agent].directory.is_some() && !self.is_by_hand(step)
     }
 
+    /// Returns the path of a file of an agent from its directory.
+    pub(super) fn path(&self, agent: usize, file: &str) -> String {
+        let facts = &self.given[agent].facts;
+        self.plan.product.map_or_else(|| file.to_owned(), |product| facts.path(product, file))
+    }
+
     pub(super) fn label(&self, member: &Member) -> &str {
         &self.given[member.agent].label
     }
@@ -181,58 +253,13 @@ impl Given {
     }
 }
 
-/// Returns the plan, and whether it is one that a recovery has begun. Only with `continues` may that be a finished one.
-fn plan(given: &[Given], moves: &Moves, lost: &[String], continues: bool) -> (Plan, Unseen, bool) {
-    let new_address = |address: &str| moves.apply(Addr::new(address.as_bytes()).ok()?);
-    let circumstances =
-        Circumstances { lost, now: now().0 / 1000, moved: &new_address, reach: &fleet::reach };
-    let plan_for = |facts: &dyn Fn(&Given) -> &Facts| {
-        let agents: Vec<_> =
-            given.iter().map(|given| (given.label.as_str(), facts(given))).collect();
-        view::plan(&agents, &new_address, |agents| Plan::new(agents, circumstances))
-    };
-    let journals = || given.iter().filter_map(|given| given.journal.as_ref());
-    let unfinished = journals().find(|journal| journal.after.is_none());
-    // Folders are numbered, so the last name is that of the newest recovery.
-    let newest = journals().max_by_key(|journal| journal.folder.file_name());
-    let begun = unfinished.or(newest.filter(|_| continues)).and_then(|begun| {
-        let plan = plan_for(&|given| {
-            given.journal_of(&begun.plan).map_or(&given.facts, |journal| &journal.before)
-        });
-        (plan.0.id == begun.plan).then_some(plan)
-    });
-    let is_begun = begun.is_some();
-    let (mut plan, unseen) = begun.unwrap_or_else(|| plan_for(&|given| &given.facts));
-    if let Some(journal) = unfinished.filter(|_| !is_begun) {
-        plan.steps.clear();
-        plan.refusal = Some(format!(
-            "an earlier recovery was interrupted; run it again with the same arguments, or undo it with undo.sh in {}",
-            shown_path(journal.folder.as_os_str())
-        ));
-    }
-    if let Some(unused) = unused(moves, given, &plan) {
-        plan.warnings.push(format!("no address in the files matches {unused} of the map"));
-    }
-    (plan, unseen, is_begun)
-}
-
-/// Returns an entry of the map that applies to nothing, and so may be misspelt. After a recovery, that is normal.
-fn unused(moves: &Moves, given: &[Given], plan: &Plan) -> Option<String> {
-    let facts = given.iter().map(|given| &given.facts);
-    let servers = facts
-        .clone()
-        .filter_map(Facts::log)
-        .flat_map(Log::ever_known)
-        .map(|server| &server.address);
-    let packed = packed_nodes(facts.clone());
-    let nodes = facts
-        .flat_map(|facts| [&facts.gossip, &facts.wan_gossip])
-        .flat_map(|gossip| gossip.alive.iter().chain(&gossip.owner));
-    let addresses = servers.chain(nodes.chain(&packed).map(|node| &node.address));
-    let mut unused =
-        moves.unused(addresses.filter_map(|address| Addr::new(address.as_bytes()).ok()));
-    let is_recovered = given.iter().any(|given| given.journal.is_some());
-    unused.next().filter(|_| !is_recovered && plan.product.is_some()).map(|old| old.to_string())
+/// Withdraws a plan, with the choices that it offers: they were made for wrong arguments.
+fn refuse(plan: &mut Plan, why: String) {
+    (plan.refusal, plan.fallback) = (Some(why), None);
+    plan.steps.clear();
+    plan.sides.clear();
+    plan.unconfirmed_losses.clear();
+    plan.unconfirmed_moves.clear();
 }
 
 /// Parses an entry of the map, and keeps its text for the suggested command.

@@ -4,7 +4,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use cluster_recovery::{Facts, PeersFile, Raft, Server};
+use cluster_recovery::{Facts, Log, PeersFile, Raft, Server};
 use serde::{Deserialize, Serialize};
 
 use crate::failure::Failure;
@@ -57,7 +57,7 @@ impl Journal {
         facts.is_server |= self.before.is_server && facts.raft == Raft::Empty;
         if let Some(PeersFile::Servers(servers)) = &facts.peers_file
             && self.peers.as_ref() == Some(servers)
-            && self.before.raft == facts.raft
+            && self.has_same_log(facts)
         {
             facts.peers_file = Some(PeersFile::Planned(servers.clone()));
         }
@@ -66,8 +66,20 @@ impl Journal {
     /// Returns whether nothing but this recovery has changed the directory since `before`.
     pub(super) fn explains(&self, now: &Facts) -> bool {
         let is_untouched =
-            || !now.is_running && (now.raft == self.before.raft || now.raft == Raft::Empty);
+            || !now.is_running && (self.has_same_log(now) || now.raft == Raft::Empty);
         self.after.as_ref().map_or_else(is_untouched, |after| after.matches(now))
+    }
+
+    /// Returns whether the log is the one from before, or the empty one with which the server goes back to a snapshot.
+    fn has_same_log(&self, now: &Facts) -> bool {
+        let snapshot = self.before.details.raft.snapshot.as_ref().map(|snapshot| snapshot.at);
+        let is_at_snapshot =
+            |log: &Log| Some(log.last) == snapshot && log.current_term == log.last.term;
+        // Until all damaged snapshots have moved away, the reason of the damage can change.
+        let is_salvaged = matches!(self.before.raft, Raft::Damaged(_))
+            && now.details.raft.snapshot == self.before.details.raft.snapshot
+            && now.log().map_or(snapshot.is_some(), is_at_snapshot);
+        now.raft == self.before.raft || is_salvaged
     }
 
     pub(super) fn to_bytes(&self) -> io::Result<Vec<u8>> {

@@ -3,15 +3,16 @@
 use std::io::{self, Write};
 use std::path::PathBuf;
 
-use cluster_recovery::{Action, Kind, Member, Product, Step, Turn, Verdict};
+use cluster_recovery::{Action, Fallback, Kind, Member, Product, Side, Step, Store, Turn, Verdict};
 
 use super::case::Case;
+use super::evidence::{self, time_text};
 use crate::diagnosis::pool::Pool;
 use crate::output::escape::{count, shown};
 use crate::output::stdio::{Out, Tone};
 use crate::shell::Command;
 
-/// A title and its lines, in which all text from files is escaped.
+/// A title, which may be empty, and its lines, in which all text from files is escaped.
 pub(crate) struct Section {
     pub(crate) title: String,
     pub(crate) lines: Vec<String>,
@@ -32,6 +33,9 @@ pub(super) fn print_rest(out: &mut Out, case: &Case, undo: &[PathBuf]) -> io::Re
     } else {
         format!("Done: {}", count(done, "step"))
     };
+    let said =
+        if case.plan.steps.is_empty() { said } else { format!("{said} (plan {})", case.plan.id) };
+    let elsewhere = is_elsewhere(case).then(|| recover_command(case).to_string());
     writeln!(out, "\n{}", out.paint(Tone::Good, &said))?;
     let undo =
         undo.iter().map(|folder| Command::new("sh").file(folder.join("undo.sh")).to_string());
@@ -42,6 +46,10 @@ pub(super) fn print_rest(out: &mut Out, case: &Case, undo: &[PathBuf]) -> io::Re
         out,
         &[
             section("To undo them, with the agents stopped", undo),
+            section(
+                "On each other machine, with the same facts, run this and compare the plan's id",
+                elsewhere,
+            ),
             section(&format!("What remains{until}"), rest),
         ],
     )
@@ -76,48 +84,121 @@ pub(crate) fn sections(case: &Case, suggests: bool) -> Vec<Section> {
     let causes = plan.causes.iter().map(|cause| escaped(&cause.text));
     let is_refused = plan.refusal.is_some();
     let is_automatic = plan.steps.iter().any(|step| !case.is_by_hand(step));
-    let is_elsewhere = plan.steps.iter().any(|step| !case.is_by_hand(step) && !case.is_here(step));
-    let place = if is_elsewhere {
+    let place = if is_elsewhere(case) {
         format!(" of plan {}, run on each machine", plan.id)
     } else {
         String::new()
     };
-    vec![
-        // What is wrong, and then what to do.
-        section(
-            "Why",
-            plan.refusal
-                .iter()
-                .flat_map(|text| text.splitn(2, "; "))
-                .map(|line| shown(line.as_bytes())),
-        ),
-        section(
-            if plan.unconfirmed_moves.is_empty() {
-                "Only if that data is gone for good"
-            } else {
-                "If they have moved"
-            },
-            confirmed(case),
-        ),
+    // What is wrong, and then what to do.
+    let why = plan.refusal.iter().flat_map(|text| text.splitn(2, "; "));
+    let mut sections = vec![
+        section("", evidence::basis(case)),
+        section("Servers", evidence::servers(case)),
+        section("Why", why.map(|line| shown(line.as_bytes()))),
+    ];
+    if is_refused {
+        sections.extend(ways_on(case));
+    }
+    sections.extend([
         section(if is_refused { "Found so far" } else { "Cause" }, causes),
         section("Steps", if is_refused { Vec::new() } else { steps(case, |_| true) }),
         section(
             &format!("To make the changes{place}"),
-            (suggests && is_automatic).then(|| case.recover.to_string()),
+            (suggests && is_automatic).then(|| recover_command(case).to_string()),
         ),
         section("Warnings", plan.warnings.iter().map(escaped)),
+        section("If the older log has confirmed writes, keep it instead", older_side(case)),
         section("Not checked", plan.not_checked.iter().map(escaped)),
-    ]
+    ]);
+    sections
 }
 
-/// Returns the command with the flags that a refusal asks for.
-fn confirmed(case: &Case) -> Option<String> {
-    let losses = case.plan.unconfirmed_losses.iter().map(|word| ("lost", word.clone()));
-    let moves =
-        case.plan.unconfirmed_moves.iter().map(|(old, new)| ("map", format!("{old}={new}")));
-    let add = |command: Command, (name, value): (_, String)| command.option(name, value.as_bytes());
-    let command = losses.chain(moves).fold(case.doctor.clone(), add);
-    (command != case.doctor).then(|| command.to_string())
+/// Returns the commands with the flags that would end a refusal, each under its condition.
+fn ways_on(case: &Case) -> Vec<Section> {
+    let plan = &case.plan;
+    if !plan.sides.is_empty() {
+        let way = |side: &Side| {
+            let members = plan.agents.iter().filter(|member| side.keep.contains(&member.agent));
+            let title =
+                format!("To keep the data of {}", listed(members.map(|it| it.title.as_str())));
+            section(&title, [side_command(case, side)])
+        };
+        return plan.sides.iter().map(way).collect();
+    }
+    let doctor = with_back_to(case.doctor.clone(), case.back_to);
+    if !plan.unconfirmed_moves.is_empty() {
+        let moves = plan.unconfirmed_moves.iter().map(|(old, new)| format!("{old}={new}"));
+        return vec![section("If they have moved", [with_all(doctor, "map", moves).to_string()])];
+    }
+    if !plan.unconfirmed_losses.is_empty() {
+        let command = with_all(doctor, "lost", &plan.unconfirmed_losses);
+        return vec![section("Only if that data is gone for good", [command.to_string()])];
+    }
+    plan.fallback.iter().map(|fallback| way_back(case, fallback)).collect()
+}
+
+/// Says how to go back to a snapshot.
+fn way_back(case: &Case, fallback: &Fallback) -> Section {
+    let index = fallback.at.index;
+    let time = fallback.time.map(|time| format!(" of {}", time_text(time))).unwrap_or_default();
+    let title = format!("To go back to entry {index}{time}, and lose all later writes");
+    if fallback.store == Store::Bolt {
+        return section(&title, [with_back_to(case.recover.clone(), Some(index)).to_string()]);
+    }
+    let given = &case.given[fallback.agent];
+    let folder =
+        format!("{}/{}", given.facts.directory, case.path(fallback.agent, &fallback.folder));
+    let program =
+        if case.plan.product == Some(Product::Nomad) { "nomad operator" } else { "consul" };
+    let steps = [
+        shown(
+            format!(
+                "1. Copy meta.json and state.bin from {}:{folder} into an empty folder",
+                given.facts.host
+            )
+            .as_bytes(),
+        ),
+        "2. There: sha256sum meta.json state.bin > SHA256SUMS".to_owned(),
+        "3. There: tar -b1 -czf backup.snap meta.json state.bin SHA256SUMS".to_owned(),
+        "4. On every server, move the folder raft away, and start the servers as a new cluster"
+            .to_owned(),
+        format!("5. {program} snapshot restore backup.snap"),
+    ];
+    section(&format!("{title} (these steps were not run on a server with raft/wal)"), steps)
+}
+
+/// Returns the command for the side that a plan gives up, although it may have forked.
+fn older_side(case: &Case) -> Option<String> {
+    let side = case.plan.sides.get(1).filter(|_| case.plan.refusal.is_none())?;
+    Some(side_command(case, side))
+}
+
+fn side_command(case: &Case, side: &Side) -> String {
+    let command = with_all(case.doctor.clone(), "lost", &side.lost);
+    with_back_to(command, side.back_to.or(case.back_to)).to_string()
+}
+
+fn recover_command(case: &Case) -> Command {
+    with_back_to(case.recover.clone(), case.back_to)
+}
+
+fn with_back_to(command: Command, index: Option<u64>) -> Command {
+    with_all(command, "back-to", index.map(|index| index.to_string()))
+}
+
+fn with_all(
+    command: Command,
+    name: &'static str,
+    values: impl IntoIterator<Item = impl AsRef<str>>,
+) -> Command {
+    values
+        .into_iter()
+        .fold(command, |command, value| command.option(name, value.as_ref().as_bytes()))
+}
+
+/// Returns whether `recover` has steps on another machine.
+fn is_elsewhere(case: &Case) -> bool {
+    case.plan.steps.iter().any(|step| !case.is_by_hand(step) && !case.is_here(step))
 }
 
 /// Numbers the wanted steps by machine, then the start, then the joins.
@@ -164,18 +245,30 @@ fn instruction(case: &Case, step: &Step) -> String {
 fn start(case: &Case) -> Vec<String> {
     let turns = [
         (Turn::First, "Start"),
-        (Turn::Later, "Wait for a leader, and only then start"),
+        (Turn::Later, "Wait until a write succeeds, and only then start"),
         (Turn::Client, "Start the clients:"),
     ];
     let line = |(turn, verb): (Turn, &str)| {
         let members = case.plan.agents.iter().filter(|member| member.turn == turn);
-        let titles: Vec<_> = members.map(|member| shown(member.title.as_bytes())).collect();
+        let titles: Vec<_> = members.map(|member| member.title.as_str()).collect();
         let how = if titles.len() > 1 && turn != Turn::Client { ", one after another" } else { "" };
-        let (last, others) = titles.split_last()?;
-        let and = if others.is_empty() { "" } else { " and " };
-        Some(format!("{verb} {}{and}{last}{how}", others.join(", ")))
+        (!titles.is_empty()).then(|| format!("{verb} {}{how}", listed(titles.iter().copied())))
     };
-    turns.into_iter().filter_map(line).collect()
+    let mut lines: Vec<_> = turns.into_iter().filter_map(line).collect();
+    if case.plan.missing_start_later {
+        lines
+            .push("Start no other server until a write succeeds, not even an empty one".to_owned());
+    }
+    lines
+}
+
+/// Joins all names as in "a, b and c".
+fn listed<'a>(names: impl Iterator<Item = &'a str>) -> String {
+    let names: Vec<_> = names.map(|name| shown(name.as_bytes())).collect();
+    match names.split_last() {
+        Some((last, others)) if !others.is_empty() => format!("{} and {last}", others.join(", ")),
+        _ => names.concat(),
+    }
 }
 
 /// Names an agent, and where its files are.
@@ -194,7 +287,9 @@ fn section(title: &str, lines: impl IntoIterator<Item = String>) -> Section {
 
 fn print_sections(out: &mut Out, sections: &[Section]) -> io::Result<()> {
     for section in sections.iter().filter(|section| !section.lines.is_empty()) {
-        writeln!(out, "\n{}", out.paint(Tone::Heading, &section.title))?;
+        if !section.title.is_empty() {
+            writeln!(out, "\n{}", out.paint(Tone::Heading, &section.title))?;
+        }
         section.lines.iter().try_for_each(|line| writeln!(out, "  {line}"))?;
     }
     Ok(())

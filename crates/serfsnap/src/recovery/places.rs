@@ -66,9 +66,18 @@ impl Configs {
     }
 
     pub(super) fn of(&self, directory: &Path) -> Option<&Settings> {
-        let is_for =
-            |own: &Path| is_same(own, directory) || is_same(&own.join("server"), directory);
-        self.0.iter().find(|(own, _)| is_for(own)).map(|(_, settings)| settings)
+        self.0.iter().find(|(own, _)| is_for(own, directory)).map(|(_, settings)| settings)
+    }
+
+    /// Refuses a configuration of the command line that belongs to none of the directories that were read.
+    pub(super) fn require_used(&self, read: &[&Path]) -> Result<(), Failure> {
+        let is_used = |own: &Path| read.iter().any(|directory| is_for(own, directory));
+        let Some((unused, _)) = self.0.iter().find(|(own, _)| !is_used(own)) else { return Ok(()) };
+        Err(Failure::told(format!(
+            "--config is for {}, which is none of the data directories here; for facts, run `serfsnap facts --config \
+             PATH` on their machine",
+            shown_path(unused.as_os_str())
+        )))
     }
 
     /// Returns the data directories of this machine. With `--config`, only that counts.
@@ -136,6 +145,11 @@ fn last_own_directory(paths: &[PathBuf]) -> Result<PathBuf, Failure> {
             "{shown}: it has no data_dir; name the directory, and write --config DIR=PATH"
         ))
     })
+}
+
+/// Returns whether a configuration with the `data_dir` `own` belongs to a directory.
+fn is_for(own: &Path, directory: &Path) -> bool {
+    is_same(own, directory) || is_same(&own.join("server"), directory)
 }
 
 fn is_same(one: &Path, other: &Path) -> bool {

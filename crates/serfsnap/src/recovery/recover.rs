@@ -145,8 +145,7 @@ fn carry_out(case: &Case, assume_stopped: bool) -> Result<Vec<PathBuf>, Failure>
         else {
             continue;
         };
-        let action = case.unseen.complete(&step.action, &journal.before);
-        apply(case, &action, path, &journal.before, directory).map_err(|error| {
+        apply(case, step, path, &journal.before, directory).map_err(|error| {
             let file = path.join(step.action.file().unwrap_or_default());
             Failure::told(format!(
                 "{}: {error}; start no agent yet: remove the cause, and run the same command again",
@@ -189,21 +188,22 @@ fn actions(case: &Case, agent: usize) -> impl Iterator<Item = &Action> {
 
 fn apply(
     case: &Case,
-    action: &Action,
+    step: &Step,
     path: &Path,
     facts: &Facts,
     directory: &DataDirectory,
 ) -> io::Result<()> {
-    match action {
+    match &case.unseen.complete(&step.action, facts) {
         Action::MoveAway { file } => directory.move_away(file),
         Action::SetId { file, id } => directory.write(file, id.as_bytes()),
         Action::Copy { file, from, source } => {
             let from = case.given[*from].directory.as_deref().ok_or(io::ErrorKind::NotFound)?;
             directory.write(file, &fs::read(from.join(source))?)
         }
-        Action::Create { file } => {
-            directory.write(file, b"With this file, the agent applies peers.json.\n")
-        }
+        Action::Create { file } => match step.empty_log_term {
+            Some(term) => directory.write(file, &cluster_recovery::empty_log(term)),
+            None => directory.write(file, b"With this file, the agent applies peers.json.\n"),
+        },
         Action::EditSnapshot { file, owner, set, remove } => directory
             .write(file, &snapshot::edited(&path.join(file), facts, owner.as_ref(), set, remove)?),
         Action::WritePeers { file, servers } => {

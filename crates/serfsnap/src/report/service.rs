@@ -22,7 +22,7 @@ pub(super) fn put_on_top(report: &mut Report, case: Result<&Case, &Failure>) {
             h1 class=(class) { (title) }
             @if let Err(failure) = case { p.lead { (failure) } }
             @for section in sections.iter().filter(|section| !section.lines.is_empty()) {
-                p.lead { strong { (section.title) } }
+                @if !section.title.is_empty() { p.lead { strong { (section.title) } } }
                 pre style="margin-bottom: 16px" { (section.lines.join("\n")) }
             }
         }

@@ -106,7 +106,7 @@ impl Map {
         })
     }
 
-    fn old(&self) -> Old {
+    pub(crate) fn old(&self) -> Old {
         Old(match self {
             Self::Address((host, port), _) => format!("{host}:{port}"),
             Self::Host(host, _) => host.to_string(),
@@ -198,17 +198,37 @@ impl Moves {
         self.find(addr).map(|(_, new)| new)
     }
 
+    /// Returns the new address as [`apply`](Self::apply) does, but a host that moves takes all its ports along.
+    ///
+    /// That does not hold for a host whose ports go to different hosts.
+    pub(crate) fn apply_with_host(&self, addr: Addr<'_>) -> Option<String> {
+        let (host, port) = host::split(addr)?;
+        let siblings = self.addresses.iter().filter(|((old, _), _)| *old == host);
+        let mut hosts = siblings.map(|(_, (new, _))| new);
+        let only = hosts.next().filter(|first| hosts.all(|other| other == *first));
+        let has_own_entry =
+            self.hosts.contains_key(&host) || self.addresses.contains_key(&(host.clone(), port));
+        match only.filter(|new| !has_own_entry && **new != host) {
+            Some(new) => Some(format!("{new}:{port}")),
+            None => self.apply(addr),
+        }
+    }
+
+    /// Returns the OLD of each entry.
+    pub(crate) fn olds(&self) -> BTreeSet<Old> {
+        let addresses = self.addresses.keys().map(|(host, port)| format!("{host}:{port}"));
+        let hosts = self.hosts.keys().map(Host::to_string);
+        let nets = self.nets.keys().map(|net| net.to_string());
+        addresses.chain(hosts).chain(nets).map(Old).collect()
+    }
+
     /// Returns the entries that apply to none of these addresses.
     pub(crate) fn unused<'a>(
         &self,
         addrs: impl Iterator<Item = Addr<'a>>,
     ) -> impl Iterator<Item = Old> {
         let used: BTreeSet<Old> = addrs.filter_map(|addr| Some(self.find(addr)?.0)).collect();
-        let addresses = self.addresses.keys().map(|(host, port)| format!("{host}:{port}"));
-        let hosts = self.hosts.keys().map(Host::to_string);
-        let nets = self.nets.keys().map(|net| net.to_string());
-        let all: BTreeSet<Old> = addresses.chain(hosts).chain(nets).map(Old).collect();
-        all.into_iter().filter(move |old| !used.contains(old))
+        self.olds().into_iter().filter(move |old| !used.contains(old))
     }
 
     /// Finds the most specific entry for an address, and returns it with the new address.
