@@ -115,7 +115,7 @@ pub(super) fn owners(draft: &mut Draft<'_>) {
         if !files.is_empty() {
             let (title, paths) = (draft.title(at), listed(files.iter().map(|file| &file.path)));
             let text =
-                format!("{title} cannot use {paths} as user {user}, who owns its other files");
+                format!("{title} cannot use {paths} as user {user}, the owner of its other files");
             draft.cause(Kind::Permissions, text);
         }
         for file in files {

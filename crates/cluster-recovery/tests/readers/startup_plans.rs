@@ -59,9 +59,9 @@ fn raft_shows_whether_key_files_are_needed() {
     servers.check(&["s1: Move server/keystore/1111"]);
 
     let mut facts = Servers::new(Nomad).facts();
-    facts
-        .iter_mut()
-        .for_each(|facts| facts.details.keystore = cluster_recovery::Keystore::default());
+    for facts in &mut facts {
+        facts.details.keystore = cluster_recovery::Keystore::default();
+    }
     assert!(self::plan(&facts).not_checked.concat().contains("the keys of variables"));
 }
 
@@ -69,7 +69,9 @@ fn raft_shows_whether_key_files_are_needed() {
 fn a_healthy_server_may_lack_an_old_key_but_not_the_newest() {
     let servers = Servers::new(Nomad);
     servers.key("s1", OLD_KEY, &key_file(OLD_KEY, 1));
-    ALL.iter().for_each(|name| servers.key(name, NEW_KEY, &key_file(NEW_KEY, 2)));
+    for name in ALL {
+        servers.key(name, NEW_KEY, &key_file(NEW_KEY, 2));
+    }
     servers.key("s2", "notes.nks.json", "");
     servers.check(&[]);
     fs::remove_file(servers.path("s1/server/keystore").join(NEW_KEY)).unwrap();
