@@ -421,7 +421,7 @@ fn doctor_finds_the_agent_of_this_machine() {
         alone("mkdir /opt/nomad && cp -R s1 /opt/nomad/data && ./serfsnap doctor --lost s2,s3");
     assert!(stdout(&output).contains("On s1.global (/opt/nomad/data):"), "{}", stdout(&output));
     let config =
-        format!("data_dir = {:?}\nadvertise {{ rpc = \"10.0.7.7\" }}\n", servers.path("s2"));
+        format!("data_dir = {:?}\nadvertise {{ serf = \"10.0.7.7\" }}\n", servers.path("s2"));
     fs::write(servers.path("nomad.hcl"), config).unwrap();
     let output =
         alone("mkdir /etc/nomad.d && cp nomad.hcl /etc/nomad.d && ./serfsnap doctor --lost s1,s3");
