@@ -536,7 +536,7 @@ fn the_wan_follows_a_server_from_the_host_that_it_has_recorded() {
         .with(&[3], |facts| facts.gossip.owner.as_mut().unwrap().address = "10.0.20.3:8301".into())
         .with(&[3], |facts| config(facts).gossip_address = Some("10.0.2.3:8301".into()))
         .with(&[1], |facts| {
-            facts.wan_gossip.alive = vec![wan(2, "192.0.2.2"), wan(3, "10.0.20.3")]
+            facts.wan_gossip.alive = vec![wan(2, "192.0.2.2"), wan(3, "10.0.20.3")];
         });
     let steps = outage.moved(&[3]).plan().steps;
     let edit = steps.iter().find(|step| step.action.file() == Some(Product::WAN_SNAPSHOT));

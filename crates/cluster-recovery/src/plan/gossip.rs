@@ -46,7 +46,7 @@ pub(super) fn connect(draft: &mut Draft<'_>) -> Result<(), String> {
     let is_untouched = draft.plan.steps.iter().all(|step| step.action.file().is_none());
     if is_untouched && !wan.iter().any(Need::writes) && is_only_renamed(draft, &needs)? {
         join_renamed(draft)?;
-        needs.iter_mut().for_each(|need| *need = Need::default());
+        needs.fill_with(Need::default);
     }
     let mut faults: BTreeMap<Fault, Vec<String>> = BTreeMap::new();
     for (at, (need, wan)) in needs.into_iter().zip(wan).enumerate() {
