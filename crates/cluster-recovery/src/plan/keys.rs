@@ -83,6 +83,12 @@ pub(super) fn limits(draft: &Draft<'_>) -> Vec<String> {
             "the keys of variables: no server has a key file, which Nomad 1.4 to 1.8 need".into(),
         );
     }
+    let needs_files = |agent: &Agent<'_>| agent.facts.details.keystore.in_raft != KeysInRaft::Keys;
+    if draft.agents.iter().all(needs_files)
+        && draft.agents.iter().any(|it| !it.facts.keystore.is_empty())
+    {
+        lines.push("whether the key files are those that the stored variables need".into());
+    }
     lines
 }
 

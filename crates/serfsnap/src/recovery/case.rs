@@ -86,9 +86,8 @@ impl Arguments {
                 "the new address `{name}` is no IP address, which Raft needs; correct the map"
             )));
         }
-        let has_file = self.map_file.is_some();
-        let has_map = has_file || !maps.is_empty();
-        let mapping = Mapping { moves, flags: maps, has_file };
+        let mapping = Mapping { moves, flags: maps, has_file: self.map_file.is_some() };
+        let has_map = mapping.is_given();
         let groups = if self.paths.is_empty() {
             let found = configs.directories(!self.config.is_empty())?;
             found.into_iter().map(|path| vec![PathBuf::into_os_string(path)]).collect()

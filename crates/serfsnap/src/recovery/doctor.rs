@@ -31,7 +31,7 @@ Examples:
   serfsnap doctor --map 10.0.1.0/24=10.0.2.0/24 s1/ s2/ s3/
       Judge servers that will start in another network.
 
-Exit codes: 0 just start the agents, 1 steps are needed, 2 cannot judge.";
+Exit codes: 0 just start the agents, 1 steps or a start order are needed, 2 cannot judge.";
 
 pub(crate) fn run(args: &Args) -> Outcome {
     let cases = args.shared.cases(false)?;

@@ -21,12 +21,9 @@ pub(super) fn basis(case: &Case) -> Vec<String> {
     let servers = case.plan.agents.len() - clients;
     let agents = [(servers, "server"), (clients, "client")].into_iter().filter(|(n, _)| *n > 0);
     let agents: Vec<_> = agents.map(|(number, noun)| count(number as u64, noun)).collect();
-    let is_given = |id: &String| members().any(|member| member.id.as_ref() == Some(id));
-    let unseen = case.plan.missing.iter().filter(|voter| !is_given(&voter.id)).count() as u64;
-    let unseen = if unseen > 0 {
-        format!(", without those of {}", count(unseen, "voter"))
-    } else {
-        String::new()
+    let unseen = match case.plan.missing.len() as u64 {
+        0 => String::new(),
+        number => format!(" They lack the log of {}.", count(number, "voter")),
     };
     let sheets = || case.given.iter().filter(|given| given.directory.is_none());
     let age = match sheets().map(|given| given.time).min() {
@@ -40,7 +37,7 @@ pub(super) fn basis(case: &Case) -> Vec<String> {
         "where it last ran"
     };
     vec![
-        format!("This rests on the files of {}{unseen}, {age}.", agents.join(" and ")),
+        format!("This rests on the files of {}, {age}.{unseen}", agents.join(" and ")),
         format!("It assumes that each agent starts {place}."),
     ]
 }
@@ -52,7 +49,7 @@ pub(super) fn servers(case: &Case) -> Vec<String> {
     let is_given = |id: &String| case.plan.agents.iter().any(|it| it.id.as_ref() == Some(id));
     for voter in case.plan.missing.iter().filter(|voter| !is_given(&voter.id)) {
         let name = voter.name.as_deref().unwrap_or("-");
-        let cells = [name, &voter.address, &short(&voter.id), "voter", "-", "not given", ""];
+        let cells = [name, &voter.address, &short(&voter.id), "voter", "-", "not here", ""];
         rows.push(cells.map(|cell| shown(cell.as_bytes())));
     }
     if rows.is_empty() {

@@ -55,8 +55,10 @@ impl Journal {
     /// Adds what the files alone do not show: that a wiped directory is a server's, and whose `peers.json` it has.
     pub(super) fn complete(&self, facts: &mut Facts) {
         facts.is_server |= self.before.is_server && facts.raft == Raft::Empty;
+        // A second recovery keeps the file of the first one, if that is still right.
+        let is_inherited = |servers: &Vec<Server>| matches!(&self.before.peers_file, Some(PeersFile::Planned(planned)) if planned == servers);
         if let Some(PeersFile::Servers(servers)) = &facts.peers_file
-            && self.peers.as_ref() == Some(servers)
+            && (self.peers.as_ref() == Some(servers) || is_inherited(servers))
             && self.has_same_log(facts)
         {
             facts.peers_file = Some(PeersFile::Planned(servers.clone()));

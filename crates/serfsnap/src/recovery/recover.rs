@@ -22,8 +22,8 @@ use crate::write::{DataDirectory, refuse_if_open};
 
 /// Carry out the plan of `doctor`, so that stopped Consul or Nomad agents serve again.
 ///
-/// It mends gossip snapshots, node ids and keyrings, and writes a peers.json only if no election can be won without
-/// one. It never writes into Raft's log and deletes nothing: old files go to serfsnap-recover/ in the data directory,
+/// It mends gossip snapshots, node ids and keyrings, and writes a peers.json only if no start order is enough.
+/// It never writes into Raft's log and deletes nothing: old files go to serfsnap-recover/ in the data directory,
 /// with a script undo.sh. After an interruption, run the same command again.
 /// For servers on several machines, copy the output of `serfsnap facts` of all of them to each, and run the same
 /// command on each before you start any. Facts that no longer match the directory are refused.

@@ -9,7 +9,7 @@ use snapshot_format::Addr;
 use super::evidence::time_text;
 use super::gather::Given;
 use super::journal::Journal;
-use super::long_lists::packed_nodes;
+use super::long_lists::{packed_nodes, unpacked};
 use crate::edit::readdress::{Map, Moves};
 use crate::shell::Command;
 
@@ -26,6 +26,11 @@ pub(super) struct Mapping {
 }
 
 impl Mapping {
+    /// Returns whether the operator has named moves.
+    pub(super) fn is_given(&self) -> bool {
+        self.has_file || !self.flags.is_empty()
+    }
+
     /// Returns the new form of `host:port`, if it has moved. A host that moves takes all its ports along.
     pub(super) fn apply(&self, address: &str) -> Option<String> {
         self.moves.apply_with_host(Addr::new(address.as_bytes()).ok()?)
@@ -40,7 +45,7 @@ pub(super) fn check(
     plan: &mut Plan,
 ) -> Result<(), String> {
     check_times(given, now, plan)?;
-    if plan.product.is_some() {
+    if plan.product.is_some() && mapping.is_given() {
         check_map(given, mapping, plan)?;
     }
     for (agent, given) in given.iter().enumerate() {
@@ -129,7 +134,8 @@ fn check_correction(
     mapping: &Mapping,
     plan: &Plan,
 ) -> Result<(), String> {
-    let Some(after) = &journal.after else { return Ok(()) };
+    let Some(after) = journal.after.as_ref().filter(|_| mapping.is_given()) else { return Ok(()) };
+    let (before, after) = (unpacked(&journal.before), unpacked(after));
     let edits = plan.steps.iter().filter(|step| step.agent == agent);
     let written = edits.flat_map(|step| match &step.action {
         Action::EditSnapshot { owner, set, .. } => set.iter().chain(owner).collect(),
@@ -137,7 +143,7 @@ fn check_correction(
     });
     let mut written: Vec<&Node> = written.collect();
     written.sort_unstable();
-    for (old, wrong) in changes(&journal.before, after) {
+    for (old, wrong) in changes(&before, &after) {
         let Some(address) = mapping.apply(&old.address) else { continue };
         let right = Node { name: old.name.clone(), address };
         if right != *wrong && written.binary_search(&&right).is_err() {
