@@ -24,7 +24,15 @@ use self::outage::Outage;
 use self::trial::Options;
 
 /// The outages of `cargo test`.
-const FEW: [&str; 3] = ["nomad-all_moved", "consul-two_lost", "consul-ids_and_keyrings"];
+const FEW: [&str; 7] = [
+    "nomad1.11-healthy",
+    "nomad1.11-all_moved",
+    "nomad-backups",
+    "nomad-salvage_solo",
+    "consul-swapstale",
+    "consul-two_lost",
+    "consul-ids_and_keyrings",
+];
 /// The number of clusters at a time. They mostly wait, so two cores are enough for these.
 const JOBS: u64 = 8;
 /// The time that a cluster gets to serve without the fix. An election takes about two seconds.
