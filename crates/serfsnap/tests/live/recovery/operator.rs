@@ -73,7 +73,7 @@ impl Operator {
             let output: Value = serde_json::from_str(&output).unwrap_or_default();
             folders.extend(list(&output["undo"]).map(|folder| site.path(text(folder))));
         }
-        if self.clone().consult(site).refusal().contains("undo.sh") {
+        if self.clone().consult(site).asks_for_undo() {
             self.added.push("undo.sh");
             for script in folders.iter().map(|folder| folder.join("undo.sh")) {
                 let output = command("sh").arg(&script).stdin(Stdio::null()).output().unwrap();
@@ -100,6 +100,9 @@ impl Operator {
     ///
     /// Of the voters that the tool misses, the operator names only those whose logs are really gone.
     fn answer(&mut self, site: &Site<'_>, plan: &Plan) -> Option<&'static str> {
+        if plan.asks_for_undo() {
+            return None;
+        }
         let mut asked: Vec<_> = list(&plan.0["moves"]).map(|word| text(word).to_owned()).collect();
         asked.retain(|word| !self.moves.contains(word));
         if !asked.is_empty() {
@@ -247,6 +250,10 @@ impl Plan {
 
     pub(super) fn equals(&self, other: &Self) -> bool {
         self.0["plan"] == other.0["plan"] && self.actions() == other.actions()
+    }
+
+    fn asks_for_undo(&self) -> bool {
+        self.refusal().contains("undo.sh")
     }
 
     pub(super) fn has_action(&self, action: &str) -> bool {
