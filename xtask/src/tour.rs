@@ -52,7 +52,7 @@ fn from_arguments(arguments: &[String]) -> Outcome {
     tour.staggered_outage()?;
     tour.torn_line()?;
     tour.kill_while_idle()?;
-    let output = without_times(&tour.output);
+    let output = without_plan_id(&without_times(&tour.output));
     readme::compare_with(PAGE, COMMAND.name, &output, str::to_owned, bless)?;
     readme::compare(COMMAND.name, &sample, str::to_owned, bless)
 }
@@ -220,6 +220,12 @@ fn copy_contents(from: &Path, to: &Path) -> io::Result<()> {
 /// Replaces each UTC timestamp, such as `2025-11-23T03:03:20Z` or `20251123T030320Z`, by the letters of its units.
 fn without_times(text: &str) -> String {
     without_shape(&without_shape(text, "YYYY-MM-DDThh:mm:ssZ"), "YYYYMMDDThhmmssZ")
+}
+
+/// Replaces the id of the plan, which depends on the host name and the paths.
+fn without_plan_id(text: &str) -> String {
+    let id = text.split_once("(plan ").and_then(|(_, rest)| rest.split_once(')'));
+    id.map_or_else(|| text.to_owned(), |(id, _)| text.replace(id, "ID"))
 }
 
 fn without_shape(text: &str, shape: &str) -> String {

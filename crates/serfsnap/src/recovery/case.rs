@@ -22,6 +22,8 @@ use crate::output::time::now;
 use crate::read::archive;
 use crate::shell::Command;
 
+const RECOVER: &str = "serfsnap recover --yes";
+
 /// The arguments that `doctor` and `recover` share.
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -66,6 +68,8 @@ pub(crate) struct Case {
     pub(super) has_map: bool,
     /// The command that carries out the plan, without `--back-to`.
     pub(super) recover: Command,
+    /// The command for other machines, without `--back-to` and the paths of this one.
+    pub(super) recover_elsewhere: Command,
     /// The command that shows it, without `--back-to`.
     pub(super) doctor: Command,
     /// The entry of `--back-to`.
@@ -75,7 +79,7 @@ pub(crate) struct Case {
 impl Arguments {
     /// Makes a plan; without paths, one for each agent of this machine. `continues` is for `recover`.
     pub(super) fn cases(&self, continues: bool) -> Result<Vec<Case>, Failure> {
-        let (directories, _) = directories_and_files(&self.paths, continues)?;
+        let (directories, sheets) = directories_and_files(&self.paths, continues)?;
         let directories: Vec<_> = directories.iter().map(PathBuf::as_path).collect();
         let configs = Configs::new(&self.config, &directories)?;
         let maps: Vec<_> = self.map.iter().map(|(_, map)| map.clone()).collect();
@@ -99,6 +103,7 @@ impl Arguments {
             let (plan, unseen, is_begun) = self.plan(&given, &mapping, continues);
             let (doctor, recover) =
                 (self.command("serfsnap doctor", paths), self.recover_command(paths));
+            let recover_elsewhere = sheets.iter().fold(self.with_choices(RECOVER), Command::file);
             Ok(Case {
                 given,
                 plan,
@@ -106,6 +111,7 @@ impl Arguments {
                 unseen,
                 has_map,
                 recover,
+                recover_elsewhere,
                 doctor,
                 back_to: self.back_to,
             })
@@ -161,22 +167,25 @@ impl Arguments {
 
     /// Returns the command that carries out the plan. It needs the real directories in place of an archive.
     fn recover_command(&self, paths: &[OsString]) -> Command {
-        const WORDS: &str = "serfsnap recover --yes";
         if paths.iter().any(|path| archive::on(Path::new(path)).is_some()) {
-            return self.command(WORDS, &[]).directories();
+            return self.command(RECOVER, &[]).directories();
         }
-        self.command(WORDS, paths)
+        self.command(RECOVER, paths)
     }
 
     fn command(&self, words: &'static str, paths: &[OsString]) -> Command {
+        let add =
+            |command: Command, path: &OsString| command.option("config", path.as_encoded_bytes());
+        paths.iter().fold(self.config.iter().fold(self.with_choices(words), add), Command::file)
+    }
+
+    /// Returns a command with the flags that are the same on every machine.
+    fn with_choices(&self, words: &'static str) -> Command {
         let maps = self.map.iter().map(|(text, _)| ("map", text.as_bytes()));
         let file = self.map_file.iter().map(|path| ("map-file", path.as_encoded_bytes()));
         let lost = self.lost.iter().map(|word| ("lost", word.as_bytes()));
-        let configs = self.config.iter().map(|path| ("config", path.as_encoded_bytes()));
-        let options = maps.chain(file).chain(lost).chain(configs);
-        let command =
-            options.fold(Command::new(words), |command, (name, value)| command.option(name, value));
-        paths.iter().fold(command, Command::file)
+        let options = maps.chain(file).chain(lost);
+        options.fold(Command::new(words), |command, (name, value)| command.option(name, value))
     }
 }
 

@@ -1,6 +1,6 @@
 //! What a verdict rests on: two sentences, and the table of the servers.
 
-use cluster_recovery::{Member, Raft, Role};
+use cluster_recovery::{Member, Missing, Raft, Role};
 use snapshot_engine::UnixMillis;
 use unicode_width::UnicodeWidthStr;
 
@@ -46,8 +46,14 @@ pub(super) fn basis(case: &Case) -> Vec<String> {
 pub(super) fn servers(case: &Case) -> Vec<String> {
     let members = case.plan.agents.iter().filter(|member| member.role != Role::Client);
     let mut rows: Vec<_> = members.map(|member| row(case, member)).collect();
-    let is_given = |id: &String| case.plan.agents.iter().any(|it| it.id.as_ref() == Some(id));
-    for voter in case.plan.missing.iter().filter(|voter| !is_given(&voter.id)) {
+    // A wiped server has at most its name to show which voter it was.
+    let is_given = |voter: &Missing| {
+        let is_it = |it: &Member| {
+            it.id.as_ref() == Some(&voter.id) || voter.name.as_ref() == Some(&it.title)
+        };
+        case.plan.agents.iter().any(is_it)
+    };
+    for voter in case.plan.missing.iter().filter(|voter| !is_given(voter)) {
         let name = voter.name.as_deref().unwrap_or("-");
         let cells = [name, &voter.address, &short(&voter.id), "voter", "-", "not here", ""];
         rows.push(cells.map(|cell| shown(cell.as_bytes())));

@@ -52,6 +52,8 @@ pub(super) struct Given {
     pub(super) past: Option<Journal>,
     /// The Unix time, in seconds, at which the facts were gathered. Those of version 0.2.0 have none.
     pub(super) time: Option<u64>,
+    /// Whether a file of facts describes it, so that other machines can make the same plan.
+    pub(super) has_sheet: bool,
 }
 
 /// The output of `facts`.
@@ -90,7 +92,15 @@ pub(super) fn gather(
     for (file, sheets) in files.iter().zip(read) {
         for Sheet { facts, time, .. } in sheets {
             let label = shown_path(file);
-            all.push(Given { label, facts, directory: None, journal: None, past: None, time });
+            all.push(Given {
+                label,
+                facts,
+                directory: None,
+                journal: None,
+                past: None,
+                time,
+                has_sheet: true,
+            });
         }
     }
     let host = host()?;
@@ -156,7 +166,7 @@ fn directory_of_sheet<'a>(
         };
         if own.facts.matches(&given.facts) || own.journal.as_ref().is_some_and(is_before) {
             // Every machine must judge alike: the age of the facts, and the name if older facts do not show a new one.
-            own.time = given.time;
+            (own.time, own.has_sheet) = (given.time, true);
             if given.facts.details.gossip.newcomer.is_none() {
                 own.facts.details.gossip.newcomer = None;
             }
@@ -277,6 +287,7 @@ pub(super) fn directory(
         journal,
         past,
         time: Some(now().0 / 1000),
+        has_sheet: false,
     })
 }
 

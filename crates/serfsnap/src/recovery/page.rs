@@ -35,7 +35,6 @@ pub(super) fn print_rest(out: &mut Out, case: &Case, undo: &[PathBuf]) -> io::Re
     };
     let said =
         if case.plan.steps.is_empty() { said } else { format!("{said} (plan {})", case.plan.id) };
-    let elsewhere = is_elsewhere(case).then(|| recover_command(case).to_string());
     writeln!(out, "\n{}", out.paint(Tone::Good, &said))?;
     let undo =
         undo.iter().map(|folder| Command::new("sh").file(folder.join("undo.sh")).to_string());
@@ -46,13 +45,21 @@ pub(super) fn print_rest(out: &mut Out, case: &Case, undo: &[PathBuf]) -> io::Re
         out,
         &[
             section("To undo them, with the agents stopped", undo),
-            section(
-                "On each other machine, with the same facts, run this and compare the plan's id",
-                elsewhere,
-            ),
+            on_other_machines(case),
             section(&format!("What remains{until}"), rest),
         ],
     )
+}
+
+/// Says what to run on the machines that have further steps.
+fn on_other_machines(case: &Case) -> Section {
+    let title = if case.given.iter().all(|given| given.has_sheet) {
+        "On each other machine, run this with the same facts, and compare the plan's id"
+    } else {
+        "Copy the output of `serfsnap facts` of this machine to each other one, and run this there with that file added"
+    };
+    let command = with_back_to(case.recover_elsewhere.clone(), case.back_to);
+    section(title, is_elsewhere(case).then(|| command.to_string()))
 }
 
 /// Returns the first line, which says whether the cluster will serve.
@@ -104,7 +111,8 @@ pub(crate) fn sections(case: &Case, suggests: bool) -> Vec<Section> {
         section("Steps", if is_refused { Vec::new() } else { steps(case, |_| true) }),
         section(
             &format!("To make the changes{place}"),
-            (suggests && is_automatic).then(|| recover_command(case).to_string()),
+            (suggests && is_automatic)
+                .then(|| with_back_to(case.recover.clone(), case.back_to).to_string()),
         ),
         section("Warnings", plan.warnings.iter().map(escaped)),
         section("If the older log has confirmed writes, keep it instead", older_side(case)),
@@ -176,10 +184,6 @@ fn older_side(case: &Case) -> Option<String> {
 fn side_command(case: &Case, side: &Side) -> String {
     let command = with_all(case.doctor.clone(), "lost", &side.lost);
     with_back_to(command, side.back_to.or(case.back_to)).to_string()
-}
-
-fn recover_command(case: &Case) -> Command {
-    with_back_to(case.recover.clone(), case.back_to)
 }
 
 fn with_back_to(command: Command, index: Option<u64>) -> Command {
