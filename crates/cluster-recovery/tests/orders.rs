@@ -83,7 +83,7 @@ impl World {
                     0 => machines[at].host += 10 * (1 + at),
                     1 => {
                         (machines[at].host, machines[other].host) =
-                            (machines[other].host, machines[at].host)
+                            (machines[other].host, machines[at].host);
                     }
                     _ => {}
                 }
@@ -282,7 +282,7 @@ impl World {
             let machine = &mut world.machines[self.given()[step.agent]];
             match &step.action {
                 Action::MoveAway { file } if file == "raft" => {
-                    (machine.log, machine.peers_file) = (Vec::new(), None)
+                    (machine.log, machine.peers_file) = (Vec::new(), None);
                 }
                 Action::WritePeers { servers, .. } => {
                     let peer = |server: &Server| Peer {
@@ -369,7 +369,9 @@ impl World {
         // Here the whole newest log counts, because the plan cannot know which of its entries were confirmed.
         let mut newest =
             self.machines.iter().max_by_key(|machine| end(machine)).unwrap().log.clone();
-        newest.iter_mut().for_each(|entry| entry.is_confirmed = true);
+        for entry in &mut newest {
+            entry.is_confirmed = true;
+        }
         let works = |first: u32| self.try_order(first, first, &[&newest]).is_ok();
         // Moved servers have further rules, because leaders remove them.
         if self.given().iter().all(|number| self.machines[*number].host == *number) {
@@ -410,8 +412,8 @@ impl World {
             leader.log.push(Entry { term: 99, value: 0, is_confirmed: true, peers: None });
             let voters = voters(&leader);
             let is_majority = |set: &u32| {
-                let votes = voters.iter().filter(|peer| set >> peer.number & 1 == 1);
-                set >> number & 1 == 1 && 2 * votes.count() > voters.len()
+                let written = voters.iter().filter(|peer| set >> peer.number & 1 == 1);
+                set >> number & 1 == 1 && 2 * written.count() > voters.len()
             };
             for written in subsets(first).filter(is_majority) {
                 let mut world = self.clone();

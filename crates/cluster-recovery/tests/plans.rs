@@ -741,7 +741,7 @@ fn what_a_server_loads_from_raft_is_checked() {
 #[test]
 fn a_lost_server_can_be_named_as_people_know_it() {
     let wan = |facts: &mut Facts| {
-        facts.wan_gossip.owner = Some(Node { name: "s1.dc1".into(), ..node(1) })
+        facts.wan_gossip.owner = Some(Node { name: "s1.dc1".into(), ..node(1) });
     };
     let survivor = cluster(Consul, 3).without(&[2, 3]).with(&[1], wan);
     for word in ["10.0.1.3:8301", "s3.dc1", "./s3", "./s3/", " s3"] {

@@ -47,7 +47,9 @@ pub(super) fn locate(draft: &mut Draft<'_>) -> Result<(), String> {
             .or_else(|| Some(at_host_of(&usual, agent.rpc.as_ref()?)));
     }
     if !doubts.is_empty() {
-        doubts.into_iter().for_each(|text| draft.cause(Kind::Configuration, text));
+        for text in doubts {
+            draft.cause(Kind::Configuration, text);
+        }
         return Err("a configuration has another address than the last run, and a flag may override it; confirm a \
                     move with --map OLD=NEW, or that there was none with --map OLD=OLD"
             .into());

@@ -109,7 +109,7 @@ fn give_up_intact_logs(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), String>
     let (salvaged, intact): (Vec<_>, Vec<_>) =
         draft.logs().into_iter().partition(|(at, _)| draft.agents[*at].is_salvaged());
     let newest = |logs: &[(usize, &Log)]| logs.iter().map(|(at, log)| (log.last, *at)).max();
-    let (Some((end, holder)), Some((last, _))) = (newest(&salvaged), newest(&intact)) else {
+    let (Some((end, holder)), Some((reach, _))) = (newest(&salvaged), newest(&intact)) else {
         return Ok(());
     };
     if intact.iter().any(|(at, _)| !lost.agents.contains(at)) {
@@ -118,7 +118,7 @@ fn give_up_intact_logs(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), String>
         let words = intact.iter().map(|(at, _)| lost::word_for_agent(draft, *at)).collect();
         draft.plan.sides = vec![
             Side { keep: numbers(&salvaged), lost: words, back_to: Some(end.index) },
-            Side { keep: numbers(&intact), lost: Vec::new(), back_to: Some(last.index) },
+            Side { keep: numbers(&intact), lost: Vec::new(), back_to: Some(reach.index) },
         ];
         draft.plan.fallback = fallback(&draft.agents[holder]);
         return Err(format!(
@@ -126,7 +126,7 @@ fn give_up_intact_logs(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), String>
              at entry {}; add any other server, or choose the side whose data counts",
             draft.title(holder),
             end.index,
-            last.index
+            reach.index
         ));
     }
     for (at, _) in intact {

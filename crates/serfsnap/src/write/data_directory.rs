@@ -121,8 +121,8 @@ impl DataDirectory {
         files: &[Kept],
         journal: &[u8],
     ) -> Result<(), Failure> {
-        let moves = actions.filter(|action| matches!(action, Action::MoveAway { .. }));
-        let moved: Vec<_> = moves.filter_map(Action::file).collect();
+        let leaving = actions.filter(|action| matches!(action, Action::MoveAway { .. }));
+        let moved: Vec<_> = leaving.filter_map(Action::file).collect();
         let copied = files.iter().filter(|kept| kept.existed && !moved.contains(&&*kept.file));
         self.undo = self.path.join(UNDO_FOLDER).join(PARTIAL);
         self.back_up(copied, journal).map_err(|error| self.abandon(self.not_kept(&error)))
