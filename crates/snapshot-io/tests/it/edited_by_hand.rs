@@ -120,7 +120,9 @@ fn serf_reads_no_line_of_utf_16() {
             let (state, _) = replay(&*file, Replay::new(mode, &Policy::default(), 7)).unwrap();
             let reader = snapshot_engine::DocumentReader::new(mode, &Policy::default(), 7);
             let (_, report) = snapshot_io::read_document(&*file, reader).unwrap();
-            assert_eq!((state.len(), report.records), (nodes, 2 * nodes as u64));
+            // The line with the mark counts as a corrected one, not as a record.
+            assert_eq!((state.len(), report.records), (nodes, nodes as u64));
+            assert_eq!(state.clocks().clock, LamportTime(nodes as u64));
         }
     }
 }
