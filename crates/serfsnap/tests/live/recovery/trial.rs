@@ -106,11 +106,11 @@ fn recover(
     let rules = check_recover(site, &operator, &plan, &done);
     let repeated = site.outage.has(Feature::Repeats).then(|| operator.recover(site));
     let done = repeated.transpose().map_err(wrong)?.unwrap_or(done);
-    let last = if site.outage.has(Feature::AsksAgain) { operator.doctor(site) } else { done };
-    if last.verdict() == "unknown" {
-        return Err(wrong(format!("after recover: {}", last.refusal())));
+    let advice = if site.outage.has(Feature::AsksAgain) { operator.doctor(site) } else { done };
+    if advice.verdict() == "unknown" {
+        return Err(wrong(format!("after recover: {}", advice.refusal())));
     }
-    let served = start(site, &last)?;
+    let served = start(site, &advice)?;
     report.lacks_voters = !served.all_vote;
     due.extend(site.load.confirmed().split_off(earlier));
     let lost: Vec<_> = due.iter().filter(|key| !served.keys.contains(key)).collect();
