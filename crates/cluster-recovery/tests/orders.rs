@@ -74,8 +74,10 @@ impl World {
     fn draw(rng: &mut Rng) -> Self {
         let size = [1, 2, 3, 3, 3, 4, 5, 5][rng.index(8)];
         let history = history(rng, size);
-        let mut machines: Vec<_> = (0..size).map(|host| machine(rng, host, &history)).collect();
-        let is_forked = size > 1 && rng.one_in(6) && fork(rng, &mut machines[0]);
+        let is_compacted = rng.one_in(2);
+        let mut machines: Vec<_> =
+            (0..size).map(|host| machine(rng, host, &history, is_compacted)).collect();
+        let is_forked = size > 1 && is_compacted && rng.one_in(3) && fork(rng, &mut machines[0]);
         if rng.one_in(2) {
             for at in 0..size {
                 let other = rng.index(size);
@@ -131,7 +133,7 @@ fn history(rng: &mut Rng, size: usize) -> Vec<Entry> {
     log
 }
 
-fn machine(rng: &mut Rng, host: usize, history: &[Entry]) -> Machine {
+fn machine(rng: &mut Rng, host: usize, history: &[Entry], is_compacted: bool) -> Machine {
     let knows_it = |entry: &Entry| entry.peers.iter().flatten().any(|peer| peer.number == host);
     let joined = history.iter().position(knows_it).map_or(0, |at| at + 1);
     let len =
@@ -139,13 +141,16 @@ fn machine(rng: &mut Rng, host: usize, history: &[Entry]) -> Machine {
     let mut log = history[..if joined == 0 || rng.one_in(10) { 0 } else { len }].to_vec();
     // A server that has left gets no snapshot without itself.
     let has_left = log.iter().rfind(|entry| entry.peers.is_some()).is_some_and(|it| !knows_it(it));
-    let compacted = if rng.one_in(4) && !has_left { rng.index(log.len() + 1) } else { 0 };
-    // The leader of a term was cut off, and took some writes alone.
+    let compacted =
+        if is_compacted && rng.one_in(2) && !has_left { rng.index(log.len() + 1) } else { 0 };
+    // The leader of a term was cut off, and took some writes alone. Or they were confirmed by servers that were then
+    // restored from backups.
     if let Some(last) = log.last().filter(|last| last.term > 1).cloned()
         && history.get(len).is_some_and(|next| next.term > last.term)
     {
-        let unconfirmed = Entry { value: 100, is_confirmed: false, peers: None, ..last };
-        log.extend(std::iter::repeat_n(unconfirmed, rng.index(4)));
+        // No file shows that entries were replaced once a snapshot or a `peers.json` has removed the newer ones.
+        let tail = Entry { value: 100, is_confirmed: !is_compacted, peers: None, ..last };
+        log.extend(std::iter::repeat_n(tail, rng.index(4)));
     }
     let (is_given, is_damaged) = (!rng.one_in(8), rng.one_in(12));
     log.retain(|_| is_given && !is_damaged);
@@ -339,7 +344,7 @@ impl World {
                 self.check_plan(&chosen, &kept).map_err(|why| format!("for {side:?}: {why}"))?;
             }
         }
-        Ok(if self.is_forked { "sides" } else { "sides without a fork" })
+        Ok(if self.is_forked { "sides" } else { "sides without a peers.json" })
     }
 
     /// Checks that every leader has the confirmed writes of the `kept` machines, and that there is a leader.

@@ -311,7 +311,8 @@ fn only_the_newest_logs_are_listed() {
     let forked = moved
         .with(&[1], |facts| log(facts).last = at(2, 70))
         .with(&[2, 3], |facts| log(facts).last = at(3, 55));
-    forked.check("s1 -raft, s2 peers=23, s3 peers=23, s1 later");
+    forked.check("!would replace entries 55 to 70 of s1");
+    forked.lost(&["s1"]).check("s1 -raft, s2 peers=23, s3 peers=23, s1 later");
 }
 
 #[test]
@@ -662,19 +663,16 @@ fn after_a_peers_file_only_checksums_prove_a_common_history() {
 }
 
 #[test]
-fn backups_that_have_run_do_not_replace_a_long_tail() {
+fn backups_that_have_run_replace_no_entry_unasked() {
     let ran = cluster(Consul, 3).with(&[1, 2], with_term(at(3, 51), vec![0, 0]));
-    ran.clone()
-        .with(&[3], ending(2, 500))
-        .check("!s3 has 450 entries that the newer log of s1 lacks");
+    ran.check("");
+    let ahead = ran.with(&[3], ending(2, 51));
+    ahead.check("!the newer log of s1 would replace entries 51 to 51 of s3");
+    ahead.clone().lost(&["s1"]).check("!the newer log of s2 would replace");
+    ahead.clone().lost(&["s3"]).check("s3 -raft, s3 -node-id, s3 later");
+    ahead.lost(&["s1", "s2"]).check("s1 -raft, s2 -raft, s3 peers=3, s1 later, s2 later");
     let later = cluster(Consul, 3).with(&[1, 2], with_term(at(4, 51), vec![0, 0]));
-    later.with(&[3], with_term(at(3, 51), vec![0, 0, 7])).check("!s3 has 3 entries");
-    // A short tail is that of a leader which was cut off, but the operator may know better.
-    let short = ran.with(&[3], ending(2, 55));
-    short.check("");
-    assert!(short.plan().warnings[0].contains("entries 51 to 55 of s3 will be dropped"));
-    short.clone().lost(&["s1"]).check("!its log is intact");
-    short.lost(&["s1", "s2"]).check("s1 -raft, s2 -raft, s3 peers=3, s1 later, s2 later");
+    later.with(&[3], with_term(at(3, 51), vec![0, 0, 7])).check("!entries 51 to 53 of s3");
 }
 
 #[test]

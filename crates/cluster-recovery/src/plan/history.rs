@@ -4,16 +4,10 @@
 //! `peers.json` or a restored backup breaks that: two groups can then each elect a leader of the same term. Each
 //! function below looks for one trace of that.
 
-use super::draft::{Agent, Draft, listed};
+use super::draft::{Agent, Draft};
 use super::{Kind, Side, election, lost};
 use crate::details::{RaftDetails, TermHead};
 use crate::log::{Log, Position, Server};
-
-/// The maximum number of entries that a leader is believed to have taken after it lost its majority. It steps down
-/// within about a second, and each client waits for its answer.
-const MAX_UNCONFIRMED: u64 = 64;
-/// The number of entries that a new leader writes before it has any answer from a follower.
-const OPENING_ENTRIES: u64 = 2;
 
 /// The log of a server, with the checksums that belong to it.
 #[derive(Clone, Copy)]
@@ -24,13 +18,11 @@ struct History<'a> {
 
 /// Refuses logs that may have forked, unless the operator has given up one side. `named` are the lost agents.
 pub(super) fn settle(draft: &mut Draft<'_>, named: &[usize]) -> Result<(), String> {
-    let is_forked = find(draft, conflict).is_some();
-    // An intact log is given up only to choose a side. With a mere tail, the words must be exactly those of a side.
-    let is_side = find(draft, tail)
-        .is_some_and(|(pair, _)| pair.iter().any(|tip| opponents(draft, *tip, tail) == named));
+    // An intact log is given up only to choose a side.
+    let is_forked = first_conflict(draft).is_some();
     for &at in named {
         let title = draft.title(at);
-        if is_forked || is_side {
+        if is_forked {
             let text =
                 format!("{title} is named as lost, so its writes since the split are given up");
             draft.cause(Kind::RaftData, text);
@@ -42,16 +34,12 @@ pub(super) fn settle(draft: &mut Draft<'_>, named: &[usize]) -> Result<(), Strin
             ));
         }
     }
-    if let Some((pair, what)) = find(draft, conflict) {
-        draft.plan.sides = sides(draft, pair, conflict);
+    if let Some((pair, what)) = first_conflict(draft) {
+        draft.plan.sides = pair.map(|tip| side(draft, tip)).into();
         return Err(format!(
             "{what}; do not start or join both sides: check the paths, or choose the side whose data counts, and \
              name each server of the other with --lost"
         ));
-    }
-    if let Some((pair, what)) = find(draft, tail) {
-        draft.plan.sides = sides(draft, pair, tail);
-        draft.plan.warnings.push(what);
     }
     if draft.newest().is_none() && !named.is_empty() {
         return Err("--lost names every server; keep the side whose data counts".into());
@@ -59,43 +47,40 @@ pub(super) fn settle(draft: &mut Draft<'_>, named: &[usize]) -> Result<(), Strin
     Ok(())
 }
 
-/// A function that describes a difference between the logs of two servers.
-type Comparison = fn(&Draft<'_>, usize, usize) -> Option<String>;
-
-/// Returns the newest log that differs from another one, the newest of those others, and the difference.
-fn find(draft: &Draft<'_>, compare: Comparison) -> Option<([usize; 2], String)> {
+/// Returns the newest log that conflicts with another one, the newest of those others, and the conflict.
+fn first_conflict(draft: &Draft<'_>) -> Option<([usize; 2], String)> {
     let mut logs = draft.logs();
     logs.sort_by_key(|(_, log)| std::cmp::Reverse(log.last));
     let mut pairs = logs
         .iter()
         .enumerate()
         .flat_map(|(n, one)| logs[n + 1..].iter().map(|other| [one.0, other.0]));
-    pairs.find_map(|[a, b]| Some(([a, b], compare(draft, a, b).or_else(|| compare(draft, b, a))?)))
+    pairs.find_map(|[a, b]| Some(([a, b], conflict(draft, a, b)?)))
 }
 
-fn sides(draft: &Draft<'_>, tips: [usize; 2], compare: Comparison) -> Vec<Side> {
-    let side = |tip: usize| {
-        let lost = opponents(draft, tip, compare);
-        let keep = draft.logs().into_iter().filter(|(at, _)| !lost.contains(at));
-        Side {
-            keep: keep.map(|(at, _)| draft.agents[at].number).collect(),
-            lost: lost.iter().map(|at| lost::word_for_agent(draft, *at)).collect(),
-            back_to: None,
-        }
-    };
-    tips.map(side).into()
-}
-
-/// Returns the logs that must go so that this one counts: those that differ from it, or would win against it.
-fn opponents(draft: &Draft<'_>, tip: usize, compare: Comparison) -> Vec<usize> {
+/// Returns the side on which this log counts. The logs that conflict with it must go, and those that would win over it.
+fn side(draft: &Draft<'_>, tip: usize) -> Side {
     let last = draft.agents[tip].log.map(|log| log.last);
-    let differs = |at: usize| compare(draft, tip, at).or_else(|| compare(draft, at, tip)).is_some();
-    let others = draft.logs().into_iter().filter(|(at, _)| *at != tip);
-    others.filter(|(at, log)| Some(log.last) > last || differs(*at)).map(|(at, _)| at).collect()
+    let must_go = |&(at, log): &(usize, &Log)| {
+        at != tip && (Some(log.last) > last || conflict(draft, tip, at).is_some())
+    };
+    let (lost, keep): (Vec<_>, Vec<_>) = draft.logs().into_iter().partition(must_go);
+    Side {
+        keep: keep.iter().map(|(at, _)| draft.agents[*at].number).collect(),
+        lost: lost.iter().map(|(at, _)| lost::word_for_agent(draft, *at)).collect(),
+        back_to: None,
+    }
+}
+
+/// Describes why two logs may not be of one history. A trace of a fork comes first, because it rules out a mere tail.
+fn conflict(draft: &Draft<'_>, a: usize, b: usize) -> Option<String> {
+    let mut both_ways = [(a, b), (b, a)].into_iter();
+    let fork = both_ways.clone().find_map(|(one, other)| trace_of_fork(draft, one, other));
+    fork.or_else(|| both_ways.find_map(|(one, other)| replaced_tail(draft, one, other)))
 }
 
 /// Describes why Raft alone cannot have written both logs, or why nothing shows that it has.
-fn conflict(draft: &Draft<'_>, a: usize, b: usize) -> Option<String> {
+fn trace_of_fork(draft: &Draft<'_>, a: usize, b: usize) -> Option<String> {
     let (one, other) = (History::of(&draft.agents[a])?, History::of(&draft.agents[b])?);
     let (first, second) = (draft.title(a), draft.title(b));
     let is_newest = draft.newest().is_some_and(|newest| newest.last == one.log.last);
@@ -123,14 +108,22 @@ fn conflict(draft: &Draft<'_>, a: usize, b: usize) -> Option<String> {
              after a peers.json, and {second} no longer has the entries to compare"
         ));
     }
-    if let Some(count) = one.unlikely_tail(other) {
+    if one.log.last != other.log.last && election::are_rivals(draft, a, b) {
         return Some(format!(
-            "the logs of {first} and {second} may contradict each other: {second} has {count} entries that the newer \
-             log of {first} lacks, as if {first} had been restored from a backup and then started"
+            "{first} and {second} can each be elected by other servers, as after a peers.json on only one side"
         ));
     }
-    let can_split = one.log.last != other.log.last && election::are_rivals(draft, a, b);
-    can_split.then(|| format!("{first} and {second} can each be elected by other servers, as after a peers.json on only one side"))
+    None
+}
+
+fn replaced_tail(draft: &Draft<'_>, a: usize, b: usize) -> Option<String> {
+    let (one, other) = (History::of(&draft.agents[a])?, History::of(&draft.agents[b])?);
+    let (first, second) = (draft.title(a), draft.title(b));
+    let (from, to) = (one.first_replaced(other)?, other.log.last.index);
+    Some(format!(
+        "the newer log of {first} would replace entries {from} to {to} of {second}: after an ordinary change of the \
+         leader they were never confirmed, so keep {first}, unless it was restored from a backup and has run since"
+    ))
 }
 
 /// Returns whether an older log may have gone on in a group of its own, where the newer one has only a snapshot.
@@ -145,19 +138,6 @@ fn is_cut_off(draft: &Draft<'_>, older: History<'_>, newer: History<'_>) -> bool
         && newer.servers_at(since).is_none()
         && newer.log.servers() != older.log.servers()
         && !older.log.servers().iter().any(is_ahead)
-}
-
-/// Describes a few entries that a newer log has replaced. That is normal for a leader that was cut off.
-fn tail(draft: &Draft<'_>, a: usize, b: usize) -> Option<String> {
-    let (one, other) = (History::of(&draft.agents[a])?, History::of(&draft.agents[b])?);
-    let (from, to) = (one.first_replaced(other)?, other.log.last.index);
-    let newer = draft.logs().into_iter().filter(|(_, log)| log.last.term > other.log.last.term);
-    Some(format!(
-        "entries {from} to {to} of {} will be dropped; they were never confirmed, unless {} ran after a restore from \
-         a backup",
-        draft.title(b),
-        listed(newer.map(|(at, _)| draft.title(at)))
-    ))
 }
 
 impl<'a> History<'a> {
@@ -231,19 +211,11 @@ impl<'a> History<'a> {
         visible.map(|ours| ours.at.index).or_else(compacted)
     }
 
-    /// Returns the length of the other's tail, if a leader that was cut off would hardly have written so much.
-    ///
-    /// For example, s1 and s2 are restored from last night's backups and elect a leader. Their term is now the newest,
-    /// and would replace the day of confirmed writes that only s3 has.
-    fn unlikely_tail(self, other: Self) -> Option<u64> {
-        let from = self.first_replaced(other)?;
-        let count = other.log.last.index.saturating_sub(from).saturating_add(1);
-        // A leader that is cut off has usually been followed before, so the newer log has some entry of its term.
-        let has_own_term = other.log.terms.iter().skip(1).any(|first| first.index >= from);
-        (count > if has_own_term { OPENING_ENTRIES } else { MAX_UNCONFIRMED }).then_some(count)
-    }
-
     /// Returns the first index at which this log, of a newer term, is known to have replaced entries of the other.
+    ///
+    /// A leader that is cut off leaves such entries, and no client was told of them. But the files look the same if s1
+    /// and s2 were restored from last night's backups and elected a leader. Their term is then the newest, and would
+    /// replace the day of confirmed writes that only s3 has. Only the operator knows which of the two has happened.
     fn first_replaced(self, other: Self) -> Option<u64> {
         if self.log.last.term <= other.log.last.term {
             return None;

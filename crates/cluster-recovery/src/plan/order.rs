@@ -67,13 +67,7 @@ pub(super) fn find(draft: &Draft<'_>, can_lead: impl Fn(&Group) -> bool) -> Opti
 /// A stale server keeps its old list of voters until the leader reaches it, so it can still be elected by other stale
 /// or empty servers.
 pub(super) fn after_peers_file(draft: &Draft<'_>) -> Order {
-    // The file empties the leader's log, so it can only send its snapshot. A follower whose log is as long as that
-    // snapshot compares its own entry at the snapshot's end, finds another term, and refuses all later entries.
-    let end = draft.newest().map_or(0, |newest| newest.last.index);
-    let is_too_long = |at: &usize| draft.agents[*at].log.is_some_and(|log| log.last.index >= end);
-    let stale = draft.stale();
-    let aside = stale.iter().copied().filter(is_too_long).collect();
-    Order { first: draft.fresh(), aside: with_late_winners(draft, &stale, aside) }
+    Order { first: draft.fresh(), aside: late_winners(draft, &draft.stale()) }
 }
 
 /// Returns the newest stale log that could win if every server started at once, also those without a log.
@@ -98,12 +92,13 @@ fn beginning_with(draft: &Draft<'_>, first: Group) -> Option<Order> {
     let votes = |at: &&usize| newest.voters().any(|voter| draft.agents[**at].has_id(&voter.id));
     let voting: Group = first.iter().filter(votes).copied().collect();
     let behind = if voting.len() == newest.majority() { &stale - &voting } else { stale };
-    let aside = with_late_winners(draft, &behind, Group::new());
+    let aside = late_winners(draft, &behind);
     aside.is_disjoint(&first).then_some(Order { first, aside })
 }
 
-/// Adds the logs that could win after the election to `aside`. Each one leaves a server that votes for any other.
-fn with_late_winners(draft: &Draft<'_>, behind: &Group, mut aside: Group) -> Group {
+/// Returns the logs that could win after the election. Each one that moves away leaves a server that votes for any other.
+fn late_winners(draft: &Draft<'_>, behind: &Group) -> Group {
+    let mut aside = Group::new();
     loop {
         let voters = Voters { behind, aside: &aside, has_empty_ones: true };
         let Some(&winner) = behind.difference(&aside).find(|at| can_win(draft, **at, &voters))

@@ -132,7 +132,8 @@ fn an_intact_snapshot_is_named_whatever_the_log_is() {
     ] {
         let (raft, details) = facts(&[log, snapshot(2, 1), snapshot(4, 1), cut(6), cut(8)]);
         assert!(matches!(raft, Raft::Damaged(_) | Raft::Unknown(_)), "{raft:?}");
-        assert_eq!((details.store, details.damaged_snapshots), (store, Vec::new()));
+        assert_eq!(details.store, store);
+        assert_eq!(details.damaged_snapshots, ["raft/snapshots/1-8-0", "raft/snapshots/1-6-0"]);
         let found = details.snapshot.unwrap();
         assert_eq!((&*found.folder, found.at.index), ("raft/snapshots/1-4-0", 4));
         assert_eq!((&*found.servers[0].id, found.servers_index), ("snapshot-4", 1));
@@ -172,7 +173,15 @@ fn check(files: &[Files], expect: &str) {
             format!("from {}, without [{}]", intact.index, indexes.join(", "))
         }
         Raft::Damaged(cause) => {
-            assert!(folders.is_empty());
+            // With an empty log, and without these folders, the server loads the intact snapshot.
+            for folder in &folders {
+                fs::remove_dir_all(dir.path().join(folder)).unwrap();
+            }
+            fs::write(raft_dir.join("raft.db"), empty_log(intact.term)).unwrap();
+            assert_eq!(
+                read::raft(&raft_dir).unwrap().map(|log| log.last).unwrap_or_default(),
+                intact
+            );
             let file = cause.trim_start_matches("raft/snapshots/").split(':').next().unwrap();
             format!("{file}, back to {}", intact.index)
         }

@@ -142,7 +142,8 @@ impl Arguments {
         let unfinished = journals().find(|journal| journal.after.is_none());
         // Folders are numbered, so the last name is that of the newest recovery.
         let newest = journals().max_by_key(|journal| journal.folder.file_name());
-        let begun = unfinished.or(newest.filter(|_| continues)).and_then(|begun| {
+        let repeats = continues && given.iter().all(|given| !given.has_later_sheet);
+        let begun = unfinished.or(newest.filter(|_| repeats)).and_then(|begun| {
             let plan = plan_for(&|given| {
                 given.journal_of(&begun.plan).map_or(&given.facts, |journal| &journal.before)
             });

@@ -54,6 +54,8 @@ pub(super) struct Given {
     pub(super) time: Option<u64>,
     /// Whether a file of facts describes it, so that other machines can make the same plan.
     pub(super) has_sheet: bool,
+    /// Whether that file was made after the recovery of the journal. Other machines then know nothing of that plan.
+    pub(super) has_later_sheet: bool,
 }
 
 /// The output of `facts`.
@@ -100,6 +102,7 @@ pub(super) fn gather(
                 past: None,
                 time,
                 has_sheet: true,
+                has_later_sheet: false,
             });
         }
     }
@@ -164,7 +167,9 @@ fn directory_of_sheet<'a>(
         let is_before = |journal: &Journal| {
             (continues || journal.after.is_none()) && journal.before.matches(&given.facts)
         };
-        if own.facts.matches(&given.facts) || own.journal.as_ref().is_some_and(is_before) {
+        let is_from_before = own.journal.as_ref().is_some_and(is_before);
+        if own.facts.matches(&given.facts) || is_from_before {
+            own.has_later_sheet = own.journal.is_some() && !is_from_before;
             // Every machine must judge alike: the age of the facts, and the name if older facts do not show a new one.
             (own.time, own.has_sheet) = (given.time, true);
             if given.facts.details.gossip.newcomer.is_none() {
@@ -288,6 +293,7 @@ pub(super) fn directory(
         past,
         time: Some(now().0 / 1000),
         has_sheet: false,
+        has_later_sheet: false,
     })
 }
 

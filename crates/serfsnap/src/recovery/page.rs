@@ -115,7 +115,6 @@ pub(crate) fn sections(case: &Case, suggests: bool) -> Vec<Section> {
                 .then(|| with_back_to(case.recover.clone(), case.back_to).to_string()),
         ),
         section("Warnings", plan.warnings.iter().map(escaped)),
-        section("If the older log has confirmed writes, keep it instead", older_side(case)),
         section("Not checked", plan.not_checked.iter().map(escaped)),
     ]);
     sections
@@ -129,7 +128,8 @@ fn ways_on(case: &Case) -> Vec<Section> {
             let members = plan.agents.iter().filter(|member| side.keep.contains(&member.agent));
             let title =
                 format!("To keep the data of {}", listed(members.map(|it| it.title.as_str())));
-            section(&title, [side_command(case, side)])
+            let command = with_all(case.doctor.clone(), "lost", &side.lost);
+            section(&title, [with_back_to(command, side.back_to.or(case.back_to)).to_string()])
         };
         return plan.sides.iter().map(way).collect();
     }
@@ -173,17 +173,6 @@ fn way_back(case: &Case, fallback: &Fallback) -> Section {
         format!("5. {program} snapshot restore backup.snap"),
     ];
     section(&format!("{title} (these steps were not run on a server with raft/wal)"), steps)
-}
-
-/// Returns the command for the side that a plan gives up, although it may have forked.
-fn older_side(case: &Case) -> Option<String> {
-    let side = case.plan.sides.get(1).filter(|_| case.plan.refusal.is_none())?;
-    Some(side_command(case, side))
-}
-
-fn side_command(case: &Case, side: &Side) -> String {
-    let command = with_all(case.doctor.clone(), "lost", &side.lost);
-    with_back_to(command, side.back_to.or(case.back_to)).to_string()
 }
 
 fn with_back_to(command: Command, index: Option<u64>) -> Command {

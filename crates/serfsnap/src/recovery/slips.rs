@@ -49,11 +49,15 @@ pub(super) fn check(
         check_map(given, mapping, plan)?;
     }
     for (agent, given) in given.iter().enumerate() {
-        if let Some(journal) = given.journal.as_ref().filter(|_| plan.refusal.is_none()) {
-            check_correction(agent, journal, mapping, plan)?;
-        }
-        if let Some(journal) = &given.past {
-            check_repetition(&given.facts, journal, mapping)?;
+        let Some(journal) = given.journal.as_ref().or(given.past.as_ref()) else { continue };
+        // A step by hand, such as the copy of a keyring, is no run of the agent.
+        let Facts { raft, gossip, .. } = &given.facts;
+        match &journal.after {
+            Some(after) if after.raft == *raft && after.gossip == *gossip => {
+                check_correction(agent, journal, mapping, plan)?;
+            }
+            _ if given.past.is_some() => check_repetition(&given.facts, journal, mapping)?,
+            _ => {}
         }
     }
     Ok(())
@@ -145,12 +149,12 @@ fn check_correction(
     written.sort_unstable();
     for (old, wrong) in changes(&before, &after) {
         let Some(address) = mapping.apply(&old.address) else { continue };
-        let right = Node { name: old.name.clone(), address };
+        let right = Node { name: wrong.name.clone(), address };
         if right != *wrong && written.binary_search(&&right).is_err() {
             return Err(format!(
                 "an earlier recovery has put {} at {}, but this map puts it at {}; undo that recovery on every \
                  machine first, here with {}",
-                old.name,
+                wrong.name,
                 wrong.address,
                 right.address,
                 Command::new("sh").file(journal.folder.join("undo.sh"))

@@ -423,8 +423,12 @@ fn doctor_finds_the_agent_of_this_machine() {
     let config =
         format!("data_dir = {:?}\nadvertise {{ serf = \"10.0.7.7\" }}\n", servers.path("s2"));
     fs::write(servers.path("nomad.hcl"), config).unwrap();
-    let output =
-        alone("mkdir /etc/nomad.d && cp nomad.hcl /etc/nomad.d && ./serfsnap doctor --lost s1,s3");
+    let doctor =
+        "mkdir /etc/nomad.d && cp nomad.hcl /etc/nomad.d && ./serfsnap doctor --lost s1,s3";
+    let output = alone(doctor);
+    assert_code(&output, 2);
+    assert!(stdout(&output).contains("its configuration has 10.0.7.7:4647"), "{}", stdout(&output));
+    let output = alone(&format!("{doctor} --map 10.0.1.12=10.0.7.7"));
     assert_code(&output, 1);
     assert!(stdout(&output).contains("peers.json with 10.0.7.7:4647"), "{}", stdout(&output));
 }

@@ -29,7 +29,7 @@ const TABLE: &[Row] = &[
     ("two_moved",         3, &[(Move, "s2 s3")],                            &[Config],    [Steps, Peers]),
     ("one_moved",         3, &[(Move, "s3")],                               &[],          [Steps, Steps]),
     ("solo_moved",        1, &[(Move, "s1")],                               &[Config],    [Any, Peers]),
-    ("forked_moved",      3, &[(Fork, ""), (Move, ALL)],                    &[],          [Steps, Peers]),
+    ("forked_moved",      3, &[(Fork, ""), (Move, ALL)],                    &[],          [Sides, Sides]),
     ("stranded_client",   3, &[(Move, ALL)],                                &[Client],    [Steps, Peers]),
     ("two_lost",          3, &[(Crash, "s2 s3"), (Lose, "s2 s3")],          &[],          [Peers, Peers]),
     ("all_left",          3, &[(Leave, ALL)],                               &[],          [Steps, Any]),
