@@ -61,8 +61,12 @@ impl DataDirectory {
         }
         let all = path.join(UNDO_FOLDER);
         let model = all.join("lock");
-        let owned = ["raft", "server/raft", "serf", "server"].map(|name| path.join(name));
-        let owned = owned.iter().find(|folder| folder.is_dir()).map_or(path, PathBuf::as_path);
+        // A mount point, or a folder from a run with `sudo`, may belong to root although the agent does not run as root.
+        let folders =
+            ["raft", "server/raft", "serf", "server/serf", "server"].map(|name| path.join(name));
+        let folders = folders.iter().filter(|folder| folder.is_dir());
+        let owned =
+            folders.min_by_key(|folder| belongs_to_root(folder)).map_or(path, PathBuf::as_path);
         let lock = make_folder(&all, owned).and_then(|()| {
             if model.is_symlink() {
                 return Err(io::Error::other("its lock is a symbolic link"));
@@ -331,6 +335,16 @@ fn give_to_owner(path: &Path, owned: &Path) -> io::Result<()> {
     } else {
         lchown(path, Some(wanted.uid()), Some(wanted.gid()))
     }
+}
+
+#[cfg(unix)]
+fn belongs_to_root(path: &Path) -> bool {
+    fs::metadata(path).is_ok_and(|found| std::os::unix::fs::MetadataExt::uid(&found) == 0)
+}
+
+#[cfg(windows)]
+const fn belongs_to_root(_path: &Path) -> bool {
+    false
 }
 
 /// On Windows, new files inherit the rights of their folder.

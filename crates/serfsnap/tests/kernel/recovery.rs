@@ -397,8 +397,10 @@ fn new_files_belong_to_the_user_of_the_agent() {
     if !servers.shell(&format!("rm -r s3/server && chown -R {NOBODY} s?")).status.success() {
         return Case("recover-owner").skip("only root can give files away");
     }
+    servers.check("chown 0 s2/server/raft && chmod 777 s2/server/raft", 0);
     servers.check(RECOVER, 0);
-    assert_eq!(servers.check(&format!("find s? ! -user {NOBODY}"), 0), "");
+    let others = format!("find s? ! -user {NOBODY} ! -name raft ! -name '*raft.bak'");
+    assert_eq!(servers.check(&others, 0), "");
     assert_eq!(fs::metadata(servers.path("s3/server/serf.keyring")).unwrap().mode() & 0o077, 0);
 }
 
