@@ -271,6 +271,10 @@ pub(super) fn directory(
     if let Some(earlier) = earlier.filter(|earlier| settings.is_none() && earlier.config.is_some())
     {
         facts.config.clone_from(&earlier.config);
+        // Without the configuration, nothing is checked in a wiped directory, and a former server seems to be one.
+        if facts.product.is_none() || facts.is_server != earlier.is_server {
+            facts.details.owners.clone_from(&earlier.details.owners);
+        }
         facts.product = facts.product.or(earlier.product);
         facts.is_server = earlier.is_server;
     }
