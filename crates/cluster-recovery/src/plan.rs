@@ -5,7 +5,7 @@
 //! | module | question |
 //! |---|---|
 //! | [`salvage`] | Does a snapshot have confirmed writes that no intact log has? |
-//! | [`history`] | Do the logs tell one history, so that the newest has every confirmed write of the others? |
+//! | [`history`] | Are the logs of one history, so that the newest has every confirmed write of the others? |
 //! | [`order`] | Which servers may run together, so that no stale log can win an election? |
 //! | [`election`] | Will the newest log win then, or does it need a `peers.json`? |
 

@@ -820,3 +820,42 @@ fn a_second_map_corrects_the_first() {
     let addresses: Vec<_> = owner.iter().chain(set).map(|node| node.address.as_str()).collect();
     assert_eq!(addresses, ["10.0.2.1:8301", "10.0.2.2:8301", "10.0.2.3:8301"]);
 }
+
+#[test]
+fn a_server_that_returns_after_its_entries_were_compacted_is_not_overwritten_unasked() {
+    let went_on = |voters: &'static [usize]| {
+        move |facts: &mut Facts| {
+            ending(3, 215)(facts);
+            let log = log(facts);
+            (log.snapshot, log.terms, log.blocks) =
+                (Some(at(3, 200)), vec![at(3, 190)], Vec::new());
+            log.configurations = vec![Configuration { at: at(3, 200), servers: servers(voters) }];
+        }
+    };
+    let dropped = cluster(Nomad, 3).with(&[2, 3], went_on(&[2, 3]));
+    dropped.check("!has dropped s1 and the entries to compare");
+    dropped.lost(&["s1"]).check("s1 -raft, s1 later");
+    cluster(Nomad, 3).with(&[2, 3], went_on(ALL)).check("");
+}
+
+#[test]
+fn an_old_address_that_leads_to_another_server_is_no_contact() {
+    let shifted = cluster(Consul, 3).map(&[(1, 2), (2, 8), (3, 1)]);
+    let plan = shifted.with(&[3], |facts| facts.gossip.alive = vec![node(2), node(3)]).plan();
+    let has_s1 =
+        |action: &Action| matches!(action, Action::EditSnapshot { set, .. } if set[0].name == "s1");
+    assert!(plan.steps.iter().any(|step| step.agent == 2 && has_s1(&step.action)), "{plan:?}");
+}
+
+#[test]
+fn a_repeated_map_moves_a_lost_server_only_once() {
+    let rotated =
+        cluster(Nomad, 3).without(&[1, 2]).lost(&[&id(1), &id(2)]).map(&[(1, 3), (2, 1), (3, 2)]);
+    rotated.check_gossip("s3 +s1+s2, s3 peers=3");
+    let edited = rotated.with(&[3], |facts| {
+        let moved = |name, host| Node { address: node(host).address, ..node(name) };
+        (facts.gossip.owner, facts.gossip.alive) =
+            (Some(moved(3, 2)), vec![moved(1, 3), moved(2, 1)]);
+    });
+    edited.check_gossip("s3 peers=3");
+}

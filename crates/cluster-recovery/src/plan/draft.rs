@@ -269,7 +269,7 @@ impl<'a> Agent<'a> {
         self.rpc.as_deref() == Some(address)
     }
 
-    /// Returns whether a snapshot stands for its damaged log.
+    /// Returns whether it starts from a snapshot instead of its damaged log.
     pub(super) fn is_salvaged(&self) -> bool {
         self.log.is_some() && self.facts.log().is_none()
     }

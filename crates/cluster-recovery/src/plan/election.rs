@@ -150,7 +150,7 @@ fn follow(draft: &mut Draft<'_>, order: &Order) {
 
 /// Says why the order matters, if a stale log could win without it.
 ///
-/// A kill often leaves one server ahead, with entries that no client was told of. The files of two restored backups
+/// A kill often leaves one server ahead, with entries that no client saw confirmed. The files of two restored backups
 /// look the same, but there the entries were confirmed. So the plan treats both alike, and tells them apart if it can.
 fn explain_order(draft: &mut Draft<'_>, newest: &Log) {
     let Some(winner) = order::stale_winner(draft) else { return };

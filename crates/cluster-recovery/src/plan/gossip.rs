@@ -9,10 +9,10 @@
 //!
 //! An interrupted recovery continues only if its facts give the same actions again, also with a later version.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::draft::{Agent, Draft, listed};
-use super::{Action, Contacts, Kind, Turn};
+use super::{Action, Contacts, Kind, Turn, addresses};
 use crate::facts::{Gossip, Node, Product, at_host_of, host_of};
 
 /// What one agent needs to find the others.
@@ -69,7 +69,8 @@ pub(super) fn connect(draft: &mut Draft<'_>) -> Result<(), String> {
         }
         if wan.writes() {
             let owner = draft.agents[at].facts.wan_gossip.owner.as_ref();
-            let owner = owner.map(|owner| moved_in_wan(draft, owner));
+            let owner = owner
+                .map(|owner| moved_in_wan(draft, owner, &arrived_hosts(draft, &draft.agents[at])));
             step(draft, at, Product::WAN_SNAPSHOT, owner, wan.set, wan.remove);
         }
     }
@@ -82,12 +83,12 @@ pub(super) fn connect(draft: &mut Draft<'_>) -> Result<(), String> {
 /// Returns what each of the agents needs in the pool through which the servers find each other.
 fn needs(draft: &Draft<'_>, agents: &[Agent<'_>]) -> Result<Vec<Need>, String> {
     let first: Vec<_> = (0..agents.len()).filter(|at| agents[*at].turn() == Turn::First).collect();
-    let contacts: Vec<_> = agents.iter().map(|agent| contacts(agents, agent)).collect();
-    let reached = (draft.circumstances.reach)(draft.product, &contacts);
     let addresses: BTreeMap<_, _> = agents
         .iter()
         .filter_map(|agent| agent.name.as_deref().zip(agent.gossip.as_deref()))
         .collect();
+    let contacts: Vec<_> = agents.iter().map(|agent| contacts(agents, agent, &addresses)).collect();
+    let reached = (draft.circumstances.reach)(draft.product, &contacts);
     let mut needs = Vec::new();
     for (at, (agent, reached)) in agents.iter().zip(&reached).enumerate() {
         if !gossips(draft, agent) {
@@ -125,22 +126,29 @@ fn needs(draft: &Draft<'_>, agents: &[Agent<'_>]) -> Result<Vec<Need>, String> {
 /// Returns the nodes that an agent would contact as it is. `retry_join` adds the agents at its addresses.
 ///
 /// The nodes of a snapshot in UTF-16 count, because that file is always written again.
-fn contacts<'a>(agents: &[Agent<'_>], agent: &'a Agent<'_>) -> Contacts<'a> {
+/// An agent at its old address does not: that may now lead to another server, but the plan corrects it.
+fn contacts<'a>(
+    agents: &[Agent<'_>],
+    agent: &'a Agent<'_>,
+    addresses: &BTreeMap<&str, &str>,
+) -> Contacts<'a> {
     let seeds = agent.config().map_or(&[][..], |config| &config.retry_join);
     let seeds = seeds.iter().filter_map(|seed| {
         let other = agents.iter().find(|other| other.gossip.as_ref() == Some(seed))?;
         Some(Node { name: other.title().to_owned(), address: seed.clone() })
     });
-    let nodes = agent.facts.gossip.alive.iter().cloned().chain(seeds).collect();
+    let stays =
+        |node: &&Node| addresses.get(node.name.as_str()).is_none_or(|now| *now == node.address);
+    let nodes = agent.facts.gossip.alive.iter().filter(stays).cloned().chain(seeds).collect();
     Contacts { name: agent.title(), address: agent.gossip.as_deref(), nodes }
 }
 
 /// Corrects the nodes that a snapshot already has. `addresses` are those of all given agents, by name.
 fn corrections(draft: &Draft<'_>, agent: &Agent<'_>, addresses: &BTreeMap<&str, &str>) -> Need {
-    let mut need = Need::default();
+    let (mut need, arrived) = (Need::default(), arrived_hosts(draft, agent));
     for known in agent.facts.gossip.alive.iter().filter(|known| !is_own(agent, known)) {
         let address = addresses.get(known.name.as_str()).map(|address| (*address).to_owned());
-        let address = address.unwrap_or_else(|| draft.after_move(&known.address));
+        let address = address.unwrap_or_else(|| moved_once(draft, &known.address, &arrived));
         // An agent stops at the first node that answers, even if that is itself under an old name.
         if Some(&address) == agent.gossip.as_ref() {
             need.remove.push(known.name.clone());
@@ -151,6 +159,32 @@ fn corrections(draft: &Draft<'_>, agent: &Agent<'_>, addresses: &BTreeMap<&str, 
     need.faults.extend(agent.facts.details.gossip.is_utf16.then_some(Fault::Utf16));
     need.faults.extend((!need.set.is_empty()).then_some(Fault::OldAddress));
     need
+}
+
+/// Returns the new hosts of the servers that the map moves, if an agent's snapshots are from after that move.
+///
+/// With the map A=B and B=C, an earlier recovery has put a lost server from A at B. It must not move on to C.
+fn arrived_hosts(draft: &Draft<'_>, agent: &Agent<'_>) -> BTreeSet<String> {
+    let new_host = |old: &str| {
+        let new = draft.after_move(old);
+        (host_of(&new) != host_of(old)).then(|| host_of(&new).to_owned())
+    };
+    let Gossip { owner, alive, .. } = &agent.facts.gossip;
+    let shows_move = |(at, server): (usize, &Agent<'_>)| {
+        let host =
+            server.facts.is_server.then(|| new_host(addresses::in_raft(draft, at)?)).flatten();
+        let mut own = owner.iter().chain(alive).filter(|node| is_own(server, node));
+        host.is_some_and(|host| own.any(|node| host_of(&node.address) == host))
+    };
+    if !draft.agents.iter().enumerate().any(shows_move) {
+        return BTreeSet::new();
+    }
+    draft.ever_known().into_iter().filter_map(|server| new_host(&server.address)).collect()
+}
+
+/// Returns the address of a node that was not given, after the map unless it has [`arrived`](arrived_hosts).
+fn moved_once(draft: &Draft<'_>, address: &str, arrived: &BTreeSet<String>) -> String {
+    if arrived.contains(host_of(address)) { address.to_owned() } else { draft.after_move(address) }
 }
 
 /// Returns whether the agents would need nothing under the names that they have recorded, but do under the configured ones.
@@ -228,7 +262,9 @@ fn wan_need(draft: &Draft<'_>, at: usize) -> Need {
     let Gossip { owner, alive, .. } = &facts.wan_gossip;
     let others =
         alive.iter().filter(|known| owner.as_ref().is_none_or(|own| own.name != known.name));
-    let moved = |known: &Node| Some(moved_in_wan(draft, known)).filter(|new| new != known);
+    let arrived = arrived_hosts(draft, &draft.agents[at]);
+    let moved =
+        |known: &Node| Some(moved_in_wan(draft, known, &arrived)).filter(|new| new != known);
     let mut need = Need { set: others.filter_map(moved).collect(), ..Need::default() };
     need.faults.extend(facts.details.gossip.is_wan_utf16.then_some(Fault::WanUtf16));
     need.faults.extend((!need.set.is_empty()).then_some(Fault::WanOldAddress));
@@ -239,18 +275,18 @@ fn wan_need(draft: &Draft<'_>, at: usize) -> Need {
 ///
 /// A given server takes its entry along if that has the host which Raft has for it, or the one that it has recorded in
 /// the LAN, as after a recovery with a wrong map. An entry at another host is an address for the WAN alone.
-fn moved_in_wan(draft: &Draft<'_>, known: &Node) -> Node {
+fn moved_in_wan(draft: &Draft<'_>, known: &Node, arrived: &BTreeSet<String>) -> Node {
     let short = known.name.rsplit_once('.').map(|(short, _)| short);
     let server =
         draft.agents.iter().position(|agent| short.is_some() && agent.name.as_deref() == short);
     let now = server.and_then(|server| draft.agents[server].gossip.as_deref());
-    let in_raft = server.and_then(|server| super::addresses::in_raft(draft, server));
+    let in_raft = server.and_then(|server| addresses::in_raft(draft, server));
     let in_lan = server.and_then(|server| draft.agents[server].facts.gossip.owner.as_ref());
     let hosts = [now, in_raft, in_lan.map(|own| own.address.as_str())];
     let follows = hosts.into_iter().flatten().any(|own| host_of(own) == host_of(&known.address));
     let address = match now {
         Some(now) if follows => at_host_of(&known.address, now),
-        _ => draft.after_move(&known.address),
+        _ => moved_once(draft, &known.address, arrived),
     };
     Node { name: known.name.clone(), address }
 }

@@ -1,4 +1,4 @@
-//! Decides whether the logs tell one history, and lets the operator choose a side if they may not.
+//! Decides whether the logs are of one history, and lets the operator choose a side if they may not.
 //!
 //! Raft guarantees that a term has one leader, so two logs with the same term at an index are equal up to it. A
 //! `peers.json` or a restored backup breaks that: two groups can then each elect a leader of the same term. Each
@@ -64,10 +64,10 @@ fn side(draft: &Draft<'_>, tip: usize) -> Side {
     let must_go = |&(at, log): &(usize, &Log)| {
         at != tip && (Some(log.last) > last || conflict(draft, tip, at).is_some())
     };
-    let (lost, keep): (Vec<_>, Vec<_>) = draft.logs().into_iter().partition(must_go);
+    let (gone, keep): (Vec<_>, Vec<_>) = draft.logs().into_iter().partition(must_go);
     Side {
         keep: keep.iter().map(|(at, _)| draft.agents[*at].number).collect(),
-        lost: lost.iter().map(|(at, _)| lost::word_for_agent(draft, *at)).collect(),
+        lost: gone.iter().map(|(at, _)| lost::word_for_agent(draft, *at)).collect(),
         back_to: None,
     }
 }
@@ -108,6 +108,12 @@ fn trace_of_fork(draft: &Draft<'_>, a: usize, b: usize) -> Option<String> {
              after a peers.json, and {second} no longer has the entries to compare"
         ));
     }
+    if has_dropped(one, other, &draft.agents[b]) {
+        return Some(format!(
+            "the newer log of {first} has dropped {second} and the entries to compare: keep {first}, unless it was \
+             recovered without {second} and lacks its writes"
+        ));
+    }
     if one.log.last != other.log.last && election::are_rivals(draft, a, b) {
         return Some(format!(
             "{first} and {second} can each be elected by other servers, as after a peers.json on only one side"
@@ -126,7 +132,7 @@ fn replaced_tail(draft: &Draft<'_>, a: usize, b: usize) -> Option<String> {
     ))
 }
 
-/// Returns whether an older log may have gone on in a group of its own, where the newer one has only a snapshot.
+/// Returns whether an older log may have gone on in a group of its own, at entries that the newer one has compacted.
 fn is_cut_off(draft: &Draft<'_>, older: History<'_>, newer: History<'_>) -> bool {
     let is_ahead = |server: &Server| {
         let log = draft.holder(server).and_then(|at| draft.agents[at].log);
@@ -138,6 +144,18 @@ fn is_cut_off(draft: &Draft<'_>, older: History<'_>, newer: History<'_>) -> bool
         && newer.servers_at(since).is_none()
         && newer.log.servers() != older.log.servers()
         && !older.log.servers().iter().any(is_ahead)
+}
+
+/// Returns whether a newer log no longer has a server, and nothing shows that it has that server's entries.
+///
+/// A server that was down for long looks like this. So does a lost one that returns after a recovery without it, with
+/// writes that the survivors never had.
+fn has_dropped(newer: History<'_>, older: History<'_>, server: &Agent<'_>) -> bool {
+    older.log.last < newer.log.last
+        && !newer.log.servers().iter().any(|listed| server.has_id(&listed.id))
+        && newer.beginning().is_none_or(|at| at < older.log.last)
+        && newer.servers_at(older.log.last.index).is_none()
+        && !newer.comparisons(older).any(|(_, is_equal)| is_equal)
 }
 
 impl<'a> History<'a> {
@@ -213,7 +231,7 @@ impl<'a> History<'a> {
 
     /// Returns the first index at which this log, of a newer term, is known to have replaced entries of the other.
     ///
-    /// A leader that is cut off leaves such entries, and no client was told of them. But the files look the same if s1
+    /// A leader that is cut off leaves such entries, which no client saw confirmed. But the files look the same if s1
     /// and s2 were restored from last night's backups and elected a leader. Their term is then the newest, and would
     /// replace the day of confirmed writes that only s3 has. Only the operator knows which of the two has happened.
     fn first_replaced(self, other: Self) -> Option<u64> {

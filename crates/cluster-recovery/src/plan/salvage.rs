@@ -31,7 +31,7 @@ pub(super) fn log_of(facts: &Facts) -> Option<Log> {
     })
 }
 
-/// Lets the snapshots of damaged servers stand for their logs, if one has confirmed writes that no intact log has.
+/// Uses the snapshots of damaged servers in place of their logs, if one has confirmed writes that no intact log has.
 pub(super) fn consider(draft: &mut Draft<'_>) -> Result<(), String> {
     let intact = draft.newest().map(|newest| newest.last);
     let snapshots =
