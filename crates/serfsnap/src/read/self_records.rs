@@ -212,6 +212,8 @@ impl<'a> SelfRecords<'a> {
         let is_glued = name.contains(&b':') && memchr::memmem::find(name, b"alive: ").is_some();
         let has_own_addr =
             self.owner.as_ref().is_some_and(|owner| owner.addr == *addr && owner.name != name);
+        // `recover` names the owner and then removes it, so the record of the next start repeats no alive node.
+        let is_named_like_owner = self.owner.as_ref().is_some_and(|owner| owner.name == name);
         if self.expects == Expects::Owner {
             // A leave ends the run, so another name after it is no contradiction.
             self.replace_owner(join);
@@ -220,9 +222,9 @@ impl<'a> SelfRecords<'a> {
             // The agent has started again under a new name, perhaps at the old address of a peer.
             let itself = self.successor.take().map_or(join, |(first, _)| first);
             self.predecessor = self.replace_owner(itself);
-        } else if self.is_of_this_run(name) {
+        } else if self.is_of_this_run(name) || is_named_like_owner {
             // The agent has started again. If this is another node, the owner was an earlier one, under a new name.
-            let is_owner = self.owner.as_ref().is_none_or(|owner| owner.name == name);
+            let is_owner = self.owner.is_none() || is_named_like_owner;
             let renamed = self.successor.take().map(|(first, _)| first).or(joined);
             self.settle();
             match renamed.filter(|renamed| !is_owner && renamed.name != name) {
@@ -368,6 +370,11 @@ mod tests {
         check("+a, +b, +c, clock: 1, +x@b, +y@c, +z@a", Some("x"));
         check("+a, +b, +c, +d, clock: 1, +x@b, +y@c, +d", Some("x"));
         check("+a, +b, clock: 1, +x@b, +y@a, +p@a, +q@b", Some("p"));
+    }
+
+    #[test]
+    fn an_agent_that_starts_after_a_recovery_stays_the_owner() {
+        check("+a, ~a, +b, clock: 0, event-clock: 0, query-clock: 0, +a, +c, +b", Some("a"));
     }
 
     #[test]
