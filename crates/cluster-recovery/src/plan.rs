@@ -179,7 +179,7 @@ pub struct Step {
     pub action: Action,
     /// An instruction for people.
     pub text: String,
-    /// If set, the file of this [`Action::Create`] gets the content [`empty_log`](crate::empty_log) of this term.
+    /// If set, the file of this [`Action::Create`] gets the content [`empty_log`](crate::empty_log()) of this term.
     ///
     /// Only [`Plan::back_to`] returns such a step. It cannot be undone without a copy of the file's folder.
     pub empty_log_term: Option<u64>,

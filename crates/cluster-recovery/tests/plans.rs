@@ -3,9 +3,9 @@
 
 use cluster_recovery::Product::{Consul, Nomad};
 use cluster_recovery::{
-    Action, Block, Circumstances, Config, Configuration, Contacts, Facts, Keyring, Log, Metadata,
-    Node, PeersFile, Plan, Position, Product, Raft, Server, Snapshot, Store, TermHead, Turn,
-    Verdict,
+    Action, Block, Circumstances, Config, Configuration, Contacts, Facts, Gossip, Keyring, Log,
+    Metadata, Node, PeersFile, Plan, Position, Product, Raft, Server, Snapshot, Store, TermHead,
+    Turn, Verdict,
 };
 
 const NOW: u64 = 2_000_000_000;
@@ -858,4 +858,16 @@ fn a_repeated_map_moves_a_lost_server_only_once() {
             (Some(moved(3, 2)), vec![moved(1, 3), moved(2, 1)]);
     });
     edited.check_gossip("s3 peers=3");
+    edited.lost(&["s1", "s2"]).check_gossip("s3 peers=3");
+}
+
+#[test]
+fn a_server_does_not_take_the_name_of_the_node_whose_address_it_gets() {
+    let emptied = cluster(Consul, 3)
+        .map(&[(1, 8), (3, 1)])
+        .with(&[3], |facts| facts.gossip = Gossip::default());
+    let plan =
+        emptied.with(&[1, 2], |facts| facts.gossip.alive.retain(|known| *known != node(3))).plan();
+    let titles: Vec<_> = plan.agents.iter().map(|member| member.title.as_str()).collect();
+    assert_eq!((titles, plan.refusal), (vec!["s1", "s2", "s3"], None));
 }

@@ -95,10 +95,8 @@ fn planned<'a>(draft: &Draft<'a>, at: usize) -> Option<&'a str> {
 /// Returns the addresses in an agent's files, and gives it the name that they have unless it has one.
 fn recorded(draft: &mut Draft<'_>, at: usize, old: Option<&str>, planned: Option<&str>) -> Place {
     // A compacted snapshot does not show its owner, but Raft does.
-    let own = draft.agents[at].facts.gossip.owner.as_ref().or_else(|| {
-        let old = old?;
-        draft.node_at(old).or_else(|| draft.node_at(&draft.after_move(old)))
-    });
+    let own =
+        draft.agents[at].facts.gossip.owner.as_ref().or_else(|| draft.node_of(old?, Some(at)));
     let agent = &mut draft.agents[at];
     agent.name = agent.name.take().or_else(|| own.map(|own| own.name.clone()));
     let gossip = own.map(|own| at_host_of(&own.address, planned.unwrap_or(&own.address)));

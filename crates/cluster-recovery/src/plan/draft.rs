@@ -196,6 +196,27 @@ impl<'a> Draft<'a> {
         find(false).or_else(|| find(true))
     }
 
+    /// Returns the node of the server that Raft has at an address: the one there, or else the one at its new address.
+    ///
+    /// After an exchange of addresses, that can be another server. So a node does not count if an agent other than
+    /// `own` has recorded it as itself. Nor does one at the new address, if that may still be its previous user.
+    pub(super) fn node_of(&self, address: &str, own: Option<usize>) -> Option<&'a Node> {
+        let is_free = |node: &&Node| {
+            let mut others = self.agents.iter().enumerate().filter(|(at, _)| Some(*at) != own);
+            !others.any(|(_, other)| {
+                other.log.is_some()
+                    && other.facts.gossip.owner.as_ref().is_some_and(|it| it.name == node.name)
+            })
+        };
+        let there = self.node_at(address);
+        there.filter(is_free).or_else(|| {
+            let new = self.after_move(address);
+            let is_shared =
+                there.is_none() && self.ever_known().iter().any(|server| server.address == new);
+            self.node_at(&new).filter(is_free).filter(|_| !is_shared)
+        })
+    }
+
     pub(super) fn after_move(&self, address: &str) -> String {
         (self.circumstances.moved)(address).unwrap_or_else(|| address.to_owned())
     }

@@ -161,7 +161,7 @@ fn corrections(draft: &Draft<'_>, agent: &Agent<'_>, addresses: &BTreeMap<&str, 
     need
 }
 
-/// Returns the new hosts of the servers that the map moves, if an agent's snapshots are from after that move.
+/// Returns the new hosts of the servers that the map moves, if an agent's snapshots may be from after that move.
 ///
 /// With the map A=B and B=C, an earlier recovery has put a lost server from A at B. It must not move on to C.
 fn arrived_hosts(draft: &Draft<'_>, agent: &Agent<'_>) -> BTreeSet<String> {
@@ -176,7 +176,10 @@ fn arrived_hosts(draft: &Draft<'_>, agent: &Agent<'_>) -> BTreeSet<String> {
         let mut own = owner.iter().chain(alive).filter(|node| is_own(server, node));
         host.is_some_and(|host| own.any(|node| host_of(&node.address) == host))
     };
-    if !draft.agents.iter().enumerate().any(shows_move) {
+    // Only a recovery leaves a snapshot whose owner is not among its nodes.
+    let is_edited =
+        owner.as_ref().is_some_and(|own| alive.iter().all(|node| node.name != own.name));
+    if !is_edited && !draft.agents.iter().enumerate().any(shows_move) {
         return BTreeSet::new();
     }
     draft.ever_known().into_iter().filter_map(|server| new_host(&server.address)).collect()

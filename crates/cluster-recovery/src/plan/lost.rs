@@ -148,11 +148,11 @@ fn word(draft: &Draft<'_>, voter: &Missing) -> String {
     voter.name.as_ref().filter(is_clear).unwrap_or(&voter.id).clone()
 }
 
-/// Returns the node name of a server that only Raft and the snapshots of others know.
+/// Returns the node name of a server of Raft, as its own snapshot or those of others have it.
 fn name_of<'a>(draft: &Draft<'a>, server: &Server) -> Option<&'a str> {
-    let node = draft.node_at(&server.address);
-    node.or_else(|| draft.node_at(&draft.after_move(&server.address)))
-        .map(|node| node.name.as_str())
+    let holder = draft.holder(server);
+    let recorded = holder.and_then(|at| draft.agents[at].facts.gossip.owner.as_ref());
+    recorded.or_else(|| draft.node_of(&server.address, holder)).map(|node| node.name.as_str())
 }
 
 fn is_agent(word: &str, agent: &Agent<'_>) -> bool {

@@ -3,7 +3,7 @@
 //! A plan for a mistyped map is the plan for servers that have not moved, and says "will serve". So every argument must
 //! count, or the command stops.
 
-use cluster_recovery::{Action, Facts, Log, Node, PeersFile, Plan, host_of};
+use cluster_recovery::{Action, Facts, Gossip, Log, Node, PeersFile, Plan, host_of};
 use snapshot_format::Addr;
 
 use super::evidence::time_text;
@@ -49,7 +49,8 @@ pub(super) fn check(
         check_map(given, mapping, plan)?;
     }
     for (agent, given) in given.iter().enumerate() {
-        let Some(journal) = given.journal.as_ref().or(given.past.as_ref()) else { continue };
+        let journal = given.journal.as_ref().or(given.past.as_ref());
+        let Some(journal) = journal.filter(|_| mapping.is_given()) else { continue };
         // A step by hand, such as the copy of a keyring, is no run of the agent.
         let Facts { raft, gossip, .. } = &given.facts;
         match &journal.after {
@@ -138,7 +139,7 @@ fn check_correction(
     mapping: &Mapping,
     plan: &Plan,
 ) -> Result<(), String> {
-    let Some(after) = journal.after.as_ref().filter(|_| mapping.is_given()) else { return Ok(()) };
+    let Some(after) = &journal.after else { return Ok(()) };
     let (before, after) = (unpacked(&journal.before), unpacked(after));
     let edits = plan.steps.iter().filter(|step| step.agent == agent);
     let written = edits.flat_map(|step| match &step.action {
@@ -169,7 +170,12 @@ fn check_repetition(facts: &Facts, journal: &Journal, mapping: &Mapping) -> Resu
     let (Some(old), Some(own)) = (&journal.before.gossip.owner, &facts.gossip.owner) else {
         return Ok(());
     };
-    let has_arrived = old != own && mapping.apply(&old.address).as_ref() == Some(&own.address);
+    // Another map can share an entry with the earlier one, but then some node is not where it would have put it.
+    let is_as_mapped = |(old, now): (&Node, &Node)| {
+        mapping.apply(&old.address).as_ref().unwrap_or(&old.address) == &now.address
+    };
+    let (before, facts) = (unpacked(&journal.before), unpacked(facts));
+    let has_arrived = old != own && pairs(&before.gossip, &facts.gossip).all(is_as_mapped);
     match mapping.apply(&own.address).filter(|next| has_arrived && *next != own.address) {
         Some(next) => Err(format!(
             "an earlier recovery has moved {} to {} by this map, which would now move it on to {next}; leave out the \
@@ -185,14 +191,17 @@ fn check_repetition(facts: &Facts, journal: &Journal, mapping: &Mapping) -> Resu
 /// Returns the nodes that a recovery has given another host, each before and after it.
 fn changes<'a>(before: &'a Facts, after: &'a Facts) -> impl Iterator<Item = (&'a Node, &'a Node)> {
     let pools = [(&before.gossip, &after.gossip), (&before.wan_gossip, &after.wan_gossip)];
-    let pairs = pools.into_iter().flat_map(|(before, after)| {
-        let others = before.alive.iter().filter_map(|old| {
-            let at = after.alive.binary_search_by(|new| new.name.cmp(&old.name)).ok()?;
-            Some((old, &after.alive[at]))
-        });
-        others.chain(before.owner.iter().zip(&after.owner))
+    let nodes = pools.into_iter().flat_map(|(before, after)| pairs(before, after));
+    nodes.filter(|(old, new)| host_of(&old.address) != host_of(&new.address))
+}
+
+/// Returns the owner and each node that both snapshots have, as it is in each.
+fn pairs<'a>(before: &'a Gossip, after: &'a Gossip) -> impl Iterator<Item = (&'a Node, &'a Node)> {
+    let others = before.alive.iter().filter_map(|old| {
+        let at = after.alive.binary_search_by(|new| new.name.cmp(&old.name)).ok()?;
+        Some((old, &after.alive[at]))
     });
-    pairs.filter(|(old, new)| host_of(&old.address) != host_of(&new.address))
+    others.chain(before.owner.iter().zip(&after.owner))
 }
 
 /// Returns every address that the files of an agent have for it or for others.
