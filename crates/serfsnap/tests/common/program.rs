@@ -41,7 +41,13 @@ pub fn is_same(one: &str, other: &str) -> bool {
     // Suggested commands have double quotes there, and one `del` for each file.
     let commands = [("/\"", "'"), ("\"", "'"), (" && del ", " "), ("  del ", "  rm ")];
     let unix = |text| commands.iter().fold(paths(text), |text, (from, to)| text.replace(from, to));
-    one == other || is_windows() && unix(one) == unix(other)
+    // `doctor` checks no owners there, and says so.
+    let lines = |text| {
+        let text = unix(text);
+        let kept = text.split_inclusive('\n').filter(|line| !line.ends_with("may use the files\n"));
+        kept.collect::<String>()
+    };
+    one == other || is_windows() && lines(one) == lines(other)
 }
 
 pub fn command() -> Command {
