@@ -165,9 +165,13 @@ pub(super) fn number(ip: IpAddr) -> Option<usize> {
     ip.to_bits().checked_sub(FIRST_IP.to_bits())?.try_into().ok()
 }
 
-/// Returns the name of a node. Servers come last in the alphabet, so the order of names does not favour them.
+/// Returns the name of a node, which is as long as a host name of AWS: 47 bytes.
+///
+/// Servers come last in the alphabet, so the order of names does not favour them.
 fn name(number: usize) -> String {
-    format!("{}-eu-west-1-{number:06}", if number < SERVERS { "server" } else { "client" })
+    let network = if number < SERVERS { 200 } else { 100 + number / 10_000 };
+    let [subnet, host] = [number / 100, number].map(|part| 100 + part % 100);
+    format!("ip-10-{network}-{subnet}-{host}.eu-central-1.compute.internal")
 }
 
 fn id(number: usize) -> String {
