@@ -10,7 +10,7 @@ pub(crate) const COMMAND: Command = Command {
             Runs all named outages, or those that have a NAME in their name, such as nomad-all_moved; $ ends a name.\n\
             --random N  runs N random outages under write load instead, with the seeds S, S+1, ... (default 1).\n\
             --guard     runs outages that must end without an operator instead, each with retry_join, with guards and\n\
-            \x20           with both, such as consul-staggered-guard. It prints a table, and keeps all logs.\n\
+            \x20           with both, such as nomad1.11-staggered-guard. It prints a table, and keeps all logs.\n\
             --jobs N    sets the number of clusters that run at the same time (default 8).\n\
             --no-control  does not first start the agents of a named outage without the fix.\n\
             --tool PATH  judges another build of serfsnap, such as a released one.\n\
@@ -75,8 +75,12 @@ fn variables(arguments: &[String]) -> Outcome<Vec<(&'static str, String)>> {
         return Err("--bless stores only the plans of this build, not those of --tool".into());
     }
     if is_guard {
-        if variables.iter().any(|(variable, _)| *variable != "OUTAGES_JOBS") {
-            return Err("--guard takes only names and --jobs".into());
+        for (variable, _) in &mut variables {
+            match *variable {
+                "OUTAGES_JOBS" => {}
+                "OUTAGES_TOOL" => *variable = "SERFSNAP_PROGRAM",
+                _ => return Err("--guard takes only names, --jobs and --tool".into()),
+            }
         }
         variables.push(("OUTAGES_GUARD", names.join(",")));
     } else if has("OUTAGES_RANDOM") {
@@ -110,6 +114,9 @@ mod tests {
         check("--random 5 --seed 7", Some("OUTAGES_RANDOM=5 OUTAGES_SEED=7"));
         check("--guard --jobs 2 a", Some("OUTAGES_JOBS=2 OUTAGES_GUARD=a"));
         check("--guard --bless", None);
+        let old = std::path::absolute("old").unwrap();
+        let expect = format!("SERFSNAP_PROGRAM={} OUTAGES_GUARD=", old.display());
+        check("--guard --tool old", Some(&expect));
         check("--no-control a", Some("OUTAGES_NO_CONTROL=1 OUTAGES_NAMED=a"));
         check("--tool old --bless", None);
         check("--tool", None);

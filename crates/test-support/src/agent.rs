@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use serde_json::{Value, json};
 
 pub use self::product::{Pool, Product};
-pub(crate) use self::release::Release;
+pub use self::release::Release;
 use crate::{Daemon, Signal, daemon, unused_host};
 
 /// An agent of Consul or Nomad with the standard ports. Changes of its fields apply at the next start.
@@ -29,7 +29,8 @@ pub struct Agent {
     pub token: Option<String>,
     /// If the test cannot connect to the API itself: a command line of `curl`, whose last word is the URL of the agent.
     pub curl: Option<Vec<String>>,
-    pub(crate) release: Release,
+    /// The version of the product.
+    pub release: Release,
     /// The number of servers that elect the first leader; `None` for a client.
     servers: Option<usize>,
     settings: Value,

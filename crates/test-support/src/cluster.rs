@@ -47,8 +47,9 @@ impl Cluster {
         Self::of(Release::CurrentNomad, servers, 0)
     }
 
+    /// Returns agents of this version that have not run yet, or `None` if the test is skipped.
     #[track_caller]
-    fn of(release: Release, servers: usize, clients: usize) -> Option<Self> {
+    pub fn of(release: Release, servers: usize, clients: usize) -> Option<Self> {
         if !release.can_run() {
             return None;
         }

@@ -45,7 +45,7 @@ pub use wait::{TIMEOUT, holds_within, pause, spin_until, wait_until};
 pub use watchdog::{watch, watch_for};
 #[cfg(unix)]
 pub use {
-    agent::{Agent, Pool, Product},
+    agent::{Agent, Pool, Product, Release},
     cluster::{Cluster, OLD_KEYS, assert_serves, serves, write_old_keys},
     daemon::{Daemon, print_logs, print_logs_on_failure},
     rustix::process::Signal,

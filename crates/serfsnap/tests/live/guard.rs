@@ -8,7 +8,7 @@ use std::thread;
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::common::{KillOnDrop, serfsnap, wait_until};
+use crate::common::{KillOnDrop, program, serfsnap, wait_until};
 
 /// A guard beside an agent, which is killed when the test ends.
 #[derive(Debug)]
@@ -35,7 +35,7 @@ impl Guard {
         let mut command = serfsnap();
         if let Some((program, words)) = prefix.split_first() {
             command = test_support::command(program);
-            command.args(words).arg(env!("CARGO_BIN_EXE_serfsnap"));
+            command.args(words).args(program::command_line().split(' '));
         }
         command.arg("guard").args(agent).args(options).arg("--state").arg(state(directory));
         command.stdin(Stdio::null()).stderr(output.try_clone().unwrap()).stdout(output);

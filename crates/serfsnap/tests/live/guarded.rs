@@ -6,16 +6,26 @@ mod secured;
 mod splits;
 mod staggered;
 
-use std::fs;
 use std::process::Output;
+use std::{fs, thread};
 
-use test_support::{Agent, Cluster, Pool, Product};
+use test_support::{Agent, Cluster, Pool, Product, Release};
 
 use crate::common::{assert_code, serfsnap, stderr};
 use crate::guard::{Guard, state};
 
 const THREE: [&str; 3] = ["s1", "s2", "s3"];
 const FIVE: [&str; 5] = ["s1", "s2", "s3", "s4", "s5"];
+
+/// Runs a check on both versions of Nomad. They run at the same time, because a check mostly waits.
+fn on_each_nomad(check: impl Fn(Release) + Sync) {
+    thread::scope(|scope| {
+        for release in [Release::Nomad, Release::CurrentNomad] {
+            let (thread, check) = (thread::Builder::new().name(release.word().to_owned()), &check);
+            thread.spawn_scoped(scope, move || check(release)).unwrap();
+        }
+    });
+}
 
 /// Returns the flag with which a guard reaches the agent.
 fn api(agent: &Agent) -> String {

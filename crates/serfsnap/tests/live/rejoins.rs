@@ -13,7 +13,7 @@ mod strangers;
 use std::time::{Duration, Instant};
 use std::{env, thread};
 
-use test_support::Product::{self, Consul, Nomad};
+use test_support::Release::{self, Consul, CurrentNomad, Nomad};
 
 use self::Expect::{Serves, StaysOut};
 use self::cell::{Cell, Outcome};
@@ -24,7 +24,7 @@ use crate::recovery::in_parallel;
 /// A row of the table.
 struct Scenario {
     name: &'static str,
-    products: &'static [Product],
+    releases: &'static [Release],
     /// The numbers of servers and of clients.
     size: [usize; 2],
     security: Security,
@@ -41,21 +41,22 @@ enum Expect {
     StaysOut,
 }
 
-const BOTH: &[Product] = &[Consul, Nomad];
+const EACH: &[Release] = &[Consul, Nomad, CurrentNomad];
+const NOMADS: &[Release] = &[Nomad, CurrentNomad];
 
 /// The slowest scenarios come first, so that they do not run alone in the end.
 #[rustfmt::skip]
 const TABLE: &[Scenario] = &[
-    row("staggered",             BOTH,      [3, 0], Full,      Serves,   servers::staggered),
-    row("first_start_staggered", BOTH,      [3, 0], Full,      Serves,   servers::first_start_staggered),
+    row("staggered",             EACH,      [3, 0], Full,      Serves,   servers::staggered),
+    row("first_start_staggered", EACH,      [3, 0], Full,      Serves,   servers::first_start_staggered),
     row("long_partition",        &[Consul], [3, 0], Full,      Serves,   servers::long_partition),
-    row("late_network",          BOTH,      [3, 0], Full,      Serves,   servers::late_network),
-    row("late_peers",            BOTH,      [3, 0], Full,      Serves,   servers::late_peers),
-    row("lost_snapshots",        BOTH,      [3, 0], Full,      Serves,   servers::lost_snapshots),
-    row("first_start_lost",      BOTH,      [3, 0], Full,      Serves,   servers::first_start_lost),
-    row("encrypted_later",       BOTH,      [3, 0], Plain,     Serves,   servers::encrypted_later),
+    row("late_network",          EACH,      [3, 0], Full,      Serves,   servers::late_network),
+    row("late_peers",            EACH,      [3, 0], Full,      Serves,   servers::late_peers),
+    row("lost_snapshots",        EACH,      [3, 0], Full,      Serves,   servers::lost_snapshots),
+    row("first_start_lost",      EACH,      [3, 0], Full,      Serves,   servers::first_start_lost),
+    row("encrypted_later",       EACH,      [3, 0], Plain,     Serves,   servers::encrypted_later),
     row("half_encrypted",        &[Consul], [3, 0], Plain,     Serves,   servers::half_encrypted),
-    row("other_region",          &[Nomad],  [3, 0], Encrypted, Serves,   servers::other_region),
+    row("other_region",          NOMADS,    [3, 0], Encrypted, Serves,   servers::other_region),
     row("one_replaced",          &[Consul], [3, 1], Full,      Serves,   |site| clients::replaced(site, 1)),
     row("two_replaced",          &[Consul], [3, 1], Full,      Serves,   |site| clients::replaced(site, 2)),
     row("dns_name",              &[Consul], [3, 1], Full,      Serves,   clients::dns_name),
@@ -63,17 +64,18 @@ const TABLE: &[Scenario] = &[
     row("reboot_rejoining",      &[Consul], [1, 1], Full,      Serves,   |site| clients::reboot(site, true)),
     row("restart_leaving",       &[Consul], [1, 1], Full,      StaysOut, |site| clients::restart(site, false)),
     row("reboot_leaving",        &[Consul], [1, 1], Full,      StaysOut, |site| clients::reboot(site, false)),
-    row("address_taken",         BOTH,      [3, 0], Encrypted, Serves,   strangers::address_taken),
-    row("server_moved",          BOTH,      [3, 0], Encrypted, Serves,   strangers::server_moved),
+    row("address_taken",         EACH,      [3, 0], Encrypted, Serves,   strangers::address_taken),
+    row("server_moved",          EACH,      [3, 0], Encrypted, Serves,   strangers::server_moved),
     row("server_moved_client",   &[Consul], [3, 1], Encrypted, Serves,   strangers::server_moved_client),
 ];
 
 /// The cells of `cargo test`.
-const FEW: [&str; 11] = [
+const FEW: [&str; 12] = [
     "consul-dns_name-both",
     "consul-dns_name-guard",
     "consul-one_replaced-guard",
     "nomad-first_start_lost-guard",
+    "nomad1.11-first_start_lost-guard",
     "consul-first_start_lost-guard",
     "consul-encrypted_later-guard",
     "consul-half_encrypted-guard",
@@ -101,7 +103,7 @@ fn clusters_serve_without_an_operator() {
         cells.retain(|cell| FEW.contains(&cell.name.as_str()));
         assert_eq!(cells.len(), FEW.len());
     }
-    cells.retain(|cell| cell.product.can_run());
+    cells.retain(|cell| cell.release.can_run());
     let run = |cell: &Cell| {
         let few = FEW_LIMITS[usize::from(cell.scenario.expect == StaysOut)];
         let limit = if selection.is_some() { LIMIT } else { few };
@@ -117,11 +119,11 @@ fn clusters_serve_without_an_operator() {
 
 const fn row(
     name: &'static str,
-    products: &'static [Product],
+    releases: &'static [Release],
     size: [usize; 2],
     security: Security,
     expect: Expect,
     run: fn(&mut Site) -> Option<Duration>,
 ) -> Scenario {
-    Scenario { name, products, size, security, expect, run }
+    Scenario { name, releases, size, security, expect, run }
 }

@@ -9,9 +9,12 @@ use crate::{daemon, has_programs, skip_missing};
 
 /// A version of a product, which is a program of its own on the `PATH`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Release {
+pub enum Release {
+    /// Consul 1.8.
     Consul,
+    /// Nomad 1.6.3.
     Nomad,
+    /// Nomad 1.11.3.
     CurrentNomad,
 }
 
@@ -21,11 +24,17 @@ impl Release {
         product.choose(Self::Consul, Self::Nomad)
     }
 
-    pub(crate) fn product(self) -> Product {
+    /// Returns the product of which this is a version.
+    pub fn product(self) -> Product {
         match self {
             Self::Consul => Product::Consul,
             Self::Nomad | Self::CurrentNomad => Product::Nomad,
         }
+    }
+
+    /// Returns its word in the names of outages.
+    pub fn word(self) -> &'static str {
+        if self == Self::CurrentNomad { "nomad1.11" } else { self.product().program() }
     }
 
     /// Returns the name on the `PATH`.
@@ -37,8 +46,9 @@ impl Release {
     }
 
     /// Returns whether this version is installed; if not, calls [`skip_missing`].
+    #[must_use]
     #[track_caller]
-    pub(crate) fn can_run(self) -> bool {
+    pub fn can_run(self) -> bool {
         static VERSIONS: [OnceLock<String>; 3] = [const { OnceLock::new() }; 3];
         if !has_programs(&[self.program(), "setpriv", "timeout"]) {
             return false;

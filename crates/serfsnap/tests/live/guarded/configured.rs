@@ -3,9 +3,9 @@
 use std::fs;
 
 use serde_json::json;
-use test_support::{Agent, Cluster, Pool, Product};
+use test_support::{Agent, Cluster, Pool, Product, Release};
 
-use super::{isolate, run};
+use super::{isolate, on_each_nomad, run};
 use crate::common::{assert_code, stderr};
 use crate::guard::Guard;
 
@@ -19,16 +19,16 @@ fn flags(agent: &Agent) -> [String; 2] {
 
 #[test]
 fn consul_with_tls_and_acls_needs_only_its_configuration_and_a_token() {
-    check_outage(Product::Consul);
+    check_outage(Release::Consul);
 }
 
 #[test]
 fn nomad_with_tls_and_acls_needs_only_its_configuration_and_a_token() {
-    check_outage(Product::Nomad);
+    on_each_nomad(check_outage);
 }
 
-fn check_outage(product: Product) {
-    let Some(mut cluster) = Cluster::new(product, 2, 0) else { return };
+fn check_outage(release: Release) {
+    let Some(mut cluster) = Cluster::of(release, 2, 0) else { return };
     cluster.secure();
     cluster.form();
     // Consul's configuration has a token that would work.
@@ -51,8 +51,9 @@ fn check_outage(product: Product) {
 
 #[test]
 fn an_api_with_tls_is_found_in_the_configuration() {
-    for product in [Product::Consul, Product::Nomad] {
-        let Some(mut cluster) = Cluster::new(product, 1, 0) else { continue };
+    for release in [Release::Consul, Release::Nomad, Release::CurrentNomad] {
+        let Some(mut cluster) = Cluster::of(release, 1, 0) else { continue };
+        let product = release.product();
         cluster.secure();
         cluster.configure(&json!({ "acl": null }));
         cluster.configure(&product.choose(

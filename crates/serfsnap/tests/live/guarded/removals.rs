@@ -1,29 +1,30 @@
 //! Nodes that an operator has removed with `force-leave -prune`.
 
-use test_support::{Cluster, Pool, Product};
+use test_support::{Cluster, Pool, Product, Release};
 
-use super::{api, gossip_name, guards, hide_http, isolate, run};
+use super::{api, gossip_name, guards, hide_http, isolate, on_each_nomad, run};
 use crate::common::{assert_code, stderr};
 
 #[test]
 fn a_pruned_consul_server_stays_out() {
-    check(Product::Consul, 3, "s3");
+    check(Release::Consul, 3, "s3");
 }
 
 #[test]
 fn a_pruned_consul_client_stays_out() {
-    check(Product::Consul, 2, "c1");
+    check(Release::Consul, 2, "c1");
 }
 
 #[test]
 fn a_pruned_nomad_server_stays_out() {
-    check(Product::Nomad, 3, "s3");
+    on_each_nomad(|release| check(release, 3, "s3"));
 }
 
 /// Prunes the last of three agents.
-fn check(product: Product, servers: usize, pruned: &str) {
+fn check(release: Release, servers: usize, pruned: &str) {
     const OTHERS: [&str; 2] = ["s1", "s2"];
-    let Some(mut cluster) = Cluster::new(product, servers, 3 - servers) else { return };
+    let Some(mut cluster) = Cluster::of(release, servers, 3 - servers) else { return };
+    let product = release.product();
     hide_http(&mut cluster);
     cluster.form();
     let mut guards = guards(&cluster, &[]);

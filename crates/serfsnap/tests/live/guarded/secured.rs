@@ -5,9 +5,9 @@ use std::fs;
 use agent_client::http::Options;
 use agent_client::raft::{Client, Group};
 use serde_json::json;
-use test_support::{Cluster, Pool, Product};
+use test_support::{Cluster, Pool, Product, Release};
 
-use super::{api, assert_refuses, guards, hide_http, isolate};
+use super::{api, assert_refuses, guards, hide_http, isolate, on_each_nomad};
 use crate::guard::Guard;
 
 const BOTH: [&str; 2] = ["s1", "s2"];
@@ -72,7 +72,11 @@ fn consul_with_tls_and_acls_is_joined_only_with_a_certificate() {
 
 #[test]
 fn nomad_with_tls_for_rpc_is_asked_over_http() {
-    let Some(mut cluster) = Cluster::new(Product::Nomad, 2, 0) else { return };
+    on_each_nomad(check_tls_for_rpc);
+}
+
+fn check_tls_for_rpc(release: Release) {
+    let Some(mut cluster) = Cluster::of(release, 2, 0) else { return };
     let pem = certificates(&cluster);
     cluster.configure(&json!({ "tls": {
         "rpc": true,

@@ -2,36 +2,36 @@
 
 use std::fs;
 
-use test_support::{Cluster, Pool, Product, wait_until};
+use test_support::{Cluster, Pool, Product, Release, wait_until};
 
-use super::{FIVE, THREE, api, assert_refuses, guards, hide_http, isolate, run};
+use super::{FIVE, THREE, api, assert_refuses, guards, hide_http, isolate, on_each_nomad, run};
 use crate::common::assert_code;
 use crate::guard::Guard;
 
 #[test]
 fn the_halves_of_a_split_consul_cluster_stay_apart() {
-    check(Product::Consul, &THREE, 1, true);
+    check(Release::Consul, &THREE, 1, true);
 }
 
 #[test]
 fn the_halves_of_a_split_nomad_cluster_stay_apart() {
-    check(Product::Nomad, &THREE, 1, true);
+    on_each_nomad(|release| check(release, &THREE, 1, true));
 }
 
 #[test]
 fn five_consul_servers_stay_split_in_two_and_three() {
-    check(Product::Consul, &FIVE, 2, true);
+    check(Release::Consul, &FIVE, 2, true);
 }
 
 /// The lost servers still have the survivor as a peer, so it needs a new address to be safe from their leader.
 #[test]
 fn lost_nomad_servers_are_not_joined_to_a_recovered_one() {
-    check(Product::Nomad, &THREE, 1, false);
+    on_each_nomad(|release| check(release, &THREE, 1, false));
 }
 
 /// Makes the servers before `cut` a group of their own. The others get a `peers.json`, too, if `both` is true.
-fn check(product: Product, names: &[&str], cut: usize, both: bool) {
-    let Some(mut cluster) = Cluster::new(product, names.len(), 0) else { return };
+fn check(release: Release, names: &[&str], cut: usize, both: bool) {
+    let Some(mut cluster) = Cluster::of(release, names.len(), 0) else { return };
     hide_http(&mut cluster);
     cluster.form();
     let mut guards = guards(&cluster, &[]);

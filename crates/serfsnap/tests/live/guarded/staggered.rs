@@ -1,22 +1,22 @@
 //! Outages in which autopilot removes one server after another, so that each has other peers.
 
-use test_support::{Cluster, Pool, Product, TIMEOUT, holds_within, wait_until};
+use test_support::{Cluster, Pool, Product, Release, TIMEOUT, holds_within, wait_until};
 
-use super::{FIVE, THREE, guards, hide_http, isolate};
+use super::{FIVE, THREE, guards, hide_http, isolate, on_each_nomad};
 use crate::guard::Guard;
 
 #[test]
 fn consul_serves_again_after_removals_by_autopilot() {
-    check(Product::Consul, &FIVE);
+    check(Release::Consul, &FIVE);
 }
 
 #[test]
 fn nomad_serves_again_after_a_removal_by_autopilot() {
-    check(Product::Nomad, &THREE);
+    on_each_nomad(|release| check(release, &THREE));
 }
 
-fn check(product: Product, names: &[&str]) {
-    let Some(mut cluster) = Cluster::new(product, names.len(), 0) else { return };
+fn check(release: Release, names: &[&str]) {
+    let Some(mut cluster) = Cluster::of(release, names.len(), 0) else { return };
     hide_http(&mut cluster);
     cluster.form();
     let _guards = guards(&cluster, &[]);

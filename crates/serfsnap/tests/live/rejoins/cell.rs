@@ -1,4 +1,4 @@
-//! Runs one scenario on one product in one mode, judges it, and prints the table.
+//! Runs one scenario on one release in one mode, judges it, and prints the table.
 
 use std::fmt::{self, Write};
 use std::fs;
@@ -6,7 +6,7 @@ use std::panic::{self, AssertUnwindSafe};
 use std::path::Path;
 use std::time::Duration;
 
-use test_support::Product;
+use test_support::Release;
 
 use super::{Expect, Mode, Scenario, Site};
 
@@ -17,7 +17,7 @@ pub(super) struct Cell {
     /// Such as `consul-staggered-guard`.
     pub(super) name: String,
     pub(super) scenario: &'static Scenario,
-    pub(super) product: Product,
+    pub(super) release: Release,
     mode: Mode,
 }
 
@@ -32,16 +32,16 @@ pub(super) struct Outcome {
 
 impl Cell {
     pub(super) fn all_of(scenario: &'static Scenario) -> impl Iterator<Item = Self> {
-        scenario.products.iter().flat_map(move |&product| {
+        scenario.releases.iter().flat_map(move |&release| {
             MODES.map(|(mode, word)| {
-                let name = format!("{}-{}-{word}", product.program(), scenario.name);
-                Self { name, scenario, product, mode }
+                let name = format!("{}-{}-{word}", release.word(), scenario.name);
+                Self { name, scenario, release, mode }
             })
         })
     }
 
     pub(super) fn run(&self, limit: Duration) -> Outcome {
-        let mut site = Site::new(self.scenario, self.product, self.mode, limit);
+        let mut site = Site::new(self.scenario, self.release, self.mode, limit);
         let served = panic::catch_unwind(AssertUnwindSafe(|| (self.scenario.run)(&mut site)));
         let wrong_joins = site.wrong_joins();
         let (result, failure) = match served {
@@ -91,7 +91,7 @@ pub(super) fn table(cells: &[Cell], outcomes: &[Outcome]) -> String {
     let mut text =
         "| scenario | product | `retry_join` | guard | both |\n|---|---|---|---|---|\n".to_owned();
     let same_row = |one: &Cell, other: &Cell| {
-        (one.scenario.name, one.product) == (other.scenario.name, other.product)
+        (one.scenario.name, one.release) == (other.scenario.name, other.release)
     };
     for row in cells.chunk_by(same_row) {
         let results = MODES.map(|(mode, _)| {
@@ -100,7 +100,7 @@ pub(super) fn table(cells: &[Cell], outcomes: &[Outcome]) -> String {
                 cell.and_then(|cell| outcomes.iter().find(|found| found.name == cell.name));
             outcome.map_or("", |outcome| &outcome.result)
         });
-        let (name, product) = (row[0].scenario.name, row[0].product.program());
+        let (name, product) = (row[0].scenario.name, row[0].release.word());
         writeln!(text, "| {name} | {product} | {} |", results.join(" | ")).unwrap();
     }
     let wrong_joins: usize = outcomes.iter().map(|outcome| outcome.wrong_joins).sum();

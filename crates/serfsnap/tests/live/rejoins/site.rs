@@ -6,7 +6,7 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use test_support::{Agent, Cluster, OLD_KEYS, Pool, Product, holds_within, wait_until};
+use test_support::{Agent, Cluster, OLD_KEYS, Pool, Product, Release, holds_within, wait_until};
 
 use super::Scenario;
 use super::network::Network;
@@ -46,12 +46,12 @@ pub(super) struct Site {
 }
 
 impl Site {
-    pub(super) fn new(scenario: &Scenario, product: Product, mode: Mode, limit: Duration) -> Self {
+    pub(super) fn new(scenario: &Scenario, release: Release, mode: Mode, limit: Duration) -> Self {
         let [servers, clients] = scenario.size;
         let mut site = Self {
             guards: BTreeMap::new(),
-            cluster: Cluster::new(product, servers, clients).unwrap(),
-            product,
+            cluster: Cluster::of(release, servers, clients).unwrap(),
+            product: release.product(),
             mode,
             network: None,
             strangers: Vec::new(),
@@ -108,6 +108,7 @@ impl Site {
         }
         let mut agent =
             Agent::new(self.product, name, self.cluster.root().join(name), Some(servers));
+        agent.release = self.cluster["s1"].release;
         agent.configure(&settings);
         agent.configure(&self.retry_join(&Value::Null));
         agent.token.clone_from(&self.cluster["s1"].token);
