@@ -23,6 +23,8 @@ use crate::members::{Member, Tags};
 
 /// The address that the agent has without configuration.
 const DEFAULT_ADDR: &str = "http://127.0.0.1:4646";
+/// An address that a server rejects after it has checked the token, and before it sends anything.
+const NO_ADDRESS: &str = "check-of-the-right-to-join:none";
 const PRODUCT: Product = Product {
     token: "X-Nomad-Token",
     raft_right: "a management token",
@@ -59,6 +61,18 @@ pub struct Agent {
     pub raft: http::Raft,
     /// Whether it says that ACLs are enabled.
     pub has_acls: bool,
+}
+
+/// Why a server accepts a request to join.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum JoinRight {
+    /// It accepts one without a token, too, and has no objection to this token.
+    Anyone,
+    /// It warns that later versions will refuse this token, as 2.0.4 does without `agent:write`.
+    Deprecated,
+    /// The token has the right, and the server refuses a request without one.
+    Token,
 }
 
 impl Client {
@@ -107,21 +121,38 @@ impl Client {
         Ok(self.agent()?.gossip.counts.member_time)
     }
 
-    /// Lets the server join the pool of the server at this gossip address. The token needs `agent:write`.
+    /// Lets the server join the pool of the server at this gossip address.
+    ///
+    /// The source of Nomad 2.0 announces that 2.1 will require `agent:write`. Earlier versions need no token.
     ///
     /// # Errors
     ///
     /// [`Cause::NotJoined`] has the reason of the agent.
     pub fn join(&self, addr: &str) -> Result<(), Error> {
-        let path = format!("/v1/agent/join?address={}", percent_encode(addr));
-        let answer = self.0.send(&Method::PUT, &path, "agent:write").map_err(Error::of_join)?;
+        let (path, joined) = request_join(&self.0, addr)?;
         // The status is 200 even if the server has joined no other.
-        let joined: JoinBody = self.0.parse(&Method::PUT, &path, &answer.body)?;
         if joined.num_joined > 0 {
             return Ok(());
         }
         let why = crate::text::excerpt(joined.error.as_bytes());
         Err(self.0.error(&Method::PUT, &path, Cause::NotJoined(why)))
+    }
+
+    /// Returns why the server would accept a [`join`](Self::join). It is asked to join an invalid address, with the token
+    /// and without, so it joins nothing.
+    ///
+    /// # Errors
+    ///
+    /// [`Cause::Forbidden`] if it would refuse the token, and other causes if there is no answer.
+    pub fn join_right(&self) -> Result<JoinRight, Error> {
+        if !request_join(&self.0, NO_ADDRESS)?.1.warning.is_empty() {
+            return Ok(JoinRight::Deprecated);
+        }
+        match request_join(&self.0.anonymous(), NO_ADDRESS) {
+            Ok(_) => Ok(JoinRight::Anyone),
+            Err(Error { cause: Cause::Forbidden { .. }, .. }) => Ok(JoinRight::Token),
+            Err(error) => Err(error),
+        }
     }
 
     /// Returns the servers of the Raft group, also while there is no leader. This needs a management token.
@@ -172,11 +203,20 @@ fn options(value: &dyn Fn(&str) -> Option<std::ffi::OsString>) -> Result<Options
     Ok(options.skip_verify(skip == Some(true)))
 }
 
+/// Returns the path of the request, and the answer.
+fn request_join(client: &http::Client, addr: &str) -> Result<(String, JoinBody), Error> {
+    let path = format!("/v1/agent/join?address={}", percent_encode(addr));
+    let answer = client.send(&Method::PUT, &path, "agent:write").map_err(Error::of_join)?;
+    client.parse(&Method::PUT, &path, &answer.body).map(|joined| (path, joined))
+}
+
 #[derive(Deserialize)]
 struct JoinBody {
     num_joined: u64,
     #[serde(default)]
     error: String,
+    #[serde(default)]
+    warning: String,
 }
 
 /// The used part of the answer to `self`.

@@ -117,6 +117,11 @@ impl Client {
         Ok(Self { agent, base, shown, product, token, basic_auth, timeout, connections })
     }
 
+    /// Returns a client for the same agent that sends no token.
+    pub(crate) fn anonymous(&self) -> Self {
+        Self { token: Token::default(), ..self.clone() }
+    }
+
     pub(super) const fn product(&self) -> &Product {
         &self.product
     }

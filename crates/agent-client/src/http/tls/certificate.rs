@@ -41,6 +41,17 @@ pub(super) fn other_name(
     names.into_iter().find(fits)
 }
 
+/// Returns whether the certificate has the name that Consul's Connect CA gives to a client agent.
+pub(super) fn is_of_connect(cert: &CertificateDer<'_>) -> bool {
+    let is_of_client = |name: &GeneralName| {
+        matches!(name, GeneralName::UniformResourceIdentifier(uri)
+            if uri.as_str().starts_with("spiffe://") && uri.as_str().contains("/agent/client/dc/"))
+    };
+    let names = parse(cert)
+        .and_then(|cert| cert.tbs_certificate().get_extension::<SubjectAltName>().ok().flatten());
+    names.is_some_and(|(_, names)| names.0.iter().any(is_of_client))
+}
+
 /// Checks that a server may use the certificate at this time.
 pub(super) fn check_time_and_purpose(
     cert: &CertificateDer<'_>,

@@ -1,13 +1,17 @@
 //! Verifies the certificate of an agent, and says why one is refused.
 
+use std::sync::Arc;
+
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
-use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
+use rustls::{
+    CertificateError, DigitallySignedStruct, Error, OtherError, RootCertStore, SignatureScheme,
+};
 
-use super::certificate::check_time_and_purpose;
+use super::certificate::{check_time_and_purpose, is_of_connect};
 
 /// Accepts what rustls accepts, and also a certificate that is itself among the trusted ones, as Go does.
 #[derive(Debug)]
@@ -16,6 +20,14 @@ pub(super) struct Verifier {
     trusted: Option<(Vec<CertificateDer<'static>>, RootCertStore)>,
     algorithms: WebPkiSupportedAlgorithms,
 }
+
+/// The authority that is not trusted is none of those in the configuration of the agent.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the agent has its certificate from Consul's Connect CA, as with `auto_encrypt`: add the answer of a server to \
+     `/v1/connect/ca/roots?pem=true` to a copy of the CA file, and name that in CONSUL_CACERT"
+)]
+struct ConnectCa;
 
 impl Verifier {
     pub(super) fn new(
@@ -45,7 +57,8 @@ impl ServerCertVerifier for Verifier {
             if certs.iter().any(|trusted| trusted == cert) {
                 check_time_and_purpose(cert, now)?;
             } else {
-                verify_server_cert_signed_by_trust_anchor(&parsed, store, intermediates, now, all)?;
+                verify_server_cert_signed_by_trust_anchor(&parsed, store, intermediates, now, all)
+                    .map_err(|error| name_authority(error, cert))?;
             }
             verify_server_name(&parsed, name)?;
         }
@@ -81,6 +94,15 @@ impl ServerCertVerifier for Verifier {
     }
 }
 
+/// Replaces the error for an unknown authority if the certificate shows which one it is.
+fn name_authority(error: Error, cert: &CertificateDer<'_>) -> Error {
+    if error == CertificateError::UnknownIssuer.into() && is_of_connect(cert) {
+        CertificateError::Other(OtherError(Arc::new(ConnectCa))).into()
+    } else {
+        error
+    }
+}
+
 /// Returns the cause of a failed handshake in words. rustls has only the names of variants for some.
 pub(crate) fn explain(error: &Error) -> String {
     use rustls::AlertDescription::{BadCertificate, CertificateRequired, UnknownCA};
@@ -99,6 +121,9 @@ pub(crate) fn explain(error: &Error) -> String {
             CertificateError::UnsupportedSignatureAlgorithmContext { .. }
             | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
                 "a certificate has an unsupported signature, such as SHA-1, or SHA-512 with P-256: sign it with SHA-256"
+            }
+            CertificateError::Other(other) if other.0.is::<ConnectCa>() => {
+                return ConnectCa.to_string();
             }
             CertificateError::Other(other) => match other.0.downcast_ref() {
                 Some(webpki::Error::CaUsedAsEndEntity) => {
