@@ -33,7 +33,7 @@ use cluster_guard::{Handle, Record, Run, Runner, Settings};
 use self::agent::Agent;
 use self::api::Api;
 use self::check::Checker;
-use self::connection::{Clients, Connection};
+use self::connection::{Clients, Connection, Source};
 use self::health::Health;
 use self::host::Host;
 use self::itself::Itself;
@@ -186,9 +186,12 @@ impl Args {
         metrics: Option<Metrics>,
         record: Option<&Record>,
     ) -> Result<Agent, Failure> {
-        let keys = Keys::new(self.keyring.clone(), &self.label, clients.config.as_ref())?;
+        let config = clients.source.as_ref().and_then(Source::settings);
+        let keys = Keys::new(self.keyring.clone(), &self.label, config)?;
         let recorded = record.and_then(|record| Some(record.node(record.own()?)?.addr));
-        Ok(Agent::new(clients, keys, Health::new(metrics), self.seed.clone(), recorded))
+        let health = Health::new(metrics);
+        check::options::report(&health, self, clients.api.pool(), record);
+        Ok(Agent::new(clients, keys, health, self.seed.clone(), self.seed_from.clone(), recorded))
     }
 
     /// Waits until the agent says who it is. Returns `None` after a signal, and if `--once` has waited long enough.

@@ -1,34 +1,39 @@
 //! The guarded agent: what it said last, and what its answers show about the health of the guard.
 
 use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use agent_client::members::Member;
+use agent_client::members::{Member, Status};
 use agent_client::{gossip, raft};
 use cluster_guard::{OwnList, Pool};
-use cluster_recovery::read::Settings;
 
 use super::api::{Api, Fault, listed};
-use super::connection::{Clients, missing_token_file};
+use super::connection::{Clients, Source, missing_token_file};
 use super::health::{Finding, Health, Item};
 use super::itself::Itself;
 use super::keys::Keys;
 use super::leaderless;
 use super::pruned::{Change, Watch};
 use super::raft::Server;
-use super::sync::lock;
+use super::sync::{Replaceable, lock};
 use crate::output::escape::shown_path;
+use crate::output::stdio::complain;
 use crate::output::time::now;
 
 /// The agent, shared by the calls of the guard and by its self-check.
 pub(super) struct Agent {
     pub(super) api: Api,
     /// Asks servers about Raft. Serf has none.
-    pub(super) servers: Option<raft::Client>,
+    pub(super) servers: Option<Replaceable<raft::Client>>,
     pub(super) keys: Keys,
     pub(super) health: Health,
     watch: Option<Mutex<Watch>>,
-    config: Option<Settings>,
+    source: Option<Mutex<Source>>,
+    /// Held while the configuration is read again. It has the last reason why a new one is not used.
+    renewal: Mutex<Option<String>>,
+    /// The file of `--seed-from`.
+    snapshot: Option<PathBuf>,
     /// The values of `--seed`.
     seeds: Vec<String>,
     /// The gossip address that the agent has in the record.
@@ -42,6 +47,8 @@ pub(super) struct Seen {
     pub(super) itself: Option<Arc<Itself>>,
     /// The agent, as it listed itself.
     pub(super) own: Option<Server>,
+    /// A server of Consul that it listed as alive.
+    pub(super) server: Option<Server>,
     pub(super) servers_alive: usize,
 }
 
@@ -59,15 +66,32 @@ impl Agent {
         keys: Keys,
         health: Health,
         seeds: Vec<String>,
+        snapshot: Option<PathBuf>,
         recorded: Option<SocketAddr>,
     ) -> Self {
-        let Clients { api, watch, servers, config } = clients;
-        let (watch, seen) = (watch.map(Mutex::new), Mutex::default());
-        Self { api, servers, keys, health, watch, config, seeds, recorded, seen }
+        let Clients { api, watch, servers, source } = clients;
+        let (watch, source) = (watch.map(Mutex::new), source.map(Mutex::new));
+        let (renewal, seen) = (Mutex::default(), Mutex::default());
+        Self { api, servers, keys, health, watch, source, renewal, snapshot, seeds, recorded, seen }
+    }
+
+    /// Reads the configuration of the agent again, and takes the address, the certificates and the key from it.
+    pub(super) fn follow_config(&self) {
+        let mut last = lock(&self.renewal);
+        let why = self.try_follow_config().err();
+        if let Some(why) = why.as_ref().filter(|_| why != *last) {
+            complain(&format_args!("{why}; the guard keeps the previous configuration"));
+        }
+        *last = why;
+    }
+
+    pub(super) fn is_https(&self) -> bool {
+        self.source().is_some_and(|source| source.is_https())
     }
 
     /// Asks the agent about itself. A failure is reported.
     pub(super) fn itself(&self) -> Option<Arc<Itself>> {
+        self.follow_config_if_down();
         let itself = self.ask_itself(self.watch().as_deref());
         itself.map_err(|fault| self.report(&fault, "; will ask again")).ok()
     }
@@ -84,6 +108,7 @@ impl Agent {
 
     /// Returns the list of the agent, and passes on the nodes that an operator has pruned. A failure is reported.
     pub(super) fn list(&self, pruned: impl FnMut(Vec<u8>)) -> Option<Listing> {
+        self.follow_config_if_down();
         self.try_list(pruned).map_err(|fault| self.report(&fault, "")).ok()
     }
 
@@ -103,18 +128,54 @@ impl Agent {
         client.map_or_else(Vec::new, |itself| [&self.seeds[..], &itself.gossip.retry_join].concat())
     }
 
+    fn follow_config_if_down(&self) {
+        if self.health.has_failed(Item::Api) {
+            self.follow_config();
+        }
+    }
+
+    fn try_follow_config(&self) -> Result<(), String> {
+        let Some(source) = &self.source else { return Ok(()) };
+        let old = lock(source).clone();
+        let Some(Clients { api, watch: Some(watch), servers: Some(servers), source: Some(new) }) =
+            old.renewed()?
+        else {
+            return Ok(());
+        };
+        // The agent may get the new configuration only at its next restart.
+        if let Err(why) = api.connect()
+            && self.api.connect().is_ok()
+        {
+            return Err(why);
+        }
+        self.api.replace(&api);
+        self.servers.iter().for_each(|old| old.replace(&servers));
+        self.keys.configure(new.settings());
+        *lock(source) = new;
+        if let Some(mut old) = self.watch() {
+            *old = watch;
+        }
+        complain(&"follows the new configuration of the agent");
+        Ok(())
+    }
+
     fn ask_itself(&self, watch: Option<&Watch>) -> Result<Arc<Itself>, Fault> {
-        let itself = match watch.map_or_else(|| self.api.itself(), Watch::itself) {
+        let mut itself = match watch.map_or_else(|| self.api.itself(), Watch::itself) {
             Err(fault) if fault.is_refusal && self.is_leaderless_nomad() => {
-                let last = self.seen().itself;
-                leaderless::itself(last.as_deref(), self.config.as_ref(), self.recorded, &self.keys)
-                    .map_err(|why| Fault {
+                let (last, source) = (self.seen().itself, self.source());
+                let config = source.as_ref().and_then(Source::settings);
+                leaderless::itself(last.as_deref(), config, self.recorded, &self.keys).map_err(
+                    |why| Fault {
                         text: format!("Nomad has no leader, so it refuses every token; {why}"),
                         ..fault
-                    })?
+                    },
+                )?
             }
             answer => answer?,
         };
+        if let Some(given) = &self.snapshot {
+            locate_files(&mut itself, given, self.api.pool());
+        }
         if let Some(has_leader) = itself.has_leader {
             self.health.update(|values| values.has_leader = has_leader);
         }
@@ -159,9 +220,14 @@ impl Agent {
 
     /// Converts a list, and reports what it shows.
     fn take_list(&self, itself: &Itself, members: Vec<Member>, is_filtered: bool) -> OwnList {
-        let own = members.iter().find(|member| member.name == itself.name);
-        let own = own
-            .and_then(|own| Some(Server { member: listed(own.clone())?, tags: own.tags.clone() }));
+        let with_tags = |member: &Member| {
+            Some(Server { member: listed(member.clone())?, tags: member.tags.clone() })
+        };
+        let own = members.iter().find(|member| member.name == itself.name).and_then(with_tags);
+        let is_server = |member: &&Member| {
+            member.status == Status::Alive && member.tags.get("role") == Some("consul")
+        };
+        let server = members.iter().find(is_server).and_then(with_tags);
         let members = members.into_iter().filter_map(listed).collect();
         let list = OwnList { name: itself.name.clone(), members };
         let name = itself.name.escape_ascii();
@@ -175,7 +241,7 @@ impl Agent {
         };
         let servers_alive = list.members.alive().filter(|member| member.is_server).count();
         let mut seen = lock(&self.seen);
-        (seen.own, seen.servers_alive) = (own, servers_alive);
+        (seen.own, seen.server, seen.servers_alive) = (own, server, servers_alive);
         drop(seen);
         self.health.update(|values| {
             (values.is_agent_up, values.servers_alive) = (true, servers_alive);
@@ -196,5 +262,26 @@ impl Agent {
 
     fn watch(&self) -> Option<MutexGuard<'_, Watch>> {
         self.watch.as_ref().map(lock)
+    }
+
+    fn source(&self) -> Option<Source> {
+        self.source.as_ref().map(|source| lock(source).clone())
+    }
+}
+
+/// Takes the file of `--seed-from` for the snapshot of the agent, if the agent names none that exists here.
+///
+/// Serf reports no path, and a sidecar may have the data directory at another one. If the directory of the agent does
+/// exist, the file may be a copy, which would show no later leave.
+fn locate_files(itself: &mut Itself, given: &Path, pool: Pool) {
+    let reported = itself.snapshot.as_deref().and_then(Path::parent);
+    if reported.is_some_and(|directory| directory.try_exists().unwrap_or(true)) {
+        return;
+    }
+    if pool == Pool::Serf {
+        itself.snapshot = Some(given.to_owned()).filter(|path| path.is_file() || !path.exists());
+    } else if let Some(directory) = given.parent().filter(|directory| directory.ends_with("serf")) {
+        itself.snapshot = Some(given.to_owned());
+        itself.data_dir = directory.parent().map(Path::to_owned);
     }
 }

@@ -9,14 +9,12 @@ use cluster_guard::{Pool, State};
 
 use super::itself::Itself;
 use super::serf::Serf;
-
-/// An address that an agent rejects after it has checked the token, and before it sends anything.
-const NO_ADDRESS: &str = "serfsnap-guard-self-check:none";
+use super::sync::Replaceable;
 
 /// Requests to the guarded agent.
 pub(super) enum Api {
-    Consul(consul::Client, consul::Pool),
-    Nomad(nomad::Client),
+    Consul(Replaceable<consul::Client>, consul::Pool),
+    Nomad(Replaceable<nomad::Client>),
     Serf(Serf),
 }
 
@@ -41,8 +39,8 @@ impl Api {
     /// Asks the agent about itself.
     pub(super) fn itself(&self) -> Result<Itself, Fault> {
         Ok(match self {
-            Self::Consul(client, pool) => Itself::of_consul(client.agent()?, *pool)?,
-            Self::Nomad(client) => Itself::of_nomad(client.agent()?)?,
+            Self::Consul(client, pool) => Itself::of_consul(client.current().agent()?, *pool)?,
+            Self::Nomad(client) => Itself::of_nomad(client.current().agent()?)?,
             Self::Serf(agent) => agent.itself()?,
         })
     }
@@ -51,10 +49,10 @@ impl Api {
     pub(super) fn list(&self) -> Result<(Vec<Member>, bool), Fault> {
         Ok(match self {
             Self::Consul(client, pool) => {
-                let list = client.members(*pool)?;
+                let list = client.current().members(*pool)?;
                 (list.members, list.is_filtered)
             }
-            Self::Nomad(client) => (client.members()?, false),
+            Self::Nomad(client) => (client.current().members()?, false),
             Self::Serf(agent) => (agent.members()?, false),
         })
     }
@@ -68,8 +66,8 @@ impl Api {
     /// Returns how many HTTP connections were opened.
     pub(super) fn connections(&self) -> u64 {
         match self {
-            Self::Consul(client, _) => client.connections(),
-            Self::Nomad(client) => client.connections(),
+            Self::Consul(client, _) => client.current().connections(),
+            Self::Nomad(client) => client.current().connections(),
             Self::Serf(_) => 0,
         }
     }
@@ -77,8 +75,8 @@ impl Api {
     /// Returns the leader and the peers of the agent, which must be a server.
     pub(super) fn raft_status(&self) -> Result<raft::Status, String> {
         match self {
-            Self::Consul(client, _) => client.raft_status(),
-            Self::Nomad(client) => client.raft_status(),
+            Self::Consul(client, _) => client.current().raft_status(),
+            Self::Nomad(client) => client.current().raft_status(),
             Self::Serf(_) => return Err("Serf has no Raft".to_owned()),
         }
         .map_err(|error| error.to_string())
@@ -88,25 +86,28 @@ impl Api {
     pub(super) fn join(&self, addr: SocketAddr) -> Result<(), String> {
         let addr = addr.to_string();
         match self {
-            Self::Consul(client, pool) => client.join(&addr, *pool),
-            Self::Nomad(client) => client.join(&addr),
+            Self::Consul(client, pool) => client.current().join(&addr, *pool),
+            Self::Nomad(client) => client.current().join(&addr),
             Self::Serf(agent) => return agent.join(&addr),
         }
         .map_err(|error| error.to_string())
     }
 
-    /// Checks that the agent would accept a request to join. It joins nothing, and logs an error.
-    pub(super) fn try_join(&self) -> Result<(), http::Error> {
-        let joined = match self {
-            Self::Consul(client, pool) => client.join(NO_ADDRESS, *pool),
-            Self::Nomad(client) => client.join(NO_ADDRESS),
-            Self::Serf(_) => Ok(()),
-        };
-        joined.or_else(|error| match &error.cause {
-            // Consul reports its other errors with the same status.
-            Cause::NotJoined(why) if why.contains(NO_ADDRESS) => Ok(()),
-            _ => Err(error),
-        })
+    /// Checks that the agent answers on a new connection, if only with a refusal.
+    pub(super) fn connect(&self) -> Result<(), String> {
+        match self.itself() {
+            Err(fault) if !fault.is_refusal => Err(fault.text),
+            _ => Ok(()),
+        }
+    }
+
+    /// Takes the address and the certificates of another API of the same agent.
+    pub(super) fn replace(&self, other: &Self) {
+        match (self, other) {
+            (Self::Consul(client, _), Self::Consul(other, _)) => client.replace(other),
+            (Self::Nomad(client), Self::Nomad(other)) => client.replace(other),
+            _ => {}
+        }
     }
 }
 

@@ -2,10 +2,16 @@
 //!
 //! The API and the list are checked with each list, and the ids with each change of the record.
 
+mod files;
+pub(super) mod options;
+
 use std::io::Write;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
+use agent_client::http::{self, Cause};
+use agent_client::nomad::JoinRight;
+use agent_client::{consul, nomad};
 use cluster_guard::{Encryption, Pool, Record};
 use snapshot_engine::Now;
 
@@ -26,6 +32,12 @@ const THOROUGH_INTERVAL: Duration = Duration::from_secs(15 * 60);
 /// How often a client that has a leader asks for it. The question goes to a server, from thousands of clients.
 const LEADER_INTERVAL: Duration = Duration::from_secs(120);
 
+/// An address that Consul rejects after it has checked the token, and before it sends anything.
+const NO_ADDRESS: &str = "serfsnap-guard-self-check:none";
+const MAY_JOIN: &str = "the token may join";
+const ONLY_WITH_LEADER: &str =
+    "the token may join, but a restarted agent refuses it until there is a leader";
+
 /// Runs `guard --check`. `stored` is the record, or why it cannot be used.
 pub(super) fn run(agent: &Agent, stored: Result<Record, String>, trust_names: bool) -> Outcome {
     agent.health.report(Item::Record, record(stored.as_ref().err().cloned()));
@@ -42,8 +54,7 @@ pub(super) fn run(agent: &Agent, stored: Result<Record, String>, trust_names: bo
     let written = findings.iter().try_for_each(|(item, finding)| {
         writeln!(out, "{:<8} {item:<7} {}", finding.word(), finding.text())
     });
-    let has_failed = findings.values().any(|finding| matches!(finding, Finding::Failed(_)));
-    failure::printed(written.and_then(|()| out.flush()), has_failed.into())
+    failure::printed(written.and_then(|()| out.flush()), agent.health.has_failures().into())
 }
 
 /// Checks regularly, and thoroughly at each request.
@@ -55,6 +66,9 @@ pub(super) fn repeat(agent: &Agent, requests: &Receiver<()>) {
             request => request.is_ok(),
         };
         requests.try_iter().for_each(drop);
+        if is_requested || agent.health.has_failures() {
+            agent.follow_config();
+        }
         checker.check(agent, is_requested);
     }
 }
@@ -74,11 +88,23 @@ impl Checker {
         if let Some(itself) = seen.itself.as_deref().filter(|_| !health.has_failed(Item::Api)) {
             let is_thorough =
                 is_requested || self.thorough.is_none_or(|at| at.elapsed() > THOROUGH_INTERVAL);
+            if agent.is_https() || health.has_failed(Item::Connect) {
+                health.report(Item::Connect, connect(&agent.api));
+            }
             health.report(Item::Gossip, gossip(agent, itself, &seen));
+            if agent.api.pool() != Pool::Serf || itself.snapshot.is_some() {
+                health.report(Item::Files, files::check(itself));
+            }
             if agent.api.pool() == Pool::Consul && !itself.is_server {
                 health.report(Item::Seeds, seeds(&agent.seeds(), itself));
             }
-            if itself.is_server && (is_thorough || health.has_failed(Item::Raft)) {
+            // Thousands of clients must not ask a server regularly.
+            let asks_raft = if itself.is_server {
+                is_thorough || health.has_failed(Item::Raft)
+            } else {
+                is_requested && seen.server.is_some() && agent.servers.is_some()
+            };
+            if asks_raft {
                 health.report(Item::Raft, raft(agent, itself, &seen));
             }
             let has_leader = itself.has_leader.unwrap_or_else(|| self.ask_leader(agent, &seen));
@@ -97,7 +123,7 @@ impl Checker {
         let servers = seen.servers_alive;
         if self.leader.is_none_or(|(at, then)| at.elapsed() > LEADER_INTERVAL || then != servers) {
             // An error means that the client reaches no leader, which is what the metric says.
-            let has_leader = servers > 0 && client.has_leader().unwrap_or(false);
+            let has_leader = servers > 0 && client.current().has_leader().unwrap_or(false);
             self.leader = has_leader.then(|| (Instant::now(), servers));
             agent.health.update(|values| values.has_leader = has_leader);
         }
@@ -165,14 +191,27 @@ fn gossip(agent: &Agent, itself: &Itself, seen: &Seen) -> Finding {
     }
 }
 
-/// Asks the own server about Raft, in the way in which the guard asks other servers before it joins them.
+/// Checks that a join could be sent. The connection that the guard keeps outlasts a change of certificates.
+fn connect(api: &Api) -> Finding {
+    match api.connect() {
+        Ok(()) => Finding::Ok("the agent answers on a new connection".to_owned()),
+        Err(why) => Finding::Failed(format!("a join needs a new connection, which fails: {why}")),
+    }
+}
+
+/// Asks a server about Raft, in the way in which the guard asks servers before a join. A server is asked itself.
 fn raft(agent: &Agent, itself: &Itself, seen: &Seen) -> Finding {
-    let own = seen.own.as_ref().filter(|own| own.tags.get("port").is_some());
-    let (Some(own), Some(client)) = (own, &agent.servers) else {
+    let server = if itself.is_server { &seen.own } else { &seen.server };
+    let server = server.as_ref().filter(|server| server.tags.get("port").is_some());
+    let (Some(server), Some(own), Some(client)) = (server, &seen.own, &agent.servers) else {
         return Finding::NotChecked("the agent lists no RPC port".to_owned());
     };
-    match own.ask(client, own.member.addr) {
-        Ok(_) => Finding::Ok("the guard can ask this server for its leader and peers".to_owned()),
+    match server.ask(&client.current(), own.member.addr) {
+        Ok(_) => Finding::Ok("the guard can ask a server for its leader and peers".to_owned()),
+        Err(why) if !itself.is_server => Finding::Warning(format!(
+            "this client is not joined while a server is missing, because the guard cannot ask the servers about Raft: \
+             {why}"
+        )),
         Err(why) if itself.raft_servers.len() == 1 => {
             Finding::Warning(format!("a second server could not be asked about Raft: {why}"))
         }
@@ -183,29 +222,50 @@ fn raft(agent: &Agent, itself: &Itself, seen: &Seen) -> Finding {
 }
 
 fn token(api: &Api, itself: &Itself, has_leader: bool) -> Finding {
-    if !itself.has_acls {
-        return Finding::Ok("a join needs no token, because ACLs are off".to_owned());
-    }
-    if let Err(why) = api.try_join() {
-        return Finding::Failed(format!("the agent would refuse a join: {why}"));
-    }
-    let may_join = "the token may join";
-    match api {
-        Api::Consul(client, _) if has_leader => match client.servers_know_token() {
-            Ok(false) => Finding::Ok(format!("{may_join}, also without a leader")),
-            Ok(true) => Finding::Warning(format!(
-                "{may_join}, but a restarted agent refuses it until there is a leader; use the agent's recovery token"
-            )),
-            Err(error) => {
-                Finding::NotChecked(format!("{may_join}, but maybe only with a leader: {error}"))
-            }
-        },
+    let found = match api {
+        Api::Consul(client, pool) if itself.has_acls => {
+            consul_token(&client.current(), *pool, has_leader)
+        }
+        Api::Nomad(client) if itself.has_acls => nomad_token(&client.current(), itself),
+        _ => Ok(Finding::Ok("a join needs no token, because ACLs are off".to_owned())),
+    };
+    found.unwrap_or_else(|why| Finding::Failed(format!("the agent would refuse a join: {why}")))
+}
+
+fn consul_token(
+    client: &consul::Client,
+    pool: consul::Pool,
+    has_leader: bool,
+) -> Result<Finding, http::Error> {
+    client.join(NO_ADDRESS, pool).or_else(|error| match &error.cause {
+        // Consul reports its other errors with the same status.
+        Cause::NotJoined(why) if why.contains(NO_ADDRESS) => Ok(()),
+        _ => Err(error),
+    })?;
+    Ok(match has_leader.then(|| client.servers_know_token()) {
+        None => Finding::Ok(MAY_JOIN.to_owned()),
+        Some(Ok(false)) => Finding::Ok(format!("{MAY_JOIN}, also without a leader")),
+        Some(Ok(true)) => {
+            Finding::Warning(format!("{ONLY_WITH_LEADER}; use the agent's recovery token"))
+        }
+        Some(Err(error)) => {
+            Finding::NotChecked(format!("{MAY_JOIN}, but maybe only with a leader: {error}"))
+        }
+    })
+}
+
+fn nomad_token(client: &nomad::Client, itself: &Itself) -> Result<Finding, http::Error> {
+    Ok(match client.join_right()? {
         _ if itself.gossiped.is_some() => Finding::Warning(
             "Nomad refuses every token until it has a leader, so the guard asks its gossip port"
                 .to_owned(),
         ),
-        _ => Finding::Ok(may_join.to_owned()),
-    }
+        JoinRight::Deprecated => Finding::Warning(format!(
+            "{MAY_JOIN}, but Nomad 2.1 will refuse it; give it `agent:write`"
+        )),
+        JoinRight::Token => Finding::Warning(format!("{ONLY_WITH_LEADER}; keep retry_join")),
+        _ => Finding::Ok(MAY_JOIN.to_owned()),
+    })
 }
 
 /// Checks what brings a client back when the nodes on record cannot.

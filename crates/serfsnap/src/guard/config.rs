@@ -9,8 +9,6 @@ use agent_client::http::Options;
 use cluster_recovery::Product;
 use cluster_recovery::read::Settings;
 
-use crate::failure::Failure;
-use crate::output::stdio::complain;
 use crate::recovery::places::usual_configs;
 
 /// The configuration of the guarded agent.
@@ -28,36 +26,28 @@ enum Port {
 
 impl Config {
     /// Reads the arguments of `--config`.
-    pub(super) fn read(product: Product, paths: &[PathBuf]) -> Result<Self, Failure> {
-        let settings = Settings::read(paths).map_err(|error| Failure::told(error.to_string()))?;
+    pub(super) fn read(product: Product, paths: &[PathBuf]) -> Result<Self, String> {
+        let settings = Settings::read(paths).map_err(|error| error.to_string())?;
         if settings == Settings::default() {
-            return Err(Failure::told(
-                "--config: found no setting; name the files of the agent, or their folder",
-            ));
+            return Err("--config: found no setting; name the files of the agent, or their folder"
+                .to_owned());
         }
         Ok(Self { product, settings })
     }
 
-    /// Reads the first of the usual places that has settings. If it cannot be read, the guard goes on without it.
-    pub(super) fn find(product: Product) -> Option<Self> {
+    /// Reads the first of the usual places that has settings.
+    pub(super) fn find(product: Product) -> Result<Option<Self>, String> {
         for path in usual_configs(product).into_iter().filter(|path| Path::new(path).exists()) {
-            match Settings::read(&[path.into()]) {
-                Ok(settings) if settings == Settings::default() => {}
-                Ok(settings) => return Some(Self { product, settings }),
-                Err(error) => {
-                    complain(&format_args!(
-                        "{error}; the configuration is not used, so the address and the certificates of the agent \
-                         must be in options or variables"
-                    ));
-                    break;
-                }
+            let settings = Settings::read(&[path.into()]).map_err(|error| error.to_string())?;
+            if settings != Settings::default() {
+                return Ok(Some(Self { product, settings }));
             }
         }
-        None
+        Ok(None)
     }
 
-    pub(super) fn into_settings(self) -> Settings {
-        self.settings
+    pub(super) const fn settings(&self) -> &Settings {
+        &self.settings
     }
 
     /// Returns the address of the API. Of Consul's two, that is the one without TLS, unless `prefers_https` is set.

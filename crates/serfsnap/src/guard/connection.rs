@@ -1,6 +1,7 @@
 //! The options that say how to reach the agent.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use agent_client::http::{Options, OptionsError};
@@ -13,6 +14,7 @@ use super::api::Api;
 use super::config::Config;
 use super::pruned::Watch;
 use super::serf::Serf;
+use super::sync::Replaceable;
 use crate::failure::Failure;
 use crate::output::stdio::complain;
 
@@ -87,22 +89,34 @@ pub(super) struct Clients {
     pub(super) api: Api,
     pub(super) watch: Option<Watch>,
     /// Asks other servers, and has no token.
-    pub(super) servers: Option<raft::Client>,
+    pub(super) servers: Option<Replaceable<raft::Client>>,
+    pub(super) source: Option<Source>,
+}
+
+/// The settings of the clients of Consul or Nomad.
+///
+/// Each comes from the command line, or else from the environment, or else from the configuration of the agent.
+#[derive(Clone)]
+pub(super) struct Source {
+    product: Product,
+    pool: consul::Pool,
+    /// The options of the command line and the environment.
+    own: Options,
+    has_address: bool,
+    /// The arguments of `--config`.
+    paths: Vec<PathBuf>,
     /// The configuration files of the agent, if they were found.
-    pub(super) config: Option<Settings>,
+    config: Option<Arc<Config>>,
 }
 
 impl Connection {
     /// Prepares the clients. This sends nothing.
     pub(super) fn clients(&self) -> Result<Clients, Failure> {
         if let Some(addr) = &self.consul {
-            let pool = if self.wan { consul::Pool::Wan } else { consul::Pool::Lan };
-            let api = |options: &Options| Ok(Api::Consul(consul::Client::new(options)?, pool));
-            return self.with_http(Product::Consul, addr, api);
+            return self.with_http(Product::Consul, addr).map_err(Failure::told);
         }
         if let Some(addr) = &self.nomad {
-            let api = |options: &Options| nomad::Client::new(options).map(Api::Nomad);
-            return self.with_http(Product::Nomad, addr, api);
+            return self.with_http(Product::Nomad, addr).map_err(Failure::told);
         }
         let addr = self.serf.clone().filter(|addr| !addr.is_empty());
         let addr =
@@ -111,18 +125,12 @@ impl Connection {
             api: Api::Serf(Serf::new(addr, variable(SERF_KEY))),
             watch: None,
             servers: None,
-            config: None,
+            source: None,
         })
     }
 
-    /// Takes each setting from the command line, or else from the environment, or else from the configuration.
-    fn with_http(
-        &self,
-        product: Product,
-        addr: &str,
-        api: impl Fn(&Options) -> Result<Api, OptionsError>,
-    ) -> Result<Clients, Failure> {
-        let failed = |error: OptionsError| Failure::told(error.to_string());
+    fn with_http(&self, product: Product, addr: &str) -> Result<Clients, String> {
+        let failed = |error: OptionsError| error.to_string();
         let (environment, name) = match product {
             Product::Consul => (consul::options_from_env(), "CONSUL_HTTP_ADDR"),
             _ => (nomad::options_from_env(), "NOMAD_ADDR"),
@@ -131,31 +139,23 @@ impl Connection {
         if let Some(path) = optional_token_file() {
             own = own.or_token_file(path);
         }
-        let has_address = !addr.is_empty() || variable(name).is_some();
-        let config = match &self.config[..] {
-            // The address may be that of another agent than the one of this host's configuration.
-            [] if has_address => None,
-            [] => Config::find(product),
-            paths => Some(Config::read(product, paths)?),
+        let mut source = Source {
+            product,
+            pool: if self.wan { consul::Pool::Wan } else { consul::Pool::Lan },
+            own,
+            has_address: !addr.is_empty() || variable(name).is_some(),
+            paths: self.config.clone(),
+            config: None,
         };
-        if let Some(config) = config.as_ref().filter(|_| !has_address) {
-            match config.address(own.is_https()) {
-                Ok(addr) => own = own.addr(addr),
-                Err(why) if self.config.is_empty() => {
-                    complain(&format_args!("{why}; until then, the default address is used"));
-                }
-                Err(why) => return Err(Failure::told(why)),
-            }
+        match source.read() {
+            Err(why) if self.config.is_empty() => complain(&format_args!(
+                "{why}; the configuration is not used, so the address and the certificates of the agent must be in \
+                 options or variables"
+            )),
+            config => source.config = config?.map(Arc::new),
         }
-        let (own, others) = match &config {
-            Some(config) => (own.clone().or(config.for_api()), own.or(config.for_servers())),
-            None => (own.clone(), own),
-        };
-        Ok(Clients {
-            api: api(&own).map_err(failed)?,
-            watch: Some(Watch::new(api(&own.keep_connection()).map_err(failed)?)),
-            servers: Some(raft::Client::new(&others.timeout(ANSWER_TIMEOUT))),
-            config: config.map(Config::into_settings),
+        source.clients(|why| {
+            complain(&format_args!("{why}; until then, the default address is used"))
         })
     }
 
@@ -178,6 +178,74 @@ impl Connection {
             options = options.server_name(name);
         }
         Ok(options)
+    }
+}
+
+impl Source {
+    pub(super) fn settings(&self) -> Option<&Settings> {
+        self.config.as_deref().map(Config::settings)
+    }
+
+    pub(super) fn is_https(&self) -> bool {
+        self.addressed().map_or_else(|_| self.own.is_https(), |own| own.is_https())
+    }
+
+    /// Reads the configuration again, and returns new clients if it has changed.
+    pub(super) fn renewed(&self) -> Result<Option<Clients>, String> {
+        // A pipe can be read only once.
+        if self.paths.iter().any(|path| path.exists() && !path.is_file() && !path.is_dir()) {
+            return Ok(None);
+        }
+        let config = self.read()?.filter(|config| Some(config.settings()) != self.settings());
+        // A failed request names the address, if it is the default one.
+        let clients =
+            |config| Self { config: Some(Arc::new(config)), ..self.clone() }.clients(drop);
+        config.map(clients).transpose()
+    }
+
+    fn read(&self) -> Result<Option<Config>, String> {
+        match &self.paths[..] {
+            // The address may be that of another agent than the one of this host's configuration.
+            [] if self.has_address => Ok(None),
+            [] => Config::find(self.product),
+            paths => Config::read(self.product, paths).map(Some),
+        }
+    }
+
+    /// Creates the clients. If they have the default address because the usual places have none, `warn` gets the reason.
+    fn clients(self, warn: impl FnOnce(String)) -> Result<Clients, String> {
+        let own = match self.addressed() {
+            Err(why) if self.paths.is_empty() => {
+                warn(why);
+                self.own.clone()
+            }
+            own => own?,
+        };
+        let (own, others) = match &self.config {
+            Some(config) => (own.clone().or(config.for_api()), own.or(config.for_servers())),
+            None => (own.clone(), own),
+        };
+        let api = |options: &Options| match self.product {
+            Product::Consul => consul::Client::new(options)
+                .map(|client| Api::Consul(Replaceable::new(client), self.pool)),
+            _ => nomad::Client::new(options).map(|client| Api::Nomad(Replaceable::new(client))),
+        };
+        let failed = |error: OptionsError| error.to_string();
+        Ok(Clients {
+            api: api(&own).map_err(failed)?,
+            watch: Some(Watch::new(api(&own.keep_connection()).map_err(failed)?)),
+            servers: Some(Replaceable::new(raft::Client::new(&others.timeout(ANSWER_TIMEOUT)))),
+            source: Some(self),
+        })
+    }
+
+    /// Returns the own options, with the address of the configuration if they have none.
+    fn addressed(&self) -> Result<Options, String> {
+        let own = self.own.clone();
+        match self.config.as_ref().filter(|_| !self.has_address) {
+            Some(config) => config.address(own.is_https()).map(|addr| own.addr(addr)),
+            None => Ok(own),
+        }
     }
 }
 

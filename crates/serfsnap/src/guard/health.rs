@@ -20,11 +20,14 @@ struct State {
 /// What a guard needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Item {
+    Options,
     Api,
+    Connect,
     List,
     Token,
     Gossip,
     Raft,
+    Files,
     Ids,
     Seeds,
     Record,
@@ -71,6 +74,10 @@ impl Health {
 
     pub(super) fn has_failed(&self, item: Item) -> bool {
         matches!(self.state().findings.get(&item), Some(Finding::Failed(_)))
+    }
+
+    pub(super) fn has_failures(&self) -> bool {
+        self.state().findings.values().any(|finding| matches!(finding, Finding::Failed(_)))
     }
 
     pub(super) fn findings(&self) -> BTreeMap<Item, Finding> {

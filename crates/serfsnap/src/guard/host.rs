@@ -154,7 +154,7 @@ impl Agents for Host {
         };
         let answer = self.ask_gossip(addr, |client| client.ask_with(addr, if_asked))?;
         let server = answer.members.into_iter().flatten().next()?;
-        Some(server.report(server.ask(self.agent.servers.as_ref()?, own.member.addr)))
+        Some(server.report(server.ask(&self.agent.servers.as_ref()?.current(), own.member.addr)))
     }
 
     fn join(&self, addr: SocketAddr) -> bool {

@@ -1,6 +1,7 @@
 //! The gossip keys and the label, with which the guard asks gossip ports as its agent would.
 
 use std::path::PathBuf;
+use std::sync::Mutex;
 
 use agent_client::gossip::{Client, Keyring};
 use cluster_guard::Encryption;
@@ -8,6 +9,7 @@ use cluster_recovery::read::Settings;
 
 use super::connection::ANSWER_TIMEOUT;
 use super::itself::Itself;
+use super::sync::lock;
 use crate::failure::Failure;
 use crate::read::gossip::labelled;
 
@@ -16,7 +18,7 @@ pub(super) struct Keys {
     /// The file of `--keyring`.
     given: Option<PathBuf>,
     /// The key in the configuration, for an agent that keeps no keyring file.
-    configured: Option<String>,
+    configured: Mutex<Option<String>>,
     labelled: Client,
 }
 
@@ -29,10 +31,17 @@ impl Keys {
         if let Some(path) = &given {
             Keyring::read_file(path).map_err(|error| Failure::told(error.to_string()))?;
         }
+        let labelled = labelled(label)?.timeout(ANSWER_TIMEOUT);
+        let keys = Self { given, configured: Mutex::default(), labelled };
+        keys.configure(config);
+        Ok(keys)
+    }
+
+    /// Takes the key of this configuration.
+    pub(super) fn configure(&self, config: Option<&Settings>) {
         let key =
             config.and_then(|config| config.text("server.encrypt").or(config.text("encrypt")));
-        let configured = key.filter(|key| !key.is_empty()).map(str::to_owned);
-        Ok(Self { given, configured, labelled: labelled(label)?.timeout(ANSWER_TIMEOUT) })
+        *lock(&self.configured) = key.filter(|key| !key.is_empty()).map(str::to_owned);
     }
 
     pub(super) fn encryption(&self, itself: &Itself) -> Encryption {
@@ -59,7 +68,8 @@ impl Keys {
         }
         let own = itself.keyring.as_ref();
         let existing = own.filter(|path| path.try_exists().unwrap_or(true));
-        let read = match (self.given.as_ref().or(existing), &self.configured, own) {
+        let configured = lock(&self.configured).clone();
+        let read = match (self.given.as_ref().or(existing), configured, own) {
             (Some(path), ..) => Keyring::read_file(path),
             (None, Some(key), _) => Keyring::new([key]),
             _ if itself.is_encrypted.is_none() => return Ok(None),

@@ -1,6 +1,25 @@
 //! Shares values between the threads of the guard.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// A value that can be replaced while other threads still use the previous one.
+pub(super) struct Replaceable<T>(Mutex<Arc<T>>);
+
+impl<T> Replaceable<T> {
+    pub(super) fn new(value: T) -> Self {
+        Self(Mutex::new(Arc::new(value)))
+    }
+
+    pub(super) fn current(&self) -> Arc<T> {
+        Arc::clone(&lock(&self.0))
+    }
+
+    /// Takes the value of another one.
+    pub(super) fn replace(&self, other: &Self) {
+        let value = other.current();
+        *lock(&self.0) = value;
+    }
+}
 
 /// Locks a mutex, also if another thread has panicked with it.
 pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

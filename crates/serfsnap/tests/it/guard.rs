@@ -175,7 +175,9 @@ fn a_missing_node_with_its_old_id_is_joined() {
 
     let output = agent.guard(&state, &["--metrics", metrics.to_str().unwrap()]);
     assert_code(&output, 0);
-    assert!(stderr(&output).ends_with("serfsnap: no node is missing\n"), "{}", stderr(&output));
+    let end = "serfsnap: no node is missing\n\
+        serfsnap: the agent reports no data directory, so the guard cannot see a leave: set `data_dir`\n";
+    assert!(stderr(&output).ends_with(end), "{}", stderr(&output));
     assert_eq!(agent.joins().len(), 1);
     let members = nodes(&inspect(&state, &[]).unwrap(), "alive");
     assert_eq!(members.len(), 2, "{members:?}");

@@ -52,6 +52,11 @@ impl Guard {
         wait_until(&format!("the guard prints {text:?}"), || self.printed().contains(text));
     }
 
+    /// Requests a self-check.
+    pub(crate) fn hang_up(&self) {
+        kill_process(Pid::from_child(&self.process.0), Signal::HUP).unwrap();
+    }
+
     /// Ends the guard with a signal, as a service manager does.
     pub(crate) fn stop(mut self) {
         kill_process(Pid::from_child(&self.process.0), Signal::TERM).unwrap();

@@ -1,9 +1,12 @@
 //! The self-check of the guard and its alerts, beside agents with ACLs, TLS and encryption.
 
 use std::fs;
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Stdio;
+use std::thread;
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
@@ -165,6 +168,155 @@ fn follows_its_token(cluster: &Cluster, options: &[&str], token: &str, recovery:
     wait_for_samples(&prom, "consul", &[("agent_up", 1), ("able_to_join", 0)]);
     assert!(guard.0.try_wait().unwrap().is_none());
     fs::write(token, recovery).unwrap();
+}
+
+#[test]
+fn a_guard_that_would_not_join_or_cannot_see_the_files_fails() {
+    let Some(cluster) = Cluster::running(Product::Consul, 1, 0) else { return };
+    let (agent, [api, _]) = (&cluster["s1"], reach(&cluster, "s1"));
+    let with = |options: &[&str], expect| check(agent, &[&[&*api], options].concat(), expect);
+    let (away, root) = (cluster.root().join("away"), cluster.root().to_str().unwrap());
+    let copy = file(&cluster, "copy", "");
+    with(&[], "");
+    with(&["--dry-run"], "failed options");
+    // The guard would not start with these.
+    with(&["--seed-from", away.to_str().unwrap()], "failed options");
+    with(&["--metrics", agent.snapshot(Pool::Lan).to_str().unwrap()], "failed options");
+    for path in [agent.snapshot(Pool::Lan), agent.raft_dir()] {
+        fs::rename(&path, &away).unwrap();
+        with(&[], "failed files");
+        with(&["--seed-from", &copy], "failed files");
+        fs::rename(&away, &path).unwrap();
+    }
+
+    let prom = cluster.root().join("serfsnap-guard-consul.prom");
+    let guard = Guard::start(&agent.dir, &[&api], &["--metrics", root]);
+    wait_for_samples(&prom, "consul", &[("able_to_join", 1)]);
+    fs::rename(agent.snapshot(Pool::Lan), &away).unwrap();
+    guard.hang_up();
+    wait_for_samples(&prom, "consul", &[("able_to_join", 0)]);
+    fs::rename(&away, agent.snapshot(Pool::Lan)).unwrap();
+    guard.stop();
+
+    fs::remove_file(&prom).unwrap();
+    let _guard = Guard::start(&agent.dir, &[&api], &["--metrics", root, "--dry-run"]);
+    wait_for_samples(&prom, "consul", &[("agent_up", 1)]);
+    let metrics = || fs::read_to_string(&prom).unwrap();
+    wait_until("the guard has checked itself", || {
+        !metrics().contains("last_check_timestamp_seconds{pool=\"consul\"} 0")
+    });
+    assert!(metrics().contains("able_to_join{pool=\"consul\"} 0"), "{}", metrics());
+}
+
+#[test]
+fn a_running_guard_follows_the_configuration_of_its_agent() {
+    let Some(mut cluster) = Cluster::new(Product::Consul, 2, 0) else { return };
+    // Each generation has another authority, certificate, gossip key and port.
+    let renew = |cluster: &mut Cluster, port: u16| {
+        cluster.secure();
+        let mut settings = json!({
+            "acl": null,
+            "ports": { "https": port },
+            "verify_incoming_https": true,
+            "encrypt": key(cluster),
+            "disable_keyring_file": true,
+        });
+        for name in ["ca_file", "cert_file", "key_file"] {
+            let path = cluster.root().join(format!("{name}-{port}"));
+            fs::rename(cluster["s1"].configuration()[name].as_str().unwrap(), &path).unwrap();
+            settings[name] = json!(path);
+        }
+        fs::remove_file(cluster.root().join("consul-agent-ca-key.pem")).unwrap();
+        cluster.configure(&settings);
+    };
+    // The test itself needs the port without TLS.
+    let publish = |cluster: &Cluster| {
+        let mut settings = cluster["s1"].configuration();
+        settings["ports"]["http"] = json!(-1);
+        file(cluster, "guarded.json", &settings.to_string())
+    };
+    renew(&mut cluster, 18501);
+    cluster.form();
+    let (config, root) = (publish(&cluster), cluster.root().to_owned());
+    let options = ["--config", &config, "--metrics", root.to_str().unwrap()];
+    let guard = Guard::start(&cluster["s1"].dir, &["--consul"], &options);
+    let prom = root.join("serfsnap-guard-consul.prom");
+    let wait_for_able = |value| wait_for_samples(&prom, "consul", &[("able_to_join", value)]);
+    wait_for_able(1);
+
+    // The connection that the guard keeps still works, but a join needs a new one.
+    fs::rename(root.join("ca_file-18501"), root.join("renamed")).unwrap();
+    guard.hang_up();
+    guard.wait_for("a join needs a new connection");
+    guard.wait_for("cannot ask them about Raft");
+    wait_for_able(0);
+    cluster.configure(&json!({ "ca_file": root.join("renamed") }));
+    publish(&cluster);
+    guard.hang_up();
+    wait_for_able(1);
+
+    // A configuration that is broken, or that the agent does not have yet, replaces none that works.
+    fs::write(&config, "{").unwrap();
+    guard.hang_up();
+    guard.wait_for("guarded.json, line 1");
+    cluster.configure(&json!({ "ports": { "https": 18502 } }));
+    publish(&cluster);
+    guard.hang_up();
+    guard.wait_for("18502/v1/agent/self: connection refused");
+    assert_eq!(guard.printed().matches("follows the new configuration").count(), 1);
+
+    cluster.kill(&BOTH);
+    wait_for_able(0);
+    renew(&mut cluster, 18503);
+    cluster.start(&BOTH);
+    publish(&cluster);
+    wait_for_able(1);
+}
+
+/// Stands in for versions of Nomad that cannot be run here. It answers a join as their source does.
+fn later_nomad(requires_token: bool) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let flag = format!("--nomad=http://{}", listener.local_addr().unwrap());
+    let member = json!({ "Name": "s1.global", "Addr": "127.0.0.1", "Port": 1, "Status": "alive" });
+    let config = json!({ "Region": "global", "Datacenter": "dc1", "ACL": { "Enabled": true } });
+    thread::spawn(move || {
+        for mut stream in listener.incoming().map(Result::unwrap) {
+            let lines = BufReader::new(&stream).lines().map_while(Result::ok);
+            let head: String = lines.take_while(|line| !line.is_empty()).collect();
+            let address = head.split(['=', ' ']).nth(2);
+            let (status, body) = match head.split(['?', ' ']).nth(1) {
+                Some("/v1/agent/self") => (200, json!({ "config": config, "member": member })),
+                Some("/v1/agent/members") => (200, json!({ "Members": [member] })),
+                _ if head.contains("writer") => (200, json!({ "num_joined": 0, "error": address })),
+                _ if requires_token => (403, json!("Permission denied")),
+                _ => (200, json!({ "num_joined": 0, "error": address, "warning": "deprecated" })),
+            };
+            let answer = format!("HTTP/1.1 {status} X\r\nConnection: close\r\n\r\n{body}");
+            stream.write_all(answer.as_bytes()).unwrap();
+        }
+    });
+    flag
+}
+
+#[test]
+fn the_right_that_later_versions_of_nomad_need_for_a_join_is_checked() {
+    let directory = tempfile::tempdir().unwrap();
+    for (requires_token, token, word, expect) in [
+        (false, "writer", "ok", "may join"),
+        (false, "reader", "warning", "`agent:write`"),
+        (true, "reader", "failed", "`agent:write`"),
+        (true, "writer", "warning", "until there is a leader"),
+    ] {
+        let mut command = serfsnap();
+        command.args(["guard", "--check", &later_nomad(requires_token), "--state"]);
+        command.arg(state(directory.path())).env("NOMAD_TOKEN", token);
+        let printed = stdout(&command.output().unwrap());
+        let line = printed.lines().find(|line| line.split_whitespace().nth(1) == Some("token"));
+        assert!(
+            line.is_some_and(|line| line.starts_with(word) && line.contains(expect)),
+            "{printed}"
+        );
+    }
 }
 
 #[test]

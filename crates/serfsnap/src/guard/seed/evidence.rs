@@ -135,8 +135,8 @@ impl Evidence {
     /// Asks the endpoint for operators, which a client of Consul passes on to a server.
     fn ask_raft(&mut self, api: &Api) {
         let answer = match api {
-            Api::Consul(client, _) => client.raft_servers(),
-            Api::Nomad(client) => client.raft_servers(),
+            Api::Consul(client, _) => client.current().raft_servers(),
+            Api::Nomad(client) => client.current().raft_servers(),
             Api::Serf(_) => return,
         };
         self.current = servers(&self.noted(answer));
@@ -145,7 +145,7 @@ impl Evidence {
     /// Asks for the catalog. It also has clients, but a leader removes all nodes that it does not see.
     fn ask_catalog(&mut self, api: &Api) {
         let Api::Consul(client, pool) = api else { return };
-        for node in self.noted(client.nodes()) {
+        for node in self.noted(client.current().nodes()) {
             let name = match pool {
                 consul::Pool::Lan => node.name,
                 consul::Pool::Wan => format!("{}.{}", node.name, node.datacenter),

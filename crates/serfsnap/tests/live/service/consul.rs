@@ -20,6 +20,7 @@ fn the_recipe_for_consul_survives_an_outage() {
     }
     for machine in &site.machines {
         Package::Deb.install(machine, 1);
+        site.open_shell(machine, "consul-shell");
         for name in ["consul-token", "consul-enable", "consul-wan"] {
             machine.run(&block(name));
         }
@@ -46,6 +47,8 @@ fn the_recipe_for_consul_survives_an_outage() {
     first.run("systemctl enable --now serfsnap-guard@nomad");
     first.run("ln -s /var/cache/serfsnap/nomad/serfsnap-guard-nomad.prom /var/lib/prometheus/node-exporter");
     check_exporter(first, &["consul", "consul-wan", "nomad"]);
+    check_reload(second);
+    check_client(&site, first, third);
     check_options(second);
     check_start(second);
     Package::Deb.check_upgrade_and_removal(first, &["consul", "consul-wan", "nomad"]);
@@ -68,6 +71,65 @@ fn add_nomad(machine: &Machine, site: &Site) {
     agent.configure(&json!({ "server": { "encrypt": gossip_key() } }));
     install_agent(machine, &agent, "root");
     machine.run("systemctl start nomad");
+}
+
+/// Makes a retired machine a client with `auto_encrypt`, and follows the page until its guard works.
+fn check_client(site: &Site, server: &Machine, machine: &Machine) {
+    machine.run(
+        "mv /etc/consul.d/consul-agent-ca.pem .
+        rm -r .profile /etc/consul.d/* /etc/serfsnap /opt/consul /var/lib/serfsnap /var/cache/serfsnap
+        mv consul-agent-ca.pem /etc/consul.d",
+    );
+    machine.write("/etc/consul.d/security.hcl", block("consul-client-settings"));
+    let mut agent = Agent::new(Product::Consul, "c1", site.cluster.root().join("c1"), None);
+    agent.addr = machine.addr.to_string();
+    agent.configure(&json!({
+        "encrypt": site.cluster["s1"].configuration()["encrypt"],
+        "retry_join": [server.addr],
+        "primary_datacenter": "dc1",
+        "acl": { "tokens": { "agent": site.cluster["s1"].token } },
+    }));
+    install_agent(machine, &agent, "consul");
+    machine.run("systemctl daemon-reload; systemctl start consul serfsnap-guard@consul");
+    let printed = || machine.read("/var/log/serfsnap-guard@consul.log");
+    wait_until("the guard names the cause", || printed().contains("Connect CA"));
+    assert!(!machine.succeeds("systemctl reload serfsnap-guard@consul"));
+
+    server.run(&block("consul-authorities"));
+    machine.write("/root/consul-authorities.pem", server.read("/root/consul-authorities.pem"));
+    machine.run(&block("consul-client"));
+    site.open_shell(machine, "consul-client-shell");
+    machine.run(&block("consul-token"));
+    machine.run(&block("consul-enable"));
+    wait_for_metrics(machine, "consul", &[("able_to_join", 1), ("servers_alive", 2)]);
+    // The servers require a client certificate.
+    wait_until("the guard warns", || printed().contains("cannot ask the servers about Raft"));
+}
+
+/// Checks that a reload succeeds only if the guard that runs can act.
+fn check_reload(machine: &Machine) {
+    let reload = "systemctl reload serfsnap-guard@consul";
+    for path in ["/opt/consul/serf/local.snapshot", "/opt/consul/raft"] {
+        machine.run(&format!("{reload}; chmod u-rx {path}"));
+        assert!(!machine.succeeds(reload), "{path}");
+        machine.run(&format!("chmod u+rx {path}"));
+    }
+
+    machine.run(&format!(
+        "mv /etc/consul.d/consul-agent-ca.pem /etc/consul.d/new-ca.pem
+        sed -i s/consul-agent-ca/new-ca/ /etc/consul.d/security.hcl
+        {reload}"
+    ));
+    wait_until("the guard follows", || {
+        machine.read("/var/log/serfsnap-guard@consul.log").contains("follows the new configuration")
+    });
+
+    // systemd gives these to the check at once, but to the guard only at its next start.
+    for line in ["GUARD_OPTIONS=--trust-names", "CONSUL_TLS_SERVER_NAME=localhost"] {
+        machine.write("/etc/default/serfsnap-guard-consul", line);
+        assert!(!machine.succeeds(reload), "{line}");
+        machine.run(&format!("systemctl restart serfsnap-guard@consul; {reload}"));
+    }
 }
 
 /// Checks that the file in `/etc/default` overrides the pool, the token and the place of the metrics.

@@ -13,6 +13,7 @@ fn the_recipe_for_nomad_survives_an_outage() {
     }
     // The first two machines have no user `nomad`.
     let Some(mut site) = Site::new(Product::Nomad, ["root", "root", "nomad"]) else { return };
+    site.machines.iter().for_each(|machine| site.open_shell(machine, "nomad-shell"));
     site.machines[0].run(&block("nomad-policy"));
     for machine in &site.machines {
         Package::Rpm.install(machine, 1);
@@ -21,6 +22,9 @@ fn the_recipe_for_nomad_survives_an_outage() {
     for machine in &site.machines {
         wait_for_metrics(machine, "nomad", &[("known", 3)]);
     }
+    // This request needs `agent:write`, as a join will in Nomad 2.1.
+    site.machines[0]
+        .run("NOMAD_TOKEN=$(cat /etc/serfsnap/nomad.token) nomad operator gossip keyring list");
     site.check_outage();
     for machine in &site.machines {
         wait_for_metrics(machine, "nomad", &[("members", 3), ("able_to_join", 1)]);

@@ -43,14 +43,18 @@ impl Site {
                 machine.add_program(&find_program(program).unwrap());
             }
             machine.boot();
-            machine.run(
-                "echo 'u prometheus' | systemd-sysusers -
-                mkdir -p /var/lib/prometheus/node-exporter",
-            );
             install_agent(machine, agent, user);
         }
         site.form();
         Some(site)
+    }
+
+    /// Begins all later commands on a machine with this block, and types the management token when it asks.
+    ///
+    /// A shell has no other variables, so it has only what a reader of the page has.
+    pub(super) fn open_shell(&self, machine: &Machine, name: &str) {
+        let token = self.cluster["s1"].token.as_ref().unwrap();
+        machine.write("/root/.profile", format!("{{\n{}}} <<<{token}\n", block(name)));
     }
 
     /// Cuts the power of all machines, and waits until the cluster serves again.
@@ -97,7 +101,7 @@ impl Site {
         assert_eq!(self.machines[2].run("find /etc/systemd /var/lib/prometheus -type l"), "");
     }
 
-    /// Writes the certificates, the settings of the page, and the variables of the operator.
+    /// Writes the certificates and the settings of the page.
     fn secure(&mut self) {
         let first = self.cluster["s1"].remote();
         let (product, name) = (first.product, first.product.program());
@@ -113,28 +117,20 @@ impl Site {
             json!({
                 "encrypt": secret,
                 "primary_datacenter": "dc1",
+                "connect": { "enabled": true },
+                "auto_encrypt": { "allow_tls": true },
                 "acl": { "tokens": { "master": token, "agent": token } },
             }),
             json!({ "server": { "encrypt": secret } }),
         ));
         for (machine, agent) in self.machines.iter().zip(&mut self.cluster.agents) {
             let mut curl = [machine.network.prefix(), vec!["curl".to_owned()]].concat();
-            let mut profile = product.choose(
-                format!("export CONSUL_HTTP_ADDR={url} CONSUL_HTTP_TOKEN={token}"),
-                format!("export NOMAD_ADDR={url} NOMAD_TOKEN={token}"),
-            );
-            for (file, flag, variable) in [
-                (&ca, "--cacert", "CACERT"),
-                (&cert, "--cert", "CLIENT_CERT"),
-                (&key, "--key", "CLIENT_KEY"),
-            ] {
+            for (file, flag) in [(&ca, "--cacert"), (&cert, "--cert"), (&key, "--key")] {
                 let (path, installed) = (first.dir.join(file), format!("/etc/{name}.d/{file}"));
                 machine.write(&installed, fs::read(&path).unwrap());
                 curl.extend([flag.to_owned(), path.display().to_string()]);
-                profile = format!("{profile} {}_{variable}={installed}", name.to_uppercase());
             }
             curl.push(url.clone());
-            machine.write("/tmp/profile", profile);
             machine
                 .write(&format!("/etc/{name}.d/security.hcl"), block(&format!("{name}-settings")));
             agent.addr = machine.addr.to_string();
@@ -155,7 +151,7 @@ impl Site {
         }
         let name = servers[0].product.program();
         for machine in &self.machines {
-            machine.run(&format!("mv /tmp/profile .profile; systemctl enable --now {name}"));
+            machine.run(&format!("systemctl enable --now {name}"));
         }
         if servers[0].product == Product::Nomad {
             for (at, server) in servers.iter().enumerate() {
@@ -213,7 +209,7 @@ pub(super) fn check_exporter(machine: &Machine, instances: &[&str]) {
         "/etc/systemd/system/exporter.service",
         format!("[Service]\nUser=prometheus\nExecStart={start}\n"),
     );
-    machine.run("systemctl start exporter");
+    machine.run("echo 'u prometheus' | systemd-sysusers -; systemctl start exporter");
     let values = [("agent_up", 1), ("able_to_join", 1), ("has_leader", 1)];
     for instance in instances {
         wait_for_metrics(machine, instance, &values);
