@@ -18,7 +18,7 @@ const THREE: [&str; 3] = ["s1", "s2", "s3"];
 const FIVE: [&str; 5] = ["s1", "s2", "s3", "s4", "s5"];
 
 /// Runs a check on both versions of Nomad. They run at the same time, because a check mostly waits.
-fn on_each_nomad(check: impl Fn(Release) + Sync) {
+pub(crate) fn on_each_nomad(check: impl Fn(Release) + Sync) {
     thread::scope(|scope| {
         for release in [Release::Nomad, Release::CurrentNomad] {
             let (thread, check) = (thread::Builder::new().name(release.word().to_owned()), &check);

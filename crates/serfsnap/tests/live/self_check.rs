@@ -10,10 +10,12 @@ use std::thread;
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
-use test_support::{Agent, Cluster, Pool, Product, command, has_programs};
+use test_support::{Agent, Cluster, Pool, Product, Release, command, has_programs};
 
+use crate::cluster::Case;
 use crate::common::{KillOnDrop, assert_code, serfsnap, stdout, wait_until};
 use crate::guard::{Guard, state};
+use crate::guarded::on_each_nomad;
 
 const BOTH: [&str; 2] = ["s1", "s2"];
 const RULES: &str = include_str!("../../prometheus/serfsnap-guard.rules.yml");
@@ -209,6 +211,27 @@ fn a_guard_that_would_not_join_or_cannot_see_the_files_fails() {
 }
 
 #[test]
+fn the_snapshot_of_serf_is_checked_only_if_it_is_named() {
+    let Some(case) = Case::begin("snapshot_of_serf_is_checked") else { return };
+    let agent = case.start("n1", &case.path("n1.snap"), None);
+    let (named, rpc) = (case.path("named"), agent.addresses.rpc.to_string());
+    let check = |options: &[&str], expect: Option<&str>, code| {
+        let mut command = serfsnap();
+        command.args(["guard", "--check", "--trust-names", "--serf", &rpc]).args(options);
+        let output = command.arg("--state").arg(case.path("record")).output().unwrap();
+        let printed = stdout(&output);
+        let line = printed.lines().find(|line| line.split_whitespace().nth(1) == Some("files"));
+        assert_eq!(line.and_then(|line| line.split(' ').next()), expect, "{printed}");
+        assert_code(&output, code);
+    };
+    let options = ["--seed-from", named.to_str().unwrap()];
+    check(&[], None, 0);
+    check(&options, Some("failed"), 1);
+    fs::write(&named, "").unwrap();
+    check(&options, Some("ok"), 0);
+}
+
+#[test]
 fn a_running_guard_follows_the_configuration_of_its_agent() {
     let Some(mut cluster) = Cluster::new(Product::Consul, 2, 0) else { return };
     // Each generation has another authority, certificate, gossip key and port.
@@ -321,7 +344,11 @@ fn the_right_that_later_versions_of_nomad_need_for_a_join_is_checked() {
 
 #[test]
 fn nomad_with_acls_is_joined_although_it_refuses_every_token() {
-    let Some(mut cluster) = Cluster::new(Product::Nomad, 2, 0) else { return };
+    on_each_nomad(check_leaderless_join);
+}
+
+fn check_leaderless_join(release: Release) {
+    let Some(mut cluster) = Cluster::of(release, 2, 0) else { return };
     cluster.secure();
     let encrypt = key(&cluster);
     for agent in &mut cluster.agents {

@@ -1,5 +1,7 @@
 //! The recipe for Consul, with the Debian package.
 
+use std::fs;
+
 use serde_json::json;
 use test_support::{Agent, Machine, Pool, Product, has_programs, wait_until};
 
@@ -104,6 +106,13 @@ fn check_client(site: &Site, server: &Machine, machine: &Machine) {
     wait_for_metrics(machine, "consul", &[("able_to_join", 1), ("servers_alive", 2)]);
     // The servers require a client certificate.
     wait_until("the guard warns", || printed().contains("cannot ask the servers about Raft"));
+    site.cluster["s1"].run(&["tls", "cert", "create", "-client"]);
+    for name in ["dc1-client-consul-0.pem", "dc1-client-consul-0-key.pem"] {
+        machine
+            .write(&format!("/root/{name}"), fs::read(site.cluster["s1"].dir.join(name)).unwrap());
+    }
+    machine.run(&block("consul-client-certificate"));
+    assert!(printed().contains("ok       raft"), "{}", printed());
 }
 
 /// Checks that a reload succeeds only if the guard that runs can act.
