@@ -13,6 +13,9 @@
 //! - If a node has several comments, the last one counts.
 //! - A [`Document`] has room for about 80,000 of them, and keeps further nodes without their ids.
 //!
+//! The comment `# life: FILES_MS ADDRESS_MS` says since when the machine has had its files and its address. Without it,
+//! both are 0.
+//!
 //! Tools keep comments when they edit a file. Older versions of them report unknown lines as damage, but not comments.
 //!
 //! | to | use |
@@ -35,6 +38,7 @@ pub use self::reader::{Condition, Contents, Reader};
 pub use self::saved::Saved;
 use crate::{Node, Record, Status};
 
+mod life;
 mod pool;
 mod reader;
 mod saved;
@@ -57,7 +61,9 @@ impl Record {
     #[must_use]
     pub fn read_from(own: Option<&[u8]>, document: &Document, now: UnixMillis) -> Self {
         let nodes = document.comments().filter_map(parse);
-        Self::from_snapshot(own, document.state(true), nodes, now)
+        let mut record = Self::from_snapshot(own, document.state(true), nodes, now);
+        record.life = document.comments().filter_map(life::parse).last().unwrap_or_default();
+        record
     }
 
     /// Writes the record into a snapshot, and keeps its clocks and its other comments.
@@ -73,7 +79,7 @@ impl Record {
         for name in forgotten.iter().filter_map(|name| Name::new(name).ok()) {
             document.apply(&Line::NotAlive { name });
         }
-        let mut comments: Vec<Vec<u8>> = Vec::new();
+        let mut comments: Vec<Vec<u8>> = life::encode(self.life).into_iter().collect();
         for node in self.nodes() {
             let addr = node.addr.to_string();
             let (Ok(name), Ok(addr)) = (Name::new(&node.name), Addr::new(addr.as_bytes())) else {
@@ -89,8 +95,8 @@ impl Record {
             }
             comments.push(encode(node));
         }
-        let others: Vec<Vec<u8>> =
-            document.comments().filter(|text| parse(text).is_none()).map(<[u8]>::to_vec).collect();
+        let is_other = |text: &&[u8]| parse(text).is_none() && life::parse(text).is_none();
+        let others: Vec<_> = document.comments().filter(is_other).map(<[u8]>::to_vec).collect();
         document.with_comments(others.iter().chain(&comments))
     }
 
@@ -99,7 +105,9 @@ impl Record {
     /// All comments come first, as in a [`Document`]. So a [`Reader`] knows how many lines must follow.
     pub fn lines(&self) -> impl Iterator<Item = Vec<u8>> {
         let nodes = || self.nodes().filter(|node| is_writable(&node.name));
-        nodes().map(comment_line).chain(nodes().filter(|node| node.status.is_kept()).map(node_line))
+        let life = life::encode(self.life).map(|text| [b"#", &*text, b"\n"].concat());
+        let comments = life.into_iter().chain(nodes().map(comment_line));
+        comments.chain(nodes().filter(|node| node.status.is_kept()).map(node_line))
     }
 }
 

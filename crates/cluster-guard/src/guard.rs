@@ -17,7 +17,7 @@ use self::rate::{Budget, Rate};
 use self::seeds::Seeds;
 use self::targets::{Key, Lane, Targets};
 use crate::raft::Report;
-use crate::{AgentConfig, Members, Notice, OwnList, Reason, Record, Settings, State};
+use crate::{AgentConfig, Files, Members, Notice, OwnList, Reason, Record, Settings, State};
 
 mod answers;
 mod joins;
@@ -103,6 +103,8 @@ pub struct Guard {
     /// The reports that showed a split last. They stand in for servers that have gone down since.
     split: Vec<Report>,
     record: Record,
+    /// What the host has last said about the files of the agent.
+    files: Option<Files>,
     /// The last complete list of the agent, and when it came.
     list: Option<(Instant, OwnList)>,
     /// The number of alive members in that list.
@@ -176,6 +178,7 @@ impl Guard {
             has_raft_rule: false,
             split: Vec::new(),
             record,
+            files: None,
             list: None,
             alive: 0,
             lists: Lists::new(now),
@@ -294,6 +297,19 @@ impl Guard {
         self.is_changed = true;
         self.cancel_join();
         self.targets = Targets::default();
+    }
+
+    /// Handles what the host has found in the data directory of the agent. Call it before each list.
+    ///
+    /// | files | effect |
+    /// |---|---|
+    /// | kept since the agent last saw the other servers | a server that Raft has removed may return |
+    /// | changed since, lost or unreadable | a lone client joins only members that list it as alive or failed |
+    /// | lost after a leave | the record is set aside |
+    ///
+    /// Without this call, a server that Raft has removed never returns.
+    pub const fn handle_files(&mut self, files: Files) {
+        self.files = Some(files);
     }
 
     /// Stops looking for a node that an operator has removed, until the agent lists it as alive.

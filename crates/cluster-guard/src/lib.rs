@@ -100,7 +100,7 @@ mod settings;
 pub use guard::{Counts, Guard, Next, Question, Run};
 pub use member::{Member, Members, OwnList, State};
 pub use notice::Notice;
-pub use record::{Changes, Node, Record, Status};
+pub use record::{Changes, Files, Node, Record, Status};
 pub use refusal::{Reason, Refusal};
 #[cfg(feature = "std")]
 pub use runner::{Agents, Handle, Journal, Runner};

@@ -7,8 +7,8 @@ use core::net::SocketAddr;
 use crate::Refusal;
 use crate::refusal::Shown;
 
-/// Why a configured address is joined.
-const SEED: &str = "the configuration vouches for this address";
+/// Where the address of a seed comes from.
+const SEED: &str = "the configuration names this address";
 
 /// A change that an operator should know of. It is reported once, and displays as a sentence.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,7 +72,7 @@ pub enum Notice {
         /// The name of the node.
         name: Vec<u8>,
     },
-    /// The agent has joined a cluster with new servers, for which known servers vouch.
+    /// The agent has joined a cluster with new servers, whose answer had enough of our ids.
     Vouched {
         /// The names of the new servers.
         servers: Vec<Vec<u8>>,
@@ -87,7 +87,7 @@ pub enum Notice {
         /// The address.
         addr: SocketAddr,
     },
-    /// The agent joined this address, for which its configuration vouches.
+    /// The agent joined this address, which its configuration names.
     JoinedSeed {
         /// The name of the node there.
         name: Vec<u8>,
@@ -101,6 +101,8 @@ pub enum Notice {
         /// The number of their servers.
         count: usize,
     },
+    /// The agent left on purpose, and its snapshot was deleted. The record is set aside.
+    NewLife,
 }
 
 impl fmt::Display for Notice {
@@ -137,8 +139,11 @@ impl fmt::Display for Notice {
             Self::Moved => f.write_str(
                 "the agent is in another cluster than before, or most of its servers were replaced; the old record is set aside",
             ),
+            Self::NewLife => f.write_str(
+                "the agent left on purpose, and its snapshot was deleted; the old record is set aside",
+            ),
             Self::Vouched { servers } => {
-                f.write_str("known servers vouch for the new ones:")?;
+                f.write_str("the cluster has new servers:")?;
                 servers.iter().try_for_each(|name| write!(f, " {}", Shown(name)))
             }
             Self::NoServer { seeds } => {

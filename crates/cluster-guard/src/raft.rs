@@ -13,13 +13,18 @@
 //! A server that autopilot removed also has other peers than the rest. But it cannot be elected, because a majority of
 //! its peers has stored the removal. So a peer counts as a vote unless it lacks a peer of the candidate, or has the
 //! peers of the rival. A silent peer counts, because it may return at any time.
+//!
+//! Such a server is not split, but it may have been reused, or have writes that the others have given up. The running
+//! servers cannot know that, so only its own guard brings it back.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 
-use crate::{Member, Members, Node, Pool, Reason, Record, Status};
+use crate::{Member, Members, Node, Pool, Reason, Record};
+
+mod removed;
 
 /// What a running server says about itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,9 +61,11 @@ pub fn servers_to_ask(record: &Record, here: &Members, there: &Members) -> Vec<S
 /// - No server here may be split from one there. Missing evidence is a refusal, unless one side already lists both.
 /// - A running server of the record that is on neither side must be split from both sides or from none. Otherwise its
 ///   guard could join one side at the same moment. This keeps a lone client from becoming a bridge between two halves.
-/// - A silent server may be the other half, and dial such a client when it returns. So a side without servers joins only
-///   if each silent server is still a peer of the other side, if the record has its removal, or if the servers there
-///   list it as dead.
+/// - A server without a leader must be a peer of the servers that it would meet, and of each one that follows a leader.
+///   If the guarded agent is none, this function refuses; a [`Guard`](crate::Guard) goes on if its
+///   [files](crate::Guard::handle_files) are the same.
+/// - A server on neither side that is no longer a peer may be the other half. A side without servers joins only if
+///   that server runs, was removed or is listed there as dead, and if the record shows that they have not gone together.
 #[must_use]
 pub fn check(
     pool: Pool,
@@ -72,12 +79,15 @@ pub fn check(
 
 /// The two sides of a join, and the servers that are on neither.
 pub(crate) struct Join<'a> {
+    record: &'a Record,
     here: &'a Members,
     there: &'a Members,
     /// The missing servers that are on neither side.
     pub(crate) elsewhere: Vec<&'a Node>,
     /// Whether the servers there have replaced those that are silent.
     pub(crate) has_replacements: bool,
+    /// Whether the agent has the files with which it was last a member together with the servers there.
+    pub(crate) has_same_files: bool,
 }
 
 impl<'a> Join<'a> {
@@ -92,7 +102,7 @@ impl<'a> Join<'a> {
             node.status.is_kept() && record.own() != Some(&node.name) && !is_listed(node)
         };
         let elsewhere = record.servers().filter(is_missing).collect();
-        Self { here, there, elsewhere, has_replacements: false }
+        Self { record, here, there, elsewhere, has_replacements: false, has_same_files: false }
     }
 
     /// Returns the addresses of the servers whose reports are needed, see [`servers_to_ask`].
@@ -120,27 +130,19 @@ impl<'a> Join<'a> {
             let reason = reports.compare(ours, theirs)?;
             (!are_together || !matches!(reason, Reason::RaftUnknown { .. })).then_some(reason)
         });
-        between_sides.or_else(|| {
-            self.elsewhere.iter().find_map(|node| {
-                let Some(third) = reports.running(node) else {
-                    if self.has_replacements || self.is_dead_there(node) {
-                        return None;
-                    }
-                    return reports.check_silent(pool, node, [here, there]);
-                };
-                let against = |side: &Members| {
-                    let mut same_area = side.servers().filter(|server| server.area == third.area);
-                    same_area.find_map(|server| reports.compare(server, third))
-                };
-                against(here).xor(against(there))
-            })
-        })
-    }
-
-    /// Returns whether the servers there list a server as dead. They have then removed it, or dial it by themselves.
-    fn is_dead_there(&self, node: &Node) -> bool {
-        let entry = self.there.named(&node.name).filter(|_| self.there.has_servers());
-        entry.is_some_and(|entry| entry.id.is_none() || entry.id == node.id)
+        let against_third = |node: &&Node| {
+            let third = reports.running(node)?;
+            let against = |side: &Members| {
+                let mut same_area = side.servers().filter(|server| server.area == third.area);
+                same_area.find_map(|server| reports.compare(server, third))
+            };
+            against(here).xor(against(there))
+        };
+        let absent = |node: &&Node| self.check_absent(pool, &reports, node);
+        between_sides
+            .or_else(|| self.elsewhere.iter().find_map(against_third))
+            .or_else(|| self.check_removed(&reports))
+            .or_else(|| self.elsewhere.iter().find_map(absent))
     }
 }
 
@@ -151,7 +153,6 @@ impl Reports<'_> {
     fn compare(&self, one: &Member, other: &Member) -> Option<Reason> {
         let (first, second) = match (self.view(one), self.view(other)) {
             (Ok(first), Ok(second)) => (first, second),
-            (Ok(view), Err(_)) | (Err(_), Ok(view)) if view.peers.is_empty() => return None,
             (Err(reason), _) | (_, Err(reason)) => return Some(reason),
         };
         let servers = [one.name.clone(), other.name.clone()];
@@ -173,33 +174,6 @@ impl Reports<'_> {
             || elects_apart(second, first);
         let peers = [first, second].map(|view| view.peers.iter().cloned().collect());
         is_split.then_some(Reason::TwoQuorums { servers, peers })
-    }
-
-    /// Returns why a server that does not answer prevents the join of two sides.
-    fn check_silent(&self, pool: Pool, silent: &Node, sides: [&Members; 2]) -> Option<Reason> {
-        let is_colleague = |server: &&Member| match pool {
-            Pool::Consul => true,
-            Pool::Nomad => silent.is_in(&server.area),
-            // Raft takes no servers from the WAN pool.
-            Pool::ConsulWan | Pool::Serf => false,
-        };
-        let [here, there] =
-            sides.map(|side| side.servers().filter(is_colleague).collect::<Vec<_>>());
-        if silent.status == Status::Removed || here.is_empty() == there.is_empty() {
-            return None;
-        }
-        // The record has no Raft port.
-        let is_silent = |peer: &String| {
-            peer.parse().is_ok_and(|peer: SocketAddr| peer.ip() == silent.addr.ip())
-        };
-        here.iter().chain(&there).find_map(|server| match self.view(server) {
-            Ok(view) if view.peers.is_empty() || view.peers.iter().any(is_silent) => None,
-            Ok(_) => Some(Reason::RaftUnknown {
-                server: silent.name.clone(),
-                why: "it is down, and no peer of the running servers; start it, or let the guard forget it".into(),
-            }),
-            Err(reason) => Some(reason),
-        })
     }
 
     /// Returns whether these voters could give the candidate a majority of its peers.

@@ -9,9 +9,12 @@ use core::time::Duration;
 use snapshot_engine::{Instant, Now};
 use snapshot_format::UnixMillis;
 
+pub use self::life::Files;
+pub(crate) use self::life::Life;
 use self::retention::Retention;
 use crate::{AgentConfig, Member, OwnList, Pool, State};
 
+mod life;
 mod retention;
 
 /// How long an agent may take to leave. Serf waits a few seconds, so that the others hear of it.
@@ -107,6 +110,7 @@ pub struct Record {
     rejoins_after_leave: bool,
     /// The leave of the agent, as long as it may not have ended.
     leave: Option<Leave>,
+    pub(crate) life: Life,
 }
 
 /// A leave of the guarded agent.
@@ -132,6 +136,8 @@ pub struct Changes {
 
 impl Record {
     /// Creates a record of these nodes. `own` is the name of the guarded agent.
+    ///
+    /// The nodes do not say whether the machine has had other files or another address. The [file](crate::file) does.
     #[must_use]
     pub fn new(own: Option<&[u8]>, nodes: impl IntoIterator<Item = Node>) -> Self {
         let nodes = nodes.into_iter().map(|node| (node.name.clone(), node)).collect();
@@ -183,6 +189,9 @@ impl Record {
     pub fn update(&mut self, now: Now, list: &OwnList) -> Changes {
         let mut changes = Changes::default();
         let Some(own) = list.own() else { return changes };
+        if self.own().and_then(|name| self.node(name)).is_some_and(|old| old.addr != own.addr) {
+            changes.is_changed = self.note_new_address(now.wall);
+        }
         if self.own.as_ref() != Some(&list.name) {
             self.own = Some(list.name.clone());
             changes.is_changed = true;

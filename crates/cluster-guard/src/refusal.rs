@@ -9,7 +9,7 @@ use crate::Pool;
 
 /// What an operator can do about two Raft groups.
 const SPLIT_ADVICE: &str = "a join could corrupt their data, so let the guard forget the other half, \
-    or give up the data of one half and restart its servers without their `raft` directory";
+    or give up the data of one half, restart its servers without their `raft` directory, and join them by hand";
 
 /// Why a node is not joined. Displays a sentence with the reason, and the command that joins the node nevertheless.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,7 +52,7 @@ pub enum Reason {
         /// Where it belongs.
         area: String,
     },
-    /// A server there, or any member in Serf, was never a member here, and is not [vouched for](crate::rules::check).
+    /// A server there, or any member in Serf, was never a member here, and the [evidence](crate::rules::check) is missing.
     Stranger {
         /// The name of the server.
         member: Vec<u8>,
@@ -94,6 +94,22 @@ pub enum Reason {
         /// The name of the known server.
         server: Vec<u8>,
     },
+    /// The join would bring back a server that is no longer a Raft peer. Only its own guard may do that.
+    NoPeer {
+        /// The name of the server.
+        server: Vec<u8>,
+    },
+    /// The agent is no longer a Raft peer, and its record, its log or its snapshot is not that of its last membership.
+    CannotReturn,
+    /// One side has no servers, and may have gone with a server that is no longer a Raft peer.
+    MayHaveGone {
+        /// The name of that server.
+        server: Vec<u8>,
+    },
+    /// The agent has another address than when it last saw this client, so its disk may be a copy.
+    NewAddress,
+    /// The agent is a client with new files, and the members there do not list it as alive or failed.
+    NewFiles,
 }
 
 impl Reason {
@@ -182,6 +198,25 @@ impl fmt::Display for Reason {
             Self::KnownServerElsewhere { server } => {
                 write!(f, "the configuration names it, but the known server {} runs in another cluster", Shown(server))
             }
+            Self::NoPeer { server } => write!(
+                f,
+                "{} is no longer a Raft peer, so it may have been reused or have other data; only its own guard brings it back",
+                Shown(server)
+            ),
+            Self::CannotReturn => f.write_str(
+                "this server is no longer a Raft peer, and since it was one, it may have lost its log, its snapshot or the record of its guard, or applied a peers.json",
+            ),
+            Self::MayHaveGone { server } => write!(
+                f,
+                "{} is no longer a Raft peer, and may have become a cluster of its own with the nodes that see no server; if it is gone for good, let the guard forget it",
+                Shown(server)
+            ),
+            Self::NewAddress => f.write_str(
+                "this agent had another address when it last saw the node, so its disk may be a copy",
+            ),
+            Self::NewFiles => f.write_str(
+                "the snapshot of this agent is new or unreadable, and the cluster no longer expects it, so it may have been moved",
+            ),
             Self::RaftUnknown { server, why } => {
                 write!(f, "a split cannot be excluded, because the Raft peers of {} are unknown: {why}", Shown(server))
             }

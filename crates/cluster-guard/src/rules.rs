@@ -3,14 +3,13 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
-use self::identity::{Identity, anchors, was_member};
+use self::identity::{Identity, anchors, servers_decide, was_member};
 use crate::refusal::{Reason, Refusal};
-use crate::{Encryption, Member, Members, Node, OwnList, Pool, Record, Settings};
+use crate::{Encryption, Files, Member, Members, Node, OwnList, Pool, Record, Settings};
 
+mod evidence;
 mod identity;
 pub(crate) mod moves;
-mod seeds;
-mod vouching;
 
 /// Whether the agent may join a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,28 +29,22 @@ pub enum Verdict {
 /// 2. The agent has not [moved](has_moved) to another cluster.
 /// 3. The node lists itself as alive, with the name, address and id of the record.
 /// 4. Every member alive there has our datacentre, segment and partition.
-/// 5. Every server alive there was a member here, or is vouched for. In Serf, and without a server there: every member
-///    was one here.
+/// 5. Every server alive there was a member here. In Serf, and without a server there, that holds for every member.
+///    New servers are accepted if a known one of their datacentre or region runs there, and the answer has the ids of
+///    most known ones, at least two, or the id of the agent if that is a client.
 /// 6. No member is alive both here and there with different ids or addresses. This includes the agent itself, which
 ///    stops clones.
-/// 7. The agent does not list the node as alive.
+/// 7. Without a server there, the agent has seen the node from the address that it has now.
+/// 8. If the agent is a client that sees no server, and has [lost its files](crate::Guard::handle_files) since it saw
+///    the members there, they list it as alive or failed.
+/// 9. The agent does not list the node as alive.
 ///
 /// Ids decide what is the same node. In Serf, which has none, names and addresses decide; without encryption that proves
 /// too little, so it needs [`Settings::trust_names`]. A node whose id was never recorded is not joined, but it counts
 /// as a former member if it has its old name and address.
 ///
-/// # Vouching
-///
-/// A known server that is alive there vouches for the new servers of its datacentre or region. It may have moved to
-/// another cluster with its id, so the answer must also show one of these:
-///
-/// - The ids of most of the known servers, at least two, whether they are alive or not.
-/// - The ids of most of the known clients, at least two, or the id of the agent if that is a client.
-/// - What became of each known server: a new one has its name and its address, or its name is among those that left
-///   and the name of the agent is there, too.
-///
-/// If the agent lists an alive server, the [Raft rule](crate::raft) must agree. This function has no reports, so it
-/// then refuses; a [`Guard`](crate::Guard) with that rule goes on.
+/// If the agent lists an alive server, new servers also need the [Raft rule](crate::raft). This function has no reports,
+/// so it then refuses; a [`Guard`](crate::Guard) with that rule goes on.
 #[must_use]
 pub fn check(
     settings: Settings,
@@ -60,7 +53,8 @@ pub fn check(
     node: &Node,
     there: &Members,
 ) -> Verdict {
-    let sides = Sides { pool: settings.pool, list, record, there, doubted: &BTreeSet::new() };
+    let (pool, doubted) = (settings.pool, &BTreeSet::new());
+    let sides = Sides { pool, list, record, there, doubted, files: None };
     let is_member = || list.members.named_alive(&node.name).map(|_| Reason::AlreadyMember);
     let reason = (list.own().is_none().then_some(Reason::ListIsCut))
         .or_else(|| has_moved(settings.pool, list, record).then_some(Reason::Moved))
@@ -107,6 +101,8 @@ pub(crate) struct Sides<'a> {
     pub(crate) there: &'a Members,
     /// The nodes that were seen in what may be another cluster. Like new ones, they must be vouched for.
     pub(crate) doubted: &'a BTreeSet<Vec<u8>>,
+    /// The files of the agent, if the host reports them.
+    pub(crate) files: Option<Files>,
 }
 
 /// Why the members there count as our cluster.
@@ -114,14 +110,14 @@ pub(crate) struct Sides<'a> {
 pub(crate) enum Trust {
     /// Their servers were members here.
     Known,
-    /// Known servers vouch for them.
+    /// A known server runs there, and the answer has enough of our ids.
     Vouched,
-    /// Only the configuration of the agent vouches for them.
+    /// The configuration names a new server there. The answer has enough of our ids, or the operator needs none.
     Configured,
 }
 
 impl<'a> Sides<'a> {
-    /// Checks the rules 3 to 6, for a node that the agent may already list as alive.
+    /// Checks the rules 3 to 8, for a node that the agent may already list as alive.
     pub(crate) fn check_node(self, node: &Node, has_raft_rule: bool) -> Result<Trust, Reason> {
         let itself = self.there.named_alive(&node.name).filter(|member| member.addr == node.addr);
         if Identity::of(self.pool, itself.ok_or(Reason::NotThere)?)
@@ -140,6 +136,11 @@ impl<'a> Sides<'a> {
             }
         }
         self.check_conflicts()?;
+        if !servers_decide(self.pool, self.there) && node.last_seen < self.record.life.address_since
+        {
+            return Err(Reason::NewAddress);
+        }
+        self.check_files()?;
         Ok(if vouched_areas.is_empty() { Trust::Known } else { Trust::Vouched })
     }
 

@@ -13,7 +13,9 @@ use snapshot_engine::Now;
 use snapshot_format::UnixMillis;
 
 use crate::raft::Report;
-use crate::{AgentConfig, Guard, Members, Next, Notice, OwnList, Question, Record, Run, Settings};
+use crate::{
+    AgentConfig, Files, Guard, Members, Next, Notice, OwnList, Question, Record, Run, Settings,
+};
 
 /// The calls to the agents. They run in other threads, so they may block.
 pub trait Agents: Send + Sync + 'static {
@@ -136,6 +138,7 @@ enum Input {
     Joined(bool),
     Changed,
     Configured(AgentConfig),
+    Files(Files),
     Left,
     Removed(Vec<u8>),
     Stop,
@@ -251,6 +254,11 @@ impl Handle {
         self.send(Input::Configured(config));
     }
 
+    /// Tells the guard about the files of its agent, see [`Guard::handle_files`]. Call it in [`Agents::list`].
+    pub fn report_files(&self, files: Files) {
+        self.send(Input::Files(files));
+    }
+
     /// Tells the guard that its agent leaves on purpose, see [`Guard::handle_leave`].
     pub fn agent_leaves(&self) {
         self.send(Input::Left);
@@ -289,6 +297,12 @@ impl Runner {
     #[must_use]
     pub fn with_raft_rule(self) -> Self {
         Self { guard: self.guard.with_raft_rule(), ..self }
+    }
+
+    /// Lets a client join new servers without evidence, see [`Guard::with_trusted_seeds`].
+    #[must_use]
+    pub fn with_trusted_seeds(self) -> Self {
+        Self { guard: self.guard.with_trusted_seeds(), ..self }
     }
 
     /// Returns a handle for other threads.
@@ -387,6 +401,7 @@ impl Runner {
             Some(Input::Joined(success)) => self.guard.handle_join(now.instant, success),
             Some(Input::Changed) => self.guard.handle_change(now.instant),
             Some(Input::Configured(config)) => self.guard.configure(config),
+            Some(Input::Files(files)) => self.guard.handle_files(files),
             Some(Input::Left) => self.guard.handle_leave(now.instant),
             Some(Input::Removed(name)) => {
                 if self.guard.record().node(&name).is_some_and(|node| node.status.is_kept()) {

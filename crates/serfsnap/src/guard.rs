@@ -5,6 +5,7 @@ mod api;
 mod check;
 mod config;
 mod connection;
+mod files;
 mod forget;
 mod health;
 mod host;
@@ -12,7 +13,6 @@ mod itself;
 mod journal;
 mod keys;
 mod leaderless;
-mod leave;
 mod metrics;
 mod pruned;
 mod raft;
@@ -50,14 +50,16 @@ use crate::system::signals::{Signals, announce_start};
 /// The command runs beside an agent of Consul, Nomad or Serf and needs no change to it.
 /// It records the members of the cluster in FILE. If some are missing and have not left, it asks them whom they know, and
 /// lets the agent join them once they are back.
-/// It never joins a node that may belong to another cluster; then it prints what it saw, and the command with which you
-/// can join the node yourself.
-/// It never joins servers that follow different leaders or could each elect one.
+/// A join needs evidence that both sides are one cluster now: the ids on record, and the leaders and peers of Raft.
+/// Without it, the guard prints what it saw, and the command with which you can join the node yourself.
+/// Some cases leave no evidence, such as a copied disk whose original is down. Only different gossip keys keep clusters
+/// apart in every case.
 ///
 /// The address of the agent, tokens and certificates come from the options, then from the environment variables of
 /// `consul`, `nomad` and `serf`. Without these, the address and the certificates come from the agent's configuration.
 /// With ACLs, give a guard of Consul the agent's recovery token: `agent_recovery`, before 1.11 `agent_master`. No other
-/// works without a leader. Nomad has no such token; its guard needs one with `agent:read` and `node:read`.
+/// works without a leader. Nomad has no such token; its guard needs one with `node:read` and `agent:write`;
+/// before 2.1, `agent:read` is enough.
 ///
 /// The guard checks itself at its start, every 30 seconds and at SIGHUP, and prints what keeps it from acting.
 #[derive(clap::Args)]
@@ -85,9 +87,18 @@ pub(crate) struct Args {
 
     /// Address or DNS name of Consul servers, which the guard of a client tries like those of `retry_join`
     ///
-    /// It does so only while the client sees no server, and no server on record is left. It can be given several times.
+    /// It does so only while the client sees no server, and no server on record is left. The address says where to ask:
+    /// new servers there are joined only if they list this client, or most servers on record, by id. It can be given
+    /// several times.
     #[arg(long, value_name = "HOST[:PORT]", value_parser = retry_join::parse, conflicts_with_all = ["nomad", "serf", "wan"])]
     seed: Vec<String>,
+
+    /// Let a Consul client join new servers at the addresses of `retry_join` and --seed, although they list no known id
+    ///
+    /// If such an address leads to another cluster while the old one still runs, the client merges the two clusters,
+    /// and one of them loses its data. That happens when a DNS name is switched from one cluster to the next.
+    #[arg(long, conflicts_with_all = ["nomad", "serf", "wan"])]
+    trust_seeds: bool,
 
     /// Join nodes that only their name and address identify, which Serf needs without encryption
     ///
@@ -238,6 +249,7 @@ impl Args {
         let runner = Runner::new(settings, Run { once: self.once, dry_run: self.dry_run }, record);
         // Serf has no Raft, even if an operator gives its agents the role `consul`.
         let runner = if agent.servers.is_some() { runner.with_raft_rule() } else { runner };
+        let runner = if self.trust_seeds { runner.with_trusted_seeds() } else { runner };
         let handle = runner.handle();
         if has_left && !itself.gossip.rejoin_after_leave {
             handle.agent_leaves();

@@ -6,7 +6,8 @@ use alloc::vec::Vec;
 use snapshot_engine::{Document, DocumentReader, Mode, Policy, Replay, Report, State, Verdict};
 use snapshot_format::{Addr, Block, Line, Name, Record as Parsed, Trust, UnixMillis};
 
-use super::{KEYWORD, has_failed, parse, pool};
+use super::{KEYWORD, has_failed, life, parse, pool};
+use crate::record::Life;
 use crate::{Node, Record, Status};
 
 /// Reads a file block by block. Unlike a [`Document`], it keeps the ids of any number of nodes.
@@ -17,6 +18,7 @@ pub struct Reader {
     head: DocumentReader,
     /// The comments about nodes, in the order of the file.
     nodes: Vec<Node>,
+    life: Life,
     signs: Signs,
     failure: Failure,
     /// The positions in `nodes` of those whose line `#@failed` was lost in a crash.
@@ -89,6 +91,7 @@ impl Reader {
             replay: Replay::new(Mode::Hardened, &policy, seed),
             head: DocumentReader::new(Mode::Hardened, &policy, seed),
             nodes: Vec::new(),
+            life: Life::default(),
             signs: Signs::default(),
             failure: Failure::Nothing,
             torn_failures: Vec::new(),
@@ -126,7 +129,9 @@ impl Reader {
             Status::Member => Node { last_seen: node.last_seen.max(written), ..node },
             _ => node,
         });
-        let record = Record::from_snapshot(report.identity.node.as_deref(), &state, nodes, written);
+        let own = report.identity.node.as_deref();
+        let mut record = Record::from_snapshot(own, &state, nodes, written);
+        record.life = self.life;
         Contents { record, head, condition, report }
     }
 
@@ -143,6 +148,10 @@ impl Reader {
                 let text = text.as_bytes();
                 self.signs.has_own_comments |=
                     text.starts_with(KEYWORD) || pool::named(text).is_some();
+                if let Some(life) = life::parse(text) {
+                    self.life = life;
+                    return;
+                }
                 let Some(node) = parse(text) else { return self.head.line(line, trust) };
                 self.signs.announced +=
                     usize::from(self.signs.node_lines == 0 && node.status.is_kept());

@@ -10,6 +10,7 @@ use snapshot_engine::Document;
 use snapshot_format::{MAX_SEAL_LINE, Name, Record as Line, UnixMillis};
 
 use super::{comment_line, encoded, has_failed, is_writable, node_line};
+use crate::record::Life;
 use crate::{Node, Record, Status};
 
 /// How many bytes may be appended to a small file. A larger one may double, so that rewrites at most double the bytes
@@ -22,6 +23,7 @@ const DOCUMENT_COMMENT_BYTES: u64 = 8 * 1024 * 1024;
 #[derive(Clone, Debug)]
 pub struct Saved {
     own: Option<Vec<u8>>,
+    life: Life,
     /// Ordered by name, as the nodes of a record are.
     nodes: Vec<(Box<[u8]>, Summary)>,
     hasher: FixedState,
@@ -47,6 +49,7 @@ impl Saved {
         let free = DOCUMENT_COMMENT_BYTES.checked_sub(comments.map(|bytes| bytes as u64).sum());
         Self {
             own: record.own().map(<[u8]>::to_vec),
+            life: record.life,
             nodes: writable(record)
                 .map(|node| ((*node.name).into(), summary(&hasher, node)))
                 .collect(),
@@ -57,10 +60,10 @@ impl Saved {
 
     /// Returns what the file says after the changes, and the lines to append for each changed node.
     ///
-    /// Returns `None` if the file must be rewritten, because it has grown enough or has another owner.
+    /// Returns `None` if the file must be rewritten, because it has grown enough, or its owner has changed.
     #[must_use]
     pub fn update(mut self, record: &Record) -> Option<(Self, Vec<Vec<u8>>)> {
-        if self.own.as_deref() != record.own() {
+        if self.own.as_deref() != record.own() || self.life != record.life {
             return None;
         }
         let mut room_bytes = self.room_bytes.checked_sub(MAX_SEAL_LINE as u64)?;

@@ -104,7 +104,7 @@ impl Guard {
         let Verified { key, there, reports, .. } = answer;
         let (_, list) = self.list.as_ref()?;
         let (pool, record) = (self.settings.pool, &self.record);
-        let sides = Sides { pool, list, record, there, doubted: &self.doubted };
+        let sides = Sides { pool, list, record, there, doubted: &self.doubted, files: self.files };
         let trust = match key {
             Key::Node(name) => self.check_node(sides, record.node(name)?, self.targets.get(key)?),
             Key::Seed(addr) if self.wants_seeds() => self.check_seed(sides, *addr),
@@ -122,15 +122,19 @@ impl Guard {
         }
         let mut join = Join::new(record, &list.members, there);
         join.has_replacements = trust != Trust::Known;
-        let is_skipped = |node: &Node| match key {
+        join.has_same_files = self.files.is_some() && sides.has_met_with_these_files();
+        let is_needed = |node: &&Node| match key {
             // A server of another cluster is no half of ours.
-            Key::Node(_) => self.doubted.contains(&node.name),
+            Key::Node(_) => !self.doubted.contains(&node.name),
             // Another question would only take as long again.
             Key::Seed(_) => {
-                trust != Trust::Known && self.split.is_empty() && self.is_silent(now, node)
+                trust == Trust::Known
+                    || !self.split.is_empty()
+                    || !self.is_silent(now, node)
+                    || join.may_have_gone_with(node, true)
             }
         };
-        join.elsewhere.retain(|node| !is_skipped(node));
+        join.elsewhere = join.elsewhere.iter().copied().filter(is_needed).collect();
         let Some(reports) = reports else {
             // Only now is it certain that the servers there are ours, and may be contacted.
             let servers = join.servers_to_ask();
@@ -216,7 +220,7 @@ impl Guard {
     }
 
     fn check_seed(&self, sides: Sides<'_>, addr: SocketAddr) -> Result<Trust, Reason> {
-        let trust = sides.check_seed(addr)?;
+        let trust = sides.check_seed(addr, self.seeds.are_trusted)?;
         let is_elsewhere = |node: &&Node| {
             self.targets.node(&node.name).is_some_and(|target| target.outcome == Outcome::Elsewhere)
                 && !sides.runs_there(node)

@@ -10,7 +10,7 @@ use super::targets::Targets;
 use super::{Agent, Asked, Guard};
 use crate::rules::Trust;
 use crate::rules::moves::{self, Move};
-use crate::{Node, Notice, OwnList, Record};
+use crate::{Files, Node, Notice, OwnList, Record};
 
 /// How often the agent lists its members when there is nothing to find.
 pub(super) const LIST_SLOWLY: Duration = Duration::from_secs(5);
@@ -163,6 +163,13 @@ impl Guard {
     }
 
     fn update_record(&mut self, now: Now, list: &OwnList) {
+        // The snapshot of an agent that has just got company may not show it yet.
+        if self.files == Some(Files::SnapshotLost) && !list.has_company() {
+            if self.record.has_left() {
+                self.set_aside(Notice::NewLife);
+            }
+            self.is_changed |= self.record.note_new_files(now.wall);
+        }
         let has_arrived = |welcome: &mut super::Welcome| {
             welcome
                 .servers
@@ -172,7 +179,7 @@ impl Guard {
         let welcome = self.welcome.take_if(has_arrived);
         let servers = welcome.as_ref().map_or(&[][..], |welcome| &welcome.servers);
         match moves::detect(self.settings.pool, list, &self.record, servers) {
-            Some(Move::Cluster) => self.set_aside(),
+            Some(Move::Cluster) => self.set_aside(Notice::Moved),
             Some(Move::Federation) => self.forget_other_areas(list),
             None => {}
         }
@@ -187,15 +194,15 @@ impl Guard {
         self.unclear.extend(changes.unclear);
     }
 
-    /// Begins an empty record, because the old one is about another cluster.
-    fn set_aside(&mut self) {
+    /// Begins an empty record, because the old one is about another cluster or another life of the machine.
+    fn set_aside(&mut self, why: Notice) {
         self.record = Record::default();
         self.record.configure(self.settings.pool, self.config);
         self.targets = Targets::default();
         self.unclear.clear();
         self.questions.values_mut().for_each(|asked| *asked = Asked::Nothing);
         self.set_aside = true;
-        self.notices.push_back(Notice::Moved);
+        self.notices.push_back(why);
     }
 
     /// Forgets the servers of other datacentres or regions that the list does not contain.

@@ -20,6 +20,7 @@ const SEEDS_PER_ROUND: usize = 32;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Seeds {
     is_on: bool,
+    pub(super) are_trusted: bool,
     request: Request,
     /// When the next round begins, and the back-off after it; `None` before the first round.
     next: Option<(Instant, Duration)>,
@@ -42,15 +43,20 @@ impl Guard {
     /// After each [`poll`](Self::poll), the host must then call [`take_seed_request`](Self::take_seed_request).
     ///
     /// The addresses are asked only while each known server is silent or refused, and also after the agent has left and
-    /// runs again. An address is joined if all of this holds:
-    ///
-    /// - A server is alive there, all members have our datacentre, and none conflicts with one here.
-    /// - No server there was forgotten, and no known server runs in another cluster or Raft group.
-    /// - If it is the address of a known server, and others are absent, the [rules](crate::rules::check) for any missing
-    ///   node hold.
+    /// runs again. An address says where to ask, not whom to trust: the [rules](crate::rules::check) for a missing node
+    /// apply to its answer. But if it is the address of a new server, no known one need run there.
     #[must_use]
     pub const fn with_seeds(mut self) -> Self {
         self.seeds.is_on = true;
+        self
+    }
+
+    /// Lets a client join new servers at a [configured address](Self::with_seeds) although they list none of our ids.
+    ///
+    /// If the address leads to another cluster while the old one still runs, the client merges the two.
+    #[must_use]
+    pub const fn with_trusted_seeds(mut self) -> Self {
+        self.seeds.are_trusted = true;
         self
     }
 
@@ -118,7 +124,7 @@ impl Guard {
             && !self.record.servers().filter_map(|node| self.targets.node(&node.name)).any(is_open)
     }
 
-    /// Returns whether the agent is one for which the configuration can vouch.
+    /// Returns whether the agent is one that uses the configured addresses.
     pub(super) fn may_use_seeds(&self) -> bool {
         self.seeds.is_on
             && self.settings.pool == Pool::Consul

@@ -409,7 +409,7 @@ fn servers_are_asked_about_raft_after_all_other_rules_and_before_each_join() {
 }
 
 #[test]
-fn a_split_is_reported_once_and_heals_when_one_half_gives_up_its_data() {
+fn a_split_is_reported_once_and_a_half_that_gives_up_its_data_is_joined_by_hand() {
     let mut bench = Bench::with("s1 s2 s3", "s1");
     bench.guard = bench.guard.with_raft_rule();
     (bench.answers, bench.raft) =
@@ -420,7 +420,8 @@ fn a_split_is_reported_once_and_heals_when_one_half_gives_up_its_data() {
     assert!(!notices[1].contains("consul join"), "{notices:?}");
     bench.raft = "s1= s2=23>2 s3=23>2";
     bench.run(31);
-    assert!(bench.guard.joins() > 0);
+    assert_eq!(bench.guard.joins(), 0);
+    assert!(bench.notices()[0].contains("run `consul join"));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use cluster_guard::{Pool, Reason, Record, raft};
 
-use crate::common::{members, record, reports};
+use crate::common::{at, members, own_list, record, reports};
 
 /// Returns the record of a guard here that knew both sides and all servers with a report.
 fn known(here: &str, there: &str, raft: &str) -> Record {
@@ -21,6 +21,9 @@ fn verdict(here: &str, there: &str, raft: &str) -> &'static str {
         Some(Reason::TwoLeaders { .. }) => "leaders",
         Some(Reason::TwoQuorums { .. }) => "quorums",
         Some(Reason::RaftUnknown { .. }) => "unknown",
+        Some(Reason::NoPeer { .. }) => "no peer",
+        Some(Reason::CannotReturn) => "needs its files",
+        Some(Reason::MayHaveGone { .. }) => "gone",
         Some(other) => panic!("{other}"),
     }
 }
@@ -30,6 +33,13 @@ fn verdict(here: &str, there: &str, raft: &str) -> &'static str {
 fn check(here: &str, there: &str, raft: &str, expect: &str) {
     let verdicts = [verdict(here, there, raft), verdict(there, here, raft)];
     assert_eq!(verdicts, [expect; 2], "{here} | {there} | {raft}");
+}
+
+/// Checks that only the guard of the first server in `removed` may bring that side back.
+#[track_caller]
+fn check_return(removed: &str, others: &str, raft: &str) {
+    let verdicts = [verdict(removed, others, raft), verdict(others, removed, raft)];
+    assert_eq!(verdicts, ["needs its files", "no peer"], "{removed} | {others} | {raft}");
 }
 
 #[test]
@@ -67,13 +77,33 @@ fn no_node_becomes_a_bridge_between_two_groups() {
 fn one_raft_group_is_joined() {
     check("s1", "s2", "s1=123 s2=123", "join");
     check("s1", "s2 s3", "s1=123>2 s2=123>2 s3=123>2", "join");
-    check("s1", "s3", "s1=123 s3=23", "join");
-    check("s1", "s2 s3", "s1= s2=23>2 s3=23>2", "join");
-    // s1 was removed, and the cluster has grown since.
-    check("s1", "s2 s3 s4", "s1=123 s2=23456>4 s3=23456>4 s4=23456>4", "join");
-    // All have new addresses.
-    check("s1", "s2", "s1=789 s2=789", "join");
+    // s1 has lost its log, and is still a peer.
+    check("s1", "s2 s3", "s1= s2=123>2 s3=123>2", "join");
     check("s1", "s4/dc2", "s1=1>1 s4/dc2=4>4", "join");
+}
+
+#[test]
+fn only_its_own_guard_brings_a_removed_server_back() {
+    check_return("s1", "s3", "s1=123 s3=23");
+    check_return("s1", "s2 s3", "s1= s2=23>2 s3=23>2");
+    // It has received its own removal, or the cluster has grown since.
+    check_return("s1", "s2 s3", "s1=23 s2=23>2 s3=23>2");
+    check_return("s1", "s2 s3 s4", "s1=123 s2=23456>4 s3=23456>4 s4=23456>4");
+    // Neither a client, nor a peer, nor another region takes it along.
+    let removed = "s1=1234 s2=234>2 s3=234>2 s4=234>2";
+    check_return("s1 c7", "s2 s3 s4", removed);
+    check("c7 s1", "c8 s2 s3 s4", removed, "no peer");
+    check("s4 s1", "s2 s3", removed, "no peer");
+    check_return("s1", "c7", removed);
+    check_return("s1", "s5/dc2", &format!("{removed} s5/dc2=5>5"));
+    // Two removed servers are still each other's peers.
+    check("s1", "s2", "s1=12345 s2=12345 s3=345>3 s4=345>3 s5=345>3", "no peer");
+}
+
+#[test]
+fn servers_that_are_not_each_others_peers_stay_apart() {
+    check("s1", "s2", "s1= s2=", "no peer");
+    check("s1", "s2", "s1=789 s2=789", "no peer");
 }
 
 #[test]
@@ -83,11 +113,11 @@ fn missing_evidence_is_a_refusal_if_a_split_is_possible() {
     check("s1", "s2", "s1=123 s2#9=123", "unknown");
     check("c7", "s1", "s1=? s2=?", "unknown");
     check("c7", "s1 s2", "s1=? s2=?", "join");
-    check("s1", "s2", "s1= s2=?", "join");
+    check("s1", "s2", "s1= s2=?", "unknown");
     check("s1", "s2 s1", "s1=? s2=?", "join");
     // Only s2 or s3 can show that autopilot removed s1, and not `peers.json`.
     check("s1", "s4 s5", "s1=12345 s4=45>4 s5=45>4", "quorums");
-    check("s1", "s4 s5", "s1=12345 s2=2345 s4=45>4 s5=45>4", "join");
+    check_return("s1", "s4 s5", "s1=12345 s2=2345 s4=45>4 s5=45>4");
 }
 
 #[test]
@@ -102,7 +132,36 @@ fn a_lone_client_waits_for_a_silent_server_that_may_be_the_other_half() {
     assert!(!joins(&lost, "c7", "s1=?"));
     assert!(joins(&lost, "c7", "s1=123"));
     assert!(joins(&lost, "s2", "s1=12 s2=12"));
-    assert!(joins(&["s1 s2 s3 c7", "s1 s2 s3:failed", "s1 s2 s3:left", "s1"], "c7", "s1=12"));
+    assert!(!joins(&lost, "c7", "s1="));
+}
+
+/// Returns why the agent of the first list does not join `there`. Each list comes at its second.
+fn after(lists: &[(u64, &str)], there: &str, raft: &str) -> Option<Reason> {
+    let mut record = Record::default();
+    for (second, list) in lists {
+        record.update(at(*second), &own_list(list));
+    }
+    let here = members(lists.last().unwrap().1);
+    raft::check(Pool::Consul, &record, &here, &members(there), &reports(raft))
+}
+
+#[test]
+fn a_client_that_may_have_gone_with_a_removed_server_stays_out() {
+    let (raft, gone) = ("s1=12>1 s2=12>1", Some(Reason::MayHaveGone { server: b"s3".to_vec() }));
+    let of_server = |client_seen, raft| {
+        let all = (0, "s1 s2 s3 c7");
+        let removal = [all, (9, "s1 s2 s3:failed c7"), (client_seen, "s1 s2 s3:left c7")];
+        after(&[&removal[..], &[(999, "s1 s2")]].concat(), "c7", raft)
+    };
+    assert_eq!(of_server(20, raft), gone);
+    assert_eq!(of_server(20, "s1=12>1 s2=12>1 s3="), gone);
+    assert_eq!(of_server(200, raft), None);
+    let of_client = |list, raft| {
+        after(&[(0, "c7 s1 s2 s3"), (9, list), (20, "c7")], "s1 s2 s3#:left c7#:left", raft)
+    };
+    assert_eq!(of_client("c7 s3", raft), gone);
+    assert_eq!(of_client("c7 s3", "s1=123>1 s2=123>1"), None);
+    assert_eq!(of_client("c7 s1 s3", raft), None);
 }
 
 #[test]
@@ -139,7 +198,11 @@ fn every_series_of_removals_heals_and_no_split_does() {
             for (one, other) in (1..=size).flat_map(|other| (1..other).map(move |one| (one, other)))
             {
                 let (here, there) = (format!("s{one}"), format!("s{other}"));
-                check(&here, &there, &removed, "join");
+                if one < cut {
+                    check_return(&here, &there, &removed);
+                } else {
+                    check(&here, &there, &removed, "join");
+                }
                 check(
                     &here,
                     &there,
@@ -163,12 +226,13 @@ fn removed_servers_return_in_any_order() {
             let first = own + u32::from(chosen(informed).any(|server| server == own));
             let peers =
                 (1..=5).filter(|peer| if is_back(own) { is_back(*peer) } else { *peer >= first });
-            format!("s{own}={}", peers.map(|peer| peer.to_string()).collect::<String>())
+            let leader = if is_back(own) { ">5" } else { "" };
+            format!("s{own}={}{leader}", peers.map(|peer| peer.to_string()).collect::<String>())
         };
         let raft = [1, 2, 3, 4, 5].map(report).join(" ");
         let here: Vec<_> = chosen(returned).map(|server| format!("s{server}")).collect();
         for away in (1..5).filter(|server| !is_back(*server)) {
-            check(&here.join(" "), &format!("s{away}"), &raft, "join");
+            check_return(&format!("s{away}"), &here.join(" "), &raft);
         }
     }
 }

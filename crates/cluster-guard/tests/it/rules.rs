@@ -77,11 +77,8 @@ fn known_servers_vouch_for_new_ones() {
     check("s1 s2 s3", "s3 s4 s5 s2:left");
     check("s1 s2 s3", "s3 s4 s5 s1:failed s2:failed");
     check("s1 s2 s3", "s3 s4 s5 c7:failed");
-    check("s1 s2 s3 c8 c9", "s3 s4 s5 c8 c9");
-    check("s1 s2 s3", "s3 s1#8 s2#9");
-    check("s1 s2 s3", "s3 s4 s5 s1#:left s2#:left c7#:failed");
     // A single server has become three.
-    check("s3", "s3 s4 s5 c7#:failed");
+    check("s3", "s3 s4 s5 c7:failed");
 }
 
 #[test]
@@ -102,6 +99,11 @@ fn a_server_that_moved_does_not_vouch_for_its_new_cluster() {
     check("s1 s2 s3", "s3 s4 s1#:failed s2#:failed c7#:failed");
     check("s1 s2 s3", "s3 s4 s1#:left s2#:left");
     check("s1 s2 s3", "s3 s4 s1#:left c7#:failed");
+    // Other clients, names and addresses prove nothing.
+    check("s1 s2 s3 c8 c9", "s3 s4 s5 c8 c9");
+    check("s1 s2 s3", "s3 s1#8 s2#9");
+    check("s1 s2 s3", "s3 s4 s5 s1#:left s2#:left c7#:failed");
+    check("s3", "s3 s4 s5 c7#:failed");
     // Vouching lifts no other rule.
     check("s1 s2 s3", "s2 s3 s4 c7@9");
     check("s1 s2 s3", "s2 s3 s4/dc2");
@@ -304,13 +306,12 @@ proptest! {
     }
 
     /// Some nodes have moved to the other cluster with their ids, and at least one server there is its own. A client
-    /// without a server follows most of the servers, or a server and most of the clients.
+    /// without a server follows only most of the servers.
     #[test]
     fn nodes_that_moved_to_another_cluster_are_not_joined(islands in islands(), servers in 1_usize..4) {
         let answer = with_strangers(&islands.there, 's', servers);
         let count = |names: &[String], kind| names.iter().filter(|name| name.starts_with(kind)).count();
-        let most = |kind| count(&islands.there, kind) > count(&islands.here, kind).max(1);
-        let follows = count(&islands.here, 's') == 0 && (most('s') || most('c') && count(&islands.there, 's') > 0);
+        let follows = count(&islands.here, 's') == 0 && count(&islands.there, 's') > 1;
         prop_assert!(islands.verdicts(&answer).iter().all(|verdict| (*verdict == Verdict::Join) == follows));
     }
 }

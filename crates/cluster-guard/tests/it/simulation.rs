@@ -112,7 +112,7 @@ fn two_servers_that_move_one_after_the_other_do_not_connect_the_clusters() {
 fn a_client_returns_after_its_servers_were_replaced() {
     const CLIENT: usize = 3;
     for seed in seeds(6) {
-        for (replaced, seeds) in [(1, Seeds::None), (2, Seeds::None), (3, Seeds::Name)] {
+        for (replaced, seeds) in [(1, Seeds::None), (2, Seeds::Name), (3, Seeds::Name)] {
             let mut network = consul_clusters(seed, seeds, 3, 1);
             network.kill(CLIENT);
             for server in 0..replaced {

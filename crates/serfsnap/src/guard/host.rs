@@ -2,12 +2,13 @@
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::Sender;
 use std::sync::{Arc, Mutex};
 
 use agent_client::gossip;
 use cluster_guard::raft::Report;
-use cluster_guard::{AgentConfig, Agents, Handle, Members, OwnList, State};
+use cluster_guard::{AgentConfig, Agents, Files, Handle, Members, OwnList, State};
 
 use super::agent::{Agent, Listing};
 use super::api::{answered, former, tags};
@@ -15,8 +16,7 @@ use super::itself::Itself;
 use super::pruned::Change;
 use super::raft::Server;
 use super::sync::lock;
-use super::{leave, retry_join};
-use crate::output::escape::shown_path;
+use super::{files, retry_join};
 use crate::output::stdio::complain;
 
 /// How many problems are remembered. With more, some are printed again.
@@ -30,13 +30,16 @@ pub(super) struct Host {
     check: Sender<()>,
     /// The settings that the guard has.
     config: Mutex<Option<AgentConfig>>,
+    /// Whether the guard knows of the leave that the snapshot shows.
+    knows_leave: AtomicBool,
     /// The last problem with each address, name or file. It is not repeated.
     complaints: Mutex<HashMap<String, String>>,
 }
 
 impl Host {
     pub(super) fn new(agent: Arc<Agent>, guard: Handle, check: Sender<()>) -> Self {
-        Self { agent, guard, check, config: Mutex::default(), complaints: Mutex::default() }
+        let (config, knows_leave, complaints) = Default::default();
+        Self { agent, guard, check, config, knows_leave, complaints }
     }
 
     /// Passes the settings of the agent to the guard, and returns whether they have changed.
@@ -51,19 +54,26 @@ impl Host {
         is_new
     }
 
-    /// Tells the guard if the agent has left its cluster, and has started at most this often since.
-    fn look_for_leave(&self, itself: &Itself, max_starts: usize) {
-        let Some(path) = itself.snapshot.as_ref().filter(|_| !itself.gossip.rejoin_after_leave)
-        else {
-            return;
+    /// Tells the guard what the files of the agent show. `list` is `None` while the agent does not answer.
+    ///
+    /// This comes with every list, because a restart of the agent can be too quick to be noticed.
+    fn report_files(&self, itself: &Itself, list: Option<&OwnList>) {
+        let Some(snapshot) = &itself.snapshot else { return };
+        let raft_dir =
+            itself.data_dir.as_ref().filter(|_| itself.is_server).map(|dir| dir.join("raft"));
+        let found = files::read(snapshot, raft_dir.as_deref(), &itself.name);
+        // An operator may remove the files of a stopped agent. The next list reports what remains wrong.
+        let found = match list {
+            Some(_) => self.told("the files of the agent".to_owned(), found),
+            None => found.ok(),
         };
-        let shown = shown_path(path.as_os_str());
-        let starts = leave::starts_since(path, &itself.name).map_err(|error| {
-            format!(
-                "{shown} cannot be read, so a leave of the agent may be taken for a crash: {error}"
-            )
+        self.guard.report_files(found.map_or(Files::Unreadable, |found| found.files));
+        let has_left = found.and_then(|found| found.starts_since_leave).is_some_and(|starts| {
+            // The snapshot shows company only after its next flush.
+            starts == 0 && list.is_none()
+                || !itself.gossip.rejoin_after_leave && list.is_some_and(|list| !list.has_company())
         });
-        if self.told(shown, starts).flatten().is_some_and(|starts| starts <= max_starts) {
+        if !self.knows_leave.swap(has_left, Ordering::Relaxed) && has_left {
             self.guard.agent_leaves();
         }
     }
@@ -102,7 +112,7 @@ impl Agents for Host {
             self.agent.list(|name| self.guard.node_removed(name))
         else {
             if let Some(itself) = self.agent.seen().itself {
-                self.look_for_leave(&itself, 0);
+                self.report_files(&itself, None);
             }
             return None;
         };
@@ -110,9 +120,7 @@ impl Agents for Host {
             // With `--once`, the check comes at the end.
             let _ = self.check.send(());
         }
-        if is_first && !list.has_company() {
-            self.look_for_leave(&itself, 1);
-        }
+        self.report_files(&itself, Some(&list));
         Some(list)
     }
 

@@ -43,7 +43,7 @@ pub(super) fn read(
     if source.is_none() && nodes.is_empty() {
         return Ok(None);
     }
-    let record = Record::new(Some(&itself.name), nodes);
+    let record = Record::default().with_inferred_nodes(&itself.name, nodes, now());
     let has_others = record.kept().any(|node| !history.peers.contains_key(&node.name));
     let source = match source {
         Some(path) if has_others => format!("{path} and of Raft"),
@@ -130,7 +130,7 @@ fn completed(
         nodes.insert(new.name.clone(), new);
         is_changed = true;
     }
-    is_changed.then(|| Record::new(Some(&evidence.own), nodes.into_values()))
+    is_changed.then(|| record.with_inferred_nodes(&evidence.own, nodes.into_values(), now()))
 }
 
 /// Reads a snapshot, and when it was written last.

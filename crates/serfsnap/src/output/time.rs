@@ -13,7 +13,12 @@ pub(crate) fn now() -> UnixMillis {
 
 /// Returns when a file was last modified, if the file system says it and the time is not before 1970.
 pub(crate) fn modified(file: &Metadata) -> Option<UnixMillis> {
-    let since = file.modified().ok()?.duration_since(UNIX_EPOCH).ok()?;
+    unix_millis(file.modified().ok()?)
+}
+
+/// Converts a time that is not before 1970.
+pub(crate) fn unix_millis(time: SystemTime) -> Option<UnixMillis> {
+    let since = time.duration_since(UNIX_EPOCH).ok()?;
     Some(UnixMillis(u64::try_from(since.as_millis()).ok()?))
 }
 

@@ -1,6 +1,7 @@
 //! Further topics of the tests in `guard.rs`.
 
 mod config;
+mod life;
 mod lists;
 mod pings;
 mod replaced;

@@ -1,6 +1,7 @@
 //! Clusters with servers that the record does not know.
 
-use cluster_guard::{Pool, Run, Settings};
+use cluster_guard::{Files, Pool, Run, Settings};
+use snapshot_engine::UnixMillis;
 
 use crate::common::{CONSUL, record};
 use crate::guard::Bench;
@@ -8,14 +9,11 @@ use crate::guard::Bench;
 #[test]
 fn a_client_joins_the_servers_that_replaced_two_of_three() {
     let mut bench = Bench::complete("c7 s1 s2 s3 c8 c9", "c7");
-    (bench.answers, bench.raft) = ([("3", "s3 s4 s5 c8 c9")].into(), "s3=? s4=? s5=?");
+    (bench.answers, bench.raft) = ([("3", "s3 s4 s5 c7:failed c8 c9")].into(), "s3=? s4=? s5=?");
     bench.joined = Some("c7 s3 s4 s5 c8 c9");
     bench.run(2);
     let notices = bench.notices();
-    assert_eq!(
-        notices[1..],
-        ["known servers vouch for the new ones: s4 s5", "joined s3 at 10.0.0.3:8301"]
-    );
+    assert_eq!(notices[1..], ["the cluster has new servers: s4 s5", "joined s3 at 10.0.0.3:8301"]);
     assert!(!bench.calls().contains("set aside"));
 }
 
@@ -61,6 +59,7 @@ fn a_server_joins_new_servers_only_if_raft_agrees() {
     let joins = |has_raft_rule: bool, raft: &'static str| {
         let mut bench = if has_raft_rule { Bench::complete } else { Bench::with }("s1 s2 s3", "s1");
         (bench.answers, bench.raft) = ([("2", "s2 s3 s4")].into(), raft);
+        bench.guard.handle_files(Files::Kept { since: UnixMillis(0) });
         bench.run(100);
         bench.guard.joins() > 0
     };

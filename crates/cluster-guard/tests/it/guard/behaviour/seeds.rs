@@ -9,10 +9,10 @@ use crate::guard::Bench;
 const NEW: &str = "s4 s5 s6";
 const NEW_RAFT: &str = "s4=456>4 s5=456>4 s6=456>4";
 
-/// Creates the guard of a lone client whose configuration names `s4`.
+/// Creates the guard of a lone client whose configuration names `s4`, and that needs no evidence for it.
 fn client(settings: Settings, run: Run, record: Record) -> Bench {
     let mut bench = Bench::new(settings, run, record);
-    bench.guard = bench.guard.with_raft_rule().with_seeds();
+    bench.guard = bench.guard.with_raft_rule().with_seeds().with_trusted_seeds();
     (bench.list, bench.joined) = (Some("c7"), Some("c7 s4 s5 s6"));
     (bench.answers, bench.raft, bench.seeds) = ([("4", NEW)].into(), NEW_RAFT, "4");
     bench
@@ -23,14 +23,38 @@ fn client_of(before: &str) -> Bench {
 }
 
 #[test]
-fn the_configuration_vouches_when_no_known_server_is_left() {
+fn a_configured_address_says_where_to_ask_and_not_whom_to_trust() {
+    let check = |before, there, expect: bool| {
+        let mut bench = Bench::complete(before, "c7");
+        (bench.answers, bench.raft, bench.seeds) = ([("4", there)].into(), NEW_RAFT, "4");
+        bench.run(100);
+        assert_eq!(bench.guard.joins() > 0, expect, "{before}: {there}");
+        assert_eq!(bench.says("run `consul join 10.0.0.4:8301`"), !expect, "{before}: {there}");
+    };
+    let known = "c7 s1 s2 s3 c8 c9";
+    check(known, "s4 s5 s6 c7:failed", true);
+    check(known, "s4 s5 s6 s1:left s2:failed", true);
+    // The known servers have new addresses.
+    check(known, "s1@4 s2@5 s3@6", true);
+    check(known, NEW, false);
+    check(known, "s4 s5 s6 s1:left", false);
+    check(known, "s4 s5 s3@6", false);
+    check(known, "s4 s5 s6 c8 c9", false);
+    check(known, "s4 s5 s6 s1#:left s2#:left s3#:left c7#:failed", false);
+    check(known, "s1#11@4 s2#12@5 s3#13@6", false);
+    check("c7 s4# s5# s6#", NEW, false);
+    check("c7", NEW, false);
+}
+
+#[test]
+fn a_trusted_address_is_joined_when_no_known_server_is_left() {
     for before in ["c7 s1 s2 s3", "c7 s4#1 s5#2", "c7", "c7 s4# c8#", ""] {
         let mut bench = client_of(before);
         bench.run(2);
         assert_eq!(bench.guard.joins(), 1, "{before}");
         bench.answers = [("4", "s4 s5 s6 c7")].into();
         bench.run(300);
-        assert!(bench.says("joined s4 at 10.0.0.4:8301; the configuration vouches"));
+        assert!(bench.says("joined s4 at 10.0.0.4:8301; the configuration names"));
         assert!(
             bench.calls().ends_with("join 4, ask 4"),
             "it is confirmed, and nothing is set aside"
@@ -146,12 +170,7 @@ fn a_dry_run_and_a_single_round_include_the_configured_addresses() {
         assert_eq!(bench.calls(), calls);
         assert!(bench.says(notice));
     };
-    check(
-        true,
-        "4",
-        "ask 1, resolve, ask 4",
-        "would join 10.0.0.4:8301; the configuration vouches",
-    );
+    check(true, "4", "ask 1, resolve, ask 4", "would join 10.0.0.4:8301; the configuration names");
     check(false, "4", "ask 1, resolve, ask 4, join 4, ask 4", "joined s4");
     check(false, "9", "ask 1, resolve, ask 9", "asks the configured addresses");
     check(false, "", "ask 1, resolve", "no configured address");

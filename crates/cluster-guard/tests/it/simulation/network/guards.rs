@@ -23,8 +23,11 @@ impl Network {
         self.hosts[host].wake = None;
         let guard = Guard::new(self.settings, Run::default(), record, seed, now);
         let is_complete = matches!(self.rule, Rule::Complete(_));
-        self.hosts[host].guard =
-            Some(if is_complete { guard.with_raft_rule().with_seeds() } else { guard });
+        self.hosts[host].guard = Some(if is_complete {
+            guard.with_raft_rule().with_seeds().with_trusted_seeds()
+        } else {
+            guard
+        });
         self.drive(host);
     }
 

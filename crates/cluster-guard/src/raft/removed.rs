@@ -1,0 +1,108 @@
+//! Servers that are no longer Raft peers, and the nodes that may have gone with them.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::SocketAddr;
+
+use super::{Join, Reports, View, has};
+use crate::{Member, Members, Node, Pool, Reason, Status};
+
+/// How much later than one node another may be noticed as failed, although both failed together.
+const DETECTION_SKEW_MS: u64 = 120_000;
+
+impl Join<'_> {
+    /// Returns why a server on either side must not be brought to servers that no longer have it as a peer.
+    pub(super) fn check_removed(&self, reports: &Reports<'_>) -> Option<Reason> {
+        let no_peer = |server: &Member| Reason::NoPeer { server: server.name.clone() };
+        // A server here without Raft data has no reason to expect any other. One there objects to none.
+        if let Some(theirs) = self.removed(reports, self.there, self.here, |_| true).first() {
+            return Some(no_peer(theirs));
+        }
+        let ours = self.removed(reports, self.here, self.there, |view| !view.peers.is_empty());
+        let Some(own) = ours.iter().find(|server| self.record.own() == Some(&server.name)) else {
+            return ours.first().copied().map(no_peer);
+        };
+        let has_log = reports.view(own).is_ok_and(|view| !view.peers.is_empty());
+        (!has_log || !self.has_same_files).then_some(Reason::CannotReturn)
+    }
+
+    /// Returns why a server that is on neither side keeps a side without servers from joining the other.
+    ///
+    /// If it is no peer of the running ones, it may be a cluster of its own, and dial those nodes when it returns.
+    pub(super) fn check_absent(
+        &self,
+        pool: Pool,
+        reports: &Reports<'_>,
+        absent: &Node,
+    ) -> Option<Reason> {
+        let is_colleague = |server: &&Member| match pool {
+            Pool::Consul => true,
+            Pool::Nomad => absent.is_in(&server.area),
+            // Raft takes no servers from the WAN pool.
+            Pool::ConsulWan | Pool::Serf => false,
+        };
+        let [here, there] = [self.here, self.there]
+            .map(|side| side.servers().filter(is_colleague).collect::<Vec<_>>());
+        let is_explained = self.has_replacements
+            || absent.status == Status::Removed
+            || self.is_dead_there(absent)
+            || reports.running(absent).is_some();
+        if here.is_empty() == there.is_empty()
+            || is_explained && !self.may_have_gone_with(absent, here.is_empty())
+        {
+            return None;
+        }
+        // The record has no Raft port.
+        let is_absent = |peer: &String| {
+            peer.parse().is_ok_and(|peer: SocketAddr| peer.ip() == absent.addr.ip())
+        };
+        let server = absent.name.clone();
+        here.iter().chain(&there).find_map(|running| match reports.view(running) {
+            Ok(view) if view.peers.iter().any(is_absent) => None,
+            Ok(_) if is_explained => Some(Reason::MayHaveGone { server: server.clone() }),
+            Ok(_) => Some(Reason::RaftUnknown {
+                server: server.clone(),
+                why: "it is down, and no peer of the running servers; start it, or let the guard forget it".into(),
+            }),
+            Err(reason) => Some(reason),
+        })
+    }
+
+    /// Returns whether the side without servers may have been with this server after the others had lost it.
+    pub(crate) fn may_have_gone_with(&self, server: &Node, is_our_side: bool) -> bool {
+        let seen = |member: &Member| Some(self.record.node(&member.name)?.last_seen.0);
+        if is_our_side {
+            self.there.servers().filter_map(seen).max().is_some_and(|at| at < server.last_seen.0)
+        } else {
+            let apart_since = server.last_seen.0.saturating_add(DETECTION_SKEW_MS);
+            self.there.alive().any(|member| seen(member).is_none_or(|at| at < apart_since))
+        }
+    }
+
+    /// Returns the servers of `side` that follow no leader, and that `other` or a running leader lacks as a peer.
+    fn removed<'m>(
+        &self,
+        reports: &Reports<'_>,
+        side: &'m Members,
+        other: &Members,
+        counts: impl Fn(&View) -> bool,
+    ) -> Vec<&'m Member> {
+        let is_removed = |server: &&Member| {
+            let Ok(view) = reports.view(server) else { return false };
+            let views = |witness: &Member| {
+                reports.view(witness).ok().filter(|_| witness.area == server.area)
+            };
+            let met = other.servers().filter_map(views).filter(|view| counts(view));
+            let elsewhere = self.elsewhere.iter().filter_map(|node| reports.running(node));
+            let led = elsewhere.filter_map(views).filter(|view| view.leader.is_some());
+            view.leader.is_none() && met.chain(led).any(|other| !other.peers.contains(&view.own))
+        };
+        side.servers().filter(|server| !has(other, server)).filter(is_removed).collect()
+    }
+
+    /// Returns whether the servers there list a server as dead. They have then removed it, or dial it by themselves.
+    fn is_dead_there(&self, node: &Node) -> bool {
+        let entry = self.there.named(&node.name).filter(|_| self.there.has_servers());
+        entry.is_some_and(|entry| entry.id.is_none() || entry.id == node.id)
+    }
+}

@@ -1,0 +1,107 @@
+//! What shows that the members there and the agent are one cluster now.
+
+use alloc::collections::BTreeSet;
+use core::net::SocketAddr;
+
+use snapshot_format::UnixMillis;
+
+use super::identity::{anchors, recorded};
+use super::{Sides, Trust};
+use crate::{Files, Member, Node, Pool, Reason, State, Status};
+
+impl<'a> Sides<'a> {
+    /// Checks the answer of a configured address, which has an alive server.
+    pub(crate) fn check_seed(self, addr: SocketAddr, is_trusted: bool) -> Result<Trust, Reason> {
+        self.check_area()?;
+        self.check_conflicts()?;
+        let area = self.list.own().map_or("", |own| &own.area);
+        let status =
+            |server: &Member| recorded(self.pool, self.record, server).map(|node| node.status);
+        let is_new = |server: &Member| status(server).is_none();
+        // The old address of a known server says nothing about the cluster to which it may have moved.
+        let names_new_server = self.there.servers().all(is_new)
+            || self.there.servers().any(|server| server.addr == addr && is_new(server));
+        let stranger = |server: &Member| Err(Reason::Stranger { member: server.name.clone() });
+        let gone = self.there.servers().find(|server| status(server) == Some(Status::Gone));
+        let trust = match (gone, self.strangers().next()) {
+            _ if self.is_vouched(area) => Trust::Vouched,
+            (Some(gone), _) => return stranger(gone),
+            _ if names_new_server && is_trusted => return Ok(Trust::Configured),
+            _ if names_new_server && self.has_our_ids(area) => Trust::Configured,
+            (_, Some(new)) => return stranger(new),
+            _ if self.there.servers().all(is_new) => return Err(Reason::IdUnknown),
+            _ => Trust::Known,
+        };
+        self.check_files().map(|()| trust)
+    }
+
+    /// Returns whether a known server of an area runs there, and the answer shows that it has not moved alone.
+    pub(super) fn is_vouched(self, area: &str) -> bool {
+        self.expected_servers(area).any(|node| self.runs_there(node)) && self.has_our_ids(area)
+    }
+
+    /// Checks that a lone client with new files is still expected there. An operator may have moved it.
+    pub(super) fn check_files(self) -> Result<(), Reason> {
+        let is_lone_client = self.pool == Pool::Consul && !self.list.members.has_servers();
+        let entry = self.there.named(&self.list.name);
+        let is_expected =
+            entry.is_some_and(|own| matches!(own.state, State::Alive | State::Failed));
+        if is_lone_client && !is_expected && !self.has_met_with_these_files() {
+            return Err(Reason::NewFiles);
+        }
+        Ok(())
+    }
+
+    /// Returns whether the machine has had its present files since it last saw each known server there.
+    pub(crate) fn has_met_with_these_files(self) -> bool {
+        let since = match self.files {
+            Some(Files::Kept { since }) => since,
+            Some(Files::SnapshotLost | Files::Unreadable) => return false,
+            None => UnixMillis(0),
+        };
+        let known = anchors(self.pool, self.there)
+            .filter_map(|member| recorded(self.pool, self.record, member));
+        // If all servers there are new, those that they have replaced stand for them.
+        let replaced = || self.record.servers().map(|node| node.last_seen).max();
+        let seen = known.map(|node| node.last_seen).min().or_else(replaced);
+        seen.is_some_and(|seen| seen >= since.max(self.record.life.files_since))
+    }
+
+    /// Returns whether a server of the record is an alive server there.
+    pub(crate) fn runs_there(self, node: &Node) -> bool {
+        self.there.servers().any(|server| is_same(server, node))
+    }
+
+    /// Returns whether the answer has the ids of most servers of an area, or the id of the agent if that is a client.
+    fn has_our_ids(self, area: &str) -> bool {
+        let is_listed =
+            |node: &Node| self.there.named(&node.name).is_some_and(|member| is_same(member, node));
+        let found = self.expected_servers(area);
+        let found = count(found.filter(|node| is_listed(node) || self.runs_there(node)));
+        let own = self.record.node(&self.list.name);
+        // One server may have moved, even if it was the only one.
+        found > 1 && 2 * found > count(self.expected_servers(area))
+            || own.is_some_and(|own| !own.is_server && is_listed(own))
+    }
+
+    /// Returns the servers of an area. One that left or was removed is free to join any cluster, so it proves nothing.
+    fn expected_servers(self, area: &str) -> impl Iterator<Item = &'a Node> {
+        self.record.servers().filter(|node| node.is_expected()).filter(move |node| {
+            match self.pool {
+                Pool::Consul => true,
+                Pool::ConsulWan | Pool::Nomad => node.is_in(area),
+                Pool::Serf => false,
+            }
+        })
+    }
+}
+
+/// Counts each id once, because a renamed server is on record twice while the agent lists its old name.
+fn count<'a>(servers: impl Iterator<Item = &'a Node>) -> usize {
+    let key = |node: &'a Node| node.id.as_ref().map_or(&node.name[..], |id| id.as_bytes());
+    servers.map(key).collect::<BTreeSet<_>>().len()
+}
+
+fn is_same(member: &Member, node: &Node) -> bool {
+    node.id.as_ref().is_some_and(|id| !id.is_empty()) && member.id == node.id
+}

@@ -1,0 +1,128 @@
+//! A record belongs to one life of one machine.
+
+use cluster_guard::file::{Reader, Saved};
+use cluster_guard::{AgentConfig, Encryption, Files, Record, Run};
+use snapshot_engine::{Instant, UnixMillis};
+use snapshot_format::Decoder;
+
+use crate::common::{CONSUL, at, own_list, record};
+use crate::guard::Bench;
+
+const KEPT: Files = Files::Kept { since: UnixMillis(0) };
+
+impl Bench {
+    /// Restarts the guard with what its file says.
+    fn restart(&mut self) {
+        let old = self.guard.record();
+        let mut file = [b"#@node: ", old.own().unwrap(), b"\n"].concat();
+        file.extend(old.lines().flatten());
+        let (mut decoder, mut reader) = (Decoder::new(), Reader::new(7));
+        decoder.space()[..file.len()].copy_from_slice(&file);
+        for filled in [file.len(), 0] {
+            decoder.filled(filled);
+            while let Some(block) = decoder.next_block() {
+                reader.block(block);
+            }
+        }
+        let contents = reader.finish(None);
+        let rewritten = contents.record.write_to(contents.head);
+        let record = Record::read_from(old.own(), &rewritten, UnixMillis(0));
+        self.guard = Self::new(CONSUL, Run::default(), record).guard.with_raft_rule();
+    }
+}
+
+/// Returns whether the guard of `s1` brings it back. It runs once with each state of the files.
+fn returns(record: Record, own_peers: &'static str, files: &[Option<Files>]) -> bool {
+    let mut bench =
+        Bench { list: Some("s1"), raft: own_peers, ..Bench::new(CONSUL, Run::default(), record) };
+    for (run, state) in files.iter().enumerate() {
+        bench.restart();
+        state.inspect(|files| bench.guard.handle_files(*files));
+        if run + 1 == files.len() {
+            bench.answers = [("2", "s2 s3")].into();
+        }
+        bench.run(60);
+    }
+    assert_eq!(bench.says("this server is no longer a Raft peer"), bench.guard.joins() == 0);
+    bench.guard.joins() > 0
+}
+
+#[test]
+fn a_removed_server_returns_only_with_all_its_files() {
+    let (seen, with_log) = (|| record(CONSUL.pool, &["s1 s2 s3"]), "s1=123 s2=23>2 s3=23>2");
+    assert!(returns(seen(), with_log, &[Some(KEPT)]));
+    assert!(returns(seen(), with_log, &[Some(Files::Unreadable), Some(KEPT)]));
+    assert!(!returns(seen(), "s1= s2=23>2 s3=23>2", &[Some(KEPT)]));
+    for files in [None, Some(Files::Unreadable), Some(Files::Kept { since: at(1).wall })] {
+        assert!(!returns(seen(), with_log, &[files]), "{files:?}");
+    }
+    // The new snapshot has met a client since.
+    assert!(!returns(seen(), with_log, &[Some(Files::SnapshotLost), Some(KEPT)]));
+    let inferred =
+        Record::default().with_inferred_nodes(b"s1", seen().nodes().cloned(), at(0).wall);
+    assert!(!returns(inferred.clone(), with_log, &[Some(KEPT)]));
+    let mut confirmed = inferred;
+    confirmed.update(at(1), &own_list("s1 s2 s3"));
+    assert!(returns(confirmed, with_log, &[Some(KEPT)]));
+}
+
+#[test]
+fn a_record_is_set_aside_after_a_leave_and_a_deleted_snapshot() {
+    for (files, expect) in [(KEPT, "ask 1, join 1"), (Files::SnapshotLost, "set aside")] {
+        let mut bench = Bench::with("c7 s1", "c7 s1");
+        let mut config = AgentConfig::new(Encryption::Off);
+        config.rejoin_after_leave = true;
+        bench.guard.configure(config);
+        bench.guard.handle_leave(Instant(bench.now));
+        (bench.list, bench.answers) = (None, [("1", "s1 c7:failed")].into());
+        bench.run(5);
+        bench.guard.handle_files(files);
+        (bench.list, bench.joined) = (Some("c7"), Some("c7 s1"));
+        bench.run(4);
+        assert_eq!(bench.calls(), expect);
+    }
+}
+
+#[test]
+fn a_client_with_new_files_joins_only_a_cluster_that_expects_it() {
+    let joins = |files, there| {
+        let mut bench = Bench { seeds: "1", ..Bench::complete("c7 s1", "c7") };
+        bench.answers = [("1", there)].into();
+        bench.guard.handle_files(files);
+        bench.run(60);
+        bench.guard.joins() > 0
+    };
+    assert!(joins(KEPT, "s1") && joins(KEPT, "s1 c7#:left"));
+    for files in [Files::SnapshotLost, Files::Unreadable, Files::Kept { since: at(1).wall }] {
+        assert!(joins(files, "s1 c7#:failed"));
+        assert!(!joins(files, "s1") && !joins(files, "s1 c7:left"));
+    }
+}
+
+#[test]
+fn a_record_from_another_address_justifies_no_join_of_a_client() {
+    let mut bench = Bench::complete("s1 c7 c8", "s1@9");
+    bench.run(10);
+    bench.list = Some("s1@9 c8");
+    bench.run(10);
+    bench.restart();
+    (bench.list, bench.answers) = (Some("s1@9"), [("7", "c7"), ("8", "c8")].into());
+    bench.run(60);
+    let calls = bench.calls();
+    assert!(calls.contains("join 8") && !calls.contains("join 7"), "{calls}");
+    assert!(
+        bench.says(
+            "its disk may be a copy; if it belongs to this cluster, run `consul join 10.0.0.7"
+        )
+    );
+}
+
+#[test]
+fn a_new_address_is_saved_although_the_clock_went_back() {
+    let mut record = Record::default();
+    record.update(at(100), &own_list("s1 c7"));
+    let saved = Saved::new(&Reader::new(7).finish(None).head, &record, 0, 7);
+    assert!(record.update(at(0), &own_list("s1@9")).is_changed);
+    assert!(saved.update(&record).is_none(), "the file must be rewritten");
+    assert_eq!(record.lines().next().unwrap(), b"# life: 0 1700000100001\n");
+}
