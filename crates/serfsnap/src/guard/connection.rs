@@ -155,7 +155,7 @@ impl Connection {
             config => source.config = config?.map(Arc::new),
         }
         source.clients(|why| {
-            complain(&format_args!("{why}; until then, the default address is used"))
+            complain(&format_args!("{why}; until then, the default address is used"));
         })
     }
 
