@@ -6,7 +6,7 @@ use serde_json::json;
 use test_support::{Agent, Machine, Pool, Product, has_programs, wait_until};
 
 use super::package::Package;
-use super::site::{Site, check_exporter, install_agent, wait_for_metrics};
+use super::site::{Site, check_exporter, install_agent, put_in_home, wait_for_metrics};
 use super::{block, gossip_key};
 
 const INSTANCES: [&str; 2] = ["consul", "consul-wan"];
@@ -98,7 +98,7 @@ fn check_client(site: &Site, server: &Machine, machine: &Machine) {
     assert!(!machine.succeeds("systemctl reload serfsnap-guard@consul"));
 
     server.run(&block("consul-authorities"));
-    machine.write("/root/consul-authorities.pem", server.read("/root/consul-authorities.pem"));
+    put_in_home(machine, "consul-authorities.pem", server.run("cat consul-authorities.pem"));
     machine.run(&block("consul-client"));
     site.open_shell(machine, "consul-client-shell");
     machine.run(&block("consul-token"));
@@ -108,8 +108,7 @@ fn check_client(site: &Site, server: &Machine, machine: &Machine) {
     wait_until("the guard warns", || printed().contains("cannot ask the servers about Raft"));
     site.cluster["s1"].run(&["tls", "cert", "create", "-client"]);
     for name in ["dc1-client-consul-0.pem", "dc1-client-consul-0-key.pem"] {
-        machine
-            .write(&format!("/root/{name}"), fs::read(site.cluster["s1"].dir.join(name)).unwrap());
+        put_in_home(machine, name, fs::read(site.cluster["s1"].dir.join(name)).unwrap());
     }
     machine.run(&block("consul-client-certificate"));
     assert!(printed().contains("ok       raft"), "{}", printed());

@@ -54,7 +54,7 @@ impl Site {
     /// A shell has no other variables, so it has only what a reader of the page has.
     pub(super) fn open_shell(&self, machine: &Machine, name: &str) {
         let token = self.cluster["s1"].token.as_ref().unwrap();
-        machine.write("/root/.profile", format!("{{\n{}}} <<<{token}\n", block(name)));
+        put_in_home(machine, ".profile", format!("{{\n{}}} <<<{token}\n", block(name)));
     }
 
     /// Cuts the power of all machines, and waits until the cluster serves again.
@@ -189,6 +189,12 @@ pub(super) fn install_agent(machine: &Machine, agent: &Agent, user: &str) {
         chown -R {user} /opt/{name} /etc/{name}.d
         chmod -R go= /opt/{name} /etc/{name}.d"
     ));
+}
+
+/// Writes a file into the directory in which commands run.
+pub(super) fn put_in_home(machine: &Machine, name: &str, content: impl AsRef<[u8]>) {
+    machine.write(&format!("/tmp/{name}"), content);
+    machine.run(&format!("mv /tmp/{name} ."));
 }
 
 /// Waits until an instance of the service has written these values.
