@@ -54,12 +54,16 @@ impl Guard {
 
     /// Requests a self-check.
     pub(crate) fn hang_up(&self) {
-        kill_process(Pid::from_child(&self.process.0), Signal::HUP).unwrap();
+        self.signal(Signal::HUP);
+    }
+
+    pub(crate) fn signal(&self, signal: Signal) {
+        kill_process(Pid::from_child(&self.process.0), signal).unwrap();
     }
 
     /// Ends the guard with a signal, as a service manager does.
     pub(crate) fn stop(mut self) {
-        kill_process(Pid::from_child(&self.process.0), Signal::TERM).unwrap();
+        self.signal(Signal::TERM);
         wait_until("the guard ends", || self.process.0.try_wait().unwrap().is_some());
     }
 }

@@ -6,6 +6,7 @@ mod secured;
 mod splits;
 mod staggered;
 
+use std::io::Write;
 use std::process::Output;
 use std::{fs, thread};
 
@@ -71,6 +72,20 @@ pub(crate) fn isolate(agent: &Agent) {
     fs::remove_file(agent.snapshot(Pool::Lan)).unwrap();
     if agent.product == Product::Consul && agent.is_server() {
         fs::remove_file(agent.snapshot(Pool::Wan)).unwrap();
+    }
+}
+
+/// Adds to the snapshots of a stopped agent that these agents have failed. It is then alone, but has lost no file.
+fn strand(agent: &Agent, others: &[Agent]) {
+    let append = |pool, suffix: &str| {
+        let mut file = fs::File::options().append(true).open(agent.snapshot(pool)).unwrap();
+        for other in others.iter().filter(|other| other.dir != agent.dir) {
+            writeln!(file, "not-alive: {}{suffix}", gossip_name(other)).unwrap();
+        }
+    };
+    append(Pool::Lan, "");
+    if agent.product == Product::Consul && agent.is_server() {
+        append(Pool::Wan, ".dc1");
     }
 }
 

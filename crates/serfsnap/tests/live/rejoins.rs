@@ -5,6 +5,7 @@
 
 mod cell;
 mod clients;
+mod lookalikes;
 mod network;
 mod servers;
 mod site;
@@ -15,7 +16,7 @@ use std::{env, thread};
 
 use test_support::Release::{self, Consul, CurrentNomad, Nomad};
 
-use self::Expect::{Serves, StaysOut};
+use self::Expect::{Refuses, RefusesSeed, Serves, StaysOut};
 use self::cell::{Cell, Outcome};
 use self::site::Security::{self, Encrypted, Full, Plain};
 use self::site::{Mode, Site};
@@ -39,6 +40,24 @@ enum Expect {
     Serves,
     /// The agent has left on purpose, so only `retry_join` brings it back.
     StaysOut,
+    /// A join would be wrong. `retry_join` with all servers would make it, so the row has only guards.
+    Refuses,
+    /// The guard must not join a name that it has from `--seed`, or in the column *both* from `retry_join`.
+    RefusesSeed,
+}
+
+impl Expect {
+    fn is_refusal(self) -> bool {
+        matches!(self, Refuses | RefusesSeed)
+    }
+
+    fn has_column(self, mode: Mode) -> bool {
+        match mode {
+            Mode::RetryJoin => !self.is_refusal(),
+            Mode::Guard => true,
+            Mode::Both => self != Refuses,
+        }
+    }
 }
 
 const EACH: &[Release] = &[Consul, Nomad, CurrentNomad];
@@ -47,32 +66,45 @@ const NOMADS: &[Release] = &[Nomad, CurrentNomad];
 /// The slowest scenarios come first, so that they do not run alone in the end.
 #[rustfmt::skip]
 const TABLE: &[Scenario] = &[
-    row("staggered",             EACH,      [3, 0], Full,      Serves,   servers::staggered),
-    row("first_start_staggered", EACH,      [3, 0], Full,      Serves,   servers::first_start_staggered),
-    row("long_partition",        &[Consul], [3, 0], Full,      Serves,   servers::long_partition),
-    row("late_network",          EACH,      [3, 0], Full,      Serves,   servers::late_network),
-    row("late_peers",            EACH,      [3, 0], Full,      Serves,   servers::late_peers),
-    row("lost_snapshots",        EACH,      [3, 0], Full,      Serves,   servers::lost_snapshots),
-    row("first_start_lost",      EACH,      [3, 0], Full,      Serves,   servers::first_start_lost),
-    row("encrypted_later",       EACH,      [3, 0], Plain,     Serves,   servers::encrypted_later),
-    row("half_encrypted",        &[Consul], [3, 0], Plain,     Serves,   servers::half_encrypted),
-    row("other_region",          NOMADS,    [3, 0], Encrypted, Serves,   servers::other_region),
-    row("one_replaced",          &[Consul], [3, 1], Full,      Serves,   |site| clients::replaced(site, 1)),
-    row("two_replaced",          &[Consul], [3, 1], Full,      Serves,   |site| clients::replaced(site, 2)),
-    row("dns_name",              &[Consul], [3, 1], Full,      Serves,   clients::dns_name),
-    row("restart_rejoining",     &[Consul], [1, 1], Full,      Serves,   |site| clients::restart(site, true)),
-    row("reboot_rejoining",      &[Consul], [1, 1], Full,      Serves,   |site| clients::reboot(site, true)),
-    row("restart_leaving",       &[Consul], [1, 1], Full,      StaysOut, |site| clients::restart(site, false)),
-    row("reboot_leaving",        &[Consul], [1, 1], Full,      StaysOut, |site| clients::reboot(site, false)),
-    row("address_taken",         EACH,      [3, 0], Encrypted, Serves,   strangers::address_taken),
-    row("server_moved",          EACH,      [3, 0], Encrypted, Serves,   strangers::server_moved),
-    row("server_moved_client",   &[Consul], [3, 1], Encrypted, Serves,   strangers::server_moved_client),
+    row("reused_server",         EACH,      [3, 0], Encrypted, Refuses,     lookalikes::reused_server),
+    row("removed_returns",       EACH,      [3, 0], Full,      Serves,      servers::removed_returns),
+    row("staggered",             EACH,      [3, 0], Full,      Serves,      servers::staggered),
+    row("first_start_staggered", EACH,      [3, 0], Full,      Serves,      servers::first_start_staggered),
+    row("long_partition",        &[Consul], [3, 0], Full,      Serves,      servers::long_partition),
+    row("unseen_split",          &[Consul], [3, 1], Encrypted, Refuses,     lookalikes::unseen_split),
+    row("blue_green",            &[Consul], [3, 1], Full,      RefusesSeed, lookalikes::blue_green),
+    row("quick_leave",           EACH,      [3, 0], Full,      Refuses,     lookalikes::quick_leave),
+    row("stale_half",            EACH,      [3, 0], Encrypted, Refuses,     lookalikes::stale_half),
+    row("staging_image",         &[Consul], [3, 1], Encrypted, Refuses,     lookalikes::staging_image),
+    row("left_in_turn",          EACH,      [3, 0], Full,      Serves,      servers::left_in_turn),
+    row("late_network",          EACH,      [3, 0], Full,      Serves,      servers::late_network),
+    row("late_peers",            EACH,      [3, 0], Full,      Serves,      servers::late_peers),
+    row("lost_snapshots",        EACH,      [3, 0], Full,      Serves,      servers::lost_snapshots),
+    row("first_start_lost",      EACH,      [3, 0], Full,      Serves,      servers::first_start_lost),
+    row("encrypted_later",       EACH,      [3, 0], Plain,     Serves,      servers::encrypted_later),
+    row("half_encrypted",        &[Consul], [3, 0], Plain,     Serves,      servers::half_encrypted),
+    row("other_region",          NOMADS,    [3, 0], Encrypted, Serves,      servers::other_region),
+    row("one_replaced",          &[Consul], [3, 1], Full,      Serves,      |site| clients::replaced(site, 1)),
+    row("two_replaced",          &[Consul], [3, 1], Full,      Serves,      |site| clients::replaced(site, 2)),
+    row("dns_name",              &[Consul], [3, 1], Full,      RefusesSeed, clients::dns_name),
+    row("dns_name_trusted",      &[Consul], [3, 1], Full,      Serves,      clients::dns_name_trusted),
+    row("restart_rejoining",     &[Consul], [1, 1], Full,      Serves,      |site| clients::restart(site, true)),
+    row("reboot_rejoining",      &[Consul], [1, 1], Full,      Serves,      |site| clients::reboot(site, true)),
+    row("restart_leaving",       &[Consul], [1, 1], Full,      StaysOut,    |site| clients::restart(site, false)),
+    row("reboot_leaving",        &[Consul], [1, 1], Full,      StaysOut,    |site| clients::reboot(site, false)),
+    row("address_taken",         EACH,      [3, 0], Encrypted, Serves,      strangers::address_taken),
+    row("server_moved",          EACH,      [3, 0], Encrypted, Serves,      strangers::server_moved),
+    row("server_moved_client",   &[Consul], [3, 1], Encrypted, Serves,      strangers::server_moved_client),
+    row("moved_client",          &[Consul], [1, 1], Encrypted, Refuses,     lookalikes::moved_client),
 ];
 
 /// The cells of `cargo test`.
-const FEW: [&str; 12] = [
-    "consul-dns_name-both",
-    "consul-dns_name-guard",
+const FEW: [&str; 15] = [
+    "consul-blue_green-both",
+    "nomad1.11-quick_leave-guard",
+    "consul-dns_name_trusted-guard",
+    "consul-stale_half-guard",
+    "consul-moved_client-guard",
     "consul-one_replaced-guard",
     "nomad-first_start_lost-guard",
     "nomad1.11-first_start_lost-guard",

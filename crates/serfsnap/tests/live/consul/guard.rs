@@ -77,31 +77,30 @@ fn guards_connect_servers_and_clients_that_are_all_alone() {
 /// For 30 seconds after a failure, the others refuse a node that has another address, although its join succeeds.
 #[test]
 fn a_node_that_moves_after_its_failure_is_joined_until_the_others_accept_it() {
+    const NAMES: [&str; 3] = ["s1", "s2", "c1"];
     let scenario = Scenario::with_consul(
         "a_node_that_moves_after_its_failure_is_joined_until_the_others_accept_it",
         231,
-        &OURS,
+        &NAMES,
     );
     let Some(mut scenario) = scenario else { return };
     scenario.start_consul();
-    let guards = OURS.map(|name| scenario.host(name).guard(&[]));
+    let guards = NAMES.map(|name| scenario.host(name).guard(&[]));
     for guard in &guards {
         guard.wait_for("no node is missing");
     }
-    scenario.host("s3").end(Signal::KILL);
+    scenario.host("c1").end(Signal::KILL);
     scenario.host("s1").wait_alive(Pool::Lan, &["s1", "s2"]);
-    for pool in [Pool::Lan, Pool::Wan] {
-        fs::remove_file(scenario.host("s3").snapshot(pool)).unwrap();
-    }
-    "127.0.66.234".clone_into(&mut scenario.host("s3").addr);
+    fs::remove_file(scenario.host("c1").snapshot(Pool::Lan)).unwrap();
+    "127.0.66.234".clone_into(&mut scenario.host("c1").addr);
     let [_first, _second, old] = guards;
     old.stop();
-    start_alone(&mut scenario, &["s3"]);
-    let _guard = scenario.host("s3").guard(&[]);
-    for name in OURS {
-        scenario.host(name).wait_alive(Pool::Lan, &OURS);
+    start_alone(&mut scenario, &["c1"]);
+    let _guard = scenario.host("c1").guard(&[]);
+    for name in NAMES {
+        scenario.host(name).wait_alive(Pool::Lan, &NAMES);
     }
-    assert_serves(&scenario.servers(&OURS));
+    assert_serves(&scenario.servers(&NAMES));
 }
 
 #[test]
@@ -145,6 +144,8 @@ fn clusters_that_exchange_an_address_are_not_merged() {
     scenario.host("s3").addr = theirs;
     scenario.host("x3").addr = ours;
     let _guards = THEIRS.map(|name| start_with_guard(&mut scenario, name));
+    // With a new address and without its snapshot, it is no Raft peer that a guard could bring back.
+    wait_until("x3 joins its cluster", || scenario.hosts[5].join(&scenario.hosts[3]));
     for name in THEIRS {
         scenario.host(name).wait_alive(Pool::Lan, &OURS);
     }

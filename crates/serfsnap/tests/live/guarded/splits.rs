@@ -4,7 +4,9 @@ use std::fs;
 
 use test_support::{Cluster, Pool, Product, Release, wait_until};
 
-use super::{FIVE, THREE, api, assert_refuses, guards, hide_http, isolate, on_each_nomad, run};
+use super::{
+    FIVE, THREE, api, assert_refuses, guards, hide_http, isolate, on_each_nomad, run, strand,
+};
 use crate::common::assert_code;
 use crate::guard::Guard;
 
@@ -75,7 +77,11 @@ fn check(release: Release, names: &[&str], cut: usize, both: bool) {
         fs::rename(cluster[name].raft_dir(), cluster[name].dir.join("raft.old")).unwrap();
     }
     cluster.start(first);
-    let _guard = Guard::start(&cluster["s1"].dir, &[&api(&cluster["s1"])], &[]);
+    // Without its log, a server looks like one that was reused.
+    assert_refuses(&cluster["s1"], &[], "is not joined: ");
+    for name in first {
+        wait_until("the server joins", || cluster[name].join(&cluster[second[0]]));
+    }
     cluster.assert_serves(names);
     assert_eq!(cluster["s1"].own_copy("half").as_deref(), Some(second[0]));
 }
@@ -90,7 +96,11 @@ fn neither_clients_nor_the_wan_pool_connect_two_halves() {
     wan.wait_for("no node is missing");
     guards.drain(2..).for_each(Guard::stop);
     cluster.kill(&names);
-    cluster.agents.iter().for_each(isolate);
+    let (servers, clients) = cluster.agents.split_at(2);
+    servers.iter().for_each(isolate);
+    for client in clients {
+        strand(client, &cluster.agents);
+    }
     cluster.write_peers(&["s1"]);
     cluster.write_peers(&["s2"]);
     // c2 may belong to s2, which would dial it later.

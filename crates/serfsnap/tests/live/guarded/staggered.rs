@@ -2,7 +2,7 @@
 
 use test_support::{Cluster, Pool, Product, Release, TIMEOUT, holds_within, wait_until};
 
-use super::{FIVE, THREE, guards, hide_http, isolate, on_each_nomad};
+use super::{FIVE, THREE, guards, hide_http, on_each_nomad, strand};
 use crate::guard::Guard;
 
 #[test]
@@ -36,7 +36,7 @@ fn check(release: Release, names: &[&str]) {
     }
     wait_until("the last two accept a write", || cluster[last[0]].put("late", "kept"));
     cluster.kill(last);
-    cluster.agents.iter().for_each(isolate);
+    cluster.agents.iter().for_each(|agent| strand(agent, &cluster.agents));
     // The servers with the oldest logs start first.
     for name in names {
         cluster[name].start();
@@ -56,7 +56,7 @@ fn consul_serves_again_after_the_removal_of_running_servers() {
     let Some(mut cluster) = Cluster::running(Product::Consul, FIVE.len(), 0) else { return };
     guards(&cluster, &[]).into_iter().for_each(Guard::stop);
     cluster.kill(&FIVE);
-    cluster.agents.iter().for_each(isolate);
+    cluster.agents.iter().for_each(|agent| strand(agent, &cluster.agents));
     cluster.start(&FIVE);
     wait_until("one voter is left", || {
         let Some(leader) = cluster.agents.iter().find(|agent| agent.raft().0 == "Leader") else {

@@ -33,7 +33,8 @@ pub(super) struct Outcome {
 impl Cell {
     pub(super) fn all_of(scenario: &'static Scenario) -> impl Iterator<Item = Self> {
         scenario.releases.iter().flat_map(move |&release| {
-            MODES.map(|(mode, word)| {
+            let modes = MODES.into_iter().filter(|(mode, _)| scenario.expect.has_column(*mode));
+            modes.map(move |(mode, word)| {
                 let name = format!("{}-{}-{word}", release.word(), scenario.name);
                 Self { name, scenario, release, mode }
             })
@@ -46,12 +47,15 @@ impl Cell {
         let wrong_joins = site.wrong_joins();
         let (result, failure) = match served {
             Err(panic) => {
-                ("failed".to_owned(), Some(panic.downcast_ref().cloned().unwrap_or_default()))
+                let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
+                let why = text.or_else(|| panic.downcast_ref().cloned());
+                ("failed".to_owned(), Some(why.unwrap_or_default()))
             }
             Ok(_) if site.is_skipped => ("skipped".to_owned(), None),
             Ok(served) => {
+                let never = if self.scenario.expect.is_refusal() { "refused" } else { "no" };
                 let time =
-                    served.map_or("no".to_owned(), |time| format!("{:.1} s", time.as_secs_f64()));
+                    served.map_or(never.to_owned(), |time| format!("{:.1} s", time.as_secs_f64()));
                 let result = if site.is_merged { "merged".to_owned() } else { time };
                 (
                     result,
@@ -73,7 +77,8 @@ impl Cell {
             _ if wrong_joins > 0 => Some("a guard has joined another cluster"),
             (Mode::Guard, _) if is_merged => Some("the clusters are merged"),
             (Mode::Guard, Expect::StaysOut) => serves.then_some("the agent has returned"),
-            (Mode::RetryJoin, _) => None,
+            // The scenario has checked the rest.
+            (Mode::RetryJoin, _) | (_, Expect::Refuses | Expect::RefusesSeed) => None,
             _ => (!serves && !is_merged).then_some("the cluster does not serve"),
         }
     }

@@ -12,7 +12,7 @@ use super::servers::ALL;
 use super::{Mode, Site};
 use crate::guard::alive_on_record;
 
-const NEW: [&str; 3] = ["n1", "n2", "n3"];
+pub(super) const NEW: [&str; 3] = ["n1", "n2", "n3"];
 /// The name of the servers. For a name with a dot, Consul would ask a name server before `/etc/hosts`.
 const DNS_NAME: &str = "servers";
 
@@ -37,38 +37,62 @@ pub(super) fn replaced(site: &mut Site, count: usize) -> Option<Duration> {
 }
 
 /// All servers are lost while the client runs. New ones get their data and their DNS name.
+///
+/// To the guard, that looks like [`blue_green`](super::lookalikes::blue_green).
 pub(super) fn dns_name(site: &mut Site) -> Option<Duration> {
+    let _client = behind_a_name(site, &[])?;
+    site.separate(&["c1"], &NEW);
+    replace_all(site);
+    site.wait_for_refusal("c1", &NEW);
+    site.cluster["c1"].wait_alive(Pool::Lan, &["c1"]);
+    let printed = site.guard_log("c1");
+    let command = |name: &&str| format!("`consul join {}`", site.cluster[name].gossip_addr());
+    let named = NEW.into_iter().find(|name| printed.contains(&command(name)));
+    site.join("c1", named.expect("the guard prints the command"));
+    site.client_serves(Instant::now()).expect("a join by hand brings the client back");
+    None
+}
+
+/// As [`dns_name`], with a guard that trusts the name.
+pub(super) fn dns_name_trusted(site: &mut Site) -> Option<Duration> {
+    let _client = behind_a_name(site, &["--trust-seeds"])?;
+    replace_all(site);
+    site.client_serves(Instant::now())
+}
+
+/// Forms a cluster whose client has a name for the servers in `retry_join` or `--seed`, and a guard with these options.
+///
+/// Returns the process of the client and its mounts, or `None` if the scenario is skipped.
+pub(super) fn behind_a_name(site: &mut Site, options: &[&str]) -> Option<(KillOnDrop, Namespace)> {
     for name in NEW {
         site.add_server(name, NEW.len());
     }
+    point_name_at(site, ALL);
     let hosts = site.cluster.root().join("hosts");
-    let point_at = |site: &Site, names: [&str; 3]| {
-        let lines = names.map(|name| format!("{} {DNS_NAME}\n", site.cluster[name].addr));
-        fs::write(&hosts, lines.concat()).unwrap();
-    };
-    point_at(site, ALL);
     let mounts = Namespace::with_mounts("mount --bind \"$0\" /etc/hosts", hosts.to_str().unwrap());
     let mounts = site.or_skip(mounts)?;
     // In a network of its own, no lookup can reach a name server.
-    let network = Network::new(&site.cluster);
+    let network = Network::new(&site.cluster, &[]);
     site.network = Some(site.or_skip(network)?);
     form_servers(site, ALL);
     site.write_token();
-    let seed = ["--seed", DNS_NAME];
-    if site.mode != Mode::Guard {
+    let mut options = options.to_vec();
+    if site.mode == Mode::Guard {
+        options.extend(["--seed", DNS_NAME]);
+    } else {
         site.cluster["c1"].configure(&json!({ "retry_join": [DNS_NAME] }));
     }
-    let _client = start_client(site, &mounts);
-    wait_until("the client joins", || site.cluster["c1"].join(&site.cluster["s1"]));
+    let client = start_client(site, &mounts);
+    site.join("c1", "s1");
     site.cluster["c1"].wait_alive(Pool::Lan, &["c1", "s1", "s2", "s3"]);
-    let options = if site.mode == Mode::Guard { &seed[..] } else { &[] };
-    site.start_guard_with("c1", &mounts.prefix(), options);
+    site.start_guard_with("c1", &mounts.prefix(), &options);
     site.wait_for_guards();
+    Some((client, mounts))
+}
 
-    site.power_off(&ALL);
-    form_servers(site, NEW);
-    point_at(site, NEW);
-    site.client_serves(Instant::now())
+pub(super) fn point_name_at(site: &Site, names: [&str; 3]) {
+    let lines = names.map(|name| format!("{} {DNS_NAME}\n", site.cluster[name].addr));
+    fs::write(site.cluster.root().join("hosts"), lines.concat()).unwrap();
 }
 
 /// The client leaves at its stop and starts again, while its guard keeps running.
@@ -107,7 +131,13 @@ fn return_server(site: &mut Site) -> Option<Duration> {
     site.client_serves(since)
 }
 
-fn form_servers(site: &mut Site, names: [&str; 3]) {
+fn replace_all(site: &mut Site) {
+    site.power_off(&ALL);
+    form_servers(site, NEW);
+    point_name_at(site, NEW);
+}
+
+pub(super) fn form_servers(site: &mut Site, names: [&str; 3]) {
     site.start_agents(&names);
     site.enter("c1");
     let servers = names.map(|name| &site.cluster[name]);

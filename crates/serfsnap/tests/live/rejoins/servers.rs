@@ -4,15 +4,18 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use test_support::{Product, TIMEOUT, holds_within, wait_until, write_old_keys};
+use test_support::{Pool, Product, TIMEOUT, holds_within, wait_until, write_old_keys};
 
-use super::Site;
 use super::network::Network;
+use super::{Mode, Site};
 use crate::guarded::gossip_name;
 
 pub(super) const ALL: [&str; 3] = ["s1", "s2", "s3"];
 /// Agents send gossip to a failed node for this time. An answer would reunite them by itself.
 const LAST_GOSSIP: Duration = Duration::from_secs(30);
+/// With the settings for a WAN, it is a minute. An agent then forgets the node within a round of probes, and until then
+/// may ignore gossip about its return.
+const LAST_GOSSIP_OF_NOMAD: Duration = Duration::from_secs(75);
 
 /// The servers fail one after another, and return in the same order, so that none finds a node of its snapshot.
 pub(super) fn staggered(site: &mut Site) -> Option<Duration> {
@@ -28,6 +31,43 @@ pub(super) fn late_peers(site: &mut Site) -> Option<Duration> {
     boot_one_by_one(site)
 }
 
+/// The servers leave one after another with `rejoin_after_leave`, and return in the same order.
+pub(super) fn left_in_turn(site: &mut Site) -> Option<Duration> {
+    rejoin_after_leave(site);
+    site.form();
+    for (at, name) in ALL.into_iter().enumerate() {
+        site.stop_guard(name);
+        site.cluster[name].leave();
+        let others = &ALL[at + 1..];
+        for other in others {
+            site.cluster[other].wait_alive(Pool::Lan, others);
+            wait_until("it is no voter", || site.cluster[other].voters().len() == others.len());
+        }
+    }
+    boot_one_by_one(site)
+}
+
+/// Autopilot removes `s3`. It returns with all its files, but before its network.
+pub(super) fn removed_returns(site: &mut Site) -> Option<Duration> {
+    form_in_two_networks(site, &["s3"])?;
+    // After a crash, the snapshot of so young an agent may name no other node, and counts as lost.
+    site.stop_guard("s3");
+    site.cluster.stop(&["s3"]);
+    site.enter("s1");
+    wait_for_removal_of_s3(site);
+    site.network.as_ref()?.set_links("down");
+    site.boot(&["s3"]);
+    site.cluster["s3"].daemon().wait_for_rejoins(site.product.choose(2, 1));
+    // Only its own guard can know that the machine is still the same.
+    site.estrange("s3");
+    site.network.as_ref()?.set_links("up");
+    let time = site.servers_serve(&ALL, Instant::now());
+    if site.mode == Mode::Guard {
+        site.guard("s3").wait_for(": joined ");
+    }
+    time
+}
+
 pub(super) fn lost_snapshots(site: &mut Site) -> Option<Duration> {
     site.form();
     site.power_off(&ALL);
@@ -38,6 +78,8 @@ pub(super) fn lost_snapshots(site: &mut Site) -> Option<Duration> {
 }
 
 /// The guards are installed on the islands that a staggered outage has left.
+///
+/// Autopilot has removed `s1`, and no record shows what happened to it since. So the time is that of the other two.
 pub(super) fn first_start_staggered(site: &mut Site) -> Option<Duration> {
     site.form_without_guards();
     fail_one_by_one(site);
@@ -46,7 +88,15 @@ pub(super) fn first_start_staggered(site: &mut Site) -> Option<Duration> {
     site.start_agents(&["s2"]);
     let since = Instant::now();
     site.start_agents(&["s3"]);
-    install_guards(site, since)
+    site.separate(&["s1"], &ALL[1..]);
+    let time = install_guards(site, &ALL[1..], since);
+    if site.mode == Mode::Guard {
+        site.wait_for_refusal("s1", &ALL[1..]);
+        // Without a leader, s1 would refuse the token of the test.
+        site.join("s2", "s1");
+    }
+    site.cluster.assert_serves(&ALL);
+    time
 }
 
 /// The guards are installed on servers without snapshots, so only Raft knows the others.
@@ -57,12 +107,12 @@ pub(super) fn first_start_lost(site: &mut Site) -> Option<Duration> {
     use_recovery_token(site);
     let since = Instant::now();
     site.start_agents(&ALL);
-    install_guards(site, since)
+    install_guards(site, &ALL, since)
 }
 
 /// All servers boot while the link of `s3` is down.
 pub(super) fn late_network(site: &mut Site) -> Option<Duration> {
-    form_in_two_networks(site)?;
+    form_in_two_networks(site, &["s3"])?;
     site.power_off(&ALL);
     site.network.as_ref()?.set_links("down");
     site.boot(&ALL);
@@ -78,7 +128,7 @@ pub(super) fn late_network(site: &mut Site) -> Option<Duration> {
 /// `s3` is cut off until it has forgotten the others. Nomad does that only after 72 hours.
 pub(super) fn long_partition(site: &mut Site) -> Option<Duration> {
     site.cluster.configure(&json!({ "reconnect_timeout": "5s" }));
-    form_in_two_networks(site)?;
+    form_in_two_networks(site, &["s3"])?;
     site.network.as_ref()?.halves.cut().unwrap();
     site.enter("s3");
     let s3 = site.cluster["s3"].daemon();
@@ -130,6 +180,24 @@ pub(super) fn other_region(site: &mut Site) -> Option<Duration> {
     site.servers_serve(&ALL, since)
 }
 
+pub(super) fn rejoin_after_leave(site: &mut Site) {
+    let setting = json!({ "rejoin_after_leave": true });
+    site.cluster.configure(&site.product.choose(setting.clone(), json!({ "server": setting })));
+}
+
+/// Waits until autopilot has removed the stopped `s3`, and the others no longer send it gossip.
+pub(super) fn wait_for_removal_of_s3(site: &Site) {
+    let is_removed = |name: &&str| {
+        let server = &site.cluster[name];
+        server.members(Pool::Lan).contains(&("s3".to_owned(), "left")) && server.voters().len() == 2
+    };
+    // Nomad needs 40 seconds on an idle machine.
+    let is_removed = holds_within(3 * TIMEOUT, || ALL[..2].iter().all(is_removed));
+    assert!(is_removed, "autopilot removes s3");
+    let (removed, time) = (Instant::now(), site.product.choose(LAST_GOSSIP, LAST_GOSSIP_OF_NOMAD));
+    assert!(holds_within(2 * time, || removed.elapsed() > time));
+}
+
 /// Only the agents crash; the guards keep running.
 fn crash_and_lose_snapshots(site: &mut Site) -> Option<Duration> {
     site.cluster.kill(&ALL);
@@ -175,22 +243,24 @@ fn use_recovery_token(site: &mut Site) {
     }
 }
 
-fn install_guards(site: &mut Site, since: Instant) -> Option<Duration> {
+fn install_guards(site: &mut Site, voters: &[&str], since: Instant) -> Option<Duration> {
     for name in ALL {
         site.start_guard(name);
     }
-    site.servers_serve(&ALL, since)
+    site.servers_serve(voters, since)
 }
 
-/// Forms the cluster with `s3` in a network of its own. Returns `None` if the scenario is skipped.
-fn form_in_two_networks(site: &mut Site) -> Option<()> {
-    let network = Network::new(&site.cluster);
+/// Forms the cluster with these agents in a network of their own. Returns `None` if the scenario is skipped.
+pub(super) fn form_in_two_networks(site: &mut Site, apart: &'static [&'static str]) -> Option<()> {
+    let network = Network::new(&site.cluster, apart);
     site.network = Some(site.or_skip(network)?);
-    site.start_agents(&ALL);
-    let servers = ALL.map(|name| &site.cluster[name]);
-    for other in &servers[1..] {
-        wait_until("the servers join", || other.join(servers[0]));
+    let names = site.names();
+    let names: Vec<_> = names.iter().map(String::as_str).collect();
+    site.start_agents(&names);
+    for name in &names[1..] {
+        site.join(name, "s1");
     }
+    let servers = ALL.map(|name| &site.cluster[name]);
     if site.product == Product::Nomad {
         let secret = json!({ "BootstrapSecret": servers[0].token }).to_string();
         wait_until("Nomad accepts its first token", || {
@@ -203,7 +273,8 @@ fn form_in_two_networks(site: &mut Site) -> Option<()> {
     });
     write_old_keys(&servers);
     site.write_token();
-    for name in ALL {
+    for name in &names {
+        site.cluster[name].wait_alive(Pool::Lan, &names);
         site.start_guard(name);
     }
     site.wait_for_guards();

@@ -1,5 +1,7 @@
 //! The machines of a scenario, each with an agent and perhaps a guard.
 
+mod refusals;
+
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::fs;
@@ -11,6 +13,9 @@ use test_support::{Agent, Cluster, OLD_KEYS, Pool, Product, Release, holds_withi
 use super::Scenario;
 use super::network::Network;
 use crate::guard::Guard;
+
+/// The file with the metrics of a guard, in the directory of its agent.
+const METRICS: &str = "guard.prom";
 
 /// What brings agents together again.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -168,6 +173,7 @@ impl Site {
         let agent = &self.cluster[name];
         let mut flags = vec![format!("--{}={}", self.product.program(), agent.url())];
         flags.push(format!("--config={}", agent.dir.join("etc").display()));
+        flags.push(format!("--metrics={}", agent.dir.join(METRICS).display()));
         if self.security == Security::Full {
             flags.push(format!("--token-file={}", self.cluster.root().join("token").display()));
             let settings = agent.configuration();
@@ -181,6 +187,10 @@ impl Site {
         let flags: Vec<_> = flags.iter().map(String::as_str).collect();
         self.guards
             .insert(name.to_owned(), Guard::start_after(prefix, &agent.dir, &flags, options));
+    }
+
+    pub(super) fn guard(&self, name: &str) -> &Guard {
+        &self.guards[name]
     }
 
     pub(super) fn stop_guard(&mut self, name: &str) {
@@ -221,6 +231,19 @@ impl Site {
         }
     }
 
+    /// Removes the directory `serf` of a stopped agent.
+    pub(super) fn delete_serf(&self, name: &str) {
+        fs::remove_dir_all(self.cluster[name].snapshot(Pool::Lan).parent().unwrap()).unwrap();
+    }
+
+    /// Joins two agents, as an operator does.
+    #[track_caller]
+    pub(super) fn join(&self, name: &str, other: &str) {
+        wait_until(&format!("{name} joins {other}"), || {
+            self.cluster[name].join(&self.cluster[other])
+        });
+    }
+
     /// Moves this thread into the network of an agent.
     pub(super) fn enter(&self, name: &str) {
         if let Some(network) = &self.network {
@@ -256,10 +279,12 @@ impl Site {
 
     /// Records that this agent belongs to another cluster from now on.
     pub(super) fn estrange(&mut self, name: &str) {
-        let lengths = self.names().into_iter().map(|name| {
-            let length = self.guard_log(&name).len();
-            (name, length)
-        });
+        self.estrange_from(name, &self.names());
+    }
+
+    fn estrange_from(&mut self, name: &str, guards: &[impl AsRef<str>]) {
+        let lengths = guards.iter().map(AsRef::as_ref);
+        let lengths = lengths.map(|guard| (guard.to_owned(), self.guard_log(guard).len()));
         self.strangers.push((self.cluster[name].gossip_addr().to_string(), lengths.collect()));
     }
 
@@ -295,7 +320,7 @@ impl Site {
         })
     }
 
-    fn names(&self) -> Vec<String> {
+    pub(super) fn names(&self) -> Vec<String> {
         let name = |agent: &Agent| agent.dir.file_name().unwrap().to_str().unwrap().to_owned();
         self.cluster.agents.iter().map(name).collect()
     }
