@@ -22,6 +22,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 
+pub(crate) use self::removed::OwnFiles;
 use crate::{Member, Members, Node, Pool, Reason, Record};
 
 mod removed;
@@ -63,7 +64,7 @@ pub fn servers_to_ask(record: &Record, here: &Members, there: &Members) -> Vec<S
 ///   guard could join one side at the same moment. This keeps a lone client from becoming a bridge between two halves.
 /// - A server without a leader must be a peer of the servers that it would meet, and of each one that follows a leader.
 ///   If the guarded agent is none, this function refuses; a [`Guard`](crate::Guard) goes on if its
-///   [files](crate::Guard::handle_files) are the same.
+///   [files](crate::Guard::handle_files) are the same, and if a cluster with new servers still lists it.
 /// - A server on neither side that is no longer a peer may be the other half. A side without servers joins only if
 ///   that server runs, was removed or is listed there as dead, and if the record shows that they have not gone together.
 #[must_use]
@@ -86,8 +87,7 @@ pub(crate) struct Join<'a> {
     pub(crate) elsewhere: Vec<&'a Node>,
     /// Whether the servers there have replaced those that are silent.
     pub(crate) has_replacements: bool,
-    /// Whether the agent has the files with which it was last a member together with the servers there.
-    pub(crate) has_same_files: bool,
+    pub(crate) files: OwnFiles,
 }
 
 impl<'a> Join<'a> {
@@ -102,7 +102,7 @@ impl<'a> Join<'a> {
             node.status.is_kept() && record.own() != Some(&node.name) && !is_listed(node)
         };
         let elsewhere = record.servers().filter(is_missing).collect();
-        Self { record, here, there, elsewhere, has_replacements: false, has_same_files: false }
+        Self { record, here, there, elsewhere, has_replacements: false, files: OwnFiles::Unknown }
     }
 
     /// Returns the addresses of the servers whose reports are needed, see [`servers_to_ask`].
@@ -112,7 +112,7 @@ impl<'a> Join<'a> {
             return Vec::new();
         }
         let mut addrs: BTreeSet<_> = self.elsewhere.iter().map(|node| node.addr).collect();
-        if addrs.is_empty() {
+        if addrs.is_empty() && self.only_removed_there().is_none() {
             addrs
                 .extend(new_pairs(here, there).flat_map(|(ours, theirs)| [ours.addr, theirs.addr]));
         } else {

@@ -108,7 +108,7 @@ pub enum Reason {
     },
     /// The agent has another address than when it last saw this client, so its disk may be a copy.
     NewAddress,
-    /// The agent is a client with new files, and the members there do not list it as alive or failed.
+    /// The agent has new files, and nothing there confirms that it is still a member.
     NewFiles,
 }
 
@@ -215,7 +215,7 @@ impl fmt::Display for Reason {
                 "this agent had another address when it last saw the node, so its disk may be a copy",
             ),
             Self::NewFiles => f.write_str(
-                "the snapshot of this agent is new or unreadable, and the cluster no longer expects it, so it may have been moved",
+                "the files of this agent are new or unreadable, and no server confirms that it is still a member, so it may have been moved",
             ),
             Self::RaftUnknown { server, why } => {
                 write!(f, "a split cannot be excluded, because the Raft peers of {} are unknown: {why}", Shown(server))

@@ -9,7 +9,7 @@ use snapshot_engine::Instant;
 use super::target::{FIRST_WAIT, Outcome, Purpose, Target};
 use super::targets::Key;
 use super::{Guard, search};
-use crate::raft::{Join, Report};
+use crate::raft::{Join, OwnFiles, Report};
 use crate::refusal::Reason;
 use crate::rules::{self, Sides, Trust};
 use crate::{Member, Members, Node, Notice, Pool, State, Status};
@@ -122,7 +122,10 @@ impl Guard {
         }
         let mut join = Join::new(record, &list.members, there);
         join.has_replacements = trust != Trust::Known;
-        join.has_same_files = self.files.is_some() && sides.has_met_with_these_files();
+        if self.files.is_some() {
+            join.files =
+                if sides.has_met_with_these_files() { OwnFiles::Same } else { OwnFiles::New };
+        }
         let is_needed = |node: &&Node| match key {
             // A server of another cluster is no half of ours.
             Key::Node(_) => !self.doubted.contains(&node.name),

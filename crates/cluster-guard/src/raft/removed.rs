@@ -4,26 +4,44 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 
-use super::{Join, Reports, View, has};
+use super::{Join, Reports, has};
 use crate::{Member, Members, Node, Pool, Reason, Status};
 
 /// How much later than one node another may be noticed as failed, although both failed together.
 const DETECTION_SKEW_MS: u64 = 120_000;
 
+/// Whether the agent has the files with which it last saw the members there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum OwnFiles {
+    Same,
+    New,
+    /// The host does not report them.
+    Unknown,
+}
+
 impl Join<'_> {
     /// Returns why a server on either side must not be brought to servers that no longer have it as a peer.
     pub(super) fn check_removed(&self, reports: &Reports<'_>) -> Option<Reason> {
         let no_peer = |server: &Member| Reason::NoPeer { server: server.name.clone() };
-        // A server here without Raft data has no reason to expect any other. One there objects to none.
-        if let Some(theirs) = self.removed(reports, self.there, self.here, |_| true).first() {
+        let has_leader = |server| reports.view(server).is_ok_and(|view| view.leader.is_some());
+        let on_record = self.only_removed_there().filter(|_| !self.there.servers().any(has_leader));
+        let theirs = self.removed(reports, self.there, self.here);
+        if let Some(theirs) = on_record.or(theirs.first().copied()) {
             return Some(no_peer(theirs));
         }
-        let ours = self.removed(reports, self.here, self.there, |view| !view.peers.is_empty());
-        let Some(own) = ours.iter().find(|server| self.record.own() == Some(&server.name)) else {
-            return ours.first().copied().map(no_peer);
-        };
-        let has_log = reports.view(own).is_ok_and(|view| !view.peers.is_empty());
-        (!has_log || !self.has_same_files).then_some(Reason::CannotReturn)
+        let ours = self.removed(reports, self.here, self.there);
+        let own = self.record.own().and_then(|own| self.here.named(own));
+        let own_view = own.and_then(|own| reports.view(own).ok());
+        if let Some(own) = own.filter(|own| ours.contains(own)) {
+            let has_log = own_view.is_some_and(|view| !view.peers.is_empty());
+            let has_files = has_log && self.files == OwnFiles::Same;
+            return self.check_remembered(own).or((!has_files).then_some(Reason::CannotReturn));
+        }
+        // No other server can say whether this one is still a peer.
+        let is_unconfirmed = self.files == OwnFiles::New
+            && self.here.servers().chain(self.there.servers()).count() == 1
+            && own_view.is_some_and(|view| view.leader.is_none());
+        ours.first().copied().map(no_peer).or(is_unconfirmed.then_some(Reason::NewFiles))
     }
 
     /// Returns why a server that is on neither side keeps a side without servers from joining the other.
@@ -79,23 +97,42 @@ impl Join<'_> {
         }
     }
 
+    /// Refuses new servers whose cluster does not remember the removed agent. Its old peers may have moved there.
+    fn check_remembered(&self, own: &Member) -> Option<Reason> {
+        let is_new = |server: &&Member| {
+            let id = self.record.node(&server.name).map(|node| &node.id);
+            server.area == own.area && id.is_none_or(|id| id.is_some() && *id != server.id)
+        };
+        let entry = self.there.named(&own.name);
+        let is_remembered = entry.is_some_and(|entry| entry.id.is_none() || entry.id == own.id);
+        let new = self.there.servers().find(is_new).filter(|_| !is_remembered)?;
+        Some(Reason::Stranger { member: new.name.clone() })
+    }
+
+    /// Returns a server there if the record has the removal of all of them.
+    pub(super) fn only_removed_there(&self) -> Option<&Member> {
+        let is_removed = |server: &Member| {
+            self.record.node(&server.name).is_some_and(|node| node.status == Status::Removed)
+        };
+        self.there.servers().next().filter(|_| self.there.servers().all(is_removed))
+    }
+
     /// Returns the servers of `side` that follow no leader, and that `other` or a running leader lacks as a peer.
     fn removed<'m>(
         &self,
         reports: &Reports<'_>,
         side: &'m Members,
         other: &Members,
-        counts: impl Fn(&View) -> bool,
     ) -> Vec<&'m Member> {
         let is_removed = |server: &&Member| {
             let Ok(view) = reports.view(server) else { return false };
             let views = |witness: &Member| {
                 reports.view(witness).ok().filter(|_| witness.area == server.area)
             };
-            let met = other.servers().filter_map(views).filter(|view| counts(view));
             let elsewhere = self.elsewhere.iter().filter_map(|node| reports.running(node));
             let led = elsewhere.filter_map(views).filter(|view| view.leader.is_some());
-            view.leader.is_none() && met.chain(led).any(|other| !other.peers.contains(&view.own))
+            let mut witnesses = other.servers().filter_map(views).chain(led);
+            view.leader.is_none() && witnesses.any(|other| !other.peers.contains(&view.own))
         };
         side.servers().filter(|server| !has(other, server)).filter(is_removed).collect()
     }

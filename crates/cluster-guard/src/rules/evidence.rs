@@ -43,9 +43,11 @@ impl<'a> Sides<'a> {
     /// Checks that a lone client with new files is still expected there. An operator may have moved it.
     pub(super) fn check_files(self) -> Result<(), Reason> {
         let is_lone_client = self.pool == Pool::Consul && !self.list.members.has_servers();
+        // Members dial a failed one by themselves, but only at its old address.
         let entry = self.there.named(&self.list.name);
-        let is_expected =
-            entry.is_some_and(|own| matches!(own.state, State::Alive | State::Failed));
+        let is_expected = entry
+            .is_some_and(|own| matches!(own.state, State::Alive | State::Failed))
+            && self.last_met().is_some_and(|met| met >= self.record.life.address_since);
         if is_lone_client && !is_expected && !self.has_met_with_these_files() {
             return Err(Reason::NewFiles);
         }
@@ -59,12 +61,16 @@ impl<'a> Sides<'a> {
             Some(Files::SnapshotLost | Files::Unreadable) => return false,
             None => UnixMillis(0),
         };
+        self.last_met().is_some_and(|met| met >= since.max(self.record.life.files_since))
+    }
+
+    /// Returns when the agent last saw all known servers there, or the members if there is no server.
+    fn last_met(self) -> Option<UnixMillis> {
         let known = anchors(self.pool, self.there)
             .filter_map(|member| recorded(self.pool, self.record, member));
         // If all servers there are new, those that they have replaced stand for them.
         let replaced = || self.record.servers().map(|node| node.last_seen).max();
-        let seen = known.map(|node| node.last_seen).min().or_else(replaced);
-        seen.is_some_and(|seen| seen >= since.max(self.record.life.files_since))
+        known.map(|node| node.last_seen).min().or_else(replaced)
     }
 
     /// Returns whether a server of the record is an alive server there.

@@ -165,6 +165,15 @@ fn a_client_that_may_have_gone_with_a_removed_server_stays_out() {
 }
 
 #[test]
+fn a_lone_client_joins_a_server_that_it_saw_removed_only_if_that_follows_a_leader() {
+    let lists = [(0, "c7 s1 s2"), (1, "c7 s1 s2:failed"), (2, "c7 s1:left s2:left"), (3, "c7")];
+    let no_peer = Some(Reason::NoPeer { server: b"s2".to_vec() });
+    assert_eq!(after(&lists, "s2", "s2=12"), no_peer);
+    assert_eq!(after(&lists, "s2", "s2=?"), no_peer);
+    assert_eq!(after(&lists, "s2", "s2=2>2"), None);
+}
+
+#[test]
 fn a_lone_client_does_not_wait_for_a_server_that_the_others_list_as_dead() {
     let record = record(Pool::Consul, &["c7 s1 s2 s3", "c7"]);
     let joins = |there| {

@@ -91,7 +91,8 @@ fn a_node_that_moves_after_its_failure_is_joined_until_the_others_accept_it() {
     }
     scenario.host("c1").end(Signal::KILL);
     scenario.host("s1").wait_alive(Pool::Lan, &["s1", "s2"]);
-    fs::remove_file(scenario.host("c1").snapshot(Pool::Lan)).unwrap();
+    // The agent is alone after its start, but has lost no file.
+    fs::write(scenario.host("c1").snapshot(Pool::Lan), "not-alive: s1\nnot-alive: s2\n").unwrap();
     "127.0.66.234".clone_into(&mut scenario.host("c1").addr);
     let [_first, _second, old] = guards;
     old.stop();

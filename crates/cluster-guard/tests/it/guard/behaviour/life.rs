@@ -100,6 +100,28 @@ fn a_client_with_new_files_joins_only_a_cluster_that_expects_it() {
 }
 
 #[test]
+fn a_client_with_new_files_and_a_new_address_may_be_a_copy() {
+    let mut bench = Bench::complete("c7 s1", "c7@9");
+    bench.answers = [("1", "s1 c7#:failed")].into();
+    bench.guard.handle_files(Files::SnapshotLost);
+    bench.run(60);
+    assert_eq!(bench.guard.joins(), 0);
+}
+
+#[test]
+fn a_lone_server_with_new_files_joins_clients_only_if_it_follows_a_leader() {
+    let joins = |files, raft| {
+        let mut bench = Bench { raft, ..Bench::complete("s1 s2 s3 c7", "s1") };
+        bench.answers = [("7", "c7")].into();
+        bench.guard.handle_files(files);
+        bench.run(60);
+        bench.guard.joins() > 0
+    };
+    assert!(joins(KEPT, "s1=123") && joins(Files::SnapshotLost, "s1=123>2"));
+    assert!(!joins(Files::SnapshotLost, "s1=123"));
+}
+
+#[test]
 fn a_record_from_another_address_justifies_no_join_of_a_client() {
     let mut bench = Bench::complete("s1 c7 c8", "s1@9");
     bench.run(10);

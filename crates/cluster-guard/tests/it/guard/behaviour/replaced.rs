@@ -56,17 +56,21 @@ fn a_server_that_was_seen_in_another_cluster_is_not_joined_when_it_is_alone() {
 
 #[test]
 fn a_server_joins_new_servers_only_if_raft_agrees() {
-    let joins = |has_raft_rule: bool, raft: &'static str| {
+    let joins = |has_raft_rule: bool, there, raft: &'static str| {
         let mut bench = if has_raft_rule { Bench::complete } else { Bench::with }("s1 s2 s3", "s1");
-        (bench.answers, bench.raft) = ([("2", "s2 s3 s4")].into(), raft);
+        (bench.answers, bench.raft) = ([("2", there)].into(), raft);
         bench.guard.handle_files(Files::Kept { since: UnixMillis(0) });
         bench.run(100);
         bench.guard.joins() > 0
     };
-    assert!(joins(true, "s1=123 s2=234>2 s3=234>2 s4=234>2"));
-    assert!(!joins(true, "s1=1>1 s2=234>2 s3=234>2 s4=234>2"));
-    assert!(!joins(true, "s1=123 s2=? s3=? s4=?"));
-    assert!(!joins(false, ""));
+    let (there, removed) = ("s2 s3 s4 s1#:left", "s1=123 s2=234>2 s3=234>2 s4=234>2");
+    assert!(joins(true, there, removed));
+    assert!(!joins(true, there, "s1=1>1 s2=234>2 s3=234>2 s4=234>2"));
+    assert!(!joins(true, there, "s1=123 s2=? s3=? s4=?"));
+    assert!(!joins(false, there, ""));
+    // s2 and s3 may have moved to a cluster that never had s1.
+    assert!(!joins(true, "s2 s3 s4", removed));
+    assert!(joins(true, "s2 s3 s4", "s1=123 s2=1234>2 s3=1234>2 s4=1234>2"));
 }
 
 fn nomad(before: &str, now: &'static str) -> Bench {
