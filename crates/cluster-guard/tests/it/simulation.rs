@@ -2,13 +2,17 @@
 
 mod network;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cluster_guard::{Encryption, Notice, Pool, Settings};
+use network::operations::Operation;
 use network::operator::repair;
 use network::trouble::Trouble;
+use network::wrong_joins::WrongJoin;
 use network::{Calls, Merge, Network, Rule, Seeds};
+use rand::RngExt;
+use rand::seq::IndexedRandom;
 
 const CONSUL: Settings =
     Settings { pool: Pool::Consul, encryption: Encryption::Off, trust_names: false };
@@ -25,7 +29,7 @@ fn clusters(seed: u64, settings: Settings, rule: Rule) -> Network {
 /// Two clusters of Consul whose guards have all rules. For every third seed, clients cannot read the Raft peers.
 fn consul_clusters(seed: u64, seeds: Seeds, servers: usize, clients: usize) -> Network {
     let mut network = Network::new(seed, CONSUL, Rule::Complete(seeds));
-    (network.hides_raft, network.forgets_ids) = (seed.is_multiple_of(3), true);
+    network.hides_raft = seed.is_multiple_of(3);
     form(network, servers, clients)
 }
 
@@ -37,6 +41,7 @@ fn form(mut network: Network, servers: usize, clients: usize) -> Network {
             let first = network.running(home)[0];
             network.join(first, host);
         }
+        network.write_peers(&network.running(home)[..servers]);
     }
     network.run(seconds(10));
     network
@@ -46,9 +51,11 @@ fn is_whole(network: &Network) -> bool {
     (0..2).all(|home| network.islands(home).len() <= 1)
 }
 
-/// Returns the seeds to run. `SIMULATION_RUNS` sets their number.
+/// Returns the seeds to run. `SIMULATION_RUNS` sets their number, and `SIMULATION_SEED` chooses one.
 fn seeds(default: u64) -> std::ops::Range<u64> {
-    0..std::env::var("SIMULATION_RUNS").ok().and_then(|runs| runs.parse().ok()).unwrap_or(default)
+    let number = |name| std::env::var(name).ok().and_then(|text| text.parse().ok());
+    let runs = 0..number("SIMULATION_RUNS").unwrap_or(default);
+    number("SIMULATION_SEED").map_or(runs, |seed| seed..seed + 1)
 }
 
 #[test]
@@ -112,7 +119,9 @@ fn two_servers_that_move_one_after_the_other_do_not_connect_the_clusters() {
 fn a_client_returns_after_its_servers_were_replaced() {
     const CLIENT: usize = 3;
     for seed in seeds(6) {
-        for (replaced, seeds) in [(1, Seeds::None), (2, Seeds::Name), (3, Seeds::Name)] {
+        for (replaced, seeds) in
+            [(1, Seeds::None), (2, Seeds::TrustedName), (3, Seeds::TrustedName)]
+        {
             let mut network = consul_clusters(seed, seeds, 3, 1);
             network.kill(CLIENT);
             for server in 0..replaced {
@@ -167,26 +176,74 @@ fn a_client_does_not_follow_a_server_to_another_cluster() {
     }
 }
 
-/// In long campaigns, nodes that moved unnoticed lead a few others into the wrong cluster; the crate documents that case.
+/// Lets operations overlap in two clusters until hosts with different homes meet. Returns the network at that time.
+fn operate(mut network: Network, count: usize, operations: &[Operation]) -> Network {
+    for _ in 0..count {
+        let (home, operation) =
+            (network.random.random_range(0..2), operations.choose(&mut network.random));
+        operation.unwrap().begin(&mut network, home);
+        let wait = network.up_to(60);
+        network.run(wait);
+        if network.is_mixed {
+            return network;
+        }
+    }
+    network.run(seconds(150));
+    network
+}
+
+/// Returns the wrong joins after one operation on a quiet cluster.
+fn wrong_joins_after(operation: Operation, prepare: impl Fn(u64) -> Network) -> Vec<WrongJoin> {
+    seeds(4).filter_map(|seed| operate(prepare(seed), 1, &[operation]).wrong_join).collect()
+}
+
 #[test]
-fn vouching_and_configured_addresses_merge_no_clusters() {
-    let (mut merges, mut vouched, mut configured) = (Vec::new(), 0, 0);
-    for seed in seeds(15) {
-        let mut network = consul_clusters(seed, Seeds::Name, 5, 3);
-        Trouble::Replacements.make(&mut network);
-        merges.extend(network.merges.first().map(|merge| (seed, *merge)));
-        for notice in network.hosts.iter().flat_map(|host| &host.notices) {
-            vouched += usize::from(matches!(notice, Notice::Vouched { .. }));
-            configured += usize::from(matches!(notice, Notice::JoinedSeed { .. }));
+fn no_single_operation_causes_a_wrong_join() {
+    let wrong = Operation::ALL.map(|operation| {
+        wrong_joins_after(operation, |seed| consul_clusters(seed, Seeds::Name, 3, 2))
+    });
+    let wrong: BTreeSet<_> = wrong.into_iter().flatten().collect();
+    assert_eq!(wrong, BTreeSet::new());
+}
+
+#[test]
+fn guards_without_the_evidence_make_wrong_joins() {
+    let trusting = |seed| consul_clusters(seed, Seeds::TrustedName, 3, 2);
+    let blind = |seed| {
+        let mut network = consul_clusters(seed, Seeds::Name, 3, 2);
+        network.hides_files = true;
+        network
+    };
+    let is_found = |wrong: Vec<WrongJoin>| wrong.iter().any(|join| join.deception.is_none());
+    assert!(is_found(wrong_joins_after(Operation::NameSwitch, trusting)));
+    assert!(is_found(wrong_joins_after(Operation::StaleHalf, blind)));
+    assert!(is_found(wrong_joins_after(Operation::Move, blind)));
+}
+
+#[test]
+fn every_wrong_join_is_one_that_the_manual_lists() {
+    let (mut wrong, mut by_agents, mut joins) = (BTreeMap::<_, Vec<_>>::new(), 0, 0);
+    for seed in seeds(12) {
+        let servers = if seed % 4 < 2 { 3 } else { 5 };
+        let network = operate(consul_clusters(seed, Seeds::Name, servers, 3), 10, &Operation::ALL);
+        joins += network.calls.joins;
+        match network.wrong_join {
+            Some(join) => wrong.entry(join).or_default().push(seed),
+            None => by_agents += usize::from(network.is_mixed),
         }
     }
     println!(
-        "{vouched} joins were vouched for by servers, {configured} by the configuration; merges: {merges:?}"
+        "guards made {joins} joins; agents mixed the clusters by themselves in {by_agents} runs"
     );
-    let count = |kind| merges.iter().filter(|(_, merge)| *merge == (kind, false)).count();
-    assert_eq!([Merge::Clusters, Merge::Copy].map(count), [0, 0], "{merges:?}");
-    assert!(100 * count(Merge::WithoutServers) < seeds(15).count(), "{merges:?}");
-    assert!(vouched > 0 && configured > 0, "there was no danger");
+    for (join, seeds) in &wrong {
+        println!(
+            "{:4} {join:?}, as with the seeds {:?}",
+            seeds.len(),
+            &seeds[..seeds.len().min(4)]
+        );
+    }
+    assert!(wrong.keys().all(|join| join.deception.is_some()));
+    assert!(joins > 0, "the guards did nothing");
 }
 
 #[test]
@@ -235,6 +292,7 @@ fn a_total_restart_takes_few_joins_and_then_only_lists() {
             network.start(host);
             network.join(0, host);
         }
+        network.write_peers(&[0, 1, 2]);
         network.run(seconds(10));
         (0..20).for_each(|host| network.kill(host));
         (0..20).for_each(|host| network.start(host));

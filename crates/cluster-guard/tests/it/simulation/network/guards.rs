@@ -4,10 +4,13 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use cluster_guard::{Guard, Member, Members, Next, OwnList, Record, Run, State};
+use cluster_guard::file::Reader;
+use cluster_guard::{
+    AgentConfig, Files, Guard, Member, Members, Next, OwnList, Record, Run, State,
+};
 use rand::RngExt;
 
-use super::{Event, Host, Merge, Network, Rule};
+use super::{Event, Host, Merge, Network, Rule, Seeds, wall};
 
 /// How long a question or a join takes if nothing answers.
 const TIMEOUT: Duration = Duration::from_millis(1500);
@@ -17,18 +20,28 @@ impl Network {
         if self.rule == Rule::Absent || self.hosts[host].guard.is_some() {
             return;
         }
-        let (own, nodes) = self.hosts[host].file.clone();
-        let record = Record::new(own.as_deref(), nodes);
         let (seed, now) = (self.random.random(), self.instant());
-        self.hosts[host].wake = None;
-        let guard = Guard::new(self.settings, Run::default(), record, seed, now);
-        let is_complete = matches!(self.rule, Rule::Complete(_));
-        self.hosts[host].guard = Some(if is_complete {
-            guard.with_raft_rule().with_seeds().with_trusted_seeds()
-        } else {
-            guard
-        });
+        let stored = &self.hosts[host].disk.record;
+        let file = stored.write_to(Reader::new(seed).finish(None).head);
+        let record = Record::read_from(stored.own(), &file, wall(self.now));
+        let mut guard = Guard::new(self.settings, Run::default(), record, seed, now);
+        if self.is_consul() {
+            guard = guard.with_raft_rule().with_seeds();
+            if self.rule == Rule::Complete(Seeds::TrustedName) {
+                guard = guard.with_trusted_seeds();
+            }
+            let mut config = AgentConfig::new(self.settings.encryption);
+            config.rejoin_after_leave = self.hosts[host].rejoins_after_leave;
+            guard.configure(config);
+        }
+        let machine = &mut self.hosts[host];
+        (machine.guard, machine.wake, machine.knows_leave) = (Some(guard), None, false);
         self.drive(host);
+    }
+
+    pub(super) fn stop_guard(&mut self, host: usize) {
+        self.hosts[host].guard = None;
+        self.hosts[host].life += 1;
     }
 
     pub(super) fn write_file(&mut self, host: usize) {
@@ -36,8 +49,30 @@ impl Network {
         if let Some(guard) = &mut host.guard
             && guard.take_changed()
         {
-            let record = guard.record();
-            host.file = (record.own().map(<[u8]>::to_vec), record.nodes().cloned().collect());
+            host.disk.record = guard.record().clone();
+        }
+    }
+
+    /// Tells the guard of a host that a node has been pruned from the list of its agent.
+    pub(super) fn notice_pruned(&mut self, host: usize, name: &[u8]) {
+        if let Some(guard) = &mut self.hosts[host].guard
+            && guard.record().node(name).is_some_and(|node| node.status.is_kept())
+        {
+            guard.handle_removal(name);
+        }
+    }
+
+    /// Tells the guard of a host what its disk shows, as `serfsnap guard` does before each list.
+    fn report_files(&mut self, index: usize, list: Option<&OwnList>) {
+        let (now, is_hidden, host) = (self.instant(), self.hides_files, &mut self.hosts[index]);
+        let (guard, snapshot) = (host.guard.as_mut().unwrap(), &host.disk.snapshot);
+        let since = wall(if is_hidden { Duration::ZERO } else { host.disk.changed });
+        let is_kept = is_hidden || snapshot.names_others || snapshot.has_leave;
+        guard.handle_files(if is_kept { Files::Kept { since } } else { Files::SnapshotLost });
+        let has_left = snapshot.has_leave && (list.is_none() || !host.rejoins_after_leave);
+        if !std::mem::replace(&mut host.knows_leave, has_left) && has_left {
+            guard.handle_leave(now);
+            self.note_own_leave(index);
         }
     }
 
@@ -45,6 +80,14 @@ impl Network {
         let (host, life) = match event {
             Event::Start { host } => return self.start(host),
             Event::Move { host, home } => return self.arrive(host, home),
+            Event::Tick => return self.tick(),
+            Event::Heal(zone) => {
+                return self
+                    .hosts
+                    .iter_mut()
+                    .filter(|host| host.zone == zone)
+                    .for_each(|host| host.zone = 0);
+            }
             Event::Wake { host, life }
             | Event::Listed { host, life }
             | Event::Asked { host, life, .. }
@@ -62,6 +105,10 @@ impl Network {
                 let name = self.hosts[host].name.clone();
                 let list = self.list(host).map(|members| OwnList { name, members });
                 self.note_members(host, self.hosts[host].addr);
+                if self.is_consul() {
+                    self.note_seen(host);
+                    self.report_files(host, list.as_ref());
+                }
                 self.hosts[host].guard.as_mut().unwrap().handle_list(clocks, list);
             }
             Event::Asked { question, addr, .. } => {
@@ -80,11 +127,12 @@ impl Network {
                 let target = self.at(addr, self.hosts[host].zone).filter(|_| is_up);
                 if let Some(target) = target {
                     self.judge(host, target);
+                    self.note_wrong_join(host, target);
                     self.join(host, target);
                 }
                 self.hosts[host].guard.as_mut().unwrap().handle_join(now, target.is_some());
             }
-            Event::Start { .. } | Event::Move { .. } => {}
+            Event::Start { .. } | Event::Move { .. } | Event::Tick | Event::Heal(_) => {}
         }
         self.drive(host);
     }
@@ -189,18 +237,20 @@ impl Network {
         if nodes < 2 && !has_both {
             return;
         }
-        let answers = &self.hosts[host].answers;
-        let is_new = |addr: SocketAddr, now: &BTreeSet<usize>| {
-            answers.get(&addr).is_none_or(|before| !now.is_subset(before))
-        };
-        let is_race =
-            is_new(self.hosts[host].addr, &ours) || is_new(self.hosts[target].addr, &theirs);
         let merge = match (nodes, servers) {
             (0 | 1, _) => Merge::Copy,
             (_, 0 | 1) => Merge::WithoutServers,
             _ => Merge::Clusters,
         };
-        self.merges.push((merge, is_race));
+        self.merges.push((merge, self.is_race(host, target)));
+    }
+
+    /// Returns whether either side has got new members since the guard of a host asked for them.
+    pub(super) fn is_race(&self, host: usize, target: usize) -> bool {
+        [host, target].map(|side| &self.hosts[side]).iter().any(|side| {
+            let now = self.members(side.group.unwrap());
+            self.hosts[host].answers.get(&side.addr).is_none_or(|before| !now.is_subset(before))
+        })
     }
 
     /// Starts a host in its new cluster, which it joins at once.
@@ -209,14 +259,19 @@ impl Network {
         let Some(other) = self.pick(&others).filter(|_| self.hosts[host].group.is_none()) else {
             return self.move_later(host, home, Duration::from_secs(5));
         };
-        // Agents refuse a second member with the same name.
+        self.rename_for(host, home);
+        let moved = &mut self.hosts[host];
+        (moved.home, moved.dns_name, moved.is_native) = (home, home, false);
+        self.start(host);
+        self.join(other, host);
+    }
+
+    /// Renames a host whose name is taken in its new cluster, because agents refuse a second member with that name.
+    pub(super) fn rename_for(&mut self, host: usize, home: usize) {
         let is_taken = |other: &Host| other.home == home && other.name == self.hosts[host].name;
         if self.hosts.iter().any(is_taken) {
             self.hosts[host].name = format!("m{host}").into_bytes();
         }
-        (self.hosts[host].home, self.hosts[host].is_native) = (home, false);
-        self.start(host);
-        self.join(other, host);
     }
 
     fn latency(&mut self) -> Duration {

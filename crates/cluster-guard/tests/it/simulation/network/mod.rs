@@ -1,20 +1,28 @@
 //! A simulated network of agents, each with a guard. Everything follows from a seed.
 //!
-//! An agent never looks for others by itself, so every connection is the work of a guard or an operator.
+//! With [`Rule::Complete`], the [agents] dial others as those of Consul do. With the other rules, every connection is
+//! the work of a guard or an operator.
 
+mod agents;
 mod answers;
 mod guards;
+pub(crate) mod operations;
 pub(crate) mod operator;
 pub(crate) mod trouble;
+pub(crate) mod wrong_joins;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use cluster_guard::{Guard, Member, Members, Node, Notice, Question, Settings, State};
+use cluster_guard::{Guard, Member, Members, Notice, Pool, Question, Settings, State};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use snapshot_engine::{Instant, Now, UnixMillis};
+
+use self::agents::Disk;
+use self::operations::Operation;
+use self::wrong_joins::{Seen, WrongJoin};
 
 /// How long agents take to notice that another has failed.
 const DETECTION: Duration = Duration::from_secs(5);
@@ -22,9 +30,9 @@ const DETECTION: Duration = Duration::from_secs(5);
 /// How the guards decide.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Rule {
-    /// As in the product.
+    /// As in the product: beside Consul, with the Raft rule and the files of the agent.
     Careful,
-    /// As in the product beside Consul: with the Raft rule and these configured addresses.
+    /// As in the product, beside agents that dial by themselves and have these configured addresses.
     Complete(Seeds),
     /// They get the answer that they hope for instead of the real one, as if names and addresses proved something.
     Trusting,
@@ -36,14 +44,17 @@ pub(crate) enum Rule {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Seeds {
     None,
-    /// A DNS name, with the addresses that the servers of its cluster have now.
+    /// A DNS name, with the addresses that the servers of a cluster have now.
     Name,
+    /// The same with `--trust-seeds`.
+    TrustedName,
     /// The addresses that the first three servers of its cluster had at the start.
     Addresses,
 }
 
 /// A machine with an agent and a guard.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(crate) struct Host {
     pub(crate) name: Vec<u8>,
     pub(crate) id: String,
@@ -54,6 +65,16 @@ pub(crate) struct Host {
     /// Whether it never belonged to another cluster, and is no copy.
     pub(crate) is_native: bool,
     pub(crate) copy_of: Option<usize>,
+    /// What took it out of the cluster of its record last, and when.
+    taken_out: Option<(Operation, Duration)>,
+    /// The cluster after which the DNS name in its `retry_join` is named.
+    dns_name: usize,
+    /// Whether `retry_join` has not succeeded since its start, and until when a firewall stops it.
+    is_retrying: bool,
+    blocked_until: Duration,
+    rejoins_after_leave: bool,
+    /// The leader that it follows.
+    leader: Option<usize>,
     /// The agents that it is connected with, while its agent runs.
     pub(crate) group: Option<usize>,
     /// Whether it was replaced, and never starts again.
@@ -65,8 +86,11 @@ pub(crate) struct Host {
     life: u64,
     /// When the guard is polled next without a result.
     wake: Option<Duration>,
-    /// The file of the guard.
-    file: (Option<Vec<u8>>, Vec<Node>),
+    disk: Disk,
+    /// Whether the guard knows of the leave in the snapshot.
+    knows_leave: bool,
+    /// When the guard was last shown each host.
+    seen: BTreeMap<usize, Seen>,
     pub(crate) notices: Vec<Notice>,
     /// Who ran with the agent at an address when it answered last, and with our own agent when it was listed last.
     answers: BTreeMap<SocketAddr, BTreeSet<usize>>,
@@ -77,17 +101,47 @@ pub(crate) struct Host {
 struct Entry {
     member: Member,
     down_since: Option<Duration>,
+    /// Whether it has left by force.
+    is_forced: bool,
 }
 
 #[derive(Debug)]
 enum Event {
-    Wake { host: usize, life: u64 },
-    Listed { host: usize, life: u64 },
-    Asked { host: usize, life: u64, question: Question, addr: SocketAddr },
-    Answered { host: usize, life: u64, question: Question, there: Option<Members> },
-    Joined { host: usize, life: u64, addr: SocketAddr },
-    Start { host: usize },
-    Move { host: usize, home: usize },
+    Wake {
+        host: usize,
+        life: u64,
+    },
+    Listed {
+        host: usize,
+        life: u64,
+    },
+    Asked {
+        host: usize,
+        life: u64,
+        question: Question,
+        addr: SocketAddr,
+    },
+    Answered {
+        host: usize,
+        life: u64,
+        question: Question,
+        there: Option<Members>,
+    },
+    Joined {
+        host: usize,
+        life: u64,
+        addr: SocketAddr,
+    },
+    Start {
+        host: usize,
+    },
+    Move {
+        host: usize,
+        home: usize,
+    },
+    Tick,
+    /// The end of the partition with this number.
+    Heal(u8),
 }
 
 /// Numbers of calls.
@@ -107,15 +161,30 @@ pub(crate) enum Merge {
     WithoutServers,
     /// A copy of a disk, and its original.
     Copy,
+    /// No join: a leader has taken a server of the other cluster as a follower, because a moved one was still its peer.
+    ByRaft,
 }
 
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(crate) struct Network {
     pub(crate) now: Duration,
     pub(crate) hosts: Vec<Host>,
     pub(crate) calls: Calls,
     /// The merges, and whether each was a race: the members had changed since the guard asked for them.
     pub(crate) merges: Vec<(Merge, bool)>,
+    /// The first join of a guard between hosts with different homes.
+    pub(crate) wrong_join: Option<WrongJoin>,
+    /// Whether hosts with different homes have been connected, by whatever means.
+    pub(crate) is_mixed: bool,
+    /// How many servers have begun to move away from each of the first two clusters.
+    moved_servers: [usize; 2],
+    /// The DNS names that lead to another cluster than the one after which they are named.
+    names: BTreeMap<usize, usize>,
+    /// How long agents keep a member that has gone away.
+    reconnect_timeout: Duration,
+    /// Whether the guards are told that the files never change.
+    pub(crate) hides_files: bool,
     pub(crate) random: SmallRng,
     groups: BTreeMap<usize, BTreeMap<usize, Entry>>,
     next_group: usize,
@@ -127,17 +196,21 @@ pub(crate) struct Network {
     has_common_names: bool,
     /// Whether clients cannot read what servers say about Raft, as with `auto_encrypt`.
     pub(crate) hides_raft: bool,
-    /// Whether answers have only the names of the members that went away long ago, as those of real agents do.
-    pub(crate) forgets_ids: bool,
 }
 
 impl Network {
     pub(crate) fn new(seed: u64, settings: Settings, rule: Rule) -> Self {
-        Self {
+        let mut network = Self {
             now: Duration::ZERO,
             hosts: Vec::new(),
             calls: Calls::default(),
             merges: Vec::new(),
+            wrong_join: None,
+            is_mixed: false,
+            moved_servers: [0; 2],
+            names: BTreeMap::new(),
+            reconnect_timeout: Duration::from_secs(if seed % 5 < 2 { 100 } else { 72 * 3600 }),
+            hides_files: false,
             random: SmallRng::seed_from_u64(seed),
             groups: BTreeMap::new(),
             next_group: 0,
@@ -147,8 +220,20 @@ impl Network {
             rule,
             has_common_names: seed.is_multiple_of(2),
             hides_raft: false,
-            forgets_ids: false,
+        };
+        if network.is_consul() {
+            network.tick();
         }
+        network
+    }
+
+    /// Returns whether the servers have Raft, and the guards know of it.
+    fn is_consul(&self) -> bool {
+        self.settings.pool == Pool::Consul && self.rule != Rule::Trusting
+    }
+
+    const fn agents_dial(&self) -> bool {
+        matches!(self.rule, Rule::Complete(_))
     }
 
     /// Adds a host, which is not started.
@@ -156,7 +241,7 @@ impl Network {
         let number = self.hosts.iter().filter(|host| host.home == home).count();
         let cluster = if self.has_common_names { String::new() } else { format!("-{home}") };
         let index = self.hosts.len();
-        self.hosts.push(Host {
+        let host = Host {
             name: format!("{}{number}{cluster}", if is_server { "s" } else { "c" }).into_bytes(),
             id: format!("id-{index}"),
             addr: address(index),
@@ -164,16 +249,25 @@ impl Network {
             home,
             is_native: true,
             copy_of: None,
+            taken_out: None,
+            dns_name: home,
+            is_retrying: false,
+            blocked_until: Duration::ZERO,
+            rejoins_after_leave: self.agents_dial() && self.random.random(),
+            leader: None,
             group: None,
             is_retired: false,
             zone: 0,
             guard: None,
             life: 0,
             wake: None,
-            file: (None, Vec::new()),
+            disk: Disk::default(),
+            knows_leave: false,
+            seen: BTreeMap::new(),
             notices: Vec::new(),
             answers: BTreeMap::new(),
-        });
+        };
+        self.hosts.push(host);
         index
     }
 
@@ -181,9 +275,9 @@ impl Network {
     pub(crate) fn add_copy(&mut self, of: usize) -> usize {
         let copy = self.add(self.hosts[of].home, self.hosts[of].is_server);
         let original = &self.hosts[of];
-        let (name, id, file) = (original.name.clone(), original.id.clone(), original.file.clone());
+        let (name, id, disk) = (original.name.clone(), original.id.clone(), original.disk.clone());
         let host = &mut self.hosts[copy];
-        (host.name, host.id, host.file) = (name, id, file);
+        (host.name, host.id, host.disk) = (name, id, disk);
         (host.is_native, host.copy_of) = (false, Some(of));
         copy
     }
@@ -195,18 +289,21 @@ impl Network {
         }
         let group = self.next_group;
         self.next_group += 1;
-        let entry = Entry { member: self.member(host), down_since: None };
+        let entry = Entry { member: self.member(host), down_since: None, is_forced: false };
         self.groups.insert(group, [(host, entry)].into());
         self.hosts[host].group = Some(group);
         self.start_guard(host);
+        if self.agents_dial() {
+            self.rejoin(host);
+        }
     }
 
     /// Kills the agent of a host, and in half of the cases its guard, too.
     pub(crate) fn kill(&mut self, host: usize) {
         if self.random.random() {
-            self.hosts[host].guard = None;
-            self.hosts[host].life += 1;
+            self.stop_guard(host);
         }
+        self.write_snapshot(host);
         let Some(group) = self.hosts[host].group.take() else { return };
         let view = self.groups.get_mut(&group).unwrap();
         view.get_mut(&host).unwrap().down_since = Some(self.now);
@@ -221,7 +318,10 @@ impl Network {
             let view = self.groups.get_mut(&group).unwrap();
             view.get_mut(&host).unwrap().member.state = State::Left;
         }
-        if let Some(guard) = &mut self.hosts[host].guard {
+        self.hosts[host].disk.snapshot.has_leave = true;
+        // The guard of Consul finds the leave in the snapshot.
+        let is_told = !self.is_consul();
+        if let Some(guard) = self.hosts[host].guard.as_mut().filter(|_| is_told) {
             guard.handle_leave(Instant(self.now));
         }
         self.write_file(host);
@@ -259,8 +359,11 @@ impl Network {
         if kept == gone {
             return;
         }
-        for host in self.members(gone) {
-            self.hosts[host].group = Some(kept);
+        self.is_mixed |= self.hosts[one].home != self.hosts[other].home;
+        for host in self.all(|host| host.group == Some(kept) || host.group == Some(gone)) {
+            let host = &mut self.hosts[host];
+            host.group = Some(kept);
+            (host.disk.snapshot.names_others, host.disk.snapshot.has_leave) = (true, false);
         }
         let theirs = self.groups.remove(&gone).unwrap();
         let view = self.groups.get_mut(&kept).unwrap();
@@ -299,6 +402,14 @@ impl Network {
             }
             self.groups.remove(&group);
         }
+    }
+
+    /// Cuts hosts off from all others for a time.
+    pub(crate) fn cut_off(&mut self, hosts: &[usize], time: Duration) {
+        let zones: Vec<_> = self.hosts.iter().map(|host| host.zone).collect();
+        let new = zones.iter().max().unwrap() + 1;
+        self.set_zones(|host| if hosts.contains(&host) { new } else { zones[host] });
+        self.after(time, Event::Heal(new));
     }
 
     /// Runs all events of this time.
@@ -393,9 +504,12 @@ impl Network {
     }
 
     fn both_clocks(&self) -> Now {
-        let wall = UnixMillis(1_700_000_000_000 + u64::try_from(self.now.as_millis()).unwrap());
-        Now { instant: self.instant(), wall }
+        Now { instant: self.instant(), wall: wall(self.now) }
     }
+}
+
+fn wall(time: Duration) -> UnixMillis {
+    UnixMillis(1_700_000_000_000 + u64::try_from(time.as_millis()).unwrap())
 }
 
 pub(crate) fn address(index: usize) -> SocketAddr {

@@ -41,6 +41,10 @@ fn advice(network: &Network, host: usize, hosts: &[usize]) -> Option<(usize, usi
                     Reason::Stranger { .. } => "new servers",
                     Reason::Conflict { .. } => "a member with two addresses",
                     Reason::NotThere | Reason::OtherId => "a new address",
+                    Reason::NoPeer { .. } | Reason::CannotReturn => "no Raft peer",
+                    Reason::MayHaveGone { .. } | Reason::RaftUnknown { .. } => "an absent server",
+                    Reason::TwoLeaders { .. } | Reason::TwoQuorums { .. } => "a possible split",
+                    Reason::NewAddress | Reason::NewFiles => "a changed machine",
                     _ => return None,
                 };
                 (hosts.iter().filter(apart).find(is_meant), reason)
@@ -62,7 +66,10 @@ fn search(network: &Network, host: usize, hosts: &[usize]) -> Option<(usize, usi
     let has_met = |other: &usize| {
         // A copy of its disk has the same id at another address.
         let other = &network.hosts[*other];
-        own.file.1.iter().any(|node| (node.id.as_ref(), node.addr) == (Some(&other.id), other.addr))
+        own.disk
+            .record
+            .nodes()
+            .any(|node| (node.id.as_ref(), node.addr) == (Some(&other.id), other.addr))
     };
     let is_state = |notice: &&Notice| matches!(notice, Notice::Whole | Notice::Missing { .. });
     let is_searching = *own.notices.iter().rfind(is_state)? != Notice::Whole;

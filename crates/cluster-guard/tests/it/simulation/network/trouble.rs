@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rand::RngExt;
 
-use super::{Host, Network};
+use super::Network;
 
 /// Maximum number of servers that move from one cluster of five to the other.
 const MOVES: usize = 2;
@@ -16,8 +16,6 @@ pub(crate) enum Trouble {
     Crashes,
     /// Hosts also move to the other cluster, are copied, exchange addresses and leave, and new ones join.
     Everything,
-    /// Servers are also replaced.
-    Replacements,
 }
 
 impl Trouble {
@@ -37,12 +35,7 @@ impl Trouble {
                     }
                     (_, 4) => network.set_zones(|_| 0),
                     (Self::Crashes, _) => {}
-                    (Self::Replacements, _)
-                        if network.hosts[host].is_server && network.random.random_ratio(1, 3) =>
-                    {
-                        network.replace(host);
-                    }
-                    (Self::Everything | Self::Replacements, kind) => change(network, kind, host),
+                    (Self::Everything, kind) => change(network, kind, host),
                 }
             }
             let wait = network.up_to(20);
@@ -57,7 +50,7 @@ impl Trouble {
 }
 
 /// Kills hosts at once and starts them one by one within a minute.
-fn restart(network: &mut Network, hosts: &[usize]) {
+pub(super) fn restart(network: &mut Network, hosts: &[usize]) {
     for host in hosts {
         network.kill(*host);
         let wait = network.up_to(60);
@@ -71,8 +64,8 @@ fn change(network: &mut Network, kind: i32, host: usize) {
     match kind {
         5 => {
             // If half of the servers moved, they would be the cluster.
-            let has_moved = |host: &Host| host.is_server && !host.is_native && host.home != home;
-            if network.all(has_moved).len() < MOVES {
+            if network.moved_servers[home] < MOVES {
+                network.moved_servers[home] += usize::from(network.hosts[host].is_server);
                 network.kill(host);
                 let wait = network.up_to(60);
                 network.move_later(host, 1 - home, wait);
@@ -97,10 +90,14 @@ fn change(network: &mut Network, kind: i32, host: usize) {
             network.start_later(host, wait);
         }
         _ => {
-            let is_server = network.random.random();
-            let new = network.add(home, is_server);
-            network.start(new);
-            network.join(host, new);
+            // A host that meets only one other has never been a member of the cluster.
+            let islands = network.islands(home).into_values().filter(|island| island.len() > 1);
+            if let Some(member) = network.pick(&islands.flatten().collect::<Vec<_>>()) {
+                let is_server = network.random.random();
+                let new = network.add(home, is_server);
+                network.start(new);
+                network.join(member, new);
+            }
         }
     }
 }

@@ -1,0 +1,175 @@
+//! What agents of Consul do by themselves: they dial, elect leaders, and add and remove Raft peers.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use cluster_guard::{Record, State};
+use rand::RngExt;
+
+use super::{DETECTION, Event, Merge, Network};
+
+/// How often the agents act.
+const TICK: Duration = Duration::from_secs(1);
+/// On average, the ticks between two attempts to reconnect or of `retry_join`, and between two looks of autopilot.
+const TICKS_APART: u32 = 15;
+
+/// What survives a restart.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Disk {
+    pub(crate) record: Record,
+    pub(crate) snapshot: Snapshot,
+    pub(crate) log: Option<Log>,
+    /// When an operator last removed `serf` or `raft`, or wrote a `peers.json`.
+    pub(crate) changed: Duration,
+}
+
+/// The snapshot of an agent.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Snapshot {
+    /// The other members that were alive when the agent ended.
+    pub(crate) alive: Vec<SocketAddr>,
+    pub(crate) names_others: bool,
+    pub(crate) has_leave: bool,
+}
+
+/// A Raft log.
+#[derive(Clone, Debug)]
+pub(crate) struct Log {
+    /// When it was begun, as by a `peers.json`, and in which cluster. Logs with different origins have different data.
+    origin: (Duration, usize),
+    length: u64,
+    pub(crate) peers: BTreeSet<SocketAddr>,
+}
+
+impl Network {
+    /// Makes these servers a Raft group, as `bootstrap_expect` or a `peers.json` does.
+    pub(crate) fn write_peers(&mut self, servers: &[usize]) {
+        let peers = servers.iter().map(|server| self.hosts[*server].addr).collect();
+        let log = Log { origin: (self.now, self.hosts[servers[0]].home), length: 0, peers };
+        for server in servers {
+            let disk = &mut self.hosts[*server].disk;
+            (disk.log, disk.changed) = (Some(log.clone()), self.now);
+        }
+    }
+
+    /// Removes the directory `serf` of a stopped agent.
+    pub(crate) fn remove_serf(&mut self, host: usize) {
+        let disk = &mut self.hosts[host].disk;
+        (disk.snapshot, disk.changed) = (Snapshot::default(), self.now);
+    }
+
+    /// Lets an agent that has just started dial the nodes of its snapshot, and then those of `retry_join`.
+    pub(super) fn rejoin(&mut self, host: usize) {
+        let snapshot = self.hosts[host].disk.snapshot.clone();
+        if !snapshot.has_leave || self.hosts[host].rejoins_after_leave {
+            self.dial(host, &snapshot.alive);
+        }
+        self.hosts[host].is_retrying = !self.hosts[host].is_server;
+    }
+
+    /// Writes the snapshot of an agent that is about to end.
+    pub(super) fn write_snapshot(&mut self, host: usize) {
+        let (Some(list), own) = (self.list(host), self.hosts[host].addr) else { return };
+        self.hosts[host].disk.snapshot.alive =
+            list.alive().map(|member| member.addr).filter(|addr| *addr != own).collect();
+    }
+
+    pub(super) fn tick(&mut self) {
+        self.after(TICK, Event::Tick);
+        self.elect();
+        if !self.agents_dial() {
+            return;
+        }
+        for host in self.all(|host| host.group.is_some()) {
+            if self.random.random_ratio(1, TICKS_APART) {
+                self.reconnect(host);
+                let is_due =
+                    self.hosts[host].is_retrying && self.hosts[host].blocked_until <= self.now;
+                if is_due && self.dial(host, &self.seeds(host)) {
+                    self.hosts[host].is_retrying = false;
+                }
+            }
+        }
+    }
+
+    /// Dials one of the failed members, whoever has its address now. Members that have long been gone are forgotten.
+    fn reconnect(&mut self, host: usize) {
+        let (now, timeout) = (self.now, self.reconnect_timeout);
+        let view = self.groups.get_mut(&self.hosts[host].group.unwrap()).unwrap();
+        view.retain(|_, entry| entry.down_since.is_none_or(|since| now < since + timeout));
+        let list = self.list(host).unwrap();
+        let failed: Vec<_> = list.iter().filter(|member| member.state == State::Failed).collect();
+        // As in Serf, all members together dial each failed one about once in the interval.
+        let chosen = self.random.random_range(0..list.alive().count().max(failed.len()));
+        if let Some(member) = failed.get(chosen) {
+            self.dial(host, &[member.addr]);
+        }
+    }
+
+    /// Joins the first of these addresses that answers, without any check.
+    fn dial(&mut self, host: usize, addrs: &[SocketAddr]) -> bool {
+        let other = addrs.iter().find_map(|addr| self.at(*addr, self.hosts[host].zone));
+        other.inspect(|other| self.join(*other, host)).is_some()
+    }
+
+    /// Makes each server a leader that most of its peers would vote for. Raft needs no gossip.
+    fn elect(&mut self) {
+        self.hosts.iter_mut().for_each(|host| host.leader = None);
+        let mut servers = self.all(|host| host.group.is_some() && host.disk.log.is_some());
+        servers.sort_by_key(|server| {
+            std::cmp::Reverse(self.hosts[*server].disk.log.as_ref().map(|log| log.length))
+        });
+        for candidate in servers {
+            let (log, zone) =
+                (self.hosts[candidate].disk.log.clone().unwrap(), self.hosts[candidate].zone);
+            let would_vote = |voter: &usize| {
+                let voter = &self.hosts[*voter];
+                let fits = |own: &Log| own.origin == log.origin && own.length <= log.length;
+                voter.is_server
+                    && voter.leader.is_none()
+                    && voter.disk.log.as_ref().is_none_or(fits)
+            };
+            let voters: Vec<_> = log
+                .peers
+                .iter()
+                .filter_map(|addr| self.at(*addr, zone))
+                .filter(would_vote)
+                .collect();
+            if voters.contains(&candidate) && 2 * voters.len() > log.peers.len() {
+                self.lead(candidate, log, voters);
+            }
+        }
+    }
+
+    /// Adds the servers that gossip shows, removes a minority of others, and copies the log to the followers.
+    fn lead(&mut self, leader: usize, mut log: Log, mut followers: Vec<usize>) {
+        let (group, list) = (self.hosts[leader].group, self.list(leader).unwrap());
+        followers.extend(self.all(|host| host.is_server && host.group == group));
+        log.peers.extend(followers.iter().map(|server| self.hosts[*server].addr));
+        let is_dead = |peer: &SocketAddr| list.alive().all(|member| member.addr != *peer);
+        let dead: Vec<_> = log.peers.iter().copied().filter(is_dead).collect();
+        if 2 * dead.len() < log.peers.len() && self.random.random_ratio(1, TICKS_APART) {
+            log.peers.retain(|peer| !dead.contains(peer));
+            for entry in self.groups.get_mut(&group.unwrap()).unwrap().values_mut() {
+                let has_failed =
+                    entry.down_since.is_some_and(|since| since + DETECTION <= self.now);
+                if has_failed
+                    && entry.member.state == State::Alive
+                    && dead.contains(&entry.member.addr)
+                {
+                    (entry.member.state, entry.is_forced) = (State::Left, true);
+                }
+            }
+        }
+        log.length += 1;
+        for follower in followers {
+            self.is_mixed |= self.hosts[follower].home != self.hosts[leader].home;
+            let host = &mut self.hosts[follower];
+            if host.is_native && host.home != log.origin.1 {
+                self.merges.push((Merge::ByRaft, false));
+            }
+            (host.disk.log, host.leader) = (Some(log.clone()), Some(leader));
+        }
+    }
+}

@@ -1,0 +1,108 @@
+//! Judges the joins of guards by what operators intend, and not by what guards know.
+
+use std::time::Duration;
+
+use cluster_guard::State;
+
+use super::Network;
+use super::operations::{LEAVE_BEFORE_MOVE, Operation};
+
+/// A join of a guard between hosts with different homes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct WrongJoin {
+    /// What has deceived the guard, if the manual lists it.
+    pub(crate) deception: Option<Deception>,
+    /// The last operation that took one of the two hosts out of its cluster.
+    pub(crate) after: Option<Operation>,
+}
+
+/// The entries of "What can deceive a guard" in the manual that operations can cause.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Deception {
+    /// A side has got new members between the answer and the join.
+    Race,
+    /// The machine of the guard has been copied or left out, and still has all its files.
+    SameFiles,
+    /// The guard has missed the departure of those that it joins, and reaches no leader that could know of it.
+    MissedDeparture,
+    /// The guard of a moved client has missed its leave, and so have the members there.
+    MissedOwnLeave,
+}
+
+/// When a guard was last shown a host.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Seen {
+    alive: Duration,
+    left: Duration,
+}
+
+impl Network {
+    /// Notes which hosts the list of an agent shows to its guard.
+    pub(super) fn note_seen(&mut self, host: usize) {
+        let Some(group) = self.hosts[host].group else { return };
+        for (other, entry) in &self.groups[&group] {
+            let seen = self.hosts[host].seen.entry(*other).or_default();
+            match (entry.member.state, entry.down_since) {
+                (State::Left, _) => seen.left = self.now,
+                (_, None) => seen.alive = self.now,
+                _ => {}
+            }
+        }
+    }
+
+    /// Notes that the guard of a host has been told of its leave.
+    pub(super) fn note_own_leave(&mut self, host: usize) {
+        self.hosts[host].seen.entry(host).or_default().left = self.now;
+    }
+
+    /// Judges a join that is about to happen. After the first mixture of homes, nothing can be judged.
+    pub(super) fn note_wrong_join(&mut self, host: usize, target: usize) {
+        let sides = [host, target].map(|side| &self.hosts[side]);
+        if !self.is_mixed && sides[0].home != sides[1].home {
+            let last = sides.iter().filter_map(|side| side.taken_out).max_by_key(|(_, at)| *at);
+            let after = last.map(|(operation, _)| operation);
+            self.wrong_join = Some(WrongJoin { deception: self.deception(host, target), after });
+        }
+    }
+
+    fn deception(&self, host: usize, target: usize) -> Option<Deception> {
+        let (own, group) = (&self.hosts[host], self.hosts[target].group?);
+        let theirs = self.members(group);
+        let taken_out = own.taken_out.map(|(_, at)| at);
+        let meets_original = own.copy_of.is_some_and(|original| theirs.contains(&original));
+        let departure = self.hosts[target].taken_out.map(|(_, at)| at);
+        let seen = own.seen.get(&target);
+        let has_missed =
+            seen.is_some_and(|seen| seen.left < seen.alive && Some(seen.alive) <= departure);
+        let servers =
+            || theirs.iter().map(|other| &self.hosts[*other]).filter(|other| other.is_server);
+        let reaches_leader = self.hosts.iter().any(|other| {
+            (other.home == own.home && other.zone == own.zone)
+                && (other.group.is_some() && other.leader.is_some())
+                && own
+                    .disk
+                    .record
+                    .nodes()
+                    .any(|node| node.addr == other.addr && node.status.is_kept())
+        });
+        let is_unprovable = servers().all(|server| server.leader.is_none() && !reaches_leader);
+        let has_missed_leave =
+            |at| own.seen.get(&host).is_none_or(|seen| seen.left + LEAVE_BEFORE_MOVE < at);
+        let is_dialled =
+            self.groups[&group].get(&host).is_some_and(|entry| entry.member.state == State::Alive);
+        [
+            (Deception::Race, self.is_race(host, target)),
+            (
+                Deception::SameFiles,
+                taken_out.is_some_and(|at| own.disk.changed < at) && !meets_original,
+            ),
+            (Deception::MissedDeparture, has_missed && is_unprovable),
+            (
+                Deception::MissedOwnLeave,
+                !own.is_server && taken_out.is_some_and(has_missed_leave) && is_dialled,
+            ),
+        ]
+        .into_iter()
+        .find_map(|(deception, applies)| applies.then_some(deception))
+    }
+}
