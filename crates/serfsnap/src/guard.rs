@@ -32,7 +32,7 @@ use cluster_guard::{Handle, Record, Run, Runner, Settings};
 
 use self::agent::Agent;
 use self::api::Api;
-use self::check::Checker;
+use self::check::{Checker, Trusts};
 use self::connection::{Clients, Connection, Source};
 use self::health::Health;
 use self::host::Host;
@@ -62,6 +62,7 @@ use crate::system::signals::{Signals, announce_start};
 /// before 2.1, `agent:read` is enough.
 ///
 /// The guard checks itself at its start, every 30 seconds and at SIGHUP, and prints what keeps it from acting.
+/// At SIGHUP, and while it cannot act, it reads the agent's configuration again.
 #[derive(clap::Args)]
 #[command(after_help = EXAMPLES, args_override_self = true)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
@@ -164,7 +165,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
     if args.check {
         let stored = Store::check(&args.state, pool);
         let agent = args.agent(clients, None, stored.as_ref().ok())?;
-        return check::run(&agent, stored, args.trust_names);
+        return check::run(&agent, stored, args.trusts());
     }
     let (check, requests) = mpsc::channel();
     let at_hangup = check.clone();
@@ -203,6 +204,10 @@ impl Args {
         let health = Health::new(metrics);
         check::options::report(&health, self, clients.api.pool(), record);
         Ok(Agent::new(clients, keys, health, self.seed.clone(), self.seed_from.clone(), recorded))
+    }
+
+    const fn trusts(&self) -> Trusts {
+        Trusts { names: self.trust_names, seeds: self.trust_seeds }
     }
 
     /// Waits until the agent says who it is. Returns `None` after a signal, and if `--once` has waited long enough.
@@ -258,7 +263,7 @@ impl Args {
         if let Api::Serf(serf) = &agent.api {
             serf.follow(itself.name.clone(), handle.clone());
         }
-        let mut journal = Journal::new(store, Arc::clone(agent), self.trust_names, self.once);
+        let mut journal = Journal::new(store, Arc::clone(agent), self.trusts(), self.once);
         runner.run(Host::new(Arc::clone(agent), handle, check), &mut journal);
         if !self.once {
             return Ok(0);

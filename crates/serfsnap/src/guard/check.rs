@@ -38,13 +38,20 @@ const MAY_JOIN: &str = "the token may join";
 const ONLY_WITH_LEADER: &str =
     "the token may join, but a restarted agent refuses it until there is a leader";
 
+/// What the operator lets the guard join without ids.
+#[derive(Clone, Copy)]
+pub(super) struct Trusts {
+    pub(super) names: bool,
+    pub(super) seeds: bool,
+}
+
 /// Runs `guard --check`. `stored` is the record, or why it cannot be used.
-pub(super) fn run(agent: &Agent, stored: Result<Record, String>, trust_names: bool) -> Outcome {
+pub(super) fn run(agent: &Agent, stored: Result<Record, String>, trusts: Trusts) -> Outcome {
     agent.health.report(Item::Record, record(stored.as_ref().err().cloned()));
     if let Some(listing) = agent.list(drop) {
         let mut record = stored.unwrap_or_default();
         record.update(Now { wall: now(), ..Now::default() }, &listing.list);
-        agent.health.report(Item::Ids, ids(agent, &record, trust_names));
+        agent.health.report(Item::Ids, ids(agent, &record, trusts));
         Checker::default().check(agent, true);
     } else {
         let rest = "all other items need the list of the agent".to_owned();
@@ -132,7 +139,7 @@ impl Checker {
 }
 
 /// Checks that the record has nodes that may be joined.
-pub(super) fn ids(agent: &Agent, record: &Record, trust_names: bool) -> Finding {
+pub(super) fn ids(agent: &Agent, record: &Record, trusts: Trusts) -> Finding {
     let (pool, itself) = (agent.api.pool(), agent.seen().itself.unwrap_or_default());
     let has_seeds = agent.seeds().iter().any(|entry| retry_join::split(entry).is_ok());
     let servers = record.kept().filter(|node| node.is_server && node.id.is_some()).count();
@@ -142,15 +149,15 @@ pub(super) fn ids(agent: &Agent, record: &Record, trust_names: bool) -> Finding 
     if record.has_left() && !itself.gossip.rejoin_after_leave && !has_seeds {
         Finding::Failed("nothing is joined after a leave: join the agent by hand once".to_owned())
     } else if pool == Pool::Serf {
-        if trust_names || agent.keys.encryption(&itself) != Encryption::Off {
+        if trusts.names || agent.keys.encryption(&itself) != Encryption::Off {
             return Finding::Ok("Serf has no node ids; names and addresses decide".to_owned());
         }
         Finding::Failed(
             "Serf has no node ids, so nothing is joined: encrypt gossip, or give --trust-names"
                 .to_owned(),
         )
-    } else if servers == 0 && needs_server && !has_seeds {
-        let advice = if itself.is_server { "" } else { ", or give --seed" };
+    } else if servers == 0 && needs_server && !(has_seeds && trusts.seeds) {
+        let advice = if itself.is_server { "" } else { ", or with retry_join" };
         Finding::Failed(format!(
             "the id of no other server is on record: join the agent by hand once{advice}"
         ))
@@ -273,10 +280,10 @@ fn seeds(entries: &[String], itself: &Itself) -> Finding {
     let unusable = entries.iter().find_map(|entry| retry_join::split(entry).err());
     let gossip = &itself.gossip;
     if entries.iter().any(|entry| retry_join::split(entry).is_ok()) {
-        Finding::Ok("if no known server is left, the guard tries retry_join and --seed".to_owned())
+        Finding::Ok("if no known server is left, the guard asks retry_join and --seed".to_owned())
     } else if let Some(why) = unusable {
         Finding::Warning(format!(
-            "the guard cannot use retry_join: {why}; give --seed for the case that all servers are replaced"
+            "the guard cannot use retry_join: {why}; give --seed for the case that all servers get new addresses"
         ))
     } else if gossip.leave_on_terminate && !gossip.rejoin_after_leave {
         Finding::Warning(

@@ -32,7 +32,7 @@ pub(super) fn read(snapshot: &Path, raft_dir: Option<&Path>, own: &[u8]) -> Resu
             shown_path(path.as_os_str())
         )
     };
-    let lines = File::open(snapshot).and_then(|file| scan(BufReader::new(file), own));
+    let lines = open_snapshot(snapshot).and_then(|file| scan(BufReader::new(file), own));
     // A running agent always has a snapshot, so a missing one is on a volume that the guard lacks.
     let (has_past, starts_since_leave) = lines.map_err(|error| failed(snapshot, error))?;
     if !has_past {
@@ -47,6 +47,14 @@ pub(super) fn read(snapshot: &Path, raft_dir: Option<&Path>, own: &[u8]) -> Resu
         since = since.max(modified(&metadata).unwrap_or(UnixMillis(u64::MAX)));
     }
     Ok(Found { files: Files::Kept { since }, starts_since_leave })
+}
+
+pub(super) fn open_snapshot(path: &Path) -> io::Result<File> {
+    // Opening a pipe would wait for a writer.
+    if !fs::metadata(path)?.is_file() {
+        return Err(io::Error::other("not a regular file"));
+    }
+    File::open(path)
 }
 
 /// Returns whether a snapshot has a leave or another node, and the starts since the leave.

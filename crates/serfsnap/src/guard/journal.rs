@@ -7,7 +7,7 @@ use std::time::Instant;
 use cluster_guard::{Guard, Notice, OwnList, Pool, Record, State};
 
 use super::agent::Agent;
-use super::check;
+use super::check::{self, Trusts};
 use super::health::Item;
 use super::store::Store;
 use crate::failure;
@@ -17,7 +17,7 @@ use crate::output::stdio::complain;
 pub(super) struct Journal {
     store: Store,
     agent: Arc<Agent>,
-    trust_names: bool,
+    trusts: Trusts,
     /// When the record was checked last.
     checked: Option<Instant>,
     /// Whether it has changed since.
@@ -29,12 +29,12 @@ pub(super) struct Journal {
 }
 
 impl Journal {
-    pub(super) fn new(store: Store, agent: Arc<Agent>, trust_names: bool, once: bool) -> Self {
+    pub(super) fn new(store: Store, agent: Arc<Agent>, trusts: Trusts, once: bool) -> Self {
         let refused = once.then(BTreeSet::new);
         Self {
             store,
             agent,
-            trust_names,
+            trusts,
             checked: None,
             is_changed: false,
             refused,
@@ -100,7 +100,7 @@ impl cluster_guard::Journal for Journal {
             health.report(Item::Record, check::record(self.store.problem()));
         }
         if std::mem::take(&mut self.is_changed) || is_due {
-            health.report(Item::Ids, check::ids(&self.agent, guard.record(), self.trust_names));
+            health.report(Item::Ids, check::ids(&self.agent, guard.record(), self.trusts));
         }
         if let Some(refused) = &self.refused {
             self.code = u8::from(counts.missing > 0 || self.is_cut_off(list, refused));

@@ -1,4 +1,4 @@
-//! The addresses for which the configuration vouches: the agent's `retry_join`, and `--seed`.
+//! The addresses at which a lone client asks for its servers: the agent's `retry_join`, and `--seed`.
 
 use std::net::{IpAddr, SocketAddr};
 

@@ -160,7 +160,7 @@ fn report_unknown_ids(record: &Record, evidence: &Evidence) {
     evidence.problems.iter().for_each(|problem| complain(problem));
     let is_client = evidence.listed.named(&evidence.own).is_some_and(|own| !own.is_server);
     let advice = if is_client {
-        "a client learns ids only from a server; give it `retry_join` or --seed, or join it by hand once"
+        "a client learns ids only from a server; give it `retry_join`, or join it by hand once"
     } else {
         "a guard beside such a node can join this agent; otherwise join it by hand once"
     };

@@ -325,7 +325,7 @@ fn once_fails_for_a_client_without_a_server() {
     });
     let output = agent.guard(&directory.path().join("f"), &[]);
     assert_code(&output, 1);
-    assert!(stderr(&output).contains("give --seed"), "{}", stderr(&output));
+    assert!(stderr(&output).contains("or with retry_join"), "{}", stderr(&output));
 }
 
 /// Starts an agent that lists `s2` at this address as failed.

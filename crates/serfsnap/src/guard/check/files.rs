@@ -1,15 +1,13 @@
 //! Checks that the guard can see the files of its agent, which show a leave and what an operator has done to Raft.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::path::Path;
 
+use crate::guard::files::open_snapshot;
 use crate::guard::health::Finding;
 use crate::guard::itself::Itself;
 use crate::output::escape::shown_path;
-
-/// The files in the directory `raft` whose existence the guard tests.
-const RAFT_FILES: [&str; 3] = ["peers.json", "peers.info", "raft.db"];
 
 const ADVICE: &str = "run the guard as the user of the agent; if it has the data directory at another path, give --seed-from";
 
@@ -23,7 +21,7 @@ pub(super) fn check(itself: &Itself) -> Finding {
     let failed = |what: &str, path: &Path, error: io::Error| {
         Finding::Failed(format!("{what}: {}: {error}; {ADVICE}", shown_path(path.as_os_str())))
     };
-    if let Err(error) = readable(snapshot) {
+    if let Err(error) = open_snapshot(snapshot) {
         let what = "the guard cannot read the agent's snapshot, so it misses a leave and refuses some joins";
         return failed(what, snapshot, error);
     }
@@ -39,15 +37,7 @@ pub(super) fn check(itself: &Itself) -> Finding {
     Finding::Ok("the guard can read the agent's snapshot, and see Raft's files".to_owned())
 }
 
-fn readable(path: &Path) -> io::Result<()> {
-    // Opening a pipe would wait for a writer.
-    if !fs::metadata(path)?.is_file() {
-        return Err(io::Error::other("not a regular file"));
-    }
-    File::open(path).map(drop)
-}
-
 fn searchable(raft: &Path) -> io::Result<()> {
     fs::metadata(raft)?;
-    RAFT_FILES.iter().try_for_each(|name| raft.join(name).try_exists().map(drop))
+    raft.join("raft.db").try_exists().map(drop)
 }
