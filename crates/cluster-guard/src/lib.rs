@@ -10,6 +10,7 @@
 //! | know which nodes are to be found again | [`Record`] |
 //! | check whether a node belongs to the cluster | [`rules`] |
 //! | keep two leaders of Consul or Nomad apart | [`raft`], which a host must [switch on](Guard::with_raft_rule) |
+//! | let a server return that Raft has removed | [`Guard::handle_files`] |
 //! | tell the operator | [`Notice`] and [`Refusal`] |
 //!
 //! ```
@@ -54,19 +55,9 @@
 //!
 //! # When clusters can still merge
 //!
-//! Only different gossip keys exclude these cases:
-//!
-//! - The node joins another cluster in the milliseconds between its answer and the join.
-//! - All servers of a cluster that are alive were members of the other cluster before, and moved with their disks.
-//! - A known server moves to another cluster together with most of the other servers or clients, for which it then
-//!   [vouches](rules::check).
-//! - A node moves to another cluster with its record while it sees no server there, so that its guard misses the move.
-//! - The [configuration](Guard::with_seeds) of a client without a server names another cluster of the same datacentre.
-//! - A copy of a disk runs while its original is down, or knows none of the nodes that the original knows.
-//! - Serf itself dials the last address of a failed member, whoever has it now. The guard reports the new id.
-//! - A server that autopilot removed has become a cluster of its own, and is down. A guard that has not seen this split
-//!   joins its lone clients, which the server dials when it returns.
-//! - Gossip without a key is forged.
+//! A join needs evidence that both sides are one cluster now. Some harmful cases leave none, such as a copied disk whose
+//! original is down, so only different gossip keys keep clusters apart in every case. The page `docs/GUARD.md` of the
+//! project lists these cases.
 //!
 //! # The file
 //!

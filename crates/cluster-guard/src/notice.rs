@@ -148,7 +148,7 @@ impl fmt::Display for Notice {
             }
             Self::NoServer { seeds } => {
                 let next = if *seeds == 0 {
-                    "no configured address is known or resolves, so add one to `retry_join` if the servers were replaced"
+                    "no configured address is known or resolves, so add one to `retry_join` if the servers have new addresses"
                 } else {
                     "asks the configured addresses"
                 };
