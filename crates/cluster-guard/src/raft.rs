@@ -112,7 +112,7 @@ impl<'a> Join<'a> {
             return Vec::new();
         }
         let mut addrs: BTreeSet<_> = self.elsewhere.iter().map(|node| node.addr).collect();
-        if addrs.is_empty() && self.only_removed_there().is_none() {
+        if addrs.is_empty() && !self.is_in_doubt() {
             addrs
                 .extend(new_pairs(here, there).flat_map(|(ours, theirs)| [ours.addr, theirs.addr]));
         } else {
@@ -136,7 +136,11 @@ impl<'a> Join<'a> {
                 let mut same_area = side.servers().filter(|server| server.area == third.area);
                 same_area.find_map(|server| reports.compare(server, third))
             };
-            against(here).xor(against(there))
+            match (against(here), against(there)) {
+                (Some(reason @ Reason::RaftUnknown { .. }), _)
+                | (_, Some(reason @ Reason::RaftUnknown { .. })) => Some(reason),
+                (ours, theirs) => ours.xor(theirs),
+            }
         };
         let absent = |node: &&Node| self.check_absent(pool, &reports, node);
         between_sides

@@ -52,7 +52,7 @@ pub enum Reason {
         /// Where it belongs.
         area: String,
     },
-    /// A server there, or any member in Serf, was never a member here, and the [evidence](crate::rules::check) is missing.
+    /// A server there, or any member in Serf, was never a member here, and its cluster seems to be another one.
     Stranger {
         /// The name of the server.
         member: Vec<u8>,
@@ -110,6 +110,11 @@ pub enum Reason {
     NewAddress,
     /// The agent has new files, and nothing there confirms that it is still a member.
     NewFiles,
+    /// A server there is new, and the answer does not show whether its cluster is ours.
+    Unproven {
+        /// The name of the server.
+        member: Vec<u8>,
+    },
 }
 
 impl Reason {
@@ -210,6 +215,11 @@ impl fmt::Display for Reason {
                 f,
                 "{} is no longer a Raft peer, and may have become a cluster of its own with the nodes that see no server; if it is gone for good, let the guard forget it",
                 Shown(server)
+            ),
+            Self::Unproven { member } => write!(
+                f,
+                "its cluster has the new server {}, and lists too few known ids to prove that it is this one",
+                Shown(member)
             ),
             Self::NewAddress => f.write_str(
                 "this agent had another address when it last saw the node, so its disk may be a copy",

@@ -127,21 +127,25 @@ impl<'a> Sides<'a> {
         }
         self.check_area()?;
         let may_vouch = has_raft_rule || !self.list.members.has_servers();
-        let mut vouched_areas = BTreeSet::new();
-        for stranger in self.strangers() {
-            if vouched_areas.insert(&stranger.area)
-                && !(may_vouch && self.is_vouched(&stranger.area))
-            {
-                return Err(Reason::Stranger { member: stranger.name.clone() });
+        let (mut new_areas, mut unproven) = (BTreeSet::new(), None);
+        for Member { name, area, .. } in self.strangers().filter(|new| new_areas.insert(&new.area))
+        {
+            match (may_vouch, self.is_vouched(area)) {
+                (true, true) => {}
+                (true, false) if self.resembles_ours(area) => unproven = Some(name.clone()),
+                _ => return Err(Reason::Stranger { member: name.clone() }),
             }
         }
         self.check_conflicts()?;
+        if let Some(member) = unproven {
+            return Err(Reason::Unproven { member });
+        }
         if !servers_decide(self.pool, self.there) && node.last_seen < self.record.life.address_since
         {
             return Err(Reason::NewAddress);
         }
         self.check_files()?;
-        Ok(if vouched_areas.is_empty() { Trust::Known } else { Trust::Vouched })
+        Ok(if new_areas.is_empty() { Trust::Known } else { Trust::Vouched })
     }
 
     /// Returns the members there that identify their cluster, and are not known to belong to ours.

@@ -23,25 +23,32 @@ impl Join<'_> {
     /// Returns why a server on either side must not be brought to servers that no longer have it as a peer.
     pub(super) fn check_removed(&self, reports: &Reports<'_>) -> Option<Reason> {
         let no_peer = |server: &Member| Reason::NoPeer { server: server.name.clone() };
-        let has_leader = |server| reports.view(server).is_ok_and(|view| view.leader.is_some());
-        let on_record = self.only_removed_there().filter(|_| !self.there.servers().any(has_leader));
         let theirs = self.removed(reports, self.there, self.here);
-        if let Some(theirs) = on_record.or(theirs.first().copied()) {
+        if let Some(theirs) = self.only_removed_there().or(theirs.first().copied()) {
             return Some(no_peer(theirs));
         }
         let ours = self.removed(reports, self.here, self.there);
         let own = self.record.own().and_then(|own| self.here.named(own));
-        let own_view = own.and_then(|own| reports.view(own).ok());
         if let Some(own) = own.filter(|own| ours.contains(own)) {
-            let has_log = own_view.is_some_and(|view| !view.peers.is_empty());
-            let has_files = has_log && self.files == OwnFiles::Same;
-            return self.check_remembered(own).or((!has_files).then_some(Reason::CannotReturn));
+            let has_log =
+                |server: &Member| reports.view(server).is_ok_and(|view| !view.peers.is_empty());
+            if !has_log(own) || self.files != OwnFiles::Same {
+                return Some(Reason::CannotReturn);
+            }
+            // Only a leader could know that a server without data is still a peer.
+            let empty = self.there.servers().find(|server| !has_log(server));
+            return empty.map(no_peer).or_else(|| self.check_remembered(own));
         }
-        // No other server can say whether this one is still a peer.
-        let is_unconfirmed = self.files == OwnFiles::New
-            && self.here.servers().chain(self.there.servers()).count() == 1
-            && own_view.is_some_and(|view| view.leader.is_none());
-        ours.first().copied().map(no_peer).or(is_unconfirmed.then_some(Reason::NewFiles))
+        let has_leader =
+            own.is_some_and(|own| reports.view(own).is_ok_and(|view| view.leader.is_some()));
+        let new_files =
+            (self.is_only_server_with_new_files() && !has_leader).then_some(Reason::NewFiles);
+        ours.first().copied().map(no_peer).or(new_files)
+    }
+
+    /// Returns whether the answers alone do not show that the servers of a join are still peers.
+    pub(super) fn is_in_doubt(&self) -> bool {
+        self.only_removed_there().is_some() || self.is_only_server_with_new_files()
     }
 
     /// Returns why a server that is on neither side keeps a side without servers from joining the other.
@@ -106,11 +113,19 @@ impl Join<'_> {
         let entry = self.there.named(&own.name);
         let is_remembered = entry.is_some_and(|entry| entry.id.is_none() || entry.id == own.id);
         let new = self.there.servers().find(is_new).filter(|_| !is_remembered)?;
-        Some(Reason::Stranger { member: new.name.clone() })
+        Some(Reason::Unproven { member: new.name.clone() })
+    }
+
+    /// Returns whether the agent has new files, and no other server of the join could confirm it as a peer.
+    fn is_only_server_with_new_files(&self) -> bool {
+        let is_own = |server: &Member| self.record.own() == Some(&server.name);
+        self.files == OwnFiles::New
+            && self.here.has_servers()
+            && self.here.servers().chain(self.there.servers()).all(is_own)
     }
 
     /// Returns a server there if the record has the removal of all of them.
-    pub(super) fn only_removed_there(&self) -> Option<&Member> {
+    fn only_removed_there(&self) -> Option<&Member> {
         let is_removed = |server: &Member| {
             self.record.node(&server.name).is_some_and(|node| node.status == Status::Removed)
         };

@@ -21,14 +21,13 @@ impl<'a> Sides<'a> {
         // The old address of a known server says nothing about the cluster to which it may have moved.
         let names_new_server = self.there.servers().all(is_new)
             || self.there.servers().any(|server| server.addr == addr && is_new(server));
-        let stranger = |server: &Member| Err(Reason::Stranger { member: server.name.clone() });
         let gone = self.there.servers().find(|server| status(server) == Some(Status::Gone));
         let trust = match (gone, self.strangers().next()) {
             _ if self.is_vouched(area) => Trust::Vouched,
-            (Some(gone), _) => return stranger(gone),
+            (Some(gone), _) => return Err(Reason::Stranger { member: gone.name.clone() }),
             _ if names_new_server && is_trusted => return Ok(Trust::Configured),
             _ if names_new_server && self.has_our_ids(area) => Trust::Configured,
-            (_, Some(new)) => return stranger(new),
+            (_, Some(new)) => return Err(Reason::Unproven { member: new.name.clone() }),
             _ if self.there.servers().all(is_new) => return Err(Reason::IdUnknown),
             _ => Trust::Known,
         };
@@ -38,6 +37,27 @@ impl<'a> Sides<'a> {
     /// Returns whether a known server of an area runs there, and the answer shows that it has not moved alone.
     pub(super) fn is_vouched(self, area: &str) -> bool {
         self.expected_servers(area).any(|node| self.runs_there(node)) && self.has_our_ids(area)
+    }
+
+    /// Returns whether the cluster there may be ours or its other half, so that its nodes must not be given up.
+    ///
+    /// It may if it has most of our clients, or shows what became of most servers. Neither is enough for a join.
+    pub(super) fn resembles_ours(self, area: &str) -> bool {
+        let clients = || self.record.nodes().filter(|node| !node.is_server && node.is_expected());
+        let remembers_agent = self.there.named(&self.list.name).is_some_and(|own| own.id.is_none());
+        let is_explained = |node: &Node| {
+            self.there.named(&node.name).is_some_and(|member| match member.state {
+                State::Alive => member.is_server && member.addr == node.addr,
+                State::Left => member.id.is_none() && remembers_agent,
+                State::Leaving | State::Failed => false,
+            }) || self.has_id_of(node)
+        };
+        let servers = || self.expected_servers(area);
+        let has_clients =
+            is_majority(count(clients().filter(|node| self.has_id_of(node))), count(clients()));
+        let has_servers = (remembers_agent || count(servers()) > 1) && servers().all(is_explained)
+            || is_majority(count(servers().filter(|node| self.has_id_of(node))), count(servers()));
+        servers().any(|node| self.runs_there(node)) && (has_clients || has_servers)
     }
 
     /// Checks that a lone client with new files is still expected there. An operator may have moved it.
@@ -80,14 +100,23 @@ impl<'a> Sides<'a> {
 
     /// Returns whether the answer has the ids of most servers of an area, or the id of the agent if that is a client.
     fn has_our_ids(self, area: &str) -> bool {
-        let is_listed =
-            |node: &Node| self.there.named(&node.name).is_some_and(|member| is_same(member, node));
-        let found = self.expected_servers(area);
-        let found = count(found.filter(|node| is_listed(node) || self.runs_there(node)));
+        // A server that has moved carries the id of the agent along if the two have met since.
+        let others = self.expected_servers(area).filter(|node| node.name != self.list.name);
+        let is_given_up = |node: &Node| {
+            self.record
+                .servers()
+                .any(|renamed| renamed.status == Status::Gone && renamed.id == node.id)
+        };
+        let found = others.filter(|node| self.has_id_of(node) && !is_given_up(node));
         let own = self.record.node(&self.list.name);
-        // One server may have moved, even if it was the only one.
-        found > 1 && 2 * found > count(self.expected_servers(area))
-            || own.is_some_and(|own| !own.is_server && is_listed(own))
+        is_majority(count(found), count(self.expected_servers(area)))
+            || own.is_some_and(|own| !own.is_server && self.has_id_of(own))
+    }
+
+    /// Returns whether the answer has the id of a node, in any state.
+    fn has_id_of(self, node: &Node) -> bool {
+        self.there.named(&node.name).is_some_and(|member| is_same(member, node))
+            || node.is_server && self.runs_there(node)
     }
 
     /// Returns the servers of an area. One that left or was removed is free to join any cluster, so it proves nothing.
@@ -102,10 +131,15 @@ impl<'a> Sides<'a> {
     }
 }
 
+/// Returns whether these are more than half, and more than one node that may have moved.
+const fn is_majority(found: usize, all: usize) -> bool {
+    found > 1 && 2 * found > all
+}
+
 /// Counts each id once, because a renamed server is on record twice while the agent lists its old name.
-fn count<'a>(servers: impl Iterator<Item = &'a Node>) -> usize {
+fn count<'a>(nodes: impl Iterator<Item = &'a Node>) -> usize {
     let key = |node: &'a Node| node.id.as_ref().map_or(&node.name[..], |id| id.as_bytes());
-    servers.map(key).collect::<BTreeSet<_>>().len()
+    nodes.map(key).collect::<BTreeSet<_>>().len()
 }
 
 fn is_same(member: &Member, node: &Node) -> bool {

@@ -115,6 +115,7 @@ fn missing_evidence_is_a_refusal_if_a_split_is_possible() {
     check("c7", "s1 s2", "s1=? s2=?", "join");
     check("s1", "s2", "s1= s2=?", "unknown");
     check("s1", "s2 s1", "s1=? s2=?", "join");
+    check("s1", "s2", "s1=123 s2=123 s3=?", "unknown");
     // Only s2 or s3 can show that autopilot removed s1, and not `peers.json`.
     check("s1", "s4 s5", "s1=12345 s4=45>4 s5=45>4", "quorums");
     check_return("s1", "s4 s5", "s1=12345 s2=2345 s4=45>4 s5=45>4");
@@ -165,12 +166,12 @@ fn a_client_that_may_have_gone_with_a_removed_server_stays_out() {
 }
 
 #[test]
-fn a_lone_client_joins_a_server_that_it_saw_removed_only_if_that_follows_a_leader() {
+fn a_lone_client_does_not_join_a_server_that_it_saw_removed() {
     let lists = [(0, "c7 s1 s2"), (1, "c7 s1 s2:failed"), (2, "c7 s1:left s2:left"), (3, "c7")];
     let no_peer = Some(Reason::NoPeer { server: b"s2".to_vec() });
     assert_eq!(after(&lists, "s2", "s2=12"), no_peer);
-    assert_eq!(after(&lists, "s2", "s2=?"), no_peer);
-    assert_eq!(after(&lists, "s2", "s2=2>2"), None);
+    assert_eq!(after(&lists, "s2", "s2=2>2"), no_peer);
+    assert_eq!(after(&lists, "s1 s2", ""), None);
 }
 
 #[test]

@@ -117,6 +117,15 @@ fn a_server_that_is_on_record_under_two_names_counts_once() {
 }
 
 #[test]
+fn a_server_that_was_given_up_does_not_count_under_its_old_name() {
+    let mut record =
+        record(Pool::Consul, &["c7 s1 s2 s3", "c7 s1 s2 s3:failed s9#3@3:failed", "c7"]);
+    assert_eq!(verdict(CONSUL, &record, "c7", "s2", "s2 s9#3@3 s4"), Verdict::Join);
+    record.forget(b"s9");
+    assert_ne!(verdict(CONSUL, &record, "c7", "s2", "s2 s9#3@3 s4"), Verdict::Join);
+}
+
+#[test]
 fn clients_alone_do_not_vouch() {
     let record = record(Pool::Consul, &["c7 s1 s2 s3 c8 c9", "c7"]);
     let there = "c8 c9 s4 s5 s1:left s2:left s3:left c7:failed";

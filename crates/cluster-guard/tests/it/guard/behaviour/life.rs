@@ -52,6 +52,11 @@ fn a_removed_server_returns_only_with_all_its_files() {
     let (seen, with_log) = (|| record(CONSUL.pool, &["s1 s2 s3"]), "s1=123 s2=23>2 s3=23>2");
     assert!(returns(seen(), with_log, &[Some(KEPT)]));
     assert!(returns(seen(), with_log, &[Some(Files::Unreadable), Some(KEPT)]));
+    let mut bench = Bench { raft: "s1=123 s2=", ..Bench::complete("s1 s2 s3", "s1") };
+    bench.answers = [("2", "s2")].into();
+    bench.guard.handle_files(KEPT);
+    bench.run(60);
+    assert_eq!(bench.guard.joins(), 0, "s2 may have been reused");
     assert!(!returns(seen(), "s1= s2=23>2 s3=23>2", &[Some(KEPT)]));
     for files in [None, Some(Files::Unreadable), Some(Files::Kept { since: at(1).wall })] {
         assert!(!returns(seen(), with_log, &[files]), "{files:?}");

@@ -73,6 +73,16 @@ fn a_server_joins_new_servers_only_if_raft_agrees() {
     assert!(joins(true, "s2 s3 s4", "s1=123 s2=1234>2 s3=1234>2 s4=1234>2"));
 }
 
+#[test]
+fn a_half_that_has_grown_is_not_given_up_and_keeps_its_clients() {
+    let mut bench = Bench::complete("s1 s2 c7 c8 c9", "s1");
+    (bench.answers, bench.raft) = ([("2", "s2 s4 c7 c8")].into(), "s1=1>1 s2=24>2");
+    bench.run(10);
+    bench.answers.insert("9", "c9");
+    bench.run(100);
+    assert_eq!((bench.guard.joins(), &*bench.missing()), (0, "c7 c8 c9 s2"));
+}
+
 fn nomad(before: &str, now: &'static str) -> Bench {
     let settings = Settings { pool: Pool::Nomad, ..CONSUL };
     let mut bench = Bench::new(settings, Run::default(), record(Pool::Nomad, &[before]));
