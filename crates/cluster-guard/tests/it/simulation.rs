@@ -62,6 +62,7 @@ fn seeds(default: u64) -> std::ops::Range<u64> {
 fn clusters_end_whole_after_crashes_and_splits() {
     for seed in seeds(15) {
         let mut network = clusters(seed, CONSUL, Rule::Careful);
+        network.has_autopilot = false;
         Trouble::Crashes.make(&mut network);
         network.run(seconds(60));
         assert_eq!(network.merges, [], "seed {seed}");
@@ -70,6 +71,23 @@ fn clusters_end_whole_after_crashes_and_splits() {
         Trouble::Crashes.make(&mut network);
         assert!(!is_whole(&network), "seed {seed}: a run that needs no guards shows nothing");
     }
+}
+
+/// Guards see peers but no logs. So after several removals and returns, an old configuration can look electable.
+#[test]
+fn servers_that_autopilot_removed_return_unless_their_peers_look_like_a_split() {
+    let mut apart = Vec::new();
+    for seed in seeds(15) {
+        let mut network = clusters(seed, CONSUL, Rule::Careful);
+        Trouble::Crashes.make(&mut network);
+        network.run(seconds(60));
+        assert_eq!(network.merges, [], "seed {seed}");
+        for home in (0..2).filter(|home| network.islands(*home).len() > 1) {
+            assert!(network.has_electable_rival(home), "seed {seed}");
+            apart.push(seed);
+        }
+    }
+    println!("not healed: {apart:?}");
 }
 
 /// Makes every kind of trouble, and returns the kind of the first merge.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use cluster_guard::{Record, State};
 use rand::RngExt;
 
-use super::{DETECTION, Event, Merge, Network};
+use super::{Event, Network};
 
 /// How often the agents act.
 const TICK: Duration = Duration::from_secs(1);
@@ -36,8 +36,8 @@ pub(crate) struct Snapshot {
 /// A Raft log.
 #[derive(Clone, Debug)]
 pub(crate) struct Log {
-    /// When it was begun, as by a `peers.json`, and in which cluster. Logs with different origins have different data.
-    origin: (Duration, usize),
+    /// When it was begun, as by a `peers.json`. Logs with different origins have different data.
+    origin: Duration,
     length: u64,
     pub(crate) peers: BTreeSet<SocketAddr>,
 }
@@ -46,11 +46,24 @@ impl Network {
     /// Makes these servers a Raft group, as `bootstrap_expect` or a `peers.json` does.
     pub(crate) fn write_peers(&mut self, servers: &[usize]) {
         let peers = servers.iter().map(|server| self.hosts[*server].addr).collect();
-        let log = Log { origin: (self.now, self.hosts[servers[0]].home), length: 0, peers };
+        let log = Log { origin: self.now, length: 0, peers };
         for server in servers {
             let disk = &mut self.hosts[*server].disk;
             (disk.log, disk.changed) = (Some(log.clone()), self.now);
         }
+    }
+
+    /// Returns whether most peers of a server without a leader are no peers of the leader of its cluster.
+    pub(crate) fn has_electable_rival(&self, home: usize) -> bool {
+        let peers = |has_leader: bool| {
+            let hosts = self
+                .hosts
+                .iter()
+                .filter(move |host| host.home == home && host.leader.is_some() == has_leader);
+            hosts.filter_map(|host| Some(&host.disk.log.as_ref()?.peers))
+        };
+        peers(false)
+            .any(|rival| peers(true).any(|led| 2 * rival.difference(led).count() > rival.len()))
     }
 
     /// Removes the directory `serf` of a stopped agent.
@@ -124,9 +137,11 @@ impl Network {
             let (log, zone) =
                 (self.hosts[candidate].disk.log.clone().unwrap(), self.hosts[candidate].zone);
             let would_vote = |voter: &usize| {
-                let voter = &self.hosts[*voter];
+                // Operators keep the Raft ports of their clusters apart.
+                let (voter, home) = (&self.hosts[*voter], self.hosts[candidate].home);
                 let fits = |own: &Log| own.origin == log.origin && own.length <= log.length;
                 voter.is_server
+                    && voter.home == home
                     && voter.leader.is_none()
                     && voter.disk.log.as_ref().is_none_or(fits)
             };
@@ -142,33 +157,35 @@ impl Network {
         }
     }
 
-    /// Adds the servers that gossip shows, removes a minority of others, and copies the log to the followers.
+    /// Changes at most one peer, as Raft does, and copies the log to the followers.
+    ///
+    /// A server that gossip shows is added. Autopilot removes one that it does not show, if those are a minority.
     fn lead(&mut self, leader: usize, mut log: Log, mut followers: Vec<usize>) {
         let (group, list) = (self.hosts[leader].group, self.list(leader).unwrap());
-        followers.extend(self.all(|host| host.is_server && host.group == group));
-        log.peers.extend(followers.iter().map(|server| self.hosts[*server].addr));
+        let servers = self.all(|host| host.is_server && host.group == group);
+        let new = servers.iter().find(|server| !log.peers.contains(&self.hosts[**server].addr));
         let is_dead = |peer: &SocketAddr| list.alive().all(|member| member.addr != *peer);
         let dead: Vec<_> = log.peers.iter().copied().filter(is_dead).collect();
-        if 2 * dead.len() < log.peers.len() && self.random.random_ratio(1, TICKS_APART) {
-            log.peers.retain(|peer| !dead.contains(peer));
-            for entry in self.groups.get_mut(&group.unwrap()).unwrap().values_mut() {
-                let has_failed =
-                    entry.down_since.is_some_and(|since| since + DETECTION <= self.now);
-                if has_failed
-                    && entry.member.state == State::Alive
-                    && dead.contains(&entry.member.addr)
-                {
+        if let Some(new) = new {
+            log.peers.insert(self.hosts[*new].addr);
+        } else if let Some(peer) = dead.first()
+            && self.has_autopilot
+            && 2 * dead.len() < log.peers.len()
+            && self.random.random_ratio(1, TICKS_APART)
+        {
+            log.peers.remove(peer);
+            let view = self.groups.get_mut(&group.unwrap()).unwrap();
+            for entry in view.values_mut().filter(|entry| entry.member.addr == *peer) {
+                if entry.down_since.is_some() && entry.member.state == State::Alive {
                     (entry.member.state, entry.is_forced) = (State::Left, true);
                 }
             }
         }
+        followers
+            .extend(servers.iter().filter(|server| log.peers.contains(&self.hosts[**server].addr)));
         log.length += 1;
         for follower in followers {
-            self.is_mixed |= self.hosts[follower].home != self.hosts[leader].home;
             let host = &mut self.hosts[follower];
-            if host.is_native && host.home != log.origin.1 {
-                self.merges.push((Merge::ByRaft, false));
-            }
             (host.disk.log, host.leader) = (Some(log.clone()), Some(leader));
         }
     }

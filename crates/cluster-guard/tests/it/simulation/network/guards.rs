@@ -262,6 +262,7 @@ impl Network {
         self.rename_for(host, home);
         let moved = &mut self.hosts[host];
         (moved.home, moved.dns_name, moved.is_native) = (home, home, false);
+        (moved.disk.log, moved.disk.changed) = (None, self.now);
         self.start(host);
         self.join(other, host);
     }

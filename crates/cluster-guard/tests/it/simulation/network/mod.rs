@@ -161,8 +161,6 @@ pub(crate) enum Merge {
     WithoutServers,
     /// A copy of a disk, and its original.
     Copy,
-    /// No join: a leader has taken a server of the other cluster as a follower, because a moved one was still its peer.
-    ByRaft,
 }
 
 #[derive(Debug)]
@@ -183,6 +181,8 @@ pub(crate) struct Network {
     names: BTreeMap<usize, usize>,
     /// How long agents keep a member that has gone away.
     reconnect_timeout: Duration,
+    /// Whether leaders remove dead servers.
+    pub(crate) has_autopilot: bool,
     /// Whether the guards are told that the files never change.
     pub(crate) hides_files: bool,
     pub(crate) random: SmallRng,
@@ -210,6 +210,7 @@ impl Network {
             moved_servers: [0; 2],
             names: BTreeMap::new(),
             reconnect_timeout: Duration::from_secs(if seed % 5 < 2 { 100 } else { 72 * 3600 }),
+            has_autopilot: true,
             hides_files: false,
             random: SmallRng::seed_from_u64(seed),
             groups: BTreeMap::new(),
@@ -346,7 +347,7 @@ impl Network {
         self.after(wait, Event::Start { host });
     }
 
-    /// Moves a host that is down to another cluster, with its disk and its address.
+    /// Moves a host that is down to another cluster, with its address, and its disk without `raft`.
     pub(crate) fn move_later(&mut self, host: usize, home: usize, wait: Duration) {
         self.after(wait, Event::Move { host, home });
     }

@@ -38,7 +38,7 @@ fn advice(network: &Network, host: usize, hosts: &[usize]) -> Option<(usize, usi
             Notice::Refused(refusal) => {
                 let is_meant = |other: &&usize| network.hosts[**other].name == refusal.name;
                 let reason = match refusal.reason {
-                    Reason::Stranger { .. } => "new servers",
+                    Reason::Stranger { .. } | Reason::Unproven { .. } => "new servers",
                     Reason::Conflict { .. } => "a member with two addresses",
                     Reason::NotThere | Reason::OtherId => "a new address",
                     Reason::NoPeer { .. } | Reason::CannotReturn => "no Raft peer",

@@ -97,6 +97,8 @@ fn change(network: &mut Network, kind: i32, host: usize) {
                 let new = network.add(home, is_server);
                 network.start(new);
                 network.join(member, new);
+                // Until its first list, the guard knows nothing.
+                network.run(Duration::from_millis(100));
             }
         }
     }

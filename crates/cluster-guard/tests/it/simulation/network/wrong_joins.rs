@@ -73,7 +73,7 @@ impl Network {
         let departure = self.hosts[target].taken_out.map(|(_, at)| at);
         let seen = own.seen.get(&target);
         let has_missed =
-            seen.is_some_and(|seen| seen.left < seen.alive && Some(seen.alive) <= departure);
+            seen.is_some_and(|seen| seen.left <= seen.alive && Some(seen.alive) <= departure);
         let servers =
             || theirs.iter().map(|other| &self.hosts[*other]).filter(|other| other.is_server);
         let reaches_leader = self.hosts.iter().any(|other| {
