@@ -68,6 +68,7 @@ const NOMADS: &[Release] = &[Nomad, CurrentNomad];
 const TABLE: &[Scenario] = &[
     row("reused_server",         EACH,      [3, 0], Encrypted, Refuses,     lookalikes::reused_server),
     row("removed_returns",       EACH,      [3, 0], Full,      Serves,      servers::removed_returns),
+    row("applied_peers",         EACH,      [3, 0], Full,      Refuses,     lookalikes::applied_peers),
     row("staggered",             EACH,      [3, 0], Full,      Serves,      servers::staggered),
     row("first_start_staggered", EACH,      [3, 0], Full,      Serves,      servers::first_start_staggered),
     row("long_partition",        &[Consul], [3, 0], Full,      Serves,      servers::long_partition),

@@ -10,7 +10,9 @@ use test_support::{Pool, Signal, holds_within, wait_until, write_old_keys};
 
 use super::Site;
 use super::clients::{NEW, behind_a_name, form_servers, point_name_at};
-use super::servers::{ALL, form_in_two_networks, rejoin_after_leave, wait_for_removal_of_s3};
+use super::servers::{
+    ALL, form_in_two_networks, rejoin_after_leave, restart_removed_s3, wait_for_removal_of_s3,
+};
 use crate::guard::state;
 
 /// The servers that keep running when `s3` is gone.
@@ -56,6 +58,20 @@ pub(super) fn reused_server(site: &mut Site) -> Option<Duration> {
     }
     write_old_keys(&OTHERS.map(|name| &site.cluster[name]));
     site.assert_apart([&REST, &OTHERS])
+}
+
+/// The removed `s3` applies a `peers.json` that names all servers. Its peers do not show that, but its log may differ.
+pub(super) fn applied_peers(site: &mut Site) -> Option<Duration> {
+    restart_removed_s3(site, |site| {
+        site.cluster["s3"].write_peers(&ALL.map(|name| &site.cluster[name]));
+    })?;
+    site.separate(&REST, &["s3"]);
+    site.network.as_ref()?.set_links("up");
+    site.wait_for_line("s3", 0, |line| line.contains("or applied a peers.json"));
+    site.wait_for_refusal("s1", &["s3"]);
+    site.cluster["s1"].wait_alive(Pool::Lan, &REST);
+    site.cluster.assert_serves(&REST);
+    None
 }
 
 /// During a partition, the removed `s3` becomes a cluster of its own with the client. That restarts while `s3` is down.

@@ -49,15 +49,7 @@ pub(super) fn left_in_turn(site: &mut Site) -> Option<Duration> {
 
 /// Autopilot removes `s3`. It returns with all its files, but before its network.
 pub(super) fn removed_returns(site: &mut Site) -> Option<Duration> {
-    form_in_two_networks(site, &["s3"])?;
-    // After a crash, the snapshot of so young an agent may name no other node, and counts as lost.
-    site.stop_guard("s3");
-    site.cluster.stop(&["s3"]);
-    site.enter("s1");
-    wait_for_removal_of_s3(site);
-    site.network.as_ref()?.set_links("down");
-    site.boot(&["s3"]);
-    site.cluster["s3"].daemon().wait_for_rejoins(site.product.choose(2, 1));
+    restart_removed_s3(site, |_| {})?;
     // Only its own guard can know that the machine is still the same.
     site.estrange("s3");
     site.network.as_ref()?.set_links("up");
@@ -66,6 +58,21 @@ pub(super) fn removed_returns(site: &mut Site) -> Option<Duration> {
         site.guard("s3").wait_for(": joined ");
     }
     time
+}
+
+/// Lets autopilot remove `s3`, changes its files, and boots it while its link is down.
+pub(super) fn restart_removed_s3(site: &mut Site, change: impl Fn(&Site)) -> Option<()> {
+    form_in_two_networks(site, &["s3"])?;
+    // After a crash, the snapshot of so young an agent may name no other node, and counts as lost.
+    site.stop_guard("s3");
+    site.cluster.stop(&["s3"]);
+    site.enter("s1");
+    wait_for_removal_of_s3(site);
+    change(site);
+    site.network.as_ref()?.set_links("down");
+    site.boot(&["s3"]);
+    site.cluster["s3"].daemon().wait_for_rejoins(site.product.choose(2, 1));
+    Some(())
 }
 
 pub(super) fn lost_snapshots(site: &mut Site) -> Option<Duration> {

@@ -68,6 +68,8 @@ fn a_server_joins_new_servers_only_if_raft_agrees() {
     assert!(!joins(true, there, "s1=1>1 s2=234>2 s3=234>2 s4=234>2"));
     assert!(!joins(true, there, "s1=123 s2=? s3=? s4=?"));
     assert!(!joins(false, there, ""));
+    // The id of s1 itself is no second server.
+    assert!(!joins(true, "s2 s4 s1:failed", "s1=123 s2=24>2 s3=24 s4=24>2"));
     // s2 and s3 may have moved to a cluster that never had s1.
     assert!(!joins(true, "s2 s3 s4", removed));
     assert!(joins(true, "s2 s3 s4", "s1=123 s2=1234>2 s3=1234>2 s4=1234>2"));
