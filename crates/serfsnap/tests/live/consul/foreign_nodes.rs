@@ -60,6 +60,9 @@ fn consul_clusters_that_merged() {
     scenario.run_next_block();
     scenario.run_next_block();
     scenario.run_next_block();
+    // A new leader is listed before it accepts a restore.
+    scenario.assert_serves(&THEIRS);
+    scenario.run_next_block();
     for guard in &guards {
         guard.wait_for("split: ");
     }

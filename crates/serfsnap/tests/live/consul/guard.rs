@@ -145,6 +145,7 @@ fn clusters_that_exchange_an_address_are_not_merged() {
     scenario.host("s3").addr = theirs;
     scenario.host("x3").addr = ours;
     let _guards = THEIRS.map(|name| start_with_guard(&mut scenario, name));
+    scenario.host("x1").wait_alive(Pool::Lan, &["s1", "s2"]);
     // With a new address and without its snapshot, it is no Raft peer that a guard could bring back.
     wait_until("x3 joins its cluster", || scenario.hosts[5].join(&scenario.hosts[3]));
     for name in THEIRS {
