@@ -106,7 +106,7 @@ impl Network {
         }
     }
 
-    /// Dials one of the failed members, whoever has its address now. Members that have long been gone are forgotten.
+    /// Dials the address of a failed member, which another host may have now. Members that have long been gone are forgotten.
     fn reconnect(&mut self, host: usize) {
         let (now, timeout) = (self.now, self.reconnect_timeout);
         let view = self.groups.get_mut(&self.hosts[host].group.unwrap()).unwrap();
