@@ -110,8 +110,7 @@ impl Join<'_> {
             let id = self.record.node(&server.name).map(|node| &node.id);
             server.area == own.area && id.is_none_or(|id| id.is_some() && *id != server.id)
         };
-        let entry = self.there.named(&own.name);
-        let is_remembered = entry.is_some_and(|entry| entry.id.is_none() || entry.id == own.id);
+        let is_remembered = self.is_listed_there(&own.name, own.id.as_deref());
         let new = self.there.servers().find(is_new).filter(|_| !is_remembered)?;
         Some(Reason::Unproven { member: new.name.clone() })
     }
@@ -154,7 +153,11 @@ impl Join<'_> {
 
     /// Returns whether the servers there list a server as dead. They have then removed it, or dial it by themselves.
     fn is_dead_there(&self, node: &Node) -> bool {
-        let entry = self.there.named(&node.name).filter(|_| self.there.has_servers());
-        entry.is_some_and(|entry| entry.id.is_none() || entry.id == node.id)
+        self.there.has_servers() && self.is_listed_there(&node.name, node.id.as_deref())
+    }
+
+    /// Returns whether the answer has a node, in any state. Of one that went away long ago, it has only the name.
+    fn is_listed_there(&self, name: &[u8], id: Option<&str>) -> bool {
+        self.there.named(name).is_some_and(|entry| entry.id.is_none() || entry.id.as_deref() == id)
     }
 }
