@@ -43,7 +43,7 @@ fn clusters_serve_after_outages() {
     let started = Instant::now();
     let (mut outages, options) = selection();
     assert!(!outages.is_empty(), "no outage has such a name");
-    outages.retain(|outage| outage.release.cluster(1, 0).is_some());
+    outages.retain(|outage| outage.release.can_run());
     let reports = in_parallel(&outages, None, |outage| trial::run(outage, options));
     println!("\n{}in {} s", report::figures(&reports), started.elapsed().as_secs());
     let failed = reports.iter().filter(|report| report.has_failed());

@@ -1,5 +1,7 @@
 //! The outages that operators report, and those that a release has got wrong, each on all agents that can have it.
 
+use test_support::Release;
+
 use super::damage::Harm::{Cut, Empty, Flip, Remove, Zero};
 use super::damage::Part::{Id, KeyFiles, Keyring, Log, States};
 use super::fault::Fault::{
@@ -13,7 +15,7 @@ use super::outage::Feature::{
     NoMap, Repeats, Secured, Slips, Snapshots, StalestFirst,
 };
 use super::outage::Slip::{Mistyped, RaftPort, Reversed};
-use super::outage::{Outage, RELEASES, Release, Round};
+use super::outage::{Outage, RELEASES, Round};
 
 const ALL: &str = "s1 s2 s3";
 

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use test_support::{Cluster, Product};
+use test_support::Release;
 
 use super::fault::Fault;
 
@@ -25,14 +25,6 @@ pub(super) struct Outage {
     pub(super) features: Vec<Feature>,
     /// What the last plan of a named outage must show. A random one may also be refused.
     pub(super) expect: Option<Expect>,
-}
-
-/// The program that the agents run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Release {
-    Consul,
-    Nomad,
-    CurrentNomad,
 }
 
 /// A property of the cluster or a habit of its operator.
@@ -149,25 +141,6 @@ impl Round<'_> {
     pub(super) fn hit(self, counts: impl Fn(Fault) -> bool) -> Vec<&'static str> {
         let is_hit = |name: &&str| self.0.iter().any(|hit| counts(hit.0) && hit.1.contains(name));
         SERVERS.into_iter().filter(is_hit).collect()
-    }
-}
-
-impl Release {
-    pub(super) fn product(self) -> Product {
-        if self == Self::Consul { Product::Consul } else { Product::Nomad }
-    }
-
-    /// Returns the word with which the names of its outages begin.
-    pub(super) fn word(self) -> &'static str {
-        if self == Self::CurrentNomad { "nomad1.11" } else { self.product().program() }
-    }
-
-    /// Returns agents that have not run yet, or `None` if the program is not installed.
-    pub(super) fn cluster(self, servers: usize, clients: usize) -> Option<Cluster> {
-        match self {
-            Self::CurrentNomad => Cluster::current_nomad(servers),
-            _ => Cluster::new(self.product(), servers, clients),
-        }
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! A log or a snapshot always stays intact, because no tool helps otherwise.
 
-use test_support::Rng;
+use test_support::{Release, Rng};
 
 use super::damage::Harm::{self, Cut, Empty, Flip, Remove, Zero};
 use super::damage::Part::{AnyFile, Gossip, Id, KeyFiles, Keyring, Log, Meta, State};
@@ -11,7 +11,7 @@ use super::fault::Fault::{
     LeftoverPeers, Lose, Move, OldPeers, OtherKey, Recover, Restart, Return, Rotate, Shift, Stale,
     Wipe,
 };
-use super::outage::{Feature, Hit, Outage, RELEASES, Release, Round, SERVERS, Slip};
+use super::outage::{Feature, Hit, Outage, RELEASES, Round, SERVERS, Slip};
 
 /// The faults with their weights. Moves and losses are the most frequent ones in public reports.
 ///

@@ -4,9 +4,11 @@ use std::fmt::{self, Write};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use test_support::Release;
+
 use super::fault::Fault;
 use super::operator::{Operator, Plan};
-use super::outage::{Feature, Outage, Release, Round};
+use super::outage::{Feature, Outage, Round};
 use super::site::Site;
 
 /// The goal for random outages: at most one of this many is refused.

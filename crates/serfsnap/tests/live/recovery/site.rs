@@ -56,7 +56,7 @@ impl<'a> Site<'a> {
             outage,
             round: Round(&[]),
             load: Load::default(),
-            cluster: outage.release.cluster(outage.servers, clients).unwrap(),
+            cluster: Cluster::of(outage.release, outage.servers, clients).unwrap(),
             machines: [&SERVERS[..outage.servers], &["c1"][..clients]].concat(),
             ids: BTreeMap::new(),
             addresses: BTreeMap::new(),

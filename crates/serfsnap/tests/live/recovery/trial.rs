@@ -6,11 +6,11 @@ use std::panic::{self, AssertUnwindSafe};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use test_support::holds_within;
+use test_support::{Release, holds_within};
 
 use super::fault::Fault;
 use super::operator::{Operator, Plan};
-use super::outage::{Expect, Feature, Outage, Release};
+use super::outage::{Expect, Feature, Outage};
 use super::report::{Control, Failed, Failure, Report};
 use super::site::{Site, copy};
 use super::stored;
