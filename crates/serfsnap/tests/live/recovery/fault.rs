@@ -113,6 +113,11 @@ impl Fault {
                     site.back_up(name);
                 }
                 site.cluster.start(&running);
+                // The first to start finds no other, and autopilot would remove it if none dialled it.
+                for name in running.iter().skip(1) {
+                    let (agent, first) = (&site.cluster[name], &site.cluster[running[0]]);
+                    wait_until("the servers join", || agent.join(first));
+                }
                 site.write_keys();
             }
             Self::Backup => {
