@@ -36,6 +36,7 @@
 #![forbid(unsafe_code)]
 
 mod aside;
+mod candidate;
 mod clock;
 mod disk;
 mod durable;
@@ -60,6 +61,7 @@ mod time;
 mod utf16;
 mod writer;
 
+pub use candidate::OwnedCandidate;
 pub use clock::LamportClock;
 pub use durable::Durable;
 pub use error::{NotDurable, OpenError};
@@ -78,7 +80,7 @@ pub use snapshot_engine::{
     Report, State, Stats, UnixMillis, Verdict, Warning,
 };
 pub use snapshot_format::{Addr, Block, Decoder, InvalidText, Text, Trust};
-pub use snapshotter::{OwnedCandidate, Snapshotter};
+pub use snapshotter::Snapshotter;
 pub use storage::{Access, Comparison, Place, Storage, StorageFile};
 pub use tee::tee;
 pub use utf16::FromUtf16;

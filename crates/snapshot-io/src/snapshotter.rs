@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use snapshot_engine::{
     Candidate, Clocks, Durability, Engine, Event, Health, LamportTime, LogStart, Member, Name,
-    Policy, Position, State, Stats, UnixMillis,
+    Policy, Position, State, Stats,
 };
 
 use crate::durable::{Durable, Until};
@@ -14,7 +14,7 @@ use crate::options::{Options, Sources};
 use crate::rejoin::Rejoiners;
 use crate::shared::{Inner, Phase, Shared, closed, no_disk};
 use crate::sync::MutexGuard;
-use crate::{OpenError, Recovery, time, writer};
+use crate::{OpenError, OwnedCandidate, Recovery, time, writer};
 
 /// Maximum time that dropping the last handle waits for the disk.
 const DROP_WAIT: Duration = Duration::from_secs(5);
@@ -47,18 +47,6 @@ struct Handle {
     /// The clocks of the file when it was opened.
     recovered: Clocks,
     rejoiners: Rejoiners,
-}
-
-/// A node to contact after a restart, with owned strings.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct OwnedCandidate {
-    /// The name, which need not be UTF-8.
-    pub name: Vec<u8>,
-    /// The last address as `host:port`.
-    pub addr: String,
-    /// When the node failed, or `None` if it was alive. Failed nodes are a last resort.
-    pub failed: Option<UnixMillis>,
 }
 
 impl Snapshotter {
