@@ -9,9 +9,12 @@ use snapshot_engine::{Effect, LogFile, Outcome};
 
 use crate::storage::{Storage, StorageFile};
 
+mod directory;
 mod lock;
 mod open_file;
 
+use directory::Directory;
+pub(crate) use directory::{Companion, Refused, Turn};
 pub(crate) use lock::{Lock, lock_path};
 pub(crate) use open_file::{Left, OpenFile};
 
@@ -33,8 +36,8 @@ pub(crate) struct Disk {
     old: Option<OpenFile>,
     /// The replaced log, kept open until all waiters are notified.
     replaced: Option<OpenFile>,
-    /// The lock, held as long as the files are open.
-    lock: Lock,
+    /// Holds the lock as long as the files are open.
+    directory: Directory,
 }
 
 impl Disk {
@@ -50,9 +53,9 @@ impl Disk {
         let next_path = beside(&path, NEXT);
         let model = path.clone();
         let log = log.map(|(file, len)| OpenFile::new(file, len));
-        let lock = Lock::new(lock);
+        let directory = Directory::new(Lock::new(lock));
         let (next, old, replaced) = (None, None, None);
-        Self { storage, path, next_path, model, mode, log, next, old, replaced, lock }
+        Self { storage, path, next_path, model, mode, log, next, old, replaced, directory }
     }
 
     /// Gives new files the owner and mode of `model`.
@@ -141,12 +144,12 @@ impl Disk {
 
     /// Returns whether the snapshot is locked against other snapshotters.
     pub(crate) const fn is_locked(&self) -> bool {
-        self.lock.is_held()
+        self.directory.is_locked()
     }
 
     /// From now on, takes a missing lock again with each [`Check`](Effect::Check) and each new file.
-    pub(crate) const fn keep_locked(&mut self) {
-        self.lock.keep();
+    pub(crate) fn keep_locked(&mut self) {
+        self.directory.keep_locked();
     }
 
     fn call(&mut self, effect: &Effect) -> io::Result<()> {
@@ -175,12 +178,13 @@ impl Disk {
             }
             Effect::Sync(file) => self.file(*file)?.file.sync(),
             Effect::Replace => {
+                self.directory.begin_rename();
                 self.rename_over_log()?;
                 self.old = std::mem::replace(&mut self.log, self.next.take());
                 Ok(())
             }
             Effect::SyncDir => {
-                let synced = self.storage.sync_dir(parent(&self.path));
+                let synced = self.directory.sync(&self.storage, &self.path);
                 self.replaced = self.old.take();
                 synced
             }
@@ -205,7 +209,7 @@ impl Disk {
     }
 
     fn renew_lock(&mut self) {
-        self.lock.renew(&self.storage, &self.path, &self.model, self.mode);
+        self.directory.renew_lock(&self.storage, &self.path, self.mode);
     }
 
     /// Renames the new file over the log.

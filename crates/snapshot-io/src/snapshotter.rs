@@ -9,6 +9,7 @@ use snapshot_engine::{
 };
 
 use crate::durable::{Durable, Until};
+use crate::incarnation::Incarnations;
 use crate::open::Opened;
 use crate::options::{Options, Sources};
 use crate::rejoin::Rejoiners;
@@ -47,6 +48,7 @@ struct Handle {
     /// The clocks of the file when it was opened.
     recovered: Clocks,
     rejoiners: Rejoiners,
+    incarnations: Incarnations,
 }
 
 impl Snapshotter {
@@ -72,20 +74,21 @@ impl Snapshotter {
         let engine = Engine::new(policy, state, LogStart::Disabled);
         let shared = Shared::new(engine, Sources::default(), false);
         shared.lock().phase = phase;
-        Self::new(Arc::new(shared), Clocks::default())
+        Self::new(Arc::new(shared), Clocks::default(), Incarnations::default())
     }
 
     /// Starts the writer thread of an open snapshot.
     pub(crate) fn start(options: Options, opened: Opened) -> Result<(Self, Recovery), OpenError> {
         let Opened { engine, disk, recovery } = opened;
         let shared = Arc::new(Shared::new(engine, options.sources, !disk.is_locked()));
+        let incarnations = Incarnations::new(&disk);
         writer::spawn(Arc::clone(&shared), disk, options.on_health)
             .map_err(crate::open::failed("start the writer thread of", &recovery.path))?;
-        Ok((Self::new(shared, recovery.clocks), recovery))
+        Ok((Self::new(shared, recovery.clocks, incarnations), recovery))
     }
 
-    fn new(shared: Arc<Shared>, recovered: Clocks) -> Self {
-        Self(Arc::new(Handle { shared, recovered, rejoiners: Rejoiners::new() }))
+    fn new(shared: Arc<Shared>, recovered: Clocks, incarnations: Incarnations) -> Self {
+        Self(Arc::new(Handle { shared, recovered, rejoiners: Rejoiners::new(), incarnations }))
     }
 
     /// Records an event and returns its position in the log.
@@ -301,6 +304,10 @@ impl Snapshotter {
 
     pub(crate) fn rejoiners(&self) -> &Rejoiners {
         &self.0.rejoiners
+    }
+
+    pub(crate) fn incarnations(&self) -> &Incarnations {
+        &self.0.incarnations
     }
 
     /// Returns counters since the snapshot was opened.

@@ -10,11 +10,13 @@ pub(crate) struct Lock {
     file: Option<Box<dyn StorageFile>>,
     /// Whether a missing lock is taken again.
     is_kept: bool,
+    /// Whether another snapshotter held the lock at the last attempt that had a result.
+    is_taken: bool,
 }
 
 impl Lock {
     pub(crate) const fn new(file: Option<Box<dyn StorageFile>>) -> Self {
-        Self { file, is_kept: false }
+        Self { file, is_kept: false, is_taken: false }
     }
 
     pub(crate) const fn keep(&mut self) {
@@ -23,6 +25,10 @@ impl Lock {
 
     pub(crate) const fn is_held(&self) -> bool {
         self.file.is_some()
+    }
+
+    pub(crate) const fn is_taken(&self) -> bool {
+        self.is_taken
     }
 
     /// Takes the lock again if it is lost.
@@ -38,7 +44,9 @@ impl Lock {
         if self.file.as_ref().is_some_and(|file| file.is_at(&path).unwrap_or(true)) {
             return;
         }
-        self.file = storage.lock(&path, like, mode).ok().flatten();
+        let locked = storage.lock(&path, like, mode);
+        self.is_taken = locked.as_ref().map_or(self.is_taken, Option::is_none);
+        self.file = locked.ok().flatten();
     }
 }
 

@@ -1,0 +1,181 @@
+//! Incarnation numbers that never repeat: the requests for them, and the thread that serves these.
+//!
+//! A thread runs only while there are requests. It serves all that wait with one new file, so at most one thread uses
+//! the disk and one more waits for it, however slow the disk is.
+
+use std::future::Future;
+use std::io;
+use std::panic::{self, AssertUnwindSafe};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
+use std::thread;
+use std::time::Duration;
+
+use parking_lot::{Condvar, Mutex};
+
+use crate::Snapshotter;
+use crate::disk::Disk;
+
+mod error;
+mod file;
+
+pub use error::IncarnationError;
+use file::IncarnationFile;
+
+type Answer = Result<u64, IncarnationError>;
+
+impl Snapshotter {
+    /// Requests an incarnation number that is higher than all earlier ones of this snapshot, in this run or any other.
+    /// The request resolves once no crash or power failure can undo the number.
+    ///
+    /// A SWIM engine needs such a number at each start, so that its messages override what the cluster remembers of
+    /// the last run. The first one is 1; after an error or a crash, numbers may be skipped.
+    ///
+    /// The number is kept in `PATH.incarnation` beside the snapshot, whatever [`Durability`](crate::Durability) says.
+    /// It survives a leave, and a snapshot that is replaced or set aside. If that file is deleted, the next run begins at 1
+    /// again, as a new node does.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # use snapshot_io::Options;
+    /// # let dir = tempfile::tempdir()?;
+    /// # let path = dir.path().join("serf.snapshot");
+    /// let limit = Duration::from_secs(5);
+    /// let (log, _) = Options::new().open(&path)?;
+    /// assert_eq!(log.next_incarnation().wait(limit)?, 1);
+    /// // Another node suspects this one in incarnation 7.
+    /// assert_eq!(log.next_incarnation_above(7).wait(limit)?, 8);
+    /// drop(log);
+    ///
+    /// let (log, _) = Options::new().open(&path)?;
+    /// assert_eq!(log.next_incarnation().wait(limit)?, 9);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    pub fn next_incarnation(&self) -> NextIncarnation {
+        self.next_incarnation_above(0)
+    }
+
+    /// Requests an incarnation number as [`next_incarnation`](Self::next_incarnation) does, which is also higher than
+    /// `seen`.
+    ///
+    /// Use it to refute a suspicion, so that the next run begins above the refutation. If the engine raises its number
+    /// by itself and cannot wait, reserve a range in advance: no number up to the result is returned again.
+    ///
+    /// The number never decreases, so check one from the network against the limit of your engine first.
+    pub fn next_incarnation_above(&self, seen: u64) -> NextIncarnation {
+        let slot = Arc::new(Slot::default());
+        let counter = self.incarnations().0.as_ref().ok_or(IncarnationError::InMemory);
+        if let Err(error) = counter.and_then(|counter| counter.request(seen, &slot)) {
+            slot.state.lock().answer = Some(Err(error));
+        }
+        NextIncarnation(slot)
+    }
+}
+
+/// A request for an incarnation number. Wait for it with a time limit, or await it in any runtime.
+///
+/// Dropping it may cancel the request.
+#[derive(Debug)]
+#[must_use = "wait for it to get the number"]
+pub struct NextIncarnation(Arc<Slot>);
+
+impl NextIncarnation {
+    /// Waits until the number is durable, at most for `limit`, and returns it.
+    ///
+    /// # Errors
+    /// [`IncarnationError`]. After [`TimedOut`](IncarnationError::TimedOut) you can wait again.
+    pub fn wait(&self, limit: Duration) -> Result<u64, IncarnationError> {
+        let mut state = self.0.state.lock();
+        self.0.answered.wait_while_for(&mut state, |state| state.answer.is_none(), limit);
+        state.answer.clone().unwrap_or(Err(IncarnationError::TimedOut))
+    }
+}
+
+impl Future for NextIncarnation {
+    type Output = Result<u64, IncarnationError>;
+
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        let mut state = self.0.state.lock();
+        if let Some(answer) = &state.answer {
+            return Poll::Ready(answer.clone());
+        }
+        state.waker = Some(context.waker().clone());
+        Poll::Pending
+    }
+}
+
+/// The incarnation numbers of a snapshot. The default is for a snapshot without a disk.
+#[derive(Debug, Default)]
+pub(crate) struct Incarnations(Option<Arc<Counter>>);
+
+impl Incarnations {
+    /// Makes no call to the storage: a host that needs no numbers gets no file.
+    pub(crate) fn new(disk: &Disk) -> Self {
+        let file = Mutex::new(IncarnationFile::new(disk));
+        Self(Some(Arc::new(Counter { queue: Mutex::default(), file })))
+    }
+}
+
+#[derive(Debug)]
+struct Counter {
+    /// The requests, each with the number to exceed. If there are any, a thread has been started that will take them.
+    queue: Mutex<Vec<(u64, Arc<Slot>)>>,
+    file: Mutex<IncarnationFile>,
+}
+
+impl Counter {
+    fn request(self: &Arc<Self>, seen: u64, slot: &Arc<Slot>) -> Result<(), IncarnationError> {
+        let mut queue = self.queue.lock();
+        if queue.is_empty() {
+            let counter = Arc::clone(self);
+            let thread = thread::Builder::new().name("incarnation".into());
+            thread.spawn(move || counter.serve()).map_err(IncarnationError::thread)?;
+        }
+        // A host that retries while the disk hangs must not fill the memory with the requests that it has dropped.
+        if queue.len() == queue.capacity() {
+            queue.retain(|(_, slot)| Arc::strong_count(slot) > 1);
+        }
+        queue.push((seen, Arc::clone(slot)));
+        Ok(())
+    }
+
+    fn serve(&self) {
+        let mut file = self.file.lock();
+        // Taken only now, so that numbers increase in the order of the requests.
+        let (seen, slots): (Vec<_>, Vec<_>) = self.queue.lock().drain(..).unzip();
+        // The storage may be code of the host, and its panic must not leave the requests open.
+        let answers = panic::catch_unwind(AssertUnwindSafe(|| file.advance(&seen)))
+            .unwrap_or_else(|_| Err(IncarnationError::thread(io::Error::other("it has panicked"))))
+            .unwrap_or_else(|error| vec![Err(error); slots.len()]);
+        drop(file);
+        let wakers: Vec<_> =
+            slots.iter().zip(answers).filter_map(|(slot, answer)| slot.answer(answer)).collect();
+        // Code of the host runs last: if it panics, every request already has its answer.
+        wakers.into_iter().for_each(Waker::wake);
+    }
+}
+
+/// The place for the answer to one request.
+#[derive(Debug, Default)]
+struct Slot {
+    state: Mutex<State>,
+    answered: Condvar,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    answer: Option<Answer>,
+    /// The waker of the task that polled last.
+    waker: Option<Waker>,
+}
+
+impl Slot {
+    /// Stores the answer and wakes the waiting threads. Returns the waker of a waiting task.
+    fn answer(&self, answer: Answer) -> Option<Waker> {
+        let mut state = self.state.lock();
+        state.answer = Some(answer);
+        self.answered.notify_all();
+        state.waker.take()
+    }
+}
