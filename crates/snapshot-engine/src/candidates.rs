@@ -1,16 +1,20 @@
 //! The nodes to contact after a restart.
 
 use alloc::vec::Vec;
+use core::fmt;
 
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 use rand::seq::SliceRandom;
+use snapshot_format::formatting::pad;
 use snapshot_format::{Addr, Name, UnixMillis};
 
 use crate::State;
 
 /// A node to contact after a restart.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(bound(deserialize = "'de: 'a")))]
 #[non_exhaustive]
 pub struct Candidate<'a> {
     /// The name of the node.
@@ -19,6 +23,14 @@ pub struct Candidate<'a> {
     pub addr: Addr<'a>,
     /// When it failed; `None` if it was alive.
     pub failed: Option<UnixMillis>,
+}
+
+/// Shows `NAME at ADDR`, and `(failed)` after a failed node.
+impl fmt::Display for Candidate<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let failed = if self.failed.is_some() { " (failed)" } else { "" };
+        pad(f, format_args!("{} at {}{failed}", self.name, self.addr))
+    }
 }
 
 impl State {

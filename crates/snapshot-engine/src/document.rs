@@ -2,6 +2,7 @@
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
+use core::fmt;
 
 use snapshot_format::{Addr, Block, LamportTime, Line, Name, Record, Trust, UnixMillis};
 
@@ -21,7 +22,7 @@ const MAX_COMMENTS: usize = 8 * 1024 * 1024;
 ///
 /// There is one exception: a node that was salvaged from damage after a `leave`, and had another address before it.
 /// Both settings then read the address from the undamaged line.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Document {
     rejoining: State,
     leaving: State,
@@ -31,7 +32,7 @@ pub struct Document {
 }
 
 /// Reads a [`Document`] block by block, as [`Replay`] reads a [`State`].
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct DocumentReader {
     rejoining: Replay,
     leaving: Replay,
@@ -253,6 +254,27 @@ impl Document {
     /// Returns the nodes that are read under both settings.
     fn nodes_after_leave(&self) -> impl Iterator<Item = Record<'_>> {
         self.leaving.failed().map(failed_record).chain(sorted(&self.leaving).map(alive_record))
+    }
+}
+
+impl fmt::Debug for Document {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut fields = f.debug_struct("Document");
+        fields.field("identity", &self.identity).field("state", &self.leaving);
+        // Without a `leave`, both settings read the same.
+        if self.left {
+            fields.field("state_if_rejoining", &self.rejoining);
+        }
+        fields.field("comments", &self.comments.lines.len()).finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for DocumentReader {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("DocumentReader")
+            .field("replay", &self.leaving)
+            .field("comments", &self.comments.lines.len())
+            .finish_non_exhaustive()
     }
 }
 

@@ -14,6 +14,8 @@
 //! | `batches`, `scan` | the contents of a new file |
 //! | `effect` | system calls as values |
 
+use core::fmt;
+
 use crate::nodes::GROUP;
 use crate::{
     Candidate, Durability, Event, Health, Instant, Now, Policy, Position, Progress, Report, State,
@@ -72,8 +74,11 @@ impl From<&Report> for LogStart {
 /// [`handle_outcome`](Self::handle_outcome), and repeat until it returns `None`.
 ///
 /// Only one call is in progress at a time. Events may be handled meanwhile.
-/// No method takes longer than it takes to encode 64 KiB of records.
-#[derive(Debug)]
+/// No method except `clone` takes longer than it takes to encode 64 KiB of records.
+///
+/// A clone behaves exactly like the original, so a test can explore several futures from any point. It needs its own
+/// copy of the files, and of the [`Effect`] that is in progress.
+#[derive(Clone)]
 pub struct Engine {
     deferred: Deferred,
     recorder: Recorder,
@@ -85,7 +90,9 @@ impl Engine {
     /// The recovered state counts as accepted and, unless the file is missing, as written. It is not known to be
     /// durable.
     #[must_use]
-    pub fn new(policy: Policy, state: State, start: LogStart) -> Self {
+    pub fn new(policy: Policy, mut state: State, start: LogStart) -> Self {
+        // The state may be a clone from an engine that was rewriting its log.
+        state.alive.arena_mut().end_scan();
         Self { deferred: Deferred::default(), recorder: Recorder::new(policy, state, start) }
     }
 
@@ -256,5 +263,20 @@ impl Engine {
         if !self.deferred.is_empty() {
             self.deferred.handle(&mut self.recorder);
         }
+    }
+}
+
+/// The state lacks the deferred events of a burst, if there are any.
+impl fmt::Debug for Engine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Engine")
+            .field("state", &self.recorder.state)
+            .field("has_deferred_events", &!self.deferred.is_empty())
+            .field("progress", &self.progress())
+            .field("health", &self.health())
+            .field("pending_bytes", &self.recorder.pending.bytes())
+            .field("rewrite", &self.recorder.rewrite.step())
+            .field("is_call_in_progress", &self.recorder.flight.is_some())
+            .finish_non_exhaustive()
     }
 }

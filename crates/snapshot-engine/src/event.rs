@@ -1,12 +1,18 @@
 //! The events of a cluster that the host reports.
 
+use core::error::Error;
+use core::fmt;
+
+use snapshot_format::formatting::pad;
 use snapshot_format::{Addr, Coordinate, InvalidText, LamportTime, MAX_NAME, Name};
 
 use crate::Policy;
 use crate::replay::has_nul_run;
 
 /// An event that the host reports.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(rename_all = "kebab-case", bound(deserialize = "'de: 'a")))]
 #[non_exhaustive]
 pub enum Event<'a> {
     /// The member joined.
@@ -49,44 +55,38 @@ impl<'a> Event<'a> {
 
 /// A member with a valid name and address. Input from the network is validated here and nowhere else.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Member<'a> {
     name: Name<'a>,
     addr: Addr<'a>,
 }
 
 /// Why a member cannot be recorded.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum InvalidMember {
     /// The name contains a newline, with which a hostile member could inject lines.
-    #[error("the member's name: {0}")]
     Name(InvalidText),
     /// The name is empty.
-    #[error("the member's name is empty")]
     EmptyName,
     /// The name is longer than 16 KiB.
-    #[error("the member's name has {len} bytes, more than the maximum of {MAX_NAME}")]
     LongName {
         /// Its length in bytes.
         len: usize,
     },
     /// The name contains `alive: `, which looks like the start of a record in a damaged file.
-    #[error("the member's name holds `alive: `, the begin of a record")]
     KeywordInName,
     /// The name contains 8 zero bytes in a row, which look like a lost disk block.
-    #[error("the member's name contains a run of zero bytes")]
     NulRun,
     /// The address is not `host:port`.
-    #[error("the member's address is not host:port")]
     Address,
 }
 
 /// Why an event cannot be recorded.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum InvalidEvent {
     /// The clock is higher than [`Policy::max_clock`]. After a restart, the node would ignore all later events.
-    #[error("Lamport time {0} is beyond the highest that is believed")]
     ClockTooHigh(LamportTime),
 }
 
@@ -140,6 +140,60 @@ impl<'a> Member<'a> {
     #[must_use]
     pub const fn addr(&self) -> Addr<'a> {
         self.addr
+    }
+}
+
+/// Shows `NAME at ADDR`.
+impl fmt::Display for Member<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        pad(f, format_args!("{} at {}", self.name, self.addr))
+    }
+}
+
+impl fmt::Display for InvalidMember {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Name(error) => pad(f, format_args!("the member's name: {error}")),
+            Self::EmptyName => f.pad("the member's name is empty"),
+            Self::LongName { len } => pad(
+                f,
+                format_args!(
+                    "the member's name has {len} bytes, more than the maximum of {MAX_NAME}"
+                ),
+            ),
+            Self::KeywordInName => {
+                f.pad("the member's name holds `alive: `, the begin of a record")
+            }
+            Self::NulRun => f.pad("the member's name contains a run of zero bytes"),
+            Self::Address => f.pad("the member's address is not host:port"),
+        }
+    }
+}
+
+impl Error for InvalidMember {}
+
+impl fmt::Display for InvalidEvent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self::ClockTooHigh(time) = self;
+        pad(f, format_args!("Lamport time {time} is beyond the highest that is believed"))
+    }
+}
+
+impl Error for InvalidEvent {}
+
+/// Gives the kind `InvalidInput`, and keeps the error inside.
+#[cfg(feature = "std")]
+impl From<InvalidMember> for std::io::Error {
+    fn from(error: InvalidMember) -> Self {
+        Self::new(std::io::ErrorKind::InvalidInput, error)
+    }
+}
+
+/// Gives the kind `InvalidInput`, and keeps the error inside.
+#[cfg(feature = "std")]
+impl From<InvalidEvent> for std::io::Error {
+    fn from(error: InvalidEvent) -> Self {
+        Self::new(std::io::ErrorKind::InvalidInput, error)
     }
 }
 

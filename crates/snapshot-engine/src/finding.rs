@@ -4,12 +4,14 @@ use alloc::boxed::Box;
 use core::fmt;
 
 use snapshot_format::Line;
+use snapshot_format::formatting::{Escaped, pad};
 
 /// Maximum length of the excerpt of a line, in bytes.
 const MAX_EXCERPT: usize = 120;
 
 /// A line that was not read as it is.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub struct Finding {
     /// What is wrong with the line.
@@ -21,11 +23,14 @@ pub struct Finding {
     /// The number of affected bytes, without the last newline.
     pub len: u64,
     /// The first bytes of the line, at most 120.
+    #[cfg_attr(feature = "serde", serde(with = "snapshot_format::serialization"))]
     pub excerpt: Box<[u8]>,
 }
 
 /// What is wrong with a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(rename_all = "kebab-case"))]
 #[non_exhaustive]
 pub enum FindingKind {
     /// The line starts with no known keyword and was skipped. Serf: "Unrecognized snapshot line".
@@ -108,7 +113,15 @@ impl FindingKind {
 
 impl fmt::Display for FindingKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.as_str())
+        f.pad(self.as_str())
+    }
+}
+
+/// Shows the number of the line, the kind, and the excerpt with its control characters escaped.
+impl fmt::Display for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { line, kind, excerpt, .. } = self;
+        pad(f, format_args!("line {line}: {kind}: `{}`", Escaped(excerpt)))
     }
 }
 

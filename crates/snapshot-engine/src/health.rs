@@ -3,7 +3,7 @@
 use core::fmt;
 
 /// The health of the log.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct Health {
     /// Why the log is stale; `None` if it is good. A stale log lacks records and gets no writes until it is rewritten.
@@ -13,6 +13,8 @@ pub struct Health {
 
 /// Why a log is stale.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(rename_all = "kebab-case"))]
 #[non_exhaustive]
 pub enum Cause {
     /// There is no log yet.
@@ -37,6 +39,8 @@ pub enum Cause {
 
 /// A problem that does not make the log stale.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(rename_all = "kebab-case"))]
 #[non_exhaustive]
 #[repr(u8)]
 pub enum Warning {
@@ -93,6 +97,9 @@ impl Health {
 
 impl fmt::Display for Health {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if f.width().is_some() || f.precision().is_some() {
+            return snapshot_format::formatting::pad(f, format_args!("{self}"));
+        }
         match self.stale {
             None => f.write_str("good")?,
             Some(cause) => write!(f, "stale: {cause}")?,
@@ -103,7 +110,7 @@ impl fmt::Display for Health {
 
 impl fmt::Display for Cause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
+        f.pad(match self {
             Self::Missing => "there is no log yet",
             Self::NotSealed => "the file was not sealed to its last byte",
             Self::Overflow => "the write buffer overflowed",
@@ -119,7 +126,7 @@ impl fmt::Display for Cause {
 
 impl fmt::Display for Warning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
+        f.pad(match self {
             Self::Unlocked => "the path cannot be locked",
             Self::MountTheDirectory => {
                 "the file is a mount point and cannot be replaced: mount its directory"

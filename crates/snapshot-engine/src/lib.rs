@@ -30,8 +30,11 @@
 #![forbid(unsafe_code)]
 
 extern crate alloc;
+#[cfg(feature = "std")]
+extern crate std;
 
 mod candidates;
+mod debug;
 mod document;
 mod engine;
 mod event;
@@ -44,6 +47,8 @@ mod progress;
 mod rejoin;
 mod replay;
 mod sampler;
+#[cfg(feature = "serde")]
+mod serialization;
 mod state;
 mod time;
 
@@ -58,6 +63,11 @@ pub use progress::{Position, Progress, Stats};
 pub use rejoin::{Attempt, Membership, Next, Rejoin};
 pub use replay::{FoundIdentity, MAX_FINDINGS, Mode, Replay, Report, Verdict};
 pub use sampler::{Sample, Sampler};
-pub use snapshot_format::{Coordinate, LamportTime, Name, UnixMillis};
+/// For the rest of the line format, such as writing seals.
+pub use snapshot_format as format;
+pub use snapshot_format::{
+    Addr, Block, Coordinate, Decoder, InvalidCoordinate, InvalidText, LamportTime, Line, Lines,
+    Name, ParseError, Problem, Record, Seal, SealFault, Text, Trust, UnixMillis, Verbatim,
+};
 pub use state::{Clocks, State};
 pub use time::{Instant, Now};

@@ -6,7 +6,9 @@ use core::time::Duration;
 use snapshot_format::{InvalidText, LamportTime, Name, Text};
 
 /// How much data a power failure may lose.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(rename_all = "kebab-case"))]
 #[expect(clippy::exhaustive_enums, reason = "a host that offers the choice must name each")]
 pub enum Durability {
     /// Only records whose sync is not complete. Every batch is synced at once, and waiters share syncs.
@@ -18,7 +20,9 @@ pub enum Durability {
 }
 
 /// The settings of a snapshot.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(default, deny_unknown_fields))]
 #[non_exhaustive]
 pub struct Policy {
     /// Default: [`Durability::Interval`] of 5 s. A node list changes little in 5 s, and an idle disk stays idle.
@@ -64,7 +68,7 @@ impl Default for Policy {
 }
 
 /// The cluster and the node that own a file, if the host names them.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub struct Identity {
     cluster: Option<Box<[u8]>>,
     node: Option<Box<[u8]>>,

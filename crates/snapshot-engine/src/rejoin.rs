@@ -29,7 +29,7 @@ const GIVE_UP_AFTER: Duration = Duration::from_secs(24 * 3600);
 pub struct Attempt(usize);
 
 /// What the host does next.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "a host must handle each")]
 pub enum Next<'a> {
     /// Contact this node, and pass the result to [`Rejoin::handle_result`].
@@ -50,6 +50,8 @@ pub enum Next<'a> {
 
 /// The state of a node in the host's membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(rename_all = "kebab-case"))]
 #[expect(clippy::exhaustive_enums, reason = "a node is a member, has failed or is gone for good")]
 pub enum Membership {
     /// The node is a member.
@@ -82,7 +84,7 @@ pub enum Membership {
 /// assert_eq!(rejoin.poll(now), Next::Done);
 /// # Ok::<(), snapshot_format::ParseError>(())
 /// ```
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Rejoin {
     /// In the order of the candidates.
     targets: Vec<Target>,

@@ -27,6 +27,8 @@ pub use report::{FoundIdentity, MAX_FINDINGS, Report, Verdict};
 
 /// The agent whose rules are used to read a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(rename_all = "kebab-case"))]
 #[expect(clippy::exhaustive_enums, reason = "there is Serf's reading and ours")]
 pub enum Mode {
     /// Reads exactly what the Serf library recovers.
@@ -59,7 +61,7 @@ pub enum Mode {
 /// assert_eq!((state.len(), report.verdict()), (1, Verdict::Clean));
 /// # Ok::<(), std::io::Error>(())
 /// ```
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Replay {
     pub(crate) mode: Mode,
     pub(crate) policy: Policy,

@@ -8,7 +8,7 @@ use crate::Policy;
 use crate::nodes::{Change, Failed, FailedNode, Failure, Queue, Table};
 
 /// The alive and failed nodes, the clocks, and the owner's coordinate.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct State {
     pub(crate) alive: Table,
     pub(crate) failed: Failed,
@@ -18,6 +18,7 @@ pub struct State {
 
 /// The three Lamport clocks: the highest times seen, or 0.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::exhaustive_structs, reason = "Serf has these three")]
 pub struct Clocks {
     /// The clock of membership messages.
@@ -211,6 +212,17 @@ impl PartialEq for State {
             && self.len() == other.len()
             && self.alive().all(|(name, addr)| other.addr_of(name) == Some(addr))
             && self.failed().eq(other.failed())
+    }
+}
+
+impl Eq for State {}
+
+/// [Applies](State::apply) the records in their order.
+impl<'a> Extend<Record<'a>> for State {
+    fn extend<I: IntoIterator<Item = Record<'a>>>(&mut self, records: I) {
+        for record in records {
+            self.apply(&record);
+        }
     }
 }
 

@@ -10,7 +10,7 @@ use snapshot_format::UnixMillis;
 pub struct Instant(pub Duration);
 
 /// The current time of both clocks.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Now {
     /// Decides when something is due. It must not go backwards.
     pub instant: Instant,

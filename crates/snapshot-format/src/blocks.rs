@@ -1,5 +1,7 @@
 //! The blocks of a file in memory.
 
+use core::fmt;
+
 use crate::{Block, Decoder, Line, Lines};
 
 /// Iterates over the blocks of a whole file in memory, and checks their seals.
@@ -19,7 +21,7 @@ use crate::{Block, Decoder, Line, Lines};
 /// assert!(blocks.next().is_none());
 /// assert_eq!(blocks.torn().unwrap().bytes, b"clo");
 /// ```
-#[derive(Debug)]
+#[derive(Clone)]
 pub struct Blocks<'a> {
     file: &'a [u8],
     /// Number of bytes that the decoder has received.
@@ -69,5 +71,14 @@ impl<'a> Iterator for Blocks<'a> {
             self.decoder.filled(len);
             self.read += len;
         }
+    }
+}
+
+impl fmt::Debug for Blocks<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Blocks")
+            .field("file_bytes", &self.file.len())
+            .field("decoder", &self.decoder)
+            .finish_non_exhaustive()
     }
 }

@@ -7,7 +7,7 @@ use crate::lines::Ends;
 use crate::{Block, Lines, Trust};
 
 /// Copies of some blocks, which stay valid when their [`Decoder`](crate::Decoder) goes on.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub struct BlockCopies {
     blocks: Vec<Copied>,
     bytes: Vec<u8>,

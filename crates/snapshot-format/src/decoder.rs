@@ -20,7 +20,9 @@ const PAGE: usize = 4096;
 const READ: usize = 64 * 1024;
 
 /// Whether the bytes are known to be those that were written.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(rename_all = "kebab-case"))]
 #[expect(clippy::exhaustive_enums, reason = "a reader must handle each, and there is no fourth")]
 pub enum Trust {
     /// A seal covers them and is valid.
@@ -65,7 +67,7 @@ pub struct Block<'a> {
 /// assert_eq!(numbers, [1, 2]);
 /// assert_eq!(decoder.torn().unwrap().offset, 32);
 /// ```
-#[derive(Debug)]
+#[derive(Clone)]
 pub struct Decoder {
     buffer: Vec<u8>,
     /// The part of the buffer that was filled and not returned yet. `start` is the start of a line, except inside a

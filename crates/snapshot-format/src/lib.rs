@@ -11,7 +11,7 @@
 //! for line in &mut lines {
 //!     match line.record() {
 //!         Ok(Record::Alive { name, addr }) => println!("{name} is at {addr}"),
-//!         Ok(record) => println!("{record:?}"),
+//!         Ok(record) => println!("{record}"),
 //!         Err(error) => println!("line {}: {error}", line.number),
 //!     }
 //! }
@@ -38,6 +38,8 @@
 #![forbid(unsafe_code)]
 
 extern crate alloc;
+#[cfg(feature = "std")]
+extern crate std;
 
 mod addr;
 mod blocks;
@@ -45,13 +47,21 @@ mod checksum;
 mod common_lines;
 mod coordinate;
 mod copies;
+mod debug;
 mod decoder;
 mod error;
+#[doc(hidden)]
+pub mod formatting;
 mod grammar;
+#[cfg(feature = "std")]
+mod io_error;
 mod lines;
 mod record;
 mod salvage;
 mod seal;
+#[cfg(feature = "serde")]
+#[doc(hidden)]
+pub mod serialization;
 mod text;
 mod time;
 mod typos;

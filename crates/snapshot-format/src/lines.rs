@@ -10,7 +10,7 @@ pub const MAX_LINE: usize = 1024 * 1024;
 pub(crate) const KEPT_OF_LONG: usize = 256;
 
 /// A complete line, or the torn end of a file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Line<'a> {
     /// The line number, starting at 1.
     pub number: u64,
@@ -61,7 +61,7 @@ impl<'a> Line<'a> {
 /// Iterates over the complete lines of a slice.
 ///
 /// Bytes after the last newline are not a line: see [`remainder`](Self::remainder).
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Lines<'a> {
     bytes: &'a [u8],
     /// The start of the next line.

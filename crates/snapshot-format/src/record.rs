@@ -1,7 +1,9 @@
 //! The records of a snapshot and their encoding.
 
 use alloc::vec::Vec;
+use core::fmt;
 
+use crate::formatting::Escaped;
 use crate::{
     Addr, Coordinate, LamportTime, Name, ParseError, Seal, Text, UnixMillis, Verbatim, grammar,
 };
@@ -18,7 +20,9 @@ pub const MAX_NAME: usize = 16 * 1024;
 /// A record of a snapshot, borrowed from the bytes of its line.
 ///
 /// Every value is valid by construction, so [`encode`](Self::encode) cannot fail.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(rename_all = "kebab-case", bound(deserialize = "'de: 'a")))]
 #[non_exhaustive]
 pub enum Record<'a> {
     /// `alive: NAME ADDR`: the node is a member at this address.
@@ -44,7 +48,10 @@ pub enum Record<'a> {
     /// `leave`: the owner left the cluster on purpose.
     Leave,
     /// `#…`: a comment; the text is what follows the `#`.
-    Comment(Verbatim<'a>),
+    Comment(
+        #[cfg_attr(feature = "serde", serde(deserialize_with = "crate::serialization::comment"))]
+        Verbatim<'a>,
+    ),
     /// `#@format: N`: the format of the file, see [`FORMAT`].
     Format(u64),
     /// `#@cluster: ID`: the cluster that the file belongs to.
@@ -63,7 +70,10 @@ pub enum Record<'a> {
     /// `#@seal: LEN MS CRC`: the checksum and time of the bytes before it.
     Seal(Seal),
     /// Any other `#@…`, or a known one with an invalid body; the text is what follows the `#@`.
-    Extension(Verbatim<'a>),
+    Extension(
+        #[cfg_attr(feature = "serde", serde(deserialize_with = "crate::serialization::extension"))]
+        Verbatim<'a>,
+    ),
 }
 
 impl<'a> Record<'a> {
@@ -119,6 +129,34 @@ impl<'a> Record<'a> {
             matches!(Record::parse(&out[start..out.len() - 1]), Ok(Record::Alive { .. })),
             "these are not the bytes of a name, a space and an address"
         );
+    }
+}
+
+/// Parses one line, as [`Record::parse`] does.
+impl<'a> TryFrom<&'a [u8]> for Record<'a> {
+    type Error = ParseError;
+
+    fn try_from(line: &'a [u8]) -> Result<Self, ParseError> {
+        Self::parse(line)
+    }
+}
+
+/// Parses one line, as [`Record::parse`] does.
+impl<'a> TryFrom<&'a str> for Record<'a> {
+    type Error = ParseError;
+
+    fn try_from(line: &'a str) -> Result<Self, ParseError> {
+        Self::parse(line.as_bytes())
+    }
+}
+
+/// Shows the line without its newline, and escapes it as [`Name`] does. Use [`Record::encode`] to write a file.
+impl fmt::Display for Record<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut line = Vec::new();
+        self.encode(&mut line);
+        line.pop();
+        fmt::Display::fmt(&Escaped(&line), f)
     }
 }
 

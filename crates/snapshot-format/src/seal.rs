@@ -1,6 +1,8 @@
 //! Seals: the checksum and time of a batch of lines.
 
 use alloc::vec::Vec;
+use core::error::Error;
+use core::fmt;
 
 use crate::UnixMillis;
 use crate::checksum::Crc32c;
@@ -16,6 +18,7 @@ pub const MAX_SEAL_LINE: usize = "#@seal: ".len() + 20 + 1 + 20 + 1 + 8 + 1;
 
 /// The contents of a seal line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Seal {
     /// Number of bytes covered, directly before the seal line.
     pub len: u64,
@@ -26,7 +29,9 @@ pub struct Seal {
 }
 
 /// Why a seal is invalid.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(rename_all = "kebab-case"))]
 #[expect(
     clippy::exhaustive_enums,
     reason = "a seal has only a length and a checksum that can be wrong"
@@ -34,12 +39,21 @@ pub struct Seal {
 pub enum SealFault {
     /// It does not start directly after the previous seal or at the start of the file, or covers more than a batch may
     /// have.
-    #[error("it does not start directly after the previous seal")]
     Length,
     /// The bytes differ from those that were sealed.
-    #[error("the checksum does not match")]
     Checksum,
 }
+
+impl fmt::Display for SealFault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(match self {
+            Self::Length => "it does not start directly after the previous seal",
+            Self::Checksum => "the checksum does not match",
+        })
+    }
+}
+
+impl Error for SealFault {}
 
 impl Seal {
     /// Appends the line, including its newline.

@@ -1,18 +1,29 @@
 //! Names, addresses and free text: bytes that are valid at their place in a line.
 
+use core::error::Error;
 use core::fmt;
+use core::net::{AddrParseError, SocketAddr};
 
 use crate::common_lines::{are_same, holds};
+use crate::formatting::{Escaped, pad};
 
 /// The text contains a separator of the format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("byte {at} is {}, which is not allowed here", if *.byte == b'\n' { "a newline" } else { "a space" })]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct InvalidText {
     /// The position of the first such byte, starting at 0.
     pub at: usize,
     /// The byte: a newline, or a space in an address.
     pub byte: u8,
 }
+
+impl fmt::Display for InvalidText {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let what = if self.byte == b'\n' { "a newline" } else { "a space" };
+        pad(f, format_args!("byte {} is {what}, which is not allowed here", self.at))
+    }
+}
+
+impl Error for InvalidText {}
 
 /// The name of a node: any bytes except newlines. It may be empty and need not be UTF-8.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -133,12 +144,24 @@ macro_rules! bytes {
             pub const fn as_bytes(&self) -> &'a [u8] {
                 self.0
             }
+
+            /// Returns the text without escapes, if it is UTF-8.
+            #[must_use]
+            pub fn to_str(self) -> Option<&'a str> {
+                str::from_utf8(self.0).ok()
+            }
+        }
+
+        impl AsRef<[u8]> for $type<'_> {
+            fn as_ref(&self) -> &[u8] {
+                self.0
+            }
         }
 
         /// Escapes control characters, so that a hostile name cannot control a terminal.
         impl fmt::Display for $type<'_> {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                escaped(self.0, f)
+                fmt::Display::fmt(&Escaped(self.0), f)
             }
         }
 
@@ -155,31 +178,48 @@ bytes!(Addr);
 bytes!(Text);
 bytes!(Verbatim);
 
-/// Writes printable characters unchanged and all others as `\xNN` or `\u{…}`.
-fn escaped(bytes: &[u8], f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    for chunk in bytes.utf8_chunks() {
-        for character in chunk.valid().chars() {
-            // Escapes characters that could hide, reorder or colour the text around them.
-            if character.is_control() || is_invisible(character) {
-                write!(f, "{}", character.escape_default())?;
-            } else {
-                write!(f, "{character}")?;
+macro_rules! try_from {
+    ($type:ident) => {
+        impl<'a> TryFrom<&'a [u8]> for $type<'a> {
+            type Error = InvalidText;
+
+            fn try_from(bytes: &'a [u8]) -> Result<Self, InvalidText> {
+                Self::new(bytes)
             }
         }
-        for byte in chunk.invalid() {
-            write!(f, "\\x{byte:02x}")?;
+
+        impl<'a> TryFrom<&'a str> for $type<'a> {
+            type Error = InvalidText;
+
+            fn try_from(text: &'a str) -> Result<Self, InvalidText> {
+                Self::new(text.as_bytes())
+            }
         }
-    }
-    Ok(())
+    };
 }
 
-/// Returns whether Unicode gives the character no visible shape: separators, direction marks, joiners, variation
-/// selectors, tags.
-const fn is_invisible(character: char) -> bool {
-    matches!(character,
-        '\u{ad}' | '\u{34f}' | '\u{61c}' | '\u{180b}'..='\u{180f}' | '\u{200b}'..='\u{200f}'
-        | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{fe00}'..='\u{fe0f}' | '\u{feff}'
-        | '\u{fff9}'..='\u{fffb}' | '\u{e0000}'..='\u{e0fff}')
+try_from!(Name);
+try_from!(Addr);
+try_from!(Text);
+
+/// Fails for a host name, and for a zone that is not a number: only the operating system can resolve these. Pass
+/// [`Addr::to_str`] to `ToSocketAddrs` for them.
+///
+/// ```
+/// use std::net::SocketAddr;
+/// use snapshot_format::Addr;
+///
+/// assert_eq!(SocketAddr::try_from(Addr::try_from("10.0.0.1:7946")?)?.port(), 7946);
+/// assert!(SocketAddr::try_from(Addr::try_from("web-1:7946")?).is_err());
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+impl TryFrom<Addr<'_>> for SocketAddr {
+    type Error = AddrParseError;
+
+    fn try_from(addr: Addr<'_>) -> Result<Self, AddrParseError> {
+        // Bytes that are not UTF-8 get the error of an empty address.
+        addr.to_str().unwrap_or_default().parse()
+    }
 }
 
 #[cfg(test)]

@@ -6,6 +6,8 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use snapshot_format::formatting::pad;
+
 /// Why a snapshot could not be opened. Nothing was changed unless the variant says otherwise.
 #[derive(Debug)]
 #[non_exhaustive]
@@ -45,17 +47,23 @@ pub enum OpenError {
 impl fmt::Display for OpenError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Locked { path } => {
-                write!(f, "{} is in use: another snapshotter holds its lock", path.display())
-            }
-            Self::NotASnapshot { path } => {
-                write!(f, "{} is no snapshot: none of its lines is a record", path.display())
-            }
-            Self::ForeignCluster { path, found, expected } => {
-                write!(f, "{} belongs to cluster {found:?}, not to {expected:?}", path.display())
-            }
+            Self::Locked { path } => pad(
+                f,
+                format_args!("{} is in use: another snapshotter holds its lock", path.display()),
+            ),
+            Self::NotASnapshot { path } => pad(
+                f,
+                format_args!("{} is no snapshot: none of its lines is a record", path.display()),
+            ),
+            Self::ForeignCluster { path, found, expected } => pad(
+                f,
+                format_args!(
+                    "{} belongs to cluster {found:?}, not to {expected:?}",
+                    path.display()
+                ),
+            ),
             Self::Io { action, path, source } => {
-                write!(f, "cannot {action} {}: {source}", path.display())
+                pad(f, format_args!("cannot {action} {}: {source}", path.display()))
             }
         }
     }
@@ -71,6 +79,21 @@ impl Error for OpenError {
     }
 }
 
+/// Keeps the error inside, where `downcast` finds it. The kind is that of the operating system's error, `ResourceBusy`
+/// for a locked snapshot, and `InvalidData` for a file that was refused.
+impl From<OpenError> for io::Error {
+    fn from(error: OpenError) -> Self {
+        let kind = match &error {
+            OpenError::Locked { .. } => io::ErrorKind::ResourceBusy,
+            OpenError::NotASnapshot { .. } | OpenError::ForeignCluster { .. } => {
+                io::ErrorKind::InvalidData
+            }
+            OpenError::Io { source, .. } => source.kind(),
+        };
+        Self::new(kind, error)
+    }
+}
+
 /// Something is not known to be durable: an attempt failed, or none ended in time.
 ///
 /// The log keeps retrying, so waiting again may succeed.
@@ -82,7 +105,7 @@ pub struct NotDurable {
 
 impl fmt::Display for NotDurable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "not durable: {}", self.source)
+        pad(f, format_args!("not durable: {}", self.source))
     }
 }
 
@@ -90,6 +113,13 @@ impl Error for NotDurable {
     /// The message contains that of the operating system. Only what caused that one follows in a chain of errors.
     fn source(&self) -> Option<&(dyn Error + 'static)> {
         self.source.source()
+    }
+}
+
+/// Keeps the error inside, where `downcast` finds it. The kind is that of its [`source`](NotDurable::source).
+impl From<NotDurable> for io::Error {
+    fn from(error: NotDurable) -> Self {
+        Self::new(error.source.kind(), error)
     }
 }
 

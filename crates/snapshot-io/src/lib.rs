@@ -81,7 +81,9 @@ pub use snapshot_engine::{
     LamportTime, Member, Membership, Mode, Name, Now, Outcome, Policy, Position, Progress, Replay,
     Report, State, Stats, UnixMillis, Verdict, Warning,
 };
-pub use snapshot_format::{Addr, Block, Decoder, InvalidText, Text, Trust};
+pub use snapshot_format::{
+    Addr, Block, Decoder, InvalidCoordinate, InvalidText, Line, Record, Text, Trust,
+};
 pub use snapshotter::Snapshotter;
 pub use storage::{Access, Comparison, Place, Storage, StorageFile};
 pub use tee::tee;

@@ -1,9 +1,11 @@
 //! Recording members by name, with names and addresses of any kind.
 
 use std::borrow::Cow;
+use std::fmt;
 use std::net::SocketAddr;
 
 use snapshot_engine::{Event, InvalidMember, Member, Membership, Position};
+use snapshot_format::formatting::Escaped;
 
 use crate::Snapshotter;
 
@@ -11,7 +13,7 @@ use crate::Snapshotter;
 const IGNORED: &[u8] = b"0.0.0.0:1";
 
 /// An address as `host:port`, from text, bytes or a [`SocketAddr`].
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Address<'a>(Cow<'a, [u8]>);
 
 impl Snapshotter {
@@ -109,5 +111,17 @@ impl From<SocketAddr> for Address<'_> {
 impl From<&SocketAddr> for Address<'_> {
     fn from(addr: &SocketAddr) -> Self {
         addr.to_string().into()
+    }
+}
+
+impl fmt::Display for Address<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(&Escaped(&self.0), f)
+    }
+}
+
+impl fmt::Debug for Address<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Address").field(&Escaped(&self.0)).finish()
     }
 }

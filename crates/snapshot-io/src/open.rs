@@ -21,7 +21,9 @@ use crate::{OpenError, time};
 const COPIED_AT_ONCE: usize = 64 * 1024;
 
 /// What was found when a snapshot was opened.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(default))]
 #[non_exhaustive]
 pub struct Recovery {
     /// The resolved path.

@@ -38,7 +38,9 @@ pub(crate) struct Sources {
 }
 
 /// What to do with a file of another cluster. Replaying it would connect both clusters.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(rename_all = "kebab-case"))]
 #[expect(clippy::exhaustive_enums, reason = "these are all possible reactions")]
 pub enum OnForeignCluster {
     /// Keep it under another name and start with an empty snapshot. [`Recovery::kept_aside`] says how many are kept.

@@ -108,7 +108,7 @@ pub trait Storage: Debug + Send + Sync {
 /// The access with which an existing file is opened.
 ///
 /// Exhaustive: the log is read once and then only appended to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Access {
     /// Reading from the start.
     Read,
@@ -195,7 +195,7 @@ pub trait StorageFile: Debug + Send {
 /// The result of [`StorageFile::compare`].
 ///
 /// Exhaustive: it covers every combination of name, inode and length.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Comparison {
     /// This file, with the expected length.
     Same,

@@ -1,11 +1,12 @@
 //! Converts UTF-16, as saved by Notepad and PowerShell, to UTF-8.
 
+use std::fmt;
 use std::io::{self, Read};
 
 /// Converts a source to UTF-8 if it starts with a byte-order mark of UTF-16. Any other source is passed through.
 ///
 /// The mark is passed on, too, so that a reader can report it.
-#[derive(Debug)]
+#[derive(Clone)]
 pub struct FromUtf16<R> {
     source: R,
     encoding: Encoding,
@@ -89,6 +90,13 @@ impl<R: Read> FromUtf16<R> {
             self.bytes.clear();
             self.text.extend_from_slice("\u{fffd}".as_bytes());
         }
+    }
+}
+
+/// Does not show the source, which may be a whole file in memory.
+impl<R> fmt::Debug for FromUtf16<R> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("FromUtf16").field("encoding", &self.encoding).finish_non_exhaustive()
     }
 }
 

@@ -29,7 +29,7 @@ const MAX_EVENTS: usize = 16;
 const MAX_TEXT: usize = 16 * 1024;
 
 /// Events that have a position but are not handled yet.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Deferred {
     /// The last time that the engine was given.
     pub(super) now: Now,
@@ -39,7 +39,7 @@ pub(super) struct Deferred {
 }
 
 /// A member whose address follows its name in the text.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct DeferredMember {
     name: Range<usize>,
     addr_end: usize,

@@ -4,8 +4,8 @@ use alloc::vec::Vec;
 
 /// A system call to make. Pass its result to [`Engine::handle_outcome`](crate::Engine::handle_outcome).
 ///
-/// It is neither `Clone` nor `Copy`, since each call must be made exactly once.
-#[derive(Debug, PartialEq, Eq)]
+/// Make each call exactly once. A clone is for a clone of the [`Engine`](crate::Engine), which waits for the same result.
+#[derive(Clone, PartialEq, Eq, Hash)]
 #[must_use = "the engine waits for the result of this call"]
 #[expect(clippy::exhaustive_enums, reason = "a host must make each of these calls")]
 pub enum Effect {

@@ -25,7 +25,7 @@ const MIN_STEP_MS: u64 = 60 * 1000;
 const STRIDE: usize = 64;
 
 /// Measures the age of failures.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct FailureClock {
     /// The first known time, which decides how old the failures of the file are.
     start: Option<Now>,
@@ -36,7 +36,7 @@ pub(super) struct FailureClock {
 }
 
 /// The position of a correction: the names of the last checked node and of the last one.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Correction {
     after: Option<Arc<[u8]>>,
     last: Arc<[u8]>,

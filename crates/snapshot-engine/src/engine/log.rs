@@ -5,7 +5,7 @@ use alloc::collections::VecDeque;
 use crate::{Instant, Position};
 
 /// The log at the path.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Log {
     pub(super) bytes: u64,
     /// When accepted records must be synced, although no sync was requested.
@@ -23,7 +23,7 @@ pub(super) struct Log {
 }
 
 /// The effect that is in progress.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Flight {
     /// The position that a write or a sync reaches.
     pub(super) end: Option<Position>,

@@ -11,14 +11,14 @@ use crate::Position;
 pub(super) const PIECE: usize = 64 * 1024;
 
 /// A sealed batch.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Piece {
     pub(super) bytes: Vec<u8>,
     /// The position of its last record.
     pub(super) end: Position,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Pending {
     open: Vec<u8>,
     open_end: Position,

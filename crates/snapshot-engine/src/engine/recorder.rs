@@ -17,7 +17,7 @@ use crate::{Durability, Event, Instant, Member, Now, Policy, Position, Progress,
 /// The state machine that [`Engine`](crate::Engine) drives. It handles each event at once.
 ///
 /// This module handles events. `schedule` chooses the next system call, and `outcome` handles its result.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Recorder {
     pub(super) policy: Policy,
     pub(super) state: State,
@@ -45,7 +45,7 @@ pub(super) struct Recorder {
 }
 
 /// Whether this process has seen another node alive. Before that, it cannot tell that a failed node is gone for good.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Acquaintance {
     /// The first node that joined, which may be the owner itself.
     first: Option<Box<[u8]>>,

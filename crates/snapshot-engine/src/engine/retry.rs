@@ -11,7 +11,7 @@ const LAST_WAIT: Duration = Duration::from_secs(30);
 const NO_SPACE_WAIT: Duration = Duration::from_secs(600);
 
 /// The back-off of rewrites. The default is that none has failed.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Retry {
     wait: Option<Duration>,
     /// No attempt before this time.

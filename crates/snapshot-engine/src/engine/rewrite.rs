@@ -30,7 +30,7 @@ const SYNC_EVERY: u64 = 32 * 1024 * 1024;
 ///
 /// [`abort`](Self::abort) may end it at any step and returns the pieces that a good log still needs. The new file is
 /// then left over until [`forget_leftover`](Self::forget_leftover).
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Rewrite {
     phase: Phase,
     /// Whether to start without waiting, since one was requested.
@@ -55,7 +55,7 @@ pub(super) struct Rewrite {
     pub(super) retry: Retry,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 enum Phase {
     #[default]
     Idle,

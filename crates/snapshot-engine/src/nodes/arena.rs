@@ -37,7 +37,7 @@ pub(crate) struct Arena {
 }
 
 /// What is in the memory.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Books {
     /// Indexed by the number of the span.
     chunks: Vec<Chunk>,
@@ -253,6 +253,21 @@ impl Arena {
     #[cfg(test)]
     pub(crate) fn bytes(&self) -> usize {
         self.memory.taken()
+    }
+}
+
+/// Copies only the bytes in use: most pages of a small arena were never written, and take no memory.
+impl Clone for Arena {
+    fn clone(&self) -> Self {
+        let mut memory = self.memory.blank_copy();
+        for (number, &Chunk { taken, .. }) in self.books.chunks.iter().enumerate() {
+            // An unused chunk may have no memory.
+            if taken > 0 {
+                let nodes = &self.memory.at(number * CHUNK)[..taken];
+                memory.at_mut(number * CHUNK)[..taken].copy_from_slice(nodes);
+            }
+        }
+        Self { memory, books: self.books.clone(), scan: self.scan.clone(), moves: self.moves }
     }
 }
 

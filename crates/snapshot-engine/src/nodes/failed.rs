@@ -116,6 +116,11 @@ impl Failed {
         self.nodes.len()
     }
 
+    #[cfg(feature = "serde")]
+    pub(crate) const fn max(&self) -> usize {
+        self.max
+    }
+
     pub(crate) const fn text_bytes(&self) -> usize {
         self.text
     }

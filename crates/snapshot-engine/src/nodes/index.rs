@@ -211,5 +211,13 @@ impl Index {
     }
 }
 
+impl Clone for Index {
+    fn clone(&self) -> Self {
+        let mut buckets = Memory::huge(self.buckets.len());
+        buckets.copy_from_slice(&self.buckets);
+        Self { buckets, ..*self }
+    }
+}
+
 #[cfg(test)]
 mod tests;

@@ -11,7 +11,8 @@ use snapshot_format::{Addr, Name};
 use super::arena::{self, Arena, Place};
 use super::index::{Hash, Index};
 
-#[derive(Debug)]
+/// A clone has every node at the same place, so that it is iterated and scanned in the same order.
+#[derive(Clone, Debug)]
 pub(crate) struct Table {
     /// Also has nodes that are not alive, until the arena removes them.
     pub(super) index: Index,
@@ -160,17 +161,6 @@ impl Table {
 
     fn find(&self, hash: Hash, name: Name<'_>) -> Option<Place> {
         self.index.find(hash, |place| name.is(self.arena.name(place)))
-    }
-}
-
-/// Clones the nodes. Their places differ.
-impl Clone for Table {
-    fn clone(&self) -> Self {
-        let mut clone = Self::with(self.hasher.clone());
-        for (name, addr) in self.iter() {
-            clone.change_one(&clone.to(name, Some(addr)));
-        }
-        clone
     }
 }
 

@@ -2,6 +2,7 @@
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
+use core::fmt;
 use core::ops::Range;
 
 use snapshot_format::{Record, UnixMillis};
@@ -12,7 +13,9 @@ use crate::{Clocks, Finding};
 pub const MAX_FINDINGS: usize = 64;
 
 /// Everything that a replay found besides the state. Sizes and offsets are in bytes.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(default))]
 #[non_exhaustive]
 pub struct Report {
     /// The size of the file.
@@ -61,19 +64,25 @@ pub struct Report {
 }
 
 /// The owner that a file names.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(default))]
 #[non_exhaustive]
 pub struct FoundIdentity {
     /// The number of its `#@format` line.
     pub format: Option<u64>,
     /// The text of its `#@cluster` line.
+    #[cfg_attr(feature = "serde", serde(with = "crate::serialization::optional_text"))]
     pub cluster: Option<Box<[u8]>>,
     /// The text of its `#@node` line.
+    #[cfg_attr(feature = "serde", serde(with = "crate::serialization::optional_text"))]
     pub node: Option<Box<[u8]>>,
 }
 
 /// The condition of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(rename_all = "kebab-case"))]
 #[expect(clippy::exhaustive_enums, reason = "the contract of the command line has these three")]
 pub enum Verdict {
     /// Nothing is wrong. If the file has seals, they cover all of it.
@@ -96,6 +105,12 @@ impl Verdict {
     }
 }
 
+impl fmt::Display for Verdict {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.as_str())
+    }
+}
+
 impl Report {
     /// Returns the condition of the file.
     #[must_use]
@@ -113,7 +128,7 @@ impl Report {
     /// Returns whether the file has other damage than clocks that are too high.
     #[must_use]
     pub const fn has_damage_besides_poison(&self) -> bool {
-        self.findings_total > self.blank + self.poisoned_lines || self.ends_in_zeros
+        self.findings_total > self.blank.saturating_add(self.poisoned_lines) || self.ends_in_zeros
     }
 
     /// Counts a clock that is too high.

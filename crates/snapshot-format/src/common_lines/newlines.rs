@@ -11,7 +11,7 @@ use wide::u8x16;
 const CHUNK: usize = u64::BITS as usize;
 
 /// The positions of the newlines in a buffer, in ascending order.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Newlines {
     /// The first `len` entries are valid. The others are spare, so that no entry needs its own check for space.
     places: Vec<u32>,

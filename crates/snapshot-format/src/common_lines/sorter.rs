@@ -14,7 +14,7 @@ use crate::{Addr, LamportTime, Name};
 
 /// Buffers for parsing common lines together. Reuse it, so that they are allocated only once.
 #[doc(hidden)]
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct LineSorter {
     sorted: Sorted,
     /// The nodes of all `alive` and `not-alive` lines, in the order of the file.

@@ -28,7 +28,6 @@ pub enum Fill {
 }
 
 /// One possible disk after a power failure. Its `Display` lists what was kept, for the report of a failed test.
-#[derive(Debug)]
 pub struct CrashImage {
     /// The file system that a new process finds. All of it is durable, no file is open or locked, no fault is planned,
     /// and the journal is empty.
@@ -158,6 +157,18 @@ fn garbage(lost: &mut [u8], mut random: Random) {
     let lines = std::iter::once("\n")
         .chain(std::iter::repeat_with(|| LINES[random.random_range(0..LINES.len())]));
     lost.iter_mut().zip(lines.flat_map(str::bytes)).for_each(|(byte, made_up)| *byte = made_up);
+}
+
+/// Counts the operations that were not durable, and those that were kept. `Display` lists them.
+impl fmt::Debug for CrashImage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("CrashImage")
+            .field("storage", &self.storage)
+            .field("fill", &self.fill)
+            .field("operations", &self.operations.len())
+            .field("kept", &self.choice.kept.len())
+            .finish_non_exhaustive()
+    }
 }
 
 impl fmt::Display for CrashImage {

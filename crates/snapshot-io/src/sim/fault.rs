@@ -7,7 +7,7 @@ use super::disk::os_error;
 use super::journal::Call;
 
 /// Selects a call.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum At {
     /// The call with this number in the [`Journal`](super::Journal).
     Number(u64),
@@ -18,7 +18,7 @@ pub enum At {
 /// How a call fails.
 ///
 /// By default the call fails once and has no effect.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[must_use]
 pub struct Fault {
     pub(super) error: Option<i32>,
@@ -87,7 +87,7 @@ impl Fault {
 ///
 /// Each variant occurs on real systems. For a directory, `Retained` works as described and all others count as
 /// `Dropped`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum SyncFailure {
     /// They stay dirty: a later sync makes them durable.
     Retained,

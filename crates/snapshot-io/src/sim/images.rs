@@ -196,7 +196,7 @@ impl Iterator for CrashImages {
 impl fmt::Debug for CrashImages {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("CrashImages")
-            .field("operations", &self.operations)
+            .field("operations", &self.operations.len())
             .field("steps", &self.steps)
             .finish_non_exhaustive()
     }

@@ -62,6 +62,9 @@ pub struct Entry {
 
 impl fmt::Display for Entry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if f.width().is_some() || f.precision().is_some() {
+            return snapshot_format::formatting::pad(f, format_args!("{self}"));
+        }
         write!(f, "{:4} {:8} {}", self.number, self.call, self.path.display())?;
         if let Some(to) = &self.to {
             write!(f, " {}", to.display())?;
@@ -74,7 +77,7 @@ impl fmt::Display for Entry {
 }
 
 /// All calls in order. Its `Display` has one line per call.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq)]
 pub struct Journal {
     entries: Vec<Entry>,
 }
@@ -94,6 +97,16 @@ impl Journal {
 
     pub(super) fn push(&mut self, entry: Entry) {
         self.entries.push(entry);
+    }
+}
+
+/// Shows only the last entry. `Display` lists all.
+impl fmt::Debug for Journal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Journal")
+            .field("len", &self.entries.len())
+            .field("last", &self.entries.last())
+            .finish_non_exhaustive()
     }
 }
 

@@ -14,7 +14,7 @@ use crate::nodes::frame::Frame;
 use crate::nodes::memory::{Spans, prefetch};
 
 /// The position of a scan.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Scan {
     /// Chunks that are still to be read, in descending order, since they are taken from the end.
     chunks: Vec<usize>,

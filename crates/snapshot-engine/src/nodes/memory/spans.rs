@@ -80,6 +80,17 @@ impl Spans {
         }
     }
 
+    /// Returns spans with the same numbers and sizes, without their contents.
+    pub(in crate::nodes) fn blank_copy(&self) -> Self {
+        let regions = self.regions.iter().enumerate().map(|(at, Region { memory, taken })| {
+            // As in `take`: neither the first region nor a long span gets large pages.
+            let is_huge = at > 1 && memory.len() == REGION;
+            let memory = if is_huge { Memory::huge(REGION) } else { Memory::new(memory.len()) };
+            Region { memory, taken: *taken }
+        });
+        Self { regions: regions.collect(), free: self.free.clone(), unused: self.unused.clone() }
+    }
+
     /// Returns the bytes from this address on.
     #[inline]
     pub(in crate::nodes) fn at(&self, address: usize) -> &[u8] {
