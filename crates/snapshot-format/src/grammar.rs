@@ -1,145 +1,138 @@
-//! The grammar of one line, in nom.
+//! The grammar of one line, in nom. Nothing else parses lines.
 //!
-//! It gets single lines: on these, nom is as fast as a handwritten parser, which is not true for whole files.
+//! It gets single lines, because their ends are found faster for a whole buffer. [`line()`] parses a line of any kind.
+//! A replay sorts the common lines by kind first, and calls [`alive`], [`not_alive`] and the parsers of the clocks.
+//! These are inlined into its loops: after a change, compare the counts of `cargo xtask instructions`.
 
 use nom::branch::alt;
-use nom::bytes::complete::{tag, take_while_m_n, take_while1};
-use nom::combinator::{all_consuming, cut, rest};
+use nom::bytes::complete::{tag, take, take_while_m_n};
+use nom::character::complete::{digit1, u64};
+use nom::combinator::{all_consuming, cut, eof, map_opt, rest, verify};
 use nom::error::ErrorKind;
-use nom::sequence::{preceded, terminated};
-use nom::{Err, IResult, Parser};
+use nom::sequence::{preceded, separated_pair, terminated};
+use nom::{Err, IResult, Input, Parser};
 
+use crate::common_lines::last_space;
 use crate::{
     Addr, Coordinate, LamportTime, Name, ParseError, Problem, Record, Seal, Text, UnixMillis,
     Verbatim,
 };
 
-type Parsed<'a, T> = IResult<&'a [u8], T, Fault<'a>>;
+pub(crate) type Parsed<'a, T> = IResult<&'a [u8], T, Fault>;
 
-/// What is wrong, and the rest of the line from there on.
-struct Fault<'a> {
+/// What is wrong, and where.
+pub(crate) struct Fault {
     problem: Problem,
-    from: &'a [u8],
+    /// Number of bytes from the fault to the end of the line.
+    left: usize,
 }
 
-impl<'a> nom::error::ParseError<&'a [u8]> for Fault<'a> {
-    fn from_error_kind(from: &'a [u8], _: ErrorKind) -> Self {
-        Fault { problem: Problem::Unrecognized, from }
+impl nom::error::ParseError<&[u8]> for Fault {
+    fn from_error_kind(from: &[u8], _: ErrorKind) -> Self {
+        Fault { problem: Problem::Unrecognized, left: from.len() }
     }
 
-    fn append(_: &'a [u8], _: ErrorKind, first: Self) -> Self {
+    fn append(_: &[u8], _: ErrorKind, first: Self) -> Self {
         first
+    }
+}
+
+/// Decimal digits that fit 64 bits. They are converted on demand, because a replay needs only the last of many clocks.
+#[derive(Clone, Copy)]
+pub(crate) struct Digits<'a>(&'a [u8]);
+
+impl Digits<'_> {
+    pub(crate) const fn count(self) -> usize {
+        self.0.len()
+    }
+
+    fn value(self) -> u64 {
+        self.0.iter().fold(0, |value, digit| value * 10 + u64::from(digit - b'0'))
+    }
+
+    pub(crate) fn time(self) -> LamportTime {
+        LamportTime(self.value())
     }
 }
 
 /// Parses one line. The first keyword that matches decides, as in Serf.
 ///
-/// The first letter leaves at most two keywords. The records are created here and not in the parsers, since a record is
-/// large and each combinator would move it.
+/// The first letter leaves at most two keywords. The common records are created here and not in the parsers, since a
+/// record is large and each combinator would move it.
 pub(crate) fn line(line: &[u8]) -> Result<Record<'_>, ParseError> {
-    let read = Reader { line };
     match line.first() {
-        Some(b'a') => {
-            let alive = preceded(keyword(b"alive: "), cut(alive));
-            read.all(alive).map(|(name, addr)| Record::Alive { name, addr })
+        Some(b'a') => run(alive, line).map(|(name, addr)| Record::Alive { name, addr }),
+        Some(b'n') => run(not_alive, line).map(|name| Record::NotAlive { name }),
+        Some(b'c') if line.starts_with(b"cl") => {
+            run(clock, line).map(|digits| Record::Clock(digits.time()))
         }
-        Some(b'n') => {
-            let name = preceded(keyword(b"not-alive: "), rest);
-            read.all(name).map(|name| Record::NotAlive { name: Name::trusted(name) })
-        }
-        Some(b'c') if line.starts_with(b"clock: ") => {
-            read.all(preceded(keyword(b"clock: "), time)).map(Record::Clock)
-        }
-        Some(b'c') => read.all(preceded(keyword(b"coordinate: "), cut(coordinate))),
-        Some(b'e') => {
-            read.all(preceded(keyword(b"event-clock: "), cut(time))).map(Record::EventClock)
-        }
-        Some(b'q') => {
-            read.all(preceded(keyword(b"query-clock: "), cut(time))).map(Record::QueryClock)
-        }
-        _ => read.all(rare),
+        Some(b'e') => run(event_clock, line).map(|digits| Record::EventClock(digits.time())),
+        Some(b'q') => run(query_clock, line).map(|digits| Record::QueryClock(digits.time())),
+        _ => run(rare, line),
     }
 }
 
-struct Reader<'a> {
+/// Applies the parser of one kind to a line.
+#[inline]
+pub(crate) fn run<'a, T>(
+    parser: impl FnOnce(&'a [u8]) -> Parsed<'a, T>,
     line: &'a [u8],
+) -> Result<T, ParseError> {
+    #[cfg(all(debug_assertions, feature = "std"))]
+    PARSED_LINES.set(PARSED_LINES.get() + 1);
+    let Fault { problem, left } = match parser(line) {
+        Ok((_, value)) => return Ok(value),
+        Err(Err::Error(fault) | Err::Failure(fault)) => fault,
+        // All parsers work on complete input and never ask for more.
+        Err(Err::Incomplete(_)) => Fault { problem: Problem::Unrecognized, left: line.len() },
+    };
+    Err(ParseError { problem, span: line.len() - left..line.len() })
 }
 
-impl<'a> Reader<'a> {
-    fn all<T>(
-        &self,
-        mut parser: impl Parser<&'a [u8], Output = T, Error = Fault<'a>>,
-    ) -> Result<T, ParseError> {
-        let line = self.line;
-        match parser.parse(line) {
-            Ok((_, value)) => Ok(value),
-            Err(Err::Error(fault) | Err::Failure(fault)) => Err(ParseError {
-                problem: fault.problem,
-                span: line.len() - fault.from.len()..line.len(),
-            }),
-            // All parsers work on complete input and never ask for more.
-            Err(Err::Incomplete(_)) => {
-                Err(ParseError { problem: Problem::Unrecognized, span: 0..line.len() })
-            }
-        }
-    }
+/// Parses `alive: NAME ADDR`. Only the name may contain spaces.
+#[inline]
+pub(crate) fn alive(line: &[u8]) -> Parsed<'_, (Name<'_>, Addr<'_>)> {
+    let space = or_else(Problem::MissingAddress, keyword(b" "));
+    let node = separated_pair(until_last_space.map(Name::trusted), space, rest.map(Addr::trusted));
+    preceded(keyword(b"alive: "), node).parse(line)
+}
+
+/// Parses `not-alive: NAME`.
+#[inline]
+pub(crate) fn not_alive(line: &[u8]) -> Parsed<'_, Name<'_>> {
+    preceded(keyword(b"not-alive: "), rest.map(Name::trusted)).parse(line)
+}
+
+/// Parses `clock: N`.
+#[inline]
+pub(crate) fn clock(line: &[u8]) -> Parsed<'_, Digits<'_>> {
+    preceded(keyword(b"clock: "), last_number).parse(line)
+}
+
+/// Parses `event-clock: N`.
+#[inline]
+pub(crate) fn event_clock(line: &[u8]) -> Parsed<'_, Digits<'_>> {
+    preceded(keyword(b"event-clock: "), last_number).parse(line)
+}
+
+/// Parses `query-clock: N`.
+#[inline]
+pub(crate) fn query_clock(line: &[u8]) -> Parsed<'_, Digits<'_>> {
+    preceded(keyword(b"query-clock: "), last_number).parse(line)
 }
 
 /// Parses the kinds of lines that are rare.
 #[cold]
 fn rare(line: &[u8]) -> Parsed<'_, Record<'_>> {
-    // Once a keyword has matched, no other one is tried.
+    let json = map_opt(rest, |json| Coordinate::from_json(json).ok());
+    let coordinate = cut(or_else(Problem::NotACoordinate, json));
     alt((
+        preceded(tag("coordinate: "), coordinate).map(Record::Coordinate),
         all_consuming(tag("leave")).map(|_| Record::Leave),
         preceded(tag("#@"), extension),
         preceded(tag("#"), rest.map(|text| Record::Comment(Verbatim::trusted(text)))),
     ))
     .parse(line)
-}
-
-/// Works like `tag`, with one comparison instead of one per byte.
-fn keyword<const N: usize>(word: &'static [u8; N]) -> impl Fn(&[u8]) -> Parsed<'_, ()> {
-    move |line| match line.split_first_chunk() {
-        Some((first, behind)) if first == word => Ok((behind, ())),
-        _ => Err(Err::Error(Fault { problem: Problem::Unrecognized, from: line })),
-    }
-}
-
-/// Parses `NAME ADDR`, split at the last space.
-fn alive(body: &[u8]) -> Parsed<'_, (Name<'_>, Addr<'_>)> {
-    let (name, addr) = split_last(body).ok_or_else(|| {
-        Err::Error(Fault { problem: Problem::MissingAddress, from: &body[body.len()..] })
-    })?;
-    Ok((b"", (Name::trusted(name), Addr::trusted(addr))))
-}
-
-fn time(digits: &[u8]) -> Parsed<'_, LamportTime> {
-    let (left, value) = number(digits)?;
-    if left.is_empty() {
-        return Ok((left, LamportTime(value)));
-    }
-    Err(Err::Error(Fault { problem: Problem::NotANumber, from: left }))
-}
-
-/// Parses decimal digits that fit 64 bits, with any number of leading zeros.
-fn number(input: &[u8]) -> Parsed<'_, u64> {
-    let no_digit =
-        |_: Err<Fault<'_>>| Err::Error(Fault { problem: Problem::NotANumber, from: input });
-    let (left, digits) =
-        take_while1(|byte: u8| byte.is_ascii_digit()).parse(input).map_err(no_digit)?;
-    digits
-        .iter()
-        .try_fold(0_u64, |value, digit| value.checked_mul(10)?.checked_add(u64::from(digit - b'0')))
-        .map(|value| (left, value))
-        // A number may be too large and followed by another character. Only the first problem is reported.
-        .ok_or(Err::Error(Fault { problem: Problem::NumberTooLarge, from: input }))
-}
-
-#[cold]
-fn coordinate(json: &[u8]) -> Parsed<'_, Record<'_>> {
-    Coordinate::from_json(json)
-        .map(|coordinate| (&b""[..], Record::Coordinate(coordinate)))
-        .map_err(|_| Err::Error(Fault { problem: Problem::NotACoordinate, from: json }))
 }
 
 /// Parses the text after `#@`: a known extension, or an unknown one that is kept as it is. Never fails.
@@ -157,15 +150,14 @@ fn extension(body: &[u8]) -> Parsed<'_, Record<'_>> {
 
 /// Parses `NAME ADDR MS`, split at the last two spaces.
 fn failed(body: &[u8]) -> Parsed<'_, Record<'_>> {
-    let parts = split_last(body).and_then(|(front, at)| Some((split_last(front)?, at)));
-    let Some(((name, addr), at)) = parts else {
-        return Err(Err::Error(Fault { problem: Problem::Unrecognized, from: body }));
-    };
-    let (_, at) = all_consuming(number).parse(at)?;
-    Ok((
-        b"",
-        Record::Failed { name: Name::trusted(name), addr: Addr::trusted(addr), at: UnixMillis(at) },
-    ))
+    let node = separated_pair(until_last_space, tag(" "), rest);
+    separated_pair(until_last_space.and_then(node), tag(" "), all_consuming(number))
+        .map(|((name, addr), at)| Record::Failed {
+            name: Name::trusted(name),
+            addr: Addr::trusted(addr),
+            at: UnixMillis(at),
+        })
+        .parse(body)
 }
 
 /// Parses `LEN MS CRC`; the checksum has 8 lower-case hexadecimal digits.
@@ -181,6 +173,54 @@ fn seal(body: &[u8]) -> Parsed<'_, Record<'_>> {
     Ok((left, Record::Seal(Seal { len, at: UnixMillis(at), crc })))
 }
 
-fn split_last(body: &[u8]) -> Option<(&[u8], &[u8])> {
-    memchr::memrchr(b' ', body).map(|space| (&body[..space], &body[space + 1..]))
+/// Parses a number that ends the line.
+#[inline]
+fn last_number(input: &[u8]) -> Parsed<'_, Digits<'_>> {
+    // A number may be too large and followed by another character. Only the first problem is reported.
+    terminated(digits, or_else(Problem::NotANumber, eof)).parse(input)
+}
+
+fn number(input: &[u8]) -> Parsed<'_, u64> {
+    digits.map(Digits::value).parse(input)
+}
+
+/// Parses decimal digits that fit 64 bits, with any number of leading zeros.
+#[inline]
+fn digits(input: &[u8]) -> Parsed<'_, Digits<'_>> {
+    let (left, digits) = or_else(Problem::NotANumber, digit1).parse(input)?;
+    // Only 20 digits or more can be too large.
+    if digits.len() >= 20 {
+        or_else(Problem::NumberTooLarge, u64).parse(input)?;
+    }
+    Ok((left, Digits(digits)))
+}
+
+/// Takes the bytes before the last space, or all if there is none. The parsers of nom only search forwards.
+#[inline]
+#[expect(clippy::unnecessary_wraps, reason = "nom needs this signature")]
+fn until_last_space(input: &[u8]) -> Parsed<'_, &[u8]> {
+    Ok(input.take_split(last_space(input).unwrap_or(input.len())))
+}
+
+/// Works like `tag`, with one comparison instead of one per byte.
+#[inline]
+fn keyword<'a, const N: usize>(
+    word: &'static [u8; N],
+) -> impl Parser<&'a [u8], Output = &'a [u8], Error = Fault> {
+    verify(take(N), move |first: &[u8]| first == word.as_slice())
+}
+
+/// Reports this problem if the parser does not match.
+#[inline]
+fn or_else<'a, T>(
+    problem: Problem,
+    mut parser: impl Parser<&'a [u8], Output = T, Error = Fault>,
+) -> impl FnMut(&'a [u8]) -> Parsed<'a, T> {
+    move |input| parser.parse(input).map_err(|_| Err::Error(Fault { problem, left: input.len() }))
+}
+
+#[cfg(all(debug_assertions, feature = "std"))]
+std::thread_local! {
+    /// Number of lines that this thread has given to the grammar. With it, tests check that no reader bypasses nom.
+    pub static PARSED_LINES: core::cell::Cell<u64> = const { core::cell::Cell::new(0) };
 }

@@ -76,6 +76,9 @@ pub use coordinate::{Coordinate, DIMENSIONS, InvalidCoordinate};
 pub use copies::BlockCopies;
 pub use decoder::{Block, Decoder, Trust};
 pub use error::{ParseError, Problem};
+#[cfg(all(debug_assertions, feature = "std"))]
+#[doc(hidden)]
+pub use grammar::PARSED_LINES;
 pub use lines::{Line, Lines, MAX_LINE};
 pub use record::{FORMAT, MAX_NAME, Record};
 pub use salvage::salvage;

@@ -34,8 +34,7 @@ impl<'a> Line<'a> {
         Record::parse(self.bytes)
     }
 
-    /// Parses the line if it is a common one, which is faster than [`record`](Self::record). `None` does not mean that
-    /// it is invalid.
+    /// Parses the line if it is a common one. `None` does not mean that it is invalid.
     #[doc(hidden)]
     #[must_use]
     #[inline]
@@ -47,7 +46,8 @@ impl<'a> Line<'a> {
     #[must_use]
     #[inline]
     pub fn usual(&self) -> Option<CommonLine<'a>> {
-        self.common()
+        // The caller may have set the bytes, and a name must not have a newline.
+        self.common().filter(|_| !self.bytes.contains(&b'\n'))
     }
 
     /// Creates a line, with only the first bytes if it is too long. So the result does not depend on whether the reader

@@ -116,6 +116,7 @@ impl<'a> Addr<'a> {
     /// Returns whether this is `host:port` with a port of 1 to 65535. The host is an IPv4 address, an `[IPv6]` address
     /// with an optional zone, or a host name of at most 253 letters, digits, `-`, `.` and `_`.
     #[must_use]
+    #[inline]
     pub fn is_dialable(&self) -> bool {
         crate::addr::is_dialable(self.0)
     }

@@ -50,6 +50,19 @@ fn serf_mode_equals_the_real_library_on_every_judged_row() {
     assert_eq!(rows, 332);
 }
 
+/// Only a debug build with std counts the lines.
+#[cfg(all(debug_assertions, feature = "std"))]
+#[test]
+fn both_readers_parse_every_line_with_nom() {
+    // This file of a real agent has all five common kinds of lines.
+    let file = corpus("12-a-just-before-compaction.snap");
+    for mode in [Mode::Serf, Mode::Hardened] {
+        snapshot_format::PARSED_LINES.set(0);
+        let (_, report) = decode(&file, mode, false);
+        assert_eq!((report.lines, snapshot_format::PARSED_LINES.get()), (5874, 5874), "{mode:?}");
+    }
+}
+
 /// The smallest file for each kind of finding, and the nodes that are recovered from it.
 #[test]
 fn every_oddity_is_a_finding_with_its_place() {

@@ -1,15 +1,16 @@
 //! The fast path for `alive`, `not-alive` and clock lines, of which nearly every file consists.
 //!
 //! [`Lines::take_common`](crate::Lines::take_common) is its entry point, [`Line::common`](crate::Line::common) the one
-//! for a single line. All other lines go through the grammar, [`Record::parse`](crate::Record::parse).
+//! for a single line. It has no parser of its own, but calls those of the [`grammar`](crate::grammar) in a faster order.
 //!
 //! # Algorithm
 //!
-//! A vectorised parser on top of a bucket sort:
+//! A bucket sort before the parser:
 //!
 //! 1. `newlines` finds all newlines of a buffer, 64 bytes at a time.
 //! 2. `sorter` sorts up to 255 lines by their first letter, without a branch.
-//! 3. `line` parses them kind by kind, with the help of `short_text`: up to 16 bytes are compared together.
+//! 3. The grammar parses them kind by kind, and `line` checks that names, addresses and times are not unusual.
+//!    `short_text` and `ipv4` help both: they compare 16 bytes together.
 //! 4. The members are reported in the order of the file. The first line that is not common ends the run.
 //!
 //! # Gain
@@ -20,14 +21,13 @@
 //!
 //! # When you change it
 //!
-//! - The grammar decides what a line means. `tests` compares both on generated lines; extend its generators by whatever
-//!   you add.
-//! - [`CommonLine::is_node`] and [`CommonLine::is_removed`] describe the same lines as the parsers in `line`. Change
-//!   them together.
+//! - `tests` compares the sorter with [`Record::parse`](crate::Record::parse) on generated lines; extend its generators
+//!   by whatever you add.
 //! - Add no branch on the kind of a line, the number of newlines in a chunk or the length of an address.
 //! - `cargo xtask instructions` counts the instructions of `parse` and `replay`. It does not see mispredictions: measure
 //!   the time with `cargo xtask bench`, too.
 
+mod ipv4;
 mod line;
 mod newlines;
 mod short_text;
@@ -36,9 +36,9 @@ mod sorter;
 pub use self::line::CommonLine;
 pub use self::sorter::{CommonLines, LineSorter};
 
-pub(crate) use self::line::is_v4;
+pub(crate) use self::ipv4::is_v4;
 pub(crate) use self::newlines::Newlines;
-pub(crate) use self::short_text::{are_same, holds};
+pub(crate) use self::short_text::{are_same, holds, last_space};
 
 /// The old name of `LineSorter`.
 #[doc(hidden)]

@@ -12,9 +12,7 @@ fn parts(text: &[u8]) -> Option<[u8x16; 4]> {
     }
     let last = text.len().checked_sub(16)?;
     let second = last.min(16);
-    let part =
-        |at: usize| u8x16::new(*text[at..].first_chunk().expect("the text has at least 16 bytes"));
-    Some([part(0), part(second), part(last - second), part(last)])
+    Some([part(text, 0), part(text, second), part(text, last - second), part(text, last)])
 }
 
 /// Returns whether the text contains one of these bytes, or `None` if its length is not 16 to 64.
@@ -40,9 +38,46 @@ pub(crate) fn are_same(one: &[u8], other: &[u8]) -> Option<bool> {
     Some(other.is_some_and(|other| same(other).all()))
 }
 
+/// Returns the position of the last space. It needs no call if the last 32 bytes have one space, as in most `alive` lines.
+#[inline]
+pub(crate) fn last_space(text: &[u8]) -> Option<usize> {
+    let Some(last) = text.len().checked_sub(16) else { return memchr::memrchr(b' ', text) };
+    let spaces = |at: usize| part(text, at).simd_eq(u8x16::splat(b' ')).to_bitmask();
+    // One bit for each byte from `first` on. The two parts may overlap.
+    let first = last.saturating_sub(16);
+    let bits = spaces(first) | spaces(last) << (last - first);
+    // The lowest bit is found faster than the highest, and few names have a space.
+    if bits.is_power_of_two() {
+        Some(first + bits.trailing_zeros() as usize)
+    } else {
+        memchr::memrchr(b' ', text)
+    }
+}
+
+/// Returns the 16 bytes from this position on.
+#[inline]
+fn part(text: &[u8], at: usize) -> u8x16 {
+    u8x16::new(*text[at..].first_chunk().expect("the text has at least 16 bytes"))
+}
+
 #[cfg(test)]
 mod tests {
-    use super::{are_same, holds};
+    use super::{are_same, holds, last_space};
+
+    #[test]
+    fn the_last_space_is_found() {
+        for len in 0..=70 {
+            let text = [b'n'; 70];
+            assert_eq!(last_space(&text[..len]), None);
+            for last in 0..len {
+                for other in 0..=last {
+                    let mut text = text;
+                    (text[other], text[last]) = (b' ', b' ');
+                    assert_eq!(last_space(&text[..len]), Some(last), "{other} of {len}");
+                }
+            }
+        }
+    }
 
     #[test]
     fn every_byte_is_searched_and_compared() {

@@ -1,16 +1,14 @@
 //! Parses many common lines together, sorted by kind.
 //!
 //! The kind of the next line is unpredictable, and a branch misprediction takes longer than parsing the line. So lines
-//! are first sorted by their first letter, without a branch, and then parsed kind by kind.
+//! are first sorted by their first letter, without a branch, and each kind is then given to its parser in the grammar.
 
 use alloc::boxed::Box;
-use alloc::vec;
-use alloc::vec::Vec;
 use core::hint::select_unpredictable;
-use core::ops::Range;
 
-use super::line::{ALIVE, NOT_ALIVE, Port, alive, alive_by_grammar, is_not_alive, time};
-use crate::{Addr, LamportTime, Name};
+use super::line::is_short;
+use crate::grammar::{self, Digits, Parsed};
+use crate::{Addr, CommonLine, LamportTime, Name};
 
 /// Buffers for parsing common lines together. Reuse it, so that they are allocated only once.
 #[doc(hidden)]
@@ -41,16 +39,16 @@ pub struct CommonLines {
 #[derive(Clone, Debug)]
 struct Sorted {
     /// 256 entries for each kind.
-    lines: Vec<LineSpan>,
-    /// Number of lines of each kind, one byte per kind, so that the counters stay in a register.
+    lines: Box<[[LineSpan; 256]; Kind::COUNT]>,
+    /// Counters of one byte each, so that they stay in a register: the lines about members, then those of each kind.
     counts: u64,
 }
 
-/// A line: its first byte, its end, and how many lines about members precede it.
+/// A line: its first byte, its length, and how many lines about members precede it.
 #[derive(Clone, Copy, Debug, Default)]
 struct LineSpan {
     begin: u32,
-    end: u32,
+    len: u32,
     rank: u8,
 }
 
@@ -58,8 +56,8 @@ struct LineSpan {
 #[derive(Clone, Copy, Debug, Default)]
 struct Member {
     begin: u32,
-    name_end: u32,
-    addr_end: u32,
+    name_len: u32,
+    addr_len: u32,
 }
 
 /// The kind of a line, according to its first letter.
@@ -76,6 +74,9 @@ enum Kind {
 impl Kind {
     /// Number of kinds without `Other`.
     const COUNT: usize = Self::Other as usize;
+
+    /// What a line of each kind adds to the counters of [`Sorted`]. The first two kinds also count as members.
+    const INCREMENTS: [u64; Self::COUNT] = [1 << 8 | 1, 1 << 16 | 1, 1 << 24, 1 << 32, 1 << 40];
 
     /// The kind for each first letter.
     const OF: [Self; 256] = {
@@ -122,9 +123,10 @@ impl LineSorter {
                 self.sorted.sort(bytes, begin, &tried[..count]);
             }
             let members = self.sorted.of(Kind::Alive).len() + self.sorted.of(Kind::NotAlive).len();
-            for &Member { begin, name_end, addr_end } in &self.members[..members] {
-                let name = Name::trusted(&bytes[begin as usize..name_end as usize]);
-                let addr = Addr::trusted(&bytes[name_end as usize + 1..addr_end as usize]);
+            for &Member { begin, name_len, addr_len } in &self.members[..members] {
+                let (name, rest) = bytes[begin as usize..].split_at(name_len as usize);
+                let (name, addr) =
+                    (Name::trusted(name), Addr::trusted(&rest[1..][..addr_len as usize]));
                 each(name, select_unpredictable(addr.as_bytes().is_empty(), None, Some(addr)));
             }
             all.count += count;
@@ -143,24 +145,22 @@ impl LineSorter {
     fn parse(&mut self, bytes: &[u8], all: &mut CommonLines) -> Result<(), u32> {
         let Self { sorted, members, .. } = self;
         let clocks = [
-            last_time(bytes, sorted.of(Kind::Clock), b"clock: ")?,
-            last_time(bytes, sorted.of(Kind::EventClock), b"event-clock: ")?,
-            last_time(bytes, sorted.of(Kind::QueryClock), b"query-clock: ")?,
+            last_time(bytes, sorted.of(Kind::Clock), grammar::clock)?,
+            last_time(bytes, sorted.of(Kind::EventClock), grammar::event_clock)?,
+            last_time(bytes, sorted.of(Kind::QueryClock), grammar::query_clock)?,
         ];
         for line in sorted.of(Kind::NotAlive) {
-            if !is_not_alive(&bytes[line.range()]) {
-                return Err(line.begin);
-            }
-            let (begin, name_end) = (line.begin + len_of(NOT_ALIVE), line.end);
-            members[usize::from(line.rank)] = Member { begin, name_end, addr_end: name_end + 1 };
+            let name = line.parse(bytes, grammar::not_alive, CommonLine::is_removed)?;
+            let name_len = len_of(name.as_bytes());
+            let begin = line.begin + line.len - name_len;
+            members[usize::from(line.rank)] = Member { begin, name_len, addr_len: 0 };
         }
-        let mut port = Port::default();
         for line in sorted.of(Kind::Alive) {
-            let text = &bytes[line.range()];
-            let addr_len =
-                alive(text, &mut port).or_else(|| alive_by_grammar(text)).ok_or(line.begin)?;
-            let (begin, name_end) = (line.begin + len_of(ALIVE), line.end - addr_len - 1);
-            members[usize::from(line.rank)] = Member { begin, name_end, addr_end: line.end };
+            let (name, addr) =
+                line.parse(bytes, grammar::alive, |(name, addr)| CommonLine::is_node(name, addr))?;
+            let (name_len, addr_len) = (len_of(name.as_bytes()), len_of(addr.as_bytes()));
+            let begin = line.begin + line.len - addr_len - 1 - name_len;
+            members[usize::from(line.rank)] = Member { begin, name_len, addr_len };
         }
         all.has_alive |= !sorted.of(Kind::Alive).is_empty();
         for (last, time) in all.clocks.iter_mut().zip(clocks) {
@@ -172,7 +172,7 @@ impl LineSorter {
 
 impl Default for Sorted {
     fn default() -> Self {
-        Self { lines: vec![LineSpan::default(); Kind::COUNT * 256], counts: 0 }
+        Self { lines: Box::new([[LineSpan::default(); 256]; Kind::COUNT]), counts: 0 }
     }
 }
 
@@ -187,33 +187,44 @@ impl Sorted {
             if kind == Kind::Other {
                 break;
             }
-            let shift = kind as u32 * u8::BITS;
-            let [place, ..] = (counts >> shift).to_le_bytes();
-            let [alive, not_alive, ..] = counts.to_le_bytes();
-            let rank = alive + not_alive;
-            self.lines[kind as usize * 256 + usize::from(place)] = LineSpan { begin, end, rank };
-            counts += 1 << shift;
+            let [rank, ..] = counts.to_le_bytes();
+            let [_, place, ..] = (counts >> (kind as u32 * u8::BITS)).to_le_bytes();
+            self.lines[kind as usize][usize::from(place)] =
+                LineSpan { begin, len: end - begin, rank };
+            counts += Kind::INCREMENTS[kind as usize];
             begin = end + 1;
         }
         self.counts = counts;
-        counts.to_le_bytes().iter().map(|&count| usize::from(count)).sum()
+        counts.to_le_bytes()[1..].iter().map(|&count| usize::from(count)).sum()
     }
 
     fn of(&self, kind: Kind) -> &[LineSpan] {
-        let count = usize::from(self.counts.to_le_bytes()[kind as usize]);
-        &self.lines[kind as usize * 256..][..count]
+        let count = usize::from(self.counts.to_le_bytes()[1 + kind as usize]);
+        &self.lines[kind as usize][..count]
     }
 }
 
 impl LineSpan {
-    const fn range(self) -> Range<usize> {
-        self.begin as usize..self.end as usize
+    /// Parses the line with a parser of the grammar.
+    ///
+    /// # Errors
+    ///
+    /// The start of the line, if it is invalid or not common.
+    #[inline]
+    fn parse<'a, T: Copy>(
+        self,
+        bytes: &'a [u8],
+        parser: impl FnOnce(&'a [u8]) -> Parsed<'a, T>,
+        is_common: impl FnOnce(T) -> bool,
+    ) -> Result<T, u32> {
+        let line = &bytes[self.begin as usize..][..self.len as usize];
+        grammar::run(parser, line).ok().filter(|&value| is_common(value)).ok_or(self.begin)
     }
 }
 
-#[expect(clippy::cast_possible_truncation, reason = "a keyword is short")]
-const fn len_of(keyword: &[u8]) -> u32 {
-    keyword.len() as u32
+#[expect(clippy::cast_possible_truncation, reason = "positions in the buffer have 32 bits")]
+const fn len_of(part: &[u8]) -> u32 {
+    part.len() as u32
 }
 
 /// Returns the time of the last of these lines.
@@ -221,14 +232,14 @@ const fn len_of(keyword: &[u8]) -> u32 {
 /// # Errors
 ///
 /// The start of a line that is not common.
-fn last_time<const N: usize>(
+fn last_time(
     bytes: &[u8],
     lines: &[LineSpan],
-    keyword: &[u8; N],
+    parser: impl Fn(&[u8]) -> Parsed<'_, Digits<'_>>,
 ) -> Result<Option<LamportTime>, u32> {
     let mut last = None;
     for line in lines {
-        last = Some(time(&bytes[line.range()], keyword).ok_or(line.begin)?);
+        last = Some(line.parse(bytes, &parser, is_short)?);
     }
-    Ok(last)
+    Ok(last.map(Digits::time))
 }

@@ -32,10 +32,7 @@ fn by_grammar(line: &[u8]) -> Option<CommonLine<'_>> {
 /// Returns whether `CommonLine::read` must recognise this line.
 fn must_be_common(common: CommonLine<'_>, line: &[u8]) -> bool {
     match common {
-        CommonLine::Alive { addr, .. } => {
-            let is_v4 = |byte: &u8| byte.is_ascii_digit() || matches!(byte, b'.' | b':');
-            addr.as_bytes().len() < 32 && addr.as_bytes().iter().all(is_v4)
-        }
+        CommonLine::Alive { .. } => true,
         CommonLine::NotAlive { name } => name.as_bytes().len() <= MAX_NAME,
         _ => line.rsplit(|&byte| byte == b' ').next().unwrap().len() <= 8,
     }
@@ -90,10 +87,7 @@ fn lines() -> impl Strategy<Value = Vec<u8>> {
 
 /// Returns what the sorter must recognise: all common lines, except for clocks with many digits.
 fn by_sorter(line: &[u8]) -> Option<CommonLine<'_>> {
-    let is_member = |common: &CommonLine<'_>| {
-        matches!(common, CommonLine::Alive { .. } | CommonLine::NotAlive { .. })
-    };
-    by_grammar(line).filter(|common| is_member(common) || CommonLine::read(line).is_some())
+    by_grammar(line).filter(|&common| must_be_common(common, line))
 }
 
 /// The contents of a file that was parsed through the sorter.
@@ -213,7 +207,7 @@ fn clocks_of_up_to_eight_digits_are_common() {
 #[test]
 fn every_valid_port_is_common() {
     for port in 0..=99_999_u32 {
-        let line = format!("alive: a 1:{port}");
+        let line = format!("alive: a 10.0.0.1:{port}");
         assert_eq!(
             CommonLine::read(line.as_bytes()).is_some(),
             (1..=65_535).contains(&port),
