@@ -1,3 +1,10 @@
 //! The target of [`serfsnap_fuzz::replay`].
-#![no_main]
+#![cfg_attr(fuzzing, no_main)]
+
+#[cfg(fuzzing)]
 libfuzzer_sys::fuzz_target!(|data: &[u8]| serfsnap_fuzz::replay(data));
+
+#[cfg(not(fuzzing))]
+fn main() -> Result<(), &'static str> {
+    Err("this program needs the fuzzer: cargo fuzz run -s none replay")
+}

@@ -1,18 +1,7 @@
 //! Properties of the snapshot crates and of cluster-recovery, as functions that panic if a property is violated.
 //!
 //! `tests/corpus.rs` checks each property on the files of `corpus/<target>/` and on simple mutations of them.
-//! cargo-fuzz searches for more inputs, from the root of the workspace:
-//!
-//! ```text
-//! mkdir -p target/fuzz/replay
-//! cargo fuzz run --sanitizer none --features libfuzzer replay target/fuzz/replay fuzz/corpus/replay -- \
-//!     -max_total_time=180 -entropic_scale_per_exec_time=1
-//! ```
-//!
-//! Without a sanitizer, which safe code hardly needs, this works with a stable compiler.
-//! The last option limits the time spent on the few inputs that expand to a megabyte.
-//! New inputs are saved in the first directory; commit one that found a bug as `corpus/<target>/found-<what>`.
-//! The other files of the corpus are seeds that `tests/seeds` generates from the files of real agents.
+//! cargo-fuzz searches for more inputs, see `README.md`.
 //!
 //! The function of each target describes its input format.
 //! [`stretch`] and [`expand`] decode a compact notation, with which a few bytes can represent a large or sealed file.

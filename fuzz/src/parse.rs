@@ -1,6 +1,6 @@
 //! Parses, encodes and salvages single lines.
 
-use snapshot_format::{Line, MAX_LINE, Problem, Record, salvage};
+use snapshot_format::{CommonLine, Line, MAX_LINE, Problem, Record, salvage};
 
 use crate::stretch;
 
@@ -8,6 +8,7 @@ use crate::stretch;
 ///
 /// * Parsing fails for the lines that Serf warns about and for invalid coordinates, and for no others.
 /// * A record is encoded as one line, which parses to the same record and is encoded the same again.
+/// * A common line has the same record.
 /// * The span of an error is within its line.
 /// * Salvaging returns every `alive` record that starts inside a line, the innermost first.
 ///
@@ -26,6 +27,9 @@ fn check_line(bytes: &[u8]) {
     let len = bytes.len() as u64;
     let line = Line { number: 1, offset: 0, len, bytes };
     let parsed = line.record();
+    if let Some(common) = line.common() {
+        assert_eq!(parsed, Ok(record_of(common)));
+    }
     let warned = snapshot_model::warnings(&[bytes, b"\n"].concat()) > 0;
     match &parsed {
         Ok(record) => {
@@ -39,6 +43,16 @@ fn check_line(bytes: &[u8]) {
             assert!(span.start <= span.end && span.end <= bytes.len(), "{error}");
             assert!(!error.to_string().is_empty());
         }
+    }
+}
+
+const fn record_of(common: CommonLine<'_>) -> Record<'_> {
+    match common {
+        CommonLine::Alive { name, addr } => Record::Alive { name, addr },
+        CommonLine::NotAlive { name } => Record::NotAlive { name },
+        CommonLine::Clock(time) => Record::Clock(time),
+        CommonLine::EventClock(time) => Record::EventClock(time),
+        CommonLine::QueryClock(time) => Record::QueryClock(time),
     }
 }
 

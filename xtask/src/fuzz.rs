@@ -111,7 +111,7 @@ fn fuzz_one(target: &str, seconds: u64) -> Outcome {
 
 /// Returns a command of cargo-fuzz for its targets.
 fn cargo_fuzz(command: &str) -> Process {
-    let mut fuzz = cargo(["fuzz", command, "--features", "libfuzzer"]);
+    let mut fuzz = cargo(["fuzz", command]);
     // The address sanitizer needs an unstable flag, which this variable enables in a stable compiler.
     // It lets libFuzzer see the values that the target compares with, and limits allocations.
     fuzz.env("RUSTC_BOOTSTRAP", "1");
