@@ -97,14 +97,13 @@ impl Health {
 
 impl fmt::Display for Health {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if f.width().is_some() || f.precision().is_some() {
-            return snapshot_format::formatting::pad(f, format_args!("{self}"));
-        }
-        match self.stale {
-            None => f.write_str("good")?,
-            Some(cause) => write!(f, "stale: {cause}")?,
-        }
-        self.warnings().try_for_each(|warning| write!(f, "; {warning}"))
+        snapshot_format::formatting::pad_with(f, |f| {
+            match self.stale {
+                None => f.write_str("good")?,
+                Some(cause) => write!(f, "stale: {cause}")?,
+            }
+            self.warnings().try_for_each(|warning| write!(f, "; {warning}"))
+        })
     }
 }
 

@@ -17,16 +17,32 @@ pub fn pad(f: &mut fmt::Formatter<'_>, text: fmt::Arguments<'_>) -> fmt::Result 
     f.pad(&alloc::fmt::format(text))
 }
 
+/// Pads what a function writes, as [`pad`] does.
+///
+/// # Errors
+/// The error of the formatter.
+pub fn pad_with(
+    f: &mut fmt::Formatter<'_>,
+    write: impl Fn(&mut fmt::Formatter<'_>) -> fmt::Result,
+) -> fmt::Result {
+    struct Written<F>(F);
+
+    impl<F: Fn(&mut fmt::Formatter<'_>) -> fmt::Result> fmt::Display for Written<F> {
+        fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            self.0(f)
+        }
+    }
+
+    pad(f, format_args!("{}", Written(write)))
+}
+
 /// Shows bytes as text that cannot control a terminal. `Debug` shows only the start of a long buffer, and its length.
 #[derive(Clone, Copy)]
 pub struct Escaped<'a>(pub &'a [u8]);
 
 impl fmt::Display for Escaped<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if f.width().is_none() && f.precision().is_none() {
-            return escaped(self.0, f);
-        }
-        pad(f, format_args!("{self}"))
+        pad_with(f, |f| escaped(self.0, f))
     }
 }
 

@@ -62,17 +62,16 @@ pub struct Entry {
 
 impl fmt::Display for Entry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if f.width().is_some() || f.precision().is_some() {
-            return snapshot_format::formatting::pad(f, format_args!("{self}"));
-        }
-        write!(f, "{:4} {:8} {}", self.number, self.call, self.path.display())?;
-        if let Some(to) = &self.to {
-            write!(f, " {}", to.display())?;
-        }
-        match &self.outcome {
-            Ok(words) => write!(f, ": {words}"),
-            Err(words) => write!(f, ": failed, {words}"),
-        }
+        snapshot_format::formatting::pad_with(f, |f| {
+            write!(f, "{:4} {:8} {}", self.number, self.call, self.path.display())?;
+            if let Some(to) = &self.to {
+                write!(f, " {}", to.display())?;
+            }
+            match &self.outcome {
+                Ok(words) => write!(f, ": {words}"),
+                Err(words) => write!(f, ": failed, {words}"),
+            }
+        })
     }
 }
 
