@@ -209,7 +209,7 @@ impl Document {
         let mut kept = Comments::default();
         for comment in comments {
             let line = [b"#", comment.as_ref()].concat();
-            if !line.contains(&b'\n') && matches!(Record::parse(&line), Ok(Record::Comment(_))) {
+            if matches!(Record::parse(&line), Ok(Record::Comment(_))) {
                 kept.add(&line);
             } else {
                 kept.dropped += 1;

@@ -31,6 +31,8 @@ pub enum Problem {
     NotACoordinate,
     /// The line is longer than [`MAX_LINE`](crate::MAX_LINE) bytes and was not kept.
     TooLong,
+    /// The bytes contain a newline, so they are not one line without its end. [`Lines`](crate::Lines) splits a file.
+    Newline,
 }
 
 impl fmt::Display for ParseError {
@@ -51,6 +53,7 @@ impl fmt::Display for Problem {
             Self::NumberTooLarge => "a clock must fit 64 bits",
             Self::NotACoordinate => "not a network coordinate of eight finite dimensions",
             Self::TooLong => "longer than 1 MiB, the maximum for a line",
+            Self::Newline => "a newline is not part of a line",
         })
     }
 }

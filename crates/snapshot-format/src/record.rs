@@ -5,7 +5,8 @@ use core::fmt;
 
 use crate::formatting::Escaped;
 use crate::{
-    Addr, Coordinate, LamportTime, Name, ParseError, Seal, Text, UnixMillis, Verbatim, grammar,
+    Addr, Coordinate, LamportTime, Name, ParseError, Problem, Seal, Text, UnixMillis, Verbatim,
+    grammar,
 };
 
 /// The version of the format that this crate reads and writes: the number in `#@format: 1`.
@@ -81,7 +82,11 @@ impl<'a> Record<'a> {
     ///
     /// # Errors
     /// [`ParseError`] with the problem and its position in the line. A line that starts with `#` always parses.
+    /// Bytes with a newline never do, since their record would be encoded as two lines.
     pub fn parse(line: &'a [u8]) -> Result<Self, ParseError> {
+        if let Some(at) = memchr::memchr(b'\n', line) {
+            return Err(ParseError { problem: Problem::Newline, span: at..at + 1 });
+        }
         grammar::line(line)
     }
 
@@ -117,9 +122,17 @@ impl<'a> Record<'a> {
 
     /// Appends an `alive` line, given the [`Name`], a space and the [`Addr`] as one slice.
     ///
-    /// The bytes are not checked again: when a million nodes are written, the check would be a third of the work.
-    #[inline]
+    /// A newline and all bytes after it are left out, so that the result is always one line.
     pub fn encode_alive(node: &[u8], out: &mut Vec<u8>) {
+        line(out, &[b"alive: ", Name::known(node).as_bytes()]);
+    }
+
+    /// Appends an `alive` line for a node from the engine's table.
+    ///
+    /// The bytes are not checked again: when a million nodes are written, the check would be a third of the work.
+    #[doc(hidden)]
+    #[inline]
+    pub fn encode_alive_unchecked(node: &[u8], out: &mut Vec<u8>) {
         let start = out.len();
         out.reserve(b"alive: ".len() + node.len() + 1);
         out.extend_from_slice(b"alive: ");

@@ -58,9 +58,18 @@ impl<'a> Name<'a> {
         refuse(bytes, memchr::memchr(b'\n', bytes)).map(Self)
     }
 
-    /// Creates a name from the bytes of an existing name, without checking them again.
+    /// Creates a name from the bytes of an existing name. Use [`new`](Self::new) for any other bytes.
+    ///
+    /// A newline and all bytes after it are left out, so that the result is always valid.
     #[must_use]
     pub fn known(bytes: &'a [u8]) -> Self {
+        Self::new(bytes).unwrap_or_else(|error| Self(&bytes[..error.at]))
+    }
+
+    /// Creates a name from the engine's table, without checking it again.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn unchecked(bytes: &'a [u8]) -> Self {
         debug_assert!(Self::new(bytes).is_ok(), "these are not the bytes of a name");
         Self(bytes)
     }
@@ -99,9 +108,18 @@ impl<'a> Addr<'a> {
         refuse(bytes, memchr::memchr2(b'\n', b' ', bytes)).map(Self)
     }
 
-    /// Creates an address from the bytes of an existing address, without checking them again.
+    /// Creates an address from the bytes of an existing address. Use [`new`](Self::new) for any other bytes.
+    ///
+    /// A newline or a space and all bytes after it are left out, so that the result is always valid.
     #[must_use]
     pub fn known(bytes: &'a [u8]) -> Self {
+        Self::new(bytes).unwrap_or_else(|error| Self(&bytes[..error.at]))
+    }
+
+    /// Creates an address from the engine's table, without checking it again.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn unchecked(bytes: &'a [u8]) -> Self {
         debug_assert!(Self::new(bytes).is_ok(), "these are not the bytes of an address");
         Self(bytes)
     }

@@ -20,6 +20,9 @@ use crate::{Addr, Record};
 #[must_use]
 pub fn intended(line: &[u8]) -> Option<Vec<u8>> {
     let line = line.trim_ascii();
+    if line.contains(&b'\n') {
+        return None;
+    }
     if line.eq_ignore_ascii_case(b"leave") {
         return Some(b"leave".to_vec());
     }

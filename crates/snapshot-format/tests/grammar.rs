@@ -4,8 +4,8 @@
 
 use proptest::prelude::*;
 use snapshot_format::{
-    Addr, Coordinate, InvalidCoordinate, LamportTime, Name, Problem, Record, Seal, Text,
-    UnixMillis, salvage,
+    Addr, Coordinate, InvalidCoordinate, LamportTime, Line, Name, ParseError, Problem, Record,
+    Seal, Text, UnixMillis, intended, salvage,
 };
 
 fn alive<'a>(name: &'a [u8], addr: &'a [u8]) -> Record<'a> {
@@ -224,6 +224,43 @@ fn salvage_finds_the_innermost_record_first() {
     check(b"xnot-alive: a b", &[]);
     check(b"xalive: a", &[]);
     check(b"clock: 5event-clock: 6", &[]);
+}
+
+#[test]
+fn no_record_is_encoded_as_two_lines() {
+    let lines = [
+        "alive: a 10.0.0.1:7946",
+        "not-alive: a",
+        "#@failed: a 10.0.0.1:7946 5",
+        "#@node: a",
+        "#@cluster: a",
+        "#@other",
+        "# a",
+        r#"coordinate: {"Vec":[0,0,0,0,0,0,0,0],"Error":0,"Adjustment":0,"Height":0}"#,
+    ];
+    for (valid, at) in lines.into_iter().flat_map(|line| (0..=line.len()).map(move |at| (line, at)))
+    {
+        assert!(Record::try_from(valid).is_ok());
+        let text = format!("{}\nleave{}", &valid[..at], &valid[at..]);
+        let bytes = text.as_bytes();
+        let refused = Err(ParseError { problem: Problem::Newline, span: at..at + 1 });
+        assert_eq!(Record::parse(bytes), refused, "{text:?}");
+        let line = Line { number: 1, offset: 0, len: bytes.len() as u64, bytes };
+        assert_eq!((line.record(), line.usual()), (refused, None), "{text:?}");
+        assert_eq!(intended(bytes).filter(|meant| meant.contains(&b'\n')), None, "{text:?}");
+        for (offset, _) in salvage(format!("x{text}").as_bytes()) {
+            assert!(offset > at + 1, "a record of {text:?} starts before the newline");
+        }
+    }
+}
+
+#[test]
+fn constructors_that_cannot_fail_stop_at_a_separator() {
+    let (name, addr) = (Name::known(b"a b\nleave"), Addr::known(b"c:1 d\nleave"));
+    assert_eq!(encoded(&Record::Alive { name, addr }), b"alive: a b c:1\n");
+    let mut line = Vec::new();
+    Record::encode_alive(b"a c:1\nleave", &mut line);
+    assert_eq!(line, b"alive: a c:1\n");
 }
 
 fn text(pattern: &'static [u8]) -> impl Strategy<Value = Vec<u8>> {

@@ -95,8 +95,8 @@ impl Deferred {
         let Self { now, text, members } = self;
         recorder.prefetch(members.iter().map(|member| &text[member.name.clone()]));
         for DeferredMember { name, addr_end, is_alive } in members.iter() {
-            let addr = Addr::known(&text[name.end..*addr_end]);
-            let member = Member::trusted(Name::known(&text[name.clone()]), addr);
+            let addr = Addr::unchecked(&text[name.end..*addr_end]);
+            let member = Member::trusted(Name::unchecked(&text[name.clone()]), addr);
             let end = Position(recorder.progress.accepted.0 + RESERVED);
             let event =
                 if *is_alive { Event::MemberJoin(member) } else { Event::MemberLeave(member) };

@@ -77,7 +77,7 @@ impl Cursor {
             self.failed.is_none()
         } else {
             alive.scan(STRIDE, |node| {
-                Record::encode_alive(node, &mut self.lines);
+                Record::encode_alive_unchecked(node, &mut self.lines);
                 self.lines.len() < SLICE
             });
             alive.is_scanned()

@@ -228,8 +228,8 @@ impl Arena {
             let (node, from) = (&bytes[at..], Place::new(number * CHUNK + at));
             let frame = Frame::read(node);
             if frame.state != NodeState::Moved {
-                let name = Name::known(frame.name(node));
-                let to = frame.addr(node).map(|addr| self.add(name, Addr::known(addr)));
+                let name = Name::unchecked(frame.name(node));
+                let to = frame.addr(node).map(|addr| self.add(name, Addr::unchecked(addr)));
                 moved(name, from, to);
             }
             at += frame.room;

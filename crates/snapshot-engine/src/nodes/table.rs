@@ -127,7 +127,7 @@ impl Table {
 
     pub(crate) fn addr_of(&self, name: Name<'_>) -> Option<Addr<'_>> {
         let place = self.find(hash(&self.hasher, name.as_bytes()), name)?;
-        self.arena.addr(place).map(Addr::known)
+        self.arena.addr(place).map(Addr::unchecked)
     }
 
     pub(crate) const fn len(&self) -> usize {
@@ -146,12 +146,14 @@ impl Table {
 
     /// Returns the alive node at this place.
     pub(crate) fn at(&self, place: Place) -> Option<(Name<'_>, Addr<'_>)> {
-        Some((Name::known(self.arena.name(place)), Addr::known(self.arena.addr(place)?)))
+        Some((Name::unchecked(self.arena.name(place)), Addr::unchecked(self.arena.addr(place)?)))
     }
 
     #[inline]
     pub(crate) fn iter(&self) -> impl Iterator<Item = (Name<'_>, Addr<'_>)> {
-        self.arena.alive_nodes().map(|(_, name, addr)| (Name::known(name), Addr::known(addr)))
+        self.arena
+            .alive_nodes()
+            .map(|(_, name, addr)| (Name::unchecked(name), Addr::unchecked(addr)))
     }
 
     /// Returns the arena, for a scan that goes on while nodes change.

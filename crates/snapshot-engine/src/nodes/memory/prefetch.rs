@@ -29,7 +29,7 @@ pub(crate) struct Queue<'a> {
 
 impl Default for Queue<'_> {
     fn default() -> Self {
-        let none = Change { name: Name::known(b""), addr: None, hash: Hash::MIN, place: None };
+        let none = Change { name: Name::unchecked(b""), addr: None, hash: Hash::MIN, place: None };
         Self { changes: [none; GROUP], len: 0 }
     }
 }
