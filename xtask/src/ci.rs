@@ -292,7 +292,8 @@ fn doc(_: &Options) -> Outcome {
 fn bare_metal(_: &Options) -> Outcome {
     rustup(["target", "add", BARE_METAL])?;
     let core = ["-p", "snapshot-format", "-p", "snapshot-engine", "-p", "cluster-guard"];
-    run(cargo(["build", "--target", BARE_METAL]).args(core))
+    let serde = ["--features", "snapshot-engine/serde"];
+    run(cargo(["build", "--target", BARE_METAL]).args(core).args(serde))
 }
 
 fn deny(_: &Options) -> Outcome {

@@ -67,7 +67,8 @@ pub use sampler::{Sample, Sampler};
 pub use snapshot_format as format;
 pub use snapshot_format::{
     Addr, Block, Coordinate, Decoder, InvalidCoordinate, InvalidText, LamportTime, Line, Lines,
-    Name, ParseError, Problem, Record, Seal, SealFault, Text, Trust, UnixMillis, Verbatim,
+    MAX_NAME, Name, ParseError, Problem, Record, Seal, SealFault, Text, Trust, UnixMillis,
+    Verbatim,
 };
 pub use state::{Clocks, State};
 pub use time::{Instant, Now};

@@ -29,6 +29,11 @@
 //! | recover records from damaged lines | [`salvage()`] |
 //! | correct lines that were typed by hand | [`intended`] |
 //!
+//! | feature | adds |
+//! |---|---|
+//! | `std` | faster searches and checksums, and conversions of errors to `io::Error` |
+//! | `serde` | `Serialize` and `Deserialize` for records and their parts, which borrow from the input as `&str` does |
+//!
 //! This crate needs `alloc` but not `std`, and does no I/O.
 //! [snapshot-engine](https://docs.rs/snapshot-engine) decides what the lines mean together, and
 //! [snapshot-io](https://docs.rs/snapshot-io) reads and writes the files.

@@ -9,6 +9,7 @@ mod common;
 mod burst;
 mod candidates;
 mod check;
+mod clones;
 mod damage;
 mod document;
 mod edited;

@@ -9,6 +9,7 @@ mod common;
 
 mod appending;
 mod bad_input;
+mod conventions;
 mod edited_by_hand;
 mod examples;
 mod failed_nodes;
@@ -20,3 +21,4 @@ mod one_dependency;
 mod refused;
 mod rejoin;
 mod released;
+mod serialization;

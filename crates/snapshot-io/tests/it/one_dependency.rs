@@ -1,8 +1,9 @@
-//! Agents need only snapshot-io as a dependency: it exports each type that its functions take or return.
+//! Agents need only snapshot-io as a dependency: it exports each type that its functions take or return. So does
+//! snapshot-engine, for agents that do their own I/O.
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Returns the identifiers of a piece of code.
 fn words(code: &str) -> impl Iterator<Item = &str> {
@@ -31,30 +32,41 @@ fn signatures(text: &str) -> Vec<String> {
     starts.map(signature).collect()
 }
 
-#[test]
-fn every_type_of_a_public_function_is_exported() {
-    let own = exports("snapshot-io");
-    let mut others = exports("snapshot-engine");
-    others.extend(exports("snapshot-format"));
-    // Only std's type of this name is in a public function.
-    others.remove("Instant");
+/// Returns the Rust files in a folder and below it, except for tests.
+fn sources(folder: &Path) -> Vec<PathBuf> {
+    let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let code = paths.filter(|path| path.file_stem().is_some_and(|stem| stem != "tests"));
+    code.flat_map(|path| if path.is_dir() { sources(&path) } else { vec![path] }).collect()
+}
+
+/// Checks that a crate exports those of the other types that are in its public signatures, of which there are `least`.
+fn check(krate: &str, others: &BTreeSet<String>, least: usize) {
+    let own = exports(krate);
     let (mut found, mut missing) = (0, BTreeSet::new());
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    for folder in [source.clone(), source.join("sim")] {
-        for file in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
-            if file.extension().is_none_or(|extension| extension != "rs") {
-                continue;
-            }
-            for signature in signatures(&fs::read_to_string(&file).unwrap()) {
-                for word in words(&signature).filter(|word| others.contains(*word)) {
-                    found += 1;
-                    if !own.contains(word) {
-                        missing.insert(format!("{word} in {}: {signature}", file.display()));
-                    }
+    for file in sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(krate).join("src")) {
+        for signature in signatures(&fs::read_to_string(&file).unwrap()) {
+            for word in words(&signature).filter(|word| others.contains(*word)) {
+                found += 1;
+                if !own.contains(word) {
+                    missing.insert(format!("{word} in {}: {signature}", file.display()));
                 }
             }
         }
     }
-    assert!(found > 50, "only {found} types were found");
+    assert!(found > least, "only {found} types were found");
     assert!(missing.is_empty(), "{missing:#?}");
+}
+
+#[test]
+fn every_type_of_a_public_function_is_exported() {
+    let mut others = exports("snapshot-engine");
+    others.extend(exports("snapshot-format"));
+    // Only std's type of this name is in a public function.
+    others.remove("Instant");
+    check("snapshot-io", &others, 50);
+}
+
+#[test]
+fn every_type_of_a_public_function_of_the_engine_is_exported() {
+    check("snapshot-engine", &exports("snapshot-format"), 30);
 }
