@@ -46,8 +46,7 @@ impl<'a> Line<'a> {
     #[must_use]
     #[inline]
     pub fn usual(&self) -> Option<CommonLine<'a>> {
-        // The caller may have set the bytes, and a name must not have a newline.
-        self.common().filter(|_| !self.bytes.contains(&b'\n'))
+        self.common()
     }
 
     /// Creates a line, with only the first bytes if it is too long. So the result does not depend on whether the reader

@@ -51,6 +51,10 @@ impl<'a> CommonLine<'a> {
     #[must_use]
     #[inline]
     pub fn read(line: &'a [u8]) -> Option<Self> {
+        // The bytes need not come from a file, and a name must not have a newline.
+        if memchr::memchr(b'\n', line).is_some() {
+            return None;
+        }
         let time = |digits: Digits<'_>| is_short(digits).then(|| digits.time());
         match line.first()? {
             b'a' => {
