@@ -178,6 +178,8 @@ impl Default for Sorted {
 
 impl Sorted {
     /// Sorts lines up to the first with an unknown first letter, and returns their number.
+    // Inlined, its loop would share the registers with that of the caller.
+    #[inline(never)]
     fn sort(&mut self, bytes: &[u8], at: usize, newlines: &[u32]) -> usize {
         let mut counts = 0_u64;
         #[expect(clippy::cast_possible_truncation, reason = "positions of newlines have 32 bits")]
