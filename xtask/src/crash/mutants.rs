@@ -294,13 +294,17 @@ mod tests {
 
     /// The deterministic tests of the protocol: files below `crates`. A test of random histories may miss a mutant by
     /// chance.
-    const PROTOCOL_TESTS: [(&str, &str); 8] = [
+    const PROTOCOL_TESTS: [(&str, &str); 9] = [
         ("snapshot-engine/tests/it/damage.rs", "-p snapshot-engine --test it damage::"),
         ("snapshot-engine/tests/it/events.rs", "-p snapshot-engine --test it events::"),
         ("snapshot-engine/tests/it/failures.rs", "-p snapshot-engine --test it failures::"),
         ("snapshot-engine/tests/it/flush.rs", "-p snapshot-engine --test it flush::"),
         ("snapshot-engine/tests/it/rewrite.rs", "-p snapshot-engine --test it rewrite::"),
         ("snapshot-io/tests/explorer/main.rs", "-p snapshot-io --test explorer workloads::life"),
+        (
+            "snapshot-io/tests/explorer/incarnations.rs",
+            "-p snapshot-io --test explorer incarnations::",
+        ),
         ("snapshot-io/tests/faults/main.rs", "-p snapshot-io --test faults"),
         ("snapshot-io/tests/serfs_faults/main.rs", "-p snapshot-io --test serfs_faults"),
     ];

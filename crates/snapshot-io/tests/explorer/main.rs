@@ -18,6 +18,7 @@ mod cuts;
 mod events;
 mod explore;
 mod failed_syncs;
+mod incarnations;
 mod reopen;
 mod run;
 mod workloads;

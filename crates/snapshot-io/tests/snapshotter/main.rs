@@ -8,6 +8,7 @@ mod common;
 
 mod endings;
 mod foreign;
+mod incarnations;
 mod life;
 mod load;
 mod locks;

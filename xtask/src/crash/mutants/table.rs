@@ -110,6 +110,20 @@ pub(super) const MUTANTS: &[Mutant] = &[
         new: "drop(piece);",
     },
     Mutant {
+        name: "incarnation-returned-after-failure",
+        about: "An incarnation is returned although its file could not be replaced.",
+        test: "-p snapshot-io --test explorer incarnations::",
+        old: "replaced.map(drop)",
+        new: "Ok(())",
+    },
+    Mutant {
+        name: "failed-directory-sync-not-shared",
+        about: "The log trusts its rename although the failed sync for an incarnation may have lost it.",
+        test: "-p snapshot-io --test explorer incarnations::",
+        old: "self.shared.has_failed |= replaced.is_err();",
+        new: "self.shared.has_failed = false;",
+    },
+    Mutant {
         name: "directory-not-synced-on-open",
         about: "Opening a file does not make its name durable, which a crash during a rewrite may have left undone.",
         test: "-p snapshot-io --test explorer workloads::life",
