@@ -1,23 +1,25 @@
 //! A snapshot for another gossip engine. `foca` implements SWIM without I/O, and this host does the I/O. Three nodes
-//! run on loopback; one crashes and rejoins with only the nodes of its file.
+//! run on loopback; one is declared down and returns, and later restarts with only what its files have.
 //!
 //! `cargo run -p snapshot-io --example foca`
 
-use std::io::{self, Write};
 use std::net::{SocketAddr, UdpSocket};
 use std::time::{Duration, Instant};
-use std::{error::Error, fs, path::Path};
+use std::{error::Error, io, io::Write, path::Path};
 
 use foca::{AccumulatingRuntime, Config, Foca, NoCustomBroadcast, OwnedNotification as Heard};
 use foca::{PostcardCodec, Timer};
 use rand::{SeedableRng, rngs::StdRng};
 use serde::{Deserialize, Serialize};
 use snapshot_io::engine::{Instant as Since, Next, Rejoin};
-use snapshot_io::{Event, Identity, Membership, Options, Snapshotter};
+use snapshot_io::{Identity, Membership, Options, Snapshotter};
 
 type Outcome<T = ()> = Result<T, Box<dyn Error>>;
 
-/// A node for SWIM. If two have the same address, the one with the later incarnation counts.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// A node for SWIM. If two have the same address, the one with the higher `life` counts. `foca` refutes suspicions with
+/// 16 bits of its own, which begin at 0 for each identity and so need not be stored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Id {
     name: String,
@@ -28,7 +30,7 @@ struct Id {
 impl foca::Identity for Id {
     type Addr = SocketAddr;
     fn renew(&self) -> Option<Self> {
-        Some(Self { life: self.life + 1, ..self.clone() })
+        None // Other nodes must not learn of a life that a crash could undo: see `Defunct` below.
     }
     fn addr(&self) -> SocketAddr {
         self.addr
@@ -50,23 +52,20 @@ struct Node {
 
 impl Node {
     fn start(name: &str, addr: SocketAddr, path: &Path) -> Outcome<Self> {
-        let options = Options::new().identity(Identity::of_node(name)?);
-        let (log, recovery) = options.open(path)?;
-        let id = Id { name: name.to_owned(), addr, life: recovery.clocks.clock.0 + 1 };
-        log.record(Event::Clock((id.life + 1).into()));
-        // Other nodes must not learn of an incarnation that a crash could undo.
-        log.sync().wait(Duration::from_secs(5))?;
+        let (log, _) = Options::new().identity(Identity::of_node(name)?).open(path)?;
+        let id = Id { name: name.to_owned(), addr, life: log.next_incarnation().wait(TIMEOUT)? };
         let (seed, begin) = (id.life, Since::default());
         let rejoin =
             log.with_state(|state| Rejoin::new(state.rejoin_candidates(None, seed), seed, begin));
-        let foca = Foca::new(id, Config::simple(), StdRng::seed_from_u64(seed), PostcardCodec);
+        let config = Config { notify_down_members: true, ..Config::simple() };
+        let foca = Foca::new(id, config, StdRng::seed_from_u64(seed), PostcardCodec);
         let socket = UdpSocket::bind(addr)?;
         socket.set_read_timeout(Some(Duration::from_millis(2)))?;
         let (runtime, timers) = (AccumulatingRuntime::new(), Vec::new());
         Ok(Self { log, rejoin, foca, runtime, timers, socket, start: Instant::now() })
     }
 
-    /// Does everything that is due. It blocks only while waiting for a datagram.
+    /// Does everything that is due. It blocks only while waiting for a datagram or a new incarnation.
     fn step(&mut self) -> Outcome {
         let (now, since) = (Instant::now(), Since(self.start.elapsed()));
         let mut packet = [0; 1500];
@@ -91,18 +90,23 @@ impl Node {
             self.timers.push((now + after, timer));
         }
         while let Some(heard) = self.runtime.to_notify() {
-            let (id, membership) = match heard {
-                Heard::MemberUp(id) => (id, Membership::Alive),
-                Heard::MemberDown(id) => (id, Membership::Failed),
-                _ => continue,
-            };
-            match membership {
-                Membership::Alive => self.log.record_alive(&id.name, id.addr)?,
-                _ => self.log.record_failed(&id.name)?,
-            };
-            self.rejoin.handle_member(since, id.name.as_bytes(), membership);
+            match heard {
+                Heard::MemberUp(id) => {
+                    self.log.record_alive(&id.name, id.addr)?;
+                    self.rejoin.handle_member(since, id.name.as_bytes(), Membership::Alive);
+                }
+                Heard::MemberDown(id) => {
+                    self.log.record_failed(&id.name)?;
+                    self.rejoin.handle_member(since, id.name.as_bytes(), Membership::Failed);
+                }
+                Heard::Defunct => {
+                    let life = self.log.next_incarnation().wait(TIMEOUT)?;
+                    let id = Id { life, ..self.foca.identity().clone() };
+                    self.foca.change_identity(id, &mut self.runtime)?;
+                }
+                _ => {}
+            }
         }
-        self.log.record(Event::Clock((self.foca.identity().life + 1).into()));
         Ok(())
     }
 
@@ -117,33 +121,30 @@ fn main() -> Outcome {
 
 pub(crate) fn run(dir: &Path, out: &mut impl Write) -> Outcome {
     let addr = |n| SocketAddr::from(([127, 0, 67, n], 7946));
-    let start = |n, file| Node::start(&format!("node-{n}"), addr(n), &dir.join(file));
-    let mut nodes = vec![start(1, "1")?, start(2, "2")?, start(3, "3")?];
+    let start = |n| Node::start(&format!("node-{n}"), addr(n), &dir.join(format!("node-{n}")));
+    let mut nodes = vec![start(1)?, start(2)?, start(3)?];
     // Only the first start uses a configured address; later ones use the files.
     nodes[1..].iter_mut().try_for_each(|node| node.announce(addr(1)))?;
-    until(&mut nodes, 2)?;
-    writeln!(out, "three nodes have found each other")?;
-
-    // A killed process keeps only what is in its file. Without this wait, the events of the last half second could be
-    // missing.
-    nodes[2].log.sync().wait(Duration::from_secs(5))?;
-    fs::copy(dir.join("3"), dir.join("3-crashed"))?;
+    writeln!(out, "three nodes have found each other: {:?}", settle(&mut nodes)?)?;
+    writeln!(out, "node-3 hangs, and is declared down: {:?}", settle(&mut nodes[..2])?)?;
+    writeln!(out, "node-3 continues: {:?}", settle(&mut nodes)?)?;
     drop(nodes.pop());
-    until(&mut nodes, 1)?;
-    writeln!(out, "node-3 has crashed, and the others know")?;
-
-    nodes.push(start(3, "3-crashed")?);
-    writeln!(out, "node-3 starts again and looks for {} nodes", nodes[2].rejoin.wanted())?;
-    until(&mut nodes, 2)?;
-    Ok(writeln!(out, "all three are together")?)
+    nodes.push(start(3)?);
+    writeln!(out, "node-3 restarts, and looks for {} nodes", nodes[2].rejoin.wanted())?;
+    Ok(writeln!(out, "all three are together: {:?}", settle(&mut nodes)?)?)
 }
 
-/// Runs the nodes until each knows this number of others.
-fn until(nodes: &mut [Node], others: usize) -> Outcome {
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while !nodes.iter().all(|node| node.foca.num_members() == others) {
+/// Runs the nodes until each knows exactly the others in their current lives. Returns these lives.
+fn settle(nodes: &mut [Node]) -> Outcome<Vec<u64>> {
+    let deadline = Instant::now() + TIMEOUT;
+    while Instant::now() < deadline {
         nodes.iter_mut().try_for_each(Node::step)?;
-        (Instant::now() < deadline).then_some(()).ok_or("it takes too long")?;
+        let ids: Vec<_> = nodes.iter().map(|node| node.foca.identity()).collect();
+        let mut known = nodes.iter().flat_map(|node| node.foca.iter_members());
+        let is_complete = nodes.iter().all(|node| node.foca.num_members() == ids.len() - 1);
+        if is_complete && known.all(|member| ids.contains(&member.id())) {
+            return Ok(ids.iter().map(|id| id.life).collect());
+        }
     }
-    Ok(())
+    Err("it takes too long".into())
 }

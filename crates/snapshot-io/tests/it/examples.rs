@@ -80,15 +80,17 @@ fn a_node_of_another_engine_finds_its_cluster_again() {
     let mut out = Vec::new();
     swim::run(dir.path(), &mut out).unwrap();
     let expect = "\
-three nodes have found each other
-node-3 has crashed, and the others know
-node-3 starts again and looks for 2 nodes
-all three are together
+three nodes have found each other: [1, 1, 1]
+node-3 hangs, and is declared down: [1, 1]
+node-3 continues: [1, 1, 2]
+node-3 restarts, and looks for 2 nodes
+all three are together: [1, 1, 3]
 ";
     assert_eq!(String::from_utf8(out).unwrap(), expect);
-    let [crashed, last] = ["3-crashed", "1"].map(|file| read_back(&dir.path().join(file)));
-    assert_eq!((crashed.alive, last.alive), (2, 2));
-    assert!(crashed.clocks.clock >= LamportTime(2), "the second life is a later one");
+    for file in ["node-1", "node-3"] {
+        let recovery = read_back(&dir.path().join(file));
+        assert_eq!((recovery.alive, recovery.clocks.clock), (2, LamportTime(0)), "{file}");
+    }
 }
 
 /// Returns what the next run of a node would recover.
