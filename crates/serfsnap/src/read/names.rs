@@ -34,11 +34,23 @@ pub(crate) fn is_in_place(path: &Path) -> bool {
     is_usual(path) && path.parent().is_some_and(|directory| directory.ends_with("serf"))
 }
 
-/// Returns whether this is a backup, a lock or a temporary file, which no agent reads.
+/// Returns whether this is a backup, a lock, an incarnation or a temporary file, which no agent replays.
 pub(crate) fn is_auxiliary(path: &Path) -> bool {
-    const ENDS: [&str; 13] = [
-        ".lock", ".rewrite", ".compact", ".tmp", ".temp", ".swp", ".part", ".bak", ".old", ".orig",
-        ".foreign", ".newer", "~",
+    const ENDS: [&str; 14] = [
+        ".lock",
+        ".rewrite",
+        ".compact",
+        ".tmp",
+        ".temp",
+        ".swp",
+        ".part",
+        ".bak",
+        ".old",
+        ".orig",
+        ".foreign",
+        ".newer",
+        ".incarnation",
+        "~",
     ];
     /// Followed by a time or a number.
     const MARKS: [&str; 4] = [".bak-", ".bak.", ".foreign.", ".newer."];
@@ -91,6 +103,7 @@ mod tests {
             "a~",
             "a.bak-20251123T030320Z.1",
             "a.newer",
+            "a.incarnation",
         ] {
             assert!(is_auxiliary(&Path::new("dir.bak-1").join(name)), "{name}");
         }
