@@ -38,7 +38,12 @@ const ALONE: &[Step] = &[
         about: "the demo of the agent prints what its README shows",
         run: |_| demo::demo(false),
     },
-    Step { name: "tour", scope: Gate, about: "the tour prints what the README shows", run: tour },
+    Step {
+        name: "tour",
+        scope: Gate,
+        about: "the quickstart and the tour of the README run",
+        run: tour,
+    },
 ];
 
 /// Steps that run at the same time. Most are builds, which cannot use all cores to their end.
@@ -264,6 +269,7 @@ fn agent(_: &Options) -> Outcome {
 }
 
 fn tour(_: &Options) -> Outcome {
+    run(&mut cargo(readme::commands()?.quickstart.iter().map(String::as_str)))?;
     run(&mut cargo(readme::commands()?.tour.iter().map(String::as_str)))
 }
 

@@ -26,6 +26,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     (CLUSTER_RECOVERY, &[]),
     ("serfsnap", &[FORMAT, ENGINE, IO, AGENT_CLIENT, CLUSTER_GUARD, CLUSTER_RECOVERY]),
     ("snapshot-agent", &[FORMAT, ENGINE, IO, CLUSTER_GUARD]),
+    ("quickstart", &[IO]),
     ("serfsnap-fuzz", &[FORMAT, ENGINE, IO, MODEL, CLUSTER_RECOVERY]),
     ("snapshot-interop", &[FORMAT, ENGINE, IO, MODEL]),
     ("snapshot-bench", &[FORMAT, ENGINE, IO, TEST_SUPPORT]),
