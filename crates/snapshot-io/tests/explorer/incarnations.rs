@@ -223,7 +223,9 @@ impl Storage for AfterRename {
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         self.disk.rename(from, to)?;
         let action = self.action.lock().unwrap().take();
-        action.into_iter().for_each(|action| action());
+        if let Some(action) = action {
+            action();
+        }
         Ok(())
     }
 
