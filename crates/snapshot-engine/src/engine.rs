@@ -98,8 +98,8 @@ impl Engine {
 
     /// Records an event and returns its position in the log.
     ///
-    /// An event that changes nothing, or is refused, writes nothing. Its position is reached with that of the event
-    /// before.
+    /// An event that changes nothing writes nothing, and its position is reached with that of the event before.
+    /// The position of an event that is [dropped](Position::dropped) is never reached.
     pub fn handle_event(&mut self, now: Now, event: Event<'_>) -> Position {
         if self.deferred.push(&self.recorder, &event) {
             if self.deferred.is_full() {
@@ -108,8 +108,7 @@ impl Engine {
             return self.deferred.end(&self.recorder);
         }
         self.catch_up_at(now);
-        self.recorder.handle_event(now, event);
-        self.recorder.progress.accepted
+        self.recorder.handle_event(now, event)
     }
 
     /// Records an event without the current time, if possible, and returns its position.
@@ -132,19 +131,21 @@ impl Engine {
         self.defer_event(event)
     }
 
-    /// Records events in their order and returns the position of the last one.
+    /// Records events in their order and returns a position that covers all of them. If one of them is
+    /// [dropped](Position::dropped), it is never reached.
     ///
     /// This is faster than [`handle_event`](Self::handle_event) for each, since their nodes are prefetched together.
     pub fn handle_events(&mut self, now: Now, events: &[Event<'_>]) -> Position {
         self.catch_up_at(now);
+        let mut position = self.recorder.progress.accepted;
         for events in events.chunks(GROUP) {
             let members = events.iter().filter_map(Event::member);
             self.recorder.prefetch(members.map(|member| member.name().as_bytes()));
             for event in events {
-                self.recorder.handle_event(now, *event);
+                position = position.max(self.recorder.handle_event(now, *event));
             }
         }
-        self.recorder.progress.accepted
+        position
     }
 
     /// Handles the result of a system call. The effect is returned with its bytes.
@@ -180,6 +181,31 @@ impl Engine {
     pub fn request_sync(&mut self) -> Position {
         self.catch_up();
         self.recorder.request_sync()
+    }
+
+    /// Requests an [`Effect::Check`] that begins after this call, to learn whether the log is still at its path. It is
+    /// done when [`checks`](Self::checks) reaches the returned number.
+    ///
+    /// If another program has changed the file, [`Progress`] falls back, and a new file is written at once.
+    pub const fn request_check(&mut self) -> u64 {
+        self.recorder.request_check()
+    }
+
+    /// Returns the number of comparisons of the path that have ended. While the path is not compared, as for a stale
+    /// log, this is the highest number.
+    #[must_use]
+    pub const fn checks(&self) -> u64 {
+        let compares = self.recorder.checks() && self.recorder.health.stale.is_none();
+        if compares { self.recorder.log.checks_ended } else { u64::MAX }
+    }
+
+    /// Declares that the host recognises file systems whose inode numbers change, so that [`Outcome::Gone`] always
+    /// means a change by another program.
+    ///
+    /// Otherwise the engine blames the file system for that result right after its own rename, and ends the comparisons
+    /// with [`Warning::CheckOff`](crate::Warning::CheckOff).
+    pub const fn trust_checks(&mut self) {
+        self.recorder.log.trusts_checks = true;
     }
 
     /// Requests a rewrite because the log lacks the identity of the policy.

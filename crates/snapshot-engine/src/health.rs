@@ -35,6 +35,10 @@ pub enum Cause {
     InDoubt,
     /// The host runs without a disk.
     Disabled,
+    /// The snapshot was closed, and records nothing any more.
+    Closed,
+    /// The writer has stopped after a panic in the storage or in the library. Only a new snapshot writes again.
+    WriterStopped,
 }
 
 /// A problem that does not make the log stale.
@@ -48,19 +52,26 @@ pub enum Warning {
     Unlocked = 1,
     /// The path is a mount point and cannot be replaced. Mount its directory instead of the file.
     MountTheDirectory = 2,
-    /// The file or its inode number keeps changing. It is no longer checked for other writers.
+    /// The inode number of the file keeps changing, so changes by other programs can go unnoticed.
     CheckOff = 4,
     /// The disk has no space for a new log.
     NoSpace = 8,
     /// The last rewrite failed and will be retried.
     RewriteFailed = 16,
+    /// A function of the host has panicked since the start. Recording continues.
+    CallbackPanicked = 32,
+    /// The writer has waited for 30 s for the disk or for a function of the host, and writes nothing meanwhile.
+    Stalled = 64,
 }
 
 impl Health {
     /// Returns the current warnings.
     pub fn warnings(self) -> impl Iterator<Item = Warning> {
-        use Warning::{CheckOff, MountTheDirectory, NoSpace, RewriteFailed, Unlocked};
-        [Unlocked, MountTheDirectory, CheckOff, NoSpace, RewriteFailed]
+        use Warning::{
+            CallbackPanicked, CheckOff, MountTheDirectory, NoSpace, RewriteFailed, Stalled,
+            Unlocked,
+        };
+        [Unlocked, MountTheDirectory, CheckOff, NoSpace, RewriteFailed, CallbackPanicked, Stalled]
             .into_iter()
             .filter(move |warning| self.warnings & *warning as u8 != 0)
     }
@@ -119,6 +130,8 @@ impl fmt::Display for Cause {
             Self::ForeignWriter => "another program removed, replaced or modified the file",
             Self::InDoubt => "a rename failed and may have taken effect",
             Self::Disabled => "the snapshot is kept in memory only",
+            Self::Closed => "the snapshot is closed",
+            Self::WriterStopped => "the writer has stopped after a panic",
         })
     }
 }
@@ -130,9 +143,11 @@ impl fmt::Display for Warning {
             Self::MountTheDirectory => {
                 "the file is a mount point and cannot be replaced: mount its directory"
             }
-            Self::CheckOff => "the file is no longer checked for other writers",
+            Self::CheckOff => "changes by other programs can go unnoticed on this file system",
             Self::NoSpace => "no space for a new log",
             Self::RewriteFailed => "the last rewrite failed",
+            Self::CallbackPanicked => "a callback of the host has panicked",
+            Self::Stalled => "the writer waits for the disk or for a callback",
         })
     }
 }

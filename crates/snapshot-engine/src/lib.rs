@@ -33,6 +33,7 @@ extern crate alloc;
 #[cfg(feature = "std")]
 extern crate std;
 
+mod acquaintance;
 mod candidates;
 mod debug;
 mod document;
@@ -59,7 +60,7 @@ pub use event::{Event, InvalidEvent, InvalidMember, Member};
 pub use finding::{Finding, FindingKind};
 pub use health::{Cause, Health, Warning};
 pub use policy::{Durability, Identity, Policy};
-pub use progress::{Position, Progress, Stats};
+pub use progress::{Dropped, Position, Progress, Stats};
 pub use rejoin::{Attempt, Membership, Next, Rejoin};
 pub use replay::{FoundIdentity, MAX_FINDINGS, Mode, Replay, Report, Verdict};
 pub use sampler::{Sample, Sampler};

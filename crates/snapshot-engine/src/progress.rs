@@ -1,10 +1,72 @@
 //! Positions in the log, and counters.
 
+use core::error::Error;
+use core::fmt;
 use core::time::Duration;
 
 /// A position in the sequence of accepted events. It covers this event and all earlier ones.
+///
+/// An event that was [dropped](Self::dropped) has a position that is never reached. It is higher than all others, so
+/// the maximum of several positions is reached only if none of their events was dropped.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Position(pub(crate) u64);
+
+/// Why an event was not recorded. It is in no file, so after a restart it is not recognised as old.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(rename_all = "kebab-case"))]
+#[non_exhaustive]
+pub enum Dropped {
+    /// The snapshot was closed, or is being closed.
+    Closed,
+    /// The owner has left the cluster.
+    Left,
+    /// The Lamport time is higher than [`Policy::max_clock`](crate::Policy::max_clock).
+    ClockTooHigh,
+}
+
+impl fmt::Display for Dropped {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(match self {
+            Self::Closed => "the event was dropped, because the snapshot is closed",
+            Self::Left => "the event was dropped, because this node has left the cluster",
+            Self::ClockTooHigh => {
+                "the event was dropped, because its Lamport time is higher than max_clock"
+            }
+        })
+    }
+}
+
+impl Error for Dropped {}
+
+/// Keeps the cause inside. The kind is `InvalidInput` for a clock that is too high, and otherwise `BrokenPipe`.
+#[cfg(feature = "std")]
+impl From<Dropped> for std::io::Error {
+    fn from(cause: Dropped) -> Self {
+        let kind = match cause {
+            Dropped::Closed | Dropped::Left => std::io::ErrorKind::BrokenPipe,
+            Dropped::ClockTooHigh => std::io::ErrorKind::InvalidInput,
+        };
+        Self::new(kind, cause)
+    }
+}
+
+impl Position {
+    /// Returns why the event was dropped, if this position is never reached.
+    #[must_use]
+    pub fn dropped(self) -> Option<Dropped> {
+        [Dropped::Closed, Dropped::Left, Dropped::ClockTooHigh]
+            .into_iter()
+            .find(|cause| Self::from(*cause) == self)
+    }
+}
+
+impl From<Dropped> for Position {
+    /// Returns the position of an event that was dropped for this reason.
+    fn from(cause: Dropped) -> Self {
+        Self(u64::MAX - cause as u64)
+    }
+}
 
 /// How far the log has been accepted, written and synced.
 ///

@@ -2,17 +2,19 @@
 //!
 //! At its start, Serf tries the nodes of its snapshot one by one and stops at the first success. A node that starts
 //! while the others are down stays isolated, and after a partition each group finds only itself.
-//! Here every node is tried until it is a member, has left, or is given up. A success slows the attempts down but does
-//! not end them.
+//! Here every node is tried until it is a member, has left, or is given up. Meeting another node slows the attempts
+//! down but does not end them.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
+use core::ops::Range;
 use core::time::Duration;
 
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 
+use crate::acquaintance::Acquaintance;
 use crate::{Candidate, Instant};
 
 /// Maximum number of attempts in progress: enough that a dead host costs no time, few enough for any network.
@@ -36,7 +38,7 @@ pub enum Next<'a> {
     Try {
         /// Identifies the attempt.
         attempt: Attempt,
-        /// The name of the expected node.
+        /// The name of the expected node. It is empty for a seed.
         name: &'a [u8],
         /// The address to dial.
         addr: &'a [u8],
@@ -86,34 +88,56 @@ pub enum Membership {
 /// ```
 #[derive(Clone)]
 pub struct Rejoin {
-    /// In the order of the candidates.
+    /// The nodes in the order of the candidates, and then the seeds.
     targets: Vec<Target>,
     by_name: BTreeMap<Box<[u8]>, usize>,
-    /// When each waiting target is due. Of those due at the same time, the first candidate comes first.
-    queue: BTreeSet<(Instant, usize)>,
+    /// When each waiting target is due. Of those due at the same time, the first by rank and index comes first.
+    queue: BTreeSet<(Instant, Rank, usize)>,
     in_progress: usize,
+    start: Instant,
     random: SmallRng,
-    /// Whether the host knows another member.
-    is_connected: bool,
+    acquaintance: Acquaintance,
+    evidence: Evidence,
     cancelled: bool,
+}
+
+/// Seeds come after the first few nodes, so that a long list of dead nodes does not delay them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    FirstNodes,
+    Seed,
+    OtherNodes,
+}
+
+/// What shows whether the host has reached its cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Evidence {
+    None,
+    /// A node has answered, and the host reports no members.
+    Answer,
+    /// The host reports its members, and only they count: a contact can succeed because it has reached the host itself.
+    Members,
 }
 
 #[derive(Clone, Debug)]
 struct Target {
     name: Box<[u8]>,
     addr: Box<[u8]>,
+    rank: Rank,
     phase: Phase,
     /// The back-off after the next failure.
     wait: Duration,
     /// When the attempts began, not counting the time before the host knew another member.
     since: Option<Instant>,
+    /// Whether the last attempt succeeded.
+    has_answered: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
     Due(Instant),
     InProgress,
-    /// The node is a member.
+    /// The node is a member, or the seed has answered and the host has met another node.
     Found,
     /// The node left or was reaped. It is not tried even if the host is isolated.
     Gone,
@@ -133,25 +157,39 @@ impl Rejoin {
             by_name: BTreeMap::new(),
             queue: BTreeSet::new(),
             in_progress: 0,
+            start: now,
             random: SmallRng::seed_from_u64(seed),
-            is_connected: false,
+            acquaintance: Acquaintance::default(),
+            evidence: Evidence::None,
             cancelled: false,
         };
-        for candidate in candidates {
-            let index = rejoin.targets.len();
-            let (name, addr) =
-                (Box::from(candidate.name.as_bytes()), candidate.addr.as_bytes().into());
-            rejoin.by_name.insert(Box::clone(&name), index);
-            rejoin.queue.insert((now, index));
-            rejoin.targets.push(Target {
-                name,
-                addr,
-                phase: Phase::Due(now),
-                wait: FIRST_WAIT,
-                since: None,
-            });
+        for (index, Candidate { name, addr, .. }) in candidates.enumerate() {
+            rejoin.by_name.insert(name.as_bytes().into(), index);
+            let rank = if index < AT_ONCE { Rank::FirstNodes } else { Rank::OtherNodes };
+            rejoin.add(now, name.as_bytes(), addr.as_bytes(), rank);
         }
         rejoin
+    }
+
+    /// Names the host, so that its own join does not count as meeting another node.
+    ///
+    /// Without its name, the first member that is reported does not count, because it may be the host.
+    #[must_use]
+    pub fn with_owner(mut self, name: &[u8]) -> Self {
+        self.acquaintance = Acquaintance::new(Some(name));
+        if let Some(index) = self.by_name.remove(name) {
+            self.enter(index, Phase::Gone);
+        }
+        self
+    }
+
+    /// Adds an address from the host's configuration, which may be that of the host itself.
+    ///
+    /// A seed is tried until it has answered and the host has met another node, and again if the host ends up alone.
+    pub fn add_seed(&mut self, addr: &[u8]) {
+        if !self.seeds().any(|index| *self.targets[index].addr == *addr) {
+            self.add(self.start, b"", addr, Rank::Seed);
+        }
     }
 
     /// Returns what to do next.
@@ -160,14 +198,14 @@ impl Rejoin {
             return Next::Done;
         }
         match self.queue.first() {
-            Some(&(due, index)) if due <= now && self.in_progress < AT_ONCE => {
+            Some(&(due, _, index)) if due <= now && self.in_progress < AT_ONCE => {
                 self.enter(index, Phase::InProgress);
                 let target = &self.targets[index];
                 Next::Try { attempt: Attempt(index), name: &target.name, addr: &target.addr }
             }
             // Wait for a result before the next attempt.
             _ if self.in_progress == AT_ONCE => Next::Wait(None),
-            first => Next::Wait(first.map(|&(due, _)| due)),
+            first => Next::Wait(first.map(|&(due, ..)| due)),
         }
     }
 
@@ -179,9 +217,16 @@ impl Rejoin {
         if self.targets.get(index).is_none_or(|target| target.phase != Phase::InProgress) {
             return;
         }
-        self.is_connected |= success;
-        let is_connected = self.is_connected;
+        let is_seed = self.targets[index].rank == Rank::Seed;
+        if success && !is_seed && self.evidence == Evidence::None {
+            self.evidence = Evidence::Answer;
+        }
+        let is_connected = self.is_connected();
         let target = &mut self.targets[index];
+        target.has_answered = success;
+        if is_seed && success && is_connected {
+            return self.enter(index, Phase::Found);
+        }
         // Once connected, retry slowly: only other partitions are left to find.
         let wait = if is_connected { LAST_WAIT } else { target.wait };
         target.wait = (target.wait * 2).min(LAST_WAIT);
@@ -191,9 +236,12 @@ impl Rejoin {
         self.enter(index, if in_vain { Phase::GivenUp } else { Phase::Due(now + wait) });
     }
 
-    /// Handles a change of the host's membership. Nodes that are not in the snapshot count, too.
+    /// Handles a change of the host's membership. Nodes that are not in the snapshot count, too, but the host itself
+    /// does not: see [`with_owner`](Self::with_owner).
     pub fn handle_member(&mut self, now: Instant, name: &[u8], membership: Membership) {
-        self.is_connected |= membership == Membership::Alive;
+        if membership == Membership::Alive && !self.acquaintance.has_met_another() {
+            self.meet(name);
+        }
         let Some(&index) = self.by_name.get(name) else { return };
         self.targets[index].wait = FIRST_WAIT;
         self.targets[index].since = None;
@@ -207,13 +255,15 @@ impl Rejoin {
 
     /// Handles that the host is the only member left. Every node is tried again unless it has left.
     pub fn handle_alone(&mut self, now: Instant) {
-        self.is_connected = false;
+        self.acquaintance.forget_others();
+        self.evidence = Evidence::None;
         for index in 0..self.targets.len() {
             if matches!(self.targets[index].phase, Phase::Found | Phase::GivenUp) {
                 self.targets[index].wait = FIRST_WAIT;
                 self.enter(index, Phase::Due(now));
             }
             self.targets[index].since = None;
+            self.targets[index].has_answered = false;
         }
     }
 
@@ -222,10 +272,18 @@ impl Rejoin {
         self.cancelled = true;
     }
 
-    /// Returns the number of nodes that are still to be found.
+    /// Returns whether [`cancel`](Self::cancel) was called.
+    #[must_use]
+    pub const fn is_cancelled(&self) -> bool {
+        self.cancelled
+    }
+
+    /// Returns the number of nodes that are still to be found, without the seeds.
     #[must_use]
     pub fn remaining(&self) -> usize {
-        self.queue.len() + self.in_progress
+        let is_open =
+            |index: &usize| matches!(self.targets[*index].phase, Phase::Due(_) | Phase::InProgress);
+        self.queue.len() + self.in_progress - self.seeds().filter(is_open).count()
     }
 
     /// The former name of [`remaining`](Self::remaining).
@@ -234,14 +292,49 @@ impl Rejoin {
         self.remaining()
     }
 
+    fn add(&mut self, due: Instant, name: &[u8], addr: &[u8], rank: Rank) {
+        self.queue.insert((due, rank, self.targets.len()));
+        self.targets.push(Target {
+            name: name.into(),
+            addr: addr.into(),
+            rank,
+            phase: Phase::Due(due),
+            wait: FIRST_WAIT,
+            since: None,
+            has_answered: false,
+        });
+    }
+
+    /// Returns the indices of the seeds.
+    fn seeds(&self) -> Range<usize> {
+        self.targets.partition_point(|target| target.rank != Rank::Seed)..self.targets.len()
+    }
+
+    /// Returns whether the host has reached another node.
+    fn is_connected(&self) -> bool {
+        self.acquaintance.has_met_another() || self.evidence == Evidence::Answer
+    }
+
+    /// Handles a member while the host has met no other node. If it is one, the seeds that have answered are done.
+    fn meet(&mut self, name: &[u8]) {
+        self.evidence = Evidence::Members;
+        self.acquaintance.meet(name);
+        for index in self.seeds() {
+            if self.targets[index].has_answered && self.is_connected() {
+                self.enter(index, Phase::Found);
+            }
+        }
+    }
+
     fn enter(&mut self, index: usize, phase: Phase) {
+        let rank = self.targets[index].rank;
         match core::mem::replace(&mut self.targets[index].phase, phase) {
-            Phase::Due(at) => _ = self.queue.remove(&(at, index)),
+            Phase::Due(at) => _ = self.queue.remove(&(at, rank, index)),
             Phase::InProgress => self.in_progress -= 1,
             Phase::Found | Phase::Gone | Phase::GivenUp => {}
         }
         match phase {
-            Phase::Due(at) => _ = self.queue.insert((at, index)),
+            Phase::Due(at) => _ = self.queue.insert((at, rank, index)),
             Phase::InProgress => self.in_progress += 1,
             Phase::Found | Phase::Gone | Phase::GivenUp => {}
         }

@@ -96,7 +96,7 @@ fn alternate(judge: &mut Judge, path: &Path, seed: u64, figures: &mut Figures) -
 fn ours(judge: &mut Judge, path: &Path, random: &mut Random, figures: &mut Figures) -> Outcome {
     let policy = policy_of(random)?;
     let rejoin = policy.rejoin_after_leave;
-    let options = Options::new().policy(policy.clone());
+    let options = Options::from(policy.clone());
     let before = if path.exists() { fs::read(path)? } else { Vec::new() };
     let expected = judge.replay(&before, rejoin)?.view;
     let (mut stepper, _) = Stepper::open(&options, path, START)?;

@@ -61,7 +61,7 @@ fn record(
     }
     let policy = policy_of(&mut random)?;
     let rejoin = policy.rejoin_after_leave;
-    let options = Options::new().policy(policy);
+    let options = Options::from(policy);
     let (mut stepper, _) = Stepper::open(&options, ours, START)?;
     for event in &events {
         event.record_as_serf(|event| stepper.record(event))?;

@@ -58,7 +58,7 @@ pub(crate) fn compare(
 fn record_stream(judge: &mut Judge, path: &Path, seed: u64, figures: &mut Figures) -> Outcome {
     let mut random = Random::new(seed);
     let policy = policy_of(&mut random)?;
-    let options = Options::new().policy(policy.clone());
+    let options = Options::from(policy.clone());
     let (mut stepper, _) = Stepper::open(&options, path, START)?;
     let mut checker =
         FileChecker { judge, path, policy, left: false, last: Vec::new(), readings: 0 };

@@ -12,7 +12,7 @@ use foca::{PostcardCodec, Timer};
 use rand::{SeedableRng, rngs::StdRng};
 use serde::{Deserialize, Serialize};
 use snapshot_io::engine::{Instant as Since, Next, Rejoin};
-use snapshot_io::{Identity, Membership, Options, Snapshotter};
+use snapshot_io::{Identity, Membership, Options, Snapshotter, State};
 
 type Outcome<T = ()> = Result<T, Box<dyn Error>>;
 
@@ -55,8 +55,8 @@ impl Node {
         let (log, _) = Options::new().identity(Identity::of_node(name)?).open(path)?;
         let id = Id { name: name.to_owned(), addr, life: log.next_incarnation().wait(TIMEOUT)? };
         let (seed, begin) = (id.life, Since::default());
-        let rejoin =
-            log.with_state(|state| Rejoin::new(state.rejoin_candidates(None, seed), seed, begin));
+        let new = |state: &State| Rejoin::new(state.rejoin_candidates(None, seed), seed, begin);
+        let rejoin = log.with_state(new).with_owner(name.as_bytes());
         let config = Config { notify_down_members: true, ..Config::simple() };
         let foca = Foca::new(id, config, StdRng::seed_from_u64(seed), PostcardCodec);
         let socket = UdpSocket::bind(addr)?;
@@ -80,7 +80,7 @@ impl Node {
         }
         while let Next::Try { attempt, addr, .. } = self.rejoin.poll(since) {
             let addr = str::from_utf8(addr)?.parse()?;
-            self.rejoin.handle_result(since, attempt, true);
+            self.rejoin.handle_result(since, attempt, false); // Only `MemberUp` shows a success.
             self.announce(addr)?;
         }
         while let Some((to, packet)) = self.runtime.to_send() {

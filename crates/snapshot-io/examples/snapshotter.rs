@@ -11,7 +11,9 @@ use std::sync::mpsc::channel;
 use std::thread;
 use std::time::Duration;
 
-use snapshot_io::{Coordinate, Event, LamportClock, Member, Options, Snapshotter, State, tee};
+use snapshot_io::{
+    Coordinate, Event, Identity, LamportClock, Member, Options, Snapshotter, State, tee,
+};
 
 const PATIENCE: Duration = Duration::from_secs(5);
 
@@ -26,7 +28,7 @@ fn main() -> Outcome {
 pub(crate) fn run(path: &Path, out: &mut impl Write) -> Outcome {
     let (log, clock) = start(path, out)?;
     pass_events_on(&log, &clock, out)?;
-    // With `Options::coordinate_source`, this happens once a minute.
+    // `updateCoordinate`. With `Options::coordinate_source`, this happens by itself.
     log.record(Event::Coordinate(Coordinate::new([0.25; 8], 1.5, 0.0, 0.001)?));
     // `compact`, which otherwise runs when the file has grown.
     log.compact().wait(PATIENCE)?;
@@ -47,6 +49,7 @@ fn start(path: &Path, out: &mut impl Write) -> Outcome<(Snapshotter, Arc<Lamport
     let clock = Arc::new(LamportClock::default());
     let source = Arc::clone(&clock);
     let (log, recovery) = Options::new()
+        .identity(Identity::of_node("web-1")?)
         .min_compact_size(128 * 1024)
         .rejoin_after_leave(false)
         .clock_source(move || source.time())

@@ -11,6 +11,7 @@ use crate::Address;
 #[derive(Clone, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
+#[doc(alias = "PreviousNode")]
 pub struct OwnedCandidate {
     /// The name, which need not be UTF-8.
     #[cfg_attr(feature = "serde", serde(with = "snapshot_format::serialization"))]

@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use snapshot_engine::{Effect, LogFile, Outcome};
+use snapshot_engine::{Effect, Health, LogFile, Outcome, Warning};
 
 use crate::storage::{Storage, StorageFile};
 
@@ -38,6 +38,20 @@ pub(crate) struct Disk {
     replaced: Option<OpenFile>,
     /// Holds the lock as long as the files are open.
     directory: Directory,
+}
+
+/// The warnings of which the engine does not know.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct DiskWarnings {
+    is_unlocked: bool,
+    compares_lengths: bool,
+}
+
+impl DiskWarnings {
+    pub(crate) const fn add_to(self, health: Health) -> Health {
+        let health = if self.is_unlocked { health.with(Warning::Unlocked) } else { health };
+        if self.compares_lengths { health.with(Warning::CheckOff) } else { health }
+    }
 }
 
 impl Disk {
@@ -147,6 +161,11 @@ impl Disk {
         self.directory.is_locked()
     }
 
+    pub(crate) fn warnings(&self) -> DiskWarnings {
+        let compares_lengths = self.log.as_ref().is_some_and(OpenFile::compares_lengths);
+        DiskWarnings { is_unlocked: !self.is_locked(), compares_lengths }
+    }
+
     /// From now on, takes a missing lock again with each [`Check`](Effect::Check) and each new file.
     pub(crate) fn keep_locked(&mut self) {
         self.directory.keep_locked();
@@ -171,15 +190,20 @@ impl Disk {
                 if !rest.is_empty() && *file == LogFile::Next {
                     rest = open.write(rest)?;
                 }
-                if rest.is_empty() {
-                    return Ok(());
+                if !rest.is_empty() {
+                    return Err(partial_write());
                 }
-                Err(partial_write())
+                self.confirm_write(*file)
             }
             Effect::Sync(file) => self.file(*file)?.file.sync(),
             Effect::Replace => {
                 self.directory.begin_rename();
-                self.rename_over_log()?;
+                if let Err(error) = self.rename_over_log() {
+                    // The rename may have happened, and the new file can be as long as the log.
+                    self.log.iter_mut().for_each(OpenFile::require_inode);
+                    return Err(error);
+                }
+                self.next.iter_mut().for_each(OpenFile::renamed);
                 self.old = std::mem::replace(&mut self.log, self.next.take());
                 Ok(())
             }
@@ -196,6 +220,16 @@ impl Disk {
                 }
             }
         }
+    }
+
+    /// Makes sure that a write has reached the path, if the log is known only by its length: a copy has that, too.
+    fn confirm_write(&mut self, file: LogFile) -> io::Result<()> {
+        let Some(log) =
+            self.log.as_mut().filter(|log| file == LogFile::Log && log.compares_lengths())
+        else {
+            return Ok(());
+        };
+        if log.is_at(&self.storage, &self.path)? { Ok(()) } else { Err(not_ours()) }
     }
 
     fn check(&mut self) -> (Outcome, Option<io::Error>) {
@@ -255,6 +289,10 @@ pub(crate) fn parent(path: &Path) -> &Path {
 
 pub(crate) fn partial_write() -> io::Error {
     io::Error::new(io::ErrorKind::WriteZero, "the disk took only a part of the bytes")
+}
+
+pub(crate) fn not_ours() -> io::Error {
+    io::Error::other("the file at the path is not ours any more")
 }
 
 fn outcome_of(effect: &Effect, error: &io::Error) -> Outcome {

@@ -7,15 +7,17 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use snapshot_engine::{Position, Progress};
+use snapshot_engine::{Dropped, Engine, Position};
 
 use crate::NotDurable;
+use crate::callbacks::Callbacks;
 use crate::sync::{Mutex, Notify};
 
 /// A request that the writer thread completes. Wait for it with a time limit, or await it in any runtime.
 ///
 /// It fails with [`NotDurable`] at the first attempt that fails after the call, while the writer keeps retrying. A
-/// failed rewrite fails only the requests for that rewrite, as long as the log is good. Dropping it has no effect.
+/// failed rewrite fails only the requests for that rewrite, as long as the log is good. A request for an event that was
+/// [dropped](NotDurable::dropped) fails at once. Dropping a request has no effect.
 #[derive(Debug)]
 #[must_use = "wait for it to know that the events are durable"]
 pub struct Durable(Arc<Slot>);
@@ -40,17 +42,39 @@ pub(crate) enum Until {
     Written(Position),
     /// Synced up to this position.
     Synced(Position),
+    /// Synced up to this position, and this number of comparisons of the path has ended.
+    AtPath { synced: Position, checks: u64 },
     /// This number of rewrites is complete.
     Rewritten(u64),
+    /// The files are closed. The engine does not know of that.
+    Closed,
 }
 
 impl Until {
-    pub(crate) fn is_reached(self, progress: Progress, rewrites: u64) -> bool {
+    /// Requests that all accepted events become durable in a file that is at the path of the snapshot.
+    pub(crate) fn all_stored(engine: &mut Engine) -> Self {
+        Self::AtPath { synced: engine.request_sync(), checks: engine.request_check() }
+    }
+
+    pub(crate) fn is_reached(self, engine: &mut Engine) -> bool {
+        let progress = engine.progress();
         match self {
             Self::Written(position) => progress.written >= position,
             Self::Synced(position) => progress.durable >= position,
-            Self::Rewritten(count) => rewrites >= count,
+            Self::AtPath { synced, checks } => {
+                progress.durable >= synced && engine.checks() >= checks
+            }
+            Self::Rewritten(count) => engine.stats().rewrites >= count,
+            Self::Closed => false,
         }
+    }
+}
+
+impl NotDurable {
+    /// Returns why the event was dropped, if it was. It is not recorded then, and waiting again cannot succeed.
+    #[must_use]
+    pub fn dropped(&self) -> Option<Dropped> {
+        self.source.get_ref()?.downcast_ref().copied()
     }
 }
 
@@ -126,14 +150,13 @@ impl Waiters {
     #[must_use = "without a notification, its threads wait forever"]
     pub(crate) fn settle(
         &mut self,
-        progress: Progress,
-        rewrites: u64,
+        mut is_reached: impl FnMut(Until) -> bool,
         failed: Failed<'_>,
     ) -> Ended {
         let mut ended = Ended::default();
         self.waiting.retain(|(until, slot)| {
             let result = match failed {
-                _ if until.is_reached(progress, rewrites) => Ok(()),
+                _ if is_reached(*until) => Ok(()),
                 Failed::All(failed) => Err(failed.clone()),
                 Failed::Rewrite(failed) if matches!(until, Until::Rewritten(_)) => {
                     Err(failed.clone())
@@ -164,7 +187,7 @@ pub(crate) enum Failed<'a> {
 pub(crate) struct Ended(Vec<(Arc<Slot>, Result<(), NotDurable>)>);
 
 impl Ended {
-    pub(crate) fn notify(self) {
+    pub(crate) fn notify(self, callbacks: &Callbacks) {
         let mut wakers = Vec::new();
         let mut notifies: Vec<Arc<Notify>> = Vec::new();
         for (slot, result) in self.0 {
@@ -180,7 +203,6 @@ impl Ended {
         for notify in notifies {
             notify.notify_all();
         }
-        // Code of the host runs last: if it panics, all waiting threads are already notified.
-        wakers.into_iter().for_each(Waker::wake);
+        callbacks.wake(wakers);
     }
 }

@@ -5,6 +5,7 @@ use std::fmt;
 use snapshot_engine::Health;
 
 use crate::NotDurable;
+use crate::callbacks::Callbacks;
 use crate::options::OnHealth;
 
 /// Remembers the health that was reported last, to report only changes.
@@ -19,21 +20,37 @@ impl HealthReporter {
         Self { reported: health, on_health }
     }
 
+    /// Returns whether this health is not reported yet.
+    pub(crate) fn is_new(&self, health: Health) -> bool {
+        self.reported != health
+    }
+
     /// Reports the health if it has changed, together with the failure that caused it.
-    pub(crate) fn report(&mut self, health: Health, failure: Option<&NotDurable>) {
-        if std::mem::replace(&mut self.reported, health) == health {
-            return;
-        }
-        #[cfg(feature = "tracing")]
-        match failure {
-            Some(failure) => tracing::warn!(%health, %failure, "snapshot"),
-            None if health.is_good() => tracing::info!(%health, "snapshot"),
-            None => tracing::warn!(%health, "snapshot"),
-        }
-        #[cfg(not(feature = "tracing"))]
-        let _ = failure;
-        if let Some(call) = &self.on_health {
-            call(health);
+    ///
+    /// A panic in the report is a change, too, but only the first one.
+    pub(crate) fn report(
+        &mut self,
+        health: Health,
+        failure: Option<&NotDurable>,
+        callbacks: &Callbacks,
+    ) {
+        loop {
+            let health = callbacks.add_to(health);
+            if std::mem::replace(&mut self.reported, health) == health {
+                return;
+            }
+            // The subscriber is code of the host, too.
+            #[cfg(feature = "tracing")]
+            callbacks.call(|| match failure {
+                Some(failure) => tracing::warn!(%health, %failure, "snapshot"),
+                None if health.is_good() => tracing::info!(%health, "snapshot"),
+                None => tracing::warn!(%health, "snapshot"),
+            });
+            #[cfg(not(feature = "tracing"))]
+            let _ = failure;
+            if let Some(call) = &self.on_health {
+                callbacks.call(|| call(health));
+            }
         }
     }
 }

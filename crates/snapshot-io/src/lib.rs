@@ -19,13 +19,30 @@
 //! according to [`Durability`], and compacts it when it has grown. Disk errors never reach the code that records:
 //! [`Snapshotter::health`] reports them, and the log recovers as soon as the disk does.
 //!
-//! | to | use |
+//! # For an agent
+//!
+//! | item | use it to |
 //! |---|---|
-//! | open a snapshot | [`Options`] |
-//! | record events and wait until they are durable | [`Snapshotter`], [`Durable`] |
-//! | contact the nodes of the last run | [`Rejoiner`] |
-//! | read or edit a file offline | [`Exclusive`], [`read_document`], [`replay`] |
-//! | test an agent on a simulated disk | the module `sim`, with the feature of this name |
+//! | [`Options`] | open the snapshot |
+//! | [`Identity`] | name the node and its cluster |
+//! | [`Durability`] | choose how much a power cut can lose |
+//! | [`Recovery`] | learn the clocks of the last run, and what was wrong with the file |
+//! | [`Snapshotter`] | record events, recognise old ones, get an incarnation number, leave and close |
+//! | [`Event`] | say what has happened in the cluster |
+//! | [`Durable`] | wait until an event is stored, on a thread or in a task |
+//! | [`Rejoiner`] | contact the nodes of the last run, and the seeds |
+//! | [`Health`] | learn whether the file keeps up |
+//! | [`LamportClock`] | keep Lamport time, if the gossip engine has no clock |
+//!
+//! The other items below are their arguments, results and errors. A search for one of Serf's names, such as
+//! `LastEventClock`, finds its counterpart.
+//!
+//! # For tools and tests
+//!
+//! The module [`tools`] reads and edits files that no agent uses, and has the interface of the file system. The module
+//! `sim`, with the feature of this name, tests an agent on a simulated disk.
+//!
+//! # Scope
 //!
 //! In the repository, `docs/EMBEDDING.md` is the guide, and `docs/LIBRARY.md` covers errors, findings, metrics and tests.
 //!
@@ -36,6 +53,7 @@
 #![forbid(unsafe_code)]
 
 mod aside;
+mod callbacks;
 mod candidate;
 mod clock;
 mod disk;
@@ -59,6 +77,7 @@ mod storage;
 mod sync;
 mod tee;
 mod time;
+pub mod tools;
 mod utf16;
 mod writer;
 
@@ -66,27 +85,26 @@ pub use candidate::OwnedCandidate;
 pub use clock::LamportClock;
 pub use durable::Durable;
 pub use error::{NotDurable, OpenError};
-pub use exclusive::Exclusive;
 pub use incarnation::{IncarnationError, NextIncarnation};
 pub use members::Address;
 pub use metrics::MetricsPage;
-pub use offline::{read_blocks, read_document, replay};
 pub use open::Recovery;
 pub use options::{OnForeignCluster, Options};
-pub use os::OsStorage;
 pub use rejoin::Rejoiner;
 pub use snapshot_engine::{
-    Candidate, Cause, Clocks, Coordinate, Document, DocumentReader, Durability, Engine, Event,
-    Finding, FindingKind, FoundIdentity, Health, Identity, InvalidEvent, InvalidMember,
-    LamportTime, Member, Membership, Mode, Name, Now, Outcome, Policy, Position, Progress, Replay,
-    Report, State, Stats, UnixMillis, Verdict, Warning,
+    Candidate, Cause, Clocks, Coordinate, Dropped, Durability, Event, Finding, FindingKind,
+    FoundIdentity, Health, Identity, InvalidEvent, InvalidMember, LamportTime, Member, Membership,
+    Name, Policy, Position, Progress, Report, State, Stats, UnixMillis, Verdict, Warning,
 };
-pub use snapshot_format::{
-    Addr, Block, Decoder, InvalidCoordinate, InvalidText, Line, Record, Text, Trust,
-};
+pub use snapshot_format::{Addr, InvalidCoordinate, InvalidText, Text};
 pub use snapshotter::Snapshotter;
-pub use storage::{Access, Comparison, Place, Storage, StorageFile};
 pub use tee::tee;
-pub use utf16::FromUtf16;
+// These paths keep working; the documentation shows the items in their module.
+#[doc(hidden)]
+pub use tools::{
+    Access, Block, Comparison, Decoder, Document, DocumentReader, Engine, Exclusive, FromUtf16,
+    Line, Mode, Now, OsStorage, Outcome, Place, Record, Replay, Storage, StorageFile, Trust,
+    read_blocks, read_document, replay,
+};
 /// For agents with their own event loop, and for tools.
 pub use {snapshot_engine as engine, snapshot_format as format};

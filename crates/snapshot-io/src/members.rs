@@ -33,13 +33,14 @@ impl Snapshotter {
     /// # Errors
     /// [`InvalidMember`] if the name or the address cannot be recorded. The node is a member of the cluster all the
     /// same: log the error and continue.
+    #[doc(alias = "processMemberEvent")]
     pub fn record_alive<'a>(
         &self,
         name: impl AsRef<[u8]>,
         addr: impl Into<Address<'a>>,
     ) -> Result<Position, InvalidMember> {
         let (name, Address(addr)) = (name.as_ref(), addr.into());
-        self.rejoiners().member(name, Membership::Alive);
+        self.rejoiners().member(name, Membership::Alive, self.callbacks());
         Ok(self.record_only(Event::MemberJoin(Member::new(name, &addr)?)))
     }
 
@@ -51,7 +52,7 @@ impl Snapshotter {
     /// As [`record_alive`](Self::record_alive).
     pub fn record_failed(&self, name: impl AsRef<[u8]>) -> Result<Position, InvalidMember> {
         let name = name.as_ref();
-        self.rejoiners().member(name, Membership::Failed);
+        self.rejoiners().member(name, Membership::Failed, self.callbacks());
         Ok(self.fail(Member::new(name, IGNORED)?.name()))
     }
 
@@ -61,8 +62,14 @@ impl Snapshotter {
     /// As [`record_alive`](Self::record_alive).
     pub fn record_gone(&self, name: impl AsRef<[u8]>) -> Result<Position, InvalidMember> {
         let name = name.as_ref();
-        self.rejoiners().member(name, Membership::Gone);
+        self.rejoiners().member(name, Membership::Gone, self.callbacks());
         Ok(self.record_only(Event::MemberLeave(Member::new(name, IGNORED)?)))
+    }
+}
+
+impl Address<'_> {
+    pub(crate) fn as_bytes(&self) -> &[u8] {
+        &self.0
     }
 }
 

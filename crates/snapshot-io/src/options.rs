@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use snapshot_engine::{Coordinate, Durability, Health, Identity, LamportTime, Policy};
 
+use crate::callbacks::Sources;
 use crate::os::OsStorage;
 use crate::storage::Storage;
 use crate::{OpenError, Recovery, Snapshotter, open, time};
@@ -30,13 +31,6 @@ pub struct Options {
 
 pub(crate) type OnHealth = Arc<dyn Fn(Health) + Send + Sync>;
 
-/// Callbacks that read values of the host.
-#[derive(Clone, Default)]
-pub(crate) struct Sources {
-    pub(crate) clock: Option<Arc<dyn Fn() -> LamportTime + Send + Sync>>,
-    pub(crate) coordinate: Option<Arc<dyn Fn() -> Coordinate + Send + Sync>>,
-}
-
 /// What to do with a file of another cluster. Replaying it would connect both clusters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -58,6 +52,13 @@ impl Default for Options {
     }
 }
 
+impl From<Policy> for Options {
+    /// Begins with this policy instead of the default one.
+    fn from(policy: Policy) -> Self {
+        Self { policy, ..Self::new() }
+    }
+}
+
 impl Options {
     /// Creates the defaults of [`Policy`] for files of the operating system.
     #[must_use]
@@ -73,7 +74,11 @@ impl Options {
         }
     }
 
-    /// Sets the whole policy.
+    /// Sets the whole policy, and so discards what earlier setters have set, including the identity.
+    #[deprecated(
+        since = "0.3.0",
+        note = "it discards earlier setters: use the setter of each field, or begin with `Options::from(policy)`"
+    )]
     #[must_use]
     pub fn policy(self, policy: Policy) -> Self {
         Self { policy, ..self }
@@ -88,6 +93,7 @@ impl Options {
 
     /// Sets [`Policy::flush_interval`].
     #[must_use]
+    #[doc(alias = "flushInterval")]
     pub fn flush_interval(mut self, interval: Duration) -> Self {
         self.policy.flush_interval = interval;
         self
@@ -95,6 +101,7 @@ impl Options {
 
     /// Sets [`Policy::min_compact_size`].
     #[must_use]
+    #[doc(alias = "minCompactSize")]
     pub fn min_compact_size(mut self, bytes: u64) -> Self {
         self.policy.min_compact_size = bytes;
         self
@@ -102,6 +109,7 @@ impl Options {
 
     /// Sets [`Policy::max_pending`].
     #[must_use]
+    #[doc(alias = "eventChSize")]
     pub fn max_pending(mut self, bytes: usize) -> Self {
         self.policy.max_pending = bytes;
         self
@@ -109,8 +117,37 @@ impl Options {
 
     /// Sets [`Policy::rejoin_after_leave`].
     #[must_use]
+    #[doc(alias = "rejoinAfterLeave")]
     pub fn rejoin_after_leave(mut self, rejoin: bool) -> Self {
         self.policy.rejoin_after_leave = rejoin;
+        self
+    }
+
+    /// Sets [`Policy::max_clock`].
+    #[must_use]
+    pub fn max_clock(mut self, time: impl Into<LamportTime>) -> Self {
+        self.policy.max_clock = time.into();
+        self
+    }
+
+    /// Sets [`Policy::failed_retention`].
+    #[must_use]
+    pub fn failed_retention(mut self, retention: Duration) -> Self {
+        self.policy.failed_retention = retention;
+        self
+    }
+
+    /// Sets [`Policy::max_failed`].
+    #[must_use]
+    pub fn max_failed(mut self, nodes: usize) -> Self {
+        self.policy.max_failed = nodes;
+        self
+    }
+
+    /// Sets [`Policy::check_interval`].
+    #[must_use]
+    pub fn check_interval(mut self, interval: Duration) -> Self {
+        self.policy.check_interval = interval;
         self
     }
 
@@ -133,9 +170,13 @@ impl Options {
         Self { file_mode, ..self }
     }
 
-    /// Sets the function that reads the Lamport clock of membership, after each member event and every 500 ms. It runs
-    /// without any lock on recording threads and on the writer thread, and must not block.
+    /// Sets the function that reads the Lamport clock of membership. It returns 0 while the host has no clock.
+    ///
+    /// It is called after each member event, every 500 ms, and for a leave, a close and a compaction. It runs without
+    /// any lock, on threads that use the snapshot and on the writer thread, and must not block. If it panics, that value
+    /// is skipped, and the health gets [`Warning::CallbackPanicked`](crate::Warning::CallbackPanicked).
     #[must_use]
+    #[doc(alias("updateClock", "clockUpdateInterval"))]
     pub fn clock_source(
         mut self,
         source: impl Fn() -> LamportTime + Send + Sync + 'static,
@@ -144,18 +185,35 @@ impl Options {
         self
     }
 
-    /// Sets the function that reads the coordinate every 60 s. The rules of [`clock_source`](Self::clock_source) apply.
+    /// Sets the function that reads the coordinate: every 60 s, and for a leave, a close and a compaction. The rules of
+    /// [`clock_source`](Self::clock_source) apply.
     #[must_use]
+    #[doc(alias("updateCoordinate", "coordClient", "coordinateUpdateInterval"))]
     pub fn coordinate_source(
-        mut self,
+        self,
         source: impl Fn() -> Coordinate + Send + Sync + 'static,
+    ) -> Self {
+        self.optional_coordinate_source(move || Some(source()))
+    }
+
+    /// Does what [`coordinate_source`](Self::coordinate_source) does, for a host that has no coordinate at first. While
+    /// the function returns `None`, the snapshot keeps the last coordinate.
+    #[must_use]
+    pub fn optional_coordinate_source(
+        mut self,
+        source: impl Fn() -> Option<Coordinate> + Send + Sync + 'static,
     ) -> Self {
         self.sources.coordinate = Some(Arc::new(source));
         self
     }
 
     /// Sets a function that the writer thread calls after each change of health, without holding a lock.
+    ///
+    /// Nothing is written until it returns. If it panics, recording continues, and the health gets
+    /// [`Warning::CallbackPanicked`](crate::Warning::CallbackPanicked). It is not called for a close, or for a writer
+    /// that has stalled.
     #[must_use]
+    #[doc(alias = "logger")]
     pub fn on_health(mut self, call: impl Fn(Health) + Send + Sync + 'static) -> Self {
         self.on_health = Some(Arc::new(call));
         self
@@ -176,6 +234,7 @@ impl Options {
     ///
     /// # Errors
     /// [`OpenError`]. A read error never counts as the end of the file.
+    #[doc(alias = "NewSnapshotter")]
     pub fn open(self, path: impl AsRef<Path>) -> Result<(Snapshotter, Recovery), OpenError> {
         let opened = open::open(&self, path.as_ref(), time::wall())?;
         Snapshotter::start(self, opened)

@@ -1,18 +1,24 @@
-//! Rejoining on a thread of the host.
+//! Rejoining with a clock, on threads or in tasks of the host.
 
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Weak};
-use std::time::Instant;
+use std::sync::Arc;
+use std::task::Waker;
+use std::time::{Duration, Instant};
 
-use snapshot_engine::{Event, Membership, Next, Rejoin};
+use snapshot_engine::{Attempt, Membership, Next, Rejoin};
 
 use crate::sync::{Condvar, Mutex};
-use crate::{Snapshotter, time};
+use crate::{Address, Snapshotter, time};
 
-/// Contacts the nodes of a snapshot until the cluster is complete: [`Rejoin`] with a clock, on threads of the host.
+mod rejoiners;
+mod task;
+
+pub(crate) use rejoiners::Rejoiners;
+
+/// Contacts the nodes of a snapshot, and the seeds of the host, until the cluster is complete.
 ///
 /// Create it before the first event is recorded, so that it has the nodes of the last run. It learns the members from
-/// the events that its [`Snapshotter`] records.
+/// the events that its [`Snapshotter`] records, and ends when that leaves or closes. Use [`run`](Self::run) on a
+/// thread, or [`run_async`](Self::run_async) in a task.
 ///
 /// ```
 /// use snapshot_io::Snapshotter;
@@ -27,135 +33,171 @@ use crate::{Snapshotter, time};
 /// # Ok::<(), snapshot_io::InvalidMember>(())
 /// ```
 #[derive(Clone, Debug)]
+#[doc(alias = "handleRejoin")]
 pub struct Rejoiner(Arc<Shared>);
 
 #[derive(Debug)]
-pub(crate) struct Shared {
-    rejoin: Mutex<Rejoin>,
+struct Shared {
+    schedule: Mutex<Schedule>,
+    /// Wakes the threads that wait for a change.
     changed: Condvar,
-    origin: Instant,
 }
 
-/// The rejoiners of one snapshot that are in use.
+/// The data under the lock.
 #[derive(Debug)]
-pub(crate) struct Rejoiners {
-    all: Mutex<Vec<Weak<Shared>>>,
-    /// Whether `all` has entries. Without any, recording an event takes no second lock.
-    has_any: AtomicBool,
+struct Schedule {
+    rejoin: Rejoin,
+    origin: Instant,
+    /// How far the timers of the host are ahead of the system's clock, as in tests with virtual time.
+    lead: Duration,
+    /// The tasks that wait for a change.
+    wakers: Vec<Waker>,
 }
 
-impl Rejoiners {
-    pub(crate) fn new() -> Self {
-        Self { all: Mutex::new(Vec::new()), has_any: AtomicBool::new(false) }
-    }
+/// What a run does next.
+enum Step<'a> {
+    Contact(Contact<'a>, Vec<u8>, String),
+    /// Wait for a change, at most until this time.
+    Wait(Option<snapshot_engine::Instant>),
+    Done,
+}
 
-    fn add(&self, rejoiner: &Rejoiner) {
-        let mut all = self.all.lock();
-        all.retain(|rejoiner| rejoiner.strong_count() > 0);
-        all.push(Arc::downgrade(&rejoiner.0));
-        self.has_any.store(true, Ordering::Relaxed);
-    }
-
-    /// Reports what events say about the host's membership.
-    #[inline]
-    pub(crate) fn handle_events(&self, events: &[Event<'_>]) {
-        if !self.has_any.load(Ordering::Relaxed) {
-            return;
-        }
-        for event in events {
-            let (member, membership) = match event {
-                Event::MemberJoin(member) | Event::MemberUpdate(member) => {
-                    (member, Membership::Alive)
-                }
-                Event::MemberFailed(member) => (member, Membership::Failed),
-                Event::MemberLeave(member) | Event::MemberReap(member) => {
-                    (member, Membership::Gone)
-                }
-                _ => continue,
-            };
-            self.member(member.name().as_bytes(), membership);
-        }
-    }
-
-    /// Reports the state of a node in the host's membership.
-    pub(crate) fn member(&self, name: &[u8], membership: Membership) {
-        let mut all = self.all.lock();
-        all.retain(|rejoiner| {
-            rejoiner.upgrade().map(|rejoiner| Rejoiner(rejoiner).member(name, membership)).is_some()
-        });
-        self.has_any.store(!all.is_empty(), Ordering::Relaxed);
-    }
+/// A contact in progress. Dropping it reports the result, so the node is tried again even after a panic, or if the task
+/// is dropped.
+struct Contact<'a> {
+    rejoiner: &'a Rejoiner,
+    attempt: Attempt,
+    success: bool,
 }
 
 impl Snapshotter {
     /// Creates a [`Rejoiner`] for the nodes that are known now.
+    ///
+    /// Name the owner with [`Options::identity`](crate::Options::identity). Otherwise the host may contact itself, and
+    /// the first member that is recorded does not count as another node.
     #[must_use]
     pub fn rejoin(&self) -> Rejoiner {
         let seed = time::seed();
-        let rejoin = self.with_candidates(seed, |candidates| {
-            Rejoin::new(candidates, seed, snapshot_engine::Instant::default())
+        let rejoin = self.with_engine(|engine| {
+            let start = snapshot_engine::Instant::default();
+            let rejoin = Rejoin::new(engine.rejoin_candidates(seed), seed, start);
+            match engine.policy().identity.node() {
+                Some(owner) => rejoin.with_owner(owner.as_bytes()),
+                None => rejoin,
+            }
         });
-        let rejoiner = Rejoiner(Arc::new(Shared {
-            rejoin: Mutex::new(rejoin),
-            changed: Condvar::new(),
-            origin: Instant::now(),
-        }));
+        let schedule =
+            Schedule { rejoin, origin: Instant::now(), lead: Duration::ZERO, wakers: Vec::new() };
+        let rejoiner =
+            Rejoiner(Arc::new(Shared { schedule: Mutex::new(schedule), changed: Condvar::new() }));
         self.rejoiners().add(&rejoiner);
         rejoiner
     }
 }
 
 impl Rejoiner {
-    /// Contacts one node after another until each is a member, has left or was given up, or until the run is cancelled.
+    /// Adds the addresses of the host's configuration, for the first start and for a file whose nodes are all gone.
+    ///
+    /// They are contacted with an empty name. Each is tried until it has answered and another node is a member, so the
+    /// list may include the host's own address.
+    #[must_use]
+    pub fn with_seeds<'a>(self, seeds: impl IntoIterator<Item = impl Into<Address<'a>>>) -> Self {
+        for seed in seeds {
+            let seed = seed.into();
+            self.change(|rejoin, _| rejoin.add_seed(seed.as_bytes()));
+        }
+        self
+    }
+
+    /// Contacts one node after another until each is a member, has left or was given up.
     ///
     /// Calls `join` with a name and an address, without holding a lock; it returns whether the contact succeeded.
-    /// Several threads may run this, each with one contact at a time.
+    /// Several threads may run this, each with one contact at a time. After a leave, a close or
+    /// [`cancel`](Self::cancel), it ends with its current contact.
     pub fn run(&self, mut join: impl FnMut(&[u8], &str) -> bool) {
-        let mut rejoin = self.0.rejoin.lock();
+        let mut schedule = self.0.schedule.lock();
         loop {
-            match rejoin.poll(self.now()) {
-                Next::Done => return,
-                Next::Try { attempt, name, addr } => {
-                    let (name, addr) = (name.to_vec(), String::from_utf8_lossy(addr).into_owned());
-                    drop(rejoin);
-                    let success = join(&name, &addr);
-                    rejoin = self.0.rejoin.lock();
-                    rejoin.handle_result(self.now(), attempt, success);
-                    self.0.changed.notify_all();
+            match self.step(&mut schedule) {
+                Step::Done => return,
+                Step::Contact(mut contact, name, addr) => {
+                    drop(schedule);
+                    contact.success = join(&name, &addr);
+                    drop(contact);
+                    schedule = self.0.schedule.lock();
                 }
-                Next::Wait(at) => match at.and_then(|at| self.0.origin.checked_add(at.0)) {
-                    Some(at) => drop(self.0.changed.wait_until(&mut rejoin, at)),
-                    None => self.0.changed.wait(&mut rejoin),
-                },
+                Step::Wait(at) => {
+                    match at.and_then(|at| Instant::now().checked_add(schedule.time_until(at))) {
+                        Some(at) => drop(self.0.changed.wait_until(&mut schedule, at)),
+                        None => self.0.changed.wait(&mut schedule),
+                    }
+                }
             }
         }
     }
 
     /// Reports the state of a node in the host's membership, if no event of it is recorded.
     pub fn member(&self, name: &[u8], membership: Membership) {
-        self.0.rejoin.lock().handle_member(self.now(), name, membership);
-        self.0.changed.notify_all();
+        self.change(|rejoin, now| rejoin.handle_member(now, name, membership));
     }
 
     /// Reports that the host is the only member left. Start another run if the last one has ended.
     pub fn alone(&self) {
-        self.0.rejoin.lock().handle_alone(self.now());
-        self.0.changed.notify_all();
+        self.change(Rejoin::handle_alone);
     }
 
-    /// Ends every run after its current contact.
+    /// Ends every run, and all later ones at once.
     pub fn cancel(&self) {
-        self.0.rejoin.lock().cancel();
-        self.0.changed.notify_all();
+        self.change(|rejoin, _| rejoin.cancel());
     }
 
-    /// Returns the number of nodes that are still missing.
+    /// Returns the number of nodes that are still missing, without the seeds.
     #[must_use]
     pub fn wanted(&self) -> usize {
-        self.0.rejoin.lock().wanted()
+        self.0.schedule.lock().rejoin.remaining()
     }
 
+    fn step(&self, schedule: &mut Schedule) -> Step<'_> {
+        let now = schedule.now();
+        match schedule.rejoin.poll(now) {
+            Next::Done => Step::Done,
+            Next::Wait(at) => Step::Wait(at),
+            Next::Try { attempt, name, addr } => {
+                let contact = Contact { rejoiner: self, attempt, success: false };
+                Step::Contact(contact, name.to_vec(), String::from_utf8_lossy(addr).into_owned())
+            }
+        }
+    }
+
+    /// Changes the schedule, and wakes all runs.
+    fn change(&self, change: impl FnOnce(&mut Rejoin, snapshot_engine::Instant)) {
+        self.0.change(change).into_iter().for_each(Waker::wake);
+    }
+}
+
+impl Shared {
+    /// Changes the schedule and wakes the threads. Returns the tasks, which the caller wakes while it holds no lock.
+    #[must_use]
+    fn change(&self, change: impl FnOnce(&mut Rejoin, snapshot_engine::Instant)) -> Vec<Waker> {
+        let mut schedule = self.schedule.lock();
+        let now = schedule.now();
+        change(&mut schedule.rejoin, now);
+        self.changed.notify_all();
+        std::mem::take(&mut schedule.wakers)
+    }
+}
+
+impl Schedule {
     fn now(&self) -> snapshot_engine::Instant {
-        snapshot_engine::Instant(self.0.origin.elapsed())
+        snapshot_engine::Instant(self.origin.elapsed() + self.lead)
+    }
+
+    fn time_until(&self, at: snapshot_engine::Instant) -> Duration {
+        at.0.saturating_sub(self.now().0)
+    }
+}
+
+impl Drop for Contact<'_> {
+    fn drop(&mut self) {
+        self.rejoiner.change(|rejoin, now| rejoin.handle_result(now, self.attempt, self.success));
     }
 }

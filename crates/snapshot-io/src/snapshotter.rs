@@ -4,16 +4,18 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use snapshot_engine::{
-    Candidate, Clocks, Durability, Engine, Event, Health, LamportTime, LogStart, Member, Name,
-    Policy, Position, State, Stats,
+    Clocks, Durability, Engine, Event, Health, LamportTime, LogStart, Member, Name, Policy,
+    Position, State, Stats,
 };
 
+use crate::callbacks::{Callbacks, Sources};
+use crate::disk::DiskWarnings;
 use crate::durable::{Durable, Until};
 use crate::incarnation::Incarnations;
 use crate::open::Opened;
-use crate::options::{Options, Sources};
+use crate::options::Options;
 use crate::rejoin::Rejoiners;
-use crate::shared::{Inner, Phase, Shared, closed, no_disk};
+use crate::shared::{Inner, Phase, Shared, no_disk};
 use crate::sync::MutexGuard;
 use crate::{OpenError, OwnedCandidate, Recovery, time, writer};
 
@@ -22,7 +24,7 @@ const DROP_WAIT: Duration = Duration::from_secs(5);
 
 /// A snapshot that is open for writing. It records events, waits until they are durable, and lists the nodes to rejoin.
 ///
-/// Clones share the snapshot. Dropping the last one writes and syncs everything, and waits for that at most 5 s. Use
+/// Clones share the snapshot. Dropping the last one closes it, and waits for that at most 5 s. Use
 /// [`close`](Self::close) to learn whether it succeeded.
 ///
 /// ```
@@ -39,6 +41,7 @@ const DROP_WAIT: Duration = Duration::from_secs(5);
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone, Debug)]
+#[doc(alias = "stream")]
 pub struct Snapshotter(Arc<Handle>);
 
 /// Shared by the clones, so that dropping it means that the last clone is gone.
@@ -58,21 +61,21 @@ impl Snapshotter {
     /// with a disk. Requests to make events durable fail at once, because nothing is kept.
     #[must_use]
     pub fn in_memory() -> Self {
-        Self::without_disk(Phase::InMemory)
+        Self::without_disk(Phase::InMemory(Ok(())))
     }
 
     /// Does what [`in_memory`](Self::in_memory) does, except that [`leave`](Self::leave) and [`close`](Self::close)
     /// fail, too.
     #[must_use]
     pub fn disabled() -> Self {
-        Self::without_disk(Phase::Closed(Err(no_disk())))
+        Self::without_disk(Phase::InMemory(Err(no_disk())))
     }
 
     fn without_disk(phase: Phase) -> Self {
         let policy = Policy::default();
         let state = State::new(&policy, time::seed());
         let engine = Engine::new(policy, state, LogStart::Disabled);
-        let shared = Shared::new(engine, Sources::default(), false);
+        let shared = Shared::new(engine, Sources::default(), DiskWarnings::default());
         shared.lock().phase = phase;
         Self::new(Arc::new(shared), Clocks::default(), Incarnations::default())
     }
@@ -80,7 +83,7 @@ impl Snapshotter {
     /// Starts the writer thread of an open snapshot.
     pub(crate) fn start(options: Options, opened: Opened) -> Result<(Self, Recovery), OpenError> {
         let Opened { engine, disk, recovery } = opened;
-        let shared = Arc::new(Shared::new(engine, options.sources, !disk.is_locked()));
+        let shared = Arc::new(Shared::new(engine, options.sources, disk.warnings()));
         let incarnations = Incarnations::new(&disk);
         writer::spawn(Arc::clone(&shared), disk, options.on_health)
             .map_err(crate::open::failed("start the writer thread of", &recovery.path))?;
@@ -93,12 +96,18 @@ impl Snapshotter {
 
     /// Records an event and returns its position in the log.
     ///
-    /// Never waits for the disk and cannot fail: the state includes the event when this returns. Nothing is written for
-    /// an event that changes nothing or is refused (see [`Policy::admit`]); its position is that of the events before
-    /// it.
+    /// Never waits for the disk: the state includes the event when this returns. Nothing is written for an event that
+    /// changes nothing; its position is that of the events before it.
+    ///
+    /// An event is [dropped](Position::dropped) after a close or a leave, and if its clock is higher than
+    /// [`Policy::max_clock`]. Its position is never reached, and every wait for it fails with the cause.
     #[expect(clippy::must_use_candidate, reason = "most hosts need the position of few events")]
+    #[doc(alias("processUserEvent", "processQuery", "tryAppend", "appendLine"))]
     pub fn record(&self, event: Event<'_>) -> Position {
-        self.0.rejoiners.handle_events(&[event]);
+        if matches!(event, Event::Leave) {
+            return self.record_locked(self.prepare_leave(), event);
+        }
+        self.0.rejoiners.handle_events(&[event], self.callbacks());
         self.record_only(event)
     }
 
@@ -111,8 +120,8 @@ impl Snapshotter {
     #[inline]
     fn record_locked(&self, mut inner: MutexGuard<'_, Inner>, event: Event<'_>) -> Position {
         let shared = &self.0.shared;
-        if matches!(inner.phase, Phase::Closing(_)) {
-            return inner.engine.progress().accepted;
+        if let Some(position) = inner.drop_if_closed() {
+            return position;
         }
         if inner.sampler.ignores_members()
             && let Some(position) = inner.engine.defer_event(&event)
@@ -126,6 +135,13 @@ impl Snapshotter {
         position
     }
 
+    /// Ends the rejoiners and reads the sources, as a leave requires. Returns the lock.
+    #[cold]
+    fn prepare_leave(&self) -> MutexGuard<'_, Inner> {
+        self.0.rejoiners.end(self.callbacks());
+        self.0.shared.sample_all()
+    }
+
     /// Records that a node failed, with its last address.
     pub(crate) fn fail(&self, name: Name<'_>) -> Position {
         let mut inner = self.0.shared.lock();
@@ -133,11 +149,12 @@ impl Snapshotter {
         // The state has only names and addresses that can be recorded.
         match addr.as_deref().map(|addr| Member::new(name.as_bytes(), addr)) {
             Some(Ok(member)) => self.record_locked(inner, Event::MemberFailed(member)),
-            _ => inner.engine.progress().accepted,
+            _ => inner.drop_if_closed().unwrap_or_else(|| inner.engine.progress().accepted),
         }
     }
 
-    /// Records events in order and returns the position of the last one.
+    /// Records events in order and returns a position that covers all of them. If one of them is
+    /// [dropped](Position::dropped), it is never reached.
     ///
     /// For many members, such as a join to a large cluster, this is several times faster than calling
     /// [`record`](Self::record) for each.
@@ -145,21 +162,23 @@ impl Snapshotter {
     pub fn record_all(&self, events: &[Event<'_>]) -> Position {
         /// Number of events per lock, so that other threads can take it in between.
         const AT_A_TIME: usize = 64;
-        self.0.rejoiners.handle_events(events);
+        self.0.rejoiners.handle_events(events, self.callbacks());
         let shared = &self.0.shared;
+        let mut position = None;
         for events in events.chunks(AT_A_TIME) {
-            let mut inner = shared.lock();
-            if matches!(inner.phase, Phase::Closing(_)) {
-                break;
+            let leaves = events.iter().any(|event| matches!(event, Event::Leave));
+            let mut inner = if leaves { self.prepare_leave() } else { shared.lock() };
+            if let Some(position) = inner.drop_if_closed() {
+                return position;
             }
             let now = shared.now();
-            inner.engine.handle_events(now, events);
+            position = position.max(Some(inner.engine.handle_events(now, events)));
             for event in events {
                 inner.sampler.handle_event(now.instant, event);
             }
             drop(shared.sample(inner, now));
         }
-        shared.lock().engine.progress().accepted
+        position.unwrap_or_else(|| self.progress().accepted)
     }
 
     /// Resolves once everything up to `position` is as safe as [`Policy::durability`] promises: written to the
@@ -169,7 +188,8 @@ impl Snapshotter {
         let shared = &self.0.shared;
         let mut inner = shared.lock();
         let durability = inner.engine.policy().durability;
-        if durability == Durability::Always && inner.engine.progress().durable < position {
+        let is_open = position.dropped().is_none() && inner.engine.progress().durable < position;
+        if durability == Durability::Always && is_open {
             inner.engine.request_sync();
         }
         let until = if durability == Durability::Os {
@@ -187,53 +207,59 @@ impl Snapshotter {
         shared.request(shared.lock(), Until::Written(position))
     }
 
-    /// Makes everything recorded so far durable as soon as possible.
+    /// Makes all accepted events durable as soon as possible, and makes sure that the file is still at its path.
+    ///
+    /// It fails if an event came after the close. To learn whether an event was dropped for another reason, wait for its
+    /// position.
     pub fn sync(&self) -> Durable {
-        let shared = &self.0.shared;
-        let mut inner = shared.lock();
-        let position = inner.engine.request_sync();
-        shared.request(inner, Until::Synced(position))
+        self.0.shared.request_sync(self.0.shared.lock())
     }
 
     /// Records that the owner leaves the cluster on purpose. Resolves once the leave and all earlier events are
-    /// durable. After it, only higher Lamport clocks are recorded.
+    /// durable.
+    ///
+    /// It reads the clock and the coordinate first, and ends every [`Rejoiner`](crate::Rejoiner). All later events are
+    /// dropped, apart from [`Event::Clock`].
     pub fn leave(&self) -> Durable {
         let shared = &self.0.shared;
-        let mut inner = shared.lock();
-        if matches!(inner.phase, Phase::Closing(_)) {
-            return Durable::ended(Err(closed()));
+        let mut inner = self.prepare_leave();
+        if inner.drop_if_closed().is_none() {
+            inner.engine.handle_event(shared.now(), Event::Leave);
         }
-        let position = inner.engine.handle_event(shared.now(), Event::Leave);
-        if matches!(inner.phase, Phase::InMemory) {
+        match &inner.phase {
             // No file brings the host back.
-            return Durable::ended(Ok(()));
+            Phase::InMemory(result) => Durable::ended(result.clone()),
+            _ => shared.request_sync(inner),
         }
-        inner.engine.request_sync();
-        shared.request(inner, Until::Synced(position))
     }
 
-    /// Compacts the log as soon as possible.
+    /// Reads the clock and the coordinate, and compacts the log as soon as possible.
+    #[doc(alias("snapshotMaxSize", "snapshotBytesPerNode", "snapshotCompactionThreshold"))]
     pub fn compact(&self) -> Durable {
         let shared = &self.0.shared;
-        let mut inner = shared.lock();
+        let mut inner = shared.sample_all();
         let rewrites = inner.engine.request_rewrite();
         shared.request(inner, Until::Rewritten(rewrites))
     }
 
-    /// Makes everything durable and closes the files. Resolves once the lock is released.
+    /// Makes all accepted events durable and closes the files. Resolves once the lock is released.
     ///
-    /// This closes the snapshot for every clone: later events are not kept. If the one attempt to make everything
-    /// durable fails, the files are closed nevertheless.
+    /// It reads the clock and the coordinate first, and ends every [`Rejoiner`](crate::Rejoiner). This closes the
+    /// snapshot for every clone: later events are dropped. If the one attempt to make everything durable fails, the
+    /// files are closed nevertheless.
+    #[doc(alias("Wait", "shutdownCh", "shutdownFlushTimeout"))]
     pub fn close(self) -> Durable {
-        let shared = &self.0.shared;
-        let mut inner = shared.lock();
-        shared.begin_close(&mut inner);
+        self.0.rejoiners.end(self.callbacks());
+        let mut inner = self.0.shared.begin_close();
         match &inner.phase {
-            Phase::InMemory => return Durable::ended(Ok(())),
-            Phase::Closed(result) => return Durable::ended(result.clone()),
-            Phase::Open | Phase::Closing(_) => {}
+            Phase::InMemory(result) | Phase::Closed(result) => Durable::ended(result.clone()),
+            Phase::Open | Phase::Closing(_) | Phase::Stopped => {
+                match inner.phase.why_nothing_is_written() {
+                    Some(error) => Durable::ended(Err(error)),
+                    None => inner.closers.add(Until::Closed),
+                }
+            }
         }
-        inner.closers.add(Until::Rewritten(u64::MAX))
     }
 
     /// Returns whether a user event is older than this run: the file had this Lamport time or a later one when it was
@@ -269,6 +295,7 @@ impl Snapshotter {
 
     /// Returns the highest Lamport times seen.
     #[must_use]
+    #[doc(alias("LastClock", "LastEventClock", "LastQueryClock"))]
     pub fn clocks(&self) -> Clocks {
         self.with_state(State::clocks)
     }
@@ -281,25 +308,20 @@ impl Snapshotter {
     /// Returns at most `max` nodes to contact after a restart: first the alive ones in random order, then the failed
     /// ones, most recent first. The owner is left out if [`Policy::identity`] names it.
     #[must_use]
+    #[doc(alias = "AliveNodes")]
     pub fn rejoin_candidates(&self, max: usize) -> Vec<OwnedCandidate> {
-        self.with_candidates(time::seed(), |candidates| {
-            let owned = candidates.take(max).map(|candidate| OwnedCandidate {
-                name: candidate.name.as_bytes().to_vec(),
-                // An address that can be dialled is ASCII.
-                addr: String::from_utf8_lossy(candidate.addr.as_bytes()).into_owned(),
-                failed: candidate.failed,
-            });
-            owned.collect()
+        self.with_engine(|engine| {
+            engine.rejoin_candidates(time::seed()).take(max).map(OwnedCandidate::from).collect()
         })
     }
 
-    /// Calls `look` with the candidates while holding the lock.
-    pub(crate) fn with_candidates<R>(
-        &self,
-        seed: u64,
-        look: impl FnOnce(&mut dyn Iterator<Item = Candidate<'_>>) -> R,
-    ) -> R {
-        look(&mut self.0.shared.lock().engine.rejoin_candidates(seed))
+    /// Calls `look` with the engine while holding the lock.
+    pub(crate) fn with_engine<R>(&self, look: impl FnOnce(&mut Engine) -> R) -> R {
+        look(&mut self.0.shared.lock().engine)
+    }
+
+    pub(crate) fn callbacks(&self) -> &Callbacks {
+        &self.0.shared.callbacks
     }
 
     pub(crate) fn rejoiners(&self) -> &Rejoiners {
@@ -322,23 +344,25 @@ impl Snapshotter {
         self.0.shared.lock().engine.progress()
     }
 
-    /// Returns the current health of the log.
+    /// Returns the current health of the log. It is never good after a close, or while the writer cannot write.
     #[must_use]
+    #[doc(alias = "snapshotErrorRecoveryInterval")]
     pub fn health(&self) -> Health {
-        self.0.shared.lock().health()
+        self.0.shared.observed_health()
     }
 }
 
 impl Drop for Handle {
     fn drop(&mut self) {
-        let mut inner = self.shared.lock();
-        // If the snapshot was closed with `close`, its caller decides whether to wait.
-        if !matches!(inner.phase, Phase::Open) {
-            return;
+        match self.shared.lock().phase {
+            Phase::Open | Phase::Stopped => {}
+            // If the snapshot was closed with `close`, its caller decides whether to wait.
+            Phase::Closing(_) | Phase::Closed(_) | Phase::InMemory(_) => return,
         }
-        self.shared.begin_close(&mut inner);
+        self.rejoiners.end(&self.shared.callbacks);
+        let mut inner = self.shared.begin_close();
         let deadline = Instant::now() + DROP_WAIT;
-        while !matches!(inner.phase, Phase::Closed(_)) {
+        while matches!(inner.phase, Phase::Closing(_)) {
             if self.shared.files_closed.wait_until(&mut inner, deadline).timed_out() {
                 return;
             }

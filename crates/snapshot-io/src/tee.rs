@@ -22,6 +22,7 @@ use crate::Snapshotter;
 /// });
 /// assert_eq!((passed, log.clocks().event_clock), (vec![1, 2, 3], LamportTime(3)));
 /// ```
+#[doc(alias("teeStream", "outCh"))]
 pub fn tee<T>(
     log: &Snapshotter,
     input: impl IntoIterator<Item = T>,

@@ -1,25 +1,24 @@
 //! The writer thread. It takes one effect at a time from the engine and carries it out without the lock.
 
 use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use snapshot_engine::{Effect, Outcome};
 
 use crate::NotDurable;
-use crate::disk::Disk;
+use crate::disk::{Disk, not_ours};
 use crate::durable::Failed;
 use crate::health_reporter::HealthReporter;
 use crate::options::OnHealth;
 use crate::shared::{Phase, Shared, Sleep};
 use crate::sync::thread;
 
-/// The state of the thread. Dropping it ends all waits, even after a panic.
+/// The state of the thread.
 #[derive(Debug)]
 struct Writer {
     shared: Arc<Shared>,
     health_reporter: HealthReporter,
-    /// The result for requests that wait for the end.
-    result: Result<(), NotDurable>,
 }
 
 /// Starts the thread.
@@ -28,57 +27,79 @@ pub(crate) fn spawn(
     mut disk: Disk,
     on_health: Option<OnHealth>,
 ) -> io::Result<()> {
-    let health_reporter = HealthReporter::new(shared.lock().health(), on_health);
-    // A panic in a callback of the host ends the thread.
-    let panicked = NotDurable::new(io::ErrorKind::BrokenPipe, "the writer thread has panicked");
-    let writer = Writer { shared, health_reporter, result: Err(panicked) };
+    let health_reporter = HealthReporter::new(shared.health(&shared.lock()), on_health);
+    let writer = Writer { shared, health_reporter };
     disk.keep_locked();
     let thread = thread::Builder::new().name("snapshot-writer".into());
     thread.spawn(move || writer.run(disk)).map(drop)
 }
 
-impl Drop for Writer {
-    fn drop(&mut self) {
-        self.shared.closed(self.result.clone());
-    }
-}
-
 impl Writer {
-    /// Drops the files and the lock before the writer, even after a panic: threads that wait for the end may then open
-    /// the path at once.
-    fn run(mut self, mut disk: Disk) {
+    /// Writes until the snapshot is closed, and then ends all waits, even after a panic of the storage.
+    fn run(mut self, disk: Disk) {
+        // After a panic nothing is written, so no half-changed state can reach a file.
+        let result = catch_unwind(AssertUnwindSafe(|| self.write(disk)));
+        self.shared.end(result.map_or(Phase::Stopped, Phase::Closed));
+        let health = self.shared.health(&self.shared.lock());
+        self.health_reporter.report(health, None, &self.shared.callbacks);
+    }
+
+    /// Returns the result of the close. The files and the lock are released by then, so that threads that wait for the
+    /// end may open the path at once.
+    fn write(&mut self, mut disk: Disk) -> Result<(), NotDurable> {
         let mut failure = None;
-        self.result = loop {
+        let result = loop {
             match self.next(failure.take()) {
                 Ok(effect) => failure = self.carry_out(&mut disk, effect),
                 Err(result) => break result,
             }
         };
         disk.abandon_rewrite();
+        result
     }
 
     /// Waits for the next effect. An error ends the thread and is its result.
-    fn next(&self, failure: Option<NotDurable>) -> Result<Effect, Result<(), NotDurable>> {
-        let mut inner = self.shared.lock();
+    fn next(&mut self, failure: Option<NotDurable>) -> Result<Effect, Result<(), NotDurable>> {
+        let Self { shared, health_reporter } = self;
+        let mut inner = shared.lock();
         if let (Phase::Closing(_), Some(failure)) = (&inner.phase, failure) {
             return Err(Err(failure));
         }
         loop {
-            if let Phase::Closing(position) = inner.phase
-                && inner.engine.progress().durable >= position
+            let now = shared.now();
+            inner.sleep = Sleep::Awake(now.instant);
+            inner = shared.sample(inner, now);
+            // A source or a waker may have panicked.
+            let health = shared.health(&inner);
+            if health_reporter.is_new(health) {
+                drop(inner);
+                health_reporter.report(health, None, &shared.callbacks);
+                inner = shared.lock();
+                continue;
+            }
+            // The lock is held from here to the sleep, so that no close goes unnoticed.
+            if let Phase::Closing(until) = inner.phase
+                && until.is_reached(&mut inner.engine)
                 && inner.engine.health().stale.is_none()
                 && !inner.engine.is_identity_due()
             {
                 return Err(Ok(()));
             }
-            inner = self.shared.sample(inner, self.shared.now());
-            let now = self.shared.now();
+            let now = shared.now();
             let mut effect = inner.engine.poll_effect(now);
             // Pauses are frequent, and no other thread needs to know of them.
             while effect == Some(Effect::Pause) {
-                inner = self.shared.yield_to_waiters(inner);
+                inner = shared.yield_to_waiters(inner);
                 inner.engine.handle_outcome(now, Effect::Pause, Outcome::Done);
                 effect = inner.engine.poll_effect(now);
+            }
+            // A rewrite right after the start must not replace the coordinate before the host has read it.
+            if effect == Some(Effect::Create)
+                && matches!(inner.phase, Phase::Open)
+                && inner.engine.stats().records > 0
+            {
+                drop(inner);
+                inner = shared.sample_all();
             }
             if let Some(effect) = effect {
                 return Ok(effect);
@@ -89,11 +110,10 @@ impl Writer {
                 continue;
             }
             inner.sleep = due.map_or(Sleep::Forever, Sleep::Until);
-            match due.and_then(|due| self.shared.instant(due)) {
-                Some(due) => drop(self.shared.wake.wait_until(&mut inner, due)),
-                None => self.shared.wake.wait(&mut inner),
+            match due.and_then(|due| shared.instant(due)) {
+                Some(due) => drop(shared.wake.wait_until(&mut inner, due)),
+                None => shared.wake.wait(&mut inner),
             }
-            inner.sleep = Sleep::Awake;
         }
     }
 
@@ -103,14 +123,13 @@ impl Writer {
         // A failed comparison or clean-up does not count as an attempt.
         let attempt =
             outcome != Outcome::Done && !matches!(effect, Effect::Check | Effect::Discard);
-        let error =
-            error.unwrap_or_else(|| io::Error::other("the file at the path is not ours any more"));
+        let error = error.unwrap_or_else(not_ours);
         let failure = attempt.then(|| NotDurable::because(error));
         let (health, ended) = {
             let mut inner = self.shared.lock();
             inner.engine.handle_outcome(self.shared.now(), effect, outcome);
-            inner.unlocked = !disk.is_locked();
-            let health = inner.health();
+            inner.disk_warnings = disk.warnings();
+            let health = self.shared.health(&inner);
             let failed = match &failure {
                 None => Failed::Nothing,
                 // Only the new file failed, and the log continues.
@@ -119,8 +138,8 @@ impl Writer {
             };
             (health, inner.settle(failed))
         };
-        ended.notify();
-        self.health_reporter.report(health, failure.as_ref());
+        ended.notify(&self.shared.callbacks);
+        self.health_reporter.report(health, failure.as_ref(), &self.shared.callbacks);
         disk.close_replaced_log();
         failure.filter(|_| health.stale.is_some())
     }

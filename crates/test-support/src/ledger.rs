@@ -1,6 +1,8 @@
 //! The records that an engine must accept, derived from the events with the state of the oracle.
 
-use snapshot_engine::{Coordinate, Event, LamportTime, Member, Policy, Position, UnixMillis};
+use snapshot_engine::{
+    Coordinate, Dropped, Event, LamportTime, Member, Policy, Position, UnixMillis,
+};
 use snapshot_model::{Model, Rules};
 
 /// Every accepted record, and the state after each. The retention of failed nodes is not modelled.
@@ -24,6 +26,19 @@ impl Ledger {
     #[must_use]
     pub fn at(self, coordinate: Option<Coordinate>) -> Self {
         Self { coordinate, ..self }
+    }
+
+    /// Returns why this event must be dropped, if it must.
+    pub fn dropped(&self, event: &Event<'_>) -> Option<Dropped> {
+        let seen = match *event {
+            Event::User(time) | Event::Query(time) => time.0,
+            Event::Clock(time) => time.0.saturating_sub(1),
+            _ => 0,
+        };
+        if seen > self.rules.max_clock {
+            return Some(Dropped::ClockTooHigh);
+        }
+        (self.left && !matches!(event, Event::Clock(_) | Event::Leave)).then_some(Dropped::Left)
     }
 
     /// Returns the lines that this event must add.

@@ -36,6 +36,8 @@ pub(crate) struct Session {
     /// The position after all recorded events.
     position: Position,
     bad: u64,
+    /// Whether an event came after a leave.
+    has_dropped: bool,
     /// The last message about a list; it is not repeated.
     complaint: String,
     acks: Option<Acks>,
@@ -53,6 +55,7 @@ impl Session {
             log,
             position: Position::default(),
             bad: 0,
+            has_dropped: false,
             complaint: String::new(),
             acks: None,
             memory,
@@ -170,7 +173,14 @@ impl Session {
 impl Recorder for Session {
     fn record(&mut self, event: Event<'_>) -> Result<(), InvalidEvent> {
         self.policy.admit(&event)?;
-        self.position = self.log.record(event);
+        let position = self.log.record(event);
+        if position.dropped().is_none() {
+            self.position = position;
+        } else if self.acks.is_some() && !std::mem::replace(&mut self.has_dropped, true) {
+            complain(&format_args!(
+                "the events after the leave are not recorded; their lines are acknowledged all the same"
+            ));
+        }
         Ok(())
     }
 
@@ -236,7 +246,7 @@ fn open(path: &Path, policy: &Policy, assume_stopped: bool) -> Result<Snapshotte
             complain(&format_args!("{shown}: {health}"));
         }
     };
-    let options = Options::new().policy(policy.clone()).on_health(report_health);
+    let options = Options::from(policy.clone()).on_health(report_health);
     let (log, recovery) = AgentFile::continue_log(path, options, assume_stopped)?;
     report_recovery(path, &recovery);
     let shown = shown_path(path.as_os_str());

@@ -56,7 +56,7 @@ pub(crate) fn open(path: &Path, recording: Option<&Arc<Recording>>) -> Snapshott
 fn try_open(path: &Path, recording: Option<&Arc<Recording>>) -> Option<Snapshotter> {
     let mut policy = Policy::default();
     policy.durability = Durability::Always;
-    let options = Options::new().policy(policy);
+    let options = Options::from(policy);
     let options = match recording {
         Some(recording) => options.storage(SteppedStorage(Arc::clone(recording))),
         None => options,

@@ -14,6 +14,12 @@ pub(super) struct Log {
     pub(super) check_at: Option<Instant>,
     /// The accepted position at the last comparison; `None` if the log was written to since.
     pub(super) checked: Option<Position>,
+    /// The number of comparisons that have begun, that have ended, and that were requested.
+    pub(super) checks_begun: u64,
+    pub(super) checks_ended: u64,
+    pub(super) checks_wanted: u64,
+    /// Whether a comparison counts even right after our own rename.
+    pub(super) trusts_checks: bool,
     /// Whether the next comparison is the first after our own rename.
     pub(super) just_replaced: bool,
     /// Whether a rename over the log failed but may have happened.
@@ -37,6 +43,10 @@ impl Log {
             sync_at: None,
             check_at: None,
             checked: None,
+            checks_begun: 0,
+            checks_ended: 0,
+            checks_wanted: 0,
+            trusts_checks: false,
             just_replaced: false,
             in_doubt: false,
             foreign: VecDeque::new(),

@@ -16,8 +16,8 @@ use super::scan::Cursor;
 use crate::health::{Cause, Warning};
 use crate::{Now, Position};
 
-/// After this many foreign writes within this time, the path is no longer compared: another program, or the file
-/// system, keeps changing the file, and each rewrite would be in vain.
+/// After this many foreign writes within this time, rewrites back off as after a failure: another program keeps
+/// changing the file.
 const FOREIGN_TIMES: usize = 3;
 const FOREIGN_WITHIN: Duration = Duration::from_secs(60);
 
@@ -86,6 +86,8 @@ impl Recorder {
 
     /// Handles a comparison of the path with the open file.
     fn checked(&mut self, now: Now, flight: &Flight, outcome: Outcome) {
+        let is_requested = self.log.checks_wanted > self.log.checks_ended;
+        self.log.checks_ended = self.log.checks_begun;
         self.log.check_at = self.next_check(now);
         // It is valid for a write that is due now.
         self.log.checked = flight.end.filter(|_| self.is_flush_due(now.instant));
@@ -98,8 +100,8 @@ impl Recorder {
             _ if in_doubt => return self.go_stale(Cause::InDoubt),
             _ => return,
         }
-        if just_replaced {
-            // No other program is that fast: the file system reports different inode numbers for the same file.
+        if just_replaced && !self.log.trusts_checks {
+            // Few programs are that fast: the file system reports different inode numbers for the same file.
             self.warn(Warning::CheckOff, true);
             return;
         }
@@ -108,9 +110,10 @@ impl Recorder {
         foreign.push_back(now.instant);
         foreign.retain(|at| *at + FOREIGN_WITHIN >= now.instant);
         if foreign.len() >= FOREIGN_TIMES {
-            self.warn(Warning::CheckOff, true);
+            foreign.pop_front();
+            self.rewrite.retry.back_off(now.instant);
         }
-        if self.wanted > self.progress.durable {
+        if self.wanted > self.progress.durable || is_requested {
             self.rewrite.request_unless_running();
         }
         // The written records are no longer at the path, so waiters must wait for the new file.

@@ -10,9 +10,12 @@ use super::failure_clock::FailureClock;
 use super::log::{Flight, Log};
 use super::pending::Pending;
 use super::rewrite::Rewrite;
+use crate::acquaintance::Acquaintance;
 use crate::health::{Cause, Health, Warning};
 use crate::nodes::Failure;
-use crate::{Durability, Event, Instant, Member, Now, Policy, Position, Progress, State, Stats};
+use crate::{
+    Dropped, Durability, Event, Instant, Member, Now, Policy, Position, Progress, State, Stats,
+};
 
 /// The state machine that [`Engine`](crate::Engine) drives. It handles each event at once.
 ///
@@ -40,16 +43,9 @@ pub(super) struct Recorder {
     pub(super) lacks_identity: bool,
     pub(super) health: Health,
     pub(super) stats: Stats,
+    /// Until the host has met another node, it cannot tell that a failed one is gone for good.
     acquaintance: Acquaintance,
     pub(super) failure_clock: FailureClock,
-}
-
-/// Whether this process has seen another node alive. Before that, it cannot tell that a failed node is gone for good.
-#[derive(Clone, Debug, Default)]
-struct Acquaintance {
-    /// The first node that joined, which may be the owner itself.
-    first: Option<Box<[u8]>>,
-    met: bool,
 }
 
 impl Recorder {
@@ -62,6 +58,7 @@ impl Recorder {
         };
         let recovered = Position(1);
         let written = if start == LogStart::Missing { Position(0) } else { recovered };
+        let acquaintance = Acquaintance::new(policy.identity.node().map(|own| own.as_bytes()));
         Self {
             policy,
             state,
@@ -78,16 +75,16 @@ impl Recorder {
             lacks_identity: false,
             health: Health::stale(cause),
             stats: Stats::default(),
-            acquaintance: Acquaintance::default(),
+            acquaintance,
             failure_clock: FailureClock::default(),
         }
     }
 
-    /// Records an event.
-    pub(super) fn handle_event(&mut self, now: Now, event: Event<'_>) {
+    /// Records an event and returns its position.
+    pub(super) fn handle_event(&mut self, now: Now, event: Event<'_>) -> Position {
         if self.policy.admit(&event).is_err() {
             self.stats.refused += 1;
-            return;
+            return Dropped::ClockTooHigh.into();
         }
         let clocks = self.state.clocks();
         match event {
@@ -97,8 +94,8 @@ impl Recorder {
                     self.record(now, &Record::Clock(seen));
                 }
             }
-            // Recording ends with the leave.
-            _ if self.left => {}
+            Event::Leave if self.left => {}
+            _ if self.left => return Dropped::Left.into(),
             Event::MemberJoin(member) | Event::MemberUpdate(member) => self.join(now, member),
             Event::MemberFailed(member) => self.fail(now, member),
             Event::MemberLeave(member) | Event::MemberReap(member) => {
@@ -115,6 +112,7 @@ impl Recorder {
             Event::Leave => self.leave(now),
         }
         self.check_overflow(now);
+        self.progress.accepted
     }
 
     /// Prefetches the nodes with these names.
@@ -129,6 +127,13 @@ impl Recorder {
             self.rewrite.request_unless_running();
         }
         self.progress.accepted
+    }
+
+    /// Requests a comparison of the path. Returns the number of comparisons at which it is done.
+    pub(super) const fn request_check(&mut self) -> u64 {
+        // One that is in progress may have seen the path before this call.
+        self.log.checks_wanted = self.log.checks_begun + 1;
+        self.log.checks_wanted
     }
 
     /// Requests a rewrite. Returns the number of completed rewrites at which it is done.
@@ -153,8 +158,7 @@ impl Recorder {
 
     fn join(&mut self, now: Now, member: Member<'_>) {
         self.record(now, &Record::Alive { name: member.name(), addr: member.addr() });
-        let own = self.policy.identity.node();
-        self.acquaintance.meet(member.name(), own);
+        self.acquaintance.meet(member.name().as_bytes());
         self.forget_old(now);
     }
 
@@ -189,7 +193,7 @@ impl Recorder {
     /// Drops failed nodes that are older than the retention, a few at a time so that no event takes long.
     fn forget_old(&mut self, now: Now) {
         const AT_A_TIME: usize = 4;
-        if !self.acquaintance.met {
+        if !self.acquaintance.has_met_another() {
             return;
         }
         for _ in 0..AT_A_TIME {
@@ -270,16 +274,5 @@ impl Recorder {
 
     pub(super) const fn warn(&mut self, warning: Warning, on: bool) {
         self.health.set(warning, on);
-    }
-}
-
-impl Acquaintance {
-    fn meet(&mut self, name: Name<'_>, own: Option<Name<'_>>) {
-        match (own, &self.first) {
-            _ if self.met => {}
-            (Some(own), _) => self.met = own != name,
-            (None, None) => self.first = Some(name.as_bytes().into()),
-            (None, Some(first)) => self.met = **first != *name.as_bytes(),
-        }
     }
 }

@@ -44,7 +44,8 @@ impl Recorder {
         if self.health.stale.is_some() {
             return rewrite.retry.stale_log_at().or(AT_ONCE);
         }
-        if self.pending.has_sealed() || self.wanted > self.progress.durable || self.must_sync() {
+        let is_requested = self.wanted > self.progress.durable || self.is_check_requested();
+        if self.pending.has_sealed() || is_requested || self.must_sync() {
             return AT_ONCE;
         }
         let check_at = self.log.check_at.filter(|_| self.checks());
@@ -85,6 +86,9 @@ impl Recorder {
         if waited_for || self.must_sync() {
             return Some((Effect::Sync(LogFile::Log), Some(self.progress.written)));
         }
+        if self.is_check_requested() {
+            return Some(self.check());
+        }
         if !self.is_flush_due(now.instant) {
             return None;
         }
@@ -113,8 +117,14 @@ impl Recorder {
     }
 
     /// Returns a comparison of the path, which is valid for everything accepted so far.
-    const fn check(&self) -> (Effect, Option<Position>) {
+    const fn check(&mut self) -> (Effect, Option<Position>) {
+        self.log.checks_begun += 1;
         (Effect::Check, Some(self.progress.accepted))
+    }
+
+    /// Returns whether a requested comparison has not begun.
+    const fn is_check_requested(&self) -> bool {
+        self.checks() && self.log.checks_wanted > self.log.checks_begun
     }
 
     /// Returns whether buffered records must be written now.

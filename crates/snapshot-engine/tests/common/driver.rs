@@ -95,6 +95,13 @@ impl Driver {
         let Progress { accepted: before, written, .. } = self.engine.progress();
         let lines = self.ledger.as_ref().map(|ledger| ledger.lines_of(&event, self.now.wall));
         let position = self.engine.handle_event(self.now, event);
+        if let Some(ledger) = &self.ledger {
+            assert_eq!(position.dropped(), ledger.dropped(&event), "{event:?}");
+        }
+        if position.dropped().is_some() {
+            assert_eq!(self.engine.progress().accepted, before, "{event:?} is dropped");
+            return position;
+        }
         assert_eq!(position, self.engine.progress().accepted);
         if let (Some(lines), Some(ledger)) = (lines, &mut self.ledger) {
             let changes = position > before;

@@ -154,36 +154,47 @@ fn a_difference_right_after_our_own_rename_is_not_a_foreign_change() {
 }
 
 #[test]
-fn three_foreign_changes_within_a_minute_end_the_checks() {
-    // Another program changes the file at each of these seconds. After `expect` changes the path is no longer compared.
-    let check = |seconds: &[u64], expect: Option<usize>| {
+fn after_three_foreign_changes_within_a_minute_rewrites_back_off() {
+    // Another program changes the file at each of these seconds. `expect` has the changes that are not repaired at once.
+    let check = |seconds: &[u64], expect: &[u64]| {
         let mut driver = Driver::new(&quiet());
         driver.foreign = true;
-        let mut off = None;
-        for (number, second) in seconds.iter().enumerate() {
+        let mut late = Vec::new();
+        for second in seconds {
             let now = driver.now.instant.0;
             driver.advance(Duration::from_secs(*second).checked_sub(now).unwrap());
-            driver.disk.edit(|bytes| bytes.extend(b"#\n"));
+            driver.disk.plant(None);
             // The next write finds the change.
-            driver.join("a", &format!("h:{}", number + 1));
-            driver.engine.request_sync();
-            driver.run();
-            assert_eq!(driver.engine.health().stale, None);
-            let is_off =
-                driver.engine.health().warnings().any(|warning| warning == Warning::CheckOff);
-            if is_off && off.is_none() {
-                off = Some(number + 1);
-            }
+            driver.join("a", &format!("h:{second}"));
+            driver.advance(500 * MS);
+            late.extend(driver.engine.health().stale.map(|_| *second));
+            driver.advance(SECOND);
+            assert!(driver.engine.health().is_good());
+            assert_eq!(driver.reopened().len(), 1);
         }
-        assert_eq!(off, expect, "{seconds:?}");
-        // The last change made the log stale, too, and it was rewritten.
-        assert_eq!(driver.engine.stats().rewrites, seconds.len().min(expect.unwrap_or(99)) as u64);
+        assert_eq!(late, expect, "{seconds:?}");
     };
-    check(&[1, 2, 3], Some(3));
-    check(&[1, 30, 61], Some(3));
-    check(&[1, 30, 62], None);
-    check(&[1, 30, 62, 80], Some(4));
-    check(&[1, 100, 200, 300], None);
+    check(&[1, 3, 5, 7], &[5, 7]);
+    check(&[1, 30, 61], &[61]);
+    check(&[1, 30, 62], &[]);
+    check(&[1, 30, 62, 80], &[80]);
+    check(&[1, 100, 200, 300], &[]);
+}
+
+#[test]
+fn a_requested_check_begins_after_the_request() {
+    let mut driver = Driver::new(&quiet());
+    driver.engine.request_check();
+    driver.run_to(Check);
+    let wanted = driver.engine.request_check();
+    driver.end();
+    assert!(driver.engine.checks() < wanted);
+    assert_eq!((driver.run(), driver.engine.checks()), (vec![Check], wanted));
+    // It also serves the write that is due.
+    driver.join("a", "1.1.1.1:1");
+    driver.engine.request_sync();
+    driver.engine.request_check();
+    assert_eq!(driver.run(), [Check, WriteLog, SyncLog]);
 }
 
 #[test]

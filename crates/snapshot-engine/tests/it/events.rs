@@ -6,8 +6,8 @@ use crate::common::driver::{Driver, Mark, START, lines, member, without_seals};
 use crate::common::{decode, model_of, policy, sealed};
 use proptest::prelude::*;
 use snapshot_engine::{
-    Coordinate, Event, Identity, InvalidEvent, InvalidMember, LamportTime, LogFile, Member, Mode,
-    Policy,
+    Coordinate, Dropped, Event, Identity, InvalidEvent, InvalidMember, LamportTime, LogFile,
+    Member, Mode, Policy,
 };
 
 const HOUR: Duration = Duration::from_secs(3600);
@@ -203,7 +203,8 @@ fn a_refused_event_is_counted_and_changes_nothing() {
         }));
         assert_eq!(policy.admit(&event).err(), expect, "{event:?}");
         assert_eq!(driver.engine.stats().refused - before.1, u64::from(refused), "{event:?}");
-        assert_eq!(position == before.0, refused, "{event:?}");
+        assert_eq!(position.dropped(), refused.then_some(Dropped::ClockTooHigh), "{event:?}");
+        assert_eq!(driver.engine.progress().accepted == before.0, refused, "{event:?}");
     };
     check(&mut driver, user(max + 1), true);
     check(&mut driver, query(max + 1), true);
@@ -396,7 +397,6 @@ fn an_event_that_changes_nothing_has_the_position_of_the_last_one() {
     let first = driver.join("a", "1.1.1.1:1");
     assert_eq!(driver.join("a", "1.1.1.1:1"), first);
     assert_eq!(driver.record(user(0)), first);
-    assert_eq!(driver.record(user(u64::MAX)), first, "a refused one too");
     let second = driver.fail_member("a");
     assert!(second > first);
     assert_eq!(driver.fail_member("a"), second);
@@ -404,6 +404,7 @@ fn an_event_that_changes_nothing_has_the_position_of_the_last_one() {
     assert_eq!(driver.engine.progress().written, second);
     assert_eq!(driver.join("a", "1.1.1.1:1"), driver.engine.progress().accepted);
     let left = driver.record(Event::Leave);
-    assert_eq!(driver.join("b", "1.1.1.1:1"), left);
+    assert_eq!(driver.record(Event::Leave), left);
+    assert_eq!(driver.join("b", "1.1.1.1:1").dropped(), Some(Dropped::Left));
     assert_eq!(model_of(driver.engine.state()).alive.len(), 0);
 }

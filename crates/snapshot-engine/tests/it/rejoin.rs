@@ -349,3 +349,70 @@ fn late_results_change_nothing() {
     rejoin.handle_result(now, tried[0].0, false);
     assert_eq!(rejoin.poll(Instant(HOUR)), Next::Done);
 }
+
+/// Runs for `seconds`, in which only the address `up` answers. Returns the addresses that were tried.
+fn tried_within(rejoin: &mut Rejoin, seconds: u64, up: &str) -> Vec<String> {
+    let (mut now, mut tried) = (Instant::default(), Vec::new());
+    loop {
+        match rejoin.poll(now) {
+            Next::Try { attempt, addr, .. } => {
+                let addr = String::from_utf8(addr.to_vec()).unwrap();
+                rejoin.handle_result(now, attempt, addr == up);
+                tried.push(addr);
+            }
+            Next::Wait(Some(at)) if at.0 <= Duration::from_secs(seconds) => now = at,
+            _ => return tried,
+        }
+    }
+}
+
+#[test]
+fn only_another_member_ends_the_fast_retries() {
+    let check = |owner: Option<&str>, members: &[&str], expect_fast: bool| {
+        for seed in 0..20 {
+            let now = Instant::default();
+            // The host has taken over the address of n2, so that contact succeeds.
+            let mut rejoin = rejoin(&[1, 2], seed, now);
+            if let Some(owner) = owner {
+                rejoin = rejoin.with_owner(owner.as_bytes());
+            }
+            for member in members {
+                rejoin.handle_member(now, member.as_bytes(), Membership::Alive);
+            }
+            let tried = tried_within(&mut rejoin, 14, "10.0.0.2:7946");
+            let attempts = tried.iter().filter(|addr| *addr == "10.0.0.1:7946").count();
+            let expect = if expect_fast { 4..=5 } else { 1..=1 };
+            assert!(expect.contains(&attempts), "{owner:?} {members:?}: {attempts}");
+        }
+    };
+    check(Some("own"), &["own"], true);
+    check(None, &["own", "own"], true);
+    check(Some("own"), &["other"], false);
+    check(None, &["own", "other"], false);
+}
+
+#[test]
+fn a_seed_is_tried_until_it_has_answered_and_another_node_is_a_member() {
+    let now = Instant::default();
+    let mut rejoin = rejoin(&[0], 3, now).with_owner(b"n0");
+    for seed in ["own:1", "other:1", "own:1"] {
+        rejoin.add_seed(seed.as_bytes());
+    }
+    assert_eq!(rejoin.remaining(), 0, "seeds are not counted");
+    let tried = tried_within(&mut rejoin.clone(), 14, "own:1");
+    assert_eq!(tried[..2], ["own:1", "other:1"]);
+    assert!(tried.iter().filter(|addr| *addr == "other:1").count() >= 4, "{tried:?}");
+    assert_eq!(tried_within(&mut rejoin, 0, "own:1").len(), 2);
+    rejoin.handle_member(now, b"other", Membership::Alive);
+    assert_eq!(tried_within(&mut rejoin, 3600, "other:1"), ["other:1"]);
+    assert_eq!(rejoin.poll(now), Next::Done);
+    rejoin.handle_alone(now);
+    assert_eq!(tried_within(&mut rejoin, 0, ""), ["own:1", "other:1"]);
+}
+
+#[test]
+fn many_dead_nodes_do_not_delay_a_seed() {
+    let mut rejoin = rejoin(&(1..100).collect::<Vec<_>>(), 3, Instant::default());
+    rejoin.add_seed(b"seed:1");
+    assert_eq!(tried_within(&mut rejoin, 0, "")[4], "seed:1");
+}

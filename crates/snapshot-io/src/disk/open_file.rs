@@ -14,6 +14,18 @@ use crate::storage::{Access, Comparison, Storage, StorageFile};
 pub(crate) struct OpenFile {
     pub(crate) file: Box<dyn StorageFile>,
     left: Left,
+    recognition: Recognition,
+}
+
+/// How a file is recognised at its path.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Recognition {
+    ByInode,
+    /// We have just put the file there, so the next comparison shows whether its inode number can be trusted.
+    JustRenamed,
+    /// The file system reports different inode numbers for the same file. Another file shows by its length, at the
+    /// latest with our next write.
+    ByLength,
 }
 
 /// How we left a file after our last write.
@@ -28,7 +40,7 @@ impl OpenFile {
     /// Wraps a file of `len` bytes.
     pub(crate) fn new(file: Box<dyn StorageFile>, len: u64) -> Self {
         let modified = modified(&*file);
-        Self { file, left: Left { len, modified } }
+        Self::resume(file, Left { len, modified })
     }
 
     /// Writes as much as one call accepts and returns the rest.
@@ -45,7 +57,7 @@ impl OpenFile {
     /// Another time of the last write proves nothing, since `touch` changes it, and some systems set it late. The seals
     /// then show whether the contents have changed, which is expensive but rare.
     pub(crate) fn is_unchanged(&mut self, storage: &dyn Storage, path: &Path) -> io::Result<bool> {
-        if self.file.compare(path, self.left.len)? != Comparison::Same {
+        if !self.is_at(storage, path)? {
             return Ok(false);
         }
         let modified = modified(&*self.file);
@@ -57,6 +69,36 @@ impl OpenFile {
             self.left.modified = modified;
         }
         Ok(is_sealed)
+    }
+
+    /// Returns whether `path` has this file, with the length that we left.
+    pub(crate) fn is_at(&mut self, storage: &dyn Storage, path: &Path) -> io::Result<bool> {
+        let comparison = self.file.compare(path, self.left.len)?;
+        if comparison != Comparison::Replaced || self.recognition == Recognition::ByInode {
+            if self.recognition == Recognition::JustRenamed {
+                self.require_inode();
+            }
+            return Ok(comparison == Comparison::Same);
+        }
+        // What cannot be opened as a regular file is not our log.
+        let len = storage.open(path, Access::Read).and_then(|there| there.size());
+        let is_there = len.is_ok_and(|len| len == self.left.len);
+        self.recognition = if is_there { Recognition::ByLength } else { Recognition::ByInode };
+        Ok(is_there)
+    }
+
+    /// Records that we have renamed this file to the path of the log.
+    pub(crate) const fn renamed(&mut self) {
+        self.recognition = Recognition::JustRenamed;
+    }
+
+    /// From now on, recognises the file only by its inode number.
+    pub(crate) const fn require_inode(&mut self) {
+        self.recognition = Recognition::ByInode;
+    }
+
+    pub(crate) fn compares_lengths(&self) -> bool {
+        self.recognition == Recognition::ByLength
     }
 
     /// Closes the file and returns how we left it.
@@ -71,7 +113,7 @@ impl OpenFile {
 
     /// Wraps a file that was opened again.
     pub(crate) fn resume(file: Box<dyn StorageFile>, left: Left) -> Self {
-        Self { file, left }
+        Self { file, left, recognition: Recognition::ByInode }
     }
 }
 

@@ -3,10 +3,9 @@
 use std::path::Path;
 use std::time::Duration;
 
-use snapshot_engine::{
-    Effect, Engine, Event, Health, Instant, Now, Outcome, Position, UnixMillis, Warning,
-};
+use snapshot_engine::{Effect, Engine, Event, Health, Instant, Now, Outcome, Position, UnixMillis};
 
+use crate::callbacks::Callbacks;
 use crate::disk::Disk;
 use crate::health_reporter::HealthReporter;
 use crate::open::{self, Opened};
@@ -27,6 +26,7 @@ pub struct Stepper {
     /// The call in progress: it was carried out, but the engine has not been informed of its result.
     flight: Option<(Effect, Outcome, Option<NotDurable>)>,
     health_reporter: HealthReporter,
+    callbacks: Callbacks,
 }
 
 impl Stepper {
@@ -43,8 +43,18 @@ impl Stepper {
         disk.keep_locked();
         let now = Now { instant: Instant::default(), wall };
         let health_reporter =
-            HealthReporter::new(health(&engine, &disk), options.on_health.clone());
-        Ok((Self { engine, disk, now, flight: None, health_reporter }, recovery))
+            HealthReporter::new(disk.warnings().add_to(engine.health()), options.on_health.clone());
+        Ok((
+            Self {
+                engine,
+                disk,
+                now,
+                flight: None,
+                health_reporter,
+                callbacks: Callbacks::default(),
+            },
+            recovery,
+        ))
     }
 
     /// Records an event at the current time.
@@ -85,7 +95,7 @@ impl Stepper {
     pub fn end(&mut self) -> Option<Outcome> {
         let (effect, outcome, failure) = self.flight.take()?;
         self.engine.handle_outcome(self.now, effect, outcome);
-        self.health_reporter.report(self.health(), failure.as_ref());
+        self.health_reporter.report(self.health(), failure.as_ref(), &self.callbacks);
         self.disk.close_replaced_log();
         Some(outcome)
     }
@@ -131,7 +141,7 @@ impl Stepper {
     /// Returns the health, as [`Snapshotter::health`](crate::Snapshotter::health) does.
     #[must_use]
     pub fn health(&self) -> Health {
-        health(&self.engine, &self.disk)
+        self.callbacks.add_to(self.disk.warnings().add_to(self.engine.health()))
     }
 
     /// Returns the current time.
@@ -145,9 +155,4 @@ impl Stepper {
         let passed = u64::try_from(passed.as_millis()).unwrap_or(u64::MAX);
         self.now = Now { instant, wall: UnixMillis(self.now.wall.0.saturating_add(passed)) };
     }
-}
-
-fn health(engine: &Engine, disk: &Disk) -> Health {
-    let health = engine.health();
-    if disk.is_locked() { health } else { health.with(Warning::Unlocked) }
 }

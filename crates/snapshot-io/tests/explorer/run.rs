@@ -92,7 +92,7 @@ impl Settings {
             // Garbage on the disk may contain wrong times, which must not make nodes too old.
             policy.failed_retention = Duration::MAX;
         });
-        Options::new().policy(policy).storage(storage)
+        Options::from(policy).storage(storage)
     }
 
     pub(crate) fn other(self) -> Self {

@@ -78,7 +78,7 @@ impl Run {
         (workload.policy)(&mut policy);
         let told = Arc::<Mutex<Vec<Health>>>::default();
         let tell = Arc::clone(&told);
-        let options = Options::new().policy(policy.clone()).storage(storage.clone());
+        let options = Options::from(policy.clone()).storage(storage.clone());
         let options = options.on_health(move |health| tell.lock().unwrap().push(health));
         for (at, fault) in &plan.faults {
             storage.fail(*at, *fault);
@@ -221,6 +221,10 @@ impl Run {
         let (before, is_calm) = (progress.accepted, progress.written == progress.accepted);
         let lines = self.ledger.as_ref().unwrap().lines_of(&event, wall);
         let position = self.stepper().record(event);
+        assert_eq!(position.dropped(), self.ledger.as_ref().unwrap().dropped(&event), "{event:?}");
+        if position.dropped().is_some() {
+            return position;
+        }
         // An event that changes nothing has the position of all events before it, and no earlier one. During a burst
         // this is not known yet.
         assert!(position > before || lines.is_empty(), "{event:?}");

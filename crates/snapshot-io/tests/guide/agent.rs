@@ -1,10 +1,11 @@
 use std::error::Error;
+use std::io::{Write, stderr};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use std::{env, thread};
 
-use snapshot_io::{Event, Identity, InvalidMember, LamportClock, Options, Rejoiner, Snapshotter};
+use snapshot_io::{Event, Identity, InvalidMember, LamportClock, Options, Snapshotter};
 
 fn main() -> Result<(), Box<dyn Error>> {
     let path = env::args_os().nth(1).ok_or("usage: agent SNAPSHOT")?;
@@ -17,24 +18,20 @@ fn run(path: &Path) -> Result<(), Box<dyn Error>> {
     let (log, recovery) = Options::new()
         .identity(Identity::of_node("web-1")?.in_cluster("prod")?)
         .clock_source(move || source.time())
-        .on_health(|health| eprintln!("snapshot: {health}"))
+        // Unlike `eprintln!`, this does not panic if standard error is closed.
+        .on_health(|health| _ = writeln!(stderr(), "snapshot: {health}"))
         .open(path)?;
     for found in &recovery.report.findings {
         eprintln!("snapshot: line {}: {}", found.line, found.kind);
     }
     clock.witness(recovery.clocks.clock);
     let (engine, events) = Engine::start(clock);
-    let rejoiner = rejoin(&log, &engine);
-    if recovery.alive == 0 {
-        // The seed node of the configuration.
-        engine.contact("10.0.0.9:7946");
-    }
+    rejoin(&log, engine);
     for event in events {
         if let Err(error) = record(&log, event) {
             eprintln!("snapshot: {error}");
         }
     }
-    rejoiner.cancel();
     Ok(log.close().wait(Duration::from_secs(5))?)
 }
 
@@ -52,11 +49,10 @@ fn record(log: &Snapshotter, event: Heard) -> Result<(), InvalidMember> {
     Ok(())
 }
 
-fn rejoin(log: &Snapshotter, engine: &Arc<Engine>) -> Rejoiner {
-    let (rejoiner, engine) = (log.rejoin(), Arc::clone(engine));
-    let run = rejoiner.clone();
-    thread::spawn(move || run.run(|_name, addr| engine.contact(addr)));
-    rejoiner
+fn rejoin(log: &Snapshotter, engine: Arc<Engine>) {
+    // The seed nodes of the configuration.
+    let rejoiner = log.rejoin().with_seeds(["10.0.0.9:7946"]);
+    thread::spawn(move || rejoiner.run(|_name, addr| engine.contact(addr)));
 }
 
 // Replace everything below by your gossip engine. This one finds one cluster, reports its news, and stops.

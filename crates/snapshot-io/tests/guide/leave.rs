@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use snapshot_io::{NotDurable, Snapshotter};
 
-/// Leaves the cluster for good. Cancel the rejoiner first.
+/// Leaves the cluster for good.
 pub fn leave(log: Snapshotter, engine_leaves: impl FnOnce()) -> Result<(), NotDurable> {
     const PATIENCE: Duration = Duration::from_secs(5);
     // First the file: a node that other agents take for gone must not come back.

@@ -97,6 +97,9 @@ fn the_program_finds_its_cluster_again() {
     assert_eq!(again.len(), 1, "it has handled the event: {again:?}");
     let (log, recovery) = Options::new().open(&path).unwrap();
     assert_eq!((recovery.alive, log.rejoin_candidates(9).len()), (1, 2));
+    drop(log);
+    fs::write(&path, "alive: web-1 10.0.0.1:7946\n").unwrap();
+    assert!(life()[0].starts_with("joins at 10.0.0.9:7946"), "its file has only itself");
 }
 
 #[test]
@@ -128,6 +131,7 @@ fn the_page_says_what_to_do_with_each_error_and_finding() {
         ("crates/snapshot-io/src/error.rs", "pub enum OpenError {", 4),
         ("crates/snapshot-io/src/options.rs", "pub enum OnForeignCluster {", 3),
         ("crates/snapshot-engine/src/event.rs", "pub enum InvalidMember {", 6),
+        ("crates/snapshot-engine/src/progress.rs", "pub enum Dropped {", 3),
         ("crates/snapshot-engine/src/health.rs", "pub enum Cause {", 9),
         ("crates/snapshot-engine/src/health.rs", "pub enum Warning {", 5),
         ("crates/snapshot-engine/src/finding.rs", "pub enum FindingKind {", 21),
@@ -138,6 +142,29 @@ fn the_page_says_what_to_do_with_each_error_and_finding() {
         assert!(found.len() >= least, "{begin} {found:?}");
         for variant in found {
             assert!(page.contains(&format!("`{variant}`")), "{begin} {variant} is not on the page");
+        }
+    }
+}
+
+#[test]
+fn each_name_of_serf_has_a_link_and_an_alias() {
+    let sources = fs::read_dir(root().join("crates/snapshot-io/src")).unwrap();
+    let sources: String =
+        sources.filter_map(|file| fs::read_to_string(file.unwrap().path()).ok()).collect();
+    let aliases: String =
+        sources.split("#[doc(alias").skip(1).map(|rest| rest.split(']').next().unwrap()).collect();
+    let page = fs::read_to_string(root().join("docs/FROM_SERF.md")).unwrap();
+    let rows: Vec<_> = page.lines().filter(|line| line.starts_with("| [`")).collect();
+    assert!(rows.len() > 25);
+    assert!(!page.contains("\n| `"), "a row has no link to Serf");
+    // The search ignores case, and finds these names without an alias.
+    let same = ["Leave", "compact", "replay", "path", "clock"];
+    for row in rows {
+        let cells: Vec<_> = row.split('|').collect();
+        assert!(cells[2].contains("](../crates/"), "{row}");
+        for name in cells[1].split('`').skip(1).step_by(2) {
+            let is_found = same.contains(&name) || aliases.contains(&format!("\"{name}\""));
+            assert!(is_found || name.starts_with("serf.snapshot."), "{name} is no alias");
         }
     }
 }
@@ -180,11 +207,9 @@ async fn the_asynchronous_agent_recovers_after_a_restart() {
     for alive in [0, 1] {
         let (log, recovery) = Options::new().open(&path).unwrap();
         assert_eq!(recovery.alive, alive);
-        let rejoiner = log.rejoin();
-        let run = rejoiner.clone();
-        let task = tokio::task::spawn_blocking(move || run.run(|_, addr| addr == "10.0.0.2:7946"));
+        let task = asynchronous::rejoin(&log, &["10.0.0.9:7946".into()], |_| async { false });
         log.record_alive("web-2", "10.0.0.2:7946").unwrap();
-        asynchronous::shut_down(log, &rejoiner).await.unwrap();
+        asynchronous::shut_down(log).await.unwrap();
         task.await.unwrap();
     }
 }

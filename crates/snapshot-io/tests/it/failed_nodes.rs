@@ -85,7 +85,7 @@ fn nodes_dropped_by_a_lower_limit_do_not_return() {
     let with_limit = |storage: &SimStorage, max_failed| {
         let mut policy = Policy::default();
         policy.max_failed = max_failed;
-        let options = Options::new().storage(storage.clone()).policy(policy);
+        let options = Options::from(policy).storage(storage.clone());
         Stepper::open(&options, PATH, NOW).unwrap().0
     };
     let mut storage = SimStorage::new();

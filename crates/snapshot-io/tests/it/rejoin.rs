@@ -1,8 +1,13 @@
-//! Tests rejoining on a thread of the host.
+//! Tests rejoining on threads and in tasks of the host.
 
+use std::future::{pending, ready};
 use std::sync::mpsc;
+use std::time::Duration;
 
-use snapshot_io::{Event, Member, Membership, Snapshotter};
+use snapshot_io::sim::SimStorage;
+use snapshot_io::{Event, Identity, Member, Membership, Options, Snapshotter};
+use tokio::task::yield_now;
+use tokio::time::{sleep, timeout};
 
 fn log_of(nodes: &[&str]) -> Snapshotter {
     let log = Snapshotter::disabled();
@@ -62,4 +67,111 @@ fn a_member_event_ends_a_waiting_run() {
     assert_eq!(rejoiner.wanted(), 0);
     rejoiner.alone();
     assert_eq!(rejoiner.wanted(), 1, "a node that is alone starts again");
+}
+
+/// Opens the file of `own`, which has these nodes.
+fn restarted(nodes: &[&str]) -> Snapshotter {
+    let options = Options::new().identity(Identity::of_node("own").unwrap());
+    let (log, _) = options.storage(SimStorage::new()).open("/snapshot").unwrap();
+    for node in nodes {
+        log.record_alive(node, "10.0.0.1:7946").unwrap();
+    }
+    log
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_own_join_does_not_end_the_fast_retries() {
+    for log in [restarted(&["own", "a"]), log_of(&["own", "a"])] {
+        let rejoiner = log.rejoin();
+        log.record_alive("own", "10.0.0.1:7946").unwrap();
+        let mut attempts = 0;
+        let join = |name: Vec<u8>, _| {
+            assert_eq!(name, b"a");
+            attempts += 1;
+            ready(false)
+        };
+        timeout(Duration::from_secs(16), rejoiner.run_async(join, sleep)).await.unwrap_err();
+        assert!(attempts >= 5, "{attempts}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_agent_that_knows_only_itself_joins_a_seed_that_starts_late() {
+    let log = restarted(&["own"]);
+    let rejoiner = log.rejoin().with_seeds(["own:1", "seed:1"]);
+    let start = tokio::time::Instant::now();
+    let (done, completed) = mpsc::channel();
+    let join = |name: Vec<u8>, addr: String| {
+        let (log, done) = (log.clone(), done.clone());
+        async move {
+            assert!(name.is_empty());
+            if addr == "own:1" || start.elapsed() < Duration::from_secs(100) {
+                return addr == "own:1";
+            }
+            log.record_alive("seed", "10.0.0.9:7946").unwrap();
+            yield_now().await;
+            done.send(()).is_ok()
+        }
+    };
+    // The run is `Send`, as `tokio::spawn` requires.
+    let run: std::pin::Pin<Box<dyn Future<Output = ()> + Send>> =
+        Box::pin(rejoiner.run_async(join, sleep));
+    timeout(Duration::from_secs(200), run).await.unwrap();
+    assert_eq!(completed.try_iter().count(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_join_is_completed_although_its_member_is_reported_first() {
+    let log = restarted(&["a"]);
+    let is_complete = &std::cell::Cell::new(false);
+    let join = |name, addr| {
+        log.record_alive(name, addr).unwrap();
+        async move {
+            yield_now().await;
+            is_complete.set(true);
+            true
+        }
+    };
+    timeout(Duration::from_secs(1), log.rejoin().run_async(join, sleep)).await.unwrap();
+    assert!(is_complete.get());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_run_has_four_contacts_at_a_time_and_may_be_dropped() {
+    let rejoiner = log_of(&["a", "b", "c", "d", "e"]).rejoin();
+    for _ in 0..3 {
+        let mut attempts = 0;
+        let join = |_, _| {
+            attempts += 1;
+            pending()
+        };
+        timeout(Duration::from_secs(60), rejoiner.run_async(join, sleep)).await.unwrap_err();
+        assert_eq!(attempts, 4);
+    }
+}
+
+#[tokio::test]
+async fn every_run_ends_at_a_leave_and_at_a_close() {
+    type End = fn(Snapshotter) -> Option<Snapshotter>;
+    let ends: [End; 4] = [
+        |log| Some(log).inspect(|log| drop(log.leave())),
+        |log| Some(log).inspect(|log| _ = log.record(Event::Leave)),
+        |log| Some(log).inspect(|log| drop(log.clone().close())),
+        |_| None,
+    ];
+    test_support::watch();
+    for end in ends {
+        let log = restarted(&["a"]);
+        let (blocking, rejoiner) = (log.rejoin(), log.rejoin());
+        let thread = std::thread::spawn(move || blocking.run(|_, _| false));
+        let ending = async {
+            yield_now().await;
+            end(log)
+        };
+        let ((), log) = tokio::join!(rejoiner.run_async(|_, _| pending(), sleep), ending);
+        thread.join().unwrap();
+        if let Some(log) = log {
+            log.rejoin().with_seeds(["seed:1"]).run(|_, _| panic!("it has ended"));
+        }
+    }
 }

@@ -238,8 +238,16 @@ impl History {
         let (before, is_calm) = (progress.accepted, progress.written == progress.accepted);
         let position = self.stepper().record(event);
         // During a burst it is not known yet whether an event changes anything.
-        let is_right =
-            if lines.is_empty() { position == before || !is_calm } else { position > before };
+        let is_dropped = self.left && !matches!(event, Event::Clock(_) | Event::Leave);
+        let is_right = if is_dropped {
+            position.dropped() == Some(snapshot_io::Dropped::Left)
+        } else if position.dropped().is_some() {
+            false
+        } else if lines.is_empty() {
+            position == before || !is_calm
+        } else {
+            position > before
+        };
         if !is_right {
             return Err(format!(
                 "{event:?} gave {position:?} after {before:?}, expected {lines:?}"
@@ -406,21 +414,15 @@ impl History {
 
     /// Opens the path as the next process would.
     fn open(&mut self) -> Checked {
-        let mut options = Options::new()
+        let options = Options::new()
             .storage(self.storage.clone())
             .durability(self.settings.durability)
             .rejoin_after_leave(self.settings.rejoin_after_leave)
             .min_compact_size(self.settings.min_compact_size)
-            .max_pending(self.settings.max_pending);
-        let mut policy = snapshot_io::Policy::default();
-        policy.max_failed = self.settings.max_failed;
-        // Garbage on the disk may contain wrong times, which must not make nodes too old.
-        policy.failed_retention = Duration::MAX;
-        policy.durability = self.settings.durability;
-        policy.rejoin_after_leave = self.settings.rejoin_after_leave;
-        policy.min_compact_size = self.settings.min_compact_size;
-        policy.max_pending = self.settings.max_pending;
-        options = options.policy(policy);
+            .max_pending(self.settings.max_pending)
+            .max_failed(self.settings.max_failed)
+            // Garbage on the disk may contain wrong times, which must not make nodes too old.
+            .failed_retention(Duration::MAX);
         let (mut stepper, _) =
             Stepper::open(&options, PATH, self.wall).map_err(|error| error.to_string())?;
         let found = model_of(stepper.engine().state());

@@ -10,7 +10,9 @@ use std::time::Duration;
 use loom::sync::{Condvar, Mutex};
 use loom::thread;
 use snapshot_io::sim::{At, Call, Fault, SimStorage, errno};
-use snapshot_io::{Durability, Durable, Event, Member, NotDurable, Options, Policy, Snapshotter};
+use snapshot_io::{
+    Dropped, Durability, Durable, Event, Member, NotDurable, Options, Policy, Snapshotter,
+};
 use snapshot_model::{Model, Rules};
 
 /// Maximum number of preemptions per execution, unless the environment sets it. Two are enough to find most races.
@@ -36,7 +38,7 @@ fn open(storage: &SimStorage) -> Snapshotter {
     let mut policy = Policy::default();
     policy.durability = Durability::Always;
     policy.check_interval = Duration::ZERO;
-    let options = Options::new().policy(policy).storage(storage.clone());
+    let options = Options::from(policy).storage(storage.clone());
     options.open("/snapshot").unwrap().0
 }
 
@@ -142,10 +144,10 @@ fn a_leave_is_acknowledged_when_it_is_durable() {
             })
         };
         let before = log.record(join("a"));
-        // Its position is safe, whether it came before the leave or was not recorded at all.
-        log.durable(before).wait(Duration::MAX).unwrap();
-        let known = log.with_state(|state| state.alive().count() + state.failed_len());
-        assert!(known == 0 || is_there(&storage, "a"));
+        match log.durable(before).wait(Duration::MAX) {
+            Ok(()) => assert!(is_there(&storage, "a"), "it was said to be durable"),
+            Err(error) => assert_eq!(error.dropped(), Some(Dropped::Left)),
+        }
         other.join().unwrap();
     });
 }
@@ -191,6 +193,76 @@ fn dropping_the_last_handle_ends_in_any_order() {
         assert!(is_there(&storage, "a") && is_there(&storage, "b"));
         assert_eq!(storage.open_files(), 0);
     });
+}
+
+/// What a thread does with its clone before it drops it.
+#[derive(Clone, Copy, Debug)]
+enum Act {
+    Record,
+    RecordAll,
+    RecordAndSync,
+    Leave,
+    Close,
+    Drop,
+}
+
+impl Act {
+    /// Does it, and checks that a wait succeeds only for what is stored, and fails only for a cause that exists.
+    fn run(self, log: Snapshotter, storage: &SimStorage, name: &str, other: Self) {
+        let has_left = || {
+            let file = storage.crash_images(0, 2).next().unwrap().storage.contents("/snapshot");
+            file.unwrap().windows(7).any(|bytes| bytes == b"\nleave\n")
+        };
+        let wait = match self {
+            Self::Record => log.durable(log.record(join(name))),
+            Self::RecordAll => log.durable(log.record_all(&[join(name), Event::Clock(3.into())])),
+            Self::RecordAndSync => {
+                log.record(join(name));
+                log.sync()
+            }
+            Self::Leave => log.leave(),
+            Self::Close => {
+                let position = log.record(join(name));
+                log.close().wait(Duration::MAX).unwrap();
+                return assert_eq!(is_there(storage, name), position.dropped().is_none());
+            }
+            Self::Drop => return,
+        };
+        match (wait.wait(Duration::MAX).map_err(|error| error.dropped()), self, other) {
+            (Ok(()), Self::Leave, _) => assert!(has_left()),
+            // A sync covers the accepted events, and the leave may have come first.
+            (Ok(()), Self::RecordAndSync, Self::Leave) => {
+                assert!(is_there(storage, name) || has_left())
+            }
+            (Ok(()), ..) => assert!(is_there(storage, name), "{self:?} was said to be durable"),
+            (Err(Some(Dropped::Closed)), _, Self::Close)
+            | (Err(Some(Dropped::Left)), Self::Record | Self::RecordAll, Self::Leave) => {
+                assert!(!is_there(storage, name), "{self:?} was said to be dropped");
+            }
+            (Err(cause), ..) => panic!("{self:?} beside {other:?} has failed: {cause:?}"),
+        }
+    }
+}
+
+#[test]
+fn clones_record_wait_leave_close_and_drop_in_any_order() {
+    use Act::{Close, Drop, Leave, Record, RecordAll, RecordAndSync};
+    let acts = [Record, RecordAll, RecordAndSync, Leave, Close, Drop];
+    for (index, one) in acts.into_iter().enumerate() {
+        for other in acts.into_iter().skip(index) {
+            explore(&format!("{one:?}-{other:?}"), move || {
+                let storage = SimStorage::new();
+                let log = open(&storage);
+                let thread = {
+                    let (log, storage) = (log.clone(), storage.clone());
+                    thread::spawn(move || other.run(log, &storage, "b", one))
+                };
+                one.run(log, &storage, "a", other);
+                thread.join().unwrap();
+                assert_eq!(storage.open_files(), 0);
+            });
+        }
+    }
 }
 
 #[test]

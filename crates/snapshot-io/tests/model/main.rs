@@ -7,6 +7,7 @@
 //! blocks all threads, which the model checker reports. It checks that
 //!
 //! - every wait for a position ends, on a thread or as a future, and the event is as durable as promised;
+//! - a wait for an event that a leave or a close of another clone has dropped fails with that cause;
 //! - a failed attempt ends the waits, and the next attempt counts;
 //! - a leave is acknowledged only when it is durable;
 //! - a close ends and closes the files, and so does dropping the last handle, in any order.

@@ -63,7 +63,9 @@ fn events_above_the_limit_are_refused_and_counted() {
     let events: [fn(LamportTime) -> Event<'static>; 3] = [Event::User, Event::Query, Event::Clock];
     for (count, event) in (1..).zip(events) {
         assert!(stepper.engine().policy().admit(&event(LamportTime(u64::MAX))).is_err());
-        assert_eq!(stepper.record(event(LamportTime(u64::MAX))), before);
+        let position = stepper.record(event(LamportTime(u64::MAX)));
+        assert_eq!(position.dropped(), Some(snapshot_io::Dropped::ClockTooHigh));
+        assert_eq!(stepper.engine().progress().accepted, before);
         assert_eq!(stepper.engine().stats().refused, count);
     }
     stepper.record(Event::User(LamportTime(MAX)));

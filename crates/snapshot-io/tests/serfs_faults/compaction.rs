@@ -160,7 +160,7 @@ fn a_busy_writer_still_compacts() {
         [Durability::Always, Durability::Interval(Duration::from_secs(5)), Durability::Os]
     {
         let storage = SimStorage::new();
-        let options = Options::new().policy(policy(|policy| {
+        let options = Options::from(policy(|policy| {
             policy.durability = durability;
             policy.min_compact_size = 4096;
             policy.flush_interval = Duration::ZERO;

@@ -86,9 +86,10 @@ fn after_the_leave_only_higher_clocks_are_recorded() {
             Event::MemberFailed(member("node-0", ADDR)),
             Event::User(LamportTime(9)),
             Event::Query(LamportTime(9)),
-            Event::Clock(LamportTime(5)),
-            Event::Leave,
         ] {
+            assert_eq!(stepper.record(event).dropped(), Some(snapshot_io::Dropped::Left));
+        }
+        for event in [Event::Clock(LamportTime(5)), Event::Leave] {
             assert_eq!(stepper.record(event), left, "{event:?}");
         }
         assert!(stepper.record(Event::Clock(LamportTime(6))) > left);

@@ -138,7 +138,7 @@ fn failed_nodes_are_still_candidates_after_a_restart() {
 fn failed_nodes_do_not_expire_during_an_outage() {
     let storage = SimStorage::new();
     let options = || {
-        Options::new().policy(policy(|policy| {
+        Options::from(policy(|policy| {
             policy.identity = Identity::new(None, Some(b"me")).unwrap();
             policy.check_interval = Duration::from_secs(24 * 3600);
         }))
@@ -163,7 +163,7 @@ fn failed_nodes_do_not_expire_during_an_outage() {
 #[test]
 fn the_oldest_failed_nodes_are_dropped_at_the_limit() {
     let storage = SimStorage::new();
-    let options = || Options::new().policy(policy(|policy| policy.max_failed = 3));
+    let options = || Options::from(policy(|policy| policy.max_failed = 3));
     let (mut stepper, _) = stepper(&storage, PATH, options());
     for name in ["a", "b", "c", "d", "e"] {
         stepper.record(join(name));

@@ -9,9 +9,7 @@ use std::time::Duration;
 use snapshot_io::sim::{At, Call, Fault, SimStorage, errno};
 use snapshot_io::{Cause, Event, Health, LamportTime, Options, Snapshotter, Warning};
 
-use crate::common::{
-    DEADLINE, alive, health_until, join, model_of, policy, read, read_at, stepper,
-};
+use crate::common::{DEADLINE, alive, health_until, join, policy, read, read_at, stepper};
 use crate::place;
 
 const GHOST: &str = "alive: ghost 6.6.6.6:6\n";
@@ -63,8 +61,8 @@ const HANDS: &[(&str, Hand)] = &[
 
 fn open(path: &Path, check_interval: Duration) -> (Snapshotter, Receiver<Health>) {
     let (tell, changes) = mpsc::channel();
-    let options = Options::new().policy(policy(|policy| policy.check_interval = check_interval));
-    let (log, _) = options.on_health(move |health| tell.send(health).unwrap()).open(path).unwrap();
+    let options = Options::from(policy(|policy| policy.check_interval = check_interval));
+    let (log, _) = options.on_health(move |health| _ = tell.send(health)).open(path).unwrap();
     log.record(join("a"));
     log.record(join("b"));
     log.sync().wait(DEADLINE).unwrap();
@@ -163,35 +161,80 @@ fn our_own_rename_is_not_a_foreign_change() {
 }
 
 #[test]
-fn checks_stop_after_three_foreign_changes_a_minute() {
-    let (_dir, path) = place();
-    let (log, changes) = open(&path, Duration::from_millis(10));
-    for round in 1..=3 {
-        fs::write(&path, GHOST).unwrap();
-        let seen = health_until(&changes, |health| health.stale.is_none());
-        assert_eq!(seen[0].stale, Some(Cause::ForeignWriter), "{round}: {seen:?}");
-        assert_eq!(log.stats().foreign_writes, round);
-        // A difference before our first check does not count as a change by another program.
-        log.record(Event::User(LamportTime(round)));
-        log.sync().wait(DEADLINE).unwrap();
+fn no_wait_succeeds_without_the_file_however_often_it_is_changed() {
+    for (hand, act) in HANDS.iter().copied() {
+        let (_dir, path) = place();
+        let (log, _changes) = open(&path, Duration::from_secs(3600));
+        let is_stored = |time| {
+            let found = read_at(&path);
+            assert_eq!(
+                (alive(&found), found.event_clock),
+                (vec!["a".into(), "b".into()], time),
+                "{hand}"
+            );
+        };
+        for time in 1..=6 {
+            act(&path);
+            log.record(Event::User(LamportTime(time)));
+            if let Err(error) = log.sync().wait(DEADLINE) {
+                // A copy right after our rename shows only when a write does not reach it.
+                assert_eq!(hand, "replace by the same bytes", "{error}");
+                log.sync().wait(DEADLINE).unwrap();
+            }
+            is_stored(time);
+            // Nothing is left to write.
+            act(&path);
+            log.sync().wait(DEADLINE).unwrap();
+            is_stored(time);
+        }
+        act(&path);
+        log.close().wait(DEADLINE).unwrap();
+        is_stored(6);
     }
-    // The third change was repaired; a fourth is not checked for.
-    assert_eq!(alive(&read_at(&path)), ["a", "b"]);
-    assert_eq!(log.health().warnings().collect::<Vec<_>>(), [Warning::CheckOff]);
-    fs::remove_file(&path).unwrap();
-    log.record(join("c"));
-    log.sync().wait(DEADLINE).unwrap();
-    assert_eq!((log.stats().foreign_writes, log.health().stale), (3, None));
-    log.compact().wait(DEADLINE).unwrap();
-    assert_eq!(read_at(&path), log.with_state(model_of));
+}
+
+#[test]
+fn a_removal_right_after_our_rename_is_noticed() {
+    let storage = SimStorage::new();
+    let (mut stepper, _) = stepper(&storage, "/snapshot", Options::new());
+    stepper.record(join("a"));
+    stepper.engine().request_rewrite();
+    while stepper.step().unwrap().0 != "sync-dir" {}
+    storage.unplant("/snapshot");
+    stepper.run();
+    assert_eq!(alive(&read(&storage.contents("/snapshot").unwrap())), ["a"]);
+    assert!(stepper.health().is_good());
+}
+
+#[test]
+fn a_file_whose_inode_number_changes_is_recognised_by_its_length() {
+    let storage = SimStorage::new();
+    let (mut stepper, _) = stepper(&storage, "/snapshot", Options::new());
+    stepper.record(join("a"));
+    stepper.engine().request_rewrite();
+    while stepper.step().unwrap().0 != "sync-dir" {}
+    // Such a file system cannot be told from a copy.
+    let (copy, rewrites) =
+        (storage.contents("/snapshot").unwrap(), stepper.engine().stats().rewrites);
+    storage.unplant("/snapshot");
+    storage.plant("/snapshot", copy);
+    stepper.advance(Duration::from_secs(60));
+    assert_eq!(stepper.health().warnings().collect::<Vec<_>>(), [Warning::CheckOff]);
+    assert_eq!(stepper.engine().stats().rewrites, rewrites);
+    // It was a copy, which the next write shows.
+    let position = stepper.record(join("b"));
+    stepper.engine().request_sync();
+    while stepper.engine().progress().written < position {
+        stepper.step().unwrap();
+    }
+    assert_eq!(alive(&read(&storage.contents("/snapshot").unwrap())), ["a", "b"]);
 }
 
 #[test]
 fn events_removed_by_another_program_are_not_durable() {
     let storage = SimStorage::new();
     let (tell, changes) = mpsc::channel();
-    let options =
-        Options::new().policy(policy(|policy| policy.check_interval = Duration::from_millis(10)));
+    let options = Options::from(policy(|policy| policy.check_interval = Duration::from_millis(10)));
     let options =
         options.storage(storage.clone()).on_health(move |health| tell.send(health).unwrap());
     let (log, _) = options.open("/snapshot").unwrap();

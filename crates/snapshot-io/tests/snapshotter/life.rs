@@ -102,7 +102,10 @@ fn a_position_covers_all_earlier_events() {
     let again = log.record(join("a"));
     assert_eq!(first, again, "nothing changed");
     let refused = log.record(Event::User(LamportTime(u64::MAX)));
-    assert_eq!((refused, log.stats().refused), (first, 1));
+    assert_eq!(
+        (refused.dropped(), log.stats().refused),
+        (Some(snapshot_io::Dropped::ClockTooHigh), 1)
+    );
     let mut last = first;
     for name in ["b", "c", "d"] {
         let position = log.record(join(name));
@@ -140,7 +143,7 @@ fn sync_leave_and_compact_mean_synced_under_every_level() {
         log.record(join("c"));
         log.leave().wait(DEADLINE).unwrap();
         all_found(&["a", "b", "c"], true);
-        assert_eq!(log.record(join("d")), log.progress().accepted);
+        assert_eq!(log.record(join("d")).dropped(), Some(snapshot_io::Dropped::Left));
         log.leave().wait(DEADLINE).unwrap();
         all_found(&["a", "b", "c"], true);
     }

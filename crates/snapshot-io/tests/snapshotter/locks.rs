@@ -114,8 +114,7 @@ fn the_lock_is_taken_again_in_a_new_directory() {
     let path = sub.join("serf.snapshot");
     fs::create_dir(&sub).unwrap();
     let (tell, changes) = mpsc::channel();
-    let options =
-        Options::new().policy(policy(|policy| policy.check_interval = Duration::from_millis(10)));
+    let options = Options::from(policy(|policy| policy.check_interval = Duration::from_millis(10)));
     let (log, _) = options.on_health(move |health| tell.send(health).unwrap()).open(&path).unwrap();
     log.record(join("a"));
     log.sync().wait(DEADLINE).unwrap();

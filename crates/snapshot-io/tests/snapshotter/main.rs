@@ -6,12 +6,14 @@
 #[path = "../common/mod.rs"]
 mod common;
 
+mod dropped;
 mod endings;
 mod foreign;
 mod incarnations;
 mod life;
 mod load;
 mod locks;
+mod panics;
 // Links, modes and owners.
 #[cfg(unix)]
 mod places;

@@ -241,24 +241,3 @@ fn a_failed_attempt_ends_every_request_and_the_next_one_counts() {
     log.durable(position).wait(DEADLINE).unwrap();
     assert!(log.health().is_good());
 }
-
-#[test]
-fn a_panic_of_the_host_ends_all_waits() {
-    let storage = SimStorage::new();
-    storage.plant("/snapshot", "alive: a 10.0.0.1:7946\n");
-    let (tell, told) = mpsc::channel();
-    let options = Options::new().storage(storage.clone()).on_health(move |_| {
-        tell.send(()).unwrap();
-        panic!("a host's mistake, which this test asks for");
-    });
-    let (log, _) = options.open("/snapshot").unwrap();
-    // The file was rewritten, and its health reported.
-    told.recv_timeout(DEADLINE).unwrap();
-    let position = log.record(join("b"));
-    let later = log.durable(position).wait(DEADLINE);
-    let closed = log.clone().close().wait(DEADLINE);
-    assert!(!later.is_err_and(|error| error.is_timeout()), "no answer");
-    assert!(!closed.is_err_and(|error| error.is_timeout()), "no answer");
-    let opened = Options::new().storage(storage).open("/snapshot");
-    assert!(opened.is_ok(), "the lock is free: {opened:?}");
-}

@@ -5,7 +5,7 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use snapshot_engine::{Instant, Sample, Sampler};
-use snapshot_io::{Coordinate, Event, LamportClock, LamportTime, Options};
+use snapshot_io::{Coordinate, Event, LamportClock, LamportTime, Options, Snapshotter, State};
 
 use crate::common::{ADDR, DEADLINE, join, member, read_at};
 use crate::place;
@@ -68,7 +68,7 @@ fn the_clock_is_read_while_nothing_happens() {
 #[test]
 fn a_source_may_use_the_snapshot() {
     let (_dir, path) = place();
-    let log = Arc::new(std::sync::OnceLock::<snapshot_io::Snapshotter>::new());
+    let log = Arc::new(std::sync::OnceLock::<Snapshotter>::new());
     let source = {
         let log = Arc::clone(&log);
         move || LamportTime(log.get().map_or(0, |log| log.clocks().clock.0 + 2))
@@ -141,6 +141,70 @@ fn a_coordinate_source_is_not_read_before_its_time() {
     for number in 0..100 {
         log.record(join(&format!("node-{number}")));
     }
-    log.close().wait(DEADLINE).unwrap();
+    log.sync().wait(DEADLINE).unwrap();
     assert_eq!(calls.load(Ordering::SeqCst), 0, "it is read every 60 s, whatever the members do");
+}
+
+fn coordinate(height: f64) -> Coordinate {
+    Coordinate::new([0.25; 8], 1.5, 0.0, height).unwrap()
+}
+
+#[test]
+fn each_ending_and_a_compaction_read_both_sources() {
+    /// Returns the handle if the process would be killed with it open.
+    type Act = fn(Snapshotter) -> Option<Snapshotter>;
+    let acts: [(&str, Act); 6] = [
+        ("close", |log| log.close().wait(DEADLINE).map(|()| None).unwrap()),
+        ("drop", |_| None),
+        ("leave", |log| log.leave().wait(DEADLINE).map(|()| Some(log)).unwrap()),
+        ("compact", |log| log.compact().wait(DEADLINE).map(|()| Some(log)).unwrap()),
+        ("a leave event", |log| {
+            log.durable(log.record_all(&[Event::Leave])).wait(DEADLINE).map(|()| Some(log)).unwrap()
+        }),
+        ("a compaction for the size", |log| {
+            let rewrites = log.stats().rewrites;
+            for time in 1..500 {
+                log.record(Event::User(LamportTime(time)));
+            }
+            test_support::wait_until("a compaction", || log.stats().rewrites > rewrites);
+            Some(log)
+        }),
+    ];
+    for (what, act) in acts {
+        let (_dir, path) = place();
+        let clock = Arc::new(LamportClock::after(LamportTime(300)));
+        let source = Arc::clone(&clock);
+        let options = Options::new().min_compact_size(4096).flush_interval(Duration::ZERO);
+        let options = options.clock_source(move || source.time());
+        let (log, _) = options.coordinate_source(|| coordinate(0.5)).open(&path).unwrap();
+        log.record(join("a"));
+        clock.witness(LamportTime(555));
+        let _open = act(log);
+        let copy = path.with_extension("copy");
+        std::fs::copy(&path, &copy).unwrap();
+        let (log, recovery) = Options::new().open(copy).unwrap();
+        let found = (recovery.clocks.clock, log.with_state(State::coordinate));
+        assert_eq!(found, (LamportTime(555), Some(coordinate(0.5))), "{what}");
+    }
+}
+
+#[test]
+fn the_last_coordinate_stays_until_the_host_has_one() {
+    let (_dir, path) = place();
+    let (log, _) = Options::new().open(&path).unwrap();
+    log.record(Event::Coordinate(coordinate(0.5)));
+    drop(log);
+    let (log, _) = Options::new().optional_coordinate_source(|| None).open(&path).unwrap();
+    log.compact().wait(DEADLINE).unwrap();
+    assert!(log.health().is_good());
+    drop(log);
+    // An unsealed file is rewritten at once, before the host can read its coordinate.
+    std::fs::write(&path, [std::fs::read(&path).unwrap(), b"clock: 3\n".to_vec()].concat())
+        .unwrap();
+    let (log, _) = Options::new().coordinate_source(|| coordinate(0.1)).open(&path).unwrap();
+    log.sync().wait(DEADLINE).unwrap();
+    assert_eq!(
+        (log.stats().rewrites, log.with_state(State::coordinate)),
+        (1, Some(coordinate(0.5)))
+    );
 }

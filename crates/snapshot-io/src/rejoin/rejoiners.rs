@@ -1,0 +1,85 @@
+//! Tells the rejoiners of a snapshot what it records.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
+
+use snapshot_engine::{Event, Instant, Membership, Rejoin};
+
+use super::{Rejoiner, Shared};
+use crate::callbacks::Callbacks;
+use crate::sync::Mutex;
+
+/// The rejoiners of one snapshot that are in use.
+#[derive(Debug)]
+pub(crate) struct Rejoiners {
+    list: Mutex<List>,
+    /// Whether the list has entries. Without any, recording an event takes no second lock.
+    has_any: AtomicBool,
+}
+
+#[derive(Debug, Default)]
+struct List {
+    all: Vec<Weak<Shared>>,
+    /// Whether the owner has left or the snapshot is closed.
+    has_ended: bool,
+}
+
+impl Rejoiners {
+    pub(crate) fn new() -> Self {
+        Self { list: Mutex::new(List::default()), has_any: AtomicBool::new(false) }
+    }
+
+    /// Adds a new rejoiner, which no task runs yet.
+    pub(super) fn add(&self, rejoiner: &Rejoiner) {
+        let mut list = self.list.lock();
+        if list.has_ended {
+            rejoiner.cancel();
+        }
+        list.all.retain(|rejoiner| rejoiner.strong_count() > 0);
+        list.all.push(Arc::downgrade(&rejoiner.0));
+        self.has_any.store(true, Ordering::Relaxed);
+    }
+
+    /// Reports what events say about the host's membership.
+    #[inline]
+    pub(crate) fn handle_events(&self, events: &[Event<'_>], callbacks: &Callbacks) {
+        if !self.has_any.load(Ordering::Relaxed) {
+            return;
+        }
+        for event in events {
+            let (member, membership) = match event {
+                Event::MemberJoin(member) | Event::MemberUpdate(member) => {
+                    (member, Membership::Alive)
+                }
+                Event::MemberFailed(member) => (member, Membership::Failed),
+                Event::MemberLeave(member) | Event::MemberReap(member) => {
+                    (member, Membership::Gone)
+                }
+                _ => continue,
+            };
+            self.member(member.name().as_bytes(), membership, callbacks);
+        }
+    }
+
+    /// Reports the state of a node in the host's membership.
+    pub(crate) fn member(&self, name: &[u8], membership: Membership, callbacks: &Callbacks) {
+        self.change(|rejoin, now| rejoin.handle_member(now, name, membership), callbacks);
+    }
+
+    /// Cancels all rejoiners, and those that are created later.
+    pub(crate) fn end(&self, callbacks: &Callbacks) {
+        self.list.lock().has_ended = true;
+        self.change(|rejoin, _| rejoin.cancel(), callbacks);
+    }
+
+    fn change(&self, change: impl Fn(&mut Rejoin, Instant), callbacks: &Callbacks) {
+        let mut wakers = Vec::new();
+        let mut list = self.list.lock();
+        list.all.retain(|rejoiner| {
+            rejoiner.upgrade().map(|rejoiner| wakers.extend(rejoiner.change(&change))).is_some()
+        });
+        self.has_any.store(!list.all.is_empty(), Ordering::Relaxed);
+        drop(list);
+        callbacks.wake(wakers);
+    }
+}

@@ -1,0 +1,19 @@
+//! Items for tools that read or edit files, and for tests. An agent needs none of them.
+//!
+//! | to | use |
+//! |---|---|
+//! | recover the state of a file | [`replay`] |
+//! | read it line by line | [`read_blocks`], and [`FromUtf16`] for a file that an editor has converted |
+//! | edit it while no agent uses it | [`Exclusive`], [`read_document`] |
+//! | replace the file system | [`Storage`] |
+//!
+//! Each item can also be imported from the root of the crate.
+
+pub use snapshot_engine::{Document, DocumentReader, Engine, Mode, Now, Outcome, Replay};
+pub use snapshot_format::{Block, Decoder, Line, Record, Trust};
+
+pub use crate::exclusive::Exclusive;
+pub use crate::offline::{read_blocks, read_document, replay};
+pub use crate::os::OsStorage;
+pub use crate::storage::{Access, Comparison, Place, Storage, StorageFile};
+pub use crate::utf16::FromUtf16;
