@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use snapshot_io::{Event, Identity, Member, Membership, Snapshotter};
+use snapshot_io::{Identity, Member, Membership};
 use tokio::net::TcpListener;
 use tokio::sync::{Notify, OnceCell};
 use tracing::{error, info, warn};
@@ -65,8 +65,7 @@ async fn live(config: Config) -> Outcome {
             .map_err(|error| error.to_string())?
             .map_err(|error| error.to_string())?
     };
-    let known = Search::new(&log, &identity);
-    let seeds = Search::new(&seeds(&config)?, &Identity::default());
+    let search = Search::new(log.rejoin().with_seeds(seeds(&config)?));
     let Started { engine, events, exchanges, clock_file } =
         engine::start(&config, recovery.clocks).await?;
     let pause = engine::gossip_interval(&config);
@@ -80,7 +79,7 @@ async fn live(config: Config) -> Outcome {
     let http = http.map(|http| http.to_string());
     delivery.send(&Line::Ready { name: &config.name, addr, http }, None);
     let seen = recovery.clocks.event_clock;
-    let has_met_others = known.progress().remaining > 0;
+    let has_met_others = search.progress().remaining > 0;
     let has_joined = has_met_others || config.join.is_empty();
     let exchange = Exchange::new(seen.0, has_joined, config.cluster.as_deref().unwrap_or_default());
     let agent = Arc::new(Agent {
@@ -89,8 +88,7 @@ async fn live(config: Config) -> Outcome {
         log,
         has_snapshot: config.snapshot.is_some(),
         delivery,
-        known,
-        seeds,
+        search,
         guard,
         exchange,
         has_met_others: AtomicBool::new(has_met_others),
@@ -106,7 +104,7 @@ async fn live(config: Config) -> Outcome {
     tokio::spawn(exchange::run(Arc::clone(&agent), pause));
     tokio::spawn(read_clock(Arc::clone(&agent)));
     tokio::spawn(clock_announcer::run(Arc::clone(&agent), seen));
-    search(&agent);
+    start_search(&agent);
     if let Some(listener) = listener {
         tokio::spawn(http::serve(listener, http::routes(Arc::clone(&agent), access)));
     }
@@ -129,33 +127,21 @@ async fn listen(addr: Option<SocketAddr>) -> Outcome<Option<TcpListener>> {
 }
 
 /// Searches for the cluster, through the nodes of the snapshot and those of the configuration.
-fn search(agent: &Arc<Agent>) {
-    let reporter = Arc::clone(agent);
-    let settled = move |progress: Progress| {
-        tokio::spawn(async move {
-            let members = reporter.alive().await;
-            info!(tried = progress.tried, members, "rejoined the cluster");
-            reporter.delivery.send(&Line::Rejoined { tried: progress.tried, members }, None);
-        });
-    };
-    let by = |list| {
-        let agent = Arc::clone(agent);
-        move |name, addr| contact(Arc::clone(&agent), list, name, addr)
-    };
-    tokio::spawn(agent.known.clone().run(by(List::Snapshot), settled));
-    tokio::spawn(agent.seeds.clone().run(by(List::Configuration), |_| ()));
+fn start_search(agent: &Arc<Agent>) {
+    let (reporter, searcher) = (Arc::clone(agent), Arc::clone(agent));
+    tokio::spawn(
+        agent.search.clone().run(move |name, addr| contact(Arc::clone(&searcher), name, addr)),
+    );
+    tokio::spawn(async move {
+        let Some(Progress { tried, .. }) = reporter.search.settled().await else { return };
+        let members = reporter.alive().await;
+        info!(tried, members, "rejoined the cluster");
+        reporter.delivery.send(&Line::Rejoined { tried, members }, None);
+    });
 }
 
-/// The source of a node's address.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum List {
-    Snapshot,
-    Configuration,
-}
-
-/// Contacts a node. Returns whether it has answered.
-async fn contact(agent: Arc<Agent>, list: List, name: String, addr: String) -> bool {
-    let search = if list == List::Snapshot { &agent.known } else { &agent.seeds };
+/// Contacts a node of the snapshot, or a seed, which has no name. Returns whether it has answered.
+async fn contact(agent: Arc<Agent>, name: Option<String>, addr: String) -> bool {
     // An agent that was never in the cluster, or has left it, does not get earlier events.
     let forget = !agent.has_met_others.load(Ordering::Relaxed);
     let outcome = engine::contact(&agent.engine, &addr, forget).await;
@@ -163,15 +149,16 @@ async fn contact(agent: Arc<Agent>, list: List, name: String, addr: String) -> b
         let clock = agent.engine.stats().await.get_event_time();
         agent.exchange.join(forget.then_some(clock));
     }
-    match &outcome {
-        Ok(()) => info!(?list, ?name, addr, "contacted a node"),
-        Err(error) => info!(?list, ?name, addr, %error, "could not contact a node"),
-    }
-    match outcome {
-        // The name of a configured node is unknown, so its answer ends the search for it.
-        Ok(()) if list == List::Configuration => search.member(&name, Membership::Alive),
-        Err(ContactError::Own) => search.member(&name, Membership::Gone),
+    match (&outcome, &name) {
+        // Agents often share one list of seeds.
+        (Err(ContactError::Own), None) => return true,
+        (Err(ContactError::Own), Some(name)) => agent.search.member(name, Membership::Gone),
         _ => {}
+    }
+    let (list, name) = name.map_or(("Configuration", addr.clone()), |name| ("Snapshot", name));
+    match &outcome {
+        Ok(()) => info!(%list, ?name, addr, "contacted a node"),
+        Err(error) => info!(%list, ?name, addr, %error, "could not contact a node"),
     }
     outcome.is_ok()
 }
@@ -212,6 +199,7 @@ async fn close(agent: &Agent) -> Outcome {
     if !agent.has_snapshot {
         return Ok(());
     }
+    agent.read_clock().await;
     let closed = wait(agent.log.clone().close()).await;
     closed.map_err(|error| format!("the latest events may be missing from the snapshot: {error}"))
 }
@@ -225,15 +213,12 @@ fn identity(config: &Config) -> Outcome<Identity> {
         .map_err(|error| format!("--cluster {:?}: {error}", config.cluster))
 }
 
-/// Returns the configured nodes in a snapshot. Their addresses serve as names.
-fn seeds(config: &Config) -> Outcome<Snapshotter> {
-    let seeds = Snapshotter::disabled();
+/// Returns the addresses of the configured nodes.
+fn seeds(config: &Config) -> Outcome<&[String]> {
     for addr in &config.join {
-        let member = Member::new(addr.as_bytes(), addr.as_bytes())
-            .map_err(|error| format!("--join {addr:?}: {error}"))?;
-        seeds.record(Event::MemberJoin(member));
+        Member::of(addr, addr).map_err(|error| format!("--join {addr:?}: {error}"))?;
     }
-    Ok(seeds)
+    Ok(&config.join)
 }
 
 /// Waits for a reason to leave. A second signal ends the process immediately.

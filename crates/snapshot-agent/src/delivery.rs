@@ -103,13 +103,17 @@ struct Writer<W> {
 
 impl<W: AsyncWrite + Unpin> Writer<W> {
     async fn run(mut self, mut lines: Receiver<Line>) {
-        let mut batch = Vec::new();
+        let mut batch: Vec<Line> = Vec::new();
         while lines.recv_many(&mut batch, BATCH).await > 0 {
-            let last = batch.iter().filter_map(|line| line.after).max();
+            // An event that the snapshot has dropped is delivered all the same. The others still wait for the disk.
+            let positions = || batch.iter().filter_map(|line| line.after);
+            let dropped = positions().filter(|position| position.dropped().is_some()).count();
+            self.counts.at_risk.fetch_add(dropped as u64, Ordering::Relaxed);
+            let last = positions().filter(|position| position.dropped().is_none()).max();
             if let Some(last) = last
                 && !self.is_kept(last).await
             {
-                let events = batch.iter().filter(|line| line.after.is_some()).count();
+                let events = positions().count() - dropped;
                 self.counts.at_risk.fetch_add(events as u64, Ordering::Relaxed);
             }
             let text: Vec<u8> = batch.iter().flat_map(|line| &line.text).copied().collect();

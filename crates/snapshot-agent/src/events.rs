@@ -50,8 +50,7 @@ pub(crate) async fn follow(agent: Arc<Agent>, events: Events) {
                 members(&agent, &event);
                 if event.ty() != MemberEventType::Join && agent.alive().await == 1 {
                     // All nodes that were found are lost again, so the search starts from the beginning.
-                    agent.known.alone();
-                    agent.seeds.alone();
+                    agent.search.alone();
                 }
             }
             Event::User(event) => {
@@ -114,7 +113,7 @@ fn members(agent: &Agent, event: &MemberEvent<SmolStr, std::net::SocketAddr>) {
             MemberEventType::Failed => Membership::Failed,
             MemberEventType::Leave | MemberEventType::Reap => Membership::Gone,
         };
-        agent.known.member(name, membership);
+        agent.search.member(name, membership);
         if membership == Membership::Alive && **name != *agent.name {
             agent.has_met_others.store(true, Ordering::Relaxed);
         }

@@ -101,7 +101,7 @@ async fn health(State(agent): Shared) -> (StatusCode, Json<Value>) {
         () => "ok",
     };
     let clocks = agent.engine.stats().await;
-    let known = agent.known.progress();
+    let known = agent.search.progress();
     let body = json!({
         "schema": VERSION,
         "name": agent.name,

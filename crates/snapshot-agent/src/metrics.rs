@@ -48,7 +48,7 @@ pub(crate) async fn render(agent: &Agent) -> String {
     page.gauge("clock", "The Lamport clock of membership.", engine.get_member_time());
     page.gauge("event_clock", "The Lamport clock of user events.", engine.get_event_time());
     page.gauge("query_clock", "The Lamport clock of queries.", engine.get_query_time());
-    let known = agent.known.progress();
+    let known = agent.search.progress();
     page.gauge("rejoin_remaining", "Missing nodes of the snapshot.", known.remaining);
     page.counter("rejoin_tried", "Contacts with nodes of the snapshot.", known.tried);
     page.counter(

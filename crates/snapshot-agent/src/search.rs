@@ -1,35 +1,28 @@
-//! Searches for the nodes of a snapshot or of the configuration.
+//! Searches for the nodes of the snapshot and of the configuration, as long as the agent runs.
 
 use std::future::Future;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Instant;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use snapshot_engine::{Membership, Next, Rejoin};
-use snapshot_io::{Identity, Snapshotter};
-use tokio::sync::Notify;
+use snapshot_io::{Membership, Rejoiner};
+use tokio::sync::watch;
 
-/// Runs [`Rejoin`] with a clock. Any number of contacts can be in progress.
+/// Runs a [`Rejoiner`] whenever a node is missing, and counts its contacts.
 #[derive(Clone, Debug)]
 pub(crate) struct Search(Arc<Inner>);
 
 #[derive(Debug)]
 struct Inner {
-    state: Mutex<State>,
-    changed: Notify,
-    origin: Instant,
+    rejoiner: Rejoiner,
     /// Whether there were nodes to find at the start.
     had_nodes: bool,
+    tried: AtomicU64,
+    reached: AtomicU64,
+    cancelled: AtomicBool,
+    changes: watch::Sender<()>,
 }
 
-#[derive(Debug)]
-struct State {
-    rejoin: Rejoin,
-    tried: u64,
-    reached: u64,
-    cancelled: bool,
-}
-
-/// The progress of a search.
+/// The progress of the search for the nodes of the snapshot.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Progress {
     /// Number of nodes that are still missing.
@@ -52,140 +45,131 @@ impl Progress {
 }
 
 impl Search {
-    /// Creates a search for the nodes that the snapshot has now, except for its owner.
-    pub(crate) fn new(log: &Snapshotter, owner: &Identity) -> Self {
-        let seed = rand::random();
-        let start = snapshot_engine::Instant::default();
-        let rejoin = log.with_state(|state| {
-            Rejoin::new(state.rejoin_candidates(owner.node(), seed), seed, start)
-        });
-        let had_nodes = rejoin.wanted() > 0;
-        let state = State { rejoin, tried: 0, reached: 0, cancelled: false };
+    pub(crate) fn new(rejoiner: Rejoiner) -> Self {
         Self(Arc::new(Inner {
-            state: Mutex::new(state),
-            changed: Notify::new(),
-            origin: Instant::now(),
-            had_nodes,
+            had_nodes: rejoiner.wanted() > 0,
+            rejoiner,
+            tried: AtomicU64::new(0),
+            reached: AtomicU64::new(0),
+            cancelled: AtomicBool::new(false),
+            changes: watch::Sender::new(()),
         }))
     }
 
-    /// Contacts one node after another until the search is cancelled. It starts again if this node ends up alone.
-    ///
-    /// Calls `settled` at the first successful contact, or when no node is missing. That may be the case at once, since
-    /// nodes that contact us first are no longer searched for.
-    pub(crate) async fn run<F>(
-        self,
-        contact: impl Fn(String, String) -> F,
-        settled: impl FnOnce(Progress),
-    ) where
-        F: Future<Output = bool> + Send + 'static,
+    /// Contacts nodes until the search is cancelled. `contact` gets a name, unless the node is a seed, and an address.
+    pub(crate) async fn run<F>(self, contact: impl Fn(Option<String>, String) -> F)
+    where
+        F: Future<Output = bool>,
     {
-        let mut settled = self.0.had_nodes.then_some(settled);
-        loop {
-            let progress = self.progress();
-            if (progress.reached > 0 || progress.remaining == 0)
-                && let Some(settled) = settled.take()
-            {
-                settled(progress);
+        let inner = &*self.0;
+        let join = |name: Vec<u8>, addr| {
+            let is_seed = name.is_empty();
+            let answer = contact((!is_seed).then(|| String::from_utf8_lossy(&name).into()), addr);
+            async move {
+                let success = answer.await;
+                if !is_seed {
+                    inner.tried.fetch_add(1, Ordering::Relaxed);
+                    inner.reached.fetch_add(u64::from(success), Ordering::Relaxed);
+                    inner.changes.send_replace(());
+                }
+                success
             }
-            let step = {
-                let State { rejoin, cancelled, .. } = &mut *self.lock();
-                match rejoin.poll(self.now()) {
-                    Next::Done if *cancelled => return,
-                    Next::Done | Next::Wait(None) => Step::Wait(None),
-                    Next::Wait(Some(at)) => Step::Wait(self.0.origin.checked_add(at.0)),
-                    Next::Try { attempt, name, addr } => {
-                        let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
-                        Step::Try(attempt, text(name), text(addr))
-                    }
+        };
+        let mut changes = inner.changes.subscribe();
+        loop {
+            inner.rejoiner.run_async(&join, tokio::time::sleep).await;
+            // After a change, a node may be missing again.
+            if self.progress().cancelled || changes.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Waits for the first successful contact, or until no node is missing. That may be the case at once, since nodes
+    /// that contact us first are no longer searched for. Returns `None` without nodes, or if the search ends before.
+    pub(crate) async fn settled(&self) -> Option<Progress> {
+        let mut changes = self.0.had_nodes.then(|| self.0.changes.subscribe())?;
+        loop {
+            match self.progress() {
+                progress if progress.reached > 0 || progress.remaining == 0 => {
+                    return Some(progress);
                 }
-            };
-            match step {
-                Step::Wait(None) => self.0.changed.notified().await,
-                Step::Wait(Some(at)) => {
-                    // There may be something to do in both cases.
-                    let _ = tokio::time::timeout_at(at.into(), self.0.changed.notified()).await;
-                }
-                Step::Try(attempt, name, addr) => {
-                    let (search, contact) = (self.clone(), contact(name, addr));
-                    tokio::spawn(async move {
-                        let success = contact.await;
-                        search.change(|state, now| {
-                            state.tried += 1;
-                            state.reached += u64::from(success);
-                            state.rejoin.handle_result(now, attempt, success);
-                        });
-                    });
-                }
+                Progress { cancelled: true, .. } => return None,
+                _ => changes.changed().await.ok()?,
             }
         }
     }
 
     /// Reports the state of a node according to the engine.
     pub(crate) fn member(&self, name: &str, membership: Membership) {
-        self.change(|state, now| state.rejoin.handle_member(now, name.as_bytes(), membership));
+        self.0.rejoiner.member(name.as_bytes(), membership);
+        self.0.changes.send_replace(());
     }
 
     /// Reports that this node is the only member left.
     pub(crate) fn alone(&self) {
-        self.change(|state, now| state.rejoin.handle_alone(now));
+        self.0.rejoiner.alone();
+        self.0.changes.send_replace(());
     }
 
     pub(crate) fn cancel(&self) {
-        self.change(|state, _| {
-            state.rejoin.cancel();
-            state.cancelled = true;
-        });
+        self.0.cancelled.store(true, Ordering::Relaxed);
+        self.0.rejoiner.cancel();
+        self.0.changes.send_replace(());
     }
 
     pub(crate) fn progress(&self) -> Progress {
-        let state = self.lock();
-        let State { rejoin, tried, reached, cancelled } = &*state;
-        let remaining = rejoin.wanted();
-        Progress { remaining, tried: *tried, reached: *reached, cancelled: *cancelled }
+        Progress {
+            remaining: self.0.rejoiner.wanted(),
+            tried: self.0.tried.load(Ordering::Relaxed),
+            reached: self.0.reached.load(Ordering::Relaxed),
+            cancelled: self.0.cancelled.load(Ordering::Relaxed),
+        }
     }
-
-    fn change(&self, change: impl FnOnce(&mut State, snapshot_engine::Instant)) {
-        change(&mut self.lock(), self.now());
-        self.0.changed.notify_one();
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn now(&self) -> snapshot_engine::Instant {
-        snapshot_engine::Instant(self.0.origin.elapsed())
-    }
-}
-
-enum Step {
-    Try(snapshot_engine::Attempt, String, String),
-    Wait(Option<Instant>),
 }
 
 #[cfg(test)]
 mod tests {
-    use std::cell::Cell;
     use std::future::ready;
+    use std::time::Duration;
 
-    use snapshot_io::{Event, Member};
+    use snapshot_io::Snapshotter;
 
     use super::*;
 
-    /// Runs a search for these nodes, one of which has contacted us before. Returns the number of missing nodes passed
-    /// to `settled`.
-    async fn missing_after_a_contact(nodes: &[&str]) -> Option<usize> {
+    fn search_for(nodes: &[&str]) -> Search {
         let log = Snapshotter::disabled();
         for name in nodes {
-            log.record(Event::MemberJoin(Member::new(name.as_bytes(), b"127.0.0.1:1").unwrap()));
+            log.record_alive(name, "127.0.0.1:1").unwrap();
         }
-        let search = Search::new(&log, &Identity::default());
+        Search::new(log.rejoin())
+    }
+
+    /// Returns the number of missing nodes when the search has settled, after one of them has contacted us.
+    async fn missing_after_a_contact(nodes: &[&str]) -> Option<usize> {
+        let search = search_for(nodes);
         search.member("a", Membership::Alive);
-        let missing = Cell::new(None);
-        let settled = |progress: Progress| missing.set(Some(progress.remaining));
-        tokio::join!(search.clone().run(|_, _| ready(false), settled), async { search.cancel() });
-        missing.get()
+        search.settled().await.map(|progress| progress.remaining)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_own_join_keeps_the_retries_fast_and_a_failure_resumes_them() {
+        let search = search_for(&["a"]);
+        search.member("own", Membership::Alive);
+        let run = tokio::spawn(search.clone().run(|_, _| ready(false)));
+        let tried_after = async |seconds| {
+            tokio::time::sleep_until(tokio::time::Instant::now() + Duration::from_secs(seconds))
+                .await;
+            search.progress().tried
+        };
+        assert!(tried_after(14).await >= 4);
+        search.member("a", Membership::Alive);
+        let tried = tried_after(100).await;
+        assert_eq!(tried_after(100).await, tried);
+        search.member("a", Membership::Failed);
+        assert!(tried_after(2).await > tried);
+        search.cancel();
+        run.await.unwrap();
     }
 
     #[tokio::test]

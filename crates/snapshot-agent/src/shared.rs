@@ -31,10 +31,8 @@ pub(crate) struct Agent {
     pub(crate) delivery: Delivery,
     /// The latest user events.
     pub(crate) exchange: Exchange,
-    /// The search for the nodes of the snapshot.
-    pub(crate) known: Search,
-    /// The search for the configured nodes.
-    pub(crate) seeds: Search,
+    /// The search for the nodes of the snapshot and of the configuration.
+    pub(crate) search: Search,
     /// The guard, which joins members again that the engine has forgotten.
     pub(crate) guard: Handle,
     /// Whether this node was in a cluster with others and has not left it.
@@ -64,13 +62,13 @@ impl Agent {
     /// the same result.
     pub(crate) async fn note_leave(&self) -> Result<(), NotDurable> {
         let note = async {
-            self.known.cancel();
-            self.seeds.cancel();
+            self.search.cancel();
             self.guard.stop();
             info!("leaving the cluster");
             if !self.has_snapshot {
                 return Ok(());
             }
+            self.read_clock().await;
             let left = wait(self.log.leave()).await;
             if let Err(error) = &left {
                 error!(%error, "the leave is missing from the snapshot");
@@ -87,7 +85,7 @@ impl Agent {
     }
 
     pub(crate) fn is_leaving(&self) -> bool {
-        self.left.initialized() || self.known.progress().cancelled
+        self.left.initialized() || self.search.progress().cancelled
     }
 
     /// Passes the time of an event to the request that sent it.
