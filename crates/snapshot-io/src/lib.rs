@@ -99,8 +99,8 @@ pub use snapshot_engine::{
 pub use snapshot_format::{Addr, InvalidCoordinate, InvalidText, Text};
 pub use snapshotter::Snapshotter;
 pub use tee::tee;
-// These paths keep working; the documentation shows the items in their module.
-#[doc(hidden)]
+// The documentation shows these items in their module.
+#[doc(no_inline)]
 pub use tools::{
     Access, Block, Comparison, Decoder, Document, DocumentReader, Engine, Exclusive, FromUtf16,
     Line, Mode, Now, OsStorage, Outcome, Place, Record, Replay, Storage, StorageFile, Trust,
