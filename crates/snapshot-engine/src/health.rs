@@ -110,7 +110,8 @@ impl fmt::Display for Health {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         snapshot_format::formatting::pad_with(f, |f| {
             match self.stale {
-                None => f.write_str("good")?,
+                None if self.is_good() => f.write_str("good")?,
+                None => f.write_str("impaired")?,
                 Some(cause) => write!(f, "stale: {cause}")?,
             }
             self.warnings().try_for_each(|warning| write!(f, "; {warning}"))

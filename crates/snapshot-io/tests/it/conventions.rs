@@ -160,7 +160,7 @@ fn display_honours_width_fill_and_alignment() {
     }
     check_display(&Cause::SyncFailed, "a sync failed");
     check_display(&Warning::NoSpace, "no space for a new log");
-    check_display(&Health::default().with(Warning::NoSpace), "good; no space for a new log");
+    check_display(&Health::default().with(Warning::NoSpace), "impaired; no space for a new log");
 
     let disk = SimStorage::default();
     drop(Exclusive::lock_on(disk.clone(), "/serf.snapshot").unwrap());
