@@ -138,6 +138,20 @@ pub(super) const MUTANTS: &[Mutant] = &[
         new: "match Ok::<(), io::Error>(()) {",
     },
     Mutant {
+        name: "dropped-event-durable",
+        about: "An event that comes during a close gets a position that is reached.",
+        test: "-p snapshot-io --test snapshotter dropped::",
+        old: "Some(Dropped::Closed.into())",
+        new: "Some(self.engine.progress().accepted)",
+    },
+    Mutant {
+        name: "sync-without-the-file",
+        about: "A sync or a close succeeds without a comparison of the path.",
+        test: "-p snapshot-io --test snapshotter foreign::",
+        old: "Self::AtPath { synced: engine.request_sync(), checks: engine.request_check() }",
+        new: "Self::AtPath { synced: engine.request_sync(), checks: 0 }",
+    },
+    Mutant {
         name: "own-file-adopted",
         about: "A leftover file in our own format is adopted as a complete compaction of Serf.",
         test: "-p snapshot-io --test serfs_faults",
