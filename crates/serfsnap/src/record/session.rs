@@ -36,8 +36,6 @@ pub(crate) struct Session {
     /// The position after all recorded events.
     position: Position,
     bad: u64,
-    /// Whether an event came after a leave.
-    has_dropped: bool,
     /// The last message about a list; it is not repeated.
     complaint: String,
     acks: Option<Acks>,
@@ -55,7 +53,6 @@ impl Session {
             log,
             position: Position::default(),
             bad: 0,
-            has_dropped: false,
             complaint: String::new(),
             acks: None,
             memory,
@@ -174,12 +171,9 @@ impl Recorder for Session {
     fn record(&mut self, event: Event<'_>) -> Result<(), InvalidEvent> {
         self.policy.admit(&event)?;
         let position = self.log.record(event);
+        // The log ignores events after a leave. Their lines are acknowledged with it, as bad lines are.
         if position.dropped().is_none() {
             self.position = position;
-        } else if self.acks.is_some() && !std::mem::replace(&mut self.has_dropped, true) {
-            complain(&format_args!(
-                "the events after the leave are not recorded; their lines are acknowledged all the same"
-            ));
         }
         Ok(())
     }
