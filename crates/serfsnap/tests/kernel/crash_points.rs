@@ -126,7 +126,9 @@ impl Recording {
 
     fn record_and_wait(&self) -> Option<()> {
         let (log, position, sent) = self.record()?;
-        log.durable(position).wait(LIMIT).ok()?;
+        // A line after the leave is dropped, and must not change what is stored.
+        let is_after_leave = position.dropped() == Some(snapshot_io::Dropped::Left);
+        if is_after_leave { log.sync() } else { log.durable(position) }.wait(LIMIT).ok()?;
         self.acknowledge(sent);
         Some(())
     }
