@@ -294,7 +294,7 @@ mod tests {
 
     /// The deterministic tests of the protocol: files below `crates`. A test of random histories may miss a mutant by
     /// chance.
-    const PROTOCOL_TESTS: [(&str, &str); 9] = [
+    const PROTOCOL_TESTS: [(&str, &str); 11] = [
         ("snapshot-engine/tests/it/damage.rs", "-p snapshot-engine --test it damage::"),
         ("snapshot-engine/tests/it/events.rs", "-p snapshot-engine --test it events::"),
         ("snapshot-engine/tests/it/failures.rs", "-p snapshot-engine --test it failures::"),
@@ -307,6 +307,8 @@ mod tests {
         ),
         ("snapshot-io/tests/faults/main.rs", "-p snapshot-io --test faults"),
         ("snapshot-io/tests/serfs_faults/main.rs", "-p snapshot-io --test serfs_faults"),
+        ("snapshot-io/tests/snapshotter/dropped.rs", "-p snapshot-io --test snapshotter dropped::"),
+        ("snapshot-io/tests/snapshotter/foreign.rs", "-p snapshot-io --test snapshotter foreign::"),
     ];
 
     #[test]
