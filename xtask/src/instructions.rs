@@ -19,7 +19,7 @@ pub(crate) const COMMAND: Command = Command {
 };
 
 /// One hot path per line, with its number of instructions.
-const COUNTS: &str = "crates/snapshot-bench/instructions.txt";
+const COUNTS: &str = "testing/snapshot-bench/instructions.txt";
 /// Tolerated increase in percent. Changes to surrounding code cause less than 1 %, a new compiler 2 to 3 %.
 const TOLERANCE: u64 = 3;
 

@@ -10,7 +10,7 @@ pub(crate) const COMMAND: Command = Command {
     name: "interop",
     arguments: "[--files N] [--seed S]",
     about: "Check that this project and the real Serf library read and write files alike.\n\
-            Needs Debian's packages golang-go and golang-github-hashicorp-serf-dev to build xtask/judge.\n\
+            Needs Debian's packages golang-go and golang-github-hashicorp-serf-dev to build the judge.\n\
             --files N  number of generated files (default 200,000); other comparisons grow in proportion\n\
             --seed S   seed of the generated files (default 1)",
     run: from_arguments,
@@ -75,7 +75,7 @@ pub(crate) fn missing() -> Option<String> {
 
 pub(crate) fn build_judge() -> Outcome {
     let mut go = Process::new("go");
-    go.args(["build", "-o", JUDGE, "./xtask/judge"])
+    go.args(["build", "-o", JUDGE, "./testing/snapshot-interop/judge"])
         // Uses only the packages of the distribution: no settings of the user, no network.
         .env("GO111MODULE", "off")
         .env("GOPATH", GOPATH)

@@ -101,6 +101,12 @@ impl Tree {
 }
 
 impl File {
+    /// Returns the path from the folder of the file's crate on, which has the crate's name.
+    fn path_from_crate(&self) -> &str {
+        let below = ["crates/", "testing/"].iter().find_map(|group| self.path.strip_prefix(group));
+        below.unwrap_or(&self.path)
+    }
+
     /// Returns the lines with their numbers, from 1.
     fn lines(&self) -> impl Iterator<Item = (usize, &str)> {
         self.text.lines().enumerate().map(|(index, line)| (index + 1, line))

@@ -14,7 +14,7 @@ const MAY_SLEEP: &[&str] = &[
     // Waits between two connections to an agent that does not answer.
     "crates/serfsnap/src/guard/serf.rs",
     // Polls the state of another process, which offers nothing to wait for.
-    "crates/test-support/src/wait.rs",
+    "testing/test-support/src/wait.rs",
     // Shows what a file contains after an idle time.
     "xtask/src/tour.rs",
 ];
@@ -28,7 +28,7 @@ pub(super) fn no_ignored_tests(tree: &Tree) -> Vec<Finding> {
 pub(super) fn assertions_are_on(tree: &Tree) -> Vec<Finding> {
     let manifest = tree.files.iter().find(|file| file.path == "Cargo.toml");
     let is_on = |file: &File| {
-        let name = file.path.trim_start_matches("crates/").split('/').next().unwrap_or_default();
+        let name = file.path_from_crate().split('/').next().unwrap_or_default();
         let setting = format!("{name}.debug-assertions = true");
         manifest.is_some_and(|manifest| manifest.lines().any(|(_, line)| line == setting))
     };
@@ -42,7 +42,7 @@ pub(super) fn assertions_are_on(tree: &Tree) -> Vec<Finding> {
 pub(super) fn no_modules_of_other_crates(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for file in tree.with_extension("rs") {
-        let depth = file.path.trim_start_matches("crates/").matches('/').count();
+        let depth = file.path_from_crate().matches('/').count();
         let outside = format!("#[path = \"{}", "../".repeat(depth));
         for (line, _) in file.lines().filter(|(_, text)| text.trim_start().starts_with(&outside)) {
             findings.push(file.finding(line, "a module of another crate: move it to test-support"));
@@ -73,7 +73,7 @@ pub(super) fn storage_only(tree: &Tree) -> Vec<Finding> {
 
 /// Finds an oracle that is too long to be verified by reading it.
 pub(super) fn small_oracle(tree: &Tree) -> Vec<Finding> {
-    const ROOT: &str = "crates/snapshot-model/src/";
+    const ROOT: &str = "testing/snapshot-model/src/";
     let lines = sources(tree, ROOT).flat_map(before_tests).count();
     let message = format!("the oracle has {lines} lines of code, more than {ORACLE_LINES}");
     let finding = Finding { path: ROOT.to_owned(), line: 0, message };
@@ -151,9 +151,9 @@ mod tests {
     #[test]
     fn a_large_oracle_is_found() {
         let lines = |count| "const A: u8 = 1;\n".repeat(count);
-        let (a, b) = ("crates/snapshot-model/src/lib.rs", "crates/snapshot-model/src/b.rs");
+        let (a, b) = ("testing/snapshot-model/src/lib.rs", "testing/snapshot-model/src/b.rs");
         check(small_oracle, &[(a, &lines(ORACLE_LINES - 1)), (b, &lines(1))], &[]);
-        let found = [("crates/snapshot-model/src/", "lines of code")];
+        let found = [("testing/snapshot-model/src/", "lines of code")];
         check(small_oracle, &[(a, &lines(ORACLE_LINES - 1)), (b, &lines(2))], &found);
     }
 

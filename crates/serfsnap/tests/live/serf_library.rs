@@ -1,6 +1,6 @@
 //! Checks that the real Serf library recovers exactly the state that an edit or an import has reported.
 //!
-//! The Go program `xtask/judge` calls the library.
+//! The Go program `testing/snapshot-interop/judge` calls the library.
 //! If it cannot be built, the tests are skipped.
 
 use std::fs;
@@ -63,11 +63,11 @@ impl SerfLibrary {
         let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
         let library = Self { dir: tempfile::tempdir().unwrap() };
         let mut build = test_support::command("go");
-        build.args(["build", "-o"]).arg(library.program()).arg("./xtask/judge");
+        build.args(["build", "-o"]).arg(library.program()).arg("./testing/snapshot-interop/judge");
         // Uses only the packages of the distribution, not the user's configuration or the network.
         build.env("GO111MODULE", "off").env("GOPATH", GOPATH).env("GOFLAGS", "");
         build.env("GOCACHE", root.join("target/judge/cache")).current_dir(root);
-        assert!(build.status().unwrap().success(), "xtask/judge does not build");
+        assert!(build.status().unwrap().success(), "testing/snapshot-interop/judge does not build");
         Ok(library)
     }
 

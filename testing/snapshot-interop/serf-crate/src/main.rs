@@ -1,8 +1,8 @@
 //! Creates snapshot files with the `serf` crate, and shows how it reads a file.
 //!
 //! ```text
-//! cargo run --manifest-path xtask/serf-crate/Cargo.toml -- make DIRECTORY   (binds to 127.0.65.x)
-//! cargo run --manifest-path xtask/serf-crate/Cargo.toml -- ask FILE…
+//! cargo run --manifest-path testing/snapshot-interop/serf-crate/Cargo.toml -- make DIRECTORY   (binds to 127.0.65.x)
+//! cargo run --manifest-path testing/snapshot-interop/serf-crate/Cargo.toml -- ask FILE…
 //! ```
 //!
 //! `make` takes about a minute. Each run gives the same addresses, names and order of records, except for concurrent

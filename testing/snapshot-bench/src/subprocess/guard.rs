@@ -17,7 +17,7 @@ mod cluster;
 mod ports;
 
 /// Guards get its settings for the allocator.
-const SERVICE: &str = include_str!("../../../serfsnap/systemd/serfsnap-guard@.service");
+const SERVICE: &str = include_str!("../../../../crates/serfsnap/systemd/serfsnap-guard@.service");
 /// The time between two changes of a cluster with churn.
 const CHANGE_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the cluster or the record is looked at.

@@ -1,7 +1,7 @@
 //! Checks that the snapshot crates read and write files as the real Serf library does.
 //!
 //! `cargo xtask interop` and `cargo xtask judge` run this program. No released crate depends on it.
-//! The library runs in a small Go program, `xtask/judge`, with which [`judge`] communicates.
+//! The library runs in a small Go program, `testing/snapshot-interop/judge`, with which [`judge`] communicates.
 //!
 //! * [`corpus`]: compares with the stored results for the committed files.
 //! * [`reading`]: reads generated files in both modes, with and without `rejoin_after_leave`.

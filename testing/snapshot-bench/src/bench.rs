@@ -25,7 +25,7 @@ pub(crate) struct Bench {
 pub(crate) struct Settings {
     /// The `serfsnap` program.
     pub(crate) serfsnap: PathBuf,
-    /// The program of `xtask/judge`, unless it could not be built.
+    /// The program of `testing/snapshot-interop/judge`, unless it could not be built.
     pub(crate) judge: Option<PathBuf>,
     /// Another `serfsnap` program, with which the guard is compared.
     pub(crate) peer: Option<PathBuf>,

@@ -1,6 +1,6 @@
 //! Measurements in a separate process, like the start of an agent: caches are cold and the peak memory is its own.
 //!
-//! The process prints lines of a name and a number, as `xtask/judge` does.
+//! The process prints lines of a name and a number, as `testing/snapshot-interop/judge` does.
 
 use std::env;
 use std::ffi::OsStr;

@@ -1,4 +1,4 @@
-//! Runs the Go program `xtask/judge`, which contains the real Serf library.
+//! Runs the Go program `testing/snapshot-interop/judge`, which contains the real Serf library.
 
 use std::io::{BufRead, BufReader, BufWriter, Write};
 use std::path::Path;
