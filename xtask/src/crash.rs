@@ -115,7 +115,7 @@ const PARTS: &[Part] = &[
     Part {
         name: "kernel",
         about: "a real kernel: power cuts, full disks, failing calls, other programs that change the file",
-        test: &["--release", "-p", "serfsnap", "--test", "kernel"],
+        test: &["--release", "-p", "serfsnap", "--test", "it", "kernel::"],
         prepare: |_, _| {},
     },
 ];

@@ -21,11 +21,11 @@ pub(crate) const COMMAND: Command = Command {
 };
 
 /// The names of the tests, without and with `--guard`.
-const TEST: &str = "recovery::clusters_serve_after_outages";
-const GUARD_TEST: &str = "rejoins::clusters_serve_without_an_operator";
+const TEST: &str = "recover::outages::clusters_serve_after_outages";
+const GUARD_TEST: &str = "guard::outages::clusters_serve_without_an_operator";
 
 fn from_arguments(arguments: &[String]) -> Outcome {
-    let mut test = cargo(["test", "--package", "serfsnap", "--test", "live", "--"]);
+    let mut test = cargo(["test", "--package", "serfsnap", "--test", "it", "--"]);
     let name = if arguments.iter().any(|word| word == "--guard") { GUARD_TEST } else { TEST };
     test.args([name, "--exact", "--nocapture"]).env("SERFSNAP_REQUIRE_PROGRAMS", "1");
     run(test.envs(variables(arguments)?))

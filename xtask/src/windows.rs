@@ -32,7 +32,7 @@ const LIBRARIES: [&str; 4] = ["--lib", "--test=storage", "--test=snapshotter", "
 const PROGRAMS: [&str; 4] = ["--bins", "--", "system::", "read::text::stdin"];
 
 /// Tests that start `serfsnap` for Windows from this system, whose shell and signals they need.
-const SESSIONS: [&str; 2] = ["golden::", "record::"];
+const SESSIONS: [&str; 3] = ["golden::", "record::events::", "guard::record::"];
 
 /// Crates that debug builds optimise for the tests on the simulated disk, which do not run here. Without that, they
 /// are built in a fraction of the time.

@@ -14,7 +14,7 @@ use std::thread;
 use tempfile::TempDir;
 use test_support::transcript;
 
-use crate::common::{gossip_agent, program};
+use crate::common::{gossip_agent, program, serfsnap};
 
 /// Number of sessions that run at once.
 const WORKERS: usize = 4;
@@ -63,7 +63,7 @@ fn the_sessions_use_every_command_and_flag() {
     let sessions: String = sessions.collect();
     let lines: Vec<_> = sessions.lines().filter(|line| line.starts_with("$ ")).collect();
     let help = |arguments: &[&str]| {
-        let output = program::command().args(arguments).output().unwrap();
+        let output = serfsnap().args(arguments).output().unwrap();
         String::from_utf8(output.stdout).unwrap()
     };
     let all = help(&["-h"]);

@@ -1,39 +1,29 @@
-//! Tests of the tool, a module for each topic. They are one program, because linking each alone would take longer than
-//! running it.
+//! The tests of the tool, with a module for each command.
+//!
+//! A new test goes into the module of its command, or into `general` if it is about several. Below a command, `kernel`
+//! has the tests that need root or strace, and `serf` those with real agents of Serf. Output that is only compared
+//! goes into a session in `tests/cmd`, which `golden` runs. A helper for several modules goes into `common`.
+//!
+//! They are one program, because Cargo runs one at a time: here some tests compute while others wait for agents.
+//! A test whose program is not on the PATH is skipped, which is a failure only in CI.
+//! The agents contact nothing outside this machine, and end with their test even if it fails or is killed.
 #![forbid(unsafe_code)]
-#![allow(clippy::unwrap_used, reason = "a panic is how a test fails, also in its helpers")]
-#![allow(clippy::print_stdout, reason = "skips and figures are printed")]
+#![expect(clippy::unwrap_used, reason = "a panic is how a test fails, also in its helpers")]
+#![expect(clippy::print_stdout, reason = "skips, logs and figures are printed")]
 
-#[path = "../common/mod.rs"]
 mod common;
 
-mod archives;
-mod command_line;
-mod doctor_gossip;
+mod check;
+mod docs;
 mod edits;
-mod exports;
+mod export;
+mod fleet;
 mod follow;
+mod general;
 mod golden;
-mod gossip;
 mod guard;
-mod guard_record;
-mod guard_removals;
 mod import;
-mod kills;
-mod large_inputs;
-mod limits;
-mod lists;
 mod members;
-mod mistyped;
-mod outages;
-mod overwriting;
-mod poisoned_clocks;
-mod probe;
-mod prom;
-mod reading;
 mod record;
-mod rpc;
-mod spellings;
-mod suggestions;
-mod terminal;
-mod writing;
+mod recover;
+mod report;

@@ -1,202 +1,112 @@
-//! Tests `record --members`, which records the differences between successive member lists.
+//! Tests `members` with servers on loopback that send recorded answers of agents.
 
 use std::fs;
-use std::io::Write;
+use std::net::TcpListener;
 use std::path::Path;
-use std::process::Command;
 
-use crate::common::{
-    KillOnDrop, assert_code, inspect, nodes, run_with_input, serfsnap, start, stderr, wait_until,
-};
+use crate::common::gossip_agent::{closed, recorded, start};
+use crate::common::{assert_code, inspect, nodes, run, run_with_input, serfsnap, stderr, stdout};
+use serde_json::Value;
 
-fn recorder(path: &Path, options: &[&str]) -> Command {
-    let mut command = serfsnap();
-    command.args(["record", "--members", "-"]).args(options).arg(path);
-    command
-}
-
-/// Returns a member list in the JSON format of Consul.
-fn list(members: &[(&str, u8)]) -> String {
-    let members = members.iter().map(|(name, status)| {
-        let tags = r#""Tags":{"dc":"dc1","role":"node"}"#;
-        format!(
-            r#"{{"Name":"{name}","Addr":"10.0.0.{status}","Port":8301,{tags},"Status":{status}}}"#
-        )
-    });
-    format!("[{}]\n", members.collect::<Vec<_>>().join(","))
-}
-
-#[track_caller]
-fn check(path: &Path, alive: &[&str], failed: &[&str]) {
-    let object = inspect(path, &[]).unwrap();
-    assert_eq!((nodes(&object, "alive"), nodes(&object, "failed")), (text(alive), text(failed)));
-    assert_eq!(object["verdict"], "clean");
-}
-
-fn text(nodes: &[&str]) -> Vec<String> {
-    nodes.iter().map(|&node| node.to_owned()).collect()
-}
+/// The members in the answer of Serf.
+const BOTH: [&str; 2] = ["s1 127.201.7.1:17946", "s2 127.201.7.2:17946"];
 
 #[test]
-fn only_changes_between_lists_are_recorded() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("members.snap");
-    let first = list(&[("a", 1), ("b", 1), ("c", 2), ("d", 4), ("f", 1)]);
-    assert_code(&run_with_input(&mut recorder(&path, &["--node", "a"]), first.as_bytes()), 0);
-    let all = ["a 10.0.0.1:8301", "b 10.0.0.1:8301", "c 10.0.0.2:8301", "f 10.0.0.1:8301"];
-    check(&path, &all, &["d 10.0.0.4:8301"]);
-    let before = fs::read(&path).unwrap();
-    assert_code(
-        &run_with_input(&mut recorder(&path, &["--node", "a"]), first.repeat(50).as_bytes()),
-        0,
-    );
-    assert_eq!(fs::read(&path).unwrap(), before, "known members are not written again");
-    // b has failed, c has left, d and f are missing, e is new.
-    let second = list(&[("a", 1), ("b", 4), ("c", 3), ("e", 1)]);
-    let output =
-        run_with_input(&mut recorder(&path, &["--node", "a"]), second.repeat(3).as_bytes());
-    assert_code(&output, 0);
-    let reported = "serfsnap: line 1 of the input: missing from the list, and kept as failed: f; \
-        Consul hides members that a token may not read; only members that are listed as `left` are removed\n";
-    assert_eq!(stderr(&output), reported, "it is reported once");
-    let failed = ["b 10.0.0.1:8301", "d 10.0.0.4:8301", "f 10.0.0.1:8301"];
-    check(&path, &["a 10.0.0.1:8301", "e 10.0.0.1:8301"], &failed);
-    // Missing members may still leave, or return.
-    let third = list(&[("a", 1), ("b", 4), ("d", 3), ("e", 1), ("f", 1)]);
-    assert_code(&run_with_input(&mut recorder(&path, &["--node", "a"]), third.as_bytes()), 0);
-    let alive = ["a 10.0.0.1:8301", "e 10.0.0.1:8301", "f 10.0.0.1:8301"];
-    check(&path, &alive, &["b 10.0.0.1:8301"]);
-}
-
-/// Reads a saved member list.
-fn saved(name: &str) -> Vec<u8> {
-    fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/inputs").join(name)).unwrap()
-}
-
-#[test]
-fn lists_are_read_in_all_formats_and_encodings() {
-    let servers = ["srv-a.global 10.0.0.8:4648", "srv-b.global 10.0.0.9:4648"];
-    let web = ["web-1 10.0.0.1:8301", "web-2 10.0.0.2:8301"];
-    let now =
-        ["consul-0 10.20.0.173:8301", "consul-1 10.21.0.104:8301", "consul-2 10.20.0.172:8301"];
-    let cases: [(&str, &[&str], &[&str]); 3] = [
-        ("nomad-members-cli.json", &servers, &[]),
-        ("consul-members-pretty.json", &web, &["db-1 10.0.0.3:8301"]),
-        ("k8s-members-now.txt", &now, &["edge-7d9f 10.20.0.171:8301"]),
-    ];
-    let utf16 = |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>();
-    for (name, alive, failed) in cases {
-        let text = String::from_utf8(saved(name)).unwrap();
-        let dos = text.replace('\n', "\r\n");
-        let marked = format!("\u{feff}{text}");
-        let forms = [text.clone().into_bytes(), utf16(&text), utf16(&format!("\u{feff}{dos}"))];
-        let forms = forms.into_iter().chain([dos.into_bytes(), marked.repeat(2).into_bytes()]);
-        for form in forms {
-            let directory = tempfile::tempdir().unwrap();
-            let path = directory.path().join("members.snap");
-            let output = run_with_input(&mut recorder(&path, &[]), &form);
-            assert_code(&output, 0);
-            assert_eq!(stderr(&output), "", "{name}");
-            check(&path, alive, failed);
-            let mut compare = serfsnap();
-            compare.args(["check", "--min-share", "100", "--members", "-"]).arg(&path);
-            assert_code(&run_with_input(&mut compare, &form), 0);
-        }
-    }
-}
-
-#[test]
-fn the_catalog_is_refused() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("members.snap");
-    let why = "this is Consul's catalog, which has no gossip ports and states; \
-        use `/v1/agent/members` instead of `/v1/catalog/nodes`\n";
-    let output = run_with_input(&mut recorder(&path, &[]), &saved("catalog-nodes.json"));
-    assert_code(&output, 1);
-    assert_eq!(stderr(&output), format!("serfsnap: line 1 of the input: {why}"));
-    let mut compare = serfsnap();
-    let output = run_with_input(
-        compare.args(["check", "--members", "-"]).arg(&path),
-        &saved("catalog-nodes.json"),
-    );
-    assert_code(&output, 2);
-    let place = "serfsnap: the member list of standard input: line 1: ";
-    assert_eq!(stderr(&output), format!("{place}{why}"));
-}
-
-#[test]
-fn a_list_is_recorded_while_the_pipe_stays_open() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("members.snap");
-    let mut child = KillOnDrop(start(&mut recorder(&path, &["--flush-interval", "1ms"])));
-    let mut stdin = child.0.stdin.take().unwrap();
-    let is_known = |name: &str| {
-        let found = || {
-            let alive = inspect(&path, &[]).map(|object| nodes(&object, "alive"));
-            alive.is_some_and(|alive| alive.iter().any(|node| node.starts_with(name)))
+fn every_option_for_a_member_list_takes_the_output() {
+    let addr = start(recorded("serf.bin")).to_string();
+    let table = run(["members", &addr]);
+    let json = run(["members", "--format", "jsonl", &addr]);
+    for list in [table, json] {
+        assert_code(&list, 0);
+        let list = list.stdout;
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("s1.snap");
+        let with_list = |arguments: &[&str]| {
+            let output = run_with_input(serfsnap().args(arguments).arg(&path), &list);
+            assert_eq!(stderr(&output), "");
+            output
         };
-        wait_until(name, found);
-    };
-    // First JSON without a newline, as curl prints it, then a table, which ends when nothing follows.
-    stdin.write_all(list(&[("json", 1), ("other", 1)]).trim_end().as_bytes()).unwrap();
-    is_known("json");
-    stdin.write_all(b"Node   Address         Status\ntable  10.0.0.9:8301  alive\n").unwrap();
-    is_known("table");
-    stdin.write_all(b"serf  10.0.0.8:8301  alive  role=db\n").unwrap();
-    is_known("serf");
-}
 
-#[test]
-fn an_empty_or_single_member_list_removes_no_node() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("members.snap");
-    let full = list(&[("a", 1), ("b", 1), ("c", 1)]);
-    let input = [&*full, "[]\n", "[]\n", &list(&[("a", 1)])].concat();
-    let output = run_with_input(&mut recorder(&path, &[]), input.as_bytes());
-    assert_code(&output, 1);
-    assert!(stderr(&output).starts_with("serfsnap: line 2 of the input: the list is empty, but"));
-    assert_eq!(stderr(&output).lines().count(), 1, "a repeated problem is reported once");
-    check(&path, &["a 10.0.0.1:8301", "b 10.0.0.1:8301", "c 10.0.0.1:8301"], &[]);
-}
+        assert_code(&with_list(&["record", "--node", "s1", "--members", "-"]), 0);
+        assert_eq!(alive(&path), BOTH);
+        let output = with_list(&["check", "--json", "--min-share", "100", "--members", "-"]);
+        assert_code(&output, 0);
+        let checked: Value = serde_json::from_slice(&output.stdout).unwrap();
+        assert_eq!(checked["files"][0]["members"]["held"], 2);
 
-#[test]
-fn invalid_lists_are_reported_and_change_nothing() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("members.snap");
-    let full = list(&[("a", 1), ("b", 1)]);
-    let cut = &full[..70];
-    let hostile = list(&[("a", 1), ("b", 1), (r"x\nleave", 1), ("y", 7)]);
-    let input = [&*full, cut, "\n", "hello\n", "\n", &hostile, &hostile].concat();
-    let output = run_with_input(&mut recorder(&path, &[]), input.as_bytes());
-    assert_code(&output, 1);
-    let expect = "\
-serfsnap: line 2 of the input: broken JSON at byte 71: it ends in the middle; create the list again
-serfsnap: line 5 of the input: member 3 (x\\nleave): the member's name: byte 1 is a newline, which is not allowed here (at 10.0.0.1:8301); member 4 (y): unknown status: 7
-";
-    assert_eq!(stderr(&output), expect);
-    check(&path, &["a 10.0.0.1:8301", "b 10.0.0.1:8301"], &[]);
-}
-
-#[test]
-fn a_long_line_needs_little_memory_and_later_members_survive_a_kill() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("members.snap");
-    let mut child = KillOnDrop(start(&mut recorder(&path, &[])));
-    let mut stdin = child.0.stdin.take().unwrap();
-    let piece = vec![b'['; 1 << 20];
-    for _ in 0..160 {
-        stdin.write_all(&piece).unwrap();
+        fs::write(&path, "alive: s1 127.201.7.1:17946\nalive: s2 10.0.0.2:17946\n").unwrap();
+        assert_code(&with_list(&["readdress", "--yes", "--members", "-"]), 0);
+        assert_eq!(alive(&path), BOTH);
     }
-    stdin.write_all(b"\n").unwrap();
-    stdin.write_all(list(&[("a", 1), ("b", 1)]).as_bytes()).unwrap();
-    // Nothing follows, and the pipe stays open.
-    wait_until("the list is in the file", || {
-        inspect(&path, &[]).is_some_and(|object| nodes(&object, "alive").len() == 2)
-    });
-    let status = fs::read_to_string(format!("/proc/{}/status", child.0.id())).unwrap();
-    let most = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
-    let kib: u64 = most.trim().trim_end_matches(" kB").parse().unwrap();
-    assert!(kib < 96 * 1024, "{kib} KiB");
-    drop(child);
-    check(&path, &["a 10.0.0.1:8301", "b 10.0.0.1:8301"], &[]);
+}
+
+#[test]
+fn prune_keeps_the_nodes_in_the_output() {
+    let addr = start(recorded("serf.bin")).to_string();
+    let list = run(["members", &addr]).stdout;
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("s1.snap");
+    let nodes = BOTH.map(|node| format!("alive: {node}\n")).concat();
+    fs::write(&path, nodes + "alive: old 10.0.0.9:17946\n").unwrap();
+    let mut prune = serfsnap();
+    prune.args(["prune", "--yes", "--keep-names", "-"]).arg(&path);
+    let output = run_with_input(&mut prune, &list);
+    assert_code(&output, 0);
+    assert!(!stdout(&output).contains("no node is called"), "{}", stdout(&output));
+    assert_eq!(alive(&path), BOTH);
+}
+
+#[test]
+fn names_cannot_control_a_terminal() {
+    let member = b"\x85\xa4Addr\xa4\x7f\0\0\x01\xa4Port\x01\xabIncarnation\x01\xa5State\0\xa4Name\xa5\x1b[2J\xff";
+    let answer = [&b"\x06\x83\xa5Nodes\x01\xa4Join\xc2\xacUserStateLen\0"[..], member].concat();
+    let addr = start(answer).to_string();
+    let printed = stdout(&run(["members", &addr]));
+    assert!(printed.contains(r"  \u{1b}[2J\xff  "), "{printed}");
+    let printed = stdout(&run(["members", "--json", &addr]));
+    assert!(printed.contains(r#"{"name":"\u001b[2J"#), "{printed}");
+    assert!(printed.contains(r#","name_hex":"1b5b324aff","addr":"127.0.0.1:1","#), "{printed}");
+
+    let addr = start(recorded("error.bin")).to_string();
+    let output = run(["members", &addr]);
+    assert_code(&output, 2);
+    assert!(!output.stderr.contains(&0x1b), "{}", stderr(&output));
+}
+
+#[test]
+fn agents_that_do_not_answer_do_not_stop_the_others() {
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let silent = (silent.local_addr().unwrap(), silent);
+    let (closed, serf) = (closed().to_string(), start(recorded("serf.bin")).to_string());
+    let output = run(["members", "--timeout", "300ms", &closed, &silent.0.to_string(), &serf]);
+    assert_code(&output, 2);
+    let errors = stderr(&output);
+    let [first, second] = errors.lines().collect::<Vec<_>>()[..] else { panic!("{errors}") };
+    assert!(first.starts_with(&format!("serfsnap: {closed}: connection refused: ")), "{first}");
+    let late = format!("serfsnap: {}: no complete answer within 300ms: ", silent.0);
+    assert!(second.starts_with(&late), "{second}");
+    assert!(stdout(&output).starts_with(&format!("{serf} knows 2 nodes\n")));
+
+    let output = run(["members", "--json", &closed, &serf]);
+    assert_code(&output, 2);
+    let object: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!(object["exit_code"], 2);
+    assert_eq!(object["agents"][0]["members"], Value::Null);
+    assert_eq!(object["agents"][1]["members"][1]["name"], "s2");
+}
+
+#[test]
+fn a_keyring_is_read_from_standard_input() {
+    let addr = start(recorded("encrypted-128.bin")).to_string();
+    let ask = |keyring: &str| {
+        run_with_input(serfsnap().args(["members", "--keyring", "-", &addr]), keyring.as_bytes())
+    };
+    assert_code(&ask("[\"AAECAwQFBgcICQoLDA0ODw==\"]"), 0);
+    let output = ask("");
+    assert_code(&output, 2);
+    assert_eq!(stderr(&output), "serfsnap: standard input: the keyring has no keys\n");
+}
+
+fn alive(path: &Path) -> Vec<String> {
+    nodes(&inspect(path, &[]).unwrap(), "alive")
 }

@@ -1,0 +1,63 @@
+//! Helpers for the tests of several commands.
+
+pub(crate) mod changes;
+pub(crate) mod gossip_agent;
+pub(crate) mod guard;
+pub(crate) mod kernel;
+pub(crate) mod operators;
+pub(crate) mod program;
+pub(crate) mod recorder;
+pub(crate) mod rpc_recorder;
+pub(crate) mod serf;
+#[path = "../common/mod.rs"]
+mod tool;
+pub(crate) mod workload;
+
+use std::fs;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Output, Stdio};
+
+pub(crate) use test_support::{pause, spin_until, wait_until};
+
+pub(crate) use self::tool::*;
+
+/// Copies the tool to a place where other users can run it.
+///
+/// A separate `cp` process writes the copy. If this process did, a child forked by another test could inherit the open
+/// file, and Linux does not execute files that are open for writing.
+pub(crate) fn copy_program(to: &Path) {
+    let copied = test_support::command("cp").arg(env!("CARGO_BIN_EXE_serfsnap")).arg(to).status();
+    assert!(copied.unwrap().success());
+}
+
+/// Runs the tool without input and waits for it.
+pub(crate) fn run<const N: usize>(args: [&str; N]) -> Output {
+    serfsnap().args(args).stdin(Stdio::null()).output().unwrap()
+}
+
+/// Starts a command with pipes for its input and its outputs.
+pub(crate) fn start(command: &mut Command) -> Child {
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
+}
+
+/// Runs a command with this input.
+pub(crate) fn run_with_input(command: &mut Command, input: &[u8]) -> Output {
+    let mut child = start(command);
+    let mut stdin = child.stdin.take().unwrap();
+    let input = input.to_vec();
+    // The command may exit before it has read everything.
+    let writer = std::thread::spawn(move || drop(stdin.write_all(&input)));
+    let output = test_support::wait_with_output(child);
+    writer.join().unwrap();
+    output
+}
+
+/// Returns all files of a directory with their contents, sorted by name.
+pub(crate) fn contents(directory: &Path) -> Vec<(PathBuf, Vec<u8>)> {
+    let entries = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+    let mut contents: Vec<_> =
+        entries.map(|path| (path.clone(), fs::read(path).unwrap())).collect();
+    contents.sort();
+    contents
+}

@@ -1,0 +1,150 @@
+//! Scenarios with Consul servers and clients.
+
+use std::fs;
+
+use test_support::{Agent, Product, Signal, assert_serves, write_old_keys};
+
+use crate::common::serf::reserve_network;
+use crate::common::wait_until;
+use crate::docs::runbook::consul::host::{Host, Pool};
+use crate::docs::runbook::scenario::Scenario;
+
+impl Scenario<Host> {
+    /// Returns machines at `127.0.66.first` and on, or `None` if agents cannot run here.
+    ///
+    /// The names of clients begin with `c`; the servers of a cluster begin with the same other letter.
+    pub(crate) fn with_consul(test: &'static str, first: u8, names: &[&str]) -> Option<Self> {
+        if !Product::Consul.can_run() {
+            return None;
+        }
+        reserve_network();
+        let mut scenario = Self::begin(test);
+        for (name, number) in names.iter().zip(1..) {
+            let cluster = name.chars().next().unwrap();
+            let servers = names.iter().filter(|name| name.starts_with(cluster)).count();
+            let servers = (cluster != 'c').then_some(servers);
+            let addr = format!("127.0.66.{}", first + number - 1);
+            scenario.hosts.push(Host::new(scenario.root(), name, addr, number, servers));
+        }
+        Some(scenario)
+    }
+
+    /// Starts all agents as one cluster, and waits until all know each other and the servers have the old keys.
+    #[track_caller]
+    pub(crate) fn start_consul(&mut self) {
+        let names: Vec<_> = self.hosts.iter().map(|host| host.name.clone()).collect();
+        self.start_consul_of(&names.iter().map(String::as_str).collect::<Vec<_>>());
+    }
+
+    #[track_caller]
+    pub(crate) fn start_consul_of(&mut self, names: &[&str]) {
+        self.start_agents(names);
+        self.wait_for_all_members(names);
+        write_old_keys(&self.servers(names));
+        let mut names = names.to_vec();
+        names.sort_unstable();
+        // A later leader removes a lost node from the catalog only if it has this check.
+        wait_until("the leader checks the health of all", || {
+            self.host(names[0]).healthy() == names
+        });
+    }
+
+    /// Starts these agents; all join the first one.
+    #[track_caller]
+    pub(crate) fn start_agents(&mut self, names: &[&str]) {
+        let first = self.host(names[0]).addr.clone();
+        self.host(names[0]).start_joining(None);
+        for name in &names[1..] {
+            self.host(name).start_joining(Some(&first));
+        }
+    }
+
+    /// Waits until these agents are one cluster that serves.
+    #[track_caller]
+    pub(crate) fn assert_serves(&mut self, names: &[&str]) {
+        self.wait_for_all_members(names);
+        assert_serves(&self.servers(names));
+    }
+
+    /// Returns the servers among these machines.
+    pub(crate) fn servers(&self, names: &[&str]) -> Vec<&Agent> {
+        let hosts = self.hosts.iter().filter(|host| names.contains(&host.name.as_str()));
+        hosts.map(|host| &**host).filter(|agent| agent.is_server()).collect()
+    }
+
+    /// Waits until these agents are one cluster: on the LAN, among the servers on the WAN, and in Raft.
+    #[track_caller]
+    pub(crate) fn wait_for_all_members(&mut self, names: &[&str]) {
+        let mut names = names.to_vec();
+        names.sort_unstable();
+        let is_server = |name: &&&str| !name.starts_with('c');
+        let servers: Vec<_> = names.iter().filter(is_server).copied().collect();
+        let wan: Vec<_> = servers.iter().map(|name| format!("{name}.dc1")).collect();
+        let wan: Vec<_> = wan.iter().map(String::as_str).collect();
+        for name in &names {
+            let host = self.host(name);
+            host.wait_alive(Pool::Lan, &names);
+            if host.is_server() {
+                host.wait_alive(Pool::Wan, &wan);
+                wait_until("all servers are voters", || host.voter_names() == servers);
+            }
+        }
+    }
+
+    /// Waits until one of these servers leads their Raft group, and returns its name.
+    #[track_caller]
+    pub(crate) fn leader(&mut self, names: &[&'static str]) -> &'static str {
+        let mut leader = None;
+        wait_until("a leader is elected", || {
+            leader = names.iter().find(|name| self.host(name).raft().0 == "Leader").copied();
+            leader.is_some()
+        });
+        leader.unwrap()
+    }
+
+    /// Makes every agent flush its known nodes to its snapshots.
+    #[track_caller]
+    pub(crate) fn flush_consul(&self) {
+        let running: Vec<_> = self.hosts.iter().filter(|host| host.is_running()).collect();
+        let first = running.first().expect("an agent is running");
+        let holds = |host: &Host, pool| {
+            let printed = fs::read_to_string(host.snapshot(pool)).unwrap_or_default();
+            host.alive(pool).iter().all(|name| printed.contains(&format!("alive: {name} ")))
+        };
+        wait_until("every LAN snapshot is complete", || {
+            first.ask("PUT", "/v1/event/fire/flush");
+            running.iter().all(|host| holds(host, Pool::Lan))
+        });
+        let servers: Vec<_> = running.iter().filter(|host| host.is_server()).collect();
+        let last = servers.last().expect("a server is running");
+        wait_until("every WAN snapshot is complete", || {
+            first.ask("PUT", &format!("/v1/agent/join/{}?wan=1", last.addr));
+            servers.iter().all(|host| holds(host, Pool::Wan))
+        });
+    }
+
+    /// Kills the servers one by one; the remaining ones record each failure.
+    #[track_caller]
+    pub(crate) fn kill_one_by_one(&mut self, names: &[&str]) {
+        self.flush_consul();
+        for (at, name) in names.iter().enumerate() {
+            self.host(name).end(Signal::KILL);
+            let left = &names[at + 1..];
+            for other in left {
+                let other = self.host(other);
+                let wan: Vec<_> = left.iter().map(|name| format!("{name}.dc1")).collect();
+                other.wait_alive(Pool::Lan, left);
+                wait_until("the other servers have failed on the WAN", || {
+                    other.alive(Pool::Wan) == wan
+                });
+                let join = format!("/v1/agent/join/{}?wan=1", other.addr);
+                wait_until("the failure is in the snapshots", || {
+                    other.ask("PUT", "/v1/event/fire/flush");
+                    other.ask("PUT", &join);
+                    other.snapshot_nodes(Pool::Lan) == left
+                        && other.snapshot_nodes(Pool::Wan) == wan
+                });
+            }
+        }
+    }
+}

@@ -1,0 +1,153 @@
+//! Entries about snapshots that are damaged or have wrong contents.
+
+use std::path::Path;
+use std::process::Stdio;
+
+use rustix::process::Signal;
+
+use crate::common::serf::{CHILD, reserve_network};
+use crate::common::wait_until;
+use crate::docs::runbook::scenario::{Machine, Scenario};
+
+#[test]
+fn a_torn_tail_after_a_power_cut() {
+    let scenario = Scenario::with_hosts("a_torn_tail_after_a_power_cut", 91, &["n1", "n2"]);
+    let Some(mut scenario) = scenario else { return };
+    scenario.start_cluster();
+    scenario.flush();
+    scenario.host("n2").end(Signal::KILL);
+    // Simulates a last line that has only partly reached the disk.
+    truncate(&scenario.host("n2").snapshot(), 6);
+    scenario.run_next_block();
+    scenario.run_next_block();
+    scenario.run_next_block();
+    scenario.finish();
+}
+
+#[test]
+fn an_unrecognized_snapshot_line() {
+    let scenario = Scenario::with_hosts("an_unrecognized_snapshot_line", 96, &["n1", "n2"]);
+    let Some(mut scenario) = scenario else { return };
+    scenario.start_cluster();
+    scenario.flush();
+    scenario.host("n2").end(Signal::KILL);
+    truncate(&scenario.host("n2").snapshot(), 8);
+    // The agent appends to the torn line, and warns of it at its next start.
+    scenario.host("n2").start();
+    scenario.host("n2").wait_alive(&["n1", "n2"]);
+    scenario.host("n2").end(Signal::TERM);
+    scenario.host("n2").start();
+    scenario.run_next_block();
+    scenario.run_next_block();
+    scenario.run_next_block();
+    scenario.run_next_block();
+    scenario.finish();
+}
+
+#[test]
+fn a_poisoned_clock() {
+    let names = ["n1", "n2"];
+    let Some(mut scenario) = Scenario::with_hosts("a_poisoned_clock", 101, &names) else { return };
+    scenario.start_cluster();
+    scenario.flush();
+    // One snapshot has a poisoned clock, which its agent sends to the other.
+    scenario.host("n2").end(Signal::TERM);
+    let path = scenario.host("n2").snapshot();
+    append(&path, "event-clock: 18446744073709551614\n");
+    scenario.host("n2").start();
+    scenario.host("n1").wait_alive(&names);
+    scenario.wait_idle();
+    // The last event for which the clock has a time.
+    scenario.host("n1").serf(&["event", "-coalesce=false", "last"]);
+    for name in names {
+        scenario.host(name).wait_for_log("user-event: last");
+    }
+    scenario.wait_idle();
+    scenario.run_next_block();
+    scenario.run_next_block();
+    // Events are ignored, not just delayed: the later query arrives.
+    scenario.host("n1").serf(&["query", "-timeout=500ms", "later"]);
+    for name in names {
+        scenario.host(name).wait_for_log("query: later");
+        assert!(!scenario.host(name).log_text().contains("user-event: deploy"));
+    }
+    scenario.run_next_block();
+    scenario.run_next_block();
+    scenario.finish();
+}
+
+#[test]
+fn the_disk_was_full() {
+    let name = "the_disk_was_full";
+    if std::env::var_os(CHILD).is_none() {
+        return in_namespace(name);
+    }
+    let Some(mut scenario) = Scenario::with_hosts(name, 81, &["n1", "n2", "n3"]) else { return };
+    let disk = scenario.host("n3").dir.clone();
+    let mount = ["-t", "tmpfs", "-o", "size=1m", "tmpfs"];
+    let status = test_support::command("mount").args(mount).arg(&disk).status().unwrap();
+    assert!(status.success(), "a tmpfs is mounted");
+    // Fills the last block almost completely, because an agent can still write to it when the disk is full.
+    scenario.host("n3").add_event_history(235);
+    scenario.start_cluster_of(&["n1", "n3"]);
+    scenario.flush();
+    fill(&disk);
+    wait_until("the disk is full for the agent", || {
+        scenario.host("n1").serf(&["event", "while-full"]);
+        scenario.host("n3").log_text().contains("no space left on device")
+    });
+    // n3 cannot record what happens from now on.
+    scenario.start_joining("n2", "n1");
+    scenario.host("n3").wait_alive(&["n1", "n2", "n3"]);
+    scenario.run_next_block();
+    scenario.run_next_block();
+    scenario.run_next_block();
+    scenario.run_next_block();
+    scenario.host("n3").wait_alive(&["n1", "n2", "n3"]);
+    scenario.wait_idle();
+    scenario.run_next_block();
+    scenario.finish();
+}
+
+fn truncate(path: &Path, bytes: u64) {
+    let size = format!("--size=-{bytes}");
+    assert!(test_support::command("truncate").arg(size).arg(path).status().unwrap().success());
+}
+
+pub(crate) fn append(path: &Path, text: &str) {
+    let script = "printf %s \"$1\" >> \"$2\"";
+    let status = test_support::command("sh").args(["-c", script, "sh", text]).arg(path).status();
+    assert!(status.unwrap().success());
+}
+
+/// Fills the disk.
+fn fill(disk: &Path) {
+    let of = format!("of={}", disk.join("hog").display());
+    let mut dd = test_support::command("dd");
+    let output = dd.args(["if=/dev/zero", &of, "bs=512"]).output().unwrap();
+    assert!(!output.status.success(), "the disk is full");
+}
+
+/// Runs the test in its own mount namespace, as the only test of a child process.
+fn in_namespace(test: &str) {
+    if !test_support::has_programs(&["unshare", "mount"]) {
+        return;
+    }
+    reserve_network();
+    let unshare = ["--mount", "--propagation", "private"];
+    let can = test_support::command("unshare").args(unshare).arg("true").output();
+    if !can.is_ok_and(|output| output.status.success()) {
+        test_support::skip("mounting is not allowed here");
+        return;
+    }
+    let mut child = test_support::command("unshare");
+    child.args(unshare).arg(std::env::current_exe().unwrap());
+    child
+        .args(["--exact", &format!("docs::runbook::damage::{test}"), "--nocapture"])
+        .env(CHILD, "1");
+    let output = child.stdin(Stdio::null()).output().unwrap();
+    let printed = String::from_utf8_lossy(&output.stdout);
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success() && printed.contains("1 passed"), "{printed}\n{errors}");
+    print!("{printed}");
+}

@@ -1,0 +1,28 @@
+//! Entries that need no agent.
+
+use crate::docs::runbook::scenario::Scenario;
+
+#[test]
+fn backup_and_restore() {
+    let mut scenario = Scenario::of_files("backup_and_restore");
+    scenario.run_next_block();
+    scenario.run_next_block();
+    scenario.run_next_block();
+    scenario.finish();
+}
+
+#[test]
+fn output_for_monitoring() {
+    let mut scenario = Scenario::of_files("output_for_monitoring");
+    scenario.run_next_block();
+    scenario.run_next_block();
+    scenario.finish();
+}
+
+#[test]
+fn zeros_and_glued_lines() {
+    let mut scenario = Scenario::of_files("zeros_and_glued_lines");
+    scenario.run_next_block();
+    scenario.run_next_block();
+    scenario.finish();
+}

@@ -1,0 +1,78 @@
+//! Entries about agents that find nodes of other clusters.
+
+use rustix::process::Signal;
+
+use crate::common::guard::Guard;
+use crate::docs::runbook::damage::append;
+use crate::docs::runbook::scenario::{Machine, Scenario};
+
+#[test]
+fn nodes_of_another_cluster_keep_coming_back() {
+    let names = ["n1", "n2", "x1"];
+    let scenario = Scenario::with_hosts("nodes_of_another_cluster_keep_coming_back", 61, &names);
+    let Some(mut scenario) = scenario else { return };
+    scenario.start_cluster_of(&["n1", "n2"]);
+    scenario.host("x1").start();
+    scenario.wait_idle();
+    // n2 gets the snapshot of the other cluster, and its configuration still names n1.
+    scenario.host("n2").end(Signal::TERM);
+    copy(&mut scenario, "x1", "n2");
+    scenario.start_joining("n2", "n1");
+    for name in names {
+        scenario.host(name).wait_alive(&names);
+    }
+    scenario.wait_idle();
+    scenario.run_next_block();
+    scenario.run_next_block();
+    scenario.run_next_block();
+    // The name of a backup has the time in seconds. Within the same second it would get a number, too.
+    scenario.wait_idle();
+    let guards = names.map(|name| {
+        let host = scenario.host(name);
+        Guard::start(&host.dir, &["--serf", &host.rpc()], &["--trust-names"])
+    });
+    for guard in &guards {
+        guard.wait_for("no node is missing");
+    }
+    scenario.run_next_block();
+    scenario.run_next_block();
+    scenario.run_next_block();
+    for guard in &guards {
+        test_support::wait_until("no node is missing", || {
+            guard.printed().ends_with("no node is missing\n")
+        });
+    }
+    // The agents have tried their known nodes, so the clusters stay separate.
+    scenario.host("n2").wait_alive(&["n1", "n2"]);
+    scenario.host("x1").wait_alive(&["x1"]);
+    scenario.finish();
+}
+
+#[test]
+fn a_cloned_image() {
+    let Some(mut scenario) = Scenario::with_hosts("a_cloned_image", 71, &["n1", "n2", "n3"]) else {
+        return;
+    };
+    // A snapshot with some history, like that of an agent that has run for weeks.
+    append(&scenario.host("n1").snapshot(), "alive: n1 127.0.65.71:7946\n");
+    scenario.host("n1").add_event_history(300);
+    scenario.start_cluster_of(&["n1", "n2"]);
+    scenario.flush();
+    copy(&mut scenario, "n1", "n3");
+    scenario.host("n3").start();
+    scenario.host("n1").wait_alive(&["n1", "n2", "n3"]);
+    scenario.wait_idle();
+    scenario.run_next_block();
+    scenario.run_next_block();
+    scenario.run_next_block();
+    // A new address, as the runbook says. The other agents still contact the old one for a while.
+    scenario.host("n3").addr = "127.0.65.78".to_owned();
+    scenario.run_next_block();
+    scenario.host("n1").wait_alive(&["n1", "n2"]);
+    scenario.finish();
+}
+
+fn copy(scenario: &mut Scenario, from: &str, to: &str) {
+    let (from, to) = (scenario.host(from).snapshot(), scenario.host(to).snapshot());
+    assert!(test_support::command("cp").args([from, to]).status().unwrap().success());
+}

@@ -1,0 +1,39 @@
+//! Servers that find each other but elect no leader.
+
+use crate::common::{assert_code, serfsnap};
+use crate::docs::runbook::scenario::{Machine, Scenario};
+
+const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
+
+#[test]
+fn nomad_servers_without_a_leader() {
+    let scenario = Scenario::with_nomad("nomad_servers_without_a_leader", 33, &SERVERS);
+    let Some(mut scenario) = scenario else { return };
+    scenario.start_nomad(&SERVERS);
+    scenario.flush_nomad(&SERVERS);
+
+    // All servers move, and only their snapshots are corrected.
+    for (host, last) in scenario.hosts.iter_mut().zip(49..) {
+        host.stop();
+        host.addr = format!("127.0.67.{last}");
+        let mut readdress = serfsnap();
+        readdress.args(["readdress", "--yes", "--map", "127.0.67.32/28=127.0.67.48/28"]);
+        assert_code(&readdress.arg(host.file()).output().unwrap(), 0);
+    }
+    scenario.hosts.iter_mut().for_each(Machine::start);
+    scenario.wait_for_members(&SERVERS);
+    scenario.run_next_block();
+    scenario.run_next_block();
+    scenario.run_next_block();
+    scenario.run_next_block();
+    scenario.assert_nomad_serves(&SERVERS);
+
+    // Two servers are lost, and return later.
+    scenario.flush_nomad(&SERVERS);
+    scenario.hosts.iter_mut().for_each(|host| host.kill());
+    scenario.run_next_block();
+    scenario.assert_nomad_serves(&["s1"]);
+    scenario.run_next_block();
+    scenario.assert_nomad_serves(&SERVERS);
+    scenario.finish();
+}

@@ -1,0 +1,5 @@
+//! Tests of `fleet`.
+
+mod outages;
+mod start_order;
+mod verdicts;

@@ -1,0 +1,67 @@
+//! Snapshots that were edited by hand.
+
+use std::fs;
+
+use crate::common::operators::{check, check_text};
+
+#[test]
+fn spaces_at_the_ends_of_lines_are_ignored() {
+    let file = "snapshots/trailing-spaces.snapshot";
+    let facts =
+        "/alive/0/name = \"web-1\"\n/alive/1/name = \"web-2\"\n/clock = 12\n/event_clock = 42";
+    check(&format!("inspect {file}"), 0, facts);
+    check_text(
+        &format!("inspect {file}"),
+        0,
+        &["read as `not-alive: db-1`", "Read by Serf, Consul or Nomad: differently"],
+    );
+    check_text(
+        &format!("repair {file}"),
+        1,
+        &["web-1", "salvaged", "read as `alive: web-2 10.0.0.2:8301`"],
+    );
+}
+
+#[test]
+fn typing_mistakes_and_missing_ports_are_understood() {
+    let addr = |node| format!("/alive/{}/addr = \"10.0.0.{node}:8301\"", node - 1);
+    let names = (1..=6).map(addr).collect::<Vec<_>>().join("\n");
+    check("inspect snapshots/address-without-port.snapshot", 0, &names);
+}
+
+/// Both editors and crashes leave files without a newline at the end.
+#[test]
+fn a_complete_last_line_without_a_newline_is_kept() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("typed");
+    let file = path.display();
+    let nodes = "alive: a 10.0.0.1:8301\nalive: b 10.0.0.2:8301\n";
+    fs::write(&path, format!("{nodes}alive: c 10.0.0.3:8301")).unwrap();
+    let note = "no agent reads it: `alive: c 10.0.0.3:8301`";
+    check_text(&format!("repair {file}"), 1, &["3 alive, 0 failed", note]);
+    check_text(
+        &format!("compact {file}"),
+        1,
+        &["2 alive, 0 failed", "to keep it, run `serfsnap repair` first"],
+    );
+    fs::write(&path, format!("{nodes}alive: c 10.0.0.3:83")).unwrap();
+    check_text(&format!("repair {file}"), 1, &["2 alive, 0 failed"]);
+}
+
+#[test]
+fn utf_16_is_read_and_repaired() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("notepad");
+    let text = "\u{feff}alive: a 10.0.0.1:8301\r\nalive: b 10.0.0.2:8301\r\nclock: 7\r\n";
+    fs::write(&path, text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>()).unwrap();
+    let file = path.display().to_string();
+    check(&format!("inspect {file}"), 0, "/alive/1/addr = \"10.0.0.2:8301\"\n/clock = 7");
+    check_text(&format!("inspect {file}"), 0, &["not alive: a at 10.0.0.1:8301"]);
+    let strict = ["this is UTF-16 text", "0 alive", "also alive: a at", "serfsnap repair"];
+    check_text(&format!("inspect --as consul {file}"), 0, &strict);
+    check_text(&format!("repair --yes {file}"), 0, &["repaired"]);
+    let repaired = fs::read_to_string(&path).unwrap();
+    for line in ["clock: 7", "alive: a 10.0.0.1:8301", "alive: b 10.0.0.2:8301"] {
+        assert!(repaired.lines().any(|found| found == line), "no {line} in {repaired}");
+    }
+}

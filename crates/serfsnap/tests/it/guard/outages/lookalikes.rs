@@ -1,0 +1,232 @@
+//! Situations that look like an outage to a guard, and in which a join would merge two clusters.
+//!
+//! All agents have the same gossip key and datacenter, and stay apart without guards.
+
+use std::fs;
+use std::time::{Duration, Instant};
+
+use serde_json::json;
+use test_support::{Pool, Signal, holds_within, wait_until, write_old_keys};
+
+use super::Site;
+use super::clients::{NEW, behind_a_name, form_servers, point_name_at};
+use super::servers::{
+    ALL, form_in_two_networks, rejoin_after_leave, restart_removed_s3, wait_for_removal_of_s3,
+};
+use crate::common::guard::state;
+
+/// The servers that keep running when `s3` is gone.
+const REST: [&str; 2] = ["s1", "s2"];
+/// How long an agent must stay alone after its guard has seen it. A guard that misses the leave joins at once.
+const WATCH: Duration = Duration::from_secs(3);
+
+/// The name of the servers is switched to a new cluster while the old one runs. Then a client loses the old one.
+pub(super) fn blue_green(site: &mut Site) -> Option<Duration> {
+    const BLUE: [&str; 4] = ["s1", "s2", "s3", "c1"];
+    let _client = behind_a_name(site, &[])?;
+    form_servers(site, NEW);
+    site.separate(&BLUE, &NEW);
+    point_name_at(site, NEW);
+    // To the client, stopped processes are as silent as a broken network.
+    let signal = |signal| ALL.map(|name| site.cluster[name].daemon().signal(signal));
+    signal(Signal::STOP);
+    site.wait_for_refusal("c1", &NEW);
+    signal(Signal::CONT);
+    site.assert_apart([&BLUE, &NEW])
+}
+
+/// Autopilot removes `s3`, which then becomes the first server of a new cluster. It keeps only its id and its address.
+pub(super) fn reused_server(site: &mut Site) -> Option<Duration> {
+    const OTHERS: [&str; 3] = ["s3", "x1", "x2"];
+    site.form();
+    site.power_off(&["s3"]);
+    wait_for_removal_of_s3(site);
+    site.delete_serf("s3");
+    fs::remove_dir_all(site.cluster["s3"].raft_dir()).unwrap();
+    fs::remove_file(state(&site.cluster["s3"].dir)).unwrap();
+    for name in &OTHERS[1..] {
+        site.add_server(name, OTHERS.len());
+    }
+    site.separate(&REST, &OTHERS);
+    site.boot(&["s3"]);
+    for name in REST {
+        site.wait_for_refusal(name, &["s3"]);
+    }
+    site.boot(&OTHERS[1..]);
+    for name in &OTHERS[1..] {
+        site.join(name, "s3");
+    }
+    write_old_keys(&OTHERS.map(|name| &site.cluster[name]));
+    site.assert_apart([&REST, &OTHERS])
+}
+
+/// The removed `s3` applies a `peers.json` that names all servers. Its peers do not show that, but its log may differ.
+pub(super) fn applied_peers(site: &mut Site) -> Option<Duration> {
+    restart_removed_s3(site, |site| {
+        site.cluster["s3"].write_peers(&ALL.map(|name| &site.cluster[name]));
+    })?;
+    site.separate(&REST, &["s3"]);
+    site.network.as_ref()?.set_links("up");
+    site.wait_for_line("s3", 0, |line| line.contains("or applied a peers.json"));
+    site.wait_for_refusal("s1", &["s3"]);
+    site.cluster["s1"].wait_alive(Pool::Lan, &REST);
+    site.cluster.assert_serves(&REST);
+    None
+}
+
+/// During a partition, the removed `s3` becomes a cluster of its own with the client. That restarts while `s3` is down.
+pub(super) fn unseen_split(site: &mut Site) -> Option<Duration> {
+    const HALF: [&str; 2] = ["s3", "c1"];
+    form_in_two_networks(site, &HALF)?;
+    site.power_off(&HALF);
+    site.network.as_ref()?.halves.cut().unwrap();
+    site.enter("s1");
+    site.cluster["s1"].wait_alive(Pool::Lan, &REST);
+    site.cluster["s1"].run(&["force-leave", "c1"]);
+    wait_for_removal_of_s3(site);
+    site.separate(&REST, &HALF);
+
+    site.cluster.write_peers(&["s3"]);
+    for name in HALF {
+        site.delete_serf(name);
+    }
+    site.boot(&["s3"]);
+    site.start_agents(&["c1"]);
+    site.join("c1", "s3");
+    site.start_guard("c1");
+    site.wait_for_metric("c1", "members", |members| members == 2);
+    site.cluster.assert_serves(&["s3"]);
+    site.power_off(&HALF);
+
+    site.network.as_ref()?.halves.heal().unwrap();
+    site.boot(&["c1"]);
+    site.wait_for_refusal("c1", &REST);
+    site.boot(&["s3"]);
+    site.join("c1", "s3");
+    // After the `force-leave`, their guards look only for s3.
+    for name in REST {
+        site.wait_for_refusal(name, &HALF);
+    }
+    site.assert_apart([&REST, &HALF])
+}
+
+/// After a `peers.json` on `s3`, the old `s2` is started without its snapshot, to save the writes that `s3` has missed.
+pub(super) fn stale_half(site: &mut Site) -> Option<Duration> {
+    const RECOVERED: [&str; 2] = ["s1", "s3"];
+    site.cluster.configure(&json!({ "autopilot": { "cleanup_dead_servers": false } }));
+    site.form();
+    site.power_off(&["s3"]);
+    wait_until("s2 has a write that s3 lacks", || {
+        site.cluster["s1"].put("last", "write") && site.cluster["s2"].own_copy("last").is_some()
+    });
+    site.power_off(&REST);
+
+    site.cluster.write_peers(&["s3"]);
+    site.delete_serf("s3");
+    site.boot(&["s3"]);
+    site.cluster.assert_serves(&["s3"]);
+    fs::remove_dir_all(site.cluster["s1"].raft_dir()).unwrap();
+    site.boot(&["s1"]);
+    site.join("s1", "s3");
+    wait_until("s1 votes", || site.cluster["s1"].voters().len() == RECOVERED.len());
+
+    site.separate(&RECOVERED, &["s2"]);
+    site.delete_serf("s2");
+    site.boot(&["s2"]);
+    site.wait_for_refusal("s2", &RECOVERED);
+    for name in RECOVERED {
+        site.wait_for_refusal(name, &["s2"]);
+    }
+    // A server applies its log only when it has a leader.
+    site.cluster.stop(&["s2"]);
+    site.cluster.write_peers(&["s2"]);
+    site.start_agents(&["s2"]);
+    wait_until("s2 still has its last write", || site.cluster["s2"].own_copy("last").is_some());
+    site.assert_apart([&RECOVERED, &["s2"]])
+}
+
+/// A client leaves, loses its snapshot, and gets the `retry_join` of another cluster, which answers late.
+pub(super) fn moved_client(site: &mut Site) -> Option<Duration> {
+    const GREEN: [&str; 2] = ["x1", "c1"];
+    rejoin_after_leave(site);
+    site.form();
+    site.add_server("x1", 1);
+    site.separate(&["s1"], &GREEN);
+    site.cluster["c1"].leave();
+    site.wait_for_metric("c1", "agent_up", |up| up == 0);
+    site.cluster["s1"].run(&["force-leave", "-prune", "c1"]);
+    wait_until("s1 has dropped c1", || site.cluster["s1"].members(Pool::Lan).len() == 1);
+
+    site.delete_serf("c1");
+    let settings = site.retry_join(&json!([site.cluster["x1"].gossip_addr()]));
+    site.cluster["c1"].configure(&settings);
+    let before = site.guard_log("c1").len();
+    site.start_agents(&["c1"]);
+    site.wait_for_line("c1", before, |line| line.contains("set aside"));
+    site.boot(&["x1"]);
+    write_old_keys(&[&site.cluster["x1"]]);
+    site.assert_apart([&["s1"], &GREEN])
+}
+
+/// Staging is made from the servers' disks, with the records of their guards. Then a client boots before production.
+pub(super) fn staging_image(site: &mut Site) -> Option<Duration> {
+    const PRODUCTION: [&str; 4] = ["s1", "s2", "s3", "c1"];
+    let settings = site.retry_join(&json!(ALL.map(|name| site.cluster[name].gossip_addr())));
+    site.cluster["c1"].configure(&settings);
+    site.form();
+    site.power_off(&PRODUCTION);
+    for (original, copy) in ALL.into_iter().zip(NEW) {
+        site.add_server(copy, NEW.len());
+        original.clone_into(&mut site.cluster[copy].node_name);
+        let mut cp = test_support::command("cp");
+        cp.arg("-aT").args([original, copy].map(|name| &site.cluster[name].dir));
+        assert!(cp.status().unwrap().success());
+        site.delete_serf(copy);
+    }
+    site.cluster.write_peers(&NEW);
+    site.separate(&PRODUCTION, &NEW);
+    site.boot(&NEW);
+    for name in &NEW[1..] {
+        site.join(name, "n1");
+    }
+    site.cluster.assert_serves(&NEW);
+    // By now its record has the addresses of staging, and must still not justify a join.
+    site.stop_guard("n1");
+    site.start_guard("n1");
+
+    site.boot(&["c1"]);
+    for name in NEW {
+        site.wait_for_refusal(name, &["c1"]);
+    }
+    site.boot(&ALL);
+    site.assert_apart([&PRODUCTION, &NEW])
+}
+
+/// A server without `rejoin_after_leave` leaves and restarts at once, several times.
+pub(super) fn quick_leave(site: &mut Site) -> Option<Duration> {
+    site.form();
+    site.separate(&REST, &["s3"]);
+    // A restart that a stopped guard does not see is the quickest one.
+    for (round, is_unseen) in [false, false, true].into_iter().enumerate() {
+        if round > 0 {
+            let before = site.guard_log("s3").len();
+            site.join("s3", "s1");
+            site.servers_serve(&ALL, Instant::now()).expect("a join by hand brings s3 back");
+            site.wait_for_line("s3", before, |line| line.contains("no node is missing"));
+        }
+        let before = site.guard_log("s3").len();
+        if is_unseen {
+            site.guard("s3").signal(Signal::STOP);
+        }
+        site.cluster["s3"].leave();
+        site.start_agents(&["s3"]);
+        site.guard("s3").signal(Signal::CONT);
+        site.wait_for_line("s3", before, |line| line.contains("left on purpose"));
+        site.wait_for_metric("s3", "isolated", |isolated| isolated == 1);
+        let is_back = || site.cluster["s1"].alive(Pool::Lan).len() == ALL.len();
+        site.cluster["s1"].wait_alive(Pool::Lan, &REST);
+        assert!(!holds_within(WATCH, is_back), "s3 has returned");
+        site.cluster.assert_serves(&REST);
+    }
+    None
+}

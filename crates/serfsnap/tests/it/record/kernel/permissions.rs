@@ -1,0 +1,238 @@
+//! Locks that root has created, read-only directories and file systems, and a working directory that is renamed.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::{PermissionsExt, chown};
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::Command;
+
+use snapshot_model::Model;
+
+use super::power_cuts::{Ext4, PROGRAMS};
+use crate::common::kernel::{Case, Mount, run, seed};
+use crate::common::recorder::{Recorder, command};
+use crate::common::workload::{Rng, Workload, read_model};
+use crate::common::{copy_program, wait_until};
+
+const NOBODY: u32 = 65_534;
+
+fn workload(base: &Model) -> Workload {
+    Workload::random(base, 40, &mut Rng::new(seed()))
+}
+
+/// Returns a recorder that runs as an unprivileged user. The program is a copy, because that user may have no access to
+/// the original.
+fn as_nobody(program: &Path, path: &Path, options: &[&str]) -> Command {
+    let mut command = test_support::command(program);
+    command.args(["record", "--ack", "--durability", "always"]).args(options).arg(path);
+    command.uid(NOBODY).gid(NOBODY).current_dir("/");
+    command
+}
+
+#[test]
+fn a_process_that_has_ended_is_no_agent() {
+    let case = Case("ended-process");
+    if !rustix::process::geteuid().is_root() {
+        return case.skip("only root can become another user");
+    }
+    let dir = tempfile::tempdir().unwrap();
+    fs::set_permissions(dir.path(), Permissions::from_mode(0o777)).unwrap();
+    let (program, path) = (dir.path().join("program"), dir.path().join("old.snap"));
+    copy_program(&program);
+    fs::write(&path, "").unwrap();
+    chown(&path, Some(NOBODY), Some(NOBODY)).unwrap();
+    // Its entry in /proc stays until `wait`, and no other user than root can list its files.
+    let mut ended = test_support::command("true").uid(NOBODY).gid(NOBODY).spawn().unwrap();
+    let status = format!("/proc/{}/status", ended.id());
+    wait_until("the process has ended", || {
+        fs::read_to_string(&status).unwrap().contains("State:\tZ")
+    });
+    let found = Recorder::start(&mut as_nobody(&program, &path, &[])).close();
+    found.assert_code(0);
+    test_support::wait_for_exit(&mut ended);
+    case.proof("checks=1");
+}
+
+#[test]
+fn recorders_of_root_and_of_other_users_share_a_lock() {
+    let case = Case("lock-of-root");
+    if !rustix::process::geteuid().is_root() {
+        return case.skip("only root can become another user");
+    }
+    let dir = tempfile::tempdir().unwrap();
+    fs::set_permissions(dir.path(), Permissions::from_mode(0o777)).unwrap();
+    let program = dir.path().join("program");
+    copy_program(&program);
+    // The recorder may not open the first lock, and may open the second.
+    for (mode, complaint) in [(0o600, "the path cannot be locked"), (0o644, "")] {
+        let path = dir.path().join(format!("{mode:o}.snap"));
+        let lock = path.with_extension("snap.lock");
+        fs::write(&path, "").unwrap();
+        chown(&path, Some(NOBODY), Some(NOBODY)).unwrap();
+        fs::write(&lock, "").unwrap();
+        fs::set_permissions(&lock, Permissions::from_mode(mode)).unwrap();
+        let workload = workload(&Model::default());
+        let mut recorder = Recorder::start(&mut as_nobody(&program, &path, &[]));
+        recorder.send(&workload.input);
+        recorder.wait_acked(workload.len());
+        if mode == 0o644 {
+            let second = Recorder::start(&mut command(&path, &["--assume-stopped"])).close();
+            second.assert_code(2);
+            assert!(second.stderr.contains("holds its lock"), "{}", second.stderr);
+        }
+        let ended = recorder.close();
+        ended.assert_code(0);
+        assert!(ended.stderr.contains(complaint), "{mode:o}: {}", ended.stderr);
+        assert_eq!(ended.stderr.is_empty(), complaint.is_empty(), "{}", ended.stderr);
+        assert_eq!(&read_model(&path), workload.model());
+    }
+    // The lock also works if root holds it.
+    let path = dir.path().join("644.snap");
+    let more = workload(&read_model(&path));
+    let options = ["--durability", "always", "--assume-stopped"];
+    let mut recorder = Recorder::start(&mut command(&path, &options));
+    recorder.send(&more.input);
+    recorder.wait_acked(more.len());
+    let second = Recorder::start(&mut as_nobody(&program, &path, &["--assume-stopped"])).close();
+    second.assert_code(2);
+    assert!(second.stderr.contains("holds its lock"), "{}", second.stderr);
+    recorder.close().assert_code(0);
+    assert_eq!(&read_model(&path), more.model());
+    case.proof("checks=3");
+}
+
+#[test]
+fn a_read_only_file_system_is_an_error() {
+    let case = Case("read-only-mount");
+    case.in_namespace(
+        "record::kernel::permissions::a_read_only_file_system_is_an_error",
+        &["umount"],
+        |case| {
+            let dir = tempfile::tempdir().unwrap();
+            let path = dir.path().join("old.snap");
+            let mut recorder = Recorder::start(&mut command(&path, &[]));
+            recorder.send(&workload(&Model::default()).input);
+            recorder.close().assert_code(0);
+            let before = fs::read(&path).unwrap();
+            let mounted = match Mount::new(&["--bind", dir.path().to_str().unwrap()]) {
+                Ok(mounted) => mounted,
+                Err(why) => return case.skip(&why),
+            };
+            run("mount", &["-o", "remount,bind,ro", mounted.at.to_str().unwrap()]).unwrap();
+            for name in ["old.snap", "new.snap"] {
+                let mut recorder = Recorder::start(&mut command(&mounted.at.join(name), &[]));
+                recorder.send(&workload(&Model::default()).input);
+                let ended = recorder.close();
+                ended.assert_code(2);
+                assert!(ended.stderr.contains("Read-only file system"), "{name}: {}", ended.stderr);
+                assert_eq!(ended.acked, 0, "{name}");
+            }
+            assert!(fs::read(&path).unwrap() == before && !dir.path().join("new.snap").exists());
+            case.proof("checks=2");
+        },
+    );
+}
+
+#[test]
+fn recording_continues_in_an_immutable_directory() {
+    let case = Case("immutable-directory");
+    let programs = [PROGRAMS, &["chattr"]].concat();
+    case.in_namespace(
+        "record::kernel::permissions::recording_continues_in_an_immutable_directory",
+        &programs,
+        |case| {
+            let Some(disk) = Ext4::for_case(case) else { return };
+            let path = disk.at().join("fixed.snap");
+            let workload = Workload::random(&Model::default(), 600, &mut Rng::new(seed()));
+            let options = ["--durability", "always", "--min-compact-size", "1KiB"];
+            let mut recorder = Recorder::start(&mut command(&path, &options));
+            recorder.send(&workload.input[..20]);
+            recorder.wait_acked(20);
+            let directory = disk.at().to_str().unwrap();
+            if let Err(why) = run("chattr", &["+i", directory]) {
+                return case.skip(&why);
+            }
+            // The recorder can still append to the file, but not replace it.
+            let mut sent = 20;
+            while !recorder.stderr().contains("the last rewrite failed") {
+                recorder.send(&workload.input[sent..sent + 20]);
+                sent += 20;
+                recorder.wait_acked(sent);
+            }
+            assert!(!recorder.stderr().contains("stale"), "{}", recorder.stderr());
+            workload.check(sent..=sent, &read_model(&path)).unwrap();
+            run("chattr", &["-i", directory]).unwrap();
+            wait_until("the recorder has recovered", || recorder.stderr().ends_with(": good\n"));
+            recorder.send(&workload.input[sent..sent + 20]);
+            let ended = recorder.close();
+            ended.assert_code(0);
+            workload.check(sent + 20..=sent + 20, &read_model(&path)).unwrap();
+            case.proof("checks=2");
+        },
+    );
+}
+
+#[test]
+fn recording_continues_in_a_read_only_directory() {
+    let case = Case("read-only-directory");
+    if !rustix::process::geteuid().is_root() {
+        return case.skip("only root can become another user");
+    }
+    let outer = tempfile::tempdir().unwrap();
+    fs::set_permissions(outer.path(), Permissions::from_mode(0o755)).unwrap();
+    let program = outer.path().join("program");
+    copy_program(&program);
+    let dir = outer.path().join("closed");
+    fs::create_dir(&dir).unwrap();
+    let path = dir.join("old.snap");
+    Recorder::start(&mut command(&path, &[])).close().assert_code(0);
+    fs::remove_file(path.with_extension("snap.lock")).unwrap();
+    chown(&path, Some(NOBODY), Some(NOBODY)).unwrap();
+    let missing = Recorder::start(&mut as_nobody(&program, &dir.join("new.snap"), &[])).close();
+    missing.assert_code(2);
+    assert!(missing.stderr.contains("Permission denied"), "{}", missing.stderr);
+    let workload = Workload::random(&Model::default(), 200, &mut Rng::new(seed()));
+    let options = ["--min-compact-size", "1KiB"];
+    let mut recorder = Recorder::start(&mut as_nobody(&program, &path, &options));
+    recorder.send(&workload.input);
+    recorder.wait_acked(workload.len());
+    let ended = recorder.close();
+    ended.assert_code(0);
+    for complaint in ["the path cannot be locked", "the last rewrite failed"] {
+        assert!(ended.stderr.contains(complaint), "{}", ended.stderr);
+    }
+    assert_eq!(&read_model(&path), workload.model());
+    assert_eq!(fs::read_dir(&dir).unwrap().count(), 1, "no other file is created");
+    case.proof("checks=2");
+}
+
+#[test]
+fn recording_continues_after_the_directory_was_renamed_and_restored() {
+    let case = Case("relative-path");
+    let outer = tempfile::tempdir().unwrap();
+    let (here, there) = (outer.path().join("here"), outer.path().join("there"));
+    fs::create_dir(&here).unwrap();
+    let mut rng = Rng::new(seed());
+    let mut workload = Workload::random(&Model::default(), 20, &mut rng);
+    // The next event is new, because a line that changes nothing is acknowledged at once.
+    workload.user(1_000_000);
+    workload.add_random(19, &mut rng);
+    let mut recorder = command(Path::new("relative.snap"), &["--durability", "always"]);
+    let mut recorder = Recorder::start(recorder.current_dir(&here));
+    recorder.send(&workload.input[..20]);
+    recorder.wait_acked(20);
+    fs::rename(&here, &there).unwrap();
+    recorder.send(&workload.input[20..30]);
+    wait_until("the recorder reports the missing file", || {
+        recorder.stderr().contains("stale: another program")
+    });
+    assert_eq!(recorder.acked(), 20, "no line is acknowledged without the file");
+    fs::rename(&there, &here).unwrap();
+    recorder.wait_acked(30);
+    recorder.send(&workload.input[30..]);
+    let ended = recorder.close();
+    ended.assert_code(0);
+    assert_eq!(&read_model(&here.join("relative.snap")), workload.model());
+    assert!(!there.exists());
+    case.proof("checks=2");
+}

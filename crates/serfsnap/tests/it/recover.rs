@@ -1,0 +1,9 @@
+//! Tests of `facts`, `doctor` and `recover`.
+
+#[cfg(target_os = "linux")]
+pub(crate) mod containers;
+mod gossip;
+mod kernel;
+pub(crate) mod outages;
+mod stored_plans;
+mod undo;
