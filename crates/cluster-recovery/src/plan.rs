@@ -316,7 +316,7 @@ impl Plan {
         let salvaged: Vec<_> = agents.iter().map(|(_, facts)| salvage::log_of(facts)).collect();
         match Draft::new(agents, &salvaged, circumstances, back_to) {
             Ok(mut draft) => {
-                let refusal = mend(&mut draft).err();
+                let refusal = run_stages(&mut draft).err();
                 draft.finish(refusal)
             }
             Err(refusal) => Self { refusal: Some(refusal), ..Self::default() },
@@ -348,7 +348,7 @@ impl std::fmt::Debug for Circumstances<'_> {
 }
 
 /// Lists the stages of a plan. Faults of single machines come first, so that a refusal still reports them.
-fn mend(draft: &mut Draft<'_>) -> Result<(), String> {
+fn run_stages(draft: &mut Draft<'_>) -> Result<(), String> {
     files::metadata(draft);
     startup::check(draft)?;
     logs::check_readable(draft)?;
@@ -362,7 +362,7 @@ fn mend(draft: &mut Draft<'_>) -> Result<(), String> {
         history::settle(draft, &lost.with_logs(draft))?;
     }
     let peers = election::decide(draft, &lost);
-    logs::mend_snapshots(draft);
+    logs::set_snapshots_aside(draft);
     files::peers(draft, peers.as_ref().ok().and_then(Option::as_deref));
     let peers = peers?;
     keyrings?;

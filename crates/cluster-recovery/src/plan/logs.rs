@@ -58,7 +58,7 @@ pub(super) fn check_readable(draft: &mut Draft<'_>) -> Result<(), String> {
 }
 
 /// Moves damaged snapshots away from the logs that stay, and warns of a term that makes new snapshots look old.
-pub(super) fn mend_snapshots(draft: &mut Draft<'_>) {
+pub(super) fn set_snapshots_aside(draft: &mut Draft<'_>) {
     for (at, log) in draft.logs() {
         let title = draft.title(at);
         for folder in &draft.agents[at].facts.details.raft.damaged_snapshots {
