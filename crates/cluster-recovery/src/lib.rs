@@ -3,6 +3,10 @@
 //! This crate changes no file and opens no connection. It does not read gossip snapshots either: the caller adds their
 //! nodes to the facts.
 //!
+//! The sentences of a plan are written for the operator of `serfsnap`, and name its flags: `--lost` is
+//! [`Circumstances::lost`], `--map` is [`Circumstances::moved`], `--back-to` is [`Plan::back_to`], and `--config` is the
+//! second argument of [`read::directory`]. Another program can make its own sentences from the other fields of [`Plan`].
+//!
 //! | to | use |
 //! |---|---|
 //! | gather the [`Facts`] of a directory | [`read::directory`] |

@@ -25,7 +25,8 @@ mod startup;
 
 use serde::Serialize;
 
-use self::draft::Draft;
+use self::draft::{Agent, Draft};
+use self::lost::Lost;
 pub(crate) use self::startup::loaded_paths;
 use crate::facts::{Facts, Node, Product};
 use crate::log::{Position, Server, Store};
@@ -347,29 +348,59 @@ impl std::fmt::Debug for Circumstances<'_> {
     }
 }
 
-/// Lists the stages of a plan. Faults of single machines come first, so that a refusal still reports them.
+/// Runs the stages of a plan, each of which adds causes and steps to the draft. An error is a refusal.
+///
+/// A refusal has no steps, but it keeps the causes that were found before it. So the faults of single machines are
+/// looked for as early as possible, and the operator learns of them in the first run.
 fn run_stages(draft: &mut Draft<'_>) -> Result<(), String> {
+    // The files of each machine.
     files::metadata(draft);
     startup::check(draft)?;
     logs::check_readable(draft)?;
-    let keyrings = keys::keyrings(draft);
+    // No stage for Raft needs the keys, and a doubt about the data is the more urgent one. For example, with a tie
+    // between two keyrings and with forked logs, the refusal is about the fork. So this refusal waits.
+    let keyrings_checked = keys::keyrings(draft);
+
+    // Which server of Raft each directory belongs to, and where it will run.
     ids::restore(draft)?;
     addresses::locate(draft)?;
     let mut lost = lost::resolve(draft)?;
-    if draft.agents.iter().any(draft::Agent::is_salvaged) {
-        salvage::go_back(draft, &mut lost)?;
-    } else {
-        history::settle(draft, &lost.with_logs(draft))?;
-    }
-    let peers = election::decide(draft, &lost);
-    logs::set_snapshots_aside(draft);
-    files::peers(draft, peers.as_ref().ok().and_then(Option::as_deref));
-    let peers = peers?;
-    keyrings?;
+
+    // Which log becomes that of the cluster.
+    choose_history(draft, &mut lost)?;
+    let peers = plan_election(draft, &lost)?;
+    keyrings_checked?;
+
+    // What depends on which servers keep their logs, and on their turns.
     ids::renew(draft, peers.as_deref());
     logs::forbid_bootstrap(draft);
     keys::keystore(draft);
     gossip::connect(draft)?;
     startup::owners(draft);
     Ok(())
+}
+
+/// Leaves only logs of one history in the draft. If a snapshot stands in for a damaged log, the cluster goes back to it.
+fn choose_history(draft: &mut Draft<'_>, lost: &mut Lost) -> Result<(), String> {
+    if draft.agents.iter().any(Agent::is_salvaged) {
+        salvage::go_back(draft, lost)
+    } else {
+        history::settle(draft, &lost.with_logs(draft))
+    }
+}
+
+/// Plans the election and the files in each `raft` that stays. Returns the servers of a `peers.json`, if one is needed.
+///
+/// The election decides which logs stay, so their files are checked after it, but also if it ends in a refusal. For
+/// example, s1 is given alone, and has a leftover `peers.json`. The plan asks for the other voters, and still reports
+/// the file, with which s1 would take writes alone at its next start.
+fn plan_election(draft: &mut Draft<'_>, lost: &Lost) -> Result<Option<Vec<Server>>, String> {
+    let decision = election::decide(draft, lost);
+    let peers = match &decision {
+        Ok(peers) => peers.as_deref(),
+        Err(_) => None,
+    };
+    logs::set_snapshots_aside(draft);
+    files::peers(draft, peers);
+    decision
 }

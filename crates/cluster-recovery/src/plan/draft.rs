@@ -1,8 +1,20 @@
 //! A plan under construction.
+//!
+//! The stages of a plan use these words:
+//!
+//! | word | meaning |
+//! |---|---|
+//! | `at` | the index of an agent in [`Draft::agents`], which is sorted |
+//! | number | the index of an agent in the given facts, which the finished plan uses |
+//! | fresh | a server whose log ends at the newest entry of all logs |
+//! | stale | a server whose log ends before that entry |
+//! | holder | the agent that has the id of a server of Raft, and will start with a log |
+//! | salvaged | a server whose log is damaged, and whose snapshot stands in for it |
+//! | title | the node name of an agent, or else its label |
 
 use super::order::Group;
 use super::{Action, Cause, Circumstances, Kind, Member, Plan, Role, Step, Turn};
-use crate::facts::{Config, Facts, Node, Product, host_of, short_hash};
+use crate::facts::{Config, Facts, Gossip, Node, Product, host_of, short_hash};
 use crate::log::{Log, Server};
 
 /// The maximum number of names in a sentence.
@@ -30,15 +42,18 @@ pub(super) struct Agent<'a> {
     pub(super) stored: Option<&'a Log>,
     /// The log with which it will start.
     pub(super) log: Option<&'a Log>,
+    /// The RPC address with which it will start.
     pub(super) rpc: Option<String>,
     /// Whether only its gossip address suggests that the RPC address has changed.
     pub(super) is_rpc_inferred: bool,
+    /// The gossip address with which it will start.
     pub(super) gossip: Option<String>,
     /// Whether it starts only after an election, although it has a log.
     pub(super) waits: bool,
 }
 
 impl<'a> Draft<'a> {
+    /// Begins a plan. `salvaged` has for each agent the log that its snapshot would give, if its own is damaged.
     pub(super) fn new(
         given: &[(&'a str, &'a Facts)],
         salvaged: &'a [Option<Log>],
@@ -55,54 +70,24 @@ impl<'a> Draft<'a> {
         for (agent, log) in agents.iter_mut().zip(salvaged) {
             agent.stored = agent.log.or(log.as_ref()).filter(|_| agent.facts.is_server);
         }
+        // Each machine may get the facts in another order, and must still break every tie in the same way.
         agents.sort_by_key(|agent| (&agent.facts.host, &agent.facts.directory, &agent.facts.id));
         let plan = Plan { product: Some(product), ..Plan::default() };
         Ok(Self { product, agents, circumstances, back_to, plan })
     }
 
+    /// Returns the plan, which has no steps if it is refused.
     pub(super) fn finish(mut self, refusal: Option<String>) -> Plan {
-        let running = self.titles(|agent| agent.facts.is_running);
-        self.plan.refusal = if running.is_empty() {
-            refusal
-        } else {
-            Some(format!(
-                "an agent still runs on {running}, so its files can change; if the cluster has no leader, stop all \
-                 servers without a leave, and try again"
-            ))
-        };
-        if !running.is_empty() {
-            self.plan.unconfirmed_losses.clear();
-            self.plan.unconfirmed_moves.clear();
-            self.plan.sides.clear();
-            self.plan.fallback = None;
-        }
+        self.plan.refusal = refusal;
+        self.refuse_if_running();
         if self.plan.refusal.is_some() {
             self.plan.steps.clear();
         }
         self.note_limits();
-        // A server must not find a `peers.json` while a stale one still has its log.
-        self.plan.steps.sort_by_key(|step| match step.action {
-            Action::WritePeers { .. } => 1,
-            Action::Join { .. } => 2,
-            _ => 0,
-        });
+        self.plan.steps.sort_by_key(|step| phase(&step.action));
         self.plan.causes.sort_by_key(|cause| cause.kind);
-        let member = |agent: &Agent<'_>| Member {
-            agent: agent.number,
-            title: agent.title().to_owned(),
-            address: agent.rpc.clone(),
-            turn: agent.turn(),
-            id: agent.id.clone(),
-            role: self.role(agent),
-        };
-        let with_steps = |agent: &Agent<'_>| {
-            let own = self.plan.steps.iter().filter(|step| step.agent == agent.number);
-            let actions: Vec<_> = own.map(|step| &step.action).collect();
-            // A journal of version 0.2.0 must give the same id, so the details count only through the steps.
-            serde_json::json!([agent.facts.without_details(), actions]).to_string()
-        };
-        let id = short_hash(self.agents.iter().map(with_steps).collect::<String>().as_bytes());
-        Plan { id, agents: self.agents.iter().map(member).collect(), ..self.plan }
+        let agents = self.agents.iter().map(|agent| self.member(agent)).collect();
+        Plan { id: self.id(), agents, ..self.plan }
     }
 
     pub(super) fn cause(&mut self, kind: Kind, text: String) {
@@ -164,6 +149,11 @@ impl<'a> Draft<'a> {
             .collect()
     }
 
+    /// Returns the agents of [`fresh`](Self::fresh).
+    pub(super) fn fresh_agents(&self) -> impl Iterator<Item = &Agent<'a>> {
+        self.fresh().into_iter().map(|at| &self.agents[at])
+    }
+
     /// Returns the servers with an older log.
     pub(super) fn stale(&self) -> Group {
         let fresh = self.fresh();
@@ -182,43 +172,91 @@ impl<'a> Draft<'a> {
         logs.into_iter().flat_map(Log::ever_known).collect()
     }
 
-    /// Returns the node that the snapshots have at the host of an address, unless they have several.
+    /// Returns the node that the gossip snapshots have at the host of an address, unless they have several.
+    ///
+    /// Only the hosts are compared, because Raft and gossip use different ports. Former nodes count only if no alive
+    /// one is there. For example, s4 has taken over the host of s2, which has left: the answer is s4.
     pub(super) fn node_at(&self, address: &str) -> Option<&'a Node> {
-        let find = |with_former: bool| {
-            let lists = self.agents.iter().map(|agent| &agent.facts.gossip);
-            let nodes = lists.flat_map(|gossip| {
-                let former = gossip.former.iter().filter(|_| with_former);
-                gossip.alive.iter().chain(&gossip.owner).chain(former)
-            });
-            let mut there = nodes.filter(|node| host_of(&node.address) == host_of(address));
-            there.next().filter(|first| there.all(|other| other.name == first.name))
-        };
-        find(false).or_else(|| find(true))
+        let snapshots = self.agents.iter().map(|agent| &agent.facts.gossip);
+        let with_former =
+            snapshots.clone().flat_map(|gossip| present(gossip).chain(&gossip.former));
+        only_node_at(address, snapshots.flat_map(present))
+            .or_else(|| only_node_at(address, with_former))
     }
 
     /// Returns the node of the server that Raft has at an address: the one there, or else the one at its new address.
     ///
-    /// After an exchange of addresses, that can be another server. So a node does not count if an agent other than
-    /// `own` has recorded it as itself. Nor does one at the new address, if that may still be its previous user.
+    /// `own` is the agent of that server, if it is known. After an exchange of addresses, either node can be that of
+    /// another server, so neither counts if [another agent claims it](Self::is_claimed).
     pub(super) fn node_of(&self, address: &str, own: Option<usize>) -> Option<&'a Node> {
-        let is_free = |node: &&Node| {
-            let mut others = self.agents.iter().enumerate().filter(|(at, _)| Some(*at) != own);
-            !others.any(|(_, other)| {
-                other.log.is_some()
-                    && other.facts.gossip.owner.as_ref().is_some_and(|it| it.name == node.name)
-            })
-        };
-        let there = self.node_at(address);
-        there.filter(is_free).or_else(|| {
-            let new = self.after_move(address);
-            let is_shared =
-                there.is_none() && self.ever_known().iter().any(|server| server.address == new);
-            self.node_at(&new).filter(is_free).filter(|_| !is_shared)
+        let at_old = self.node_at(address);
+        if at_old.is_some_and(|node| !self.is_claimed(node, own)) {
+            return at_old;
+        }
+        let new = self.after_move(address);
+        // For example, s1 moves to the address that Raft has for s2, and the snapshots have no node at the old one of
+        // s1. Nothing shows that they were written after the move, so the node at the new address may still be s2.
+        if at_old.is_none() && self.ever_known().iter().any(|server| server.address == new) {
+            return None;
+        }
+        self.node_at(&new).filter(|node| !self.is_claimed(node, own))
+    }
+
+    /// Returns the new form of an address, which is the old one unless the operator has named a move.
+    pub(super) fn after_move(&self, address: &str) -> String {
+        (self.circumstances.moved)(address).unwrap_or_else(|| address.to_owned())
+    }
+
+    /// Returns whether a server with a log, other than `own`, has recorded this node as itself.
+    fn is_claimed(&self, node: &Node, own: Option<usize>) -> bool {
+        self.agents.iter().enumerate().any(|(at, agent)| {
+            let owner = agent.facts.gossip.owner.as_ref();
+            Some(at) != own
+                && agent.log.is_some()
+                && owner.is_some_and(|owner| owner.name == node.name)
         })
     }
 
-    pub(super) fn after_move(&self, address: &str) -> String {
-        (self.circumstances.moved)(address).unwrap_or_else(|| address.to_owned())
+    /// Replaces any other refusal if an agent runs, and withdraws the choices that it has offered.
+    ///
+    /// They rest on files that may have changed since. For example, a log that is being written can look damaged, and
+    /// the operator must not be asked to give it up.
+    fn refuse_if_running(&mut self) {
+        let running = self.titles(|agent| agent.facts.is_running);
+        if running.is_empty() {
+            return;
+        }
+        self.plan.refusal = Some(format!(
+            "an agent still runs on {running}, so its files can change; if the cluster has no leader, stop all \
+             servers without a leave, and try again"
+        ));
+        self.plan.unconfirmed_losses.clear();
+        self.plan.unconfirmed_moves.clear();
+        self.plan.sides.clear();
+        self.plan.fallback = None;
+    }
+
+    /// Returns a hash of each agent's facts and actions. Labels and sentences are no part of it.
+    fn id(&self) -> String {
+        let mut text = String::new();
+        for agent in &self.agents {
+            let own = self.plan.steps.iter().filter(|step| step.agent == agent.number);
+            let actions: Vec<_> = own.map(|step| &step.action).collect();
+            // A journal of version 0.2.0 must give the same id, so the details count only through the steps.
+            text += &serde_json::json!([agent.facts.without_details(), actions]).to_string();
+        }
+        short_hash(text.as_bytes())
+    }
+
+    fn member(&self, agent: &Agent<'_>) -> Member {
+        Member {
+            agent: agent.number,
+            title: agent.title().to_owned(),
+            address: agent.rpc.clone(),
+            turn: agent.turn(),
+            id: agent.id.clone(),
+            role: self.role(agent),
+        }
     }
 
     fn role(&self, agent: &Agent<'_>) -> Role {
@@ -231,6 +269,7 @@ impl<'a> Draft<'a> {
         }
     }
 
+    /// Adds the warnings of each agent's facts, and lists what the facts do not show.
     fn note_limits(&mut self) {
         for agent in &self.agents {
             let own = agent.facts.warnings.iter().map(|text| format!("{}: {text}", agent.title()));
@@ -242,8 +281,9 @@ impl<'a> Draft<'a> {
                 "the configuration of {unseen}: an address that has changed needs --map"
             ));
         }
-        let is_open = |config: &Config| config.rpc_address.is_none();
-        let open = self.titles(|agent| agent.log.is_some() && agent.config().is_some_and(is_open));
+        let open = self.titles(|agent| {
+            agent.log.is_some() && agent.config().is_some_and(|config| config.rpc_address.is_none())
+        });
         if !open.is_empty() {
             self.plan.not_checked.push(format!(
                 "the address of {open}, which the configuration leaves open: if it has changed, add --map"
@@ -303,6 +343,29 @@ impl<'a> Agent<'a> {
             None => Turn::Client,
         }
     }
+}
+
+/// Returns a key that sorts the steps. Those with equal keys keep the order in which the stages have added them.
+fn phase(action: &Action) -> u8 {
+    match action {
+        // If `recover` is interrupted, no server may find a `peers.json` while a stale one still has its log.
+        Action::WritePeers { .. } => 1,
+        // A join needs running agents, and so comes after all changes of files.
+        Action::Join { .. } => 2,
+        _ => 0,
+    }
+}
+
+/// Returns the alive nodes of a gossip snapshot, and its owner.
+fn present(gossip: &Gossip) -> impl Iterator<Item = &Node> {
+    gossip.alive.iter().chain(&gossip.owner)
+}
+
+/// Returns the first node at the host of an address, if all nodes there have its name.
+fn only_node_at<'a>(address: &str, nodes: impl Iterator<Item = &'a Node>) -> Option<&'a Node> {
+    let mut there = nodes.filter(|node| host_of(&node.address) == host_of(address));
+    let first = there.next()?;
+    there.all(|other| other.name == first.name).then_some(first)
 }
 
 /// Joins names as in "a, b and c".

@@ -2,13 +2,16 @@
 //!
 //! [`order`] answers "can a stale log win?" and assumes the worst. This module answers "will the newest log win?", and
 //! counts only the votes that are certain.
+//!
+//! A start order is enough if the list of voters has no [`obstacle`], and a fresh server [`can_lead`] in a safe order.
+//! The examples have three voters, s1, s2 and s3, unless they name more.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::draft::{Draft, listed};
+use super::draft::{Agent, Draft, listed};
 use super::lost::{self, Lost};
 use super::order::{self, Group, Order};
-use super::{Kind, addresses, files};
+use super::{Kind, Missing, addresses, files};
 use crate::facts::{PeersFile, Product};
 use crate::log::{Log, Server};
 
@@ -16,121 +19,204 @@ use crate::log::{Log, Server};
 ///
 /// The file is the last resort, because it commits unconfirmed entries, empties the log and drops voters.
 pub(super) fn decide(draft: &mut Draft<'_>, lost: &Lost) -> Result<Option<Vec<Server>>, String> {
+    // Without a log, only clients were given.
     let Some(newest) = draft.newest() else { return Ok(None) };
-    let fresh = draft.fresh();
-    let voters = fresh.iter().filter_map(|at| draft.agents[*at].log).flat_map(Log::voters);
-    let voters: BTreeMap<_, _> = voters.map(|voter| (&voter.id, voter)).collect();
-    let absent = voters.values().filter(|voter| draft.holder(voter).is_none());
-    draft.plan.missing = absent.map(|voter| lost::missing(draft, voter)).collect();
+    draft.plan.missing = missing_voters(draft);
     let obstacle = obstacle(draft, newest);
-    let has_leader = |first: &Group| fresh.iter().any(|at| can_lead(draft, *at, first));
-    if let Some(order) = obstacle.is_none().then(|| order::find(draft, has_leader)).flatten() {
+    if obstacle.is_none()
+        && let Some(order) = order_with_leader(draft)
+    {
         lost::note_unseen(draft, lost);
         explain_order(draft, newest);
         follow(draft, &order);
         return Ok(None);
     }
-    lost::require_named(draft, lost)?;
-    let peers = peers(draft, &fresh)?;
-    if !fresh.iter().all(|at| files::has_peers(draft.agents[*at].facts, &peers)) {
-        for text in obstacle.map_or_else(|| lacking_votes(draft, newest), |text| vec![text]) {
-            draft.cause(Kind::NoQuorum, text);
-        }
-    }
-    refuse_chunks(draft, &fresh)?;
-    lost::warn_of_losses(draft, newest);
-    let order = order::after_peers_file(draft);
-    follow(draft, &order);
-    for at in draft.stale() {
-        let text =
-            format!("{} has a stale log, so it must join after the election", draft.title(at));
-        draft.cause(Kind::RaftData, text);
-    }
-    Ok(Some(peers))
+    plan_peers_file(draft, lost, newest, obstacle).map(Some)
 }
 
 /// Returns whether two servers can both be elected, by groups without a common server.
+///
+/// Raft changes one voter at a time, so that the majorities of one history overlap. Separate majorities are a trace of
+/// a `peers.json` that only one side has applied. For example, s1 has made itself the only voter, and s2 and s3 still
+/// list all three: s1 elects itself, and s2 is elected by s2 and s3.
+///
+/// A server that would vote for both can do so for only one of them. So each needs its own majority, and together they
+/// need as many different supporters as the sum of the two majorities.
 pub(super) fn are_rivals(draft: &Draft<'_>, one: usize, other: usize) -> bool {
-    let group = |at: usize, rival: usize| {
-        let log = draft.agents[at].log?;
-        let mut votes = votes(draft, at, log, |_, _| true);
-        votes.remove(&rival);
-        (votes.len() >= log.majority()).then_some((votes, log.majority()))
+    let (Some(our_log), Some(their_log)) = (draft.agents[one].log, draft.agents[other].log) else {
+        return false;
     };
-    let groups = group(one, other).zip(group(other, one));
-    groups.is_some_and(|((ours, needs), (theirs, needed))| {
-        ours.union(&theirs).count() >= needs + needed
-    })
+    let mut ours = votes(draft, one, our_log, |_, _| true);
+    let mut theirs = votes(draft, other, their_log, |_, _| true);
+    // Each candidate needs its own vote.
+    ours.remove(&other);
+    theirs.remove(&one);
+    ours.len() >= our_log.majority()
+        && theirs.len() >= their_log.majority()
+        && ours.union(&theirs).count() >= our_log.majority() + their_log.majority()
+}
+
+/// Returns the voters of the fresh logs that no server with a log stands for, sorted by id.
+fn missing_voters(draft: &Draft<'_>) -> Vec<Missing> {
+    let voters = draft.fresh_agents().filter_map(|agent| agent.log).flat_map(Log::voters);
+    let by_id: BTreeMap<_, _> = voters.map(|voter| (&voter.id, voter)).collect();
+    let missing = by_id.values().filter(|voter| draft.holder(voter).is_none());
+    missing.map(|voter| lost::missing(draft, voter)).collect()
 }
 
 /// Describes a fault of the newest list of voters that no start order can make up for.
 fn obstacle(draft: &Draft<'_>, newest: &Log) -> Option<String> {
-    let fresh = || draft.fresh().into_iter().map(|at| &draft.agents[at]);
-    // A `peers.json` changes the voters without a log entry, so Raft never carries it to the others.
-    if fresh().filter_map(|agent| agent.log).any(|log| log.servers() != newest.servers()) {
-        return Some("equal logs have different voters, because a peers.json was applied on only some servers".into());
-    }
-    // The log of a voter that a salvage has left out was lost, so its vote would prove nothing.
-    let is_salvaged = fresh().all(|agent| {
-        let is_planned = matches!(agent.facts.peers_file, Some(PeersFile::Planned(_)));
-        agent.is_salvaged() || is_planned && agent.log.is_some_and(|log| log.terms.is_empty())
-    });
-    if is_salvaged && !draft.plan.missing.is_empty() {
-        return Some("some voters of the newest snapshot do not have it".into());
-    }
-    // Such a server counts twice, so two leaders of one term could each have a "majority".
-    newest.voters().find_map(|voter| {
-        let mut others = newest.voters().filter(|other| other.id != voter.id);
-        let at = others.find_map(|other| {
-            draft.holder(other).filter(|at| draft.agents[*at].is_at(&voter.address))
-        })?;
-        Some(format!(
-            "{} is now at {}, where Raft dials another voter, so its vote would count twice",
-            draft.title(at),
-            voter.address
-        ))
+    differing_voters(draft, newest)
+        .or_else(|| voters_without_snapshot(draft))
+        .or_else(|| double_vote(draft, newest))
+}
+
+/// Describes fresh logs that disagree about the voters.
+///
+/// A `peers.json` changes the voters without a log entry, so Raft never carries it to the others. For example, all logs
+/// end at the same entry, and only s1 has applied a file that lists s1 and s2. Then s2 goes on counting majorities of
+/// three, whichever server leads.
+fn differing_voters(draft: &Draft<'_>, newest: &Log) -> Option<String> {
+    let mut logs = draft.fresh_agents().filter_map(|agent| agent.log);
+    logs.any(|log| log.servers() != newest.servers()).then(|| {
+        "equal logs have different voters, because a peers.json was applied on only some servers"
+            .into()
     })
 }
 
-/// Returns whether a server wins an election among the `first` servers, and keeps a majority afterwards.
+/// Describes a return to a snapshot that some of its voters do not have.
 ///
-/// Some versions remove each voter that has moved, the leader included, and add it again later. Meanwhile the voters
-/// that have stayed must outnumber those that do not run. If all run, any that remain are a majority.
-fn can_lead(draft: &Draft<'_>, at: usize, first: &Group) -> bool {
-    let agent = &draft.agents[at];
-    let Some(log) = agent.log else { return false };
-    let runs = |voter: &Server| draft.holder(voter).is_some_and(|at| first.contains(&at));
-    // Consul finds a voter by its id through gossip. Nomad dials the address in the log. Its only voter needs no vote,
-    // but cannot remove itself, and so would fail at that for ever and add no other server.
-    let is_reached = |voter: &Server| draft.product == Product::Consul || !has_moved(draft, voter);
-    // Newer versions of Raft vote only for a candidate that is a voter in their own configuration.
-    let is_known = |log: &Log| log.voters().any(|voter| agent.has_id(&voter.id));
-    let votes =
-        votes(draft, at, log, |voter, log| runs(voter) && is_reached(voter) && is_known(log));
-    let absent = log.voters().filter(|voter| !runs(voter)).count();
-    let staying = log.voters().filter(|voter| runs(voter) && !has_moved(draft, voter)).count();
-    votes.len() >= log.majority() && staying.max(1) > absent
+/// A vote protects confirmed writes only if the voter still has its log. For example, all logs are damaged, and only s1
+/// and s2 have the newest snapshot. Then s3 starts empty and would vote for any log, so it must not remain a voter.
+fn voters_without_snapshot(draft: &Draft<'_>) -> Option<String> {
+    let is_salvage = draft.fresh_agents().all(starts_from_snapshot);
+    (is_salvage && !draft.plan.missing.is_empty())
+        .then(|| "some voters of the newest snapshot do not have it".into())
 }
 
-/// Returns the servers that would vote for a candidate; none if it has no vote itself.
+/// Returns whether a server gets an empty log beside its snapshot, or has got one from an earlier plan.
+///
+/// The second case lets a repeated `recover` keep the `peers.json` that the first one wrote.
+fn starts_from_snapshot(agent: &Agent<'_>) -> bool {
+    let has_planned_peers = matches!(agent.facts.peers_file, Some(PeersFile::Planned(_)));
+    let has_empty_log = agent.log.is_some_and(|log| log.terms.is_empty());
+    agent.is_salvaged() || (has_planned_peers && has_empty_log)
+}
+
+/// Describes a voter that is now at the address that Raft has for another voter.
+///
+/// The answer to a request for a vote does not say which server gave it. For example, s1 has moved to the old address
+/// of s2. It asks that address for the vote of s2, answers itself, and so has two of three votes alone. Meanwhile s2
+/// and s3 can elect a second leader of the same term.
+fn double_vote(draft: &Draft<'_>, newest: &Log) -> Option<String> {
+    for dialled in newest.voters() {
+        let others = newest.voters().filter(|other| other.id != dialled.id);
+        let mut holders = others.filter_map(|other| draft.holder(other));
+        if let Some(at) = holders.find(|at| draft.agents[*at].is_at(&dialled.address)) {
+            return Some(format!(
+                "{} is now at {}, where Raft dials another voter, so its vote would count twice",
+                draft.title(at),
+                dialled.address
+            ));
+        }
+    }
+    None
+}
+
+/// Returns the best safe start order in which a fresh server becomes a lasting leader, if there is one.
+fn order_with_leader(draft: &Draft<'_>) -> Option<Order> {
+    let fresh = draft.fresh();
+    order::find(draft, |first| fresh.iter().any(|at| can_lead(draft, *at, first)))
+}
+
+/// Returns whether a server becomes a lasting leader while only the `first` servers run.
+///
+/// The other servers start only after a write has succeeded, so the first ones must get that far without them.
+fn can_lead(draft: &Draft<'_>, candidate: usize, first: &Group) -> bool {
+    draft.agents[candidate].log.is_some_and(|log| {
+        wins_election(draft, candidate, log, first) && outlasts_removals(draft, log, first)
+    })
+}
+
+/// Returns whether a candidate with this log is certain of a majority from the `first` servers.
+///
+/// Besides the rule of [`votes`], a vote is certain only if the voter runs, if the request [reaches](is_reachable) it,
+/// and if it knows the candidate as a voter, which newer versions of Raft require. For example, s3 was promoted while
+/// s1 was down, and s2 is lost. The log of s1 has s3 as a non-voter, so s3 gets only its own vote.
+fn wins_election(draft: &Draft<'_>, candidate: usize, log: &Log, first: &Group) -> bool {
+    let agent = &draft.agents[candidate];
+    let votes = votes(draft, candidate, log, |voter, voters_log| {
+        let knows_candidate = voters_log.voters().any(|known| agent.has_id(&known.id));
+        runs(draft, voter, first) && is_reachable(draft, voter) && knows_candidate
+    });
+    votes.len() >= log.majority()
+}
+
+/// Returns whether the `first` servers keep a majority while the leader removes the voters that have moved.
+///
+/// Consul 1.8 and Nomad do not change the address of a voter in place. The leader removes the voter, even itself, and
+/// adds it again later. At worst all moved voters are out at once, and those that are left have either stayed or do not
+/// run. The ones that have stayed must be a majority of them, or no leader is left to add the others again.
+///
+/// | stayed | moved | do not run | left at worst | lasts |
+/// |---|---|---|---|---|
+/// | s1, s2 | | s3 | s1, s2, s3 | yes: two of three |
+/// | s1 | s2 | s3 | s1, s3 | no: one of two |
+/// | | s1, s2, s3 | | any one | yes: one of one |
+///
+/// The last row is why it is enough that all voters run: Raft never removes its last voter.
+fn outlasts_removals(draft: &Draft<'_>, log: &Log, first: &Group) -> bool {
+    let running = log.voters().filter(|voter| runs(draft, voter, first));
+    let stayed = running.filter(|voter| !has_moved(draft, voter)).count();
+    let not_running = log.voters().filter(|voter| !runs(draft, voter, first)).count();
+    not_running == 0 || stayed > not_running
+}
+
+/// Returns the servers that would vote for a candidate with this log; none if it has no vote itself.
+///
+/// A candidate asks the voters of its own log, and each refuses if its log is newer. `is_certain` gets a voter and that
+/// voter's log, and can rule out more. A server without a log never counts: it would vote for a stale log, too, so it
+/// starts after the election.
 fn votes(
     draft: &Draft<'_>,
     candidate: usize,
     log: &Log,
-    answers: impl Fn(&Server, &Log) -> bool,
+    is_certain: impl Fn(&Server, &Log) -> bool,
 ) -> Group {
-    let agrees = |voter: &Server| {
-        let at = draft.holder(voter)?;
-        draft.agents[at].log.filter(|own| own.last <= log.last && answers(voter, own)).map(|_| at)
-    };
-    let votes: Group = log.voters().filter_map(agrees).collect();
+    let mut votes = Group::new();
+    for voter in log.voters() {
+        if let Some(at) = draft.holder(voter)
+            && let Some(voters_log) = draft.agents[at].log
+            && voters_log.last <= log.last
+            && is_certain(voter, voters_log)
+        {
+            votes.insert(at);
+        }
+    }
     if votes.contains(&candidate) { votes } else { Group::new() }
 }
 
+/// Returns whether a voter is among the `first` servers.
+fn runs(draft: &Draft<'_>, voter: &Server, first: &Group) -> bool {
+    draft.holder(voter).is_some_and(|at| first.contains(&at))
+}
+
+/// Returns whether a request for a vote reaches the voter.
+///
+/// Consul finds a voter by its id through gossip. Nomad dials the address in the log, so its moved voters cannot vote.
+///
+/// A candidate does not dial itself, but its own move counts as well. For example, the only voter of Nomad is elected
+/// at its new address. It cannot remove itself, so it fails at that for ever and adds no other server.
+fn is_reachable(draft: &Draft<'_>, voter: &Server) -> bool {
+    draft.product == Product::Consul || !has_moved(draft, voter)
+}
+
+/// Returns whether a server will start with a log, at another address than Raft has for it.
 fn has_moved(draft: &Draft<'_>, server: &Server) -> bool {
     draft.holder(server).is_some_and(|at| !draft.agents[at].is_at(&server.address))
 }
 
+/// Gives each server with a log its turn in the order, or sets its log aside.
 fn follow(draft: &mut Draft<'_>, order: &Order) {
     for (at, log) in draft.logs() {
         if order.aside.contains(&at) {
@@ -149,31 +235,32 @@ fn follow(draft: &mut Draft<'_>, order: &Order) {
 }
 
 /// Says why the order matters, if a stale log could win without it.
+fn explain_order(draft: &mut Draft<'_>, newest: &Log) {
+    let Some(winner) = order::stale_winner(draft) else { return };
+    // A voter that was not given has no turn in the plan, but could vote for the stale log.
+    let mut voters = draft.logs().into_iter().flat_map(|(_, log)| log.voters());
+    draft.plan.missing_start_later =
+        !voters.all(|voter| draft.agents.iter().any(|agent| agent.has_id(&voter.id)));
+    let fresh = listed(draft.fresh_agents().map(Agent::title));
+    let behind = draft.titles(|agent| agent.log.is_some_and(|log| log.last <= winner.last));
+    let text = format!(
+        "without {fresh}, a leader could be elected that has only the log of {behind}, and lacks entry {} of term {}",
+        newest.last.index, newest.last.term
+    );
+    draft.cause(Kind::RaftData, text);
+    let warning = stakes(draft, newest, winner);
+    draft.plan.warnings.push(warning.into());
+}
+
+/// Says whether confirmed writes would be lost if the stale log `winner` replaced the newest one.
 ///
 /// A kill often leaves one server ahead, with entries that no client saw confirmed. The files of two restored backups
 /// look the same, but there the entries were confirmed. So the plan treats both alike, and tells them apart if it can.
-fn explain_order(draft: &mut Draft<'_>, newest: &Log) {
-    let Some(winner) = order::stale_winner(draft) else { return };
-    let mut voters = draft.logs().into_iter().flat_map(|(_, log)| log.voters());
-    let is_given = |voter: &Server| draft.agents.iter().any(|agent| agent.has_id(&voter.id));
-    draft.plan.missing_start_later = !voters.all(is_given);
-    let fresh = listed(draft.fresh().into_iter().map(|at| draft.title(at)));
-    let behind = draft.titles(|agent| agent.log.is_some_and(|log| log.last <= winner.last));
-    let Log { last, snapshot, .. } = newest;
-    let text = format!(
-        "without {fresh}, a leader could be elected that has only the log of {behind}, and lacks entry {} of term {}",
-        last.index, last.term
-    );
-    draft.cause(Kind::RaftData, text);
-    // A leader was elected by a majority, each of which stored its term. A snapshot has only confirmed entries.
-    let has_heard = |voter: &&Server| {
-        let log = draft.holder(voter).and_then(|at| draft.agents[at].log);
-        log.is_none_or(|log| log.current_term >= last.term)
-    };
-    let has_forgotten = newest.voters().filter(has_heard).count() < newest.majority();
-    let text = if snapshot.is_some_and(|end| end > winner.last) {
+fn stakes(draft: &Draft<'_>, newest: &Log, winner: &Log) -> &'static str {
+    // A snapshot has only confirmed entries.
+    if newest.snapshot.is_some_and(|end| end > winner.last) {
         "the order matters: a snapshot shows that the older logs lack confirmed writes"
-    } else if has_forgotten {
+    } else if is_term_forgotten(draft, newest) {
         "the order matters: most servers have never heard of the newest term, so they were restored from backups, or \
          their facts are outdated"
     } else if draft.plan.missing.is_empty() {
@@ -181,21 +268,61 @@ fn explain_order(draft: &mut Draft<'_>, newest: &Log) {
          are at stake"
     } else {
         "the order matters: the newest entries may have been confirmed by a voter whose log is not here"
-    };
-    draft.plan.warnings.push(text.into());
+    }
+}
+
+/// Returns whether too few voters remember the term of the newest entry.
+///
+/// A majority has elected the leader of that term, and each of them stored the term before it voted. For example, the
+/// log of s3 ends in term 7, but s1 and s2 are in term 5. At least one of them had stored term 7, and has lost it. A
+/// voter whose log is not here may remember.
+fn is_term_forgotten(draft: &Draft<'_>, newest: &Log) -> bool {
+    let may_remember = newest.voters().filter(|voter| {
+        let log = draft.holder(voter).and_then(|at| draft.agents[at].log);
+        log.is_none_or(|log| log.current_term >= newest.last.term)
+    });
+    may_remember.count() < newest.majority()
+}
+
+/// Plans a `peers.json` that makes the fresh servers the only voters, and returns them.
+fn plan_peers_file(
+    draft: &mut Draft<'_>,
+    lost: &Lost,
+    newest: &Log,
+    obstacle: Option<String>,
+) -> Result<Vec<Server>, String> {
+    // The file drops the missing voters and fixes the addresses, so neither may be a guess.
+    lost::require_named(draft, lost)?;
+    addresses::require_confirmed(draft)?;
+    let peers = peers(draft)?;
+    // If the right file is already there, as after `recover`, the fault is cured and only the start remains.
+    if !draft.fresh_agents().all(|agent| files::has_peers(agent.facts, &peers)) {
+        for text in obstacle.map_or_else(|| lacking_votes(draft, newest), |text| vec![text]) {
+            draft.cause(Kind::NoQuorum, text);
+        }
+    }
+    refuse_chunks(draft)?;
+    lost::warn_of_losses(draft, newest);
+    let order = order::after_peers_file(draft);
+    follow(draft, &order);
+    for at in draft.stale() {
+        let text =
+            format!("{} has a stale log, so it must join after the election", draft.title(at));
+        draft.cause(Kind::RaftData, text);
+    }
+    Ok(peers)
 }
 
 /// Returns the content of the `peers.json`: only the newest logs, because two stale ones would outvote a good one.
-fn peers(draft: &mut Draft<'_>, fresh: &Group) -> Result<Vec<Server>, String> {
-    addresses::require_confirmed(draft)?;
-    let peer = |at: &usize| {
-        let agent = &draft.agents[*at];
-        let known = agent.id.clone().zip(agent.rpc.clone());
-        known.map(|(id, address)| Server { id, address, is_voter: true }).ok_or_else(|| {
-            format!("no file shows the RPC address of {}; add --config", agent.title())
-        })
-    };
-    let mut peers = fresh.iter().map(peer).collect::<Result<Vec<_>, _>>()?;
+fn peers(draft: &Draft<'_>) -> Result<Vec<Server>, String> {
+    let mut peers = Vec::new();
+    for agent in draft.fresh_agents() {
+        let (Some(id), Some(address)) = (agent.id.clone(), agent.rpc.clone()) else {
+            let title = agent.title();
+            return Err(format!("no file shows the RPC address of {title}; add --config"));
+        };
+        peers.push(Server { id, address, is_voter: true });
+    }
     peers.sort_unstable();
     Ok(peers)
 }
@@ -204,8 +331,8 @@ fn peers(draft: &mut Draft<'_>, fresh: &Group) -> Result<Vec<Server>, String> {
 ///
 /// It stores a large value, such as one of 512 KiB, as several entries. To apply the file, it replays the entries after
 /// its snapshot without joining them, and panics.
-fn refuse_chunks(draft: &Draft<'_>, fresh: &Group) -> Result<(), String> {
-    for agent in fresh.iter().map(|at| &draft.agents[*at]) {
+fn refuse_chunks(draft: &Draft<'_>) -> Result<(), String> {
+    for agent in draft.fresh_agents() {
         let applied = agent.log.and_then(|log| log.snapshot).map_or(0, |end| end.index);
         if let Some(index) = agent.facts.details.raft.last_chunk.filter(|index| *index > applied) {
             return Err(format!(
@@ -244,10 +371,10 @@ fn lacking_votes(draft: &Draft<'_>, newest: &Log) -> Vec<String> {
             ),
         });
     }
-    if reasons.is_empty()
-        || moved.is_empty() && 2 * draft.plan.missing.len() < newest.voters().count()
-    {
-        let fresh = listed(draft.fresh().into_iter().map(|at| draft.title(at)));
+    // Without a move, a lost minority does not explain it: the others would be a majority if they all voted.
+    let has_lost_minority = 2 * draft.plan.missing.len() < newest.voters().count();
+    if reasons.is_empty() || (moved.is_empty() && has_lost_minority) {
+        let fresh = listed(draft.fresh_agents().map(Agent::title));
         reasons.push(format!(
             "the newest log is that of {fresh}, but too few of the other servers know it as a voter"
         ));
