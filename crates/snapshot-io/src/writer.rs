@@ -21,6 +21,15 @@ struct Writer {
     health_reporter: HealthReporter,
 }
 
+/// What the thread does next.
+enum Next {
+    CarryOut(Effect),
+    /// The snapshot is closing, and all that the close waits for is reached.
+    Close,
+    /// The snapshot is closing, and an attempt has failed. A close does not retry, or a broken disk would block it.
+    GiveUp(NotDurable),
+}
+
 /// Starts the thread.
 pub(crate) fn spawn(
     shared: Arc<Shared>,
@@ -50,20 +59,21 @@ impl Writer {
         let mut failure = None;
         let result = loop {
             match self.next(failure.take()) {
-                Ok(effect) => failure = self.carry_out(&mut disk, effect),
-                Err(result) => break result,
+                Next::CarryOut(effect) => failure = self.carry_out(&mut disk, effect),
+                Next::Close => break Ok(()),
+                Next::GiveUp(failure) => break Err(failure),
             }
         };
         disk.abandon_rewrite();
         result
     }
 
-    /// Waits for the next effect. An error ends the thread and is its result.
-    fn next(&mut self, failure: Option<NotDurable>) -> Result<Effect, Result<(), NotDurable>> {
+    /// Waits until there is something to do. `failure` is that of the last effect, if the log is not good after it.
+    fn next(&mut self, failure: Option<NotDurable>) -> Next {
         let Self { shared, health_reporter } = self;
         let mut inner = shared.lock();
         if let (Phase::Closing(_), Some(failure)) = (&inner.phase, failure) {
-            return Err(Err(failure));
+            return Next::GiveUp(failure);
         }
         loop {
             let now = shared.now();
@@ -83,7 +93,7 @@ impl Writer {
                 && inner.engine.health().stale.is_none()
                 && !inner.engine.is_identity_due()
             {
-                return Err(Ok(()));
+                return Next::Close;
             }
             let now = shared.now();
             let mut effect = inner.engine.poll_effect(now);
@@ -102,7 +112,7 @@ impl Writer {
                 inner = shared.sample_all();
             }
             if let Some(effect) = effect {
-                return Ok(effect);
+                return Next::CarryOut(effect);
             }
             let due =
                 inner.engine.poll_timeout().into_iter().chain(inner.sampler.poll_timeout()).min();
