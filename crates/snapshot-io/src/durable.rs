@@ -4,14 +4,17 @@ use std::future::Future;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use snapshot_engine::{Dropped, Engine, Position};
 
 use crate::NotDurable;
 use crate::callbacks::Callbacks;
-use crate::sync::{Mutex, Notify};
+use crate::slot::Slot;
+use crate::sync::Notify;
+
+type Answer = Result<(), NotDurable>;
 
 /// A request that the writer thread completes. Wait for it with a time limit, or await it in any runtime.
 ///
@@ -20,20 +23,7 @@ use crate::sync::{Mutex, Notify};
 /// [dropped](NotDurable::dropped) fails at once. Dropping a request has no effect.
 #[derive(Debug)]
 #[must_use = "wait for it to know that the events are durable"]
-pub struct Durable(Arc<Slot>);
-
-#[derive(Debug)]
-struct Slot {
-    state: Mutex<State>,
-    /// Notified when the request has ended.
-    notify: Arc<Notify>,
-}
-
-#[derive(Debug)]
-enum State {
-    Waiting(Option<Waker>),
-    Ended(Result<(), NotDurable>),
-}
+pub struct Durable(Arc<Slot<Answer>>);
 
 /// The condition that a request waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,11 +75,7 @@ impl Durable {
     /// [`NotDurable`] if an attempt fails or the time is over, see [`NotDurable::is_timeout`]. After a timeout you can
     /// wait again.
     pub fn wait(&self, limit: Duration) -> Result<(), NotDurable> {
-        let ended = || match &*self.0.state.lock() {
-            State::Ended(result) => Some(result.clone()),
-            State::Waiting(_) => None,
-        };
-        self.0.notify.wait(limit, ended).unwrap_or_else(|| {
+        self.0.wait(limit).unwrap_or_else(|| {
             Err(NotDurable::new(
                 io::ErrorKind::TimedOut,
                 "the time limit was reached before the disk answered",
@@ -98,7 +84,7 @@ impl Durable {
     }
 
     pub(crate) fn ended(result: Result<(), NotDurable>) -> Self {
-        Self(Arc::new(Slot { state: Mutex::new(State::Ended(result)), notify: Arc::default() }))
+        Self(Slot::ended(result))
     }
 }
 
@@ -106,23 +92,14 @@ impl Future for Durable {
     type Output = Result<(), NotDurable>;
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        match &mut *self.0.state.lock() {
-            State::Ended(result) => Poll::Ready(result.clone()),
-            State::Waiting(waker) => {
-                // Only the task that polled last is woken.
-                if waker.as_ref().is_none_or(|waker| !waker.will_wake(context.waker())) {
-                    *waker = Some(context.waker().clone());
-                }
-                Poll::Pending
-            }
-        }
+        self.0.poll(context)
     }
 }
 
 /// The open requests.
 #[derive(Debug, Default)]
 pub(crate) struct Waiters {
-    waiting: Vec<(Until, Arc<Slot>)>,
+    waiting: Vec<(Until, Arc<Slot<Answer>>)>,
     /// At this length, requests that the caller dropped are removed.
     sweep_at: usize,
     /// Shared by new requests. Requests made after a sync has ended wait for the next sync, and so get another
@@ -137,8 +114,7 @@ impl Waiters {
             self.waiting.retain(|(_, slot)| Arc::strong_count(slot) > 1);
             self.sweep_at = self.waiting.len() * 2;
         }
-        let (state, notify) = (Mutex::new(State::Waiting(None)), Arc::clone(&self.notify));
-        let slot = Arc::new(Slot { state, notify });
+        let slot = Slot::waiting(Arc::clone(&self.notify));
         self.waiting.push((until, Arc::clone(&slot)));
         Durable(slot)
     }
@@ -184,25 +160,10 @@ pub(crate) enum Failed<'a> {
 
 /// Requests that have ended. Notify them only while no lock is held.
 #[derive(Debug, Default)]
-pub(crate) struct Ended(Vec<(Arc<Slot>, Result<(), NotDurable>)>);
+pub(crate) struct Ended(Vec<(Arc<Slot<Answer>>, Answer)>);
 
 impl Ended {
     pub(crate) fn notify(self, callbacks: &Callbacks) {
-        let mut wakers = Vec::new();
-        let mut notifies: Vec<Arc<Notify>> = Vec::new();
-        for (slot, result) in self.0 {
-            let before = std::mem::replace(&mut *slot.state.lock(), State::Ended(result));
-            // Requests that share a `Notify` are consecutive.
-            if notifies.last().is_none_or(|last| !Arc::ptr_eq(last, &slot.notify)) {
-                notifies.push(Arc::clone(&slot.notify));
-            }
-            if let State::Waiting(Some(waker)) = before {
-                wakers.push(waker);
-            }
-        }
-        for notify in notifies {
-            notify.notify_all();
-        }
-        callbacks.wake(wakers);
+        callbacks.wake(Slot::end_all(self.0));
     }
 }

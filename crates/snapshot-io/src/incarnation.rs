@@ -12,10 +12,11 @@ use std::task::{Context, Poll, Waker};
 use std::thread;
 use std::time::Duration;
 
-use parking_lot::{Condvar, Mutex};
+use parking_lot::Mutex;
 
 use crate::Snapshotter;
 use crate::disk::Disk;
+use crate::slot::Slot;
 
 mod error;
 mod file;
@@ -64,12 +65,9 @@ impl Snapshotter {
     ///
     /// The number never decreases, so check one from the network against the limit of your engine first.
     pub fn next_incarnation_above(&self, seen: u64) -> NextIncarnation {
-        let slot = Arc::new(Slot::default());
         let counter = self.incarnations().0.as_ref().ok_or(IncarnationError::InMemory);
-        if let Err(error) = counter.and_then(|counter| counter.request(seen, &slot)) {
-            slot.state.lock().answer = Some(Err(error));
-        }
-        NextIncarnation(slot)
+        let slot = counter.and_then(|counter| counter.request(seen));
+        NextIncarnation(slot.unwrap_or_else(|error| Slot::ended(Err(error))))
     }
 }
 
@@ -78,7 +76,7 @@ impl Snapshotter {
 /// Dropping it may cancel the request.
 #[derive(Debug)]
 #[must_use = "wait for it to get the number"]
-pub struct NextIncarnation(Arc<Slot>);
+pub struct NextIncarnation(Arc<Slot<Answer>>);
 
 impl NextIncarnation {
     /// Waits until the number is durable, at most for `limit`, and returns it.
@@ -86,9 +84,7 @@ impl NextIncarnation {
     /// # Errors
     /// [`IncarnationError`]. After [`TimedOut`](IncarnationError::TimedOut) you can wait again.
     pub fn wait(&self, limit: Duration) -> Result<u64, IncarnationError> {
-        let mut state = self.0.state.lock();
-        self.0.answered.wait_while_for(&mut state, |state| state.answer.is_none(), limit);
-        state.answer.clone().unwrap_or(Err(IncarnationError::TimedOut))
+        self.0.wait(limit).unwrap_or(Err(IncarnationError::TimedOut))
     }
 }
 
@@ -96,12 +92,7 @@ impl Future for NextIncarnation {
     type Output = Result<u64, IncarnationError>;
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        let mut state = self.0.state.lock();
-        if let Some(answer) = &state.answer {
-            return Poll::Ready(answer.clone());
-        }
-        state.waker = Some(context.waker().clone());
-        Poll::Pending
+        self.0.poll(context)
     }
 }
 
@@ -120,12 +111,12 @@ impl Incarnations {
 #[derive(Debug)]
 struct Counter {
     /// The requests, each with the number to exceed. If there are any, a thread has been started that will take them.
-    queue: Mutex<Vec<(u64, Arc<Slot>)>>,
+    queue: Mutex<Vec<(u64, Arc<Slot<Answer>>)>>,
     file: Mutex<IncarnationFile>,
 }
 
 impl Counter {
-    fn request(self: &Arc<Self>, seen: u64, slot: &Arc<Slot>) -> Result<(), IncarnationError> {
+    fn request(self: &Arc<Self>, seen: u64) -> Result<Arc<Slot<Answer>>, IncarnationError> {
         let mut queue = self.queue.lock();
         if queue.is_empty() {
             let counter = Arc::clone(self);
@@ -136,8 +127,9 @@ impl Counter {
         if queue.len() == queue.capacity() {
             queue.retain(|(_, slot)| Arc::strong_count(slot) > 1);
         }
-        queue.push((seen, Arc::clone(slot)));
-        Ok(())
+        let slot = Slot::waiting(Arc::default());
+        queue.push((seen, Arc::clone(&slot)));
+        Ok(slot)
     }
 
     fn serve(&self) {
@@ -149,33 +141,8 @@ impl Counter {
             .unwrap_or_else(|_| Err(IncarnationError::thread(io::Error::other("it has panicked"))))
             .unwrap_or_else(|error| vec![Err(error); slots.len()]);
         drop(file);
-        let wakers: Vec<_> =
-            slots.iter().zip(answers).filter_map(|(slot, answer)| slot.answer(answer)).collect();
+        let wakers = Slot::end_all(slots.into_iter().zip(answers));
         // Code of the host runs last: if it panics, every request already has its answer.
         wakers.into_iter().for_each(Waker::wake);
-    }
-}
-
-/// The place for the answer to one request.
-#[derive(Debug, Default)]
-struct Slot {
-    state: Mutex<State>,
-    answered: Condvar,
-}
-
-#[derive(Debug, Default)]
-struct State {
-    answer: Option<Answer>,
-    /// The waker of the task that polled last.
-    waker: Option<Waker>,
-}
-
-impl Slot {
-    /// Stores the answer and wakes the waiting threads. Returns the waker of a waiting task.
-    fn answer(&self, answer: Answer) -> Option<Waker> {
-        let mut state = self.state.lock();
-        state.answer = Some(answer);
-        self.answered.notify_all();
-        state.waker.take()
     }
 }

@@ -72,6 +72,7 @@ mod rejoin;
 mod shared;
 #[cfg(feature = "sim")]
 pub mod sim;
+mod slot;
 mod snapshotter;
 mod storage;
 mod sync;
