@@ -40,7 +40,7 @@ pub(super) fn restore(draft: &mut Draft<'_>) -> Result<(), String> {
         // A server that left long ago is in no configuration, and may now have the address of another one.
         let is_taken = |right: &str| before.iter().any(|it| it.log.is_some() && it.has_id(right));
         let is_own = twin.is_none() && is_id(id);
-        if right == Some(id) || is_own && right.is_none_or(is_taken) {
+        if right == Some(id) || (is_own && right.is_none_or(is_taken)) {
             continue;
         }
         draft.cause(Kind::NodeId, fault);

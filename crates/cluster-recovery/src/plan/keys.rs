@@ -173,7 +173,7 @@ fn copy_missing_keys(draft: &mut Draft<'_>, sources: &Sources<'_>) {
                 .as_ref()
                 .is_none_or(|newest| newest == name)
         };
-        if lacking.is_empty() || !is_changed && !lacking.iter().any(is_newest) {
+        if lacking.is_empty() || (!is_changed && !lacking.iter().any(is_newest)) {
             continue;
         }
         draft.cause(Kind::Keyring, format!("{} lacks a key of Nomad's variables", draft.title(at)));

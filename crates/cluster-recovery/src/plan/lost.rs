@@ -39,7 +39,7 @@ pub(super) fn resolve(draft: &mut Draft<'_>) -> Result<Lost, String> {
         let is_meant = |server: &&Server| {
             let is_intact = draft.holder(server).is_some_and(|at| !draft.agents[at].is_salvaged());
             given.iter().any(|(_, agent)| is_same(draft, agent, server))
-                || !is_intact && is_server(draft, word, server)
+                || (!is_intact && is_server(draft, word, server))
         };
         let ids: Vec<_> = draft.ever_known().into_iter().filter(is_meant).collect();
         if given.is_empty() && ids.is_empty() {
@@ -158,7 +158,7 @@ fn name_of<'a>(draft: &Draft<'a>, server: &Server) -> Option<&'a str> {
 fn is_agent(word: &str, agent: &Agent<'_>) -> bool {
     let is_label = plain(agent.label) == word;
     let is_named = agent.name.as_deref().is_some_and(|name| is_name(word, name));
-    agent.facts.is_server && (is_label || is_named || agent.log.is_some() && agent.has_id(word))
+    agent.facts.is_server && (is_label || is_named || (agent.log.is_some() && agent.has_id(word)))
 }
 
 fn is_server(draft: &Draft<'_>, word: &str, server: &Server) -> bool {
@@ -169,7 +169,7 @@ fn is_server(draft: &Draft<'_>, word: &str, server: &Server) -> bool {
             || draft.node_at(address).is_some_and(|node| node.address == word)
             || host_of(address).trim_matches(['[', ']']) == word.trim_matches(['[', ']'])
     };
-    word.len() >= MIN_PREFIX && server.id.starts_with(&word.to_ascii_lowercase())
+    (word.len() >= MIN_PREFIX && server.id.starts_with(&word.to_ascii_lowercase()))
         || is_address(&server.address)
         || is_address(&draft.after_move(&server.address))
         || name_of(draft, server).is_some_and(|name| is_name(word, name))
@@ -180,9 +180,9 @@ fn is_same(draft: &Draft<'_>, agent: &Agent<'_>, server: &Server) -> bool {
     let folder = agent.facts.directory.rsplit(['/', '\\']).next();
     let name = agent.name.as_deref().or(folder).unwrap_or_default();
     agent.has_id(&server.id)
-        || agent.log.is_none()
+        || (agent.log.is_none()
             && (agent.rpc == Some(draft.after_move(&server.address))
-                || name_of(draft, server).is_some_and(|known| is_name(name, known)))
+                || name_of(draft, server).is_some_and(|known| is_name(name, known))))
 }
 
 /// Removes what people add to a name or a directory: spaces after a comma, `./` and a final slash.

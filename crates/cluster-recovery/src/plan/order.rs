@@ -125,7 +125,7 @@ fn can_win(draft: &Draft<'_>, candidate: usize, voters: &Voters<'_>) -> bool {
         let holder = draft.holder(voter).filter(|at| log_of(*at).is_some());
         let is_vacated = holder.is_none_or(|at| !draft.agents[at].is_at(&voter.address));
         let may_be_there =
-            |agent: &Agent<'_>| agent.is_at(&voter.address) || agent.rpc.is_none() && is_vacated;
+            |agent: &Agent<'_>| agent.is_at(&voter.address) || (agent.rpc.is_none() && is_vacated);
         holder.map_or(voters.has_empty_ones, grants)
             || draft.agents.iter().enumerate().any(|(at, agent)| may_be_there(agent) && grants(at))
     };

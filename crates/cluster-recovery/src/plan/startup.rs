@@ -107,7 +107,7 @@ pub(super) fn owners(draft: &mut Draft<'_>) {
         // A mount point of root does no harm, until the agent must create a file in it or delete `peers.json`.
         let creates_files = actions.iter().any(|action| action.file().is_some())
             || facts.peers_file.is_some()
-            || facts.is_server && facts.log().is_none();
+            || (facts.is_server && facts.log().is_none());
         let matters = |file: &&Unusable| {
             !moves_away(&file.path) && (creates_files || !file.only_changes_fail)
         };

@@ -64,11 +64,11 @@ pub fn directory_in(
     let names = names(files, path)?;
     let has = |names: &[&str]| names.iter().any(|name| files.kind(&path.join(name)).is_ok());
     let is_server_folder = has(&["serf/snapshot", "serf.keyring", "keystore"])
-        || path.ends_with("server")
-            && !has(&["serf/local.snapshot", "serf/local.keyring", "server"])
-        || settings
+        || (path.ends_with("server")
+            && !has(&["serf/local.snapshot", "serf/local.keyring", "server"]))
+        || (settings
             .is_some_and(|settings| settings.value(Product::Nomad, "server.data_dir").is_some())
-            && !has(&["server"]);
+            && !has(&["server"]));
     let found = if is_server_folder || has(&["server", "client"]) {
         Some(Product::Nomad)
     } else {

@@ -116,7 +116,7 @@ impl<'a> Parser<'a, '_> {
                 '\\' if braces == 0 => {
                     c = escape(&mut chars).ok_or("the string has an invalid escape")?;
                 }
-                '{' if braces > 0 || !self.is_json && value.ends_with('$') => braces += 1,
+                '{' if braces > 0 || (!self.is_json && value.ends_with('$')) => braces += 1,
                 '}' if braces > 0 => braces -= 1,
                 _ => {}
             }

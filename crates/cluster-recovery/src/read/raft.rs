@@ -153,7 +153,8 @@ fn reaches(log: &Log, end: Position) -> bool {
     // There is no such term if the entry is within the intact snapshot, or older than all terms that a `Log` keeps.
     let term = log.terms.iter().rfind(|first| first.index <= end.index);
     let is_in_snapshot = log.snapshot.unwrap_or_default().index >= end.index;
-    is_in_snapshot || log.last.index >= end.index && term.is_none_or(|first| first.term == end.term)
+    is_in_snapshot
+        || (log.last.index >= end.index && term.is_none_or(|first| first.term == end.term))
 }
 
 /// Reads the log that continues the first of these snapshots.

@@ -150,7 +150,7 @@ impl Faults {
                 At::Nth(kind, due) if kind == call => (count, due),
                 At::Nth(..) => return false,
             };
-            now == due || fault.lasting && now > due
+            now == due || (fault.lasting && now > due)
         };
         Ok(self.plan.iter().find(due).map(|(_, fault)| *fault))
     }
