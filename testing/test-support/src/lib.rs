@@ -30,6 +30,7 @@ pub mod raft_db;
 mod random;
 #[cfg(unix)]
 pub mod serf;
+mod settings;
 mod skip;
 #[cfg(unix)]
 pub mod transcript;
@@ -40,6 +41,7 @@ pub use contained::contained;
 pub use loopback::unused_host;
 pub use process::{KillOnDrop, command, wait_for_exit, wait_with_output};
 pub use random::Rng;
+pub use settings::{number, seed, test_name};
 pub use skip::{REQUIRE_PROGRAMS, find_program, has_programs, skip, skip_missing};
 pub use wait::{TIMEOUT, holds_within, pause, spin_until, wait_until};
 pub use watchdog::{watch, watch_for};

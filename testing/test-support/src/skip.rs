@@ -1,8 +1,8 @@
 //! Skips tests that cannot run on this machine.
 
+use std::env;
 use std::fmt::Display;
 use std::path::PathBuf;
-use std::{env, thread};
 
 /// The environment variable that makes a missing program a failure. `.ci/run` sets it.
 pub const REQUIRE_PROGRAMS: &str = "SERFSNAP_REQUIRE_PROGRAMS";
@@ -37,5 +37,5 @@ pub fn skip_missing(why: impl Display) {
 
 /// Prints that the test is skipped for lack of a privilege or a feature of the system.
 pub fn skip(why: impl Display) {
-    println!("skipped: {}: {why}", thread::current().name().unwrap_or("a test"));
+    println!("skipped: {}: {why}", crate::test_name());
 }

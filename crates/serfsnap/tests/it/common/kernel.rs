@@ -3,25 +3,22 @@
 use std::env;
 use std::ffi::OsString;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
-use std::time::SystemTime;
 
 use tempfile::TempDir;
+use test_support::{number, test_name};
 
-use crate::common::{KillOnDrop, wait_until};
+use crate::common::wait_until;
 
 /// Time limit for a system program, in seconds.
 const LIMIT_SECONDS: &str = "30";
 
 /// Set in the child process that runs a test in its own mount namespace.
-const CHILD: &str = "SERFSNAP_TEST_NAMESPACE";
+pub(crate) const CHILD: &str = "SERFSNAP_TEST_NAMESPACE";
 
 /// Environment variable with the number of power cuts at random moments.
 pub(crate) const CUTS: &str = "CUTS";
-
-/// Environment variable with the seed of a run to repeat.
-const SEED: &str = "KERNEL_SEED";
 
 /// A test case, which prints its result under this name.
 #[derive(Debug)]
@@ -57,8 +54,8 @@ impl Case {
         self.has(&["strace"]) && trial().map_err(|why| self.skip(&why)).is_ok()
     }
 
-    /// Runs a test in its own mount namespace, as the only test of a child process.
-    pub(crate) fn in_namespace(&self, test: &str, programs: &[&str], body: impl FnOnce(&Self)) {
+    /// Runs this test in its own mount namespace, as the only test of a child process.
+    pub(crate) fn in_namespace(&self, programs: &[&str], body: impl FnOnce(&Self)) {
         if env::var_os(CHILD).is_some() {
             return body(self);
         }
@@ -71,16 +68,14 @@ impl Case {
         if let Err(why) = run("unshare", &["--mount", "true"]) {
             return self.skip(&why);
         }
-        let printed = TempDir::new().unwrap();
-        let printed = printed.path().join("said");
-        let out = fs::File::create(&printed).unwrap();
+        let printed = tempfile::NamedTempFile::new().unwrap();
+        let out = printed.reopen().unwrap();
         let mut child = Command::new("timeout");
         child.args(["--kill-after=5", &limit_of_test(), "unshare", "--mount"]);
         child.args(["--propagation", "private", "--"]).arg(env::current_exe().unwrap());
-        child.args(["--exact", test, "--nocapture"]).env(CHILD, "1");
+        child.args(["--exact", &test_name(), "--nocapture"]).env(CHILD, "1");
         child.stdin(Stdio::null()).stderr(out.try_clone().unwrap()).stdout(out);
-        let mut child = KillOnDrop(child.spawn().unwrap());
-        let status = child.0.wait().unwrap();
+        let status = child.status().unwrap();
         let printed = fs::read_to_string(&printed).unwrap();
         assert!(status.success() && printed.contains("1 passed"), "{status}\n{printed}");
         let figures = printed.lines().filter_map(|line| line.find("proof: ").map(|at| &line[at..]));
@@ -154,19 +149,12 @@ pub(crate) fn run(program: &str, arguments: &[&str]) -> Result<String, String> {
 
 /// Returns the seed of the run to repeat, or a new one.
 pub(crate) fn seed() -> u64 {
-    let now = || SystemTime::UNIX_EPOCH.elapsed().unwrap().as_micros();
-    let asked = env::var(SEED).ok().map(|asked| asked.parse().unwrap());
-    asked.unwrap_or_else(|| u64::try_from(now()).unwrap())
-}
-
-/// Returns the number in an environment variable, or the default.
-pub(crate) fn volume(variable: &str, default: usize) -> usize {
-    env::var(variable).ok().map_or(default, |asked| asked.parse().unwrap())
+    test_support::seed("KERNEL_SEED")
 }
 
 /// Returns the time limit in seconds. With the default number of power cuts a test takes about 12 seconds.
 fn limit_of_test() -> String {
-    (100 + 2 * volume(CUTS, 0)).to_string()
+    (100 + 2 * number(CUTS).unwrap_or(0)).to_string()
 }
 
 /// Returns the PATH with the directories for system administration, which not every root user has.
@@ -177,9 +165,5 @@ fn path() -> OsString {
 }
 
 fn is_program(name: &str) -> bool {
-    env::split_paths(&path()).any(|dir| is_file(&dir.join(name)))
-}
-
-fn is_file(path: &Path) -> bool {
-    fs::metadata(path).is_ok_and(|metadata| metadata.is_file())
+    env::split_paths(&path()).any(|dir| dir.join(name).is_file())
 }

@@ -8,17 +8,15 @@ use std::time::Instant;
 
 use tempfile::TempDir;
 pub(crate) use test_support::serf::{Addresses, Agent};
-use test_support::{Namespace, print_logs_on_failure, serf};
+use test_support::{Namespace, print_logs_on_failure, serf, test_name};
 
+use crate::common::kernel::CHILD;
 use crate::common::{inspect, nodes, wait_until};
 
-/// Set in the child process that runs a test in its own namespace.
-pub(crate) const CHILD: &str = "SERFSNAP_TEST_NAMESPACE";
-
-/// A test case with its directory, which prints its result under this name.
+/// A test case with its directory, which prints its result under the name of the test.
 #[derive(Debug)]
 pub(crate) struct Case {
-    name: &'static str,
+    name: String,
     started: Instant,
     checks: AtomicU64,
     pub(crate) dir: TempDir,
@@ -26,12 +24,12 @@ pub(crate) struct Case {
 
 impl Case {
     /// Returns `None` and prints the reason if agents cannot run here.
-    pub(crate) fn begin(name: &'static str) -> Option<Self> {
+    pub(crate) fn begin() -> Option<Self> {
         if !serf::can_run() {
             return None;
         }
         let dir = tempfile::tempdir().unwrap();
-        Some(Self { name, started: Instant::now(), checks: AtomicU64::new(0), dir })
+        Some(Self { name: test_name(), started: Instant::now(), checks: AtomicU64::new(0), dir })
     }
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {

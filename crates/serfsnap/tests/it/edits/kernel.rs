@@ -43,8 +43,7 @@ fn backup(path: &Path) -> PathBuf {
 #[test]
 fn an_edit_on_a_full_disk_keeps_the_old_file() {
     let case = Case("edit-full");
-    let test = "edits::kernel::an_edit_on_a_full_disk_keeps_the_old_file";
-    case.in_namespace(test, &["umount", "dd"], |case| {
+    case.in_namespace(&["umount", "dd"], |case| {
         let disk = match Mount::new(&["-t", "tmpfs", "-o", "size=1m", "tmpfs"]) {
             Ok(disk) => disk,
             Err(why) => return case.skip(&why),

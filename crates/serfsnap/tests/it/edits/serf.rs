@@ -14,7 +14,7 @@ fn names(snapshot: &Path) -> Vec<String> {
 
 #[test]
 fn an_isolated_agent_rejoins_after_a_revive() {
-    let Some(case) = Case::begin("revived") else { return };
+    let Some(case) = Case::begin() else { return };
     let snapshots = ["e1", "e2", "e3"].map(|name| case.path(name));
     let addresses = [(); 3].map(|()| Addresses::unused());
     let start = |at: usize, join: Option<&Agent>| {
@@ -57,7 +57,7 @@ fn an_isolated_agent_rejoins_after_a_revive() {
 
 #[test]
 fn an_agent_starts_after_every_edit() {
-    let Some(case) = Case::begin("edited") else { return };
+    let Some(case) = Case::begin() else { return };
     let (addresses, snapshot) = (Addresses::unused(), case.path("e4"));
     for edit in [
         &["repair"][..],

@@ -24,7 +24,7 @@ const ISOLATED: &str = "Failed to re-join any previously known node";
 
 #[test]
 fn the_proposed_order_makes_one_cluster_and_the_opposite_three() {
-    let Some(case) = Case::begin("order") else { return };
+    let Some(case) = Case::begin() else { return };
     let _network = network();
     let fleet = fleet(&files(&case, "reported"));
     case.check("the start order matters", fleet["verdict"] == "order");
@@ -41,7 +41,7 @@ fn the_proposed_order_makes_one_cluster_and_the_opposite_three() {
 
 #[test]
 fn any_order_makes_one_cluster_after_a_revive() {
-    let Some(case) = Case::begin("revived") else { return };
+    let Some(case) = Case::begin() else { return };
     let _network = network();
     let orders = [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]]
         .map(|order| order.map(|at| NAMES[at]));
@@ -59,7 +59,7 @@ fn any_order_makes_one_cluster_after_a_revive() {
 
 #[test]
 fn the_order_still_matters_after_following_the_hint() {
-    let Some(case) = Case::begin("hint") else { return };
+    let Some(case) = Case::begin() else { return };
     let _network = network();
     let hinted = |of: &str| {
         let files = files(&case, of);

@@ -12,7 +12,7 @@ const REJOINED: &str = "serf: Re-joined to previously known node";
 
 #[test]
 fn an_agent_rejoins_after_a_compaction() {
-    let Some(case) = Case::begin("compacted") else { return };
+    let Some(case) = Case::begin() else { return };
     let [first, second, third] = case.cluster();
     let path = third.snapshot.clone();
     let addresses = third.stop();
@@ -33,7 +33,7 @@ fn an_agent_rejoins_after_a_compaction() {
 
 #[test]
 fn an_agent_rejoins_from_a_recorded_snapshot() {
-    let Some(case) = Case::begin("recorded") else { return };
+    let Some(case) = Case::begin() else { return };
     let [first, second, third] = case.cluster();
     let ours = case.path("ours.snap");
     let recorder = RpcRecorder::start(&ours, &first.rpc(), &["--node", "n3"]);
@@ -80,7 +80,7 @@ fn an_agent_rejoins_from_a_recorded_snapshot() {
 
 #[test]
 fn the_snapshot_of_a_running_agent_is_refused() {
-    let Some(case) = Case::begin("running") else { return };
+    let Some(case) = Case::begin() else { return };
     let path = case.path("n1.snap");
     let agent = case.start("n1", &path, None);
     let inode = fs::metadata(&path).unwrap().ino();

@@ -34,7 +34,7 @@ fn start_alone(scenario: &mut Scenario<Host>, names: &[&str]) {
 
 #[test]
 fn guards_connect_islands() {
-    let Some(mut scenario) = Scenario::with_consul("guards_connect_islands", 161, &OURS) else {
+    let Some(mut scenario) = Scenario::with_consul(161, &OURS) else {
         return;
     };
     scenario.start_consul();
@@ -65,9 +65,7 @@ fn guards_connect_islands() {
 #[test]
 fn guards_connect_servers_and_clients_that_are_all_alone() {
     const NAMES: [&str; 8] = ["s1", "s2", "s3", "c1", "c2", "c3", "c4", "c5"];
-    let scenario =
-        Scenario::with_consul("guards_connect_servers_and_clients_that_are_all_alone", 221, &NAMES);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_consul(221, &NAMES) else { return };
     start_guarded_clusters(&mut scenario, &[&NAMES]);
     start_alone(&mut scenario, &NAMES);
     let _guards = NAMES.map(|name| scenario.host(name).guard(&[]));
@@ -78,12 +76,7 @@ fn guards_connect_servers_and_clients_that_are_all_alone() {
 #[test]
 fn a_node_that_moves_after_its_failure_is_joined_until_the_others_accept_it() {
     const NAMES: [&str; 3] = ["s1", "s2", "c1"];
-    let scenario = Scenario::with_consul(
-        "a_node_that_moves_after_its_failure_is_joined_until_the_others_accept_it",
-        231,
-        &NAMES,
-    );
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_consul(231, &NAMES) else { return };
     scenario.start_consul();
     let guards = NAMES.map(|name| scenario.host(name).guard(&[]));
     for guard in &guards {
@@ -107,9 +100,7 @@ fn a_node_that_moves_after_its_failure_is_joined_until_the_others_accept_it() {
 #[test]
 fn an_agent_that_left_stays_alone_until_it_is_joined() {
     let names = ["s1", "s2"];
-    let scenario =
-        Scenario::with_consul("an_agent_that_left_stays_alone_until_it_is_joined", 171, &names);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_consul(171, &names) else { return };
     scenario.start_consul();
     let guards = names.map(|name| scenario.host(name).guard(&[]));
     for guard in &guards {
@@ -133,9 +124,7 @@ fn an_agent_that_left_stays_alone_until_it_is_joined() {
 #[test]
 fn clusters_that_exchange_an_address_are_not_merged() {
     let names = [OURS, THEIRS].concat();
-    let scenario =
-        Scenario::with_consul("clusters_that_exchange_an_address_are_not_merged", 181, &names);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_consul(181, &names) else { return };
     for (name, ours) in THEIRS.into_iter().zip(OURS) {
         // Their names are equal, but not their ids.
         ours.clone_into(&mut scenario.host(name).node_name);
@@ -161,9 +150,7 @@ fn clusters_that_exchange_an_address_are_not_merged() {
 #[test]
 fn a_member_that_moved_to_another_cluster_is_left_there() {
     let names = ["s1", "s2", "x1"];
-    let scenario =
-        Scenario::with_consul("a_member_that_moved_to_another_cluster_is_left_there", 191, &names);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_consul(191, &names) else { return };
     start_guarded_clusters(&mut scenario, &[&["s1", "s2"], &["x1"]]);
     scenario.start_agents(&["x1", "s2"]);
     scenario.host("s2").wait_alive(Pool::Lan, &["s2", "x1"]);
@@ -175,9 +162,7 @@ fn a_member_that_moved_to_another_cluster_is_left_there() {
 #[test]
 fn a_cloned_disk_does_not_join_the_original_cluster() {
     let names = ["s1", "s2", "x1"];
-    let scenario =
-        Scenario::with_consul("a_cloned_disk_does_not_join_the_original_cluster", 201, &names);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_consul(201, &names) else { return };
     start_guarded_clusters(&mut scenario, &[&["s1", "s2"]]);
     scenario.start_agents(&["s1", "s2"]);
     scenario.host("s2").wait_alive(Pool::Lan, &["s1", "s2"]);
@@ -195,8 +180,7 @@ fn a_cloned_disk_does_not_join_the_original_cluster() {
 #[test]
 fn guards_use_the_gossip_key_of_their_agent() {
     let names = ["s1", "s2", "s3"];
-    let scenario = Scenario::with_consul("guards_use_the_gossip_key_of_their_agent", 211, &names);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_consul(211, &names) else { return };
     for name in names {
         scenario.host(name).configure(&json!({ "encrypt": "cg8StVXbQJ0gPvMd9o7yrg==" }));
     }

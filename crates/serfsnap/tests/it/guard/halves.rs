@@ -20,8 +20,7 @@ const ALONE: [&str; 2] = ["n1", "n2"];
 
 #[test]
 fn guards_reunite_halves_that_forgot_each_other() {
-    const TEST: &str = "guards_reunite_halves_that_forgot_each_other";
-    let Some(case) = Case::begin(TEST) else { return };
+    let Some(case) = Case::begin() else { return };
     let halves = match Halves::new() {
         Ok(halves) => halves,
         Err(why) => return test_support::skip(why),

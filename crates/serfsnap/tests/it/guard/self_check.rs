@@ -212,7 +212,7 @@ fn a_guard_that_would_not_join_or_cannot_see_the_files_fails() {
 
 #[test]
 fn the_snapshot_of_serf_is_checked_only_if_it_is_named() {
-    let Some(case) = Case::begin("snapshot_of_serf_is_checked") else { return };
+    let Some(case) = Case::begin() else { return };
     let agent = case.start("n1", &case.path("n1.snap"), None);
     let (named, rpc) = (case.path("named"), agent.addresses.rpc.to_string());
     let check = |options: &[&str], expect: Option<&str>, code| {

@@ -1,6 +1,5 @@
 //! Serf agents with a guard beside each.
 
-use std::env;
 use std::fs;
 use std::time::{Duration, Instant};
 
@@ -9,16 +8,13 @@ use crate::common::serf::{Addresses, Agent, Case};
 use crate::common::wait_until;
 use crate::common::workload::Rng;
 
+use test_support::number;
+
 /// What an agent logs if no node of its snapshot answers, so that it begins a cluster of its own.
 const ISOLATED: &str = "Failed to re-join any previously known node";
 
 /// The longest time between two failures of an outage.
 const LONGEST_PAUSE: Duration = Duration::from_secs(20);
-
-/// Returns the number in an environment variable.
-fn number(variable: &str, default: u64) -> u64 {
-    env::var(variable).map_or(default, |text| text.parse().unwrap())
-}
 
 pub(crate) fn guard(case: &Case, name: &str, agent: &Agent, options: &[&str]) -> Guard {
     let directory = case.path(&format!("{name}-guard"));
@@ -28,7 +24,7 @@ pub(crate) fn guard(case: &Case, name: &str, agent: &Agent, options: &[&str]) ->
 
 #[test]
 fn guards_need_permission_to_trust_names() {
-    let Some(case) = Case::begin("guards_need_permission_to_trust_names") else { return };
+    let Some(case) = Case::begin() else { return };
     let [first, second, third] = case.cluster();
     let places = [&first, &second, &third].map(|agent| agent.addresses);
     let guards = [("n1", &first), ("n2", &second), ("n3", &third)]
@@ -61,7 +57,7 @@ fn guards_need_permission_to_trust_names() {
 
 #[test]
 fn a_pruned_serf_agent_is_not_missing() {
-    let Some(case) = Case::begin("a_pruned_serf_agent_is_not_missing") else { return };
+    let Some(case) = Case::begin() else { return };
     let [first, second, third] = case.cluster();
     let guard = guard(&case, "n1", &first, &["--trust-names"]);
     guard.wait_for("no node is missing");
@@ -80,8 +76,8 @@ fn a_pruned_serf_agent_is_not_missing() {
 /// `OUTAGES` and `OUTAGES_SEED` change the number of outages and their course.
 #[test]
 fn random_outages_leave_one_cluster() {
-    let Some(case) = Case::begin("random_outages_leave_one_cluster") else { return };
-    let (outages, seed) = (number("OUTAGES", 1), number("OUTAGES_SEED", 1));
+    let Some(case) = Case::begin() else { return };
+    let (outages, seed) = (number("OUTAGES").unwrap_or(1), number("OUTAGES_SEED").unwrap_or(1));
     let mut random = Rng::new(seed);
     let names: Vec<_> = (0..10).map(|number| format!("n{number}")).collect();
     let names: Vec<_> = names.iter().map(String::as_str).collect();

@@ -4,9 +4,8 @@
 //! So an acknowledgement must hold at every durability level: with `always` and `interval` the line was synced, and
 //! with `os` it was written to the page cache.
 
-use std::env;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use crate::common::recorder::{Recorder, command};
 use crate::common::workload::{Rng, Workload, model_from_json, read_model};
@@ -18,6 +17,9 @@ const LEVELS: [&str; 3] = ["always", "interval", "os"];
 
 /// Number of kills; the environment variable `KILLS` overrides it. Each level gets a third.
 const KILLS: usize = 150;
+
+/// The variable that repeats a run as far as the scheduling allows.
+const SEED: &str = "KILLS_SEED";
 
 /// Usually more lines than a recorder reads before it is killed.
 const LINES: usize = 1500;
@@ -69,7 +71,7 @@ fn acknowledged_lines_survive_kills_with_durability_os() {
 
 #[test]
 fn events_survive_a_kill_of_an_idle_recorder() {
-    let seed = seed();
+    let seed = test_support::seed(SEED);
     let mut rng = Rng::new(seed);
     for level in LEVELS {
         let snapshot = SnapshotDir::new();
@@ -123,8 +125,7 @@ fn the_check_finds_missing_and_invented_records() {
 
 /// Kills recorders: half of them get a new file, the others continue one file from kill to kill.
 fn kill_at(level: &str) {
-    let seed = seed();
-    println!("seed {seed}");
+    let seed = test_support::seed(SEED);
     let mut rng = Rng::new(seed);
     let mut figures = Figures::default();
     let mut same = SnapshotDir::new();
@@ -261,13 +262,5 @@ fn rewrite_of(path: &Path) -> PathBuf {
 
 /// Returns the number of kills at each level.
 fn kills() -> usize {
-    let asked = env::var("KILLS").ok().map(|asked| asked.parse::<usize>().unwrap());
-    asked.unwrap_or(KILLS).div_ceil(LEVELS.len())
-}
-
-/// Returns a random seed, or `KILLS_SEED` to repeat a run as far as the scheduling allows.
-fn seed() -> u64 {
-    let now = || SystemTime::UNIX_EPOCH.elapsed().unwrap().as_micros();
-    let asked = env::var("KILLS_SEED").ok().map(|asked| asked.parse().unwrap());
-    asked.unwrap_or_else(|| u64::try_from(now()).unwrap())
+    test_support::number("KILLS").unwrap_or(KILLS).div_ceil(LEVELS.len())
 }

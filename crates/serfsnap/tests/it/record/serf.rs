@@ -24,7 +24,7 @@ fn wait_equal(case: &Case, what: &str, agent: &Agent, ours: &Path, alive: &[Stri
 
 #[test]
 fn a_recorded_snapshot_equals_the_one_of_the_agent() {
-    let Some(case) = Case::begin("script") else { return };
+    let Some(case) = Case::begin() else { return };
     let ours = case.path("ours.snap");
     let first = case.start("n1", &case.path("n1.snap"), None);
     let recorder = RpcRecorder::start(&ours, &first.rpc(), &["--node", "n1"]);

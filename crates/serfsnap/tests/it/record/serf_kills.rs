@@ -7,7 +7,7 @@ use rustix::process::Signal;
 
 #[test]
 fn recorded_snapshots_survive_a_kill_of_all_agents() {
-    let Some(case) = Case::begin("killed") else { return };
+    let Some(case) = Case::begin() else { return };
     let agents = case.cluster();
     let ours = ["1", "2", "3"].map(|n| case.path(&format!("ours-{n}.snap")));
     let recorders: Vec<_> = agents

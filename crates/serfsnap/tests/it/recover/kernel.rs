@@ -149,8 +149,7 @@ fn an_undo_continues_after_a_crash_or_an_error_at_any_change() {
 
 #[test]
 fn an_undo_exchanges_the_content_of_a_mount_point() {
-    let test = "recover::kernel::an_undo_exchanges_the_content_of_a_mount_point";
-    Case("undo-mount").in_namespace(test, &["umount"], |case| {
+    Case("undo-mount").in_namespace(&["umount"], |case| {
         let servers = Servers::new();
         if !case.can_trace() {
             return;
@@ -338,8 +337,7 @@ fn a_recovery_of_the_first_release_can_be_undone() {
 
 #[test]
 fn a_full_disk_leaves_no_copies() {
-    let test = "recover::kernel::a_full_disk_leaves_no_copies";
-    Case("recover-full").in_namespace(test, &["umount"], |case| {
+    Case("recover-full").in_namespace(&["umount"], |case| {
         let servers = Servers::new();
         // s1 gets all its copies, and s2 only the first few.
         let mount =

@@ -23,6 +23,8 @@ use std::{env, thread};
 use self::outage::Outage;
 use self::trial::Options;
 
+use test_support::number;
+
 /// The outages of `cargo test`.
 const FEW: [&str; 7] = [
     "nomad1.11-healthy",
@@ -54,8 +56,8 @@ fn clusters_serve_after_outages() {
 
 fn selection() -> (Vec<Outage>, Options) {
     let mut options = Options { control: None, stores: false, prints_logs: false };
-    if let Some(count) = number("OUTAGES_RANDOM") {
-        let first = number("OUTAGES_SEED").unwrap_or(1);
+    if let Some(count) = number::<u64>("OUTAGES_RANDOM") {
+        let first: u64 = number("OUTAGES_SEED").unwrap_or(1);
         return ((first..first + count).map(random::outage).collect(), options);
     }
     let mut outages = named::outages();
@@ -98,8 +100,4 @@ pub(crate) fn in_parallel<O: Sync, R: Display + Send>(
         };
         reports.iter().inspect(print).collect()
     })
-}
-
-fn number(variable: &str) -> Option<u64> {
-    env::var(variable).ok().map(|text| text.parse().expect("the variable is a number"))
 }

@@ -232,8 +232,7 @@ fn every_transcript_has_a_test() {
         let test = kind.strip_prefix("console ").expect("a code block belongs to a test");
         seen += 1;
         let function = format!("fn {test}() {{");
-        let begins = format!("\"{test}\"");
-        let holds = |file: &str| file.contains(&function) && file.contains(&begins);
+        let holds = |file: &str| file.contains(&function);
         assert!(TESTS.iter().any(|file| holds(file)), "no test runs the code blocks of {test}");
     }
     assert!(seen > 0);

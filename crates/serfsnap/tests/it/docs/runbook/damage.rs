@@ -1,18 +1,17 @@
 //! Entries about snapshots that are damaged or have wrong contents.
 
 use std::path::Path;
-use std::process::Stdio;
 
 use rustix::process::Signal;
 
-use crate::common::serf::{CHILD, reserve_network};
+use crate::common::kernel::Case;
+use crate::common::serf::reserve_network;
 use crate::common::wait_until;
 use crate::docs::runbook::scenario::{Machine, Scenario};
 
 #[test]
 fn a_torn_tail_after_a_power_cut() {
-    let scenario = Scenario::with_hosts("a_torn_tail_after_a_power_cut", 91, &["n1", "n2"]);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_hosts(91, &["n1", "n2"]) else { return };
     scenario.start_cluster();
     scenario.flush();
     scenario.host("n2").end(Signal::KILL);
@@ -26,8 +25,7 @@ fn a_torn_tail_after_a_power_cut() {
 
 #[test]
 fn an_unrecognized_snapshot_line() {
-    let scenario = Scenario::with_hosts("an_unrecognized_snapshot_line", 96, &["n1", "n2"]);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_hosts(96, &["n1", "n2"]) else { return };
     scenario.start_cluster();
     scenario.flush();
     scenario.host("n2").end(Signal::KILL);
@@ -47,7 +45,7 @@ fn an_unrecognized_snapshot_line() {
 #[test]
 fn a_poisoned_clock() {
     let names = ["n1", "n2"];
-    let Some(mut scenario) = Scenario::with_hosts("a_poisoned_clock", 101, &names) else { return };
+    let Some(mut scenario) = Scenario::with_hosts(101, &names) else { return };
     scenario.start_cluster();
     scenario.flush();
     // One snapshot has a poisoned clock, which its agent sends to the other.
@@ -78,11 +76,12 @@ fn a_poisoned_clock() {
 
 #[test]
 fn the_disk_was_full() {
-    let name = "the_disk_was_full";
-    if std::env::var_os(CHILD).is_none() {
-        return in_namespace(name);
-    }
-    let Some(mut scenario) = Scenario::with_hosts(name, 81, &["n1", "n2", "n3"]) else { return };
+    reserve_network();
+    Case("runbook").in_namespace(&[], |_| fill_the_disk_of_an_agent());
+}
+
+fn fill_the_disk_of_an_agent() {
+    let Some(mut scenario) = Scenario::with_hosts(81, &["n1", "n2", "n3"]) else { return };
     let disk = scenario.host("n3").dir.clone();
     let mount = ["-t", "tmpfs", "-o", "size=1m", "tmpfs"];
     let status = test_support::command("mount").args(mount).arg(&disk).status().unwrap();
@@ -126,28 +125,4 @@ fn fill(disk: &Path) {
     let mut dd = test_support::command("dd");
     let output = dd.args(["if=/dev/zero", &of, "bs=512"]).output().unwrap();
     assert!(!output.status.success(), "the disk is full");
-}
-
-/// Runs the test in its own mount namespace, as the only test of a child process.
-fn in_namespace(test: &str) {
-    if !test_support::has_programs(&["unshare", "mount"]) {
-        return;
-    }
-    reserve_network();
-    let unshare = ["--mount", "--propagation", "private"];
-    let can = test_support::command("unshare").args(unshare).arg("true").output();
-    if !can.is_ok_and(|output| output.status.success()) {
-        test_support::skip("mounting is not allowed here");
-        return;
-    }
-    let mut child = test_support::command("unshare");
-    child.args(unshare).arg(std::env::current_exe().unwrap());
-    child
-        .args(["--exact", &format!("docs::runbook::damage::{test}"), "--nocapture"])
-        .env(CHILD, "1");
-    let output = child.stdin(Stdio::null()).output().unwrap();
-    let printed = String::from_utf8_lossy(&output.stdout);
-    let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success() && printed.contains("1 passed"), "{printed}\n{errors}");
-    print!("{printed}");
 }

@@ -4,7 +4,7 @@ use crate::docs::runbook::scenario::Scenario;
 
 #[test]
 fn backup_and_restore() {
-    let mut scenario = Scenario::of_files("backup_and_restore");
+    let mut scenario = Scenario::of_files();
     scenario.run_next_block();
     scenario.run_next_block();
     scenario.run_next_block();
@@ -13,7 +13,7 @@ fn backup_and_restore() {
 
 #[test]
 fn output_for_monitoring() {
-    let mut scenario = Scenario::of_files("output_for_monitoring");
+    let mut scenario = Scenario::of_files();
     scenario.run_next_block();
     scenario.run_next_block();
     scenario.finish();
@@ -21,7 +21,7 @@ fn output_for_monitoring() {
 
 #[test]
 fn zeros_and_glued_lines() {
-    let mut scenario = Scenario::of_files("zeros_and_glued_lines");
+    let mut scenario = Scenario::of_files();
     scenario.run_next_block();
     scenario.run_next_block();
     scenario.finish();

@@ -9,8 +9,7 @@ use crate::docs::runbook::scenario::{Machine, Scenario};
 #[test]
 fn nodes_of_another_cluster_keep_coming_back() {
     let names = ["n1", "n2", "x1"];
-    let scenario = Scenario::with_hosts("nodes_of_another_cluster_keep_coming_back", 61, &names);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_hosts(61, &names) else { return };
     scenario.start_cluster_of(&["n1", "n2"]);
     scenario.host("x1").start();
     scenario.wait_idle();
@@ -50,7 +49,7 @@ fn nodes_of_another_cluster_keep_coming_back() {
 
 #[test]
 fn a_cloned_image() {
-    let Some(mut scenario) = Scenario::with_hosts("a_cloned_image", 71, &["n1", "n2", "n3"]) else {
+    let Some(mut scenario) = Scenario::with_hosts(71, &["n1", "n2", "n3"]) else {
         return;
     };
     // A snapshot with some history, like that of an agent that has run for weeks.

@@ -8,8 +8,7 @@ use crate::docs::runbook::scenario::Scenario;
 #[test]
 fn who_answers_at_an_address() {
     let names = ["n1", "n2", "n3", "n4"];
-    let scenario = Scenario::with_hosts("who_answers_at_an_address", 111, &names);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_hosts(111, &names) else { return };
     scenario.start_cluster_of(&["n1", "n2", "n3"]);
     scenario.start_cluster_of(&["n4"]);
     scenario.run_next_block();

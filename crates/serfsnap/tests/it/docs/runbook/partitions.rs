@@ -10,8 +10,7 @@ const NAMES: [&str; 3] = ["n1", "n2", "n3"];
 
 #[test]
 fn an_event_makes_every_agent_flush() {
-    let scenario = Scenario::with_hosts("an_event_makes_every_agent_flush", 1, &NAMES);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_hosts(1, &NAMES) else { return };
     scenario.start_cluster();
     scenario.wait_idle();
     // On a busy machine n3 may learn of the others in two messages, and then it writes the first node. This repeats the
@@ -36,7 +35,7 @@ fn an_event_makes_every_agent_flush() {
 
 #[test]
 fn islands_after_an_outage() {
-    let Some(mut scenario) = Scenario::with_hosts("islands_after_an_outage", 11, &NAMES) else {
+    let Some(mut scenario) = Scenario::with_hosts(11, &NAMES) else {
         return;
     };
     shut_down_one_by_one(&mut scenario);
@@ -52,7 +51,7 @@ fn islands_after_an_outage() {
 
 #[test]
 fn islands_before_the_start() {
-    let Some(mut scenario) = Scenario::with_hosts("islands_before_the_start", 16, &NAMES) else {
+    let Some(mut scenario) = Scenario::with_hosts(16, &NAMES) else {
         return;
     };
     shut_down_one_by_one(&mut scenario);
@@ -78,7 +77,7 @@ fn shut_down_one_by_one(scenario: &mut Scenario) {
 
 #[test]
 fn no_known_node_answers() {
-    let Some(mut scenario) = Scenario::with_hosts("no_known_node_answers", 21, &NAMES) else {
+    let Some(mut scenario) = Scenario::with_hosts(21, &NAMES) else {
         return;
     };
     scenario.start_cluster();
@@ -100,7 +99,7 @@ fn no_known_node_answers() {
 
 #[test]
 fn a_network_that_moved() {
-    let Some(mut scenario) = Scenario::with_hosts("a_network_that_moved", 33, &NAMES) else {
+    let Some(mut scenario) = Scenario::with_hosts(33, &NAMES) else {
         return;
     };
     scenario.start_cluster();
@@ -121,8 +120,7 @@ fn a_network_that_moved() {
 
 #[test]
 fn an_agent_that_left_comes_back_alone() {
-    let scenario = Scenario::with_hosts("an_agent_that_left_comes_back_alone", 41, &["n1", "n2"]);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_hosts(41, &["n1", "n2"]) else { return };
     scenario.start_cluster();
     scenario.wait_idle();
     // Serf leaves when it is interrupted.

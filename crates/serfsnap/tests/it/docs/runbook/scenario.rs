@@ -8,7 +8,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use tempfile::TempDir;
 use test_support::transcript::{self, Step};
-use test_support::{TIMEOUT, print_logs_on_failure, serf};
+use test_support::{TIMEOUT, print_logs_on_failure, serf, test_name};
 
 use crate::common::serf::reserve_network;
 use crate::common::{pause, wait_until};
@@ -73,7 +73,8 @@ pub(crate) trait Machine {
 }
 
 pub(crate) struct Scenario<M: Machine = Host> {
-    test: &'static str,
+    /// The name of the test, without its modules.
+    test: String,
     root: TempDir,
     pub(crate) hosts: Vec<M>,
     blocks: Vec<String>,
@@ -83,17 +84,17 @@ pub(crate) struct Scenario<M: Machine = Host> {
 
 impl Scenario {
     /// Returns a scenario with the files of the corpus and no machines.
-    pub(crate) fn of_files(test: &'static str) -> Self {
-        Self::begin(test)
+    pub(crate) fn of_files() -> Self {
+        Self::begin()
     }
 
     /// Returns a scenario with machines at `127.0.65.first` and on, or `None` if agents cannot run here.
-    pub(crate) fn with_hosts(test: &'static str, first: u8, names: &[&str]) -> Option<Self> {
+    pub(crate) fn with_hosts(first: u8, names: &[&str]) -> Option<Self> {
         if !serf::can_run() {
             return None;
         }
         reserve_network();
-        let mut scenario = Self::begin(test);
+        let mut scenario = Self::begin();
         for (name, last) in names.iter().zip(first..) {
             let host = Host::new(scenario.root.path(), name, format!("127.0.65.{last}"));
             scenario.hosts.push(host);
@@ -150,13 +151,14 @@ impl Scenario {
 
 impl<M: Machine> Scenario<M> {
     /// Returns a scenario with the files of the corpus, to which the caller adds machines.
-    pub(crate) fn begin(test: &'static str) -> Self {
+    pub(crate) fn begin() -> Self {
         let root = tempfile::tempdir().unwrap();
         let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../corpus");
         let copied =
             test_support::command("cp").arg("-r").arg(corpus).arg(root.path()).status().unwrap();
         assert!(copied.success());
-        let blocks = code_blocks::blocks(test);
+        let test = test_name().rsplit("::").next().unwrap().to_owned();
+        let blocks = code_blocks::blocks(&test);
         let started = Instant::now();
         Self { test, root, hosts: Vec::new(), blocks, outputs: Vec::new(), started }
     }
@@ -202,7 +204,7 @@ impl<M: Machine> Scenario<M> {
     /// Checks that all code blocks were run, and updates the page if requested.
     #[track_caller]
     pub(crate) fn finish(self) {
-        code_blocks::compare_or_update(self.test, &self.outputs);
+        code_blocks::compare_or_update(&self.test, &self.outputs);
         let ms = self.started.elapsed().as_millis();
         println!("proof: runbook entry={} fences={} ms={ms}", self.test, self.outputs.len());
     }

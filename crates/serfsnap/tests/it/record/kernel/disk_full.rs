@@ -22,58 +22,51 @@ struct Tmpfs {
 #[test]
 fn recording_continues_after_a_full_disk_was_freed() {
     let case = Case("tmpfs-full");
-    case.in_namespace(
-        "record::kernel::disk_full::recording_continues_after_a_full_disk_was_freed",
-        &["umount", "dd"],
-        |case| {
-            let Some(disk) = Tmpfs::for_case(case) else { return };
-            let seed = seed();
-            println!("seed {seed}");
-            let mut rng = Rng::new(seed);
-            let (mut checks, mut reported) = (0, 0);
-            for level in ["always", "interval", "os"] {
-                fs::remove_file(disk.path()).ok();
-                let workload = Workload::random(&Model::default(), 4000, &mut rng);
-                let mut session = Session::start(&disk.path(), level, &workload);
-                for _ in 0..2 {
-                    session.send(2);
-                    session.recorder.wait_acked(session.sent);
-                    disk.fill();
-                    session.send_until_reported("stale: ");
-                    // A failed compaction frees its space at once.
-                    let next = disk.path().with_extension("snap.rewrite");
-                    wait_until("the temporary file is removed", || !next.exists());
-                    session.check();
-                    disk.free();
-                    session.recorder.wait_acked(session.sent);
-                    session.check();
-                    checks += 2;
-                }
+    case.in_namespace(&["umount", "dd"], |case| {
+        let Some(disk) = Tmpfs::for_case(case) else { return };
+        let seed = seed();
+        let mut rng = Rng::new(seed);
+        let (mut checks, mut reported) = (0, 0);
+        for level in ["always", "interval", "os"] {
+            fs::remove_file(disk.path()).ok();
+            let workload = Workload::random(&Model::default(), 4000, &mut rng);
+            let mut session = Session::start(&disk.path(), level, &workload);
+            for _ in 0..2 {
+                session.send(2);
+                session.recorder.wait_acked(session.sent);
                 disk.fill();
                 session.send_until_reported("stale: ");
-                // Kills the recorder while the disk is full.
-                let (sent, ended) = (session.sent, session.recorder.kill());
-                reported += ended.stderr.lines().count();
-                workload.check(ended.acked..=sent, &read_model(&disk.path())).unwrap();
+                // A failed compaction frees its space at once.
+                let next = disk.path().with_extension("snap.rewrite");
+                wait_until("the temporary file is removed", || !next.exists());
+                session.check();
                 disk.free();
-                let found = read_model(&disk.path());
-                Recorder::start(&mut command(&disk.path(), &[])).close().assert_code(0);
-                assert_eq!(read_model(&disk.path()), found);
-                checks += 1;
+                session.recorder.wait_acked(session.sent);
+                session.check();
+                checks += 2;
             }
-            case.proof(&format!("checks={checks} reports={reported} seed={seed}"));
-        },
-    );
+            disk.fill();
+            session.send_until_reported("stale: ");
+            // Kills the recorder while the disk is full.
+            let (sent, ended) = (session.sent, session.recorder.kill());
+            reported += ended.stderr.lines().count();
+            workload.check(ended.acked..=sent, &read_model(&disk.path())).unwrap();
+            disk.free();
+            let found = read_model(&disk.path());
+            Recorder::start(&mut command(&disk.path(), &[])).close().assert_code(0);
+            assert_eq!(read_model(&disk.path()), found);
+            checks += 1;
+        }
+        case.proof(&format!("checks={checks} reports={reported} seed={seed}"));
+    });
 }
 
 #[test]
 fn recording_continues_while_the_disk_is_repeatedly_full() {
     let case = Case("tmpfs-shared");
-    let test = "record::kernel::disk_full::recording_continues_while_the_disk_is_repeatedly_full";
-    case.in_namespace(test, &["umount", "dd", "sh"], |case| {
+    case.in_namespace(&["umount", "dd", "sh"], |case| {
         let Some(disk) = Tmpfs::for_case(case) else { return };
         let seed = seed();
-        println!("seed {seed}");
         let workload = Workload::random(&Model::default(), 1200, &mut Rng::new(seed));
         let mut session = Session::start(&disk.path(), "always", &workload);
         // The recorder exits if it cannot create the file, so it does that first.

@@ -9,7 +9,7 @@ use std::time::Instant;
 use snapshot_model::Model;
 use tempfile::TempDir;
 
-use crate::common::kernel::{Case, run, seed, volume};
+use crate::common::kernel::{Case, run, seed};
 use crate::common::recorder::{Ended, Recorder, command};
 use crate::common::wait_until;
 use crate::common::workload::{Rng, Workload, read_model};
@@ -124,7 +124,6 @@ fn inject_faults(name: &'static str, is_selected: impl Fn(&str) -> bool) {
         return;
     }
     let seed = seed();
-    println!("seed {seed}");
     let mut rng = Rng::new(seed);
     let mut faults: Vec<_> = Fault::all().filter(|fault| is_selected(fault.when)).collect();
     // The standard library repeats an interrupted sync, so with this fault the recorder would hang. No disk interrupts
@@ -132,7 +131,7 @@ fn inject_faults(name: &'static str, is_selected: impl Fn(&str) -> bool) {
     faults.retain(|it| {
         !(it.calls.contains("fsync") && it.error == "EINTR" && it.when.ends_with('+'))
     });
-    let number = faults.len().min(volume("FAULTS", FAULTS) / 2);
+    let number = faults.len().min(test_support::number("FAULTS").unwrap_or(FAULTS) / 2);
     let mut figures = Figures::default();
     for _ in 0..number {
         let fault = faults.swap_remove(rng.index(faults.len()));

@@ -52,7 +52,6 @@ fn start(path: &Path, level: &str) -> Recorder {
 fn foreign_changes_are_reported_and_repaired() {
     let case = Case("hands");
     let seed = seed();
-    println!("seed {seed}");
     let mut rng = Rng::new(seed);
     let mut checks = 0;
     for (name, change) in CHANGES {
@@ -103,11 +102,9 @@ fn foreign_changes_are_noticed_by_an_idle_recorder() {
 
 #[test]
 fn an_edit_in_the_clock_tick_of_our_write_is_noticed() {
-    const TEST: &str =
-        "record::kernel::foreign_writes::an_edit_in_the_clock_tick_of_our_write_is_noticed";
     /// A new second may begin between the write and the edit, but hardly in every round.
     const ROUNDS: u64 = 5;
-    Case("coarse-times").in_namespace(TEST, &["mkfs.ext4", "umount"], |case| {
+    Case("coarse-times").in_namespace(&["mkfs.ext4", "umount"], |case| {
         let image = tempfile::NamedTempFile::new().unwrap();
         image.as_file().set_len(8 << 20).unwrap();
         let image = image.path().to_str().unwrap();
@@ -137,117 +134,107 @@ fn an_edit_in_the_clock_tick_of_our_write_is_noticed() {
 #[test]
 fn only_one_recorder_gets_the_lock() {
     let case = Case("two-recorders");
-    case.in_namespace(
-        "record::kernel::foreign_writes::only_one_recorder_gets_the_lock",
-        &["umount"],
-        |case| {
-            const ROUNDS: u64 = 8;
-            for round in 0..ROUNDS {
-                let (dir, path) = snapshot_dir();
-                let link = dir.path().join("link.snap");
-                std::os::unix::fs::symlink("touched.snap", &link).unwrap();
-                let bound = match Mount::new(&["--bind", dir.path().to_str().unwrap()]) {
-                    Ok(mount) => mount,
-                    Err(why) => return case.skip(&why),
-                };
-                let names = [path.clone(), path.clone(), link, bound.at.join("touched.snap")];
-                let workloads: Vec<_> = (0..4)
-                    .map(|number| {
-                        Workload::random(&Model::default(), 20, &mut Rng::new(round * 4 + number))
-                    })
-                    .collect();
-                let mut recorders: Vec<_> = names
-                    .iter()
-                    .zip(&workloads)
-                    .map(|(path, workload)| {
-                        // Skips the check for processes that have the file open, so that only the lock protects it.
-                        let options = ["--durability", "always", "--assume-stopped"];
-                        let mut recorder = Recorder::start(&mut command(path, &options));
-                        recorder.send(&workload.input);
-                        recorder
-                    })
-                    .collect();
-                wait_until("all recorders but one have exited", || {
-                    recorders.iter_mut().filter_map(|it| it.has_ended().then_some(())).count() == 3
-                });
-                let winner = recorders.iter_mut().position(|it| !it.has_ended()).unwrap();
-                for (number, recorder) in recorders.into_iter().enumerate() {
-                    let ended = recorder.close();
-                    ended.assert_code(if number == winner { 0 } else { 2 });
-                    let reported = ended.stderr.contains("another recorder holds its lock");
-                    assert_eq!(
-                        (reported, ended.acked),
-                        if number == winner { (false, 20) } else { (true, 0) }
-                    );
-                }
+    case.in_namespace(&["umount"], |case| {
+        const ROUNDS: u64 = 8;
+        for round in 0..ROUNDS {
+            let (dir, path) = snapshot_dir();
+            let link = dir.path().join("link.snap");
+            std::os::unix::fs::symlink("touched.snap", &link).unwrap();
+            let bound = match Mount::new(&["--bind", dir.path().to_str().unwrap()]) {
+                Ok(mount) => mount,
+                Err(why) => return case.skip(&why),
+            };
+            let names = [path.clone(), path.clone(), link, bound.at.join("touched.snap")];
+            let workloads: Vec<_> = (0..4)
+                .map(|number| {
+                    Workload::random(&Model::default(), 20, &mut Rng::new(round * 4 + number))
+                })
+                .collect();
+            let mut recorders: Vec<_> = names
+                .iter()
+                .zip(&workloads)
+                .map(|(path, workload)| {
+                    // Skips the check for processes that have the file open, so that only the lock protects it.
+                    let options = ["--durability", "always", "--assume-stopped"];
+                    let mut recorder = Recorder::start(&mut command(path, &options));
+                    recorder.send(&workload.input);
+                    recorder
+                })
+                .collect();
+            wait_until("all recorders but one have exited", || {
+                recorders.iter_mut().filter_map(|it| it.has_ended().then_some(())).count() == 3
+            });
+            let winner = recorders.iter_mut().position(|it| !it.has_ended()).unwrap();
+            for (number, recorder) in recorders.into_iter().enumerate() {
+                let ended = recorder.close();
+                ended.assert_code(if number == winner { 0 } else { 2 });
+                let reported = ended.stderr.contains("another recorder holds its lock");
                 assert_eq!(
-                    &read_model(&path),
-                    workloads[winner].model(),
-                    "only the recorder with the lock has written"
+                    (reported, ended.acked),
+                    if number == winner { (false, 20) } else { (true, 0) }
                 );
             }
-            case.proof(&format!("checks={ROUNDS}"));
-        },
-    );
+            assert_eq!(
+                &read_model(&path),
+                workloads[winner].model(),
+                "only the recorder with the lock has written"
+            );
+        }
+        case.proof(&format!("checks={ROUNDS}"));
+    });
 }
 
 #[test]
 fn a_bind_mounted_file_keeps_its_inode_and_its_events() {
     let case = Case("bind-mount");
-    case.in_namespace(
-        "record::kernel::foreign_writes::a_bind_mounted_file_keeps_its_inode_and_its_events",
-        &["umount"],
-        |case| {
-            let seed = seed();
-            println!("seed {seed}");
-            let mut rng = Rng::new(seed);
-            let (_dir, path) = snapshot_dir();
-            Recorder::start(&mut command(&path, &[])).close().assert_code(0);
-            let inode = fs::metadata(&path).unwrap().ino();
-            let mount_dir = tempfile::tempdir().unwrap();
-            let at = mount_dir.path().join("bound.snap");
-            fs::write(&at, "").unwrap();
-            let (from, to) = (path.to_str().unwrap(), at.to_str().unwrap());
-            if let Err(why) = run("mount", &["--bind", from, to]) {
-                return case.skip(&why);
-            }
-            let bound = Bound(at.clone());
-            // The file grows beyond the size at which it would be compacted.
-            let workload = Workload::random(&Model::default(), 300, &mut rng);
-            let options = ["--durability", "always", "--min-compact-size", "1KiB"];
-            let mut recorder = Recorder::start(&mut command(&at, &options));
-            for round in workload.input.chunks(50) {
-                recorder.send(round);
-            }
-            recorder.wait_acked(workload.len());
-            let is_reported =
-                |recorder: &Recorder| recorder.stderr().contains("mount its directory");
-            wait_until("the recorder reports why it cannot compact the file", || {
-                is_reported(&recorder)
-            });
-            recorder.close().assert_code(0);
-            assert_eq!(&read_model(&path), workload.model());
-            assert_eq!(fs::metadata(&path).unwrap().ino(), inode);
-            // A damaged file would have to be replaced, so nothing can be appended, and nothing may be lost.
-            OpenOptions::new().append(true).open(&path).unwrap().write_all(b"alive: to").unwrap();
-            let before = fs::read(&path).unwrap();
-            let more = Workload::random(workload.model(), 20, &mut rng);
-            let mut recorder = Recorder::start(&mut command(&at, &options));
-            recorder.send(&more.input);
-            wait_until("the recorder reports why it cannot write", || is_reported(&recorder));
-            let ended = recorder.close();
-            ended.assert_code(2);
-            assert_eq!(ended.acked, 0);
-            assert!(fs::read(&path).unwrap() == before);
-            // Without the mount the recorder can replace the file.
-            drop(bound);
-            let mut recorder = Recorder::start(&mut command(&path, &options));
-            recorder.send(&more.input);
-            recorder.close().assert_code(0);
-            assert_eq!(&read_model(&path), more.model());
-            case.proof(&format!("checks=3 seed={seed}"));
-        },
-    );
+    case.in_namespace(&["umount"], |case| {
+        let seed = seed();
+        let mut rng = Rng::new(seed);
+        let (_dir, path) = snapshot_dir();
+        Recorder::start(&mut command(&path, &[])).close().assert_code(0);
+        let inode = fs::metadata(&path).unwrap().ino();
+        let mount_dir = tempfile::tempdir().unwrap();
+        let at = mount_dir.path().join("bound.snap");
+        fs::write(&at, "").unwrap();
+        let (from, to) = (path.to_str().unwrap(), at.to_str().unwrap());
+        if let Err(why) = run("mount", &["--bind", from, to]) {
+            return case.skip(&why);
+        }
+        let bound = Bound(at.clone());
+        // The file grows beyond the size at which it would be compacted.
+        let workload = Workload::random(&Model::default(), 300, &mut rng);
+        let options = ["--durability", "always", "--min-compact-size", "1KiB"];
+        let mut recorder = Recorder::start(&mut command(&at, &options));
+        for round in workload.input.chunks(50) {
+            recorder.send(round);
+        }
+        recorder.wait_acked(workload.len());
+        let is_reported = |recorder: &Recorder| recorder.stderr().contains("mount its directory");
+        wait_until("the recorder reports why it cannot compact the file", || {
+            is_reported(&recorder)
+        });
+        recorder.close().assert_code(0);
+        assert_eq!(&read_model(&path), workload.model());
+        assert_eq!(fs::metadata(&path).unwrap().ino(), inode);
+        // A damaged file would have to be replaced, so nothing can be appended, and nothing may be lost.
+        OpenOptions::new().append(true).open(&path).unwrap().write_all(b"alive: to").unwrap();
+        let before = fs::read(&path).unwrap();
+        let more = Workload::random(workload.model(), 20, &mut rng);
+        let mut recorder = Recorder::start(&mut command(&at, &options));
+        recorder.send(&more.input);
+        wait_until("the recorder reports why it cannot write", || is_reported(&recorder));
+        let ended = recorder.close();
+        ended.assert_code(2);
+        assert_eq!(ended.acked, 0);
+        assert!(fs::read(&path).unwrap() == before);
+        // Without the mount the recorder can replace the file.
+        drop(bound);
+        let mut recorder = Recorder::start(&mut command(&path, &options));
+        recorder.send(&more.input);
+        recorder.close().assert_code(0);
+        assert_eq!(&read_model(&path), more.model());
+        case.proof(&format!("checks=3 seed={seed}"));
+    });
 }
 
 /// A bind-mounted file, which is unmounted even if the test fails.

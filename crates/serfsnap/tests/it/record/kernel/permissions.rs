@@ -104,72 +104,64 @@ fn recorders_of_root_and_of_other_users_share_a_lock() {
 #[test]
 fn a_read_only_file_system_is_an_error() {
     let case = Case("read-only-mount");
-    case.in_namespace(
-        "record::kernel::permissions::a_read_only_file_system_is_an_error",
-        &["umount"],
-        |case| {
-            let dir = tempfile::tempdir().unwrap();
-            let path = dir.path().join("old.snap");
-            let mut recorder = Recorder::start(&mut command(&path, &[]));
+    case.in_namespace(&["umount"], |case| {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("old.snap");
+        let mut recorder = Recorder::start(&mut command(&path, &[]));
+        recorder.send(&workload(&Model::default()).input);
+        recorder.close().assert_code(0);
+        let before = fs::read(&path).unwrap();
+        let mounted = match Mount::new(&["--bind", dir.path().to_str().unwrap()]) {
+            Ok(mounted) => mounted,
+            Err(why) => return case.skip(&why),
+        };
+        run("mount", &["-o", "remount,bind,ro", mounted.at.to_str().unwrap()]).unwrap();
+        for name in ["old.snap", "new.snap"] {
+            let mut recorder = Recorder::start(&mut command(&mounted.at.join(name), &[]));
             recorder.send(&workload(&Model::default()).input);
-            recorder.close().assert_code(0);
-            let before = fs::read(&path).unwrap();
-            let mounted = match Mount::new(&["--bind", dir.path().to_str().unwrap()]) {
-                Ok(mounted) => mounted,
-                Err(why) => return case.skip(&why),
-            };
-            run("mount", &["-o", "remount,bind,ro", mounted.at.to_str().unwrap()]).unwrap();
-            for name in ["old.snap", "new.snap"] {
-                let mut recorder = Recorder::start(&mut command(&mounted.at.join(name), &[]));
-                recorder.send(&workload(&Model::default()).input);
-                let ended = recorder.close();
-                ended.assert_code(2);
-                assert!(ended.stderr.contains("Read-only file system"), "{name}: {}", ended.stderr);
-                assert_eq!(ended.acked, 0, "{name}");
-            }
-            assert!(fs::read(&path).unwrap() == before && !dir.path().join("new.snap").exists());
-            case.proof("checks=2");
-        },
-    );
+            let ended = recorder.close();
+            ended.assert_code(2);
+            assert!(ended.stderr.contains("Read-only file system"), "{name}: {}", ended.stderr);
+            assert_eq!(ended.acked, 0, "{name}");
+        }
+        assert!(fs::read(&path).unwrap() == before && !dir.path().join("new.snap").exists());
+        case.proof("checks=2");
+    });
 }
 
 #[test]
 fn recording_continues_in_an_immutable_directory() {
     let case = Case("immutable-directory");
     let programs = [PROGRAMS, &["chattr"]].concat();
-    case.in_namespace(
-        "record::kernel::permissions::recording_continues_in_an_immutable_directory",
-        &programs,
-        |case| {
-            let Some(disk) = Ext4::for_case(case) else { return };
-            let path = disk.at().join("fixed.snap");
-            let workload = Workload::random(&Model::default(), 600, &mut Rng::new(seed()));
-            let options = ["--durability", "always", "--min-compact-size", "1KiB"];
-            let mut recorder = Recorder::start(&mut command(&path, &options));
-            recorder.send(&workload.input[..20]);
-            recorder.wait_acked(20);
-            let directory = disk.at().to_str().unwrap();
-            if let Err(why) = run("chattr", &["+i", directory]) {
-                return case.skip(&why);
-            }
-            // The recorder can still append to the file, but not replace it.
-            let mut sent = 20;
-            while !recorder.stderr().contains("the last rewrite failed") {
-                recorder.send(&workload.input[sent..sent + 20]);
-                sent += 20;
-                recorder.wait_acked(sent);
-            }
-            assert!(!recorder.stderr().contains("stale"), "{}", recorder.stderr());
-            workload.check(sent..=sent, &read_model(&path)).unwrap();
-            run("chattr", &["-i", directory]).unwrap();
-            wait_until("the recorder has recovered", || recorder.stderr().ends_with(": good\n"));
+    case.in_namespace(&programs, |case| {
+        let Some(disk) = Ext4::for_case(case) else { return };
+        let path = disk.at().join("fixed.snap");
+        let workload = Workload::random(&Model::default(), 600, &mut Rng::new(seed()));
+        let options = ["--durability", "always", "--min-compact-size", "1KiB"];
+        let mut recorder = Recorder::start(&mut command(&path, &options));
+        recorder.send(&workload.input[..20]);
+        recorder.wait_acked(20);
+        let directory = disk.at().to_str().unwrap();
+        if let Err(why) = run("chattr", &["+i", directory]) {
+            return case.skip(&why);
+        }
+        // The recorder can still append to the file, but not replace it.
+        let mut sent = 20;
+        while !recorder.stderr().contains("the last rewrite failed") {
             recorder.send(&workload.input[sent..sent + 20]);
-            let ended = recorder.close();
-            ended.assert_code(0);
-            workload.check(sent + 20..=sent + 20, &read_model(&path)).unwrap();
-            case.proof("checks=2");
-        },
-    );
+            sent += 20;
+            recorder.wait_acked(sent);
+        }
+        assert!(!recorder.stderr().contains("stale"), "{}", recorder.stderr());
+        workload.check(sent..=sent, &read_model(&path)).unwrap();
+        run("chattr", &["-i", directory]).unwrap();
+        wait_until("the recorder has recovered", || recorder.stderr().ends_with(": good\n"));
+        recorder.send(&workload.input[sent..sent + 20]);
+        let ended = recorder.close();
+        ended.assert_code(0);
+        workload.check(sent + 20..=sent + 20, &read_model(&path)).unwrap();
+        case.proof("checks=2");
+    });
 }
 
 #[test]

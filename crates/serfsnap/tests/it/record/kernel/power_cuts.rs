@@ -14,7 +14,7 @@ use snapshot_model::Model;
 use tempfile::TempDir;
 
 use super::crash_points::{Outcome, Recording, open};
-use crate::common::kernel::{CUTS, Case, Mount, run, seed, volume};
+use crate::common::kernel::{CUTS, Case, Mount, run, seed};
 use crate::common::recorder::{Recorder, command};
 use crate::common::workload::{Rng, Workload, read_model};
 use crate::common::{pause, spin_until};
@@ -50,26 +50,19 @@ pub(crate) struct Ext4 {
 
 #[test]
 fn durable_lines_survive_a_power_cut_at_each_step_without_the_journal() {
-    cut_at_every_step(
-        "durable_lines_survive_a_power_cut_at_each_step_without_the_journal",
-        Journal::Lost,
-    );
+    cut_at_every_step(Journal::Lost);
 }
 
 #[test]
 fn durable_lines_survive_a_power_cut_at_each_step_with_the_journal() {
-    cut_at_every_step(
-        "durable_lines_survive_a_power_cut_at_each_step_with_the_journal",
-        Journal::Flushed,
-    );
+    cut_at_every_step(Journal::Flushed);
 }
 
-fn cut_at_every_step(test: &str, journal: Journal) {
+fn cut_at_every_step(journal: Journal) {
     let case = Case("ext4-steps");
-    case.in_namespace(&format!("record::kernel::power_cuts::{test}"), PROGRAMS, |case| {
+    case.in_namespace(PROGRAMS, |case| {
         let Some(disk) = Ext4::for_case(case) else { return };
         let seed = seed();
-        println!("seed {seed}");
         let (mut steps, mut acknowledged) = (0, 0);
         // The first run has no cut; it counts the steps.
         let whole = record(&disk, "whole", None, seed);
@@ -91,28 +84,21 @@ fn cut_at_every_step(test: &str, journal: Journal) {
 #[test]
 fn acknowledged_lines_survive_a_power_cut_at_a_random_moment() {
     let case = Case("ext4-moments");
-    case.in_namespace(
-        "record::kernel::power_cuts::acknowledged_lines_survive_a_power_cut_at_a_random_moment",
-        PROGRAMS,
-        |case| {
-            let Some(disk) = Ext4::for_case(case) else { return };
-            let seed = seed();
-            println!("seed {seed}");
-            let mut rng = Rng::new(seed);
-            let path = disk.mount.at.join("cut.snap");
-            let (mut holds, mut acknowledged) = (Model::default(), 0);
-            let cuts = volume(CUTS, DEFAULT_CUTS);
-            for number in 0..cuts {
-                let level = ["always", "interval", "os"][number % 3];
-                let context = format!("seed {seed}, cut {number}, {level}");
-                acknowledged += cut_power_once(&disk, &path, level, &holds, &mut rng, &context);
-                holds = read_model(&path);
-            }
-            case.proof(&format!(
-                "checks={cuts} cuts={cuts} acknowledged={acknowledged} seed={seed}"
-            ));
-        },
-    );
+    case.in_namespace(PROGRAMS, |case| {
+        let Some(disk) = Ext4::for_case(case) else { return };
+        let seed = seed();
+        let mut rng = Rng::new(seed);
+        let path = disk.mount.at.join("cut.snap");
+        let (mut holds, mut acknowledged) = (Model::default(), 0);
+        let cuts = test_support::number(CUTS).unwrap_or(DEFAULT_CUTS);
+        for number in 0..cuts {
+            let level = ["always", "interval", "os"][number % 3];
+            let context = format!("seed {seed}, cut {number}, {level}");
+            acknowledged += cut_power_once(&disk, &path, level, &holds, &mut rng, &context);
+            holds = read_model(&path);
+        }
+        case.proof(&format!("checks={cuts} cuts={cuts} acknowledged={acknowledged} seed={seed}"));
+    });
 }
 
 fn record(disk: &Ext4, name: &str, cut: Option<(usize, Journal)>, seed: u64) -> Outcome {

@@ -15,8 +15,7 @@ const THEIRS: [&str; 3] = ["x1", "x2", "x3"];
 #[test]
 fn consul_clusters_that_merged() {
     let names = [OURS, THEIRS].concat();
-    let scenario = Scenario::with_consul("consul_clusters_that_merged", 129, &names);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_consul(129, &names) else { return };
     for (name, last) in THEIRS.into_iter().zip(145..) {
         scenario.host(name).addr = format!("127.0.66.{last}");
     }
@@ -76,8 +75,7 @@ fn consul_clusters_that_merged() {
 #[test]
 fn a_cloned_consul_client() {
     let names = ["s1", "c1", "c2"];
-    let scenario = Scenario::with_consul("a_cloned_consul_client", 111, &names);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_consul(111, &names) else { return };
     scenario.start_consul_of(&["s1", "c1"]);
     scenario.flush_consul();
     let (from, to) = (scenario.host("c1").dir.clone(), scenario.host("c2").dir.clone());

@@ -5,8 +5,7 @@ use crate::docs::runbook::scenario::Scenario;
 
 #[test]
 fn consul_answers_at_two_ports() {
-    let scenario = Scenario::with_consul("consul_answers_at_two_ports", 151, &["c1", "s1"]);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_consul(151, &["c1", "s1"]) else { return };
     scenario.start_agents(&["s1", "c1"]);
     scenario.host("s1").wait_alive(Pool::Lan, &["c1", "s1"]);
     scenario.run_next_block();

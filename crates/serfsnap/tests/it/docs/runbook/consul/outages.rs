@@ -15,8 +15,7 @@ const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
 #[test]
 fn consul_has_two_files_to_flush() {
     let names = ["c1", "s1", "s2", "s3"];
-    let scenario = Scenario::with_consul("consul_has_two_files_to_flush", 1, &names);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_consul(1, &names) else { return };
     scenario.start_consul();
     scenario.run_next_block();
     for name in names {
@@ -32,8 +31,7 @@ fn consul_has_two_files_to_flush() {
 #[test]
 fn a_consul_client_leaves_when_it_is_stopped() {
     let names = ["c1", "s1"];
-    let scenario = Scenario::with_consul("a_consul_client_leaves_when_it_is_stopped", 11, &names);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_consul(11, &names) else { return };
     scenario.start_consul();
     scenario.run_next_block();
     scenario.assert_serves(&names);
@@ -55,8 +53,7 @@ fn a_consul_client_leaves_when_it_is_stopped() {
 
 #[test]
 fn consul_islands_are_joined_by_hand() {
-    let scenario = Scenario::with_consul("consul_islands_are_joined_by_hand", 21, &SERVERS);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_consul(21, &SERVERS) else { return };
     scenario.start_consul();
     scenario.kill_one_by_one(&SERVERS);
     for name in SERVERS {
@@ -78,9 +75,7 @@ fn consul_islands_are_joined_by_hand() {
 
 #[test]
 fn consul_servers_start_in_the_order_of_fleet() {
-    let scenario =
-        Scenario::with_consul("consul_servers_start_in_the_order_of_fleet", 31, &SERVERS);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_consul(31, &SERVERS) else { return };
     scenario.start_consul();
     scenario.kill_one_by_one(&SERVERS);
     assert_eq!(order(&scenario), ["s3", "s2", "s1"]);
@@ -94,8 +89,7 @@ fn consul_servers_start_in_the_order_of_fleet() {
 #[test]
 fn a_server_that_autopilot_removed() {
     let names = ["s1", "s2", "s3", "s4"];
-    let scenario = Scenario::with_consul("a_server_that_autopilot_removed", 51, &names);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_consul(51, &names) else { return };
     scenario.start_consul();
     scenario.flush_consul();
     scenario.host("s1").end(Signal::KILL);
@@ -118,8 +112,7 @@ fn a_server_that_autopilot_removed() {
 
 #[test]
 fn a_consul_network_that_moved() {
-    let scenario = Scenario::with_consul("a_consul_network_that_moved", 65, &SERVERS);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_consul(65, &SERVERS) else { return };
     scenario.start_consul();
     scenario.flush_consul();
     for (name, last) in SERVERS.into_iter().zip(73..) {
@@ -135,8 +128,7 @@ fn a_consul_network_that_moved() {
 #[test]
 fn a_poisoned_consul_clock() {
     let names = ["s1", "s2"];
-    let scenario = Scenario::with_consul("a_poisoned_consul_clock", 81, &names);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_consul(81, &names) else { return };
     scenario.start_consul();
     scenario.flush_consul();
     scenario.host("s2").stop();

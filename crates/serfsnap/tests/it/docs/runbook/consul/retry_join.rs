@@ -12,8 +12,7 @@ const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
 
 #[test]
 fn consul_servers_keep_trying_their_peers() {
-    let scenario = Scenario::with_consul("consul_servers_keep_trying_their_peers", 91, &SERVERS);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_consul(91, &SERVERS) else { return };
     scenario.start_consul();
     scenario.kill_one_by_one(&SERVERS);
     // Without the lists this order makes three clusters.
@@ -28,8 +27,7 @@ fn consul_servers_keep_trying_their_peers() {
 fn consul_datacenters_keep_trying_each_other() {
     let names = ["s1", "x1"];
     let both = ["s1.dc1", "x1.dc2"];
-    let scenario = Scenario::with_consul("consul_datacenters_keep_trying_each_other", 97, &names);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_consul(97, &names) else { return };
     scenario.host("x1").configure(&json!({ "datacenter": "dc2" }));
     scenario.start_agents(&["s1"]);
     scenario.start_agents(&["x1"]);

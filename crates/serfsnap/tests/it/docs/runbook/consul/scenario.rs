@@ -13,12 +13,12 @@ impl Scenario<Host> {
     /// Returns machines at `127.0.66.first` and on, or `None` if agents cannot run here.
     ///
     /// The names of clients begin with `c`; the servers of a cluster begin with the same other letter.
-    pub(crate) fn with_consul(test: &'static str, first: u8, names: &[&str]) -> Option<Self> {
+    pub(crate) fn with_consul(first: u8, names: &[&str]) -> Option<Self> {
         if !Product::Consul.can_run() {
             return None;
         }
         reserve_network();
-        let mut scenario = Self::begin(test);
+        let mut scenario = Self::begin();
         for (name, number) in names.iter().zip(1..) {
             let cluster = name.chars().next().unwrap();
             let servers = names.iter().filter(|name| name.starts_with(cluster)).count();

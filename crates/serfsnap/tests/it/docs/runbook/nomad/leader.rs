@@ -7,8 +7,7 @@ const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
 
 #[test]
 fn nomad_servers_without_a_leader() {
-    let scenario = Scenario::with_nomad("nomad_servers_without_a_leader", 33, &SERVERS);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_nomad(33, &SERVERS) else { return };
     scenario.start_nomad(&SERVERS);
     scenario.flush_nomad(&SERVERS);
 

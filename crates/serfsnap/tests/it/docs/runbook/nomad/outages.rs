@@ -14,8 +14,7 @@ const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
 /// The steps share one cluster, in the order of their code blocks on the page.
 #[test]
 fn nomad_servers_flush_retry_and_leave() {
-    let scenario = Scenario::with_nomad("nomad_servers_flush_retry_and_leave", 1, &SERVERS);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_nomad(1, &SERVERS) else { return };
     scenario.start_nomad(&SERVERS);
 
     // A repeated join flushes every file.
@@ -59,8 +58,7 @@ fn nomad_servers_flush_retry_and_leave() {
 #[test]
 fn a_nomad_server_that_autopilot_removed() {
     const OTHERS: [&str; 2] = ["s2", "s3"];
-    let scenario = Scenario::with_nomad("a_nomad_server_that_autopilot_removed", 11, &SERVERS);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_nomad(11, &SERVERS) else { return };
     scenario.start_nomad(&SERVERS);
     scenario.flush_nomad(&SERVERS);
     scenario.host("s1").kill();
@@ -84,8 +82,7 @@ fn a_nomad_server_that_autopilot_removed() {
 fn a_foreign_nomad_server_is_separated() {
     const OURS: [&str; 2] = ["s1", "s2"];
     const ALL: [&str; 3] = ["s1", "s2", "x1"];
-    let scenario = Scenario::with_nomad("a_foreign_nomad_server_is_separated", 21, &ALL);
-    let Some(mut scenario) = scenario else { return };
+    let Some(mut scenario) = Scenario::with_nomad(21, &ALL) else { return };
     let key = scenario.host("s1").run(&["operator", "gossip", "keyring", "generate"]);
     for host in &mut scenario.hosts {
         host.configure(&json!({ "server": { "encrypt": key.trim() } }));

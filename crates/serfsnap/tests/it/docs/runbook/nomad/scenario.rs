@@ -14,12 +14,12 @@ impl Scenario<Host> {
     /// Returns machines at `127.0.67.first` and on, or `None` if servers cannot run here.
     ///
     /// The servers whose names begin with `s` elect the first leader.
-    pub(crate) fn with_nomad(test: &'static str, first: u8, names: &[&str]) -> Option<Self> {
+    pub(crate) fn with_nomad(first: u8, names: &[&str]) -> Option<Self> {
         if !Product::Nomad.can_run() {
             return None;
         }
         reserve_network();
-        let mut scenario = Self::begin(test);
+        let mut scenario = Self::begin();
         let servers = names.iter().filter(|name| name.starts_with('s')).count();
         for (name, number) in names.iter().zip(1..) {
             let addr = format!("127.0.67.{}", first + number - 1);

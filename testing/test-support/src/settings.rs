@@ -1,0 +1,23 @@
+//! What a test knows about its run: its name, and the numbers in environment variables.
+
+use std::time::SystemTime;
+use std::{env, thread};
+
+/// Returns the name of the running test, with its modules.
+pub fn test_name() -> String {
+    thread::current().name().unwrap_or("a test").to_owned()
+}
+
+/// Returns the number in an environment variable, if that is set.
+pub fn number<N: std::str::FromStr>(variable: &str) -> Option<N> {
+    let text = env::var(variable).ok()?;
+    Some(text.parse().unwrap_or_else(|_| panic!("{variable} is no number: {text}")))
+}
+
+/// Returns and prints a new seed, or the one in an environment variable, which repeats a run.
+pub fn seed(variable: &str) -> u64 {
+    let now = u64::try_from(SystemTime::UNIX_EPOCH.elapsed().unwrap().as_micros()).unwrap();
+    let seed = number(variable).unwrap_or(now);
+    println!("{variable}={seed}");
+    seed
+}
