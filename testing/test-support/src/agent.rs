@@ -62,6 +62,18 @@ impl Agent {
         merge(&mut self.settings, settings);
     }
 
+    /// Merges settings that Consul has at the top of its configuration, and Nomad in `server`.
+    pub fn configure_server(&mut self, settings: &Value) {
+        self.configure(self.product.choose(settings, &json!({ "server": settings })));
+    }
+
+    /// Lets the agent try these addresses each second from its next start on. `null` takes them back.
+    pub fn configure_retry_join(&mut self, addrs: &Value) {
+        let consul = json!({ "retry_join": addrs, "retry_interval": "1s" });
+        let nomad = json!({ "server_join": (!addrs.is_null()).then_some(&consul) });
+        self.configure_server(self.product.choose(&consul, &nomad));
+    }
+
     /// Returns the whole configuration for the next start.
     pub fn configuration(&self) -> Value {
         let mut config = self.product.identity(&self.node_name, &self.addr, self.servers);
@@ -227,6 +239,14 @@ impl Agent {
     /// Returns Serf's snapshot of a pool.
     pub fn snapshot(&self, pool: Pool) -> PathBuf {
         self.dir.join(self.product.choose(pool.file(), "server/serf/snapshot"))
+    }
+
+    /// Removes the snapshots of a stopped agent, so that Serf itself dials no old address.
+    pub fn remove_snapshots(&self) {
+        fs::remove_file(self.snapshot(Pool::Lan)).unwrap();
+        if self.product == Product::Consul && self.is_server() {
+            fs::remove_file(self.snapshot(Pool::Wan)).unwrap();
+        }
     }
 
     /// Returns the file with the gossip keys of a pool.

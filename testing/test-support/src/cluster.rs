@@ -9,9 +9,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use serde_json::Value;
 use tempfile::TempDir;
 
+pub use self::security::{gossip_key, token};
 use crate::agent::Release;
-use crate::{Agent, Pool, Product, Signal, TIMEOUT};
-use crate::{holds_within, print_logs_on_failure, wait_until};
+use crate::{
+    Agent, Pool, Product, Signal, TIMEOUT, holds_within, print_logs_on_failure, wait_until,
+};
 
 /// The keys that a cluster gets before a test disturbs it. The value of each is its name.
 pub const OLD_KEYS: [&str; 5] = ["old/1", "old/2", "old/3", "old/4", "old/5"];
@@ -70,21 +72,27 @@ impl Cluster {
         self.agents.iter_mut().for_each(|agent| agent.configure(settings));
     }
 
-    /// Starts and joins all agents, and waits until all servers vote and have the [`OLD_KEYS`].
+    /// Starts all agents, and [connects](Self::connect) them.
     #[track_caller]
     pub fn form(&mut self) {
-        self.agents.iter_mut().for_each(Agent::spawn);
-        self.agents.iter_mut().for_each(Agent::wait_until_ready);
+        let names = self.names();
+        let names: Vec<_> = names.iter().map(String::as_str).collect();
+        self.start(&names);
+        self.connect(&names);
+    }
+
+    /// Joins these running agents, and waits until their servers vote and have the [`OLD_KEYS`].
+    #[track_caller]
+    pub fn connect(&self, names: &[&str]) {
+        let agents = self.select(names);
         // Joining each pair is faster than gossip.
-        for (at, agent) in self.agents.iter().enumerate() {
-            for other in &self.agents[..at] {
-                wait_until("the agents join", || agent.join(other));
-            }
+        for (at, agent) in agents.iter().enumerate() {
+            agents[..at].iter().for_each(|other| agent.wait_join(other));
         }
         self.bootstrap_acls();
-        let servers: Vec<_> = self.agents.iter().filter(|agent| agent.is_server()).collect();
+        let servers: Vec<_> = agents.iter().copied().filter(|agent| agent.is_server()).collect();
         wait_until("all agents know each other, and all servers vote", || {
-            self.agents.iter().all(|agent| agent.alive(Pool::Lan).len() == self.agents.len())
+            agents.iter().all(|agent| agent.alive(Pool::Lan).len() == agents.len())
                 && servers.iter().all(|server| server.voters().len() == servers.len())
         });
         write_old_keys(&servers);
@@ -111,6 +119,35 @@ impl Cluster {
     #[track_caller]
     pub fn kill(&mut self, names: &[&str]) {
         self.end(names, Signal::KILL);
+    }
+
+    /// Kills these agents, and starts them without their snapshots, so that each is alone.
+    #[track_caller]
+    pub fn restart_alone(&mut self, names: &[&str]) {
+        self.kill(names);
+        self.select(names).into_iter().for_each(Agent::remove_snapshots);
+        self.start(names);
+    }
+
+    /// Waits until each of the `others` has seen autopilot remove a stopped server.
+    #[track_caller]
+    pub fn wait_for_removal(&self, name: &str, others: &[&str]) {
+        // If the leader fails before it has spread the news, the next one counts too many failures to remove any.
+        let has_seen = |other: &&str| {
+            self[other].members(Pool::Lan).contains(&(name.to_owned(), "left"))
+                && self[other].voters().len() == others.len()
+        };
+        // Nomad needs 40 seconds on an idle machine.
+        assert!(
+            holds_within(3 * TIMEOUT, || others.iter().all(has_seen)),
+            "autopilot removes {name}"
+        );
+    }
+
+    /// Waits until each of these agents lists exactly them as alive.
+    #[track_caller]
+    pub fn wait_alive(&self, names: &[&str]) {
+        self.select(names).iter().for_each(|agent| agent.wait_alive(Pool::Lan, names));
     }
 
     /// Gives each of these stopped servers a `peers.json` that makes them a Raft group of their own.
@@ -148,6 +185,19 @@ impl Cluster {
     #[track_caller]
     pub fn assert_serves(&self, names: &[&str]) {
         assert_serves(&self.select(names));
+    }
+
+    /// Returns the names of all agents, as they index the cluster.
+    pub fn names(&self) -> Vec<String> {
+        let name = |agent: &Agent| agent.dir.file_name().unwrap().to_str().unwrap().to_owned();
+        self.agents.iter().map(name).collect()
+    }
+
+    /// Writes a file beside the data directories, and returns its path.
+    pub fn write(&self, name: &str, text: &str) -> String {
+        let path = self.root().join(name);
+        std::fs::write(&path, text).unwrap();
+        path.display().to_string()
     }
 
     /// Returns the directory with the data directories and the logs.

@@ -48,7 +48,7 @@ pub use watchdog::{watch, watch_for};
 #[cfg(unix)]
 pub use {
     agent::{Agent, Pool, Product, Release},
-    cluster::{Cluster, OLD_KEYS, assert_serves, serves, write_old_keys},
+    cluster::{Cluster, OLD_KEYS, assert_serves, gossip_key, serves, token, write_old_keys},
     daemon::{Daemon, print_logs, print_logs_on_failure},
     rustix::process::Signal,
 };

@@ -89,6 +89,23 @@ impl Agent {
         answer.is_some_and(|answer| self.product == Product::Consul || answer["num_joined"] == 1)
     }
 
+    /// Repeats a [`join`](Self::join) until it works.
+    #[track_caller]
+    pub fn wait_join(&self, other: &Self) {
+        wait_until(&format!("{} joins {}", self.node_name, other.node_name), || self.join(other));
+    }
+
+    /// Repeats a request until the agent accepts it, and returns the JSON of the response.
+    #[track_caller]
+    pub fn create(&self, method: &str, path: &str, body: &Value) -> Value {
+        let mut answer = None;
+        wait_until(&format!("{} accepts {path}", self.node_name), || {
+            answer = self.request(method, path, &body.to_string()).ok();
+            matches!(answer, Some((200, _)))
+        });
+        serde_json::from_str(&answer.unwrap().1).unwrap_or_default()
+    }
+
     /// Writes a key of Consul or a variable of Nomad through this agent, and returns whether it was committed.
     pub fn put(&self, key: &str, value: &str) -> bool {
         let body = json!({ "Items": { "value": value } }).to_string();

@@ -67,14 +67,6 @@ fn assert_refuses(agent: &Agent, options: &[&str], reason: &str) {
     assert_code(&output, 1);
 }
 
-/// Removes the snapshots of a stopped agent, so that only a guard can bring it back to the others.
-pub(crate) fn isolate(agent: &Agent) {
-    fs::remove_file(agent.snapshot(Pool::Lan)).unwrap();
-    if agent.product == Product::Consul && agent.is_server() {
-        fs::remove_file(agent.snapshot(Pool::Wan)).unwrap();
-    }
-}
-
 /// Adds to the snapshots of a stopped agent that these agents have failed. It is then alone, but has lost no file.
 fn strand(agent: &Agent, others: &[Agent]) {
     let append = |pool, suffix: &str| {

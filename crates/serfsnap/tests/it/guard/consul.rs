@@ -136,7 +136,7 @@ fn clusters_that_exchange_an_address_are_not_merged() {
     let _guards = THEIRS.map(|name| start_with_guard(&mut scenario, name));
     scenario.host("x1").wait_alive(Pool::Lan, &["s1", "s2"]);
     // With a new address and without its snapshot, it is no Raft peer that a guard could bring back.
-    wait_until("x3 joins its cluster", || scenario.hosts[5].join(&scenario.hosts[3]));
+    scenario.hosts[5].wait_join(&scenario.hosts[3]);
     for name in THEIRS {
         scenario.host(name).wait_alive(Pool::Lan, &OURS);
     }
@@ -227,10 +227,7 @@ fn start_guarded_clusters(scenario: &mut Scenario<Host>, clusters: &[&[&str]]) {
     for name in clusters.concat() {
         let host = scenario.host(name);
         host.end(Signal::KILL);
-        fs::remove_file(host.snapshot(Pool::Lan)).unwrap();
-        if host.is_server() {
-            fs::remove_file(host.snapshot(Pool::Wan)).unwrap();
-        }
+        host.remove_snapshots();
     }
 }
 

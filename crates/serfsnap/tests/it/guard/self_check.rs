@@ -9,8 +9,8 @@ use std::process::Stdio;
 use std::thread;
 
 use rustix::process::{Pid, Signal, kill_process};
-use serde_json::{Value, json};
-use test_support::{Agent, Cluster, Pool, Product, Release, command, has_programs};
+use serde_json::json;
+use test_support::{Agent, Cluster, Pool, Product, Release, command, gossip_key, has_programs};
 
 use crate::common::guard::{Guard, state};
 use crate::common::serf::Case;
@@ -20,25 +20,10 @@ use crate::guard::clusters::on_each_nomad;
 const BOTH: [&str; 2] = ["s1", "s2"];
 const RULES: &str = include_str!("../../../prometheus/serfsnap-guard.rules.yml");
 
-/// Returns a new gossip key.
-fn key(cluster: &Cluster) -> String {
-    let keygen = cluster["s1"]
-        .product
-        .choose(&["keygen"][..], &["operator", "gossip", "keyring", "generate"]);
-    cluster["s1"].run(keygen).trim().to_owned()
-}
-
-/// Writes a file beside the data directories, and returns its path.
-fn file(cluster: &Cluster, name: &str, text: &str) -> String {
-    let path = cluster.root().join(name);
-    fs::write(&path, text).unwrap();
-    path.display().to_string()
-}
-
 /// Returns the options with which a guard reaches the agent and has its certificates.
 fn reach(cluster: &Cluster, name: &str) -> [String; 2] {
     let config =
-        file(cluster, &format!("guarded-{name}.json"), &cluster[name].configuration().to_string());
+        cluster.write(&format!("guarded-{name}.json"), &cluster[name].configuration().to_string());
     [
         format!("--{}={}", cluster[name].product.program(), cluster[name].url()),
         format!("--config={config}"),
@@ -47,16 +32,8 @@ fn reach(cluster: &Cluster, name: &str) -> [String; 2] {
 
 /// Creates a token of Consul with these rules.
 fn token_with(agent: &Agent, name: &str, rules: &str) -> String {
-    let put = |path, body: Value| {
-        let mut answer = Value::Null;
-        wait_until("Consul creates it", || match agent.request("PUT", path, &body.to_string()) {
-            Ok((200, text)) => serde_json::from_str(&text).map(|json| answer = json).is_ok(),
-            _ => false,
-        });
-        answer
-    };
-    put("/v1/acl/policy", json!({ "Name": name, "Rules": rules }));
-    let token = put("/v1/acl/token", json!({ "Policies": [{ "Name": name }] }));
+    agent.create("PUT", "/v1/acl/policy", &json!({ "Name": name, "Rules": rules }));
+    let token = agent.create("PUT", "/v1/acl/token", &json!({ "Policies": [{ "Name": name }] }));
     let secret = token["SecretID"].as_str().unwrap().to_owned();
     let mut holder = agent.remote();
     holder.token = Some(secret.clone());
@@ -91,21 +68,21 @@ fn wait_for_samples(path: &Path, pool: &str, samples: &[(&str, u64)]) {
 fn whatever_keeps_a_guard_of_consul_from_acting_is_reported() {
     let Some(mut cluster) = Cluster::new(Product::Consul, 2, 0) else { return };
     cluster.secure();
-    let recovery = format!("00000002-0000-4000-8000-{:012}", std::process::id());
-    let encrypt = key(&cluster);
-    cluster.configure(&json!({ "encrypt": encrypt, "retry_join": [cluster["s1"].addr] }));
+    let recovery = test_support::token(2);
+    cluster.encrypt();
+    cluster.configure(&json!({ "retry_join": [cluster["s1"].addr] }));
     cluster["s1"].configure(&json!({ "acl": { "tokens": { "agent_master": recovery } } }));
     cluster.form();
     let (agent, [api, config]) = (&cluster["s1"], reach(&cluster, "s1"));
-    let token = file(&cluster, "token", &recovery);
+    let token = cluster.write("token", &recovery);
     let good = [&*api, &config, "--token-file", &token];
     let with = |options: &[&str], expect| check(agent, &[&good, options].concat(), expect);
     with(&[], "");
     with(&["--wan"], "");
-    with(&["--keyring", &file(&cluster, "keyring", &key(&cluster))], "failed gossip");
+    with(&["--keyring", &cluster.write("keyring", &gossip_key())], "failed gossip");
     with(&["--label", "blue"], "failed gossip");
     with(&["--state", "/proc/guard.snapshot"], "failed record");
-    with(&["--token-file", &file(&cluster, "unknown", "unknown")], "failed api");
+    with(&["--token-file", &cluster.write("unknown", "unknown")], "failed api");
     for (name, right, nodes, expect) in [
         ("ordinary", "write", "", "warning token"),
         ("reader", "read", "", "failed token"),
@@ -114,7 +91,7 @@ fn whatever_keeps_a_guard_of_consul_from_acting_is_reported() {
         let rules = format!(
             r#"agent_prefix "" {{ policy = "{right}" }} node_prefix "{nodes}" {{ policy = "read" }}"#
         );
-        with(&["--token-file", &file(&cluster, name, &token_with(agent, name, &rules))], expect);
+        with(&["--token-file", &cluster.write(name, &token_with(agent, name, &rules))], expect);
     }
     let socket = format!("unix://{}", agent.dir.join("http.sock").display());
     assert_eq!(agent.alive(Pool::Lan).len(), 2, "a check joins nothing");
@@ -178,7 +155,7 @@ fn a_guard_that_would_not_join_or_cannot_see_the_files_fails() {
     let (agent, [api, _]) = (&cluster["s1"], reach(&cluster, "s1"));
     let with = |options: &[&str], expect| check(agent, &[&[&*api], options].concat(), expect);
     let (away, root) = (cluster.root().join("away"), cluster.root().to_str().unwrap());
-    let copy = file(&cluster, "copy", "");
+    let copy = cluster.write("copy", "");
     with(&[], "");
     with(&["--dry-run"], "failed options");
     // The guard would not start with these.
@@ -241,7 +218,7 @@ fn a_running_guard_follows_the_configuration_of_its_agent() {
             "acl": null,
             "ports": { "https": port },
             "verify_incoming_https": true,
-            "encrypt": key(cluster),
+            "encrypt": gossip_key(),
             "disable_keyring_file": true,
         });
         for name in ["ca_file", "cert_file", "key_file"] {
@@ -256,7 +233,7 @@ fn a_running_guard_follows_the_configuration_of_its_agent() {
     let publish = |cluster: &Cluster| {
         let mut settings = cluster["s1"].configuration();
         settings["ports"]["http"] = json!(-1);
-        file(cluster, "guarded.json", &settings.to_string())
+        cluster.write("guarded.json", &settings.to_string())
     };
     renew(&mut cluster, 18501);
     cluster.form();
@@ -350,13 +327,13 @@ fn nomad_with_acls_is_joined_although_it_refuses_every_token() {
 fn check_leaderless_join(release: Release) {
     let Some(mut cluster) = Cluster::of(release, 2, 0) else { return };
     cluster.secure();
-    let encrypt = key(&cluster);
+    cluster.encrypt();
     for agent in &mut cluster.agents {
         let elsewhere = agent.dir.join("elsewhere");
-        agent.configure(&json!({ "server": { "encrypt": encrypt, "data_dir": elsewhere } }));
+        agent.configure(&json!({ "server": { "data_dir": elsewhere } }));
     }
     cluster.form();
-    let token = file(&cluster, "token", cluster["s1"].token.as_ref().unwrap());
+    let token = cluster.write("token", cluster["s1"].token.as_ref().unwrap());
     let [api, config] = reach(&cluster, "s1");
     let options = [&*api, &config, "--token-file", &token];
     check(&cluster["s1"], &options, "");

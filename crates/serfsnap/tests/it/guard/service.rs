@@ -21,10 +21,3 @@ pub(crate) fn block(name: &str) -> String {
     let mut named = blocks.filter(|(head, _)| head.split(' ').nth(1) == Some(name));
     named.next().unwrap_or_else(|| panic!("no page has the code block {name}")).1.to_owned()
 }
-
-/// Returns a new gossip key.
-fn gossip_key() -> String {
-    let mut command = test_support::command("sh");
-    let output = command.args(["-c", "head -c 32 /dev/urandom | base64"]).output().unwrap();
-    crate::common::stdout(&output).trim().to_owned()
-}

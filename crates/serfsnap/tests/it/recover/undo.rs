@@ -1,8 +1,5 @@
 //! Undoes recoveries of real clusters after their agents have run.
 
-use std::fs;
-use std::path::PathBuf;
-
 use test_support::{Cluster, Product, command, wait_until};
 
 use crate::common::{assert_code, stderr, stdout};
@@ -26,9 +23,8 @@ fn check(product: Product) {
     let raft = cluster["s1"].raft_dir();
     shell(&cluster, &format!("mv '{0}' disk && ln -s \"$PWD/disk\" '{0}'", raft.display()), 0);
     shell(&cluster, "rm -r s3 && mkdir s3 && cp -RL s1 old", 0);
-    let config = write_config(&cluster, "s3");
-    let recover =
-        format!("serfsnap recover --yes --assume-stopped --config s3={}", config.display());
+    let config = cluster.write("s3-config.json", &cluster["s3"].configuration().to_string());
+    let recover = format!("serfsnap recover --yes --assume-stopped --config s3={config}");
     shell(&cluster, &format!("{recover} --lost s2,s3 s1 s3"), 0);
     start(&mut cluster, &["s1"]);
     cluster.assert_serves(&["s1", "s3"]);
@@ -64,12 +60,6 @@ fn start(cluster: &mut Cluster, first: &[&str]) {
     cluster.start(first);
     cluster.leader(first);
     cluster.start(&["s3"]);
-}
-
-fn write_config(cluster: &Cluster, name: &str) -> PathBuf {
-    let path = cluster.root().join(format!("{name}-config.json"));
-    fs::write(&path, cluster[name].configuration().to_string()).unwrap();
-    path
 }
 
 #[track_caller]

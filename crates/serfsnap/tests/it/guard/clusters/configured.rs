@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::json;
 use test_support::{Agent, Cluster, Pool, Product, Release};
 
-use super::{isolate, on_each_nomad, run};
+use super::{on_each_nomad, run};
 use crate::common::guard::Guard;
 use crate::common::{assert_code, stderr};
 
@@ -32,18 +32,15 @@ fn check_outage(release: Release) {
     cluster.secure();
     cluster.form();
     // Consul's configuration has a token that would work.
-    let token = cluster.root().join("token");
-    fs::write(&token, "").unwrap();
+    let token = cluster.write("token", "");
     let [product, config] = flags(&cluster["s1"]);
-    let options = ["--token-file", token.to_str().unwrap()];
+    let options = ["--token-file", &token];
     let guard = Guard::start(&cluster["s1"].dir, &[&product, &config], &options);
     guard.wait_for("permission denied");
     fs::write(&token, cluster["s1"].token.as_ref().unwrap()).unwrap();
     guard.wait_for("no node is missing");
 
-    cluster.kill(&BOTH);
-    cluster.agents.iter().for_each(isolate);
-    cluster.start(&BOTH);
+    cluster.restart_alone(&BOTH);
     guard.wait_for("joined s2");
     cluster["s2"].wait_alive(Pool::Lan, &BOTH);
     cluster.assert_serves(&BOTH);

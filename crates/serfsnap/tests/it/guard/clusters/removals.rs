@@ -1,8 +1,8 @@
 //! Nodes that an operator has removed with `force-leave -prune`.
 
-use test_support::{Cluster, Pool, Product, Release};
+use test_support::{Agent, Cluster, Pool, Product, Release};
 
-use super::{api, gossip_name, guards, hide_http, isolate, on_each_nomad, run};
+use super::{api, gossip_name, guards, hide_http, on_each_nomad, run};
 use crate::common::{assert_code, stderr};
 
 #[test]
@@ -32,9 +32,7 @@ fn check(release: Release, servers: usize, pruned: &str) {
     cluster[pruned].kill();
     // Nomad is not waited for, so it still lists the node as alive.
     if product == Product::Consul {
-        for name in OTHERS {
-            cluster[name].wait_alive(Pool::Lan, &OTHERS);
-        }
+        cluster.wait_alive(&OTHERS);
     }
     let name = gossip_name(&cluster[pruned]);
     cluster["s1"].run(&["server", "force-leave", "-prune", &name][product.choose(1, 0)..]);
@@ -46,7 +44,7 @@ fn check(release: Release, servers: usize, pruned: &str) {
 
     // After a restart of all agents and guards, only the records know of the node.
     cluster.kill(&OTHERS);
-    cluster.agents.iter().for_each(isolate);
+    cluster.agents.iter().for_each(Agent::remove_snapshots);
     cluster.start(&["s1", "s2", pruned]);
     for name in OTHERS {
         let output = run(&cluster[name], &[&api(&cluster[name]), "--once"]);

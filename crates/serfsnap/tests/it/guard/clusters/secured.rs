@@ -1,31 +1,21 @@
 //! Servers that require TLS and tokens, and so tell less about their Raft group.
 
-use std::fs;
-
 use agent_client::http::Options;
 use agent_client::raft::{Client, Group};
 use serde_json::json;
 use test_support::{Cluster, Pool, Product, Release};
 
-use super::{api, assert_refuses, guards, hide_http, isolate, on_each_nomad};
+use super::{api, assert_refuses, guards, hide_http, on_each_nomad};
 use crate::common::guard::Guard;
 
 const BOTH: [&str; 2] = ["s1", "s2"];
 
 /// Lets the product make a CA and two certificates, and returns a function from their names to their paths.
 fn certificates(cluster: &Cluster) -> impl Fn(&str) -> String + use<> {
-    cluster["s1"].run(&["tls", "ca", "create"]);
-    for kind in ["-server", "-cli"] {
-        cluster["s1"].run(&["tls", "cert", "create", kind]);
-    }
-    let directory = cluster["s1"].dir.clone();
+    cluster.create_certificates();
+    cluster.tls(&["cert", "create", "-cli"]);
+    let directory = cluster.root().to_owned();
     move |name| directory.join(format!("{name}.pem")).display().to_string()
-}
-
-fn restart_alone(cluster: &mut Cluster) {
-    cluster.kill(&BOTH);
-    cluster.agents.iter().for_each(isolate);
-    cluster.start(&BOTH);
 }
 
 #[test]
@@ -33,8 +23,7 @@ fn consul_with_tls_and_acls_is_joined_only_with_a_certificate() {
     let Some(mut cluster) = Cluster::new(Product::Consul, 2, 0) else { return };
     let pem = certificates(&cluster);
     let [ca, cert, key] = ["consul-agent-ca", "dc1-cli-consul-0", "dc1-cli-consul-0-key"].map(&pem);
-    let [master, recovery] =
-        [1, 2].map(|n| format!("0000000{n}-0000-4000-8000-{:012}", std::process::id()));
+    let [master, recovery] = [1, 2].map(test_support::token);
     hide_http(&mut cluster);
     cluster.configure(&json!({
         "ca_file": ca,
@@ -51,12 +40,11 @@ fn consul_with_tls_and_acls_is_joined_only_with_a_certificate() {
     cluster.agents.iter_mut().for_each(|agent| agent.token = Some(master.clone()));
     cluster.form();
     cluster.configure(&json!({ "retry_join": null }));
-    let token = cluster.root().join("token").display().to_string();
-    fs::write(&token, recovery).unwrap();
+    let token = cluster.write("token", &recovery);
     let options =
         ["--token-file", &token, "--ca-file", &ca, "--client-cert", &cert, "--client-key", &key];
     guards(&cluster, &options).into_iter().for_each(Guard::stop);
-    restart_alone(&mut cluster);
+    cluster.restart_alone(&BOTH);
 
     assert_refuses(&cluster["s1"], &options[..2], "give the CA file and a client certificate");
     let _guard = Guard::start(&cluster["s1"].dir, &[&api(&cluster["s1"])], &options);
@@ -89,13 +77,13 @@ fn check_tls_for_rpc(release: Release) {
     cluster["s2"].configure(&json!({ "datacenter": "dc2" }));
     cluster.form();
     let guards = guards(&cluster, &[]);
-    restart_alone(&mut cluster);
+    cluster.restart_alone(&BOTH);
     cluster["s2"].wait_alive(Pool::Lan, &BOTH);
     cluster.assert_serves(&BOTH);
 
     cluster.write_peers(&["s1"]);
     cluster.write_peers(&["s2"]);
-    restart_alone(&mut cluster);
+    cluster.restart_alone(&BOTH);
     guards[0].wait_for("split: ");
 
     // The status needs no token.

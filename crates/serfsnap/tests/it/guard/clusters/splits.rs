@@ -2,11 +2,9 @@
 
 use std::fs;
 
-use test_support::{Cluster, Pool, Product, Release, wait_until};
+use test_support::{Agent, Cluster, Pool, Product, Release, wait_until};
 
-use super::{
-    FIVE, THREE, api, assert_refuses, guards, hide_http, isolate, on_each_nomad, run, strand,
-};
+use super::{FIVE, THREE, api, assert_refuses, guards, hide_http, on_each_nomad, run, strand};
 use crate::common::assert_code;
 use crate::common::guard::Guard;
 
@@ -39,7 +37,7 @@ fn check(release: Release, names: &[&str], cut: usize, both: bool) {
     let mut guards = guards(&cluster, &[]);
     let (first, second) = names.split_at(cut);
     cluster.kill(names);
-    cluster.agents.iter().for_each(isolate);
+    cluster.agents.iter().for_each(Agent::remove_snapshots);
     if both {
         cluster.write_peers(second);
     } else {
@@ -54,9 +52,7 @@ fn check(release: Release, names: &[&str], cut: usize, both: bool) {
     guards[0].wait_for("could each elect a leader");
     cluster.start(&names[cut + 1..]);
     for half in [first, second] {
-        for name in half {
-            cluster[name].wait_alive(Pool::Lan, half);
-        }
+        cluster.wait_alive(half);
         cluster.assert_serves(half);
         wait_until("the half accepts a write", || cluster[half[0]].put("half", half[0]));
     }
@@ -80,7 +76,7 @@ fn check(release: Release, names: &[&str], cut: usize, both: bool) {
     // Without its log, a server looks like one that was reused.
     assert_refuses(&cluster["s1"], &[], "is not joined: ");
     for name in first {
-        wait_until("the server joins", || cluster[name].join(&cluster[second[0]]));
+        cluster[name].wait_join(&cluster[second[0]]);
     }
     cluster.assert_serves(names);
     assert_eq!(cluster["s1"].own_copy("half").as_deref(), Some(second[0]));
@@ -97,7 +93,7 @@ fn neither_clients_nor_the_wan_pool_connect_two_halves() {
     guards.drain(2..).for_each(Guard::stop);
     cluster.kill(&names);
     let (servers, clients) = cluster.agents.split_at(2);
-    servers.iter().for_each(isolate);
+    servers.iter().for_each(Agent::remove_snapshots);
     for client in clients {
         strand(client, &cluster.agents);
     }

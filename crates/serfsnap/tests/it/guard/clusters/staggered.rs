@@ -1,6 +1,6 @@
 //! Outages in which autopilot removes one server after another, so that each has other peers.
 
-use test_support::{Cluster, Pool, Product, Release, TIMEOUT, holds_within, wait_until};
+use test_support::{Cluster, Product, Release, wait_until};
 
 use super::{FIVE, THREE, guards, hide_http, on_each_nomad, strand};
 use crate::common::guard::Guard;
@@ -23,16 +23,7 @@ fn check(release: Release, names: &[&str]) {
     let (removed, last) = names.split_at(names.len() - 2);
     for (at, name) in removed.iter().enumerate() {
         cluster[name].kill();
-        let others = &names[at + 1..];
-        let is_removed = || {
-            others.iter().all(|other| {
-                // If the leader fails before it has spread the news, the next one counts too many failures to remove any.
-                cluster[other].members(Pool::Lan).contains(&((*name).to_owned(), "left"))
-                    && cluster[other].voters().len() == others.len()
-            })
-        };
-        // Nomad needs 40 seconds on an idle machine.
-        assert!(holds_within(3 * TIMEOUT, is_removed), "autopilot removes {name}");
+        cluster.wait_for_removal(name, &names[at + 1..]);
     }
     wait_until("the last two accept a write", || cluster[last[0]].put("late", "kept"));
     cluster.kill(last);
@@ -41,9 +32,7 @@ fn check(release: Release, names: &[&str]) {
     for name in names {
         cluster[name].start();
     }
-    for name in names {
-        cluster[name].wait_alive(Pool::Lan, names);
-    }
+    cluster.wait_alive(names);
     cluster.assert_serves(names);
     for name in names {
         assert_eq!(cluster[name].own_copy("late").as_deref(), Some("kept"));

@@ -5,7 +5,7 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use test_support::{KillOnDrop, Namespace, Pool, wait_until, write_old_keys};
+use test_support::{KillOnDrop, Namespace, Pool, wait_until};
 
 use super::network::Network;
 use super::servers::ALL;
@@ -24,7 +24,7 @@ pub(super) fn replaced(site: &mut Site, count: usize) -> Option<Duration> {
     for (old, new) in ALL.into_iter().zip(NEW).take(count) {
         site.add_server(new, ALL.len());
         site.start_agents(&[new]);
-        wait_until("the new server joins", || site.cluster[new].join(&site.cluster["s3"]));
+        site.cluster[new].wait_join(&site.cluster["s3"]);
         wait_until("the new server votes", || site.cluster["s3"].voters().len() == ALL.len() + 1);
         site.stop_guard(old);
         site.cluster[old].leave();
@@ -140,11 +140,7 @@ fn replace_all(site: &mut Site) {
 pub(super) fn form_servers(site: &mut Site, names: [&str; 3]) {
     site.start_agents(&names);
     site.enter("c1");
-    let servers = names.map(|name| &site.cluster[name]);
-    for other in &servers[1..] {
-        wait_until("the servers join", || other.join(servers[0]));
-    }
-    write_old_keys(&servers);
+    site.cluster.connect(&names);
 }
 
 /// Starts the client with the mounts of a namespace.

@@ -158,8 +158,8 @@ pub(super) fn moved_client(site: &mut Site) -> Option<Duration> {
     wait_until("s1 has dropped c1", || site.cluster["s1"].members(Pool::Lan).len() == 1);
 
     site.delete_serf("c1");
-    let settings = site.retry_join(&json!([site.cluster["x1"].gossip_addr()]));
-    site.cluster["c1"].configure(&settings);
+    let addrs = json!([site.cluster["x1"].gossip_addr()]);
+    site.cluster["c1"].configure_retry_join(&addrs);
     let before = site.guard_log("c1").len();
     site.start_agents(&["c1"]);
     site.wait_for_line("c1", before, |line| line.contains("set aside"));
@@ -171,8 +171,8 @@ pub(super) fn moved_client(site: &mut Site) -> Option<Duration> {
 /// Staging is made from the servers' disks, with the records of their guards. Then a client boots before production.
 pub(super) fn staging_image(site: &mut Site) -> Option<Duration> {
     const PRODUCTION: [&str; 4] = ["s1", "s2", "s3", "c1"];
-    let settings = site.retry_join(&json!(ALL.map(|name| site.cluster[name].gossip_addr())));
-    site.cluster["c1"].configure(&settings);
+    let addrs = json!(ALL.map(|name| site.cluster[name].gossip_addr()));
+    site.cluster["c1"].configure_retry_join(&addrs);
     site.form();
     site.power_off(&PRODUCTION);
     for (original, copy) in ALL.into_iter().zip(NEW) {

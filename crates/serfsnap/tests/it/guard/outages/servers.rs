@@ -1,10 +1,9 @@
 //! Outages after which the servers must find each other.
 
-use std::fs;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use test_support::{Pool, Product, TIMEOUT, holds_within, wait_until, write_old_keys};
+use test_support::{Pool, Product, TIMEOUT, holds_within, wait_until};
 
 use super::network::Network;
 use super::{Mode, Site};
@@ -155,7 +154,7 @@ pub(super) fn long_partition(site: &mut Site) -> Option<Duration> {
 /// Gossip is encrypted while the guards keep running, and then the snapshots are lost.
 pub(super) fn encrypted_later(site: &mut Site) -> Option<Duration> {
     site.form();
-    site.encrypt();
+    site.cluster.encrypt();
     site.cluster.stop(&ALL);
     site.start_agents(&ALL);
     site.cluster.assert_serves(&ALL);
@@ -165,7 +164,7 @@ pub(super) fn encrypted_later(site: &mut Site) -> Option<Duration> {
 /// The outage comes in the first stage of Consul's way to encryption: the agents have the key, and do not use it yet.
 pub(super) fn half_encrypted(site: &mut Site) -> Option<Duration> {
     site.form();
-    site.encrypt();
+    site.cluster.encrypt();
     site.cluster
         .configure(&json!({ "encrypt_verify_incoming": false, "encrypt_verify_outgoing": false }));
     crash_and_lose_snapshots(site)
@@ -179,7 +178,7 @@ pub(super) fn other_region(site: &mut Site) -> Option<Duration> {
     site.add_server("x1", 1);
     site.cluster["x1"].configure(&json!({ "region": "other" }));
     site.start_agents(&["s1", "x1"]);
-    wait_until("the regions are federated", || site.cluster["x1"].join(&site.cluster["s1"]));
+    site.cluster["x1"].wait_join(&site.cluster["s1"]);
     site.start_guard("s1");
     let since = Instant::now();
     // They have no guards, so that only that of `s1` can end the outage.
@@ -189,18 +188,12 @@ pub(super) fn other_region(site: &mut Site) -> Option<Duration> {
 
 pub(super) fn rejoin_after_leave(site: &mut Site) {
     let setting = json!({ "rejoin_after_leave": true });
-    site.cluster.configure(&site.product.choose(setting.clone(), json!({ "server": setting })));
+    site.cluster.agents.iter_mut().for_each(|agent| agent.configure_server(&setting));
 }
 
 /// Waits until autopilot has removed the stopped `s3`, and the others no longer send it gossip.
 pub(super) fn wait_for_removal_of_s3(site: &Site) {
-    let is_removed = |name: &&str| {
-        let server = &site.cluster[name];
-        server.members(Pool::Lan).contains(&("s3".to_owned(), "left")) && server.voters().len() == 2
-    };
-    // Nomad needs 40 seconds on an idle machine.
-    let is_removed = holds_within(3 * TIMEOUT, || ALL[..2].iter().all(is_removed));
-    assert!(is_removed, "autopilot removes s3");
+    site.cluster.wait_for_removal("s3", &ALL[..2]);
     let (removed, time) = (Instant::now(), site.product.choose(LAST_GOSSIP, LAST_GOSSIP_OF_NOMAD));
     assert!(holds_within(2 * time, || removed.elapsed() > time));
 }
@@ -244,9 +237,9 @@ fn boot_one_by_one(site: &mut Site) -> Option<Duration> {
 /// Gives the guards of Consul a recovery token, which can read neither the catalog nor Raft's configuration.
 fn use_recovery_token(site: &mut Site) {
     if site.product == Product::Consul {
-        let token = format!("00000002-0000-4000-8000-{:012}", std::process::id());
+        let token = test_support::token(2);
         site.cluster.configure(&json!({ "acl": { "tokens": { "agent_master": token } } }));
-        fs::write(site.cluster.root().join("token"), token).unwrap();
+        site.cluster.write("token", &token);
     }
 }
 
@@ -261,27 +254,12 @@ fn install_guards(site: &mut Site, voters: &[&str], since: Instant) -> Option<Du
 pub(super) fn form_in_two_networks(site: &mut Site, apart: &'static [&'static str]) -> Option<()> {
     let network = Network::new(&site.cluster, apart);
     site.network = Some(site.or_skip(network)?);
-    let names = site.names();
+    let names = site.cluster.names();
     let names: Vec<_> = names.iter().map(String::as_str).collect();
     site.start_agents(&names);
-    for name in &names[1..] {
-        site.join(name, "s1");
-    }
-    let servers = ALL.map(|name| &site.cluster[name]);
-    if site.product == Product::Nomad {
-        let secret = json!({ "BootstrapSecret": servers[0].token }).to_string();
-        wait_until("Nomad accepts its first token", || {
-            servers[0].request("POST", "/v1/acl/bootstrap", &secret).is_ok()
-                && servers[0].ask("GET", "/v1/acl/tokens").is_some()
-        });
-    }
-    wait_until("all servers vote", || {
-        servers.iter().all(|server| server.voters().len() == ALL.len())
-    });
-    write_old_keys(&servers);
+    site.cluster.connect(&names);
     site.write_token();
     for name in &names {
-        site.cluster[name].wait_alive(Pool::Lan, &names);
         site.start_guard(name);
     }
     site.wait_for_guards();

@@ -8,7 +8,7 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use test_support::{Agent, Cluster, OLD_KEYS, Pool, Product, Release, holds_within, wait_until};
+use test_support::{Agent, Cluster, OLD_KEYS, Pool, Product, Release, holds_within};
 
 use super::Scenario;
 use super::network::Network;
@@ -69,29 +69,17 @@ impl Site {
             site.cluster.secure();
         }
         if site.security != Security::Plain {
-            site.encrypt();
+            site.cluster.encrypt();
         }
         if mode != Mode::Guard {
             let addrs: Vec<_> =
                 site.cluster.agents[..servers].iter().map(Agent::gossip_addr).collect();
-            let settings = site.retry_join(&json!(addrs));
-            site.cluster.configure(&settings);
+            site.cluster
+                .agents
+                .iter_mut()
+                .for_each(|agent| agent.configure_retry_join(&json!(addrs)));
         }
         site
-    }
-
-    /// Returns the settings with these addresses in `retry_join`.
-    pub(super) fn retry_join(&self, addrs: &Value) -> Value {
-        let nomad = json!({ "retry_join": addrs, "retry_interval": "1s" });
-        let nomad = if addrs.is_null() { Value::Null } else { nomad };
-        self.product
-            .choose(json!({ "retry_join": addrs }), json!({ "server": { "server_join": nomad } }))
-    }
-
-    /// Gives all agents a gossip key for their next start.
-    pub(super) fn encrypt(&mut self) {
-        let key = json!({ "encrypt": format!("{:042}A=", std::process::id()) });
-        self.cluster.configure(&self.product.choose(key.clone(), json!({ "server": key })));
     }
 
     /// Adds a stopped server with the settings of `s1`, which elects a leader with this number of servers.
@@ -115,7 +103,7 @@ impl Site {
             Agent::new(self.product, name, self.cluster.root().join(name), Some(servers));
         agent.release = self.cluster["s1"].release;
         agent.configure(&settings);
-        agent.configure(&self.retry_join(&Value::Null));
+        agent.configure_retry_join(&Value::Null);
         agent.token.clone_from(&self.cluster["s1"].token);
         self.cluster.agents.push(agent);
     }
@@ -123,7 +111,7 @@ impl Site {
     /// Forms the cluster, and waits until each guard knows it.
     pub(super) fn form(&mut self) {
         self.form_without_guards();
-        for name in self.names() {
+        for name in self.cluster.names() {
             self.start_guard(&name);
         }
         self.wait_for_guards();
@@ -144,19 +132,16 @@ impl Site {
         let Some(mut token) = s1.token.clone() else { return };
         if self.product == Product::Nomad {
             let rules = "agent { policy = \"read\" }\nnode { policy = \"read\" }";
-            let post = |path: &str, body: Value| {
-                let mut answer = None;
-                wait_until("Nomad stores the token", || {
-                    answer = s1.request("POST", path, &body.to_string()).ok();
-                    matches!(answer, Some((200, _)))
-                });
-                serde_json::from_str::<Value>(&answer.unwrap().1).unwrap_or_default()
-            };
-            post("/v1/acl/policy/guard", json!({ "Name": "guard", "Rules": rules }));
-            let created = post("/v1/acl/token", json!({ "Type": "client", "Policies": ["guard"] }));
+
+            s1.create("POST", "/v1/acl/policy/guard", &json!({ "Name": "guard", "Rules": rules }));
+            let created = s1.create(
+                "POST",
+                "/v1/acl/token",
+                &json!({ "Type": "client", "Policies": ["guard"] }),
+            );
             created["SecretID"].as_str().unwrap().clone_into(&mut token);
         }
-        fs::write(self.cluster.root().join("token"), token).unwrap();
+        self.cluster.write("token", &token);
     }
 
     /// Starts the guard of an agent, if the mode has guards.
@@ -227,7 +212,7 @@ impl Site {
     /// Removes the snapshots of these stopped agents.
     pub(super) fn lose_snapshots(&self, names: &[&str]) {
         for name in names {
-            crate::guard::clusters::isolate(&self.cluster[name]);
+            self.cluster[name].remove_snapshots();
         }
     }
 
@@ -239,9 +224,7 @@ impl Site {
     /// Joins two agents, as an operator does.
     #[track_caller]
     pub(super) fn join(&self, name: &str, other: &str) {
-        wait_until(&format!("{name} joins {other}"), || {
-            self.cluster[name].join(&self.cluster[other])
-        });
+        self.cluster[name].wait_join(&self.cluster[other]);
     }
 
     /// Moves this thread into the network of an agent.
@@ -279,7 +262,7 @@ impl Site {
 
     /// Records that this agent belongs to another cluster from now on.
     pub(super) fn estrange(&mut self, name: &str) {
-        self.estrange_from(name, &self.names());
+        self.estrange_from(name, &self.cluster.names());
     }
 
     fn estrange_from(&mut self, name: &str, guards: &[impl AsRef<str>]) {
@@ -313,16 +296,11 @@ impl Site {
     }
 
     fn logs(&self, kind: &str, log: impl Fn(&str) -> String) -> String {
-        self.names().iter().fold(String::new(), |mut text, name| {
+        self.cluster.names().iter().fold(String::new(), |mut text, name| {
             write!(text, "--- {kind} of {name} at {}\n{}", self.cluster[name].addr, log(name))
                 .unwrap();
             text
         })
-    }
-
-    pub(super) fn names(&self) -> Vec<String> {
-        let name = |agent: &Agent| agent.dir.file_name().unwrap().to_str().unwrap().to_owned();
-        self.cluster.agents.iter().map(name).collect()
     }
 
     /// Returns what the system has set up, or skips the scenario.

@@ -51,11 +51,10 @@ pub(super) fn server_moved_client(site: &mut Site) -> Option<Duration> {
     site.power_off(&OURS);
     site.lose_snapshots(&["s1", "s2", "s3", "c1"]);
     for name in OURS {
-        let settings = site.retry_join(&Value::Null);
-        site.cluster[name].configure(&settings);
+        site.cluster[name].configure_retry_join(&Value::Null);
     }
     site.boot(&OURS);
-    wait_until("the servers join", || site.cluster["s1"].join(&site.cluster["s2"]));
+    site.cluster["s1"].wait_join(&site.cluster["s2"]);
     site.cluster.assert_serves(&OURS);
     move_s3(site);
     let since = Instant::now();
@@ -66,12 +65,11 @@ pub(super) fn server_moved_client(site: &mut Site) -> Option<Duration> {
 fn move_s3(site: &mut Site) {
     site.add_server("x1", 1);
     fs::remove_dir_all(site.cluster["s3"].raft_dir()).unwrap();
-    let settings = site.retry_join(&Value::Null);
-    site.cluster["s3"].configure(&settings);
+    site.cluster["s3"].configure_retry_join(&Value::Null);
     change_raft_port(site, "s3");
     site.estrange("s3");
     site.start_agents(&["x1", "s3"]);
-    wait_until("s3 joins the other cluster", || site.cluster["s3"].join(&site.cluster["x1"]));
+    site.cluster["s3"].wait_join(&site.cluster["x1"]);
     wait_until("s3 has a leader there", || site.cluster["s3"].leader().is_some());
     site.start_guard("s3");
 }

@@ -3,11 +3,11 @@
 use std::fs;
 
 use serde_json::json;
-use test_support::{Agent, Machine, Pool, Product, has_programs, wait_until};
+use test_support::{Agent, Machine, Pool, Product, gossip_key, has_programs, wait_until};
 
+use super::block;
 use super::package::Package;
 use super::site::{Site, check_exporter, install_agent, put_in_home, wait_for_metrics};
-use super::{block, gossip_key};
 
 const INSTANCES: [&str; 2] = ["consul", "consul-wan"];
 
@@ -106,9 +106,9 @@ fn check_client(site: &Site, server: &Machine, machine: &Machine) {
     wait_for_metrics(machine, "consul", &[("able_to_join", 1), ("servers_alive", 2)]);
     // The servers require a client certificate.
     wait_until("the guard warns", || printed().contains("cannot ask the servers about Raft"));
-    site.cluster["s1"].run(&["tls", "cert", "create", "-client"]);
+    site.cluster.tls(&["cert", "create", "-client"]);
     for name in ["dc1-client-consul-0.pem", "dc1-client-consul-0-key.pem"] {
-        put_in_home(machine, name, fs::read(site.cluster["s1"].dir.join(name)).unwrap());
+        put_in_home(machine, name, fs::read(site.cluster.root().join(name)).unwrap());
     }
     machine.run(&block("consul-client-certificate"));
     assert!(printed().contains("ok       raft"), "{}", printed());

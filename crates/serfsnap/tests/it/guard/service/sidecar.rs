@@ -5,11 +5,8 @@ use std::path::PathBuf;
 use std::process::Stdio;
 
 use rustix::process::{Pid, Signal, kill_process};
-use serde_json::json;
-use test_support::{Agent, Cluster, KillOnDrop, Pool, Product};
-use test_support::{wait_for_exit, wait_until};
+use test_support::{Agent, Cluster, KillOnDrop, Pool, Product, wait_for_exit, wait_until};
 
-use super::gossip_key;
 use crate::recover::containers::{container, has_containers};
 
 const BOTH: [&str; 2] = ["s1", "s2"];
@@ -20,7 +17,7 @@ fn a_sidecar_survives_an_outage_and_ends_at_sigterm() {
         return;
     }
     let Some(mut cluster) = Cluster::new(Product::Consul, BOTH.len(), 0) else { return };
-    cluster.configure(&json!({ "encrypt": gossip_key() }));
+    cluster.encrypt();
     cluster.form();
     let sidecar = Sidecar::start(&cluster["s1"]);
     sidecar.wait_for("known{pool=\"consul\"} 2");
@@ -28,11 +25,7 @@ fn a_sidecar_survives_an_outage_and_ends_at_sigterm() {
     sidecar.stop();
 
     cluster.kill(&BOTH);
-    for agent in &cluster.agents {
-        for pool in [Pool::Lan, Pool::Wan] {
-            fs::remove_file(agent.snapshot(pool)).unwrap();
-        }
-    }
+    cluster.agents.iter().for_each(Agent::remove_snapshots);
     // The containers of a pod start in any order.
     let sidecar = Sidecar::start(&cluster["s1"]);
     cluster.start(&BOTH);

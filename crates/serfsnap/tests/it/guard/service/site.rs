@@ -4,10 +4,11 @@ use std::fs;
 use std::path::Path;
 
 use serde_json::json;
-use test_support::{Agent, Cluster, Machine, Namespace, Pool, Product};
-use test_support::{find_program, has_programs, skip, wait_until, write_old_keys};
+use test_support::{
+    Agent, Cluster, Machine, Namespace, Product, find_program, has_programs, skip, wait_until,
+};
 
-use super::{block, gossip_key};
+use super::block;
 
 pub(super) const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
 const EXPORTER: &str = "prometheus-node-exporter";
@@ -78,9 +79,7 @@ impl Site {
                 wait_for_metrics(machine, product.program(), &alone);
             }
         }
-        for agent in &self.cluster.agents {
-            agent.wait_alive(Pool::Lan, &SERVERS);
-        }
+        self.cluster.wait_alive(&SERVERS);
         self.cluster.assert_serves(&SERVERS);
         for machine in &self.machines {
             let restarts =
@@ -103,31 +102,24 @@ impl Site {
 
     /// Writes the certificates and the settings of the page.
     fn secure(&mut self) {
-        let first = self.cluster["s1"].remote();
-        let (product, name) = (first.product, first.product.program());
-        first.run(&["tls", "ca", "create"]);
-        first.run(&["tls", "cert", "create", "-server"]);
-        let server = product.choose("dc1-server-consul-0", "global-server-nomad");
-        let files = [&format!("{name}-agent-ca"), server, &format!("{server}-key")];
-        let [ca, cert, key] = files.map(|file| format!("{file}.pem"));
-        let token = format!("00000001-0000-4000-8000-{:012}", std::process::id());
-        let (url, secret) =
-            (format!("https://127.0.0.1:{}", product.choose(8501, 4646)), gossip_key());
-        self.cluster.configure(&product.choose(
-            json!({
-                "encrypt": secret,
+        let product = self.cluster["s1"].product;
+        let (name, files) = (product.program(), self.cluster.create_certificates());
+        let token = test_support::token(1);
+        let url = format!("https://127.0.0.1:{}", product.choose(8501, 4646));
+        self.cluster.encrypt();
+        if product == Product::Consul {
+            self.cluster.configure(&json!({
                 "primary_datacenter": "dc1",
                 "connect": { "enabled": true },
                 "auto_encrypt": { "allow_tls": true },
                 "acl": { "tokens": { "master": token, "agent": token } },
-            }),
-            json!({ "server": { "encrypt": secret } }),
-        ));
+            }));
+        }
         for (machine, agent) in self.machines.iter().zip(&mut self.cluster.agents) {
             let mut curl = [machine.network.prefix(), vec!["curl".to_owned()]].concat();
-            for (file, flag) in [(&ca, "--cacert"), (&cert, "--cert"), (&key, "--key")] {
-                let (path, installed) = (first.dir.join(file), format!("/etc/{name}.d/{file}"));
-                machine.write(&installed, fs::read(&path).unwrap());
+            for (path, flag) in files.iter().zip(["--cacert", "--cert", "--key"]) {
+                let installed = format!("/etc/{name}.d/{}", path.file_name().unwrap().display());
+                machine.write(&installed, fs::read(path).unwrap());
                 curl.extend([flag.to_owned(), path.display().to_string()]);
             }
             curl.push(url.clone());
@@ -139,30 +131,19 @@ impl Site {
     }
 
     fn form(&self) {
-        let servers: Vec<_> = self.cluster.agents.iter().collect();
-        if servers[0].product == Product::Consul {
+        let first = &self.cluster["s1"];
+        if first.product == Product::Consul {
             // Without a leader, Consul accepts no token for a join. So it starts with `retry_join`, which is then removed.
             for machine in &self.machines {
-                machine.write(
-                    "/etc/consul.d/join.hcl",
-                    format!("retry_join = [\"{}\"]", servers[0].addr),
-                );
+                machine
+                    .write("/etc/consul.d/join.hcl", format!("retry_join = [\"{}\"]", first.addr));
             }
         }
-        let name = servers[0].product.program();
+        let name = first.product.program();
         for machine in &self.machines {
             machine.run(&format!("systemctl enable --now {name}"));
         }
-        if servers[0].product == Product::Nomad {
-            for (at, server) in servers.iter().enumerate() {
-                wait_until("the agents join", || server.join(servers[(at + 1) % servers.len()]));
-            }
-        }
-        self.cluster.bootstrap_acls();
-        wait_until("all servers vote", || {
-            servers.iter().all(|server| server.voters().len() == servers.len())
-        });
-        write_old_keys(&servers);
+        self.cluster.connect(&SERVERS);
         for machine in &self.machines {
             machine.run("rm -f /etc/consul.d/join.hcl");
         }

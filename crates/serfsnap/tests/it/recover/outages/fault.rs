@@ -116,7 +116,7 @@ impl Fault {
                 // The first to start finds no other, and autopilot would remove it if none dialled it.
                 for name in running.iter().skip(1) {
                     let (agent, first) = (&site.cluster[name], &site.cluster[running[0]]);
-                    wait_until("the servers join", || agent.join(first));
+                    agent.wait_join(first);
                 }
                 site.write_keys();
             }
@@ -228,7 +228,7 @@ fn promote(site: &mut Site<'_>, joiner: &'static str, witness: &'static str) {
     for _ in 0..PROMOTIONS {
         leave(site, joiner, false);
         site.cluster[joiner].start();
-        wait_until("the server joins", || site.cluster[joiner].join(&site.cluster[witness]));
+        site.cluster[joiner].wait_join(&site.cluster[witness]);
         wait_until("the server is added", || has_role(site, false) || has_role(site, true));
         site.back_up(witness);
         let is_in_time = has_role(site, false);
@@ -250,7 +250,7 @@ fn fork(site: &mut Site<'_>) {
     site.cluster.start(&others);
     let first = &site.cluster[others[0]];
     for other in &others[1..] {
-        wait_until("the followers join", || site.cluster[other].join(first));
+        site.cluster[other].wait_join(first);
     }
     wait_until("the followers accept a write", || site.load.write(first));
 }

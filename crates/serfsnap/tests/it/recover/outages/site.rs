@@ -204,9 +204,10 @@ impl<'a> Site<'a> {
         if self.outage.has(Feature::RetryJoin) {
             let servers = self.servers().into_iter();
             let seeds: Vec<_> = servers.map(|name| self.cluster[name].gossip_addr()).collect();
-            let consul = json!({ "retry_join": seeds, "retry_interval": "1s" });
-            let nomad = json!({ "server": { "server_join": consul } });
-            self.cluster.configure(self.outage.release.product().choose(&consul, &nomad));
+            self.cluster
+                .agents
+                .iter_mut()
+                .for_each(|agent| agent.configure_retry_join(&json!(seeds)));
         }
     }
 

@@ -5,7 +5,6 @@ use std::fs;
 use serde_json::json;
 use test_support::{Pool, TIMEOUT, holds_within};
 
-use crate::common::wait_until;
 use crate::docs::runbook::nomad::host::Host;
 use crate::docs::runbook::scenario::{Machine, Scenario, wait_until_unchanged};
 
@@ -83,14 +82,14 @@ fn a_foreign_nomad_server_is_separated() {
     const OURS: [&str; 2] = ["s1", "s2"];
     const ALL: [&str; 3] = ["s1", "s2", "x1"];
     let Some(mut scenario) = Scenario::with_nomad(21, &ALL) else { return };
-    let key = scenario.host("s1").run(&["operator", "gossip", "keyring", "generate"]);
+    let key = test_support::gossip_key();
     for host in &mut scenario.hosts {
-        host.configure(&json!({ "server": { "encrypt": key.trim() } }));
+        host.configure(&json!({ "server": { "encrypt": key } }));
     }
     // It joins later, so that it is not the leader.
     scenario.start_nomad(&OURS);
     scenario.host("x1").start();
-    wait_until("the servers join", || scenario.hosts[2].join(&scenario.hosts[0]));
+    scenario.hosts[2].wait_join(&scenario.hosts[0]);
     scenario.assert_nomad_serves(&ALL);
     scenario.run_next_block();
     scenario.assert_nomad_serves(&OURS);

@@ -39,7 +39,7 @@ impl Scenario<Host> {
         }
         let servers = self.agents(names);
         for server in &servers[1..] {
-            wait_until("the servers join", || server.join(servers[0]));
+            server.wait_join(servers[0]);
         }
         self.wait_for_voters(names);
         write_old_keys(&servers);
