@@ -14,4 +14,5 @@ mod host;
 mod members;
 mod nomad;
 mod partitions;
+pub(crate) mod raft_host;
 pub(crate) mod scenario;

@@ -6,11 +6,11 @@ use std::fs;
 
 use rustix::process::Signal;
 use serde_json::json;
-use test_support::{assert_serves, write_old_keys};
+use test_support::{Pool, assert_serves, write_old_keys};
 
 use crate::common::guard::{Guard, alive_on_record, state};
 use crate::common::wait_until;
-use crate::docs::runbook::consul::host::{Host, Pool};
+use crate::docs::runbook::raft_host::Host;
 use crate::docs::runbook::scenario::{Machine, Scenario};
 
 const OURS: [&str; 3] = ["s1", "s2", "s3"];
@@ -24,9 +24,7 @@ impl Host {
 
 /// Starts servers in the order in which they were killed, so that each is alone.
 fn start_alone(scenario: &mut Scenario<Host>, names: &[&str]) {
-    for name in names {
-        scenario.host(name).start();
-    }
+    scenario.start(names);
     for name in names {
         assert_eq!(scenario.host(name).alive(Pool::Lan), [*name], "without a guard");
     }
@@ -41,10 +39,10 @@ fn guards_connect_islands() {
     scenario.kill_one_by_one(&OURS);
     start_alone(&mut scenario, &OURS);
     // It never ran before, and begins with the snapshot of its agent.
-    scenario.run_next_block();
+    scenario.run_blocks(1);
     let _guards = OURS.map(|name| scenario.host(name).guard(&[]));
     scenario.assert_serves(&OURS);
-    scenario.run_next_block();
+    scenario.run_blocks(1);
 
     // The same with guards that run throughout.
     for name in OURS {
@@ -55,9 +53,7 @@ fn guards_connect_islands() {
             others.clone().all(|host| host.alive(Pool::Lan).len() == running)
         });
     }
-    for name in OURS {
-        scenario.host(name).start();
-    }
+    scenario.start(&OURS);
     scenario.assert_serves(&OURS);
     scenario.finish();
 }

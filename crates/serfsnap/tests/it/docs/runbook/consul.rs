@@ -3,7 +3,6 @@
 //! Without Consul 1.8 on the PATH each test is skipped; `.ci/run` unpacks one.
 
 mod foreign_nodes;
-pub(crate) mod host;
 mod members;
 mod outages;
 mod retry_join;

@@ -17,9 +17,7 @@ fn a_torn_tail_after_a_power_cut() {
     scenario.host("n2").end(Signal::KILL);
     // Simulates a last line that has only partly reached the disk.
     truncate(&scenario.host("n2").snapshot(), 6);
-    scenario.run_next_block();
-    scenario.run_next_block();
-    scenario.run_next_block();
+    scenario.run_blocks(3);
     scenario.finish();
 }
 
@@ -35,10 +33,7 @@ fn an_unrecognized_snapshot_line() {
     scenario.host("n2").wait_alive(&["n1", "n2"]);
     scenario.host("n2").end(Signal::TERM);
     scenario.host("n2").start();
-    scenario.run_next_block();
-    scenario.run_next_block();
-    scenario.run_next_block();
-    scenario.run_next_block();
+    scenario.run_blocks(4);
     scenario.finish();
 }
 
@@ -61,16 +56,14 @@ fn a_poisoned_clock() {
         scenario.host(name).wait_for_log("user-event: last");
     }
     scenario.wait_idle();
-    scenario.run_next_block();
-    scenario.run_next_block();
+    scenario.run_blocks(2);
     // Events are ignored, not just delayed: the later query arrives.
     scenario.host("n1").serf(&["query", "-timeout=500ms", "later"]);
     for name in names {
         scenario.host(name).wait_for_log("query: later");
         assert!(!scenario.host(name).log_text().contains("user-event: deploy"));
     }
-    scenario.run_next_block();
-    scenario.run_next_block();
+    scenario.run_blocks(2);
     scenario.finish();
 }
 
@@ -98,13 +91,10 @@ fn fill_the_disk_of_an_agent() {
     // n3 cannot record what happens from now on.
     scenario.start_joining("n2", "n1");
     scenario.host("n3").wait_alive(&["n1", "n2", "n3"]);
-    scenario.run_next_block();
-    scenario.run_next_block();
-    scenario.run_next_block();
-    scenario.run_next_block();
+    scenario.run_blocks(4);
     scenario.host("n3").wait_alive(&["n1", "n2", "n3"]);
     scenario.wait_idle();
-    scenario.run_next_block();
+    scenario.run_blocks(1);
     scenario.finish();
 }
 

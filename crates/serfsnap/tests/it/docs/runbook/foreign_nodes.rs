@@ -21,9 +21,7 @@ fn nodes_of_another_cluster_keep_coming_back() {
         scenario.host(name).wait_alive(&names);
     }
     scenario.wait_idle();
-    scenario.run_next_block();
-    scenario.run_next_block();
-    scenario.run_next_block();
+    scenario.run_blocks(3);
     // The name of a backup has the time in seconds. Within the same second it would get a number, too.
     scenario.wait_idle();
     let guards = names.map(|name| {
@@ -33,9 +31,7 @@ fn nodes_of_another_cluster_keep_coming_back() {
     for guard in &guards {
         guard.wait_for("no node is missing");
     }
-    scenario.run_next_block();
-    scenario.run_next_block();
-    scenario.run_next_block();
+    scenario.run_blocks(3);
     for guard in &guards {
         test_support::wait_until("no node is missing", || {
             guard.printed().ends_with("no node is missing\n")
@@ -61,12 +57,10 @@ fn a_cloned_image() {
     scenario.host("n3").start();
     scenario.host("n1").wait_alive(&["n1", "n2", "n3"]);
     scenario.wait_idle();
-    scenario.run_next_block();
-    scenario.run_next_block();
-    scenario.run_next_block();
+    scenario.run_blocks(3);
     // A new address, as the runbook says. The other agents still contact the old one for a while.
     scenario.host("n3").addr = "127.0.65.78".to_owned();
-    scenario.run_next_block();
+    scenario.run_blocks(1);
     scenario.host("n1").wait_alive(&["n1", "n2"]);
     scenario.finish();
 }

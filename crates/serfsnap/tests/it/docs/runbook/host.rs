@@ -6,7 +6,14 @@ use test_support::serf::{Addresses, Agent};
 use test_support::{Signal, command};
 
 use crate::common::{inspect, nodes, wait_until};
-use crate::docs::runbook::scenario::{Machine, home};
+use crate::docs::runbook::scenario::{Machine, Service, home};
+
+pub(super) const SERF: Service = Service {
+    name: "serf",
+    home: "/var/lib/serf",
+    configuration: "/etc/serf",
+    retried: &["serf members", "journalctl "],
+};
 
 #[derive(Debug)]
 pub(crate) struct Host {
@@ -19,11 +26,6 @@ pub(crate) struct Host {
 }
 
 impl Machine for Host {
-    const SERVICE: &str = "serf";
-    const HOME: &str = "/var/lib/serf";
-    const CONFIGURATION: &str = "/etc/serf";
-    const RETRIED: &[&str] = &["serf members", "journalctl "];
-
     fn name(&self) -> &str {
         &self.name
     }
@@ -43,6 +45,11 @@ impl Machine for Host {
     #[track_caller]
     fn start(&mut self) {
         self.start_with(&[]);
+    }
+
+    #[track_caller]
+    fn end(&mut self, signal: Signal) {
+        self.agent.take().expect("the agent is running").end(signal);
     }
 
     #[track_caller]
@@ -109,11 +116,6 @@ impl Host {
 
     pub(crate) fn serf(&self, arguments: &[&str]) -> String {
         self.agent().serf(arguments[0], &arguments[1..]).unwrap_or_default()
-    }
-
-    #[track_caller]
-    pub(crate) fn end(&mut self, signal: Signal) {
-        self.agent.take().expect("the agent is running").end(signal);
     }
 
     #[track_caller]

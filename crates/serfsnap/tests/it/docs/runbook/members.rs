@@ -3,7 +3,7 @@
 use rustix::process::Signal;
 
 use crate::common::{run, stdout, wait_until};
-use crate::docs::runbook::scenario::Scenario;
+use crate::docs::runbook::scenario::{Machine, Scenario};
 
 #[test]
 fn who_answers_at_an_address() {
@@ -11,7 +11,7 @@ fn who_answers_at_an_address() {
     let Some(mut scenario) = Scenario::with_hosts(111, &names) else { return };
     scenario.start_cluster_of(&["n1", "n2", "n3"]);
     scenario.start_cluster_of(&["n4"]);
-    scenario.run_next_block();
+    scenario.run_blocks(1);
     // Serf leaves when it is interrupted.
     for (name, signal, status) in [("n2", Signal::KILL, "failed"), ("n3", Signal::INT, "left")] {
         scenario.host(name).end(signal);

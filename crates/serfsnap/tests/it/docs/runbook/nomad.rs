@@ -2,7 +2,6 @@
 //!
 //! Without Nomad 1.6.3 on the PATH each test is skipped; `.ci/run` installs one.
 
-mod host;
 mod leader;
 mod outages;
 mod scenario;

@@ -22,14 +22,10 @@ fn an_event_makes_every_agent_flush() {
         scenario.host("n3").wait_alive(&NAMES);
         scenario.wait_idle();
     }
-    scenario.run_next_block();
-    scenario.run_next_block();
-    scenario.run_next_block();
+    scenario.run_blocks(3);
     // Kills all agents right after the event, so that they cannot write any more.
-    for name in NAMES {
-        scenario.host(name).end(Signal::KILL);
-    }
-    scenario.run_next_block();
+    scenario.end(&NAMES, Signal::KILL);
+    scenario.run_blocks(1);
     scenario.finish();
 }
 
@@ -39,13 +35,8 @@ fn islands_after_an_outage() {
         return;
     };
     shut_down_one_by_one(&mut scenario);
-    for name in NAMES {
-        scenario.host(name).start();
-    }
-    scenario.run_next_block();
-    scenario.run_next_block();
-    scenario.run_next_block();
-    scenario.run_next_block();
+    scenario.start(&NAMES);
+    scenario.run_blocks(4);
     scenario.finish();
 }
 
@@ -55,9 +46,7 @@ fn islands_before_the_start() {
         return;
     };
     shut_down_one_by_one(&mut scenario);
-    scenario.run_next_block();
-    scenario.run_next_block();
-    scenario.run_next_block();
+    scenario.run_blocks(3);
     scenario.finish();
 }
 
@@ -82,18 +71,13 @@ fn no_known_node_answers() {
     };
     scenario.start_cluster();
     scenario.flush();
-    for name in ["n3", "n2", "n1"] {
-        scenario.host(name).end(Signal::TERM);
-    }
+    scenario.end(&["n3", "n2", "n1"], Signal::TERM);
     // Two agents return at other addresses.
     scenario.host("n1").addr = "127.0.65.26".to_owned();
     scenario.host("n2").addr = "127.0.65.27".to_owned();
     scenario.start_cluster_of(&["n1", "n2"]);
     scenario.host("n3").start();
-    scenario.run_next_block();
-    scenario.run_next_block();
-    scenario.run_next_block();
-    scenario.run_next_block();
+    scenario.run_blocks(4);
     scenario.finish();
 }
 
@@ -104,17 +88,12 @@ fn a_network_that_moved() {
     };
     scenario.start_cluster();
     scenario.flush();
-    for name in NAMES {
-        scenario.host(name).end(Signal::TERM);
-    }
+    scenario.end(&NAMES, Signal::TERM);
     for (name, last) in NAMES.into_iter().zip(49..) {
         scenario.host(name).addr = format!("127.0.65.{last}");
         scenario.host(name).start();
     }
-    scenario.run_next_block();
-    scenario.run_next_block();
-    scenario.run_next_block();
-    scenario.run_next_block();
+    scenario.run_blocks(4);
     scenario.finish();
 }
 
@@ -125,8 +104,6 @@ fn an_agent_that_left_comes_back_alone() {
     scenario.wait_idle();
     // Serf leaves when it is interrupted.
     scenario.host("n2").end(Signal::INT);
-    scenario.run_next_block();
-    scenario.run_next_block();
-    scenario.run_next_block();
+    scenario.run_blocks(3);
     scenario.finish();
 }

@@ -8,12 +8,12 @@ use std::time::{Duration, Instant, SystemTime};
 
 use tempfile::TempDir;
 use test_support::transcript::{self, Step};
-use test_support::{TIMEOUT, print_logs_on_failure, serf, test_name};
+use test_support::{Signal, TIMEOUT, print_logs_on_failure, serf, test_name};
 
 use crate::common::serf::reserve_network;
 use crate::common::{pause, wait_until};
 use crate::docs::runbook::code_blocks;
-use crate::docs::runbook::host::Host;
+use crate::docs::runbook::host::{Host, SERF};
 
 /// Delay between two attempts, which leaves the processor to the agents.
 const POLL: Duration = Duration::from_millis(50);
@@ -50,17 +50,19 @@ pub(crate) fn wait_until_unchanged(paths: &[PathBuf]) {
     });
 }
 
+/// How the runbook runs the agents of a product.
+pub(crate) struct Service {
+    pub(crate) name: &'static str,
+    /// The data directory.
+    pub(crate) home: &'static str,
+    /// The configuration directory; here it is `etc` in the machine's directory.
+    pub(crate) configuration: &'static str,
+    /// Beginnings of commands whose output depends on gossip: they are repeated until it is as expected.
+    pub(crate) retried: &'static [&'static str],
+}
+
 /// A machine of the runbook: a directory, and an agent that can be started and stopped.
 pub(crate) trait Machine {
-    /// Name of the agent's service.
-    const SERVICE: &str;
-    /// Data directory of an agent in the runbook.
-    const HOME: &str;
-    /// Configuration directory of an agent in the runbook; here it is `etc` in the machine's directory.
-    const CONFIGURATION: &str;
-    /// Beginnings of commands whose output depends on gossip: they are repeated until it is as expected.
-    const RETRIED: &[&str];
-
     fn name(&self) -> &str;
     fn dir(&self) -> &Path;
     /// The log of the agent since its last start.
@@ -68,6 +70,7 @@ pub(crate) trait Machine {
     /// Returns the environment variable with the agent's address for its commands, and its value.
     fn agent_address(&self) -> (&'static str, String);
     fn start(&mut self);
+    fn end(&mut self, signal: Signal);
     /// Stops the agent as its service would.
     fn stop(&mut self);
 }
@@ -75,6 +78,7 @@ pub(crate) trait Machine {
 pub(crate) struct Scenario<M: Machine = Host> {
     /// The name of the test, without its modules.
     test: String,
+    service: Service,
     root: TempDir,
     pub(crate) hosts: Vec<M>,
     blocks: Vec<String>,
@@ -85,7 +89,7 @@ pub(crate) struct Scenario<M: Machine = Host> {
 impl Scenario {
     /// Returns a scenario with the files of the corpus and no machines.
     pub(crate) fn of_files() -> Self {
-        Self::begin()
+        Self::begin(SERF)
     }
 
     /// Returns a scenario with machines at `127.0.65.first` and on, or `None` if agents cannot run here.
@@ -94,7 +98,7 @@ impl Scenario {
             return None;
         }
         reserve_network();
-        let mut scenario = Self::begin();
+        let mut scenario = Self::begin(SERF);
         for (name, last) in names.iter().zip(first..) {
             let host = Host::new(scenario.root.path(), name, format!("127.0.65.{last}"));
             scenario.hosts.push(host);
@@ -151,7 +155,7 @@ impl Scenario {
 
 impl<M: Machine> Scenario<M> {
     /// Returns a scenario with the files of the corpus, to which the caller adds machines.
-    pub(crate) fn begin() -> Self {
+    pub(crate) fn begin(service: Service) -> Self {
         let root = tempfile::tempdir().unwrap();
         let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../corpus");
         let copied =
@@ -160,7 +164,7 @@ impl<M: Machine> Scenario<M> {
         let test = test_name().rsplit("::").next().unwrap().to_owned();
         let blocks = code_blocks::blocks(&test);
         let started = Instant::now();
-        Self { test, root, hosts: Vec::new(), blocks, outputs: Vec::new(), started }
+        Self { test, service, root, hosts: Vec::new(), blocks, outputs: Vec::new(), started }
     }
 
     pub(crate) fn root(&self) -> &Path {
@@ -174,9 +178,16 @@ impl<M: Machine> Scenario<M> {
             .expect("the scenario has this machine")
     }
 
-    /// Runs the next code block of this test, and compares the output.
+    /// Runs the next code blocks of this test, and compares their output.
     #[track_caller]
-    pub(crate) fn run_next_block(&mut self) {
+    pub(crate) fn run_blocks(&mut self, count: usize) {
+        for _ in 0..count {
+            self.run_next_block();
+        }
+    }
+
+    #[track_caller]
+    fn run_next_block(&mut self) {
         let at = self.outputs.len();
         let expect = self.blocks.get(at).expect("the page has a further code block").clone();
         let mut found = String::new();
@@ -201,6 +212,22 @@ impl<M: Machine> Scenario<M> {
         self.outputs.push(found);
     }
 
+    /// Starts the agents of these machines, one after another.
+    #[track_caller]
+    pub(crate) fn start(&mut self, names: &[&str]) {
+        for name in names {
+            self.host(name).start();
+        }
+    }
+
+    /// Ends the agents of these machines with a signal, one after another.
+    #[track_caller]
+    pub(crate) fn end(&mut self, names: &[&str], signal: Signal) {
+        for name in names {
+            self.host(name).end(signal);
+        }
+    }
+
     /// Checks that all code blocks were run, and updates the page if requested.
     #[track_caller]
     pub(crate) fn finish(self) {
@@ -215,7 +242,7 @@ impl<M: Machine> Scenario<M> {
         let mut last = (String::new(), Instant::now());
         loop {
             let output = self.run(prompt, command);
-            if !M::RETRIED.iter().any(|word| command.starts_with(word))
+            if !self.service.retried.iter().any(|word| command.starts_with(word))
                 || code_blocks::is_equivalent(&output, expected)
             {
                 return output;
@@ -239,7 +266,7 @@ impl<M: Machine> Scenario<M> {
         }
         let mut output = String::new();
         for name in prompt.split(' ') {
-            match command.strip_suffix(M::SERVICE) {
+            match command.strip_suffix(self.service.name) {
                 Some("systemctl start ") => self.host(name).start(),
                 Some("systemctl stop ") => self.host(name).stop(),
                 _ => output += &self.shell(command, Some(name)),
@@ -249,25 +276,25 @@ impl<M: Machine> Scenario<M> {
     }
 
     fn shell(&self, command: &str, host: Option<&str>) -> String {
-        let root = self.root.path();
+        let (root, service) = (self.root.path(), &self.service);
         let program = Path::new(env!("CARGO_BIN_EXE_serfsnap")).parent().unwrap();
         let host = host.map(|name| self.hosts.iter().find(|host| host.name() == name).unwrap());
         let home = host.map_or(root, Machine::dir).to_str().unwrap();
         let etc = format!("{home}/etc");
         let command = match host {
-            Some(_) => command.replace(M::HOME, home).replace(M::CONFIGURATION, &etc),
+            Some(_) => command.replace(service.home, home).replace(service.configuration, &etc),
             None => command.to_owned(),
         };
         let line = format!("exec 2>&1; {PROGRAMS}; {command}");
         let mut shell = transcript::shell(&line, Path::new(home), program);
-        shell.env("ROOT", root).env("HOME_OF_AGENT", M::HOME);
+        shell.env("ROOT", root).env("HOME_OF_AGENT", service.home);
         if let Some(host) = host {
             shell.envs([host.agent_address()]).env("JOURNAL", host.journal());
         }
         let outcome = transcript::run_within(TIMEOUT, &mut shell);
-        let shown_home = if host.is_some() { M::HOME } else { "~" };
+        let shown_home = if host.is_some() { service.home } else { "~" };
         let mut text = code_blocks::normalized(
-            &outcome.stdout.replace(&etc, M::CONFIGURATION).replace(home, shown_home),
+            &outcome.stdout.replace(&etc, service.configuration).replace(home, shown_home),
         );
         if host.is_some() {
             // An agent may write the same line repeatedly, so the number of lines in the output of an edit varies.

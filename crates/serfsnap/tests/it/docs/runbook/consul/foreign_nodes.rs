@@ -3,10 +3,9 @@
 use std::fs;
 
 use serde_json::json;
-use test_support::write_old_keys;
+use test_support::{Pool, write_old_keys};
 
 use crate::common::wait_until;
-use crate::docs::runbook::consul::host::Pool;
 use crate::docs::runbook::scenario::{Machine, Scenario};
 
 const OURS: [&str; 3] = ["s1", "s2", "s3"];
@@ -56,17 +55,14 @@ fn consul_clusters_that_merged() {
     for guard in &guards {
         guard.wait_for("no node is missing");
     }
-    scenario.run_next_block();
-    scenario.run_next_block();
-    scenario.run_next_block();
+    scenario.run_blocks(3);
     // A new leader is listed before it accepts a restore.
     scenario.assert_serves(&THEIRS);
-    scenario.run_next_block();
+    scenario.run_blocks(1);
     for guard in &guards {
         guard.wait_for("split: ");
     }
-    scenario.run_next_block();
-    scenario.run_next_block();
+    scenario.run_blocks(2);
     scenario.assert_serves(&OURS);
     scenario.assert_serves(&THEIRS);
     scenario.finish();
@@ -84,8 +80,7 @@ fn a_cloned_consul_client() {
         fs::copy(from.join(file), to.join(file)).unwrap();
     }
     scenario.host("c2").start();
-    scenario.run_next_block();
-    scenario.run_next_block();
+    scenario.run_blocks(2);
     scenario.assert_serves(&["c1", "c2", "s1"]);
     scenario.finish();
 }

@@ -4,10 +4,11 @@ use std::fs;
 
 use rustix::process::Signal;
 use serde_json::{Value, json};
+use test_support::Pool;
 
 use crate::common::{serfsnap, stdout, wait_until};
-use crate::docs::runbook::consul::host::{Host, Pool};
 use crate::docs::runbook::damage::append;
+use crate::docs::runbook::raft_host::Host;
 use crate::docs::runbook::scenario::{Machine, Scenario};
 
 const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
@@ -17,13 +18,9 @@ fn consul_has_two_files_to_flush() {
     let names = ["c1", "s1", "s2", "s3"];
     let Some(mut scenario) = Scenario::with_consul(1, &names) else { return };
     scenario.start_consul();
-    scenario.run_next_block();
-    for name in names {
-        scenario.host(name).end(Signal::KILL);
-    }
-    for name in names {
-        scenario.host(name).start();
-    }
+    scenario.run_blocks(1);
+    scenario.end(&names, Signal::KILL);
+    scenario.start(&names);
     scenario.assert_serves(&names);
     scenario.finish();
 }
@@ -33,7 +30,7 @@ fn a_consul_client_leaves_when_it_is_stopped() {
     let names = ["c1", "s1"];
     let Some(mut scenario) = Scenario::with_consul(11, &names) else { return };
     scenario.start_consul();
-    scenario.run_next_block();
+    scenario.run_blocks(1);
     scenario.assert_serves(&names);
     // Either setting brings the client back by itself; the first one counts before the stop.
     scenario
@@ -56,9 +53,7 @@ fn consul_islands_are_joined_by_hand() {
     let Some(mut scenario) = Scenario::with_consul(21, &SERVERS) else { return };
     scenario.start_consul();
     scenario.kill_one_by_one(&SERVERS);
-    for name in SERVERS {
-        scenario.host(name).start();
-    }
+    scenario.start(&SERVERS);
     for name in SERVERS {
         assert_eq!(scenario.host(name).alive(Pool::Lan), [name]);
     }
@@ -66,8 +61,7 @@ fn consul_islands_are_joined_by_hand() {
     wait_until("a leader has removed all others from the catalog", || {
         scenario.hosts.iter().any(|host| host.catalog() == [host.name.as_str()])
     });
-    scenario.run_next_block();
-    scenario.run_next_block();
+    scenario.run_blocks(2);
     scenario.assert_serves(&SERVERS);
     wait_until("all return to the catalog", || scenario.host("s1").catalog() == SERVERS);
     scenario.finish();
@@ -79,10 +73,9 @@ fn consul_servers_start_in_the_order_of_fleet() {
     scenario.start_consul();
     scenario.kill_one_by_one(&SERVERS);
     assert_eq!(order(&scenario), ["s3", "s2", "s1"]);
-    scenario.run_next_block();
-    scenario.run_next_block();
+    scenario.run_blocks(2);
     scenario.assert_serves(&SERVERS);
-    scenario.run_next_block();
+    scenario.run_blocks(1);
     scenario.finish();
 }
 
@@ -101,11 +94,9 @@ fn a_server_that_autopilot_removed() {
             text.matches("not-alive: s1\n").count() == 2
         });
     }
-    for name in &names[1..] {
-        scenario.host(name).end(Signal::KILL);
-    }
+    scenario.end(&names[1..], Signal::KILL);
     assert_eq!(order(&scenario).last().unwrap(), "s1", "the others do not know it");
-    scenario.run_next_block();
+    scenario.run_blocks(1);
     scenario.assert_serves(&names);
     scenario.finish();
 }
@@ -119,9 +110,9 @@ fn a_consul_network_that_moved() {
         scenario.host(name).stop();
         scenario.host(name).addr = format!("127.0.66.{last}");
     }
-    scenario.run_next_block();
+    scenario.run_blocks(1);
     scenario.assert_serves(&SERVERS);
-    scenario.run_next_block();
+    scenario.run_blocks(1);
     scenario.finish();
 }
 
@@ -140,8 +131,7 @@ fn a_poisoned_consul_clock() {
     for _ in 0..3 {
         scenario.host("s1").ask("PUT", "/v1/event/fire/last");
     }
-    scenario.run_next_block();
-    scenario.run_next_block();
+    scenario.run_blocks(2);
     scenario.assert_serves(&names);
     scenario.finish();
 }

@@ -2,33 +2,13 @@
 
 use std::fs;
 
-use test_support::{Agent, Product, Signal, assert_serves, write_old_keys};
+use test_support::{Pool, Signal, write_old_keys};
 
-use crate::common::serf::reserve_network;
 use crate::common::wait_until;
-use crate::docs::runbook::consul::host::{Host, Pool};
-use crate::docs::runbook::scenario::Scenario;
+use crate::docs::runbook::raft_host::Host;
+use crate::docs::runbook::scenario::{Machine, Scenario};
 
 impl Scenario<Host> {
-    /// Returns machines at `127.0.66.first` and on, or `None` if agents cannot run here.
-    ///
-    /// The names of clients begin with `c`; the servers of a cluster begin with the same other letter.
-    pub(crate) fn with_consul(first: u8, names: &[&str]) -> Option<Self> {
-        if !Product::Consul.can_run() {
-            return None;
-        }
-        reserve_network();
-        let mut scenario = Self::begin();
-        for (name, number) in names.iter().zip(1..) {
-            let cluster = name.chars().next().unwrap();
-            let servers = names.iter().filter(|name| name.starts_with(cluster)).count();
-            let servers = (cluster != 'c').then_some(servers);
-            let addr = format!("127.0.66.{}", first + number - 1);
-            scenario.hosts.push(Host::new(scenario.root(), name, addr, number, servers));
-        }
-        Some(scenario)
-    }
-
     /// Starts all agents as one cluster, and waits until all know each other and the servers have the old keys.
     #[track_caller]
     pub(crate) fn start_consul(&mut self) {
@@ -56,38 +36,6 @@ impl Scenario<Host> {
         self.host(names[0]).start_joining(None);
         for name in &names[1..] {
             self.host(name).start_joining(Some(&first));
-        }
-    }
-
-    /// Waits until these agents are one cluster that serves.
-    #[track_caller]
-    pub(crate) fn assert_serves(&mut self, names: &[&str]) {
-        self.wait_for_all_members(names);
-        assert_serves(&self.servers(names));
-    }
-
-    /// Returns the servers among these machines.
-    pub(crate) fn servers(&self, names: &[&str]) -> Vec<&Agent> {
-        let hosts = self.hosts.iter().filter(|host| names.contains(&host.name.as_str()));
-        hosts.map(|host| &**host).filter(|agent| agent.is_server()).collect()
-    }
-
-    /// Waits until these agents are one cluster: on the LAN, among the servers on the WAN, and in Raft.
-    #[track_caller]
-    pub(crate) fn wait_for_all_members(&mut self, names: &[&str]) {
-        let mut names = names.to_vec();
-        names.sort_unstable();
-        let is_server = |name: &&&str| !name.starts_with('c');
-        let servers: Vec<_> = names.iter().filter(is_server).copied().collect();
-        let wan: Vec<_> = servers.iter().map(|name| format!("{name}.dc1")).collect();
-        let wan: Vec<_> = wan.iter().map(String::as_str).collect();
-        for name in &names {
-            let host = self.host(name);
-            host.wait_alive(Pool::Lan, &names);
-            if host.is_server() {
-                host.wait_alive(Pool::Wan, &wan);
-                wait_until("all servers are voters", || host.voter_names() == servers);
-            }
         }
     }
 

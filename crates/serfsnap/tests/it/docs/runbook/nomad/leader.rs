@@ -1,5 +1,7 @@
 //! Servers that find each other but elect no leader.
 
+use test_support::Pool;
+
 use crate::common::{assert_code, serfsnap};
 use crate::docs::runbook::scenario::{Machine, Scenario};
 
@@ -17,22 +19,19 @@ fn nomad_servers_without_a_leader() {
         host.addr = format!("127.0.67.{last}");
         let mut readdress = serfsnap();
         readdress.args(["readdress", "--yes", "--map", "127.0.67.32/28=127.0.67.48/28"]);
-        assert_code(&readdress.arg(host.file()).output().unwrap(), 0);
+        assert_code(&readdress.arg(host.snapshot(Pool::Lan)).output().unwrap(), 0);
     }
     scenario.hosts.iter_mut().for_each(Machine::start);
-    scenario.wait_for_members(&SERVERS);
-    scenario.run_next_block();
-    scenario.run_next_block();
-    scenario.run_next_block();
-    scenario.run_next_block();
-    scenario.assert_nomad_serves(&SERVERS);
+    scenario.hosts.iter().for_each(|host| host.wait_alive(Pool::Lan, &SERVERS));
+    scenario.run_blocks(4);
+    scenario.assert_serves(&SERVERS);
 
     // Two servers are lost, and return later.
     scenario.flush_nomad(&SERVERS);
     scenario.hosts.iter_mut().for_each(|host| host.kill());
-    scenario.run_next_block();
-    scenario.assert_nomad_serves(&["s1"]);
-    scenario.run_next_block();
-    scenario.assert_nomad_serves(&SERVERS);
+    scenario.run_blocks(1);
+    scenario.assert_serves(&["s1"]);
+    scenario.run_blocks(1);
+    scenario.assert_serves(&SERVERS);
     scenario.finish();
 }
