@@ -1,10 +1,16 @@
-//! Requests to the HTTP API of an agent. They share no code with agent-client, which they help to test.
+//! Requests to the HTTP API of an agent, and servers that stand in for it.
+//!
+//! They share no code with agent-client, which they help to test.
+
+mod server;
 
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use serde_json::Value;
+
+pub use self::server::{Request, Server, respond};
 
 /// Limit for one response; callers repeat the request.
 const TIMEOUT: Duration = Duration::from_secs(10);

@@ -38,7 +38,7 @@ mod wait;
 mod watchdog;
 
 pub use contained::contained;
-pub use loopback::unused_host;
+pub use loopback::{listen, unused_host};
 pub use process::{KillOnDrop, command, wait_for_exit, wait_with_output};
 pub use random::Rng;
 pub use settings::{number, seed, test_name};

@@ -1,7 +1,8 @@
-//! Loopback addresses, so that each agent can use the standard ports.
+//! Loopback addresses, so that each agent can use the standard ports, and servers on them.
 
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::sync::Mutex;
+use std::thread;
 
 /// A process reserves a /24 network by listening at this port of its last address.
 const RESERVATION_PORT: u16 = 7945;
@@ -26,4 +27,18 @@ pub fn unused_host() -> Ipv4Addr {
         hosts.extend((1..254).rev().map(|host| Ipv4Addr::from_bits(network + host)));
     }
     hosts.pop().unwrap()
+}
+
+/// Serves each connection to a new port on a thread of its own, until the test program ends.
+pub fn listen(serve: impl Fn(&TcpStream) + Send + Sync + 'static) -> SocketAddr {
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+    let addr = listener.local_addr().unwrap();
+    thread::spawn(move || {
+        thread::scope(|scope| {
+            for stream in listener.incoming() {
+                scope.spawn(|| serve(&stream.unwrap()));
+            }
+        });
+    });
+    addr
 }

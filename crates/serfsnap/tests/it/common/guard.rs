@@ -13,7 +13,7 @@ use crate::common::{KillOnDrop, program, serfsnap, wait_until};
 /// A guard beside an agent, which is killed when the test ends.
 #[derive(Debug)]
 pub(crate) struct Guard {
-    process: KillOnDrop,
+    pub(crate) process: KillOnDrop,
     log: PathBuf,
 }
 
@@ -94,4 +94,11 @@ pub(crate) fn alive_on_record(directory: &Path) -> BTreeSet<String> {
         }
     }
     names
+}
+
+/// Returns whether the metrics of a pool have these values.
+pub(crate) fn has_metrics(text: &str, pool: &str, values: &[(&str, u64)]) -> bool {
+    values.iter().all(|(name, value)| {
+        text.contains(&format!("\nserfsnap_guard_{name}{{pool=\"{pool}\"}} {value}\n"))
+    })
 }

@@ -1,13 +1,10 @@
 //! Lists and tokens in the forms that operators have at hand: each is read as it was meant, or refused.
 
 use std::fs;
-use std::io::{BufRead, BufReader};
-use std::net::TcpListener;
-use std::sync::mpsc;
-use std::thread;
-use std::time::Duration;
 
-use crate::common::{KillOnDrop, run_with_input, serfsnap, start, stderr};
+use crate::common::{KillOnDrop, run_with_input, serfsnap, start, stderr, wait_until};
+
+use test_support::http::Server;
 
 const SNAPSHOT: &str = "alive: web-1 10.0.0.1:8301\nalive: web-2 10.0.0.2:8301\n\
     alive: web-3 10.0.0.3:8301\nalive: db-1 10.0.0.4:8301\n";
@@ -196,29 +193,13 @@ fn a_token_is_sent_however_it_was_saved() {
         utf16(1, u16::to_le_bytes),
     ];
     for file in files {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let addr = listener.local_addr().unwrap().to_string();
-        let (sender, requests) = mpsc::channel::<Vec<_>>();
-        thread::spawn(move || {
-            let (stream, _) = listener.accept().unwrap();
-            let lines = BufReader::new(&stream).lines().map(Result::unwrap);
-            sender.send(lines.take_while(|line| !line.is_empty()).collect()).unwrap();
-        });
+        let agent = Server::start(|_| (500, String::new()));
         let directory = tempfile::tempdir().unwrap();
         fs::write(directory.path().join("token"), file).unwrap();
-        let mut guard = serfsnap();
-        guard.args([
-            "guard",
-            "--once",
-            "--consul",
-            &addr,
-            "--token-file",
-            "token",
-            "--state",
-            "state",
-        ]);
-        let _guard = KillOnDrop(start(guard.current_dir(&directory)));
-        let headers = requests.recv_timeout(Duration::from_secs(60)).unwrap();
+        let line = format!("guard --once --consul {} --token-file token --state state", agent.addr);
+        let _guard = KillOnDrop(start(serfsnap().args(line.split(' ')).current_dir(&directory)));
+        wait_until("the guard asks", || !agent.requests("GET ").is_empty());
+        let headers = agent.requests("GET ").remove(0).headers;
         assert!(headers.iter().any(|header| header.ends_with(": example-token")), "{headers:?}");
     }
 }

@@ -1,18 +1,20 @@
 //! Tests which nodes `guard` forgets, beside a server on loopback that keeps its connections as an agent does.
 
-use std::fs::{self, File};
-use std::io::{BufRead, BufReader, Write};
-use std::net::{SocketAddr, TcpListener};
+use std::fs;
+use std::net::SocketAddr;
 use std::process::Output;
 use std::sync::{Arc, Mutex};
-use std::thread;
 
 use serde_json::json;
 use tempfile::TempDir;
+use test_support::http::respond;
 
 use crate::common::gossip_agent::closed;
-use crate::common::{KillOnDrop, assert_code, serfsnap, stderr, wait_until};
+use crate::common::guard::Guard;
+use crate::common::{assert_code, serfsnap, stderr, wait_until};
 
+const RECORD: &str = "guard.snapshot";
+const LOG: &str = "guard.log";
 const ALIVE: u8 = 1;
 const FAILED: u8 = 4;
 
@@ -25,7 +27,7 @@ struct Agent {
 
 /// An agent `s1` with a guard that has recorded `s2` as alive, and `s3` and `s4.dc1` as failed.
 struct Case {
-    guard: Option<KillOnDrop>,
+    guard: Option<Guard>,
     agent: Arc<Mutex<Agent>>,
     root: TempDir,
 }
@@ -37,23 +39,18 @@ impl Case {
         let addr = serve(Arc::clone(&agent));
         let mut case = Self { guard: None, agent, root: tempfile::tempdir().unwrap() };
         case.start_guard(addr);
-        case.wait_for("record", "# member: s3 ");
+        case.wait_for(RECORD, "# member: s3 ");
         case
     }
 
     fn start_guard(&mut self, agent: SocketAddr) {
         self.guard = None;
-        let mut command = serfsnap();
-        command
-            .args(["guard", "--state", "record", "--consul", &agent.to_string()])
-            .current_dir(&self.root);
-        command.stderr(File::create(self.root.path().join("log")).unwrap());
-        self.guard = Some(KillOnDrop(command.spawn().unwrap()));
+        self.guard = Some(Guard::start(self.root.path(), &["--consul", &agent.to_string()], &[]));
     }
 
     fn forget(&self, names: &[&str]) -> Output {
         let mut command = serfsnap();
-        command.args(["guard", "--state", "record", "--forget"]).args(names);
+        command.args(["guard", "--state", RECORD, "--forget"]).args(names);
         command.current_dir(&self.root).output().unwrap()
     }
 
@@ -66,44 +63,30 @@ impl Case {
     }
 
     fn status(&self, name: &str) -> String {
-        let record = self.text("record");
+        let record = self.text(RECORD);
         let (_, rest) = record.rsplit_once(&format!("# member: {name} ")).unwrap();
         rest.split(' ').nth(1).unwrap().to_owned()
     }
 }
 
 fn serve(agent: Arc<Mutex<Agent>>) -> SocketAddr {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let (addr, gossip) = (listener.local_addr().unwrap(), closed());
+    let gossip = closed();
     let member = move |&(name, status): &(&str, u8)| json!({ "Name": name, "Addr": gossip.ip(), "Port": gossip.port(), "Status": status, "Tags": { "id": name } });
-    thread::spawn(move || {
-        for stream in listener.incoming() {
-            let (stream, agent) = (stream.unwrap(), Arc::clone(&agent));
-            thread::spawn(move || {
-                let run = agent.lock().unwrap().run;
-                let lines = BufReader::new(&stream).lines().map_while(Result::ok);
-                for request in lines.filter(|line| line.starts_with("GET ")) {
-                    let agent = agent.lock().unwrap();
-                    let body = if request.contains("/members") {
-                        agent.members.iter().map(member).collect()
-                    } else {
-                        json!({
-                            "Config": { "Datacenter": "dc1", "NodeName": "s1", "NodeID": "s1" },
-                            "Stats": { "serf_lan": { "encrypted": "false", "member_time": agent.member_time.to_string() } },
-                        })
-                    };
-                    let answer = format!(
-                        "HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n{body}",
-                        body.to_string().len()
-                    );
-                    if agent.run != run || (&stream).write_all(answer.as_bytes()).is_err() {
-                        return;
-                    }
-                }
-            });
-        }
-    });
-    addr
+    test_support::listen(move |stream| {
+        let run = agent.lock().unwrap().run;
+        respond(stream, usize::MAX, |request| {
+            let agent = agent.lock().unwrap();
+            let body = if request.line.contains("/members") {
+                agent.members.iter().map(member).collect()
+            } else {
+                json!({
+                    "Config": { "Datacenter": "dc1", "NodeName": "s1", "NodeID": "s1" },
+                    "Stats": { "serf_lan": { "encrypted": "false", "member_time": agent.member_time.to_string() } },
+                })
+            };
+            (agent.run == run).then(|| (200, body.to_string()))
+        });
+    })
 }
 
 #[test]
@@ -117,8 +100,8 @@ fn only_a_pruned_node_is_forgotten_when_it_leaves_the_list() {
             (case, expect)
         });
     for (case, expect) in cases {
-        case.wait_for("record", "# member: last ");
-        assert_eq!(case.status("s3"), expect, "{}", case.text("log"));
+        case.wait_for(RECORD, "# member: last ");
+        assert_eq!(case.status("s3"), expect, "{}", case.text(LOG));
     }
 }
 
@@ -129,16 +112,16 @@ fn a_running_guard_forgets_nodes_that_are_not_alive() {
     assert_code(&output, 2);
     assert!(stderr(&output).contains(r#"not forgotten: ["s2"]"#), "{}", stderr(&output));
     assert_code(&case.forget(&["s3", "s4.dc1"]), 0);
-    case.wait_for("log", "no node is missing");
+    case.wait_for(LOG, "no node is missing");
     assert_eq!(["s2", "s3", "s4.dc1"].map(|name| case.status(name)), ["member", "gone", "gone"]);
-    assert!(!case.root.path().join("record.forget").exists());
+    assert!(!case.root.path().join("guard.snapshot.forget").exists());
 }
 
 #[test]
 fn nodes_are_forgotten_without_an_agent_and_without_a_guard() {
     let mut case = Case::begin();
     case.start_guard(closed());
-    case.wait_for("log", "will ask again");
+    case.wait_for(LOG, "will ask again");
     assert_code(&case.forget(&["s2"]), 0);
     case.guard = None;
     assert_code(&case.forget(&["s3"]), 0);
@@ -163,12 +146,12 @@ fn a_wrong_name_forgets_nothing() {
 #[test]
 fn a_change_is_appended_and_a_file_that_was_emptied_is_restored() {
     let case = Case::begin();
-    let before = case.text("record");
+    let before = case.text(RECORD);
     assert_code(&case.forget(&["s3"]), 0);
-    let after = case.text("record");
+    let after = case.text(RECORD);
     let added = after.strip_prefix(&before).unwrap();
     assert!(added.starts_with("# member: s3 ") && added.len() < 150, "{added}");
-    fs::write(case.root.path().join("record"), "").unwrap();
-    case.wait_for("record", "# member: s4.dc1 ");
+    fs::write(case.root.path().join(RECORD), "").unwrap();
+    case.wait_for(RECORD, "# member: s4.dc1 ");
     assert_eq!(case.status("s3"), "gone");
 }

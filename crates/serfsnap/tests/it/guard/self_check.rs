@@ -1,20 +1,16 @@
 //! The self-check of the guard and its alerts, beside agents with ACLs, TLS and encryption.
 
 use std::fs;
-use std::io::{BufRead, BufReader, Write};
-use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
-use std::process::Stdio;
-use std::thread;
 
-use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
+use test_support::http::Server;
 use test_support::{Agent, Cluster, Pool, Product, Release, command, gossip_key, has_programs};
 
-use crate::common::guard::{Guard, state};
+use crate::common::guard::{Guard, has_metrics, state};
 use crate::common::serf::Case;
-use crate::common::{KillOnDrop, assert_code, serfsnap, stdout, wait_until};
+use crate::common::{assert_code, serfsnap, stdout, wait_until};
 use crate::guard::clusters::on_each_nomad;
 
 const BOTH: [&str; 2] = ["s1", "s2"];
@@ -56,11 +52,7 @@ fn check(agent: &Agent, options: &[&str], expect: &str) {
 
 fn wait_for_samples(path: &Path, pool: &str, samples: &[(&str, u64)]) {
     wait_until(&format!("{} has {samples:?}", path.display()), || {
-        let text = fs::read_to_string(path).unwrap_or_default();
-        let line = |(name, value): &(&str, u64)| {
-            format!("\nserfsnap_guard_{name}{{pool=\"{pool}\"}} {value}\n")
-        };
-        samples.iter().all(|sample| text.contains(&line(sample)))
+        has_metrics(&fs::read_to_string(path).unwrap_or_default(), pool, samples)
     });
 }
 
@@ -115,16 +107,9 @@ fn follows_its_token(cluster: &Cluster, options: &[&str], token: &str, recovery:
     fs::create_dir(&directory).unwrap();
     let prom = directory.join("serfsnap-guard-consul.prom");
     fs::write(token, "unknown").unwrap();
-    let mut guard = command("sh");
-    guard.args(["-c", r#"umask 077 && exec "$@""#, "sh", env!("CARGO_BIN_EXE_serfsnap"), "guard"]);
-    guard
-        .args(options)
-        .arg("--state")
-        .arg(state(&cluster["s1"].dir))
-        .arg("--metrics")
-        .arg(&directory);
-    let guard = guard.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    let mut guard = KillOnDrop(guard.spawn().unwrap());
+    let umask = ["sh", "-c", r#"umask 077 && exec "$@""#, "sh"].map(str::to_owned);
+    let metrics = ["--metrics", directory.to_str().unwrap()];
+    let mut guard = Guard::start_after(&umask, &cluster["s1"].dir, options, &metrics);
     wait_for_samples(&prom, "consul", &[("agent_up", 1), ("able_to_join", 0)]);
     assert_eq!(fs::metadata(&prom).unwrap().permissions().mode() & 0o777, 0o644);
 
@@ -143,9 +128,9 @@ fn follows_its_token(cluster: &Cluster, options: &[&str], token: &str, recovery:
 
     // This token can list, so only a thorough check finds the fault.
     fs::copy(cluster.root().join("reader"), token).unwrap();
-    kill_process(Pid::from_child(&guard.0), Signal::HUP).unwrap();
+    guard.hang_up();
     wait_for_samples(&prom, "consul", &[("agent_up", 1), ("able_to_join", 0)]);
-    assert!(guard.0.try_wait().unwrap().is_none());
+    assert!(guard.process.0.try_wait().unwrap().is_none());
     fs::write(token, recovery).unwrap();
 }
 
@@ -275,27 +260,21 @@ fn a_running_guard_follows_the_configuration_of_its_agent() {
 
 /// Stands in for versions of Nomad that cannot be run here. It answers a join as their source does.
 fn later_nomad(requires_token: bool) -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let flag = format!("--nomad=http://{}", listener.local_addr().unwrap());
     let member = json!({ "Name": "s1.global", "Addr": "127.0.0.1", "Port": 1, "Status": "alive" });
     let config = json!({ "Region": "global", "Datacenter": "dc1", "ACL": { "Enabled": true } });
-    thread::spawn(move || {
-        for mut stream in listener.incoming().map(Result::unwrap) {
-            let lines = BufReader::new(&stream).lines().map_while(Result::ok);
-            let head: String = lines.take_while(|line| !line.is_empty()).collect();
-            let address = head.split(['=', ' ']).nth(2);
-            let (status, body) = match head.split(['?', ' ']).nth(1) {
-                Some("/v1/agent/self") => (200, json!({ "config": config, "member": member })),
-                Some("/v1/agent/members") => (200, json!({ "Members": [member] })),
-                _ if head.contains("writer") => (200, json!({ "num_joined": 0, "error": address })),
-                _ if requires_token => (403, json!("Permission denied")),
-                _ => (200, json!({ "num_joined": 0, "error": address, "warning": "deprecated" })),
-            };
-            let answer = format!("HTTP/1.1 {status} X\r\nConnection: close\r\n\r\n{body}");
-            stream.write_all(answer.as_bytes()).unwrap();
-        }
+    let server = Server::keeping_connections(move |request| {
+        let address = request.line.split('=').nth(1);
+        let is_writer = request.headers.iter().any(|header| header.contains("writer"));
+        let (status, body) = match request.line.split(['?', ' ']).nth(1) {
+            Some("/v1/agent/self") => (200, json!({ "config": config, "member": member })),
+            Some("/v1/agent/members") => (200, json!({ "Members": [member] })),
+            _ if is_writer => (200, json!({ "num_joined": 0, "error": address })),
+            _ if requires_token => (403, json!("Permission denied")),
+            _ => (200, json!({ "num_joined": 0, "error": address, "warning": "deprecated" })),
+        };
+        (status, body.to_string())
     });
-    flag
+    format!("--nomad=http://{}", server.addr)
 }
 
 #[test]

@@ -2,7 +2,7 @@
 //!
 //! One socket serves a port on all addresses, so this must run in a network namespace of its own.
 
-use std::io::{self, BufRead, BufReader, Read, Write};
+use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
@@ -55,20 +55,12 @@ impl Mock {
         protocol(self, agent, stream)
     }
 
-    fn http(&self, agent: usize, mut stream: &TcpStream) -> io::Result<()> {
-        let mut path = None;
-        for line in BufReader::new(stream).lines() {
-            let line = line?;
-            if !line.is_empty() {
-                path = path.or_else(|| line.split(' ').nth(1).map(str::to_owned));
-                continue;
-            }
-            let body = path.take().and_then(|path| self.cluster().http(agent, &path));
-            let status = if body.is_some() { "200 OK" } else { "404 Not Found" };
-            let body = body.unwrap_or_default();
-            let head = format!("HTTP/1.1 {status}\r\nContent-Length: {}\r\n\r\n", body.len());
-            stream.write_all((head + &body).as_bytes())?;
-        }
+    #[expect(clippy::unnecessary_wraps, reason = "each protocol has this type")]
+    fn http(&self, agent: usize, stream: &TcpStream) -> io::Result<()> {
+        test_support::http::respond(stream, usize::MAX, |request| {
+            let body = self.cluster().http(agent, request.line.split_once(' ')?.1);
+            Some(body.map_or((404, String::new()), |body| (200, body)))
+        });
         Ok(())
     }
 

@@ -9,6 +9,7 @@ use test_support::{
 };
 
 use super::block;
+use crate::common::guard::has_metrics;
 
 pub(super) const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
 const EXPORTER: &str = "prometheus-node-exporter";
@@ -216,10 +217,4 @@ pub(super) fn check_exporter(machine: &Machine, instances: &[&str]) {
                 ))
         );
     }
-}
-
-fn has_metrics(text: &str, pool: &str, values: &[(&str, u64)]) -> bool {
-    values.iter().all(|(name, value)| {
-        text.contains(&format!("\nserfsnap_guard_{name}{{pool=\"{pool}\"}} {value}\n"))
-    })
 }
