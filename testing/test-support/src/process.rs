@@ -11,6 +11,14 @@ use crate::{TIMEOUT, holds_within, wait_until, watch};
 #[derive(Debug)]
 pub struct KillOnDrop(pub Child);
 
+#[cfg(unix)]
+impl KillOnDrop {
+    /// Sends a signal.
+    pub fn signal(&self, signal: crate::Signal) {
+        rustix::process::kill_process(rustix::process::Pid::from_child(&self.0), signal).unwrap();
+    }
+}
+
 impl Drop for KillOnDrop {
     fn drop(&mut self) {
         let _ = self.0.kill();

@@ -7,7 +7,6 @@ pub(crate) mod kernel;
 pub(crate) mod operators;
 pub(crate) mod program;
 pub(crate) mod recorder;
-pub(crate) mod rpc_recorder;
 pub(crate) mod serf;
 #[path = "../common/mod.rs"]
 mod tool;

@@ -62,7 +62,7 @@ impl Follow {
     #[track_caller]
     fn stop(mut self, signal: Option<Signal>) -> Vec<String> {
         if let Some(signal) = signal {
-            kill_process(Pid::from_child(&self.child.0), signal).unwrap();
+            self.child.signal(signal);
         }
         assert_eq!(test_support::wait_for_exit(&mut self.child.0).code(), Some(0));
         self.nodes()
@@ -306,12 +306,7 @@ fn an_idle_follow_exits_when_its_output_is_closed() {
     BufReader::new(child.0.stdout.take().unwrap()).read_line(&mut line).unwrap();
     assert!(line.ends_with("1 alive, 0 failed; waiting for changes\n"), "{line}");
     // The reader of the pipe is closed.
-    let mut status = None;
-    wait_until("the process exits", || {
-        status = child.0.try_wait().unwrap();
-        status.is_some()
-    });
-    assert_eq!(status.unwrap().code(), Some(0));
+    assert_eq!(test_support::wait_for_exit(&mut child.0).code(), Some(0));
     let mut printed = String::new();
     std::io::Read::read_to_string(&mut child.0.stderr.take().unwrap(), &mut printed).unwrap();
     assert_eq!(printed, "");

@@ -1,8 +1,8 @@
-//! Runs `serfsnap record --ack` with input from the test, and collects its output.
+//! Runs `serfsnap record` with input from the test or from an agent, and collects its output.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::path::Path;
-use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
+use std::process::{ChildStdin, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
@@ -18,10 +18,21 @@ pub(crate) fn command(path: &Path, options: &[&str]) -> Command {
     command
 }
 
-/// A running recorder.
+/// Returns the command that records the events of a Serf agent, without a key from the environment.
+pub(crate) fn rpc_command(path: &Path, addr: &str, options: &[&str]) -> Command {
+    let mut command = serfsnap();
+    command
+        .args(["record", "--serf-rpc", addr])
+        .args(options)
+        .arg(path)
+        .env_remove("SERF_RPC_AUTH");
+    command
+}
+
+/// A running recorder, which is killed when the test ends.
 #[derive(Debug)]
 pub(crate) struct Recorder {
-    child: Child,
+    child: KillOnDrop,
     stdin: Input,
     observed: Observed,
     readers: [JoinHandle<()>; 2],
@@ -64,7 +75,17 @@ impl Recorder {
             thread::spawn(move || acks_to.read_acks(acks)),
             thread::spawn(move || stderr_to.read_stderr(stderr)),
         ];
-        Self { stdin: Input::Open(child.stdin.take().unwrap()), child, observed, readers }
+        Self {
+            stdin: Input::Open(child.stdin.take().unwrap()),
+            child: KillOnDrop(child),
+            observed,
+            readers,
+        }
+    }
+
+    /// Starts an [`rpc_command`].
+    pub(crate) fn of_agent(path: &Path, addr: &str, options: &[&str]) -> Self {
+        Self::start(&mut rpc_command(path, addr, options))
     }
 
     /// Writes lines of input. They must fit into the buffer of a pipe.
@@ -100,7 +121,7 @@ impl Recorder {
     }
 
     pub(crate) fn id(&self) -> u32 {
-        self.child.id()
+        self.child.0.id()
     }
 
     pub(crate) fn acked(&self) -> usize {
@@ -112,7 +133,7 @@ impl Recorder {
     }
 
     pub(crate) fn has_ended(&mut self) -> bool {
-        self.child.try_wait().unwrap().is_some()
+        self.child.0.try_wait().unwrap().is_some()
     }
 
     #[track_caller]
@@ -120,9 +141,23 @@ impl Recorder {
         wait_until(&format!("{lines} lines are acknowledged"), || self.acked() >= lines);
     }
 
+    #[track_caller]
+    pub(crate) fn wait_for_message(&self, what: &str) {
+        wait_until(&format!("the recorder prints {what:?}"), || self.stderr().contains(what));
+    }
+
+    /// Stops the recorder with SIGTERM, checks that it succeeds, and returns its messages.
+    #[track_caller]
+    pub(crate) fn stop(self) -> String {
+        self.child.signal(test_support::Signal::TERM);
+        let ended = self.ended();
+        ended.assert_code(0);
+        ended.stderr
+    }
+
     /// Kills the recorder with SIGKILL.
     pub(crate) fn kill(mut self) -> Ended {
-        self.child.kill().unwrap();
+        self.child.0.kill().unwrap();
         self.ended()
     }
 
@@ -139,13 +174,8 @@ impl Recorder {
     /// Waits until the recorder exits.
     #[track_caller]
     pub(crate) fn ended(self) -> Ended {
-        let Self { child, stdin, observed, readers } = self;
-        let mut child = KillOnDrop(child);
-        let mut status = None;
-        wait_until("the recorder exits", || {
-            status = child.0.try_wait().unwrap();
-            status.is_some()
-        });
+        let Self { mut child, stdin, observed, readers } = self;
+        let status = test_support::wait_for_exit(&mut child.0);
         if let Input::Writing(writer) = stdin {
             writer.join().unwrap();
         }
@@ -154,7 +184,7 @@ impl Recorder {
             reader.join().unwrap();
         }
         Ended {
-            status: status.unwrap(),
+            status,
             acked: observed.acked.load(Ordering::SeqCst),
             sent: observed.sent.load(Ordering::SeqCst),
             stderr: observed.stderr.lock().unwrap().clone(),

@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::process::Stdio;
 
-use crate::common::rpc_recorder::RpcRecorder;
+use crate::common::recorder::Recorder;
 use crate::common::serf::{Case, SnapshotState};
 use crate::common::{inspect, serfsnap, stderr};
 
@@ -36,7 +36,7 @@ fn an_agent_rejoins_from_a_recorded_snapshot() {
     let Some(case) = Case::begin() else { return };
     let [first, second, third] = case.cluster();
     let ours = case.path("ours.snap");
-    let recorder = RpcRecorder::start(&ours, &first.rpc(), &["--node", "n3"]);
+    let recorder = Recorder::of_agent(&ours, &first.rpc(), &["--node", "n3"]);
     for number in 0..5 {
         first.serf("event", &["-coalesce=false", "deploy", &number.to_string()]).unwrap();
     }
@@ -50,8 +50,7 @@ fn an_agent_rejoins_from_a_recorded_snapshot() {
         "the events and the query are recorded",
         state.clocks[1] >= 5 && state.clocks[2] >= 1,
     );
-    let (code, stderr) = recorder.stop();
-    case.check(&stderr, code == Some(0) && stderr.is_empty());
+    assert_eq!(recorder.stop(), "");
     let addresses = third.stop();
     let (first_addresses, second_addresses) = (first.stop(), second.stop());
 

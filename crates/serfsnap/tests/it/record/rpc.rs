@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use crate::common::rpc_recorder::RpcRecorder;
+use crate::common::recorder::{Recorder, rpc_command};
 use crate::common::{corpus, inspect, nodes, wait_until};
 
 /// Limit for every read and write of the server.
@@ -174,10 +174,9 @@ fn is_captured(path: &Path) -> bool {
 }
 
 #[track_caller]
-fn wait_for_capture(recorder: RpcRecorder, path: &Path) -> String {
+fn wait_for_capture(recorder: Recorder, path: &Path) -> String {
     wait_until("the whole stream is recorded", || is_captured(path));
-    let (code, printed) = recorder.stop();
-    assert_eq!(code, Some(0), "{printed}");
+    let printed = recorder.stop();
     assert!(is_captured(path));
     assert_eq!(inspect(path, &[]).unwrap()["verdict"], "clean");
     printed
@@ -189,7 +188,7 @@ fn a_stream_is_recorded_in_pieces_of_any_size() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("rpc.snap");
         let server = Server::start(vec![Reply::Send(captured(), piece)]);
-        let recorder = RpcRecorder::start(&path, &server.addr(), &["--node", "w1"]);
+        let recorder = Recorder::of_agent(&path, &server.addr(), &["--node", "w1"]);
         assert_eq!(wait_for_capture(recorder, &path), "");
         assert!(server.has_received(b"handshake") && server.has_received(b"Version\x01"));
         assert!(!server.has_received(b"AuthKey"));
@@ -205,7 +204,7 @@ fn the_recorder_reconnects_after_a_lost_connection() {
         [0, 20, 400, 1300].map(|cut| Reply::SendAndClose(bytes[..cut].to_vec())).into();
     replies.push(Reply::Send(bytes, 100_000));
     let server = Server::start(replies);
-    let recorder = RpcRecorder::start(&path, &server.addr(), &[]);
+    let recorder = Recorder::of_agent(&path, &server.addr(), &[]);
     let printed = wait_for_capture(recorder, &path);
     assert_eq!(server.connections(), 5);
     let agent = format!("serfsnap: agent at {}", server.addr());
@@ -219,7 +218,7 @@ fn the_recorder_waits_for_an_agent() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("rpc.snap");
     let addr = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-    let recorder = RpcRecorder::start(&path, &addr.to_string(), &[]);
+    let recorder = Recorder::of_agent(&path, &addr.to_string(), &[]);
     recorder.wait_for_message("Connection refused");
     let server = Server::start_at(addr, vec![Reply::Send(captured(), 100_000)]);
     wait_until("the whole stream is recorded", || is_captured(&path));
@@ -228,21 +227,24 @@ fn the_recorder_waits_for_an_agent() {
         recorder.stderr().matches("trying again").count() == 2
     });
     assert!(is_captured(&path), "a lost connection removes no node");
-    let (code, printed) = recorder.stop();
-    assert_eq!(code, Some(0), "{printed}");
+    recorder.stop();
     assert!(is_captured(&path));
 }
 
 #[test]
 fn the_recorder_exits_if_the_agent_refuses_it() {
-    let check = |options: &[&str], key, answers: Vec<Vec<u8>>, expect: &str, received: &[u8]| {
+    let check = |options: &[&str],
+                 key: Option<&str>,
+                 answers: Vec<Vec<u8>>,
+                 expect: &str,
+                 received: &[u8]| {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("rpc.snap");
         let server = Server::start(vec![Reply::AnswerEach(answers)]);
-        let (code, printed) =
-            RpcRecorder::with_key(&path, &server.addr(), options, key).wait_for_exit();
-        assert_eq!(code, Some(2), "{printed}");
-        assert_eq!(printed, format!("serfsnap: agent at {}: {expect}\n", server.addr()));
+        let mut command = rpc_command(&path, &server.addr(), options);
+        let ended = Recorder::start(command.envs(key.map(|key| ("SERF_RPC_AUTH", key)))).ended();
+        ended.assert_code(2);
+        assert_eq!(ended.stderr, format!("serfsnap: agent at {}: {expect}\n", server.addr()));
         assert!(server.has_received(received), "{received:?}");
         assert_eq!(inspect(&path, &[]).unwrap()["verdict"], "clean");
     };
@@ -265,7 +267,7 @@ fn another_server_is_reported_and_retried() {
     let web = b"HTTP/1.1 400 Bad Request\r\n\r\n".to_vec();
     let replies = vec![Reply::SendAndClose(web), Reply::Send(captured(), 100_000)];
     let server = Server::start(replies);
-    let recorder = RpcRecorder::start(&path, &server.addr(), &[]);
+    let recorder = Recorder::of_agent(&path, &server.addr(), &[]);
     let printed = wait_for_capture(recorder, &path);
     assert!(
         printed.contains("this is not Serf's RPC: no header: ")
@@ -286,7 +288,7 @@ fn an_endless_answer_needs_limited_memory() {
         Reply::Send(captured(), 100_000),
     ];
     let server = Server::start(replies);
-    let recorder = RpcRecorder::start(&path, &server.addr(), &[]);
+    let recorder = Recorder::of_agent(&path, &server.addr(), &[]);
     wait_until("the last reply is recorded", || server.connections() == 3 && is_captured(&path));
     let status = fs::read_to_string(format!("/proc/{}/status", recorder.id())).unwrap();
     let most = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
@@ -301,7 +303,7 @@ fn the_recorder_stops_while_the_server_is_silent() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("rpc.snap");
     let server = Server::start(vec![Reply::Send(Vec::new(), 1)]);
-    let recorder = RpcRecorder::start(&path, &server.addr(), &[]);
+    let recorder = Recorder::of_agent(&path, &server.addr(), &[]);
     wait_until("the recorder is connected", || server.has_received(b"handshake"));
-    assert_eq!(recorder.stop(), (Some(0), String::new()));
+    assert_eq!(recorder.stop(), "");
 }

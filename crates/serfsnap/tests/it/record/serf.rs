@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::common::rpc_recorder::RpcRecorder;
+use crate::common::recorder::Recorder;
 use crate::common::serf::{Agent, Case, SnapshotState};
 use crate::common::{inspect, nodes};
 
@@ -27,7 +27,7 @@ fn a_recorded_snapshot_equals_the_one_of_the_agent() {
     let Some(case) = Case::begin() else { return };
     let ours = case.path("ours.snap");
     let first = case.start("n1", &case.path("n1.snap"), None);
-    let recorder = RpcRecorder::start(&ours, &first.rpc(), &["--node", "n1"]);
+    let recorder = Recorder::of_agent(&ours, &first.rpc(), &["--node", "n1"]);
     let own = first.node("n1");
     let equal = |what: &str, agent: &Agent, alive: &[&String]| {
         let alive: Vec<_> = alive.iter().copied().cloned().collect();
@@ -86,8 +86,7 @@ fn a_recorded_snapshot_equals_the_one_of_the_agent() {
     let first = case.restart("n1", &snapshot, addresses);
     second.serf("join", &[own.split_once(' ').unwrap().1]).unwrap();
     equal("a start after the leave", &first, &[&own, &second_is, &fourth_is]);
-    let (code, printed) = recorder.stop();
-    case.check(&printed, code == Some(0));
+    recorder.stop();
     case.check("the snapshot is undamaged", inspect(&ours, &[]).unwrap()["verdict"] == "clean");
     let clocks = SnapshotState::of(&ours).clocks.map(|clock| clock.to_string()).join("/");
     case.proof(&format!(" clocks={clocks}"));

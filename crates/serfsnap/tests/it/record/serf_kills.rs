@@ -1,9 +1,7 @@
 //! Kills all agents of a cluster at once. Serf's own snapshots then lack the nodes that were not flushed.
 
-use crate::common::rpc_recorder::RpcRecorder;
+use crate::common::recorder::Recorder;
 use crate::common::serf::{Case, SnapshotState};
-
-use rustix::process::Signal;
 
 #[test]
 fn recorded_snapshots_survive_a_kill_of_all_agents() {
@@ -13,7 +11,7 @@ fn recorded_snapshots_survive_a_kill_of_all_agents() {
     let recorders: Vec<_> = agents
         .iter()
         .zip(&ours)
-        .map(|(agent, path)| RpcRecorder::start(path, &agent.rpc(), &[]))
+        .map(|(agent, path)| Recorder::of_agent(path, &agent.rpc(), &[]))
         .collect();
     for (agent, path) in agents.iter().zip(&ours) {
         case.wait("all three and the clocks are recorded", || {
@@ -24,8 +22,7 @@ fn recorded_snapshots_survive_a_kill_of_all_agents() {
     let snapshots = agents.each_ref().map(|agent| agent.snapshot.clone());
     let addresses = agents.map(crate::common::serf::Agent::kill);
     for recorder in recorders {
-        recorder.signal(Signal::KILL);
-        recorder.wait_for_exit();
+        recorder.kill();
     }
     let kept = |paths: &[std::path::PathBuf]| -> usize {
         paths.iter().map(|path| SnapshotState::of(path).alive.len()).sum()

@@ -209,10 +209,7 @@ fn a_bind_mounted_file_keeps_its_inode_and_its_events() {
             recorder.send(round);
         }
         recorder.wait_acked(workload.len());
-        let is_reported = |recorder: &Recorder| recorder.stderr().contains("mount its directory");
-        wait_until("the recorder reports why it cannot compact the file", || {
-            is_reported(&recorder)
-        });
+        recorder.wait_for_message("mount its directory");
         recorder.close().assert_code(0);
         assert_eq!(&read_model(&path), workload.model());
         assert_eq!(fs::metadata(&path).unwrap().ino(), inode);
@@ -222,7 +219,7 @@ fn a_bind_mounted_file_keeps_its_inode_and_its_events() {
         let more = Workload::random(workload.model(), 20, &mut rng);
         let mut recorder = Recorder::start(&mut command(&at, &options));
         recorder.send(&more.input);
-        wait_until("the recorder reports why it cannot write", || is_reported(&recorder));
+        recorder.wait_for_message("mount its directory");
         let ended = recorder.close();
         ended.assert_code(2);
         assert_eq!(ended.acked, 0);

@@ -215,9 +215,7 @@ fn recording_continues_after_the_directory_was_renamed_and_restored() {
     recorder.wait_acked(20);
     fs::rename(&here, &there).unwrap();
     recorder.send(&workload.input[20..30]);
-    wait_until("the recorder reports the missing file", || {
-        recorder.stderr().contains("stale: another program")
-    });
+    recorder.wait_for_message("stale: another program");
     assert_eq!(recorder.acked(), 20, "no line is acknowledged without the file");
     fs::rename(&there, &here).unwrap();
     recorder.wait_acked(30);
