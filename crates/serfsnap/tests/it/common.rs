@@ -4,6 +4,7 @@ pub(crate) mod changes;
 pub(crate) mod gossip_agent;
 pub(crate) mod guard;
 pub(crate) mod kernel;
+pub(crate) mod nobody;
 pub(crate) mod operators;
 pub(crate) mod program;
 pub(crate) mod recorder;
@@ -12,11 +13,12 @@ pub(crate) mod serf;
 mod tool;
 pub(crate) mod workload;
 
-use std::fs;
+use std::fs::{self, File};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 
+use tempfile::TempDir;
 pub(crate) use test_support::{pause, spin_until, wait_until};
 
 pub(crate) use self::tool::*;
@@ -59,4 +61,56 @@ pub(crate) fn contents(directory: &Path) -> Vec<(PathBuf, Vec<u8>)> {
         entries.map(|path| (path.clone(), fs::read(path).unwrap())).collect();
     contents.sort();
     contents
+}
+
+/// Returns the tool in a directory, with arguments that spaces separate.
+pub(crate) fn command_in(directory: impl AsRef<Path>, line: &str) -> Command {
+    let mut command = serfsnap();
+    command.args(line.split(' ')).current_dir(directory).stdin(Stdio::null());
+    command
+}
+
+/// Runs a [`command_in`] a directory.
+pub(crate) fn run_in(directory: impl AsRef<Path>, line: &str) -> Output {
+    command_in(directory, line).output().unwrap()
+}
+
+/// Checks the exit code of a [`command_in`] a directory, and that it prints each of these pieces. Returns all it prints.
+#[track_caller]
+pub(crate) fn check_in(
+    directory: impl AsRef<Path>,
+    line: &str,
+    code: i32,
+    pieces: &[&str],
+) -> String {
+    let output = run_in(directory, line);
+    let text = stdout(&output) + &stderr(&output);
+    assert_eq!(output.status.code(), Some(code), "{line}: {text}");
+    for piece in pieces {
+        assert!(text.contains(piece), "{line}: no {piece:?} in {text}");
+    }
+    text
+}
+
+/// Returns a new directory, and the path of a file in it that does not exist yet.
+pub(crate) fn temporary(name: &str) -> (TempDir, PathBuf) {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join(name);
+    (directory, path)
+}
+
+pub(crate) fn append(path: &Path, text: &str) {
+    File::options()
+        .create(true)
+        .append(true)
+        .open(path)
+        .unwrap()
+        .write_all(text.as_bytes())
+        .unwrap();
+}
+
+/// Starts a process called `sleep` that has the file open for reading.
+pub(crate) fn hold_open(path: &Path) -> KillOnDrop {
+    let mut sleep = test_support::command("sleep");
+    KillOnDrop(sleep.arg("600").stdin(File::open(path).unwrap()).spawn().unwrap())
 }

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 
 use crate::common::recorder::{self, Recorder};
-use crate::common::{KillOnDrop, assert_code, serfsnap, wait_until};
+use crate::common::{KillOnDrop, append, assert_code, serfsnap, temporary, wait_until};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
@@ -81,13 +81,8 @@ fn summary(row: &serde_json::Value) -> String {
     }
 }
 
-fn append(path: &Path, text: &str) {
-    OpenOptions::new().append(true).open(path).unwrap().write_all(text.as_bytes()).unwrap();
-}
-
 fn file(text: &str) -> (TempDir, PathBuf) {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("live.snap");
+    let (directory, path) = temporary("live.snap");
     fs::write(&path, text).unwrap();
     (directory, path)
 }
@@ -100,8 +95,7 @@ fn event(kind: &str, name: &str, addr: &str) -> String {
 
 #[test]
 fn follow_continues_after_compactions() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("live.snap");
+    let (_directory, path) = temporary("live.snap");
     let small = ["--min-compact-size", "4KiB", "--flush-interval", "1ms", "--durability", "os"];
     let mut recorder = Recorder::start(&mut recorder::command(&path, &small));
     recorder.send(&[event("join", "own", "10.0.0.1")]);
@@ -222,8 +216,7 @@ fn follow_reads_the_old_file_to_its_end() {
 
 #[test]
 fn follow_prints_unsealed_lines_after_sealed_ones() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("live.snap");
+    let (_directory, path) = temporary("live.snap");
     let mut recorder = Recorder::start(&mut recorder::command(&path, &[]));
     recorder.send(&[event("join", "a", "10.0.0.1")]);
     recorder.wait_acked(1);

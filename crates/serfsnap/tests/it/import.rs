@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 
 use crate::common::{
-    KillOnDrop, assert_code, contents, corpus, inspect, serfsnap, start, stderr, stdout, wait_until,
+    KillOnDrop, assert_code, contents, corpus, inspect, serfsnap, start, stderr, stdout, temporary,
+    wait_until,
 };
 use serde_json::Value;
 
@@ -93,8 +94,7 @@ fn the_new_file_and_its_lock_have_the_owner_of_the_old_file() {
 
 #[test]
 fn an_existing_file_is_only_replaced_with_yes() {
-    let directory = tempfile::tempdir().unwrap();
-    let out = directory.path().join("snapshot");
+    let (directory, out) = temporary("snapshot");
     let old = fs::read(corpus("05-a-events-queries.snap")).unwrap();
     fs::write(&out, &old).unwrap();
     let before = contents(directory.path());
@@ -117,8 +117,7 @@ fn an_existing_file_is_only_replaced_with_yes() {
 
 #[test]
 fn a_file_with_a_running_recorder_is_refused() {
-    let directory = tempfile::tempdir().unwrap();
-    let out = directory.path().join("snapshot");
+    let (_directory, out) = temporary("snapshot");
     let recorder = KillOnDrop(start(serfsnap().arg("record").arg(&out)));
     wait_until("the recorder has the lock", || with_suffix(&out, ".lock").exists() && out.exists());
     let file = corpus("serf-crate/a-b-moved.bin");

@@ -5,7 +5,9 @@ use std::net::TcpListener;
 use std::path::Path;
 
 use crate::common::gossip_agent::{closed, recorded, start};
-use crate::common::{assert_code, inspect, nodes, run, run_with_input, serfsnap, stderr, stdout};
+use crate::common::{
+    assert_code, inspect, nodes, run, run_with_input, serfsnap, stderr, stdout, temporary,
+};
 use serde_json::Value;
 
 /// The members in the answer of Serf.
@@ -19,8 +21,7 @@ fn every_option_for_a_member_list_takes_the_output() {
     for list in [table, json] {
         assert_code(&list, 0);
         let list = list.stdout;
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("s1.snap");
+        let (_directory, path) = temporary("s1.snap");
         let with_list = |arguments: &[&str]| {
             let output = run_with_input(serfsnap().args(arguments).arg(&path), &list);
             assert_eq!(stderr(&output), "");
@@ -44,8 +45,7 @@ fn every_option_for_a_member_list_takes_the_output() {
 fn prune_keeps_the_nodes_in_the_output() {
     let addr = start(recorded("serf.bin")).to_string();
     let list = run(["members", &addr]).stdout;
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("s1.snap");
+    let (_directory, path) = temporary("s1.snap");
     let nodes = BOTH.map(|node| format!("alive: {node}\n")).concat();
     fs::write(&path, nodes + "alive: old 10.0.0.9:17946\n").unwrap();
     let mut prune = serfsnap();

@@ -4,7 +4,7 @@ use std::fs;
 
 use snapshot_engine::MAX_FINDINGS;
 
-use crate::common::{assert_code, inspect, run_with_input, serfsnap, stdout};
+use crate::common::{assert_code, inspect, run_with_input, serfsnap, stdout, temporary};
 
 const HEALTHY: &str = "alive: a 10.0.0.1:1\nalive: b 10.0.0.2:1\nevent-clock: 7\n";
 const POISON: &str = "event-clock: 18446744073709551615\n";
@@ -12,8 +12,7 @@ const SET_CLOCK: &str = "set-clock --event-clock 7";
 
 #[track_caller]
 fn check(lines: &str, fix: &str) {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("a");
+    let (directory, path) = temporary("a");
     fs::write(&path, format!("{HEALTHY}{lines}")).unwrap();
     let run =
         |line: &str| run_with_input(serfsnap().args(line.split(' ')).current_dir(&directory), b"");

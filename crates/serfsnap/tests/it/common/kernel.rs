@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 use tempfile::TempDir;
 use test_support::{number, test_name};
 
-use crate::common::wait_until;
+use crate::common::{temporary, wait_until};
 
 /// Time limit for a system program, in seconds.
 const LIMIT_SECONDS: &str = "30";
@@ -99,8 +99,7 @@ impl Mount {
     /// # Errors
     /// Explains why it cannot be mounted here.
     pub(crate) fn new(arguments: &[&str]) -> Result<Self, String> {
-        let dir = tempfile::tempdir().unwrap();
-        let at = dir.path().join("mounted");
+        let (dir, at) = temporary("mounted");
         fs::create_dir(&at).unwrap();
         let what = arguments.iter().map(|&argument| argument.to_owned()).collect();
         let mount = Self { at, _dir: dir, what };

@@ -6,8 +6,8 @@
 //! Without `serf` on the PATH the tests with real agents print that they were skipped and pass.
 
 mod code_blocks;
-pub(crate) mod consul;
-pub(crate) mod damage;
+mod consul;
+mod damage;
 mod files;
 mod foreign_nodes;
 mod host;

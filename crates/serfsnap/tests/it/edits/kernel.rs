@@ -1,16 +1,14 @@
 //! The editing commands on a full disk, as root, and on files that another process uses.
 
-use std::fs::{self, File, Permissions};
+use std::fs::{self, Permissions};
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 
 use crate::common::kernel::{Case, Mount, run};
+use crate::common::nobody::{NOBODY, Nobody};
 use crate::common::recorder::{Recorder, command};
-use crate::common::{KillOnDrop, assert_code, contents, copy_program, serfsnap, stderr};
-
-const NOBODY: u32 = 65_534;
+use crate::common::{assert_code, contents, hold_open, serfsnap, stderr, temporary};
 
 /// A file that every command changes.
 const FILE: &[u8] = b"# by hand\nalive: a 10.0.0.1:1\nalive: b 10.0.0.2:1\nalive: c 10.0.0.3:1\nnot-alive: b\nevent-clock: 9\nalive: to";
@@ -76,17 +74,11 @@ fn an_edit_on_a_full_disk_keeps_the_old_file() {
 #[test]
 fn an_edit_by_root_keeps_the_owner_of_the_file() {
     let case = Case("edit-rights");
-    if !rustix::process::geteuid().is_root() {
-        return case.skip("only root can become another user");
-    }
-    let outer = tempfile::tempdir().unwrap();
-    fs::set_permissions(outer.path(), Permissions::from_mode(0o755)).unwrap();
-    let program = outer.path().join("program");
-    copy_program(&program);
+    let Ok(nobody) = Nobody::new(0o755).map_err(|why| case.skip(&why)) else { return };
     for (number, what) in EDITS.iter().enumerate() {
         // The modes of a new file and of one that Serf has compacted.
         for (mode, after) in [(0o600, 0o600), (0o755, 0o644)] {
-            let dir = outer.path().join(format!("{number}-{mode:o}"));
+            let dir = nobody.path(&format!("{number}-{mode:o}"));
             fs::create_dir(&dir).unwrap();
             let path = dir.join("owned.snap");
             fs::write(&path, FILE).unwrap();
@@ -103,9 +95,8 @@ fn an_edit_by_root_keeps_the_owner_of_the_file() {
             }
             assert_eq!(names(&dir).len(), 3, "{what:?}: {:?}", names(&dir));
             // At its next start the agent takes the lock, appends, and replaces the file.
-            let mut next = test_support::command(&program);
+            let mut next = nobody.serfsnap();
             next.args(["record", "--ack", "--durability", "always"]).arg(&path);
-            next.uid(NOBODY).gid(NOBODY).current_dir("/");
             let mut recorder = Recorder::start(&mut next);
             let join =
                 r#"{"event":"member-join","members":[{"name":"z","addr":"10.0.0.9","port":1}]}"#;
@@ -114,9 +105,10 @@ fn an_edit_by_root_keeps_the_owner_of_the_file() {
             let ended = recorder.close();
             ended.assert_code(0);
             assert!(ended.stderr.is_empty(), "{what:?}: {}", ended.stderr);
-            let mut compact = test_support::command(&program);
-            compact.args(["revive", "--yes"]).arg(&path).uid(NOBODY).gid(NOBODY).current_dir("/");
-            assert_code(&compact.stdin(Stdio::null()).output().unwrap(), 0);
+            assert_code(
+                &nobody.serfsnap().args(["revive", "--yes"]).arg(&path).output().unwrap(),
+                0,
+            );
         }
     }
     case.proof(&format!("checks={}", 2 * EDITS.len()));
@@ -125,16 +117,10 @@ fn an_edit_by_root_keeps_the_owner_of_the_file() {
 #[test]
 fn an_edit_refuses_a_file_in_use() {
     let case = Case("edit-in-use");
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("used.snap");
+    let (dir, path) = temporary("used.snap");
     fs::write(&path, FILE).unwrap();
     let before = contents(dir.path());
-    let sleep = test_support::command("sleep")
-        .arg("600")
-        .stdin(File::open(&path).unwrap())
-        .spawn()
-        .unwrap();
-    let holder = KillOnDrop(sleep);
+    let holder = hold_open(&path);
     for what in EDITS {
         let output = edit(what, &path);
         assert_code(&output, 2);

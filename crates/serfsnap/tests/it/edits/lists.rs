@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::common::{KillOnDrop, run_with_input, serfsnap, start, stderr, wait_until};
+use crate::common::{KillOnDrop, run_with_input, serfsnap, start, stderr, temporary, wait_until};
 
 use test_support::http::Server;
 
@@ -16,8 +16,7 @@ const MEMBERS: &str = "Node   Address        Status  Type    Build  Protocol  DC
 /// Runs a command with a list. `expect` is the snapshot afterwards, or a part of the refusal.
 #[track_caller]
 fn check(snapshot: &str, command: &str, list: &str, expect: Result<&str, &str>) {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("snapshot");
+    let (_directory, path) = temporary("snapshot");
     fs::write(&path, snapshot).unwrap();
     let output =
         run_with_input(serfsnap().args(command.split(' ')).arg("-").arg(&path), list.as_bytes());

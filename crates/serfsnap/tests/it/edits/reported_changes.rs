@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 
 use crate::common::changes::{apply_changes, model_of};
-use crate::common::{contents, serfsnap, stderr};
+use crate::common::{contents, serfsnap, stderr, temporary};
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseResult;
 use serde_json::Value;
@@ -235,8 +235,7 @@ fn check_revived(file: &[u8], before: &Model, after: &Model, all: bool) {
 }
 
 fn check(file: &[u8], command: &[String]) -> TestCaseResult {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("snapshot");
+    let (directory, path) = temporary("snapshot");
     fs::write(&path, file).unwrap();
     let dry = run(command, &[], &path);
     prop_assert!(
@@ -321,8 +320,7 @@ fn nodes_before_a_leave_cause_no_omissions_after_it() {
         // `a` returns at its old address, which leaves the new one to `b`.
         "#@failed: b 10.0.0.2:1 0\n#@failed: a 10.0.0.2:1 0\n",
     ] {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("snapshot");
+        let (_directory, path) = temporary("snapshot");
         fs::write(&path, [before, after].concat()).unwrap();
         let output = run(&["revive".to_owned()], &["--with-failed", "--yes"], &path);
         let shown: Value = serde_json::from_slice(&output.stdout).unwrap();

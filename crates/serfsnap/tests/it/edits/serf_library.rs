@@ -10,7 +10,7 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 
 use crate::common::changes::{apply_changes, bytes, model_of};
-use crate::common::{assert_code, corpus, serfsnap};
+use crate::common::{assert_code, corpus, serfsnap, temporary};
 use serde_json::Value;
 use snapshot_model::Model;
 use tempfile::TempDir;
@@ -102,8 +102,7 @@ impl SerfLibrary {
         for (&(file, ref before), edit) in
             files.iter().flat_map(|file| EDITS.map(|edit| (file, edit)))
         {
-            let dir = tempfile::tempdir().unwrap();
-            let path = dir.path().join("edited.snap");
+            let (_dir, path) = temporary("edited.snap");
             fs::write(&path, file).unwrap();
             let mut command = serfsnap();
             command.args(edit).args(["--yes", "--format", "json"]).arg(&path);

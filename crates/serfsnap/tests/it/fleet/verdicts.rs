@@ -5,14 +5,15 @@ use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
 
-use crate::common::operators::{check, check_text, serfsnap};
+use crate::common::check_in;
+use crate::common::operators::{FILES, check, check_text, serfsnap};
 
 /// A copy of a stored fleet that a test may change.
 struct Copy(TempDir);
 
 impl Copy {
     fn of(fleet: &str) -> Self {
-        let files = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/operators/files/fleet");
+        let files = Path::new(FILES).join("fleet");
         let copy = Self(tempfile::tempdir().unwrap());
         copy_directory(&files.join(fleet), &copy.path("all"));
         copy
@@ -25,15 +26,7 @@ impl Copy {
     /// Runs the tool beside the copy, which is called `all`, and checks the exit code and pieces of the output.
     #[track_caller]
     fn check(&self, arguments: &str, exit_code: i32, pieces: &[&str]) -> String {
-        let mut command = test_support::command(env!("CARGO_BIN_EXE_serfsnap"));
-        let output = command.args(arguments.split(' ')).current_dir(&self.0).output().unwrap();
-        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-        let text = text.replace('\\', "/");
-        assert_eq!(output.status.code(), Some(exit_code), "{arguments}: {text}");
-        for piece in pieces {
-            assert!(text.contains(piece), "{arguments}: no {piece:?} in {text}");
-        }
-        text
+        check_in(&self.0, arguments, exit_code, pieces)
     }
 }
 

@@ -3,6 +3,7 @@
 use std::fs;
 
 use crate::common::operators::{check, check_text};
+use crate::common::temporary;
 
 #[test]
 fn spaces_at_the_ends_of_lines_are_ignored() {
@@ -32,8 +33,7 @@ fn typing_mistakes_and_missing_ports_are_understood() {
 /// Both editors and crashes leave files without a newline at the end.
 #[test]
 fn a_complete_last_line_without_a_newline_is_kept() {
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("typed");
+    let (_dir, path) = temporary("typed");
     let file = path.display();
     let nodes = "alive: a 10.0.0.1:8301\nalive: b 10.0.0.2:8301\n";
     fs::write(&path, format!("{nodes}alive: c 10.0.0.3:8301")).unwrap();
@@ -50,8 +50,7 @@ fn a_complete_last_line_without_a_newline_is_kept() {
 
 #[test]
 fn utf_16_is_read_and_repaired() {
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("notepad");
+    let (_dir, path) = temporary("notepad");
     let text = "\u{feff}alive: a 10.0.0.1:8301\r\nalive: b 10.0.0.2:8301\r\nclock: 7\r\n";
     fs::write(&path, text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>()).unwrap();
     let file = path.display().to_string();

@@ -11,9 +11,9 @@ use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
 use crate::common::kernel::{Case, run};
+use crate::common::nobody::NOBODY;
 use crate::common::{KillOnDrop, assert_code, copy_program, corpus, stderr, stdout, wait_until};
 
-const NOBODY: u32 = 65_534;
 const SNAPSHOT: &str = "alive: a 10.0.0.1:1\nalive: b 10.0.0.2:1\n";
 const ACCESS_LIST: &str = "system.posix_acl_access";
 const AS_NOBODY: &str = "setpriv --reuid 65534 --regid 65534 --clear-groups";

@@ -7,7 +7,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
-use crate::common::{assert_code, serfsnap, stderr, stdout};
+use crate::common::{assert_code, serfsnap, stderr, stdout, temporary};
 use serde_json::Value;
 
 /// Number of nodes, and of entries in each list.
@@ -37,8 +37,7 @@ struct Snapshot {
 
 impl Snapshot {
     fn new() -> Self {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("large.snap");
+        let (directory, path) = temporary("large.snap");
         write(&path, |number| format!("alive: {} {}:7946", name(number), ip(10, number)));
         Self { directory, path }
     }

@@ -3,11 +3,13 @@
 use std::fs::{self, File};
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
+use std::process::{Command, Output};
 
 use tempfile::TempDir;
 
-use crate::common::{KillOnDrop, assert_code, contents, corpus, serfsnap, stderr, stdout};
+use crate::common::{
+    KillOnDrop, assert_code, command_in, contents, corpus, run_in, stderr, stdout,
+};
 use crate::guard::joins::{OTHER, agent_with_missing_node};
 
 const SNAPSHOT: &[u8] = b"alive: s1 10.0.0.1:8301\nalive: s2 10.0.0.2:8301\n";
@@ -22,16 +24,6 @@ fn directory(files: &[(&str, &[u8])]) -> TempDir {
         fs::write(path, bytes).unwrap();
     }
     directory
-}
-
-fn command(directory: &TempDir, line: &str) -> Command {
-    let mut command = serfsnap();
-    command.args(line.split(' ')).current_dir(directory).stdin(Stdio::null());
-    command
-}
-
-fn run(directory: &TempDir, line: &str) -> Output {
-    command(directory, line).output().unwrap()
 }
 
 fn backups(directory: &Path) -> Vec<(PathBuf, Vec<u8>)> {
@@ -71,10 +63,10 @@ fn generated_output_never_replaces_a_file_of_an_agent() {
         let before = fs::read(path(name)).ok();
         symlink(name, path("serfsnap.1")).unwrap();
         for output in [
-            run(&directory, &format!("export --to csv in -o {name}")),
-            run(&directory, "export --to retry-join in -o serfsnap.1"),
-            run(&directory, &format!("report in -o {name}")),
-            run(&directory, "man --dir ."),
+            run_in(&directory, &format!("export --to csv in -o {name}")),
+            run_in(&directory, "export --to retry-join in -o serfsnap.1"),
+            run_in(&directory, &format!("report in -o {name}")),
+            run_in(&directory, "man --dir ."),
             agent.guard(&path("state"), &["--metrics", path(name).to_str().unwrap()]),
         ] {
             assert!(stderr(&output).contains("an agent may need"), "{name}: {}", stderr(&output));
@@ -85,11 +77,11 @@ fn generated_output_never_replaces_a_file_of_an_agent() {
     }
     // Nothing shows whose file this is, so only the second name gets the page.
     fs::hard_link(path("consul/serf/remote.snapshot"), path("empty")).unwrap();
-    assert_code(&run(&directory, "report in -o empty"), 0);
+    assert_code(&run_in(&directory, "report in -o empty"), 0);
     assert_eq!(fs::read(path("consul/serf/remote.snapshot")).unwrap(), b"");
     for harmless in ["peers.json", "consul/nodes.csv", "consul/serf/nodes.csv", "consul/raft/../a"]
     {
-        assert_code(&run(&directory, &format!("export --to csv in -o {harmless}")), 0);
+        assert_code(&run_in(&directory, &format!("export --to csv in -o {harmless}")), 0);
     }
 }
 
@@ -102,7 +94,7 @@ fn no_snapshot_replaces_another_file_of_an_agent() {
     let agent = agent_with_missing_node(OTHER);
     for (name, _) in &files[..3] {
         for line in ["record", "repair --yes --allow-empty", "import binary --yes -o"] {
-            assert_code(&run(&directory, &format!("{line} {name}")), 2);
+            assert_code(&run_in(&directory, &format!("{line} {name}")), 2);
         }
         assert_code(&agent.guard(&directory.path().join(name), &[]), 2);
     }
@@ -131,7 +123,7 @@ fn only_a_file_that_the_command_did_not_write_is_kept_as_a_backup() {
         ("report in -o out", "out", "<!doctype html>\n<p>Our shop\n"),
         ("man --dir .", "serfsnap-check.1", "notes\n"),
     ] {
-        check(name, old, &|directory| run(directory, line));
+        check(name, old, &|directory| run_in(directory, line));
     }
     let agent = agent_with_missing_node(OTHER);
     check("out", "node_load1 3\n", &|directory| {
@@ -150,7 +142,7 @@ fn an_empty_file_is_refused_only_if_a_process_appends_to_it() {
         let holder =
             Command::new("sleep").arg("600").stdout(open("out")).stderr(open("state")).spawn();
         let _holder = KillOnDrop(holder.unwrap());
-        assert_code(&run(&directory, "export --to csv in -o out"), code);
+        assert_code(&run_in(&directory, "export --to csv in -o out"), code);
         assert_code(&agent.guard(&path("state"), &[]), code);
         for name in ["out", "state"] {
             assert_eq!(fs::read(path(name)).unwrap().is_empty(), appends);
@@ -161,12 +153,12 @@ fn an_empty_file_is_refused_only_if_a_process_appends_to_it() {
 #[test]
 fn descriptors_are_written_and_never_read_or_replaced() {
     let directory = directory(&[("log", b"earlier\n")]);
-    let page = stdout(&run(&directory, "report in -o /dev/stdout"));
+    let page = stdout(&run_in(&directory, "report in -o /dev/stdout"));
     assert!(page.starts_with("<!doctype html") && page.trim_end().ends_with("</html>"));
-    assert!(stderr(&run(&directory, "report in -o /dev/fd/2")).starts_with("<!doctype html"));
+    assert!(stderr(&run_in(&directory, "report in -o /dev/fd/2")).starts_with("<!doctype html"));
     let path = directory.path().join("log");
     let log = || File::options().append(true).open(&path).unwrap();
-    let export = |out| command(&directory, &format!("export --to csv in -o {out}"));
+    let export = |out| command_in(&directory, &format!("export --to csv in -o {out}"));
     assert_code(&export("/dev/stdout").stdout(log()).output().unwrap(), 0);
     assert_code(&export("/dev/stderr").stderr(log()).output().unwrap(), 0);
     let snapshot = File::open(directory.path().join("in")).unwrap();
@@ -182,7 +174,7 @@ fn the_guard_refuses_the_snapshot_of_any_agent() {
         ("clocks", b"clock: 1\n"),
         ("edited", SNAPSHOT),
     ]);
-    assert_code(&run(&directory, "compact --yes edited"), 0);
+    assert_code(&run_in(&directory, "compact --yes edited"), 0);
     let path = |name: &str| directory.path().join(name);
     fs::remove_file(path("edited.lock")).unwrap();
     symlink("serf", path("link")).unwrap();

@@ -1,6 +1,7 @@
 //! Peers that the agent of a snapshot can contact, and the join lists with them.
 
-use crate::common::operators::{check, check_text, serfsnap};
+use crate::common::operators::{FILES, check, check_text, serfsnap};
+use crate::common::{command_in, run_with_input, stdout};
 
 #[test]
 fn a_join_list_omits_the_agent_itself() {
@@ -61,17 +62,8 @@ fn a_node_whose_address_was_reused_is_not_revived() {
 
 /// Runs the tool with a member list as its standard input.
 fn with_members(arguments: &str, list: &str) -> (i32, String) {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("members");
-    std::fs::write(&path, list).unwrap();
-    let files = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/operators/files");
-    let output = test_support::command(env!("CARGO_BIN_EXE_serfsnap"))
-        .args(arguments.split(' '))
-        .current_dir(files)
-        .stdin(std::fs::File::open(path).unwrap())
-        .output()
-        .unwrap();
-    (output.status.code().unwrap(), String::from_utf8(output.stdout).unwrap())
+    let output = run_with_input(&mut command_in(FILES, arguments), list.as_bytes());
+    (output.status.code().unwrap(), stdout(&output))
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::fs;
 use std::net::TcpListener;
 
 use crate::common::gossip_agent::{alone, closed, recorded, start, start_with};
-use crate::common::{assert_code, inspect, run_with_input, serfsnap, stderr, stdout};
+use crate::common::{assert_code, inspect, run_with_input, serfsnap, stderr, stdout, temporary};
 use serde_json::{Value, json};
 
 #[test]
@@ -22,8 +22,7 @@ fn inspect_asks_every_peer_except_the_agent_itself() {
         ("nowhere", format!("no-such-host.invalid:{port}")),
     ];
     let alive = nodes.map(|(name, addr)| format!("alive: {name} {addr}\n")).concat();
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("own.snap");
+    let (_directory, path) = temporary("own.snap");
     fs::write(&path, format!("{alive}#@failed: closed {closed} 1763867000000\n")).unwrap();
 
     let object = inspect(&path, &["--probe"]).unwrap();
@@ -59,8 +58,7 @@ fn inspect_asks_every_peer_except_the_agent_itself() {
 
 #[test]
 fn inspect_names_the_command_against_a_node_that_was_replaced() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("own.snap");
+    let (_directory, path) = temporary("own.snap");
     let (web, db) = (start_with(alone("web-1")), start_with(alone("db-1")));
     // The log alone would take old-2 for the current node at its address.
     let file = format!(
@@ -135,8 +133,7 @@ fn fleet_reports_agents_that_answer_for_others() {
 
 #[test]
 fn an_encrypted_agent_needs_its_keyring() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("own.snap");
+    let (_directory, path) = temporary("own.snap");
     let secret = start(recorded("encrypted-128.bin"));
     fs::write(&path, format!("alive: own 127.0.63.6:1\nalive: secret {secret}\n")).unwrap();
     let ask = |options: &[&str], keyring: &str| {
@@ -160,8 +157,7 @@ fn an_encrypted_agent_needs_its_keyring() {
 
 #[test]
 fn fleet_counts_a_key_that_does_not_fit_as_a_fault() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("own.snap");
+    let (_directory, path) = temporary("own.snap");
     let secret = start(recorded("encrypted-128.bin"));
     fs::write(&path, format!("alive: own 127.0.63.6:1\nalive: secret {secret}\n")).unwrap();
     let kinds = |keyring: &str| {

@@ -3,13 +3,12 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io::Read;
-use std::os::unix::fs::{MetadataExt, PermissionsExt};
-use std::os::unix::process::CommandExt;
+use std::os::unix::fs::PermissionsExt;
 use std::process::Stdio;
 
+use crate::common::nobody::Nobody;
 use crate::common::{
-    assert_code, contents, copy_program, corpus, run, run_with_input, serfsnap, start, stderr,
-    stdout,
+    assert_code, contents, corpus, run, run_with_input, serfsnap, start, stderr, stdout, temporary,
 };
 
 /// Every command that reads a whole file, which is its last argument.
@@ -78,8 +77,7 @@ fn a_line_of_100_mebibytes_needs_little_memory() {
 
 #[test]
 fn commands_exit_quietly_when_their_output_is_closed() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("long.snap");
+    let (_directory, path) = temporary("long.snap");
     // One node that moves very often, and many that stay.
     let stay: Vec<_> = (0..20_000).map(|n| format!("alive: node-{n} 10.0.0.1:1\n")).collect();
     let moves = "alive: a 10.0.0.1:1\nalive: a 10.0.0.2:1\n".repeat(100_000);
@@ -140,8 +138,7 @@ fn a_failed_write_of_the_output_is_an_error() {
 #[test]
 fn control_characters_in_names_are_escaped() {
     let hostile = b"alive: \x1b]0;owned\x07\xc2\x9b31m\x7f\xe2\x80\xae\r\x08 10.0.0.1:1\n\x1b[2J\nalive: x\x1b 10.0.0.1:x\x1b\n";
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("evil\x1b[2J\n.snap");
+    let (directory, path) = temporary("evil\x1b[2J\n.snap");
     fs::write(&path, hostile).unwrap();
     for line in [
         "inspect",
@@ -177,8 +174,7 @@ fn colours_are_only_for_terminals() {
 
 #[test]
 fn the_progress_bar_is_only_for_terminals() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("much.snap");
+    let (_directory, path) = temporary("much.snap");
     // The file is larger than 16 MiB, which is the limit for a progress bar.
     fs::write(&path, "alive: a-name-of-some-length 10.0.0.1:7946\n".repeat(420_000)).unwrap();
     let program = env!("CARGO_BIN_EXE_serfsnap");
@@ -196,28 +192,11 @@ fn the_progress_bar_is_only_for_terminals() {
 
 #[test]
 fn a_permission_error_names_the_owner() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("secret.snap");
+    let Ok(nobody) = Nobody::new(0o755).map_err(test_support::skip) else { return };
+    let path = nobody.path("secret.snap");
     fs::write(&path, "alive: a 10.0.0.1:1\n").unwrap();
     fs::set_permissions(&path, fs::Permissions::from_mode(0o600)).unwrap();
-    fs::set_permissions(directory.path(), fs::Permissions::from_mode(0o755)).unwrap();
-    let owner = fs::metadata(&path).unwrap().uid();
-    if owner != 0 {
-        test_support::skip("only root can become another user");
-        return;
-    }
-    // Other users may have no access to the original program, so the test copies it.
-    let program = directory.path().join("serfsnap");
-    copy_program(&program);
-    let mut command = test_support::command(&program);
-    command.arg("inspect").arg(&path).current_dir("/").uid(65_534).gid(65_534);
-    let output = match command.output() {
-        Ok(output) => output,
-        Err(error) => {
-            test_support::skip(format!("cannot run as another user here: {error}"));
-            return;
-        }
-    };
+    let output = nobody.serfsnap().arg("inspect").arg(&path).output().unwrap();
     assert_code(&output, 2);
     assert!(
         stderr(&output).contains("the file belongs to user 0 and has mode 0600"),

@@ -6,7 +6,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use crate::common::serfsnap;
+use crate::common::{serfsnap, temporary};
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use rustix::termios::{Winsize, tcsetwinsize};
 use unicode_width::UnicodeWidthStr;
@@ -116,8 +116,7 @@ fn file(bytes: &[u8]) -> (tempfile::NamedTempFile, File) {
 
 #[test]
 fn names_cannot_control_the_terminal() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("evil\x1b[2J\n.snap");
+    let (directory, path) = temporary("evil\x1b[2J\n.snap");
     fs::write(&path, HOSTILE).unwrap();
     let missing = directory.path().join("\x1b[2Jgone");
     for line in READING {
@@ -181,8 +180,7 @@ fn long() -> String {
 
 #[test]
 fn rows_fit_the_terminal() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("long.snap");
+    let (directory, path) = temporary("long.snap");
     fs::write(&path, long()).unwrap();
     let whole = directory.path().join("whole.snap");
     let lines = long();
@@ -212,8 +210,7 @@ fn rows_fit_the_terminal() {
 
 #[test]
 fn the_verdict_comes_last_if_there_are_many_nodes() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("big.snap");
+    let (_directory, path) = temporary("big.snap");
     let node = |node| format!("alive: node-{node} 10.1.{}.{}:7946\n", node / 250, node % 250);
     let nodes: String = (0..14_000).map(node).collect();
     // Two names at one address need action.
@@ -238,8 +235,7 @@ fn long_lines_are_shortened_in_text_output() {
     const MEGABYTE: usize = 1 << 20;
     /// Several cells of a row may be shortened, each to 1024 columns.
     const LONGEST: usize = 2500;
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("long.snap");
+    let (_directory, path) = temporary("long.snap");
     let long = "n".repeat(MEGABYTE - 100);
     let lines = [
         long.clone(),

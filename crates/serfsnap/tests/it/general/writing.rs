@@ -1,13 +1,13 @@
 //! Tests which files the commands that write refuse, and what they leave unchanged.
 
-use std::fs::{self, File};
+use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 
+use crate::common::nobody::{NOBODY, Nobody};
 use crate::common::{
-    KillOnDrop, assert_code, contents, copy_program, corpus, serfsnap, stderr, stdout,
+    assert_code, contents, corpus, hold_open, serfsnap, stderr, stdout, temporary,
 };
 
 const WRITERS: [&[&str]; 8] = [
@@ -78,16 +78,10 @@ fn files_that_are_no_snapshots_are_refused() {
 
 #[test]
 fn a_file_in_use_is_refused() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("live.snap");
+    let (directory, path) = temporary("live.snap");
     fs::copy(corpus("06-c-graceful-leave.snap"), &path).unwrap();
     let before = contents(directory.path());
-    let sleep = test_support::command("sleep")
-        .arg("600")
-        .stdin(File::open(&path).unwrap())
-        .spawn()
-        .unwrap();
-    let holder = KillOnDrop(sleep);
+    let holder = hold_open(&path);
     for command in [WRITERS[0], WRITERS[2]] {
         let output = run(command, &path);
         assert_code(&output, 2);
@@ -103,50 +97,32 @@ fn a_file_in_use_is_refused() {
 
 #[test]
 fn users_who_cannot_check_for_other_processes_are_refused() {
-    let directory = tempfile::tempdir().unwrap();
-    if fs::metadata(directory.path()).unwrap().uid() != 0 {
-        test_support::skip("only root can become another user");
-        return;
-    }
-    let path = directory.path().join("other.snap");
+    let Ok(nobody) = Nobody::new(0o777).map_err(test_support::skip) else { return };
+    let path = nobody.path("other.snap");
     fs::copy(corpus("06-c-graceful-leave.snap"), &path).unwrap();
-    let open =
-        |path: &Path, mode| fs::set_permissions(path, PermissionsExt::from_mode(mode)).unwrap();
-    open(&path, 0o666);
-    open(directory.path(), 0o777);
-    // Other users may have no access to the original program.
-    let program = directory.path().join("serfsnap");
-    copy_program(&program);
-    let as_nobody = |command: &[&str]| {
-        let mut line = test_support::command(&program);
-        line.args(command).arg(&path).current_dir("/").stdin(Stdio::null());
-        line.uid(65_534).gid(65_534).output()
-    };
-    let Ok(output) = as_nobody(&["compact", "--yes"]) else {
-        test_support::skip("cannot run as another user here");
-        return;
-    };
+    fs::set_permissions(&path, PermissionsExt::from_mode(0o666)).unwrap();
+    let as_nobody = |command: &[&str]| nobody.serfsnap().args(command).arg(&path).output().unwrap();
+    let output = as_nobody(&["compact", "--yes"]);
     assert_code(&output, 2);
     assert!(
         stderr(&output).contains("this user is neither root nor the owner of the file"),
         "{}",
         stderr(&output)
     );
-    assert_code(&as_nobody(&["record"]).unwrap(), 2);
+    assert_code(&as_nobody(&["record"]), 2);
     // The owner of the file can check whether it is in use.
-    chown(&path, Some(65_534), Some(65_534)).unwrap();
-    let output = as_nobody(&["compact", "--yes"]).unwrap();
+    chown(&path, Some(NOBODY), Some(NOBODY)).unwrap();
+    let output = as_nobody(&["compact", "--yes"]);
     assert_code(&output, 0);
     let backup = backups(&path).remove(0);
     for path in [&path, &backup] {
-        assert_eq!(fs::metadata(path).unwrap().uid(), 65_534);
+        assert_eq!(fs::metadata(path).unwrap().uid(), NOBODY);
     }
 }
 
 #[test]
 fn a_dry_run_changes_nothing() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("dry.snap");
+    let (directory, path) = temporary("dry.snap");
     fs::copy(corpus("12-a-just-before-compaction.snap"), &path).unwrap();
     let before = contents(directory.path());
     let output = run(&["compact"], &path);
@@ -223,8 +199,7 @@ fn a_compaction_keeps_the_state_for_both_settings() {
 
 #[test]
 fn a_compaction_keeps_comments_modes_and_links() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("real.snap");
+    let (directory, path) = temporary("real.snap");
     fs::write(&path, "# do not touch\nalive: a 10.0.0.1:1\nalive: a 10.0.0.2:1\n").unwrap();
     fs::set_permissions(&path, PermissionsExt::from_mode(0o755)).unwrap();
     let link = directory.path().join("link.snap");

@@ -6,14 +6,13 @@ mod secured;
 mod splits;
 mod staggered;
 
-use std::io::Write;
 use std::process::Output;
-use std::{fs, thread};
+use std::thread;
 
 use test_support::{Agent, Cluster, Pool, Product, Release};
 
 use crate::common::guard::{Guard, state};
-use crate::common::{assert_code, serfsnap, stderr};
+use crate::common::{append, assert_code, serfsnap, stderr};
 
 const THREE: [&str; 3] = ["s1", "s2", "s3"];
 const FIVE: [&str; 5] = ["s1", "s2", "s3", "s4", "s5"];
@@ -69,15 +68,11 @@ fn assert_refuses(agent: &Agent, options: &[&str], reason: &str) {
 
 /// Adds to the snapshots of a stopped agent that these agents have failed. It is then alone, but has lost no file.
 fn strand(agent: &Agent, others: &[Agent]) {
-    let append = |pool, suffix: &str| {
-        let mut file = fs::File::options().append(true).open(agent.snapshot(pool)).unwrap();
-        for other in others.iter().filter(|other| other.dir != agent.dir) {
-            writeln!(file, "not-alive: {}{suffix}", gossip_name(other)).unwrap();
+    for other in others.iter().filter(|other| other.dir != agent.dir) {
+        append(&agent.snapshot(Pool::Lan), &format!("not-alive: {}\n", gossip_name(other)));
+        if agent.product == Product::Consul && agent.is_server() {
+            append(&agent.snapshot(Pool::Wan), &format!("not-alive: {}.dc1\n", gossip_name(other)));
         }
-    };
-    append(Pool::Lan, "");
-    if agent.product == Product::Consul && agent.is_server() {
-        append(Pool::Wan, ".dc1");
     }
 }
 

@@ -12,7 +12,7 @@ use test_support::http::Server;
 
 use crate::common::gossip_agent::{self, closed};
 use crate::common::guard::{Guard, state};
-use crate::common::{assert_code, inspect, nodes, serfsnap, stderr, wait_until};
+use crate::common::{assert_code, inspect, nodes, serfsnap, stderr, temporary, wait_until};
 
 /// The ids of the agent and of the other node.
 const OWN: &str = "11111111";
@@ -129,8 +129,7 @@ fn a_missing_node_with_its_old_id_is_joined() {
 
 #[test]
 fn another_node_at_the_address_is_not_joined() {
-    let directory = tempfile::tempdir().unwrap();
-    let state = directory.path().join("f");
+    let (_directory, state) = temporary("f");
     let agent = agent_with_missing_node("33333333");
     let output = agent.guard(&state, &[]);
     assert_code(&output, 1);
@@ -142,8 +141,7 @@ fn another_node_at_the_address_is_not_joined() {
 
 #[test]
 fn answers_without_a_list_lead_to_no_join() {
-    let directory = tempfile::tempdir().unwrap();
-    let state = directory.path().join("f");
+    let (_directory, state) = temporary("f");
     let other = member("s2", closed(), OTHER, 1);
     for (status, body, expect) in [
         (403, "Permission denied", "the token needs `node:read`"),

@@ -7,7 +7,7 @@ use std::process::{Child, Command, Stdio};
 
 use crate::common::{
     assert_code, contents, corpus, program, run_with_input, serfsnap, start, stderr, stdout,
-    wait_until,
+    temporary, wait_until,
 };
 use rustix::process::{Pid, Signal, kill_process};
 
@@ -40,8 +40,7 @@ fn send(child: &Child, signal: Signal) {
 
 #[test]
 fn recorded_events_survive_a_kill_of_an_idle_recorder() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("idle.snap");
+    let (_directory, path) = temporary("idle.snap");
     let mut child = start(&mut recorder(&path, &[]));
     let mut stdin = child.stdin.take().unwrap();
     stdin.write_all(JOINS.as_bytes()).unwrap();
@@ -61,8 +60,7 @@ fn signals_close_the_snapshot() {
         return;
     }
     for signal in [Signal::TERM, Signal::INT, Signal::HUP] {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("signal.snap");
+        let (_directory, path) = temporary("signal.snap");
         // With this flush interval, only the close can write the records.
         let mut child = start(&mut recorder(&path, &["--flush-interval", "1h"]));
         let mut stdin = child.stdin.take().unwrap();
@@ -85,8 +83,7 @@ fn a_recorder_under_nohup_survives_a_hangup() {
     if program::lacks("nohup") {
         return;
     }
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("nohup.snap");
+    let (_directory, path) = temporary("nohup.snap");
     let mut command = test_support::command("nohup");
     command
         .arg(program::command_line())
@@ -133,8 +130,7 @@ fn a_lack_of_memory_is_an_error_and_loses_no_record() {
 #[test]
 fn writing_without_a_lock_is_reported() {
     for command in [&["record"][..], &["compact", "--yes"]] {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("unlocked.snap");
+        let (directory, path) = temporary("unlocked.snap");
         fs::copy(corpus("12-a-just-before-compaction.snap"), &path).unwrap();
         let run = || {
             let output = serfsnap().args(command).arg(&path).stdin(Stdio::null()).output().unwrap();
@@ -159,8 +155,7 @@ fn writing_without_a_lock_is_reported() {
 #[test]
 fn acknowledged_events_survive_a_kill() {
     for level in ["always", "interval", "os"] {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("acked.snap");
+        let (_directory, path) = temporary("acked.snap");
         let options = ["--ack", "--durability", level, "--sync-interval", "50ms"];
         let mut child = start(&mut recorder(&path, &options));
         let mut stdin = child.stdin.take().unwrap();
@@ -176,8 +171,7 @@ fn acknowledged_events_survive_a_kill() {
 
 #[test]
 fn acknowledgements_increase_up_to_the_last_line() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("acked.snap");
+    let (_directory, path) = temporary("acked.snap");
     let lines = (1..=500).map(|time| format!("{{\"event\":\"user\",\"ltime\":{time}}}\n"));
     let input = lines.collect::<Vec<_>>().concat();
     let output = run_with_input(
@@ -197,8 +191,7 @@ fn acknowledgements_increase_up_to_the_last_line() {
 
 #[test]
 fn recording_continues_when_acknowledgements_are_not_read() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("closed.snap");
+    let (_directory, path) = temporary("closed.snap");
     let mut child = start(&mut recorder(&path, &["--ack", "--durability", "always"]));
     drop(child.stdout.take());
     let mut stdin = child.stdin.take().unwrap();
@@ -217,8 +210,7 @@ fn recording_continues_when_acknowledgements_are_not_read() {
 
 #[test]
 fn invalid_lines_are_reported_and_the_others_recorded() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("bad.snap");
+    let (_directory, path) = temporary("bad.snap");
     let hostile = r#"{"event":"member-join","members":[{"name":"x\u001b[2J\nalive: y 6.6.6.6:6","addr":"10.0.0.9","port":1}]}"#;
     let input = format!("nonsense\n\n{hostile}\n{JOINS}{{\"event\":\"\u{9b}31m\"}}\n\u{1b}[2J\n");
     let output = run_with_input(&mut recorder(&path, &["--ack"]), input.as_bytes());
@@ -260,8 +252,7 @@ fn a_second_recorder_names_the_process_that_uses_the_file() {
     if program::lacks("/proc") {
         return;
     }
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("busy.snap");
+    let (directory, path) = temporary("busy.snap");
     let mut first = start(&mut recorder(&path, &["--ack", "--durability", "os"]));
     let mut stdin = first.stdin.take().unwrap();
     stdin.write_all(JOINS.as_bytes()).unwrap();
@@ -318,8 +309,7 @@ fn record_continues_the_snapshot_of_an_agent() {
 
 #[test]
 fn damaged_files_and_foreign_clusters_are_reported() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("found.snap");
+    let (directory, path) = temporary("found.snap");
     fs::copy(corpus("42-torn-alive-line-glued-by-real-serf.snap"), &path).unwrap();
     let output = run_with_input(&mut recorder(&path, &["--cluster", "blue"]), b"");
     assert_code(&output, 0);
@@ -343,8 +333,7 @@ fn a_file_size_limit_is_an_error_and_not_a_crash() {
     if program::lacks("ulimit") {
         return;
     }
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("limited.snap");
+    let (directory, path) = temporary("limited.snap");
     let joins = |what: &str| {
         let join = |n| {
             let member = format!("{{\"name\":\"{what}-{n}\",\"addr\":\"10.0.0.1\",\"port\":1}}");

@@ -6,7 +6,8 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::common::{
-    KillOnDrop, assert_code, inspect, nodes, run_with_input, serfsnap, start, stderr, wait_until,
+    KillOnDrop, assert_code, inspect, nodes, run_with_input, serfsnap, start, stderr, temporary,
+    wait_until,
 };
 
 fn recorder(path: &Path, options: &[&str]) -> Command {
@@ -39,8 +40,7 @@ fn text(nodes: &[&str]) -> Vec<String> {
 
 #[test]
 fn only_changes_between_lists_are_recorded() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("members.snap");
+    let (_directory, path) = temporary("members.snap");
     let first = list(&[("a", 1), ("b", 1), ("c", 2), ("d", 4), ("f", 1)]);
     assert_code(&run_with_input(&mut recorder(&path, &["--node", "a"]), first.as_bytes()), 0);
     let all = ["a 10.0.0.1:8301", "b 10.0.0.1:8301", "c 10.0.0.2:8301", "f 10.0.0.1:8301"];
@@ -92,8 +92,7 @@ fn lists_are_read_in_all_formats_and_encodings() {
         let forms = [text.clone().into_bytes(), utf16(&text), utf16(&format!("\u{feff}{dos}"))];
         let forms = forms.into_iter().chain([dos.into_bytes(), marked.repeat(2).into_bytes()]);
         for form in forms {
-            let directory = tempfile::tempdir().unwrap();
-            let path = directory.path().join("members.snap");
+            let (_directory, path) = temporary("members.snap");
             let output = run_with_input(&mut recorder(&path, &[]), &form);
             assert_code(&output, 0);
             assert_eq!(stderr(&output), "", "{name}");
@@ -107,8 +106,7 @@ fn lists_are_read_in_all_formats_and_encodings() {
 
 #[test]
 fn the_catalog_is_refused() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("members.snap");
+    let (_directory, path) = temporary("members.snap");
     let why = "this is Consul's catalog, which has no gossip ports and states; \
         use `/v1/agent/members` instead of `/v1/catalog/nodes`\n";
     let output = run_with_input(&mut recorder(&path, &[]), &saved("catalog-nodes.json"));
@@ -126,8 +124,7 @@ fn the_catalog_is_refused() {
 
 #[test]
 fn a_list_is_recorded_while_the_pipe_stays_open() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("members.snap");
+    let (_directory, path) = temporary("members.snap");
     let mut child = KillOnDrop(start(&mut recorder(&path, &["--flush-interval", "1ms"])));
     let mut stdin = child.0.stdin.take().unwrap();
     let is_known = |name: &str| {
@@ -148,8 +145,7 @@ fn a_list_is_recorded_while_the_pipe_stays_open() {
 
 #[test]
 fn an_empty_or_single_member_list_removes_no_node() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("members.snap");
+    let (_directory, path) = temporary("members.snap");
     let full = list(&[("a", 1), ("b", 1), ("c", 1)]);
     let input = [&*full, "[]\n", "[]\n", &list(&[("a", 1)])].concat();
     let output = run_with_input(&mut recorder(&path, &[]), input.as_bytes());
@@ -161,8 +157,7 @@ fn an_empty_or_single_member_list_removes_no_node() {
 
 #[test]
 fn invalid_lists_are_reported_and_change_nothing() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("members.snap");
+    let (_directory, path) = temporary("members.snap");
     let full = list(&[("a", 1), ("b", 1)]);
     let cut = &full[..70];
     let hostile = list(&[("a", 1), ("b", 1), (r"x\nleave", 1), ("y", 7)]);
@@ -179,8 +174,7 @@ serfsnap: line 5 of the input: member 3 (x\\nleave): the member's name: byte 1 i
 
 #[test]
 fn a_long_line_needs_little_memory_and_later_members_survive_a_kill() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("members.snap");
+    let (_directory, path) = temporary("members.snap");
     let mut child = KillOnDrop(start(&mut recorder(&path, &[])));
     let mut stdin = child.0.stdin.take().unwrap();
     let piece = vec![b'['; 1 << 20];

@@ -12,7 +12,7 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use crate::common::recorder::{Recorder, rpc_command};
-use crate::common::{corpus, inspect, nodes, wait_until};
+use crate::common::{corpus, inspect, nodes, temporary, wait_until};
 
 /// Limit for every read and write of the server.
 const LIMIT: Duration = Duration::from_secs(60);
@@ -185,8 +185,7 @@ fn wait_for_capture(recorder: Recorder, path: &Path) -> String {
 #[test]
 fn a_stream_is_recorded_in_pieces_of_any_size() {
     for piece in [1, 7, 100_000] {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("rpc.snap");
+        let (_directory, path) = temporary("rpc.snap");
         let server = Server::start(vec![Reply::Send(captured(), piece)]);
         let recorder = Recorder::of_agent(&path, &server.addr(), &["--node", "w1"]);
         assert_eq!(wait_for_capture(recorder, &path), "");
@@ -197,8 +196,7 @@ fn a_stream_is_recorded_in_pieces_of_any_size() {
 
 #[test]
 fn the_recorder_reconnects_after_a_lost_connection() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("rpc.snap");
+    let (_directory, path) = temporary("rpc.snap");
     let bytes = captured();
     let mut replies: Vec<_> =
         [0, 20, 400, 1300].map(|cut| Reply::SendAndClose(bytes[..cut].to_vec())).into();
@@ -215,8 +213,7 @@ fn the_recorder_reconnects_after_a_lost_connection() {
 
 #[test]
 fn the_recorder_waits_for_an_agent() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("rpc.snap");
+    let (_directory, path) = temporary("rpc.snap");
     let addr = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let recorder = Recorder::of_agent(&path, &addr.to_string(), &[]);
     recorder.wait_for_message("Connection refused");
@@ -238,8 +235,7 @@ fn the_recorder_exits_if_the_agent_refuses_it() {
                  answers: Vec<Vec<u8>>,
                  expect: &str,
                  received: &[u8]| {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("rpc.snap");
+        let (_directory, path) = temporary("rpc.snap");
         let server = Server::start(vec![Reply::AnswerEach(answers)]);
         let mut command = rpc_command(&path, &server.addr(), options);
         let ended = Recorder::start(command.envs(key.map(|key| ("SERF_RPC_AUTH", key)))).ended();
@@ -262,8 +258,7 @@ fn the_recorder_exits_if_the_agent_refuses_it() {
 
 #[test]
 fn another_server_is_reported_and_retried() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("rpc.snap");
+    let (_directory, path) = temporary("rpc.snap");
     let web = b"HTTP/1.1 400 Bad Request\r\n\r\n".to_vec();
     let replies = vec![Reply::SendAndClose(web), Reply::Send(captured(), 100_000)];
     let server = Server::start(replies);
@@ -277,8 +272,7 @@ fn another_server_is_reported_and_retried() {
 
 #[test]
 fn an_endless_answer_needs_limited_memory() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("rpc.snap");
+    let (_directory, path) = temporary("rpc.snap");
     let ready = [header(0, ""), header(1, ""), header(2, "")].concat();
     let replies = vec![
         // Endlessly nested lists.
@@ -300,8 +294,7 @@ fn an_endless_answer_needs_limited_memory() {
 
 #[test]
 fn the_recorder_stops_while_the_server_is_silent() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("rpc.snap");
+    let (_directory, path) = temporary("rpc.snap");
     let server = Server::start(vec![Reply::Send(Vec::new(), 1)]);
     let recorder = Recorder::of_agent(&path, &server.addr(), &[]);
     wait_until("the recorder is connected", || server.has_received(b"handshake"));

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use test_support::fleet::Fleet;
 
-use crate::common::{assert_code, inspect, nodes, program, serfsnap, stderr, stdout};
+use crate::common::{append, assert_code, inspect, nodes, program, serfsnap, stderr, stdout};
 
 const SERVERS: Fleet = Fleet { servers: 3, directories: 3, nodes: 3 };
 /// Its clients have more entries than the plan gets in full.
@@ -33,8 +33,7 @@ impl Site {
     }
 
     fn append(&self, node: usize, text: &str) {
-        let old = fs::read(self.snapshot(node)).unwrap();
-        fs::write(self.snapshot(node), [&old, text.as_bytes()].concat()).unwrap();
+        append(&self.snapshot(node), text);
     }
 
     /// Returns the nodes that an agent reads from its snapshot.

@@ -9,6 +9,7 @@ use std::process::Output;
 use tempfile::TempDir;
 
 use crate::common::kernel::Case;
+use crate::common::nobody::NOBODY;
 use crate::common::{assert_code, copy_program, corpus, stderr, stdout};
 
 /// Two servers exchange their addresses, so a move that is done twice undoes itself.
@@ -389,7 +390,6 @@ fn no_recovery_begins_beside_a_running_agent() {
 
 #[test]
 fn new_files_belong_to_the_user_of_the_agent() {
-    const NOBODY: u32 = 65_534;
     let servers = Servers::new();
     servers.reset(OUTAGE);
     if !servers.shell(&format!("rm -r s3/server && chown -R {NOBODY} s?")).status.success() {

@@ -6,7 +6,7 @@ use rustix::process::Signal;
 
 use crate::common::kernel::Case;
 use crate::common::serf::reserve_network;
-use crate::common::wait_until;
+use crate::common::{append, wait_until};
 use crate::docs::runbook::scenario::{Machine, Scenario};
 
 #[test]
@@ -101,12 +101,6 @@ fn fill_the_disk_of_an_agent() {
 fn truncate(path: &Path, bytes: u64) {
     let size = format!("--size=-{bytes}");
     assert!(test_support::command("truncate").arg(size).arg(path).status().unwrap().success());
-}
-
-pub(crate) fn append(path: &Path, text: &str) {
-    let script = "printf %s \"$1\" >> \"$2\"";
-    let status = test_support::command("sh").args(["-c", script, "sh", text]).arg(path).status();
-    assert!(status.unwrap().success());
 }
 
 /// Fills the disk.

@@ -2,8 +2,8 @@
 
 use rustix::process::Signal;
 
+use crate::common::append;
 use crate::common::guard::Guard;
-use crate::docs::runbook::damage::append;
 use crate::docs::runbook::scenario::{Machine, Scenario};
 
 #[test]

@@ -11,7 +11,7 @@ use test_support::transcript::{self, Step};
 use test_support::{Signal, TIMEOUT, print_logs_on_failure, serf, test_name};
 
 use crate::common::serf::reserve_network;
-use crate::common::{pause, wait_until};
+use crate::common::{pause, temporary, wait_until};
 use crate::docs::runbook::code_blocks;
 use crate::docs::runbook::host::{Host, SERF};
 
@@ -313,8 +313,7 @@ impl<M: Machine> Drop for Scenario<M> {
 
 #[test]
 fn journalctl_separates_messages_that_share_a_line() {
-    let dir = tempfile::tempdir().unwrap();
-    let journal = dir.path().join("log");
+    let (_dir, journal) = temporary("log");
     let [first, second] = [
         "    2026/12/21 05:26:04 [INFO] serf: EventMemberJoin: n2 127.0.65.12",
         "    2026/12/21 05:26:04 [WARN] serf: Failed to re-join any previously known node",

@@ -9,7 +9,7 @@ use snapshot_model::Model;
 use crate::common::kernel::{Case, Mount, run, seed};
 use crate::common::recorder::{Recorder, command};
 use crate::common::workload::{Rng, Workload, read_model};
-use crate::common::{KillOnDrop, wait_until};
+use crate::common::{KillOnDrop, temporary, wait_until};
 
 /// Number of events that are sent together; they fit into the buffer of a pipe.
 const ROUND: usize = 16;
@@ -96,8 +96,7 @@ fn recording_continues_after_a_file_size_limit_was_lifted() {
     if !case.has(&["timeout", "prlimit"]) {
         return;
     }
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("limited.snap");
+    let (_dir, path) = temporary("limited.snap");
     let workload = Workload::random(&Model::default(), 400, &mut Rng::new(seed()));
     let mut session = Session::start(&path, "always", &workload);
     session.send(1);

@@ -1,17 +1,15 @@
 //! Other programs that change the file while the real recorder runs.
 
 use std::fs::{self, OpenOptions};
-use std::io::Write;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
 use snapshot_model::Model;
-use tempfile::TempDir;
 
 use crate::common::kernel::{Case, Mount, run, seed};
 use crate::common::recorder::{Recorder, command};
-use crate::common::wait_until;
 use crate::common::workload::{Rng, Workload, read_model};
+use crate::common::{append, temporary, wait_until};
 
 const UNKNOWN_NODE: &str = "alive: ghost 6.6.6.6:6\n";
 
@@ -31,17 +29,8 @@ const CHANGES: [(&str, Change); 5] = [
     ("emptied", |path| {
         OpenOptions::new().write(true).open(path).unwrap().set_len(0).unwrap();
     }),
-    ("appended", |path| {
-        let mut file = OpenOptions::new().append(true).open(path).unwrap();
-        file.write_all(UNKNOWN_NODE.as_bytes()).unwrap();
-    }),
+    ("appended", |path| append(path, UNKNOWN_NODE)),
 ];
-
-fn snapshot_dir() -> (TempDir, PathBuf) {
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("touched.snap");
-    (dir, path)
-}
 
 fn start(path: &Path, level: &str) -> Recorder {
     let options = ["--durability", level, "--flush-interval", "2ms", "--sync-interval", "5ms"];
@@ -57,7 +46,7 @@ fn foreign_changes_are_reported_and_repaired() {
     for (name, change) in CHANGES {
         for level in ["always", "interval", "os"] {
             for kill in [false, true] {
-                let (_dir, path) = snapshot_dir();
+                let (_dir, path) = temporary("touched.snap");
                 let workload = Workload::random(&Model::default(), 40, &mut rng);
                 let mut recorder = start(&path, level);
                 recorder.send(&workload.input[..20]);
@@ -82,7 +71,7 @@ fn foreign_changes_are_noticed_by_an_idle_recorder() {
     let case = Case("hands-idle");
     let mut all = vec![];
     for (name, change) in CHANGES {
-        let (dir, path) = snapshot_dir();
+        let (dir, path) = temporary("touched.snap");
         let workload = Workload::random(&Model::default(), 20, &mut Rng::new(3));
         let mut recorder = start(&path, "always");
         recorder.send(&workload.input);
@@ -137,7 +126,7 @@ fn only_one_recorder_gets_the_lock() {
     case.in_namespace(&["umount"], |case| {
         const ROUNDS: u64 = 8;
         for round in 0..ROUNDS {
-            let (dir, path) = snapshot_dir();
+            let (dir, path) = temporary("touched.snap");
             let link = dir.path().join("link.snap");
             std::os::unix::fs::symlink("touched.snap", &link).unwrap();
             let bound = match Mount::new(&["--bind", dir.path().to_str().unwrap()]) {
@@ -190,11 +179,10 @@ fn a_bind_mounted_file_keeps_its_inode_and_its_events() {
     case.in_namespace(&["umount"], |case| {
         let seed = seed();
         let mut rng = Rng::new(seed);
-        let (_dir, path) = snapshot_dir();
+        let (_dir, path) = temporary("touched.snap");
         Recorder::start(&mut command(&path, &[])).close().assert_code(0);
         let inode = fs::metadata(&path).unwrap().ino();
-        let mount_dir = tempfile::tempdir().unwrap();
-        let at = mount_dir.path().join("bound.snap");
+        let (_mount_dir, at) = temporary("bound.snap");
         fs::write(&at, "").unwrap();
         let (from, to) = (path.to_str().unwrap(), at.to_str().unwrap());
         if let Err(why) = run("mount", &["--bind", from, to]) {
@@ -214,7 +202,7 @@ fn a_bind_mounted_file_keeps_its_inode_and_its_events() {
         assert_eq!(&read_model(&path), workload.model());
         assert_eq!(fs::metadata(&path).unwrap().ino(), inode);
         // A damaged file would have to be replaced, so nothing can be appended, and nothing may be lost.
-        OpenOptions::new().append(true).open(&path).unwrap().write_all(b"alive: to").unwrap();
+        append(&path, "alive: to");
         let before = fs::read(&path).unwrap();
         let more = Workload::random(workload.model(), 20, &mut rng);
         let mut recorder = Recorder::start(&mut command(&at, &options));

@@ -10,35 +10,27 @@ use snapshot_model::Model;
 
 use super::power_cuts::{Ext4, PROGRAMS};
 use crate::common::kernel::{Case, Mount, run, seed};
+use crate::common::nobody::{NOBODY, Nobody};
 use crate::common::recorder::{Recorder, command};
 use crate::common::workload::{Rng, Workload, read_model};
-use crate::common::{copy_program, wait_until};
-
-const NOBODY: u32 = 65_534;
+use crate::common::{temporary, wait_until};
 
 fn workload(base: &Model) -> Workload {
     Workload::random(base, 40, &mut Rng::new(seed()))
 }
 
-/// Returns a recorder that runs as an unprivileged user. The program is a copy, because that user may have no access to
-/// the original.
-fn as_nobody(program: &Path, path: &Path, options: &[&str]) -> Command {
-    let mut command = test_support::command(program);
+/// Returns a recorder that runs as an unprivileged user.
+fn as_nobody(nobody: &Nobody, path: &Path, options: &[&str]) -> Command {
+    let mut command = nobody.serfsnap();
     command.args(["record", "--ack", "--durability", "always"]).args(options).arg(path);
-    command.uid(NOBODY).gid(NOBODY).current_dir("/");
     command
 }
 
 #[test]
 fn a_process_that_has_ended_is_no_agent() {
     let case = Case("ended-process");
-    if !rustix::process::geteuid().is_root() {
-        return case.skip("only root can become another user");
-    }
-    let dir = tempfile::tempdir().unwrap();
-    fs::set_permissions(dir.path(), Permissions::from_mode(0o777)).unwrap();
-    let (program, path) = (dir.path().join("program"), dir.path().join("old.snap"));
-    copy_program(&program);
+    let Ok(nobody) = Nobody::new(0o777).map_err(|why| case.skip(&why)) else { return };
+    let path = nobody.path("old.snap");
     fs::write(&path, "").unwrap();
     chown(&path, Some(NOBODY), Some(NOBODY)).unwrap();
     // Its entry in /proc stays until `wait`, and no other user than root can list its files.
@@ -47,7 +39,7 @@ fn a_process_that_has_ended_is_no_agent() {
     wait_until("the process has ended", || {
         fs::read_to_string(&status).unwrap().contains("State:\tZ")
     });
-    let found = Recorder::start(&mut as_nobody(&program, &path, &[])).close();
+    let found = Recorder::start(&mut as_nobody(&nobody, &path, &[])).close();
     found.assert_code(0);
     test_support::wait_for_exit(&mut ended);
     case.proof("checks=1");
@@ -56,23 +48,17 @@ fn a_process_that_has_ended_is_no_agent() {
 #[test]
 fn recorders_of_root_and_of_other_users_share_a_lock() {
     let case = Case("lock-of-root");
-    if !rustix::process::geteuid().is_root() {
-        return case.skip("only root can become another user");
-    }
-    let dir = tempfile::tempdir().unwrap();
-    fs::set_permissions(dir.path(), Permissions::from_mode(0o777)).unwrap();
-    let program = dir.path().join("program");
-    copy_program(&program);
+    let Ok(nobody) = Nobody::new(0o777).map_err(|why| case.skip(&why)) else { return };
     // The recorder may not open the first lock, and may open the second.
     for (mode, complaint) in [(0o600, "the path cannot be locked"), (0o644, "")] {
-        let path = dir.path().join(format!("{mode:o}.snap"));
+        let path = nobody.path(&format!("{mode:o}.snap"));
         let lock = path.with_extension("snap.lock");
         fs::write(&path, "").unwrap();
         chown(&path, Some(NOBODY), Some(NOBODY)).unwrap();
         fs::write(&lock, "").unwrap();
         fs::set_permissions(&lock, Permissions::from_mode(mode)).unwrap();
         let workload = workload(&Model::default());
-        let mut recorder = Recorder::start(&mut as_nobody(&program, &path, &[]));
+        let mut recorder = Recorder::start(&mut as_nobody(&nobody, &path, &[]));
         recorder.send(&workload.input);
         recorder.wait_acked(workload.len());
         if mode == 0o644 {
@@ -87,13 +73,13 @@ fn recorders_of_root_and_of_other_users_share_a_lock() {
         assert_eq!(&read_model(&path), workload.model());
     }
     // The lock also works if root holds it.
-    let path = dir.path().join("644.snap");
+    let path = nobody.path("644.snap");
     let more = workload(&read_model(&path));
     let options = ["--durability", "always", "--assume-stopped"];
     let mut recorder = Recorder::start(&mut command(&path, &options));
     recorder.send(&more.input);
     recorder.wait_acked(more.len());
-    let second = Recorder::start(&mut as_nobody(&program, &path, &["--assume-stopped"])).close();
+    let second = Recorder::start(&mut as_nobody(&nobody, &path, &["--assume-stopped"])).close();
     second.assert_code(2);
     assert!(second.stderr.contains("holds its lock"), "{}", second.stderr);
     recorder.close().assert_code(0);
@@ -105,8 +91,7 @@ fn recorders_of_root_and_of_other_users_share_a_lock() {
 fn a_read_only_file_system_is_an_error() {
     let case = Case("read-only-mount");
     case.in_namespace(&["umount"], |case| {
-        let dir = tempfile::tempdir().unwrap();
-        let path = dir.path().join("old.snap");
+        let (dir, path) = temporary("old.snap");
         let mut recorder = Recorder::start(&mut command(&path, &[]));
         recorder.send(&workload(&Model::default()).input);
         recorder.close().assert_code(0);
@@ -167,25 +152,19 @@ fn recording_continues_in_an_immutable_directory() {
 #[test]
 fn recording_continues_in_a_read_only_directory() {
     let case = Case("read-only-directory");
-    if !rustix::process::geteuid().is_root() {
-        return case.skip("only root can become another user");
-    }
-    let outer = tempfile::tempdir().unwrap();
-    fs::set_permissions(outer.path(), Permissions::from_mode(0o755)).unwrap();
-    let program = outer.path().join("program");
-    copy_program(&program);
-    let dir = outer.path().join("closed");
+    let Ok(nobody) = Nobody::new(0o755).map_err(|why| case.skip(&why)) else { return };
+    let dir = nobody.path("closed");
     fs::create_dir(&dir).unwrap();
     let path = dir.join("old.snap");
     Recorder::start(&mut command(&path, &[])).close().assert_code(0);
     fs::remove_file(path.with_extension("snap.lock")).unwrap();
     chown(&path, Some(NOBODY), Some(NOBODY)).unwrap();
-    let missing = Recorder::start(&mut as_nobody(&program, &dir.join("new.snap"), &[])).close();
+    let missing = Recorder::start(&mut as_nobody(&nobody, &dir.join("new.snap"), &[])).close();
     missing.assert_code(2);
     assert!(missing.stderr.contains("Permission denied"), "{}", missing.stderr);
     let workload = Workload::random(&Model::default(), 200, &mut Rng::new(seed()));
     let options = ["--min-compact-size", "1KiB"];
-    let mut recorder = Recorder::start(&mut as_nobody(&program, &path, &options));
+    let mut recorder = Recorder::start(&mut as_nobody(&nobody, &path, &options));
     recorder.send(&workload.input);
     recorder.wait_acked(workload.len());
     let ended = recorder.close();

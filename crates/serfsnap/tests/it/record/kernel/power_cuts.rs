@@ -17,7 +17,7 @@ use super::crash_points::{Outcome, Recording, open};
 use crate::common::kernel::{CUTS, Case, Mount, run, seed};
 use crate::common::recorder::{Recorder, command};
 use crate::common::workload::{Rng, Workload, read_model};
-use crate::common::{pause, spin_until};
+use crate::common::{pause, spin_until, temporary};
 
 /// Programs that every test on ext4 needs. Debian always has Perl.
 pub(crate) const PROGRAMS: &[&str] = &["mkfs.ext4", "umount", "sync", "perl"];
@@ -207,8 +207,7 @@ impl Ext4 {
 
     fn new() -> Result<Self, String> {
         const BYTES: u64 = 32 * 1024 * 1024;
-        let dir = tempfile::tempdir().unwrap();
-        let image = dir.path().join("image");
+        let (dir, image) = temporary("image");
         fs::File::create(&image).unwrap().set_len(BYTES).unwrap();
         let image = image.to_str().unwrap();
         run("mkfs.ext4", &["-q", "-F", image])?;

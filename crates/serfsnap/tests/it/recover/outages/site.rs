@@ -1,8 +1,7 @@
 //! A real cluster during an outage, and what the test knows about it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
-use std::io::Write;
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -18,6 +17,7 @@ use super::outage::{Feature, Outage, Round, SERVERS};
 use super::random::shuffled;
 use super::remains::Remains;
 use super::report::{Failed, Failure};
+use crate::common::append;
 
 /// The directory in which the data directories are kept as the outage left them.
 const SAVED: &str = "outage";
@@ -395,8 +395,7 @@ impl<'a> Site<'a> {
 
     /// Adds a line to the log of the operator, which lies beside those of the agents.
     pub(super) fn note(&self, text: &str) {
-        let log = File::options().create(true).append(true).open(self.path("operator.log"));
-        writeln!(log.unwrap(), "{text}").unwrap();
+        append(&self.path("operator.log"), &format!("{text}\n"));
     }
 }
 

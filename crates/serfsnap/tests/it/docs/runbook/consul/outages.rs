@@ -6,8 +6,7 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 use test_support::Pool;
 
-use crate::common::{serfsnap, stdout, wait_until};
-use crate::docs::runbook::damage::append;
+use crate::common::{append, serfsnap, stdout, wait_until};
 use crate::docs::runbook::raft_host::Host;
 use crate::docs::runbook::scenario::{Machine, Scenario};
 
