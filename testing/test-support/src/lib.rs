@@ -25,6 +25,7 @@ mod loopback;
 mod machine;
 #[cfg(target_os = "linux")]
 mod namespace;
+mod parallel;
 mod process;
 pub mod raft_db;
 mod random;
@@ -39,6 +40,7 @@ mod watchdog;
 
 pub use contained::contained;
 pub use loopback::{listen, unused_host};
+pub use parallel::in_parallel;
 pub use process::{KillOnDrop, command, wait_for_exit, wait_with_output};
 pub use random::Rng;
 pub use settings::{number, seed, test_name};

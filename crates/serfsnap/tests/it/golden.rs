@@ -8,11 +8,9 @@
 use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
-use std::thread;
 
 use tempfile::TempDir;
-use test_support::transcript;
+use test_support::{in_parallel, transcript};
 
 use crate::common::{gossip_agent, program, serfsnap};
 
@@ -45,13 +43,7 @@ fn the_sessions_print_the_expected_output() {
         Some(format!("{}:\n{}", path.display(), first_difference(&expect, &found)))
     };
     // A session mostly waits for its programs to start.
-    let sessions = Mutex::new(sessions.into_iter());
-    let next = || sessions.lock().unwrap().next();
-    let worker = || std::iter::from_fn(next).filter_map(check).collect::<Vec<_>>();
-    let differ: Vec<_> = thread::scope(|scope| {
-        let workers = [(); WORKERS].map(|()| scope.spawn(worker));
-        workers.into_iter().flat_map(|worker| worker.join().unwrap()).collect()
-    });
+    let differ: Vec<_> = in_parallel(sessions, WORKERS, check).into_iter().flatten().collect();
     assert!(differ.is_empty(), "{}\nUPDATE_GOLDEN=1 updates the files", differ.join("\n"));
 }
 

@@ -7,13 +7,13 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::{Mutex, PoisonError};
-use std::thread;
 
 use crate::common::changes::{apply_changes, bytes, model_of};
 use crate::common::{assert_code, corpus, serfsnap, temporary};
 use serde_json::Value;
 use snapshot_model::Model;
 use tempfile::TempDir;
+use test_support::in_parallel;
 
 /// Debian's directory for the sources of Go packages.
 const GOPATH: &str = "/usr/share/gocode";
@@ -160,12 +160,9 @@ fn the_library_recovers_the_result_of_every_edit() {
         Err(why) => return test_support::skip_missing(why),
     };
     let files = files();
-    let (written, readings) = thread::scope(|scope| {
-        let parts = files.chunks(files.len().div_ceil(4));
-        let runs: Vec<_> = parts.map(|files| scope.spawn(|| library.check_edits(files))).collect();
-        let counts = runs.into_iter().map(|run| run.join().unwrap());
-        counts.fold((0, 0), |sum, count| (sum.0 + count.0, sum.1 + count.1))
-    });
+    let counts = in_parallel(files.chunks(1), 4, |files| library.check_edits(files));
+    let (written, readings) =
+        counts.iter().fold((0, 0), |sum, count| (sum.0 + count.0, sum.1 + count.1));
     assert!(written > 100, "{written} files were written");
     println!("proof: serf-library edits={written} readings={readings} violations=0");
 }

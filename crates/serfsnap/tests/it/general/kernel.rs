@@ -9,6 +9,7 @@ use std::thread;
 
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
+use test_support::in_parallel;
 
 use crate::common::kernel::{Case, run};
 use crate::common::nobody::NOBODY;
@@ -82,11 +83,8 @@ fn agent(path: &Path, user: u32) -> KillOnDrop {
 
 /// Runs a test for each way of hiding, with a file name. They run together, because each refusal waits for a second.
 fn for_each_hiding(test: impl Fn(&str, u32, &str) + Sync) {
-    thread::scope(|scope| {
-        for (number, (hiding, user)) in HIDING.into_iter().enumerate() {
-            let test = &test;
-            scope.spawn(move || test(hiding, user, &format!("file-{number}")));
-        }
+    in_parallel(HIDING.into_iter().enumerate(), HIDING.len(), |(number, (hiding, user))| {
+        test(hiding, user, &format!("file-{number}"));
     });
 }
 

@@ -11,8 +11,8 @@ mod servers;
 mod site;
 mod strangers;
 
+use std::env;
 use std::time::{Duration, Instant};
-use std::{env, thread};
 
 use test_support::Release::{self, Consul, CurrentNomad, Nomad};
 
@@ -20,7 +20,7 @@ use self::Expect::{Refuses, RefusesSeed, Serves, StaysOut};
 use self::cell::{Cell, Outcome};
 use self::site::Security::{self, Encrypted, Full, Plain};
 use self::site::{Mode, Site};
-use crate::recover::outages::in_parallel;
+use crate::recover::outages::run_all;
 
 /// A row of the table.
 struct Scenario {
@@ -118,7 +118,7 @@ const FEW: [&str; 15] = [
     "consul-reboot_rejoining-guard",
 ];
 /// The number of clusters at a time in `cargo test`, where other tests run, too.
-const FEW_JOBS: u64 = 4;
+const FEW_JOBS: usize = 4;
 /// The time that a cluster gets to serve. It exceeds the longest back-off of a guard.
 const LIMIT: Duration = Duration::from_secs(45);
 /// In `cargo test`, the time for a cluster that must serve, and that for which an agent must stay out.
@@ -141,9 +141,9 @@ fn clusters_serve_without_an_operator() {
         let few = FEW_LIMITS[usize::from(cell.scenario.expect == StaysOut)];
         let limit = if selection.is_some() { LIMIT } else { few };
         // A scenario may move its thread into another network.
-        thread::scope(|scope| scope.spawn(|| cell.run(limit)).join()).unwrap()
+        test_support::in_parallel([cell], 1, |cell| cell.run(limit)).remove(0)
     };
-    let outcomes = in_parallel(&cells, selection.is_none().then_some(FEW_JOBS), run);
+    let outcomes = run_all(&cells, selection.is_none().then_some(FEW_JOBS), run);
     println!("\n{}in {} s", cell::table(&cells, &outcomes), started.elapsed().as_secs());
     let failed = outcomes.iter().filter(|outcome| outcome.failure.is_some());
     let failed: Vec<_> = failed.map(|Outcome { name, .. }| name).collect();

@@ -3,11 +3,11 @@
 use std::fs;
 use std::path::PathBuf;
 use std::process::Output;
-use std::thread;
 
 use tempfile::TempDir;
+use test_support::in_parallel;
 
-use crate::common::{assert_code, contents, inspect, nodes, serfsnap, stderr};
+use crate::common::{assert_code, contents, inspect, nodes, run_in, stderr};
 use crate::guard::joins::agent_with_missing_node;
 
 /// The snapshot of the agent, with a node that it does not list.
@@ -47,7 +47,7 @@ impl Place {
     }
 
     fn run(&self, line: &str) -> Output {
-        serfsnap().args(line.split(' ')).current_dir(&self.0).output().unwrap()
+        run_in(&self.0, line)
     }
 
     /// Asserts that a command fails with this message, and changes no file.
@@ -104,11 +104,7 @@ fn a_ruined_record_is_kept_and_the_guard_begins_with_the_agents_snapshot() {
         assert!(place.text().contains("\n# member: seeded "), "{}", place.text());
     };
     // The cases run together, because each guard waits for seconds.
-    thread::scope(|scope| {
-        for case in cases {
-            scope.spawn(move || check(case));
-        }
-    });
+    in_parallel(cases.clone(), cases.len(), check);
 }
 
 #[test]

@@ -15,15 +15,14 @@ mod site;
 mod stored;
 mod trial;
 
+use std::env;
 use std::fmt::Display;
-use std::sync::{Mutex, mpsc};
 use std::time::{Duration, Instant};
-use std::{env, thread};
 
 use self::outage::Outage;
 use self::trial::Options;
 
-use test_support::number;
+use test_support::{in_parallel, number};
 
 /// The outages of `cargo test`.
 const FEW: [&str; 7] = [
@@ -36,7 +35,7 @@ const FEW: [&str; 7] = [
     "consul-ids_and_keyrings",
 ];
 /// The number of clusters at a time. They mostly wait, so two cores are enough for these.
-const JOBS: u64 = 8;
+const JOBS: usize = 8;
 /// The time that a cluster gets to serve without the fix. An election takes about two seconds.
 const CONTROL: Duration = Duration::from_secs(30);
 
@@ -46,7 +45,7 @@ fn clusters_serve_after_outages() {
     let (mut outages, options) = selection();
     assert!(!outages.is_empty(), "no outage has such a name");
     outages.retain(|outage| outage.release.can_run());
-    let reports = in_parallel(&outages, None, |outage| trial::run(outage, options));
+    let reports = run_all(&outages, None, |outage| trial::run(outage, options));
     println!("\n{}in {} s", report::figures(&reports), started.elapsed().as_secs());
     let failed = reports.iter().filter(|report| report.has_failed());
     let failed: Vec<_> = failed.map(|report| report.name.as_str()).collect();
@@ -76,28 +75,14 @@ fn selection() -> (Vec<Outage>, Options) {
 }
 
 /// Runs several outages at a time, by default as many as `OUTAGES_JOBS` says, and prints a line for each.
-pub(crate) fn in_parallel<O: Sync, R: Display + Send>(
+pub(crate) fn run_all<O: Sync, R: Display + Send>(
     outages: &[O],
-    jobs: Option<u64>,
+    jobs: Option<usize>,
     run: impl Fn(&O) -> R + Sync,
 ) -> Vec<R> {
-    let queue = Mutex::new(outages.iter());
-    let next = || queue.lock().unwrap().next();
-    let (sender, reports) = mpsc::channel();
-    thread::scope(|scope| {
-        for _ in 0..jobs.or_else(|| number("OUTAGES_JOBS")).unwrap_or(JOBS) {
-            let (sender, run) = (sender.clone(), &run);
-            scope.spawn(move || {
-                while let Some(outage) = next() {
-                    sender.send(run(outage)).unwrap();
-                }
-            });
-        }
-        drop(sender);
-        let print = |report: &R| {
-            test_support::watch();
-            println!("{report}");
-        };
-        reports.iter().inspect(print).collect()
+    in_parallel(outages, jobs.or_else(|| number("OUTAGES_JOBS")).unwrap_or(JOBS), |outage| {
+        let report = run(outage);
+        println!("{report}");
+        report
     })
 }
