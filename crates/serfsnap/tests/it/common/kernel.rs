@@ -3,7 +3,7 @@
 use std::env;
 use std::ffi::OsString;
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
@@ -37,6 +37,11 @@ impl Case {
         );
     }
 
+    /// Returns what the system has set up, or prints why the test is skipped.
+    pub(crate) fn or_skip<T>(&self, result: Result<T, String>) -> Option<T> {
+        result.map_err(|why| self.skip(&why)).ok()
+    }
+
     /// Returns whether all of these programs are installed; if not, prints that the test is skipped.
     pub(crate) fn has(&self, programs: &[&str]) -> bool {
         let lacks = programs.iter().find(|program| !is_program(program));
@@ -50,8 +55,9 @@ impl Case {
 
     /// Returns whether strace is installed and may trace. Otherwise the test is skipped.
     pub(crate) fn can_trace(&self) -> bool {
-        let trial = || run("strace", &["-e", "trace=none", "true"]);
-        self.has(&["strace"]) && trial().map_err(|why| self.skip(&why)).is_ok()
+        // It may lack the permission, or be too old to inject errors.
+        let trial = ["-f", "-qq", "-e", "inject=fsync:error=EIO:when=9", "true"];
+        self.has(&["timeout", "strace"]) && self.or_skip(run("strace", &trial)).is_some()
     }
 
     /// Runs this test in its own mount namespace, as the only test of a child process.
@@ -107,6 +113,11 @@ impl Mount {
         Ok(mount)
     }
 
+    /// Mounts a tmpfs of 1 MiB.
+    pub(crate) fn small() -> Result<Self, String> {
+        Self::new(&["-t", "tmpfs", "-o", "size=1m", "tmpfs"])
+    }
+
     fn mount(&self) -> Result<(), String> {
         let mut arguments: Vec<_> = self.what.iter().map(String::as_str).collect();
         arguments.push(self.at.to_str().unwrap());
@@ -128,6 +139,13 @@ impl Drop for Mount {
         // Lazily, because a child of a failed test may still use it. The loop device is released with the mount.
         let _ = run("umount", &["--lazy", self.at.to_str().unwrap()]);
     }
+}
+
+/// Fills the disk of a directory with the file `hog`.
+pub(crate) fn fill(directory: &Path) {
+    let of = format!("of={}", directory.join("hog").display());
+    let full = run("dd", &["if=/dev/zero", &of, "bs=4096"]).unwrap_err();
+    assert!(full.contains("No space left"), "{full}");
 }
 
 /// Runs a system program and returns its output.

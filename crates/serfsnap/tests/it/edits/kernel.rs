@@ -5,7 +5,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 
-use crate::common::kernel::{Case, Mount, run};
+use crate::common::kernel::{Case, Mount, fill};
 use crate::common::nobody::{NOBODY, Nobody};
 use crate::common::recorder::{Recorder, command};
 use crate::common::{assert_code, contents, hold_open, serfsnap, stderr, temporary};
@@ -42,17 +42,13 @@ fn backup(path: &Path) -> PathBuf {
 fn an_edit_on_a_full_disk_keeps_the_old_file() {
     let case = Case("edit-full");
     case.in_namespace(&["umount", "dd"], |case| {
-        let disk = match Mount::new(&["-t", "tmpfs", "-o", "size=1m", "tmpfs"]) {
-            Ok(disk) => disk,
-            Err(why) => return case.skip(&why),
-        };
+        let Some(disk) = case.or_skip(Mount::small()) else { return };
         let path = disk.at.join("full.snap");
         let hog = disk.at.join("hog");
         for what in EDITS {
             fs::write(&path, FILE).unwrap();
             let inode = fs::metadata(&path).unwrap().ino();
-            let of = format!("of={}", hog.display());
-            assert!(run("dd", &["if=/dev/zero", &of, "bs=4096"]).is_err(), "the disk is full");
+            fill(&disk.at);
             let output = edit(what, &path);
             assert_code(&output, 2);
             for words in ["No space left on device", "the file is unchanged"] {
@@ -74,7 +70,7 @@ fn an_edit_on_a_full_disk_keeps_the_old_file() {
 #[test]
 fn an_edit_by_root_keeps_the_owner_of_the_file() {
     let case = Case("edit-rights");
-    let Ok(nobody) = Nobody::new(0o755).map_err(|why| case.skip(&why)) else { return };
+    let Some(nobody) = case.or_skip(Nobody::new(0o755)) else { return };
     for (number, what) in EDITS.iter().enumerate() {
         // The modes of a new file and of one that Serf has compacted.
         for (mode, after) in [(0o600, 0o600), (0o755, 0o644)] {

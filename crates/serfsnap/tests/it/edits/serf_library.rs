@@ -155,10 +155,7 @@ fn files() -> Vec<Vec<u8>> {
 
 #[test]
 fn the_library_recovers_the_result_of_every_edit() {
-    let library = match SerfLibrary::build() {
-        Ok(library) => library,
-        Err(why) => return test_support::skip_missing(why),
-    };
+    let Ok(library) = SerfLibrary::build().map_err(test_support::skip_missing) else { return };
     let files = files();
     let counts = in_parallel(files.chunks(1), 4, |files| library.check_edits(files));
     let (written, readings) =
@@ -169,10 +166,7 @@ fn the_library_recovers_the_result_of_every_edit() {
 
 #[test]
 fn the_library_recovers_the_result_of_every_import() {
-    let library = match SerfLibrary::build() {
-        Ok(library) => library,
-        Err(why) => return test_support::skip_missing(why),
-    };
+    let Ok(library) = SerfLibrary::build().map_err(test_support::skip_missing) else { return };
     let dir = tempfile::tempdir().unwrap();
     let mut readings = 0;
     for entry in fs::read_dir(corpus("serf-crate")).unwrap() {

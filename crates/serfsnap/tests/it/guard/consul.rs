@@ -22,14 +22,6 @@ impl Host {
     }
 }
 
-/// Starts servers in the order in which they were killed, so that each is alone.
-fn start_alone(scenario: &mut Scenario<Host>, names: &[&str]) {
-    scenario.start(names);
-    for name in names {
-        assert_eq!(scenario.host(name).alive(Pool::Lan), [*name], "without a guard");
-    }
-}
-
 #[test]
 fn guards_connect_islands() {
     let Some(mut scenario) = Scenario::with_consul(161, &OURS) else {
@@ -37,7 +29,7 @@ fn guards_connect_islands() {
     };
     scenario.start_consul();
     scenario.kill_one_by_one(&OURS);
-    start_alone(&mut scenario, &OURS);
+    scenario.start_alone(&OURS, Pool::Lan);
     // It never ran before, and begins with the snapshot of its agent.
     scenario.run_blocks(1);
     let _guards = OURS.map(|name| scenario.host(name).guard(&[]));
@@ -63,7 +55,7 @@ fn guards_connect_servers_and_clients_that_are_all_alone() {
     const NAMES: [&str; 8] = ["s1", "s2", "s3", "c1", "c2", "c3", "c4", "c5"];
     let Some(mut scenario) = Scenario::with_consul(221, &NAMES) else { return };
     start_guarded_clusters(&mut scenario, &[&NAMES]);
-    start_alone(&mut scenario, &NAMES);
+    scenario.start_alone(&NAMES, Pool::Lan);
     let _guards = NAMES.map(|name| scenario.host(name).guard(&[]));
     scenario.assert_serves(&NAMES);
 }
@@ -85,7 +77,7 @@ fn a_node_that_moves_after_its_failure_is_joined_until_the_others_accept_it() {
     "127.0.66.234".clone_into(&mut scenario.host("c1").addr);
     let [_first, _second, old] = guards;
     old.stop();
-    start_alone(&mut scenario, &["c1"]);
+    scenario.start_alone(&["c1"], Pool::Lan);
     let _guard = scenario.host("c1").guard(&[]);
     for name in NAMES {
         scenario.host(name).wait_alive(Pool::Lan, &NAMES);

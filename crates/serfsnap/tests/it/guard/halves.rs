@@ -21,10 +21,7 @@ const ALONE: [&str; 2] = ["n1", "n2"];
 #[test]
 fn guards_reunite_halves_that_forgot_each_other() {
     let Some(case) = Case::begin() else { return };
-    let halves = match Halves::new() {
-        Ok(halves) => halves,
-        Err(why) => return test_support::skip(why),
-    };
+    let Ok(halves) = Halves::new().map_err(test_support::skip) else { return };
     // Serf forgets a failed node after this time, at the next of its checks every 15 seconds.
     let settings = case.path("settings.json");
     fs::write(&settings, r#"{ "reconnect_timeout": "1s", "profile": "local" }"#).unwrap();

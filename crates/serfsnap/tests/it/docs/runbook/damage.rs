@@ -4,7 +4,7 @@ use std::path::Path;
 
 use rustix::process::Signal;
 
-use crate::common::kernel::Case;
+use crate::common::kernel::{Case, fill, run};
 use crate::common::serf::reserve_network;
 use crate::common::{append, wait_until};
 use crate::docs::runbook::scenario::{Machine, Scenario};
@@ -76,9 +76,7 @@ fn the_disk_was_full() {
 fn fill_the_disk_of_an_agent() {
     let Some(mut scenario) = Scenario::with_hosts(81, &["n1", "n2", "n3"]) else { return };
     let disk = scenario.host("n3").dir.clone();
-    let mount = ["-t", "tmpfs", "-o", "size=1m", "tmpfs"];
-    let status = test_support::command("mount").args(mount).arg(&disk).status().unwrap();
-    assert!(status.success(), "a tmpfs is mounted");
+    run("mount", &["-t", "tmpfs", "-o", "size=1m", "tmpfs", disk.to_str().unwrap()]).unwrap();
     // Fills the last block almost completely, because an agent can still write to it when the disk is full.
     scenario.host("n3").add_event_history(235);
     scenario.start_cluster_of(&["n1", "n3"]);
@@ -101,12 +99,4 @@ fn fill_the_disk_of_an_agent() {
 fn truncate(path: &Path, bytes: u64) {
     let size = format!("--size=-{bytes}");
     assert!(test_support::command("truncate").arg(size).arg(path).status().unwrap().success());
-}
-
-/// Fills the disk.
-fn fill(disk: &Path) {
-    let of = format!("of={}", disk.join("hog").display());
-    let mut dd = test_support::command("dd");
-    let output = dd.args(["if=/dev/zero", &of, "bs=512"]).output().unwrap();
-    assert!(!output.status.success(), "the disk is full");
 }

@@ -86,9 +86,10 @@ fn the_usual_place_counts_unless_an_address_is_given() {
     let Some(mut cluster) = Cluster::new(Product::Consul, 1, 0) else { return };
     let folder = cluster["s1"].dir.join("etc");
     let line = r#"mount -t tmpfs none /etc && ln -s "$0" /etc/consul.d"#;
-    let host = match test_support::Namespace::with_mounts(line, folder.to_str().unwrap()) {
-        Ok(host) => host,
-        Err(why) => return test_support::skip(why),
+    let Ok(host) = test_support::Namespace::with_mounts(line, folder.to_str().unwrap())
+        .map_err(test_support::skip)
+    else {
+        return;
     };
     cluster.secure();
     cluster.form();

@@ -6,7 +6,7 @@ use std::process::Stdio;
 
 use snapshot_model::Model;
 
-use crate::common::kernel::{Case, Mount, run, seed};
+use crate::common::kernel::{Case, Mount, fill, run, seed};
 use crate::common::recorder::{Recorder, command};
 use crate::common::workload::{Rng, Workload, read_model};
 use crate::common::{KillOnDrop, temporary, wait_until};
@@ -15,15 +15,13 @@ use crate::common::{KillOnDrop, temporary, wait_until};
 const ROUND: usize = 16;
 
 /// A tmpfs of 1 MiB with the snapshot and a file that fills the rest.
-struct Tmpfs {
-    mount: Mount,
-}
+struct Tmpfs(Mount);
 
 #[test]
 fn recording_continues_after_a_full_disk_was_freed() {
     let case = Case("tmpfs-full");
     case.in_namespace(&["umount", "dd"], |case| {
-        let Some(disk) = Tmpfs::for_case(case) else { return };
+        let Some(disk) = case.or_skip(Mount::small()).map(Tmpfs) else { return };
         let seed = seed();
         let mut rng = Rng::new(seed);
         let (mut checks, mut reported) = (0, 0);
@@ -34,7 +32,7 @@ fn recording_continues_after_a_full_disk_was_freed() {
             for _ in 0..2 {
                 session.send(2);
                 session.recorder.wait_acked(session.sent);
-                disk.fill();
+                fill(disk.at());
                 session.send_until_reported("stale: ");
                 // A failed compaction frees its space at once.
                 let next = disk.path().with_extension("snap.rewrite");
@@ -45,7 +43,7 @@ fn recording_continues_after_a_full_disk_was_freed() {
                 session.check();
                 checks += 2;
             }
-            disk.fill();
+            fill(disk.at());
             session.send_until_reported("stale: ");
             // Kills the recorder while the disk is full.
             let (sent, ended) = (session.sent, session.recorder.kill());
@@ -65,7 +63,7 @@ fn recording_continues_after_a_full_disk_was_freed() {
 fn recording_continues_while_the_disk_is_repeatedly_full() {
     let case = Case("tmpfs-shared");
     case.in_namespace(&["umount", "dd", "sh"], |case| {
-        let Some(disk) = Tmpfs::for_case(case) else { return };
+        let Some(disk) = case.or_skip(Mount::small()).map(Tmpfs) else { return };
         let seed = seed();
         let workload = Workload::random(&Model::default(), 1200, &mut Rng::new(seed));
         let mut session = Session::start(&disk.path(), "always", &workload);
@@ -179,13 +177,8 @@ fn is_unhealthy(reported: &str) -> bool {
 }
 
 impl Tmpfs {
-    fn for_case(case: &Case) -> Option<Self> {
-        let mount = Mount::new(&["-t", "tmpfs", "-o", "size=1m", "tmpfs"]);
-        mount.map(|mount| Self { mount }).map_err(|why| case.skip(&why)).ok()
-    }
-
     fn at(&self) -> &Path {
-        &self.mount.at
+        &self.0.at
     }
 
     fn path(&self) -> PathBuf {
@@ -206,13 +199,6 @@ impl Tmpfs {
     fn stop_filling(&self, mut filler: KillOnDrop) {
         fs::remove_file(self.at().join("go")).unwrap();
         wait_until("the filling program exits", || filler.0.try_wait().unwrap().is_some());
-    }
-
-    /// Fills the disk.
-    fn fill(&self) {
-        let of = format!("of={}", self.at().join("hog").display());
-        let full = run("dd", &["if=/dev/zero", &of, "bs=4096"]).unwrap_err();
-        assert!(full.contains("No space left"), "{full}");
     }
 
     fn free(&self) {

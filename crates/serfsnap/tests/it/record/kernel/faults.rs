@@ -9,7 +9,7 @@ use std::time::Instant;
 use snapshot_model::Model;
 use tempfile::TempDir;
 
-use crate::common::kernel::{Case, run, seed};
+use crate::common::kernel::{Case, seed};
 use crate::common::recorder::{Ended, Recorder, command};
 use crate::common::wait_until;
 use crate::common::workload::{Rng, Workload, read_model};
@@ -85,7 +85,7 @@ fn acknowledged_lines_survive_permanent_errors() {
 #[test]
 fn writes_to_a_failing_disk_back_off() {
     let case = Case("strace-attempts");
-    if !can_trace(&case) {
+    if !case.can_trace() {
         return;
     }
     let mut attempts = 0;
@@ -120,7 +120,7 @@ fn writes_to_a_failing_disk_back_off() {
 
 fn inject_faults(name: &'static str, is_selected: impl Fn(&str) -> bool) {
     let case = Case(name);
-    if !can_trace(&case) {
+    if !case.can_trace() {
         return;
     }
     let seed = seed();
@@ -142,15 +142,6 @@ fn inject_faults(name: &'static str, is_selected: impl Fn(&str) -> bool) {
     case.proof(&format!(
         "checks={checks} injected={injected} healed={healed} refused={refused} seed={seed}"
     ));
-}
-
-fn can_trace(case: &Case) -> bool {
-    if !case.has(&["timeout", "strace"]) {
-        return false;
-    }
-    // strace may lack the permission to trace, or be too old.
-    let trial = run("strace", &["-f", "-qq", "-e", "inject=fsync:error=EIO:when=9", "true"]);
-    trial.map_err(|why| case.skip(&why)).is_ok()
 }
 
 impl Fault {

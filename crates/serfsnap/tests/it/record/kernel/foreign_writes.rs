@@ -99,9 +99,9 @@ fn an_edit_in_the_clock_tick_of_our_write_is_noticed() {
         let image = image.path().to_str().unwrap();
         // Inodes of 128 bytes store times in whole seconds.
         let formatted = run("mkfs.ext4", &["-q", "-F", "-I", "128", image]);
-        let disk = match formatted.and_then(|_| Mount::new(&["-o", "loop", image])) {
-            Ok(disk) => disk,
-            Err(why) => return case.skip(&why),
+        let Some(disk) = case.or_skip(formatted.and_then(|_| Mount::new(&["-o", "loop", image])))
+        else {
+            return;
         };
         for round in 0..ROUNDS {
             let path = disk.at.join(format!("{round}.snap"));
@@ -129,9 +129,9 @@ fn only_one_recorder_gets_the_lock() {
             let (dir, path) = temporary("touched.snap");
             let link = dir.path().join("link.snap");
             std::os::unix::fs::symlink("touched.snap", &link).unwrap();
-            let bound = match Mount::new(&["--bind", dir.path().to_str().unwrap()]) {
-                Ok(mount) => mount,
-                Err(why) => return case.skip(&why),
+            let Some(bound) = case.or_skip(Mount::new(&["--bind", dir.path().to_str().unwrap()]))
+            else {
+                return;
             };
             let names = [path.clone(), path.clone(), link, bound.at.join("touched.snap")];
             let workloads: Vec<_> = (0..4)

@@ -29,7 +29,7 @@ fn as_nobody(nobody: &Nobody, path: &Path, options: &[&str]) -> Command {
 #[test]
 fn a_process_that_has_ended_is_no_agent() {
     let case = Case("ended-process");
-    let Ok(nobody) = Nobody::new(0o777).map_err(|why| case.skip(&why)) else { return };
+    let Some(nobody) = case.or_skip(Nobody::new(0o777)) else { return };
     let path = nobody.path("old.snap");
     fs::write(&path, "").unwrap();
     chown(&path, Some(NOBODY), Some(NOBODY)).unwrap();
@@ -48,7 +48,7 @@ fn a_process_that_has_ended_is_no_agent() {
 #[test]
 fn recorders_of_root_and_of_other_users_share_a_lock() {
     let case = Case("lock-of-root");
-    let Ok(nobody) = Nobody::new(0o777).map_err(|why| case.skip(&why)) else { return };
+    let Some(nobody) = case.or_skip(Nobody::new(0o777)) else { return };
     // The recorder may not open the first lock, and may open the second.
     for (mode, complaint) in [(0o600, "the path cannot be locked"), (0o644, "")] {
         let path = nobody.path(&format!("{mode:o}.snap"));
@@ -96,9 +96,9 @@ fn a_read_only_file_system_is_an_error() {
         recorder.send(&workload(&Model::default()).input);
         recorder.close().assert_code(0);
         let before = fs::read(&path).unwrap();
-        let mounted = match Mount::new(&["--bind", dir.path().to_str().unwrap()]) {
-            Ok(mounted) => mounted,
-            Err(why) => return case.skip(&why),
+        let Some(mounted) = case.or_skip(Mount::new(&["--bind", dir.path().to_str().unwrap()]))
+        else {
+            return;
         };
         run("mount", &["-o", "remount,bind,ro", mounted.at.to_str().unwrap()]).unwrap();
         for name in ["old.snap", "new.snap"] {
@@ -119,7 +119,7 @@ fn recording_continues_in_an_immutable_directory() {
     let case = Case("immutable-directory");
     let programs = [PROGRAMS, &["chattr"]].concat();
     case.in_namespace(&programs, |case| {
-        let Some(disk) = Ext4::for_case(case) else { return };
+        let Some(disk) = case.or_skip(Ext4::new()) else { return };
         let path = disk.at().join("fixed.snap");
         let workload = Workload::random(&Model::default(), 600, &mut Rng::new(seed()));
         let options = ["--durability", "always", "--min-compact-size", "1KiB"];
@@ -152,7 +152,7 @@ fn recording_continues_in_an_immutable_directory() {
 #[test]
 fn recording_continues_in_a_read_only_directory() {
     let case = Case("read-only-directory");
-    let Ok(nobody) = Nobody::new(0o755).map_err(|why| case.skip(&why)) else { return };
+    let Some(nobody) = case.or_skip(Nobody::new(0o755)) else { return };
     let dir = nobody.path("closed");
     fs::create_dir(&dir).unwrap();
     let path = dir.join("old.snap");

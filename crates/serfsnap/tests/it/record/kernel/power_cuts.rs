@@ -61,7 +61,7 @@ fn durable_lines_survive_a_power_cut_at_each_step_with_the_journal() {
 fn cut_at_every_step(journal: Journal) {
     let case = Case("ext4-steps");
     case.in_namespace(PROGRAMS, |case| {
-        let Some(disk) = Ext4::for_case(case) else { return };
+        let Some(disk) = case.or_skip(Ext4::new()) else { return };
         let seed = seed();
         let (mut steps, mut acknowledged) = (0, 0);
         // The first run has no cut; it counts the steps.
@@ -85,7 +85,7 @@ fn cut_at_every_step(journal: Journal) {
 fn acknowledged_lines_survive_a_power_cut_at_a_random_moment() {
     let case = Case("ext4-moments");
     case.in_namespace(PROGRAMS, |case| {
-        let Some(disk) = Ext4::for_case(case) else { return };
+        let Some(disk) = case.or_skip(Ext4::new()) else { return };
         let seed = seed();
         let mut rng = Rng::new(seed);
         let path = disk.mount.at.join("cut.snap");
@@ -200,12 +200,7 @@ impl PowerSwitch {
 }
 
 impl Ext4 {
-    /// Creates a file system; if that is impossible, prints why the case is skipped.
-    pub(crate) fn for_case(case: &Case) -> Option<Self> {
-        Self::new().map_err(|why| case.skip(&why)).ok()
-    }
-
-    fn new() -> Result<Self, String> {
+    pub(crate) fn new() -> Result<Self, String> {
         const BYTES: u64 = 32 * 1024 * 1024;
         let (dir, image) = temporary("image");
         fs::File::create(&image).unwrap().set_len(BYTES).unwrap();

@@ -52,10 +52,7 @@ fn consul_islands_are_joined_by_hand() {
     let Some(mut scenario) = Scenario::with_consul(21, &SERVERS) else { return };
     scenario.start_consul();
     scenario.kill_one_by_one(&SERVERS);
-    scenario.start(&SERVERS);
-    for name in SERVERS {
-        assert_eq!(scenario.host(name).alive(Pool::Lan), [name]);
-    }
+    scenario.start_alone(&SERVERS, Pool::Lan);
     // Raft has its own list of addresses.
     wait_until("a leader has removed all others from the catalog", || {
         scenario.hosts.iter().any(|host| host.catalog() == [host.name.as_str()])

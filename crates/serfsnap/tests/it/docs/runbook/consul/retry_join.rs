@@ -5,7 +5,6 @@ use serde_json::json;
 use test_support::{Pool, assert_serves, write_old_keys};
 
 use crate::common::wait_until;
-use crate::docs::runbook::raft_host::Host;
 use crate::docs::runbook::scenario::{Machine, Scenario};
 
 const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
@@ -16,7 +15,8 @@ fn consul_servers_keep_trying_their_peers() {
     scenario.start_consul();
     scenario.kill_one_by_one(&SERVERS);
     // Without the lists this order makes three clusters.
-    start_isolated(&mut scenario, &SERVERS, Pool::Lan);
+    scenario.start_alone(&SERVERS, Pool::Lan);
+    scenario.end(&SERVERS, Signal::KILL);
     scenario.run_blocks(2);
     scenario.assert_serves(&SERVERS);
     scenario.finish();
@@ -43,22 +43,12 @@ fn consul_datacenters_keep_trying_each_other() {
     // A server writes its complete snapshot when it is stopped.
     scenario.host("x1").stop();
     assert_eq!(scenario.host("x1").snapshot_nodes(Pool::Wan), both[1..]);
-    start_isolated(&mut scenario, &names, Pool::Wan);
+    scenario.start_alone(&names, Pool::Wan);
+    scenario.end(&names, Signal::KILL);
     scenario.run_blocks(1);
     for name in names {
         scenario.host(name).wait_alive(Pool::Wan, &both);
         assert_serves(&scenario.servers(&[name]));
     }
     scenario.finish();
-}
-
-/// Starts agents in an order in which each stays alone, and kills them.
-#[track_caller]
-fn start_isolated(scenario: &mut Scenario<Host>, names: &[&str], pool: Pool) {
-    scenario.start(names);
-    for name in names {
-        let alive = scenario.host(name).alive(pool);
-        assert_eq!(alive.len(), 1, "{name} is alone, not with {alive:?}");
-    }
-    scenario.end(names, Signal::KILL);
 }

@@ -39,6 +39,18 @@ impl Scenario<Host> {
         }
     }
 
+    /// Starts agents in this order, and checks that each stays alone in a pool.
+    #[track_caller]
+    pub(crate) fn start_alone(&mut self, names: &[&str], pool: Pool) {
+        self.start(names);
+        for name in names {
+            let alive = self.host(name).alive(pool);
+            // Names in the WAN pool end with their datacenter.
+            let alive: Vec<_> = alive.iter().filter_map(|name| name.split('.').next()).collect();
+            assert_eq!(alive, [*name]);
+        }
+    }
+
     /// Waits until one of these servers leads their Raft group, and returns its name.
     #[track_caller]
     pub(crate) fn leader(&mut self, names: &[&'static str]) -> &'static str {
