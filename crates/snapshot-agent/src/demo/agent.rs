@@ -8,6 +8,7 @@ use std::thread;
 use std::time::Duration;
 
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 /// Errors are shown to the user or fail a test.
@@ -58,13 +59,13 @@ pub(crate) struct Member {
 
 /// A running agent, which is killed on drop.
 #[derive(Debug)]
-pub(crate) struct Process(Child);
+pub(crate) struct Process(pub(crate) Child);
 
 impl Process {
     /// Starts an agent, and a thread that passes each line of its output to `on_line`, and `None` at the end.
-    pub(crate) fn start(
+    pub(crate) fn start<E: DeserializeOwned>(
         command: &mut Command,
-        mut on_line: impl FnMut(Option<Event>) + Send + 'static,
+        mut on_line: impl FnMut(Option<E>) + Send + 'static,
     ) -> Outcome<Self> {
         command.stdin(Stdio::null()).stdout(Stdio::piped());
         let mut process = Self(command.spawn()?);
@@ -99,7 +100,7 @@ impl Drop for Process {
 /// Sends a user event through the agent with this endpoint.
 pub(crate) fn send(http: SocketAddr, payload: &str) -> Outcome {
     let event = json!({ "name": "deploy", "payload": payload });
-    let answer = client().post(format!("http://{http}/v1/event")).send_json(event)?;
+    let answer = client(TIMEOUT).post(format!("http://{http}/v1/event")).send_json(event)?;
     if answer.status().is_success() {
         return Ok(());
     }
@@ -108,11 +109,12 @@ pub(crate) fn send(http: SocketAddr, payload: &str) -> Outcome {
 
 /// Returns the health that an agent reports, good or not.
 pub(crate) fn health(http: SocketAddr) -> Outcome<Value> {
-    Ok(client().get(format!("http://{http}/v1/health")).call()?.body_mut().read_json()?)
+    Ok(client(TIMEOUT).get(format!("http://{http}/v1/health")).call()?.body_mut().read_json()?)
 }
 
-fn client() -> ureq::Agent {
-    let config = ureq::Agent::config_builder().timeout_global(Some(TIMEOUT));
+/// Returns a client that waits this long for an answer.
+pub(crate) fn client(timeout: Duration) -> ureq::Agent {
+    let config = ureq::Agent::config_builder().timeout_global(Some(timeout));
     // An agent with problems answers with an error status. A proxy could not reach the loopback of this machine.
     config.http_status_as_error(false).proxy(None).build().into()
 }

@@ -2,21 +2,20 @@
 
 use std::ffi::OsStr;
 use std::io::{BufRead, BufReader, Read};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 use std::sync::LazyLock;
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
-use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
+use test_support::{TIMEOUT, wait_until};
 
-/// Longer than anything takes, even on a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(60);
+use crate::process::{self, Process};
 
 pub(crate) struct Agent {
-    child: Child,
-    out: Receiver<String>,
+    process: Process,
+    out: Receiver<Value>,
     log: Receiver<String>,
     pub(crate) name: String,
     pub(crate) addr: String,
@@ -64,11 +63,13 @@ impl Agent {
     /// Starts the agent and waits until it listens.
     #[track_caller]
     pub(crate) fn run(mut command: Command) -> Self {
-        let command = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child = command.spawn().unwrap();
-        let (out, log) = (lines(child.stdout.take()), lines(child.stderr.take()));
+        let (sender, out) = channel();
+        // The receiver is gone once the agent is dropped.
+        let send = move |event: Option<Value>| _ = event.map(|event| sender.send(event));
+        let mut process = Process::start(command.stderr(Stdio::piped()), send).unwrap();
+        let log = lines(process.0.stderr.take());
         let text = String::new;
-        let mut agent = Self { child, out, log, name: text(), addr: text(), http: text() };
+        let mut agent = Self { process, out, log, name: text(), addr: text(), http: text() };
         let ready = agent.wait_for("ready");
         let text = |key: &str| ready[key].as_str().unwrap_or_default().to_owned();
         (agent.name, agent.addr, agent.http) = (text("name"), text("addr"), text("http"));
@@ -87,7 +88,7 @@ impl Agent {
         let mut events = Vec::new();
         while !events.last().is_some_and(&mut is_last) {
             match self.out.recv_timeout(TIMEOUT) {
-                Ok(line) => events.push(serde_json::from_str(&line).unwrap()),
+                Ok(event) => events.push(event),
                 Err(error) => {
                     panic!("{error}: {events:#?}\n{:#?}", self.log.try_iter().collect::<Vec<_>>())
                 }
@@ -109,10 +110,8 @@ impl Agent {
     /// Asks the agent until its next user event would have at least this Lamport time.
     #[track_caller]
     pub(crate) fn wait_for_event_clock(&self, time: u64) {
-        let start = Instant::now();
-        while self.get_json("/v1/health")["event_clock"].as_u64().unwrap() < time {
-            assert!(start.elapsed() < TIMEOUT, "the event clock has not reached {time}");
-        }
+        let clock = || self.get_json("/v1/health")["event_clock"].as_u64().unwrap();
+        wait_until("the event clock has reached the time", || clock() >= time);
     }
 
     /// Returns the payloads of the user events up to this one.
@@ -168,9 +167,8 @@ impl Agent {
     }
 
     /// Kills the agent with SIGKILL.
-    pub(crate) fn kill(mut self) {
-        self.child.kill().unwrap();
-        test_support::wait_for_exit(&mut self.child);
+    pub(crate) fn kill(self) {
+        self.process.kill().unwrap();
     }
 
     pub(crate) fn terminate(&self) {
@@ -178,7 +176,7 @@ impl Agent {
     }
 
     pub(crate) fn signal(&self, signal: Signal) {
-        kill_process(Pid::from_child(&self.child), signal).unwrap();
+        kill_process(Pid::from_child(&self.process.0), signal).unwrap();
     }
 
     /// Waits until the agent has ended.
@@ -186,22 +184,12 @@ impl Agent {
     pub(crate) fn end(mut self) -> ExitStatus {
         // Its output ends with it.
         while self.out.recv_timeout(TIMEOUT).is_ok() {}
-        test_support::wait_for_exit(&mut self.child)
-    }
-}
-
-impl Drop for Agent {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        test_support::wait_for_exit(&mut self.process.0)
     }
 }
 
 pub(crate) fn client() -> &'static ureq::Agent {
-    static CLIENT: LazyLock<ureq::Agent> = LazyLock::new(|| {
-        let config = ureq::Agent::config_builder().http_status_as_error(false).proxy(None);
-        config.timeout_global(Some(TIMEOUT)).build().into()
-    });
+    static CLIENT: LazyLock<ureq::Agent> = LazyLock::new(|| process::client(TIMEOUT));
     &CLIENT
 }
 

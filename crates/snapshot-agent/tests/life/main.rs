@@ -2,6 +2,10 @@
 
 #![expect(clippy::unwrap_used, reason = "a panic is how a test fails, also in its helpers")]
 
+#[path = "../../src/demo/agent.rs"]
+#[expect(dead_code, reason = "these tests read the events as plain JSON")]
+mod process;
+
 mod agent;
 mod contract;
 mod hostile_members;
