@@ -12,7 +12,7 @@ use tempfile::TempDir;
 pub use self::security::{gossip_key, token};
 use crate::agent::Release;
 use crate::{
-    Agent, Pool, Product, Signal, TIMEOUT, holds_within, print_logs_on_failure, wait_until,
+    Agent, Pool, Product, Signal, TIMEOUT, Turn, holds_within, print_logs_on_failure, wait_until,
 };
 
 /// The keys that a cluster gets before a test disturbs it. The value of each is its name.
@@ -20,12 +20,13 @@ pub const OLD_KEYS: [&str; 5] = ["old/1", "old/2", "old/3", "old/4", "old/5"];
 
 /// Servers `s1`, `s2`, … and clients `c1`, `c2`, …; `cluster["s1"]` is an [`Agent`].
 ///
-/// Any number of clusters can run at once. If the test fails, the logs are printed.
+/// A new cluster waits for its [`Turn`]. If the test fails, the logs are printed.
 #[derive(Debug)]
 pub struct Cluster {
     /// The servers, and then the clients.
     pub agents: Vec<Agent>,
     root: TempDir,
+    _turn: Turn,
 }
 
 impl Cluster {
@@ -61,7 +62,7 @@ impl Cluster {
         let roles = servers.chain((1..=clients).map(|number| (format!("c{number}"), None)));
         let agents = roles
             .map(|(name, servers)| Agent::new(product, &name, root.path().join(&name), servers));
-        let mut cluster = Self { agents: agents.collect(), root };
+        let mut cluster = Self { agents: agents.collect(), root, _turn: Turn::take() };
         cluster.agents.iter_mut().for_each(|agent| agent.release = release);
         cluster.configure(&product.cluster_settings());
         Some(cluster)

@@ -35,6 +35,7 @@ mod settings;
 mod skip;
 #[cfg(unix)]
 pub mod transcript;
+mod turn;
 mod wait;
 mod watchdog;
 
@@ -45,6 +46,7 @@ pub use process::{KillOnDrop, command, wait_for_exit, wait_with_output};
 pub use random::Rng;
 pub use settings::{number, seed, test_name};
 pub use skip::{REQUIRE_PROGRAMS, find_program, has_programs, skip, skip_missing};
+pub use turn::Turn;
 pub use wait::{TIMEOUT, holds_within, pause, spin_until, wait_until};
 pub use watchdog::{watch, watch_for};
 #[cfg(unix)]

@@ -9,7 +9,7 @@ mod staggered;
 use std::process::Output;
 use std::thread;
 
-use test_support::{Agent, Cluster, Pool, Product, Release};
+use test_support::{Agent, Cluster, Pool, Product, Release, test_name};
 
 use crate::common::guard::{Guard, state};
 use crate::common::{append, assert_code, serfsnap, stderr};
@@ -21,7 +21,10 @@ const FIVE: [&str; 5] = ["s1", "s2", "s3", "s4", "s5"];
 pub(crate) fn on_each_nomad(check: impl Fn(Release) + Sync) {
     thread::scope(|scope| {
         for release in [Release::Nomad, Release::CurrentNomad] {
-            let (thread, check) = (thread::Builder::new().name(release.word().to_owned()), &check);
+            let (thread, check) = (
+                thread::Builder::new().name(format!("{} {}", test_name(), release.word())),
+                &check,
+            );
             thread.spawn_scoped(scope, move || check(release)).unwrap();
         }
     });

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use serde_json::json;
 
 use test_support::http::names;
-use test_support::{Agent, Pool, Product, Signal, assert_serves};
+use test_support::{Agent, Pool, Product, Signal, Turn, assert_serves};
 
 use crate::common::serf::reserve_network;
 use crate::common::{inspect, wait_until};
@@ -85,6 +85,7 @@ impl Scenario<Host> {
 
     fn with_agents(product: Product, first: u8, names: &[&str]) -> Option<Self> {
         let mut scenario = product.can_run().then(|| Self::begin(product.choose(CONSUL, NOMAD)))?;
+        scenario.turn = Some(Turn::take());
         reserve_network();
         for (name, number) in names.iter().zip(1..) {
             let letter = product.choose(&name[..1], "s");

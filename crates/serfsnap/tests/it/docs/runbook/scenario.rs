@@ -8,7 +8,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use tempfile::TempDir;
 use test_support::transcript::{self, Step};
-use test_support::{Signal, TIMEOUT, print_logs_on_failure, serf, test_name};
+use test_support::{Signal, TIMEOUT, Turn, print_logs_on_failure, serf, test_name};
 
 use crate::common::serf::reserve_network;
 use crate::common::{pause, temporary, wait_until};
@@ -84,6 +84,8 @@ pub(crate) struct Scenario<M: Machine = Host> {
     blocks: Vec<String>,
     outputs: Vec<String>,
     started: Instant,
+    /// Set if the agents are those of Consul or Nomad.
+    pub(crate) turn: Option<Turn>,
 }
 
 impl Scenario {
@@ -164,7 +166,16 @@ impl<M: Machine> Scenario<M> {
         let test = test_name().rsplit("::").next().unwrap().to_owned();
         let blocks = code_blocks::blocks(&test);
         let started = Instant::now();
-        Self { test, service, root, hosts: Vec::new(), blocks, outputs: Vec::new(), started }
+        Self {
+            test,
+            service,
+            root,
+            hosts: Vec::new(),
+            blocks,
+            outputs: Vec::new(),
+            started,
+            turn: None,
+        }
     }
 
     pub(crate) fn root(&self) -> &Path {
