@@ -5,20 +5,26 @@ use std::process::Command as Process;
 
 use crate::process::{cargo, root, run};
 use crate::skip::skip_missing;
-use crate::{Command, Outcome, dist, interop};
+use crate::{Outcome, dist, interop};
 
-pub(crate) const COMMAND: Command = Command {
-    name: "bench",
-    arguments: "[--only ROW]… [--peer PROGRAM] [--quick]",
-    about: "Benchmark the snapshot crates against the real Serf library and write docs/PERFORMANCE.md.\n\
-            Run it on an idle machine.\n\
-            --only ROW      measure this row and write nothing; an unknown name lists the valid ones\n\
-            --peer PROGRAM  in the row `guard`, also measure this other build of serfsnap\n\
-            --quick         check that every benchmark runs, on small inputs, and write nothing",
-    run: bench,
-};
+/// Benchmark the snapshot crates against the real Serf library and write docs/PERFORMANCE.md.
+///
+/// Run it on an idle machine.
+#[derive(clap::Args, Default)]
+pub(crate) struct Flags {
+    /// Measure this row and write nothing; an unknown name lists the valid ones.
+    #[arg(long, value_name = "ROW")]
+    pub(crate) only: Vec<String>,
+    /// In the row `guard`, also measure this other build of serfsnap.
+    #[arg(long, value_name = "PROGRAM")]
+    pub(crate) peer: Option<String>,
+    /// Check that every benchmark runs, on small inputs, and write nothing.
+    #[arg(long)]
+    pub(crate) quick: bool,
+}
 
-fn bench(arguments: &[String]) -> Outcome {
+/// Builds the benchmarks and runs them.
+pub(crate) fn bench(flags: &Flags) -> Outcome {
     // The program that users get; in CI, the step `dist` has built it. The benchmarks look for it in their directory.
     let released = dist::build()?;
     build()?;
@@ -34,7 +40,9 @@ fn bench(arguments: &[String]) -> Outcome {
         interop::build_judge()?;
         measure.args(["--judge", interop::JUDGE]);
     }
-    run(measure.args(arguments))
+    measure.args(flags.only.iter().flat_map(|row| ["--only", row]));
+    measure.args(flags.peer.iter().flat_map(|peer| ["--peer", peer]));
+    run(measure.args(flags.quick.then_some("--quick")))
 }
 
 /// Builds the benchmarks, with the databases if their libraries are installed.
@@ -47,9 +55,4 @@ pub(crate) fn build() -> Outcome {
         skip_missing("measuring databases needs `apt-get install libsqlite3-dev pkg-config`")?;
     }
     run(&mut build)
-}
-
-/// Checks that every benchmark runs.
-pub(crate) fn try_out() -> Outcome {
-    bench(&["--quick".to_owned()])
 }

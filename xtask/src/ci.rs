@@ -5,25 +5,35 @@ mod run;
 
 use std::process;
 
+use clap::builder::PossibleValuesParser;
+
 use self::Scope::{Full, Gate};
 use self::head_start::HeadStart;
 use crate::process::{cargo, run, rustup};
 use crate::skip::skip_missing;
 use crate::{
-    Command, Outcome, bench, crash, demo, dist, fleet, fuzz, instructions, interop, package,
-    readme, semver, soak, tidy, windows,
+    Outcome, bench, crash, demo, dist, fleet, fuzz, instructions, interop, package, readme, semver,
+    soak, tidy, windows,
 };
 
-pub(crate) const COMMAND: Command = Command {
-    name: "ci",
-    arguments: "[STEP… | --full] [--seconds N] [--list]",
-    about: "Run the gate of continuous integration, all steps, or only the named ones.\n\
-            Stops at the first step that fails. The later steps run at the same time, and print when they end.\n\
-            --full       run all steps, as before a release\n\
-            --seconds N  run each fuzz target for N seconds (default 10, and 30 with --full)\n\
-            --list       list the steps, and which of them are in the gate",
-    run: from_arguments,
-};
+/// Run the gate of continuous integration, all steps, or only the named ones.
+///
+/// Stops at the first step that fails. The later steps run at the same time, and print when they end.
+#[derive(clap::Args)]
+pub(crate) struct Flags {
+    /// Run only these steps.
+    #[arg(value_name = "STEP", value_parser = PossibleValuesParser::new(steps().map(|step| step.name)))]
+    names: Vec<String>,
+    /// Run all steps, as before a release.
+    #[arg(long, conflicts_with = "names")]
+    full: bool,
+    /// The time for each fuzz target (default 10, and 30 with --full).
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
+    seconds: Option<u64>,
+    /// List the steps, and which of them are in the gate.
+    #[arg(long)]
+    list: bool,
+}
 
 /// Steps that run one after another: fast ones, and tests with time limits, which other work would slow down.
 const ALONE: &[Step] = &[
@@ -96,7 +106,7 @@ const BESIDE: &[Step] = &[
         name: "package",
         scope: Full,
         about: "the published crates install and embed outside the checkout",
-        run: |_| package::try_out(),
+        run: |_| package::package(false),
     },
     Step { name: "fuzz", scope: Gate, about: "no fuzz target fails", run: fuzz_all },
     Step {
@@ -135,7 +145,7 @@ const BESIDE: &[Step] = &[
         about: "the tests of format and engine pass without std",
         run: test_core,
     },
-    Step { name: "bench", scope: Full, about: "every benchmark runs", run: |_| bench::try_out() },
+    Step { name: "bench", scope: Full, about: "every benchmark runs", run: every_bench },
     Step {
         name: "instructions",
         scope: Full,
@@ -157,7 +167,7 @@ const BARE_METAL: &str = "thumbv7m-none-eabi";
 const GATE_FUZZ_SECONDS: u64 = 10;
 
 /// A set of steps. Each includes the one before it.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum Scope {
     /// The steps for every change.
     Gate,
@@ -186,8 +196,9 @@ pub(crate) fn has_step(name: &str) -> bool {
     steps().any(|step| step.name == name)
 }
 
-fn from_arguments(arguments: &[String]) -> Outcome {
-    if arguments.iter().any(|argument| argument == "--list") {
+/// Runs or lists the steps.
+pub(crate) fn ci(flags: &Flags) -> Outcome {
+    if flags.list {
         for (scope, title) in [(Gate, "The gate:"), (Full, "\nOnly with --full, or by name:")] {
             println!("{title}");
             for step in steps().filter(|step| step.scope == scope) {
@@ -196,38 +207,19 @@ fn from_arguments(arguments: &[String]) -> Outcome {
         }
         return Ok(());
     }
-    let request = Request::parse(arguments)?;
-    let _builds = HeadStart::new(request.early_builds()?)?;
-    run::run(&request.choose(ALONE), &request.choose(BESIDE), &request.options)
+    let _builds = HeadStart::new(flags.early_builds()?)?;
+    run::run(&flags.choose(ALONE), &flags.choose(BESIDE), &flags.options())
 }
 
-/// What the command line asks for.
-struct Request {
-    /// The steps that run if none is named.
-    scope: Scope,
-    names: Vec<String>,
-    options: Options,
-}
-
-impl Request {
-    fn parse(arguments: &[String]) -> Outcome<Self> {
-        let (full, others): (Vec<_>, Vec<_>) =
-            arguments.iter().cloned().partition(|argument| argument == "--full");
-        let (scope, seconds) =
-            if full.is_empty() { (Gate, GATE_FUZZ_SECONDS) } else { (Full, fuzz::SECONDS) };
-        let (fuzz_seconds, names) = fuzz::take_seconds(&others, seconds)?;
-        if let Some(unknown) = names.iter().find(|name| !has_step(name)) {
-            return Err(format!("unknown step {unknown:?}; see `cargo xtask ci --list`").into());
-        }
-        if scope == Full && !names.is_empty() {
-            return Err("--full runs all steps; leave it out to run only the named ones".into());
-        }
-        Ok(Self { scope, names, options: Options { fuzz_seconds } })
+impl Flags {
+    fn options(&self) -> Options {
+        let default = if self.full { fuzz::SECONDS } else { GATE_FUZZ_SECONDS };
+        Options { fuzz_seconds: self.seconds.unwrap_or(default) }
     }
 
     fn choose(&self, steps: &'static [Step]) -> Vec<&'static Step> {
         let is_chosen = |step: &&Step| match self.names.as_slice() {
-            [] => step.scope <= self.scope,
+            [] => self.full || step.scope == Gate,
             names => names.iter().any(|name| name == step.name),
         };
         steps.iter().filter(is_chosen).collect()
@@ -239,7 +231,7 @@ impl Request {
             return Ok(Vec::new());
         }
         let mut builds = vec![fuzz::build(), crash::build_quickly("model")?];
-        if self.scope == Full {
+        if self.full {
             builds.extend(dist::builds()?);
         }
         Ok(builds)
@@ -315,6 +307,10 @@ fn interop(_: &Options) -> Outcome {
     interop::interop(FILES, interop::SEED)
 }
 
+fn every_bench(_: &Options) -> Outcome {
+    bench::bench(&bench::Flags { quick: true, ..bench::Flags::default() })
+}
+
 fn large_fleet(_: &Options) -> Outcome {
     fleet::measure(2000, 2000)
 }
@@ -333,21 +329,18 @@ fn fuzz_all(options: &Options) -> Outcome {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn parse(line: &str) -> Outcome<Request> {
-        Request::parse(&line.split_whitespace().map(str::to_owned).collect::<Vec<_>>())
-    }
+    use crate::{Task, parse};
 
     /// Checks the chosen steps, the seconds of fuzzing, and whether a release package is built early.
     #[track_caller]
     fn check(line: &str, names: &str, seconds: u64, builds_package: bool) {
-        let request = parse(line).unwrap();
-        let chosen = [request.choose(ALONE), request.choose(BESIDE)].concat();
+        let Some(Task::Ci(flags)) = parse(&format!("ci {line}")) else { panic!("{line}") };
+        let chosen = [flags.choose(ALONE), flags.choose(BESIDE)].concat();
         assert_eq!(chosen.iter().map(|step| step.name).collect::<Vec<_>>().join(" "), names);
-        assert_eq!(request.options.fuzz_seconds, seconds);
+        assert_eq!(flags.options().fuzz_seconds, seconds);
         let is_package =
             |build: &process::Command| build.get_args().any(|word| word == "--release");
-        assert_eq!(request.early_builds().unwrap().iter().any(is_package), builds_package);
+        assert_eq!(flags.early_builds().unwrap().iter().any(is_package), builds_package);
     }
 
     #[test]
@@ -360,7 +353,7 @@ mod tests {
         check("--seconds 5 --full", &all, 5, true);
         check("soak fmt", "fmt soak", 10, false);
         for bad in ["--full fmt", "--ful", "pray"] {
-            assert!(parse(bad).is_err(), "{bad}");
+            assert!(parse(&format!("ci {bad}")).is_none(), "{bad}");
         }
     }
 }

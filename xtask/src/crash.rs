@@ -4,30 +4,56 @@ mod mutants;
 mod summary;
 
 use std::io::{BufRead, BufReader, Write};
+use std::num::NonZeroU64;
 use std::process::{self, Stdio};
 use std::time::Instant;
 
+use clap::builder::PossibleValuesParser;
+
+use crate::Outcome;
 use crate::process::{cargo, command_line, root};
-use crate::{Command, Outcome};
 use summary::Summary;
 
-pub(crate) const COMMAND: Command = Command {
-    name: "crash",
-    arguments: "[PART…] [--kills N] [--samples N] [--histories N] [--mutant NAME]… [--quick] [--list]",
-    about: "Test the guarantees of docs/DURABILITY.md with crashes, I/O errors, kills, a real kernel and mutants.\n\
-            Runs all parts, or only the named ones.\n\
-            --kills N      kill the real recorder N times (default 1,000)\n\
-            --samples N    check N random disk states per crash that has too many for all (default 10,000: an hour)\n\
-            --histories N  run N random histories (default 20,000)\n\
-            --mutant NAME  test only this mutant; may be repeated\n\
-            --quick        run the shorter version of continuous integration\n\
-            --list         list the parts",
-    run: from_arguments,
-};
+/// Test the guarantees of docs/DURABILITY.md with crashes, I/O errors, kills, a real kernel and mutants.
+#[derive(clap::Args, Default)]
+pub(crate) struct Flags {
+    /// Run only these parts.
+    #[arg(value_name = "PART", value_parser = PossibleValuesParser::new(PARTS.iter().map(|part| part.name).chain([MUTANTS])))]
+    names: Vec<String>,
+    /// Kill the real recorder this many times (default 1,000).
+    #[arg(long)]
+    kills: Option<NonZeroU64>,
+    /// Check this many random disk states per crash that has too many for all (default 10,000: an hour).
+    #[arg(long)]
+    samples: Option<NonZeroU64>,
+    /// Run this many random histories (default 20,000).
+    #[arg(long)]
+    histories: Option<NonZeroU64>,
+    /// Test only this mutant; may be repeated.
+    #[arg(long, value_name = "NAME")]
+    mutant: Vec<String>,
+    /// Run the shorter version of continuous integration.
+    #[arg(long)]
+    quick: bool,
+    /// List the parts.
+    #[arg(long)]
+    list: bool,
+}
+
+impl Flags {
+    fn volume(&self) -> Volume {
+        let default = if self.quick { QUICK } else { FULL };
+        Volume {
+            kills: self.kills.map_or(default.kills, NonZeroU64::get),
+            samples: self.samples.map_or(default.samples, NonZeroU64::get),
+            histories: self.histories.map_or(default.histories, NonZeroU64::get),
+        }
+    }
+}
 
 /// Runs the shorter version of a part for continuous integration.
 pub(crate) fn run_quickly(part: &str) -> Outcome {
-    from_arguments(&["--quick".to_owned(), part.to_owned()])
+    crash(&Flags { quick: true, names: vec![part.to_owned()], ..Flags::default() })
 }
 
 /// Returns the command that builds what [`run_quickly`] runs.
@@ -124,19 +150,16 @@ const PARTS: &[Part] = &[
 const MUTANTS: &str = "mutants";
 const MUTANTS_ABOUT: &str = "broken versions of the protocol, each of which a test must notice";
 
-fn from_arguments(arguments: &[String]) -> Outcome {
-    let (wanted, arguments) = take_mutants(arguments)?;
-    let Some((volume, names)) = take_volume(&arguments)? else {
+/// Runs or lists the parts.
+pub(crate) fn crash(flags: &Flags) -> Outcome {
+    if flags.list {
         for part in PARTS {
             println!("{:<13}{}", part.name, part.about);
         }
         println!("{MUTANTS:<13}{MUTANTS_ABOUT}");
         return Ok(());
-    };
-    let known = |name: &String| name == MUTANTS || PARTS.iter().any(|part| part.name == name);
-    if let Some(unknown) = names.iter().find(|name| !known(name)) {
-        return Err(format!("unknown part {unknown:?}; see `cargo xtask crash --list`").into());
     }
+    let (names, volume) = (&flags.names, flags.volume());
     let is_chosen = |name: &str| names.is_empty() || names.iter().any(|chosen| chosen == name);
     let mut summary = Summary::default();
     let mut failed = Vec::new();
@@ -149,7 +172,7 @@ fn from_arguments(arguments: &[String]) -> Outcome {
     }
     if is_chosen(MUTANTS) {
         println!("\n== {MUTANTS}: {MUTANTS_ABOUT}");
-        if let Err(error) = mutants::run(&wanted, &mut summary) {
+        if let Err(error) = mutants::run(&flags.mutant, &mut summary) {
             println!("{error}");
             failed.push(MUTANTS);
         }
@@ -160,53 +183,6 @@ fn from_arguments(arguments: &[String]) -> Outcome {
     } else {
         Err(format!("failed parts: {}", failed.join(", ")).into())
     }
-}
-
-/// Splits the names after `--mutant` from the other arguments.
-fn take_mutants(arguments: &[String]) -> Outcome<(Vec<String>, Vec<String>)> {
-    let (mut wanted, mut others) = (Vec::new(), Vec::new());
-    let mut arguments = arguments.iter();
-    while let Some(argument) = arguments.next() {
-        if argument == "--mutant" {
-            wanted.push(arguments.next().ok_or("--mutant needs a name")?.clone());
-        } else {
-            others.push(argument.clone());
-        }
-    }
-    Ok((wanted, others))
-}
-
-/// Parses the volume and the names of parts; `None` if the parts are to be listed.
-fn take_volume(arguments: &[String]) -> Outcome<Option<(Volume, Vec<String>)>> {
-    let mut volume = FULL;
-    if arguments.iter().any(|argument| argument == "--quick") {
-        volume = QUICK;
-    }
-    let mut names = Vec::new();
-    let mut arguments = arguments.iter();
-    while let Some(argument) = arguments.next() {
-        let number = match argument.as_str() {
-            "--list" => return Ok(None),
-            "--quick" => continue,
-            "--kills" => &mut volume.kills,
-            "--samples" => &mut volume.samples,
-            "--histories" => &mut volume.histories,
-            option if option.starts_with('-') => {
-                return Err(format!("unknown option {option:?}").into());
-            }
-            name => {
-                names.push(name.to_owned());
-                continue;
-            }
-        };
-        let value = arguments.next().map(String::as_str).unwrap_or_default();
-        *number = value
-            .parse()
-            .ok()
-            .filter(|&number| number > 0)
-            .ok_or_else(|| format!("{argument} needs a whole number from 1, not {value:?}"))?;
-    }
-    Ok(Some((volume, names)))
 }
 
 /// Runs a part, prints its output and collects its figures.
@@ -243,25 +219,24 @@ fn check(part: &Part, status: process::ExitStatus, figures: usize) -> Outcome {
 
 #[cfg(test)]
 mod tests {
-    use super::{FULL, QUICK, Volume, take_volume};
+    use super::{FULL, QUICK, Volume};
+    use crate::{Task, parse};
 
-    fn check(arguments: &str, expect: Result<(Volume, &str), &str>) {
-        let arguments: Vec<String> = arguments.split_whitespace().map(str::to_owned).collect();
-        let outcome = take_volume(&arguments)
-            .map(|taken| taken.map(|(volume, names)| (volume, names.join(" "))))
-            .map_err(|error| error.to_string());
-        let expect =
-            expect.map(|(volume, names)| Some((volume, names.to_owned()))).map_err(str::to_owned);
-        assert_eq!(outcome, expect, "{arguments:?}");
+    fn check(line: &str, expect: Option<(Volume, usize)>) {
+        let found = match parse(&format!("crash {line}")) {
+            Some(Task::Crash(flags)) => Some((flags.volume(), flags.names.len())),
+            _ => None,
+        };
+        assert_eq!(found, expect, "{line}");
     }
 
     #[test]
     fn the_volume_is_parsed() {
-        check("", Ok((FULL, "")));
-        check("--quick kills", Ok((QUICK, "kills")));
-        check("--kills 5 --quick faults", Ok((Volume { kills: 5, ..QUICK }, "faults")));
-        check("--kills", Err("--kills needs a whole number from 1, not \"\""));
-        check("--samples 0", Err("--samples needs a whole number from 1, not \"0\""));
-        check("--lots", Err("unknown option \"--lots\""));
+        check("", Some((FULL, 0)));
+        check("--quick kills", Some((QUICK, 1)));
+        check("--kills 5 --quick faults", Some((Volume { kills: 5, ..QUICK }, 1)));
+        for wrong in ["--kills", "--samples 0", "--lots", "luck"] {
+            check(wrong, None);
+        }
     }
 }

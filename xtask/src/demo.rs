@@ -5,29 +5,16 @@ use std::io::{BufRead, BufReader};
 use std::process::{Command as Process, Stdio};
 
 use crate::process::{cargo, run};
-use crate::{Command, Outcome, readme};
-
-pub(crate) const COMMAND: Command = Command {
-    name: "demo",
-    arguments: "[--bless]",
-    about: "Kill real agents in three ways and check that their cluster recovers.\n\
-            Fails if the output differs from its README, apart from the values of numbers.\n\
-            --bless  write the output to its README, like UPDATE_GOLDEN=1",
-    run: from_arguments,
-};
+use crate::{Outcome, readme};
 
 const PAGE: &str = "crates/snapshot-agent/README.md";
-
-fn from_arguments(arguments: &[String]) -> Outcome {
-    demo(readme::takes_bless(arguments)?)
-}
 
 /// Runs the demo and compares its output with its README, or writes it there if `bless` is set.
 pub(crate) fn demo(bless: bool) -> Outcome {
     // As for the tests of the agent, which need the same dependencies with the same features.
     run(&mut cargo(["test", "--quiet", "--no-run", "--package", "snapshot-agent"]))?;
     let demo = Process::new(env::current_exe()?.with_file_name("snapshot-agent"));
-    readme::compare_with(PAGE, COMMAND.name, &print_output(demo)?, shape, bless)
+    readme::compare_with(PAGE, "demo", &print_output(demo)?, shape, bless)
 }
 
 /// Runs the demo, prints its output line by line and returns it.

@@ -17,36 +17,20 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command as Process;
 
+use crate::Outcome;
 use crate::process::{cargo, output, root, run};
 use crate::skip::skip_missing;
 use crate::windows::WINDOWS;
-use crate::{Command, Outcome};
 
 pub(crate) use try_out::try_out;
-
-pub(crate) const COMMAND: Command = Command {
-    name: "dist",
-    arguments: "",
-    about: "Build the release packages in target/dist, with their checksums in SHA256SUMS.\n  \
-              .tar.gz  any Linux: static binary, manual pages, completions, systemd service, alert rules\n  \
-              .deb     Debian and Ubuntu; needs cargo-deb\n  \
-              .rpm     Fedora and openSUSE; needs cargo-generate-rpm\n  \
-              .zip     Windows; needs mingw-w64 and the Rust target x86_64-pc-windows-gnu\n\
-            A package whose tools are missing is skipped, except in CI.\n\
-            SOURCE_DATE_EPOCH sets the time of all files (default: that of the commit).",
-    run: from_arguments,
-};
 
 /// Returns the output directory.
 fn directory() -> PathBuf {
     root().join("target/dist")
 }
 
-fn from_arguments(arguments: &[String]) -> Outcome {
-    if arguments.is_empty() { dist() } else { Err("dist takes no arguments".into()) }
-}
-
-fn dist() -> Outcome {
+/// Builds all packages.
+pub(crate) fn dist() -> Outcome {
     let binary = build()?;
     let contents = contents::Contents::collect(&binary)?;
     let directory = directory();

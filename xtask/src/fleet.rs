@@ -8,30 +8,10 @@ use std::path::{Path, PathBuf};
 use std::process::{self, Command as Process, Stdio};
 use std::time::{Duration, Instant};
 
-use crate::{Command, Outcome, dist};
-
-pub(crate) const COMMAND: Command = Command {
-    name: "fleet",
-    arguments: "[FILES [NODES]]",
-    about: "Measure the time and memory of `serfsnap fleet` on FILES snapshots of NODES nodes (default 2000 2000).\n\
-            Fails if the result is wrong or takes more than a minute.",
-    run: from_arguments,
-};
+use crate::{Outcome, dist};
 
 /// The time limit for 2,000 files of 2,000 nodes.
 const LIMIT: Duration = Duration::from_secs(60);
-
-fn from_arguments(arguments: &[String]) -> Outcome {
-    let mut numbers = [2000, 2000];
-    if arguments.len() > numbers.len() {
-        return Err("fleet takes at most two numbers".into());
-    }
-    for (number, argument) in numbers.iter_mut().zip(arguments) {
-        *number = argument.parse()?;
-    }
-    let [files, nodes] = numbers;
-    measure(files, nodes)
-}
 
 /// Measures one fleet of two halves. In each half all agents know each other and nodes without a file.
 ///

@@ -6,47 +6,11 @@ use std::path::Path;
 use std::process::Command as Process;
 use std::thread;
 
+use crate::Outcome;
 use crate::process::{cargo, root, run};
-use crate::{Command, Outcome};
-
-pub(crate) const COMMAND: Command = Command {
-    name: "fuzz",
-    arguments: "[TARGET…] [--seconds N]",
-    about: "Run the named fuzz targets, or all in fuzz/fuzz_targets, for 30 seconds each, one per core at a time.\n\
-            New inputs are saved in target/fuzz-corpus, failing inputs in fuzz/artifacts.\n\
-            Needs cargo-fuzz: `cargo install cargo-fuzz --locked`.\n\
-            --seconds N  run each target for N seconds",
-    run: from_arguments,
-};
 
 /// Default time per target: enough to replay the corpus and try over 100,000 variations on a slow machine.
 pub(crate) const SECONDS: u64 = 30;
-
-fn from_arguments(arguments: &[String]) -> Outcome {
-    let (seconds, names) = take_seconds(arguments, SECONDS)?;
-    fuzz(&names, seconds)
-}
-
-/// Splits `--seconds N` from the other arguments.
-pub(crate) fn take_seconds(arguments: &[String], default: u64) -> Outcome<(u64, Vec<String>)> {
-    let mut seconds = default;
-    let mut others = Vec::new();
-    let mut arguments = arguments.iter();
-    while let Some(argument) = arguments.next() {
-        if argument == "--seconds" {
-            let value = arguments.next().ok_or("--seconds needs a number")?;
-            seconds =
-                value.parse().ok().filter(|&seconds| seconds > 0).ok_or_else(|| {
-                    format!("--seconds needs a whole number from 1, not {value:?}")
-                })?;
-        } else if argument.starts_with('-') {
-            return Err(format!("unknown option {argument:?}").into());
-        } else {
-            others.push(argument.clone());
-        }
-    }
-    Ok((seconds, others))
-}
 
 /// Runs the named targets, or all if `names` is empty, for `seconds` each.
 pub(crate) fn fuzz(names: &[String], seconds: u64) -> Outcome {
@@ -118,28 +82,4 @@ fn cargo_fuzz(command: &str) -> Process {
     // Optimisation across crates takes longer for each target than it saves.
     fuzz.env("CARGO_PROFILE_RELEASE_LTO", "off").env("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "16");
     fuzz
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{SECONDS, take_seconds};
-
-    fn check(arguments: &str, expect: Result<(u64, &str), &str>) {
-        let arguments: Vec<String> = arguments.split_whitespace().map(str::to_owned).collect();
-        let outcome = take_seconds(&arguments, SECONDS)
-            .map(|(seconds, others)| (seconds, others.join(" ")))
-            .map_err(|error| error.to_string());
-        let expect =
-            expect.map(|(seconds, others)| (seconds, others.to_owned())).map_err(str::to_owned);
-        assert_eq!(outcome, expect, "{arguments:?}");
-    }
-
-    #[test]
-    fn seconds_are_split_from_the_other_arguments() {
-        check("", Ok((SECONDS, "")));
-        check("parse --seconds 5 replay", Ok((5, "parse replay")));
-        check("--seconds", Err("--seconds needs a number"));
-        check("--seconds 0", Err("--seconds needs a whole number from 1, not \"0\""));
-        check("--minutes 5", Err("unknown option \"--minutes\""));
-    }
 }

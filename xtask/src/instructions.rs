@@ -7,33 +7,12 @@ use std::fs;
 use std::process::{Command as Process, Stdio};
 
 use crate::process::{output, root};
-use crate::{Command, Outcome, bench, dist};
-
-pub(crate) const COMMAND: Command = Command {
-    name: "instructions",
-    arguments: "[--bless]",
-    about: "Count the instructions of the hot paths and of `serfsnap inspect` with Valgrind.\n\
-            Fails if a path executes over 3 % more instructions than the committed count.\n\
-            --bless  accept the new counts and write them to the file",
-    run: from_arguments,
-};
+use crate::{Outcome, bench, dist};
 
 /// One hot path per line, with its number of instructions.
 const COUNTS: &str = "testing/snapshot-bench/instructions.txt";
 /// Tolerated increase in percent. Changes to surrounding code cause less than 1 %, a new compiler 2 to 3 %.
 const TOLERANCE: u64 = 3;
-
-fn from_arguments(arguments: &[String]) -> Outcome {
-    let bless = match arguments {
-        [] => false,
-        [bless] if bless == "--bless" => true,
-        _ => return Err("the only valid argument is --bless".into()),
-    };
-    if let Some(missing) = missing() {
-        return Err(missing.into());
-    }
-    count(bless)
-}
 
 /// Returns what is missing to count instructions, as a sentence, or `None`.
 pub(crate) fn missing() -> Option<String> {
@@ -44,6 +23,9 @@ pub(crate) fn missing() -> Option<String> {
 
 /// Counts the instructions of every listed path and compares them, or writes them to the list if `bless` is set.
 pub(crate) fn count(bless: bool) -> Outcome {
+    if let Some(missing) = missing() {
+        return Err(missing.into());
+    }
     bench::build()?;
     let path = root().join(COUNTS);
     let known = fs::read_to_string(&path).map_err(|error| format!("{COUNTS}: {error}"))?;

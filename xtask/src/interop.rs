@@ -4,20 +4,10 @@ use std::path::Path;
 use std::process::{Command as Process, Stdio};
 
 use crate::process::{cargo, root, run};
-use crate::{Command, Outcome, judge};
-
-pub(crate) const COMMAND: Command = Command {
-    name: "interop",
-    arguments: "[--files N] [--seed S]",
-    about: "Check that this project and the real Serf library read and write files alike.\n\
-            Needs Debian's packages golang-go and golang-github-hashicorp-serf-dev to build the judge.\n\
-            --files N  number of generated files (default 200,000); other comparisons grow in proportion\n\
-            --seed S   seed of the generated files (default 1)",
-    run: from_arguments,
-};
+use crate::{Outcome, judge};
 
 /// The default number of files, enough before a release.
-const FILES: u64 = 200_000;
+pub(crate) const FILES: u64 = 200_000;
 /// The default seed. The same seed generates the same files.
 pub(crate) const SEED: u64 = 1;
 /// From this number of files on, a release build saves more time than it takes.
@@ -27,21 +17,6 @@ const MANY_FILES: u64 = 100_000;
 const GOPATH: &str = "/usr/share/gocode";
 const LIBRARY: &str = "src/github.com/hashicorp/serf/serf/snapshot.go";
 pub(crate) const JUDGE: &str = "target/judge/judge";
-
-fn from_arguments(arguments: &[String]) -> Outcome {
-    let (mut files, mut seed) = (FILES, SEED);
-    let mut arguments = arguments.iter();
-    while let Some(argument) = arguments.next() {
-        let value = match argument.as_str() {
-            "--files" => &mut files,
-            "--seed" => &mut seed,
-            _ => return Err(format!("interop takes --files and --seed, not {argument:?}").into()),
-        };
-        let given = arguments.next().ok_or_else(|| format!("{argument} needs a number"))?;
-        *value = given.parse().map_err(|_| format!("{given:?} is not a whole number"))?;
-    }
-    interop(files, seed)
-}
 
 /// Builds the judge and runs every comparison on this number of files.
 pub(crate) fn interop(files: u64, seed: u64) -> Outcome {
@@ -55,7 +30,7 @@ pub(crate) fn interop(files: u64, seed: u64) -> Outcome {
     compare.args(many.then_some("--release"));
     run(compare.args(["--", "compare", JUDGE, &files, &seed]))?;
     // Two programs must pass the suite: the library that defines the expected results, and `serfsnap`.
-    judge::judge(JUDGE, &["replay"])?;
+    judge::judge(&[JUDGE, "replay"])?;
     judge::serfsnap()
 }
 

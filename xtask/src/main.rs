@@ -1,6 +1,6 @@
 //! The project's own tasks: `cargo xtask --help`.
 //!
-//! There is one file per command. To add a command, add a file with a `COMMAND` and a line in [`COMMANDS`].
+//! Each variant of [`Task`] has a module of the same name.
 
 #![forbid(unsafe_code)]
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "printing is what tasks are for")]
@@ -28,56 +28,157 @@ mod tour;
 mod windows;
 mod workspace;
 
-use std::env;
 use std::process::ExitCode;
 
-use command::{Command, Outcome};
+use clap::{Args, Parser, value_parser};
 
-/// Every task, in the order `--help` shows them.
-const COMMANDS: &[Command] = &[
-    tour::COMMAND,
-    bench::COMMAND,
-    ci::COMMAND,
-    crash::COMMAND,
-    demo::COMMAND,
-    dist::COMMAND,
-    fleet::COMMAND,
-    fuzz::COMMAND,
-    instructions::COMMAND,
-    interop::COMMAND,
-    judge::COMMAND,
-    outages::COMMAND,
-    package::COMMAND,
-    soak::COMMAND,
-    tidy::COMMAND,
-    windows::COMMAND,
-];
+use command::Outcome;
+
+/// The project's own tasks.
+#[derive(Parser)]
+#[command(bin_name = "cargo xtask")]
+enum Task {
+    /// Show what the project does on real files.
+    ///
+    /// Fails if the output differs from docs/TOUR.md or the README, apart from dates and times.
+    Tour(Bless),
+    Bench(bench::Flags),
+    Ci(ci::Flags),
+    Crash(crash::Flags),
+    /// Kill real agents in three ways and check that their cluster recovers.
+    ///
+    /// Fails if the output differs from the README of the agent, apart from the values of numbers.
+    Demo(Bless),
+    /// Build the release packages in target/dist, with their checksums in SHA256SUMS.
+    ///
+    /// .tar.gz  any Linux: static binary, manual pages, completions, systemd service, alert rules
+    /// .deb     Debian and Ubuntu; needs cargo-deb
+    /// .rpm     Fedora and openSUSE; needs cargo-generate-rpm
+    /// .zip     Windows; needs mingw-w64 and the Rust target `x86_64-pc-windows-gnu`
+    ///
+    /// A package whose tools are missing is skipped, except in CI.
+    /// `SOURCE_DATE_EPOCH` sets the time of all files (default: that of the commit).
+    #[command(verbatim_doc_comment)]
+    Dist,
+    /// Measure the time and memory of `serfsnap fleet`.
+    Fleet {
+        #[arg(default_value_t = 2000)]
+        files: usize,
+        #[arg(default_value_t = 2000)]
+        nodes: usize,
+    },
+    /// Run the fuzz targets, one per core at a time.
+    ///
+    /// New inputs are saved in target/fuzz-corpus, failing inputs in fuzz/artifacts.
+    /// Needs cargo-fuzz: `cargo install cargo-fuzz --locked`.
+    Fuzz {
+        /// Run only these of `fuzz/fuzz_targets`.
+        targets: Vec<String>,
+        /// The time for each target.
+        #[arg(long, default_value_t = fuzz::SECONDS, value_parser = value_parser!(u64).range(1..))]
+        seconds: u64,
+    },
+    /// Count the instructions of the hot paths and of `serfsnap inspect` with Valgrind.
+    ///
+    /// Fails if a path executes over 3 % more instructions than the committed count.
+    Instructions {
+        /// Accept the new counts and write them to the file.
+        #[arg(long)]
+        bless: bool,
+    },
+    /// Check that this project and the real Serf library read and write files alike.
+    ///
+    /// Needs Debian's packages golang-go and golang-github-hashicorp-serf-dev to build the judge.
+    Interop {
+        /// The number of generated files; other comparisons grow in proportion.
+        #[arg(long, default_value_t = interop::FILES)]
+        files: u64,
+        /// The seed of the generated files.
+        #[arg(long, default_value_t = interop::SEED)]
+        seed: u64,
+    },
+    /// Run a program on every edge case of the corpus and compare its output with what Serf recovers.
+    ///
+    /// Runs `COMMAND… --rejoin-after-leave=BOOL FILE`, which must print one JSON object as described in
+    /// docs/COMPATIBILITY.md.
+    Judge {
+        /// The program and its arguments (default: serfsnap).
+        #[arg(trailing_var_arg = true)]
+        command: Vec<String>,
+    },
+    Outages(outages::Flags),
+    /// Package the published crates, and print the order in which to publish them.
+    ///
+    /// Before that, installs the tool from its package and from git, and builds programs that use the libraries.
+    /// Includes changes that are not committed.
+    Package(Bless),
+    /// Run ten agents while they are killed, partitioned and out of disk space.
+    ///
+    /// Prints missed and repeated deliveries, memory, file sizes and log lines of the first tenth and the last.
+    /// Fails if a running agent misses an event or gets one twice.
+    Soak {
+        /// The duration; the run ends early after a million user events.
+        #[arg(long, default_value_t = 10)]
+        minutes: u64,
+    },
+    /// Check the house rules of CONTRIBUTING.md that other tools cannot check.
+    Tidy,
+    /// Run the tests for Windows under Wine.
+    ///
+    /// Needs Debian's packages mingw-w64, wine64 and wine64-preloader.
+    Windows,
+}
+
+#[derive(Args)]
+struct Bless {
+    /// Write the output to the pages that show it, like `UPDATE_GOLDEN=1`.
+    #[arg(long)]
+    bless: bool,
+}
 
 fn main() -> ExitCode {
-    command::exit_code(dispatch(&env::args().skip(1).collect::<Vec<_>>()))
+    let blesses = |Bless { bless }| bless || readme::updates_golden();
+    command::exit_code(match Task::parse() {
+        Task::Tour(flag) => tour::tour(blesses(flag)),
+        Task::Bench(flags) => bench::bench(&flags),
+        Task::Ci(flags) => ci::ci(&flags),
+        Task::Crash(flags) => crash::crash(&flags),
+        Task::Demo(flag) => demo::demo(blesses(flag)),
+        Task::Dist => dist::dist(),
+        Task::Fleet { files, nodes } => fleet::measure(files, nodes),
+        Task::Fuzz { targets, seconds } => fuzz::fuzz(&targets, seconds),
+        Task::Instructions { bless } => instructions::count(bless),
+        Task::Interop { files, seed } => interop::interop(files, seed),
+        Task::Judge { command } if command.is_empty() => judge::serfsnap(),
+        Task::Judge { command } => judge::judge(&command),
+        Task::Outages(flags) => outages::outages(&flags),
+        Task::Package(flag) => package::package(blesses(flag)),
+        Task::Soak { minutes } => soak::soak(minutes),
+        Task::Tidy => tidy::tidy(),
+        Task::Windows => windows::test(),
+    })
 }
 
-fn dispatch(arguments: &[String]) -> Outcome {
-    let wants_help = |argument: &String| argument == "--help" || argument == "-h";
-    let Some((name, rest)) = arguments.split_first().filter(|(name, _)| !wants_help(name)) else {
-        print_help();
-        return Ok(());
-    };
-    let command = COMMANDS
-        .iter()
-        .find(|command| command.name == name)
-        .ok_or_else(|| format!("unknown command {name:?}; see `cargo xtask --help`"))?;
-    if rest.iter().any(wants_help) {
-        println!("cargo xtask {} {}\n\n{}", command.name, command.arguments, command.about);
-        return Ok(());
-    }
-    (command.run)(rest)
+/// Parses a command line without `cargo xtask`; `None` if it is refused.
+#[cfg(test)]
+fn parse(line: &str) -> Option<Task> {
+    Task::try_parse_from(["xtask"].into_iter().chain(line.split_whitespace())).ok()
 }
 
-fn print_help() {
-    println!("cargo xtask COMMAND [--help]\n");
-    for command in COMMANDS {
-        let first_line = command.about.lines().next().unwrap_or_default();
-        println!("  {:<14}{first_line}", command.name);
+#[cfg(test)]
+mod tests {
+    use super::{Task, parse};
+
+    #[test]
+    fn times_are_whole_numbers_with_a_default() {
+        let time = |line| match parse(line)? {
+            Task::Fuzz { targets, seconds } => Some((seconds, targets.len())),
+            Task::Soak { minutes } => Some((minutes, 0)),
+            _ => None,
+        };
+        let good = ["fuzz", "fuzz parse --seconds 5 replay", "soak", "soak --minutes 90"];
+        assert_eq!(good.map(time), [(30, 0), (5, 2), (10, 0), (90, 0)].map(Some));
+        assert_eq!(["fuzz --seconds", "fuzz --seconds 0", "fuzz --minutes 5"].map(time), [None; 3]);
+        assert_eq!(["soak --minutes", "soak --minutes x", "soak 90"].map(time), [None; 3]);
     }
 }

@@ -1,113 +1,92 @@
 //! Causes outages on real clusters, and recovers them with `serfsnap` or lets guards end them.
 
-use crate::process::{cargo, run};
-use crate::{Command, Outcome};
+use std::num::NonZeroU32;
+use std::path::{self, PathBuf};
 
-pub(crate) const COMMAND: Command = Command {
-    name: "outages",
-    arguments: "[--bless] [--no-control] [--tool PATH] [--jobs N] [--random N [--seed S] | [--guard] NAME...]",
-    about: "Cause outages on real Consul and Nomad servers, and check `doctor` and `recover` by starting the agents.\n\
-            Runs all named outages, or those that have a NAME in their name, such as nomad-all_moved; $ ends a name.\n\
-            --random N  runs N random outages under write load instead, with the seeds S, S+1, ... (default 1).\n\
-            --guard     runs outages that must end without an operator instead, each with retry_join, with guards and\n\
-            \x20           with both, such as nomad1.11-staggered-guard. It prints a table, and keeps all logs.\n\
-            --jobs N    sets the number of clusters that run at the same time (default 8).\n\
-            --no-control  does not first start the agents of a named outage without the fix.\n\
-            --tool PATH  judges another build of serfsnap, such as a released one.\n\
-            --bless     stores the facts and plans of the named outages, which `cargo test` checks without agents.\n\
-            A failed or refused outage keeps its directories and logs in target/tmp/outages.\n\
-            Needs consul, nomad and nomad-1.11 on the PATH; see CONTRIBUTING.md.",
-    run: from_arguments,
-};
+use crate::Outcome;
+use crate::process::{cargo, run};
+
+/// Cause outages on real Consul and Nomad servers, and check `doctor` and `recover` by starting the agents.
+///
+/// A failed or refused outage keeps its directories and logs in target/tmp/outages.
+/// Needs consul, nomad and nomad-1.11 on the PATH; see CONTRIBUTING.md.
+#[derive(clap::Args)]
+pub(crate) struct Flags {
+    /// Run only the outages that have one of these in their name, such as `nomad-all_moved`; $ ends a name.
+    names: Vec<String>,
+    /// Run this many random outages under write load instead of the named ones.
+    #[arg(long, conflicts_with_all = ["names", "bless"])]
+    random: Option<NonZeroU32>,
+    /// The seed of the first random outage (default 1).
+    #[arg(long, requires = "random", conflicts_with_all = ["names", "bless"])]
+    seed: Option<NonZeroU32>,
+    /// Run outages that must end without an operator, such as nomad1.11-staggered-guard.
+    ///
+    /// Each runs with `retry_join`, with guards and with both. Prints a table, and keeps all logs.
+    #[arg(long, conflicts_with_all = ["random", "seed", "bless", "no_control"])]
+    guard: bool,
+    /// The number of clusters that run at the same time (default 8).
+    #[arg(long)]
+    jobs: Option<NonZeroU32>,
+    /// Do not first start the agents of a named outage without the fix.
+    #[arg(long)]
+    no_control: bool,
+    /// Judge another build of serfsnap, such as a released one.
+    #[arg(long, conflicts_with = "bless")]
+    tool: Option<PathBuf>,
+    /// Store the facts and plans of the named outages, which `cargo test` checks without agents.
+    #[arg(long)]
+    bless: bool,
+}
 
 /// The names of the tests, without and with `--guard`.
 const TEST: &str = "recover::outages::clusters_serve_after_outages";
 const GUARD_TEST: &str = "guard::outages::clusters_serve_without_an_operator";
 
-fn from_arguments(arguments: &[String]) -> Outcome {
+/// Runs the test that causes the outages.
+pub(crate) fn outages(flags: &Flags) -> Outcome {
     let mut test = cargo(["test", "--package", "serfsnap", "--test", "it", "--"]);
-    let name = if arguments.iter().any(|word| word == "--guard") { GUARD_TEST } else { TEST };
+    let name = if flags.guard { GUARD_TEST } else { TEST };
     test.args([name, "--exact", "--nocapture"]).env("SERFSNAP_REQUIRE_PROGRAMS", "1");
-    run(test.envs(variables(arguments)?))
+    run(test.envs(variables(flags)?))
 }
 
-/// Returns the environment variables that pass the arguments to the test.
-fn variables(arguments: &[String]) -> Outcome<Vec<(&'static str, String)>> {
-    let (mut variables, mut names) = (Vec::new(), Vec::new());
-    let mut is_guard = false;
-    let mut arguments = arguments.iter().map(String::as_str);
-    while let Some(argument) = arguments.next() {
-        let variable = match argument {
-            "--random" => "OUTAGES_RANDOM",
-            "--seed" => "OUTAGES_SEED",
-            "--jobs" => "OUTAGES_JOBS",
-            "--bless" => {
-                variables.push(("OUTAGES_BLESS", "1".to_owned()));
-                continue;
-            }
-            "--no-control" => {
-                variables.push(("OUTAGES_NO_CONTROL", "1".to_owned()));
-                continue;
-            }
-            "--tool" => {
-                // The test runs the tool in another directory.
-                let tool = std::path::absolute(arguments.next().ok_or("--tool needs a path")?)?;
-                variables.push(("OUTAGES_TOOL", tool.display().to_string()));
-                continue;
-            }
-            "--guard" => {
-                is_guard = true;
-                continue;
-            }
-            name if !name.starts_with('-') => {
-                names.push(name);
-                continue;
-            }
-            _ => return Err(format!("unknown {argument}; see `cargo xtask outages --help`").into()),
-        };
-        let number = arguments.next().and_then(|number| number.parse::<u32>().ok());
-        let number = number.filter(|number| *number > 0);
-        let number = number.ok_or_else(|| format!("{argument} needs a number above 0"))?;
-        variables.push((variable, number.to_string()));
-    }
-    let has = |name: &str| variables.iter().any(|(variable, _)| *variable == name);
-    if has("OUTAGES_TOOL") && has("OUTAGES_BLESS") {
-        return Err("--bless stores only the plans of this build, not those of --tool".into());
-    }
-    if is_guard {
-        for (variable, _) in &mut variables {
-            match *variable {
-                "OUTAGES_JOBS" => {}
-                "OUTAGES_TOOL" => *variable = "SERFSNAP_PROGRAM",
-                _ => return Err("--guard takes only names, --jobs and --tool".into()),
-            }
-        }
-        variables.push(("OUTAGES_GUARD", names.join(",")));
-    } else if has("OUTAGES_RANDOM") {
-        if has("OUTAGES_BLESS") || !names.is_empty() {
-            return Err("--bless and names are for the named outages, not for --random".into());
-        }
-    } else if has("OUTAGES_SEED") {
-        return Err("--seed needs --random N".into());
+/// Returns the environment variables that pass the flags to the test.
+fn variables(flags: &Flags) -> Outcome<Vec<(&'static str, String)>> {
+    let (tool_variable, names_variable) = if flags.guard {
+        ("SERFSNAP_PROGRAM", "OUTAGES_GUARD")
     } else {
-        variables.push(("OUTAGES_NAMED", names.join(",")));
-    }
-    Ok(variables)
+        ("OUTAGES_TOOL", "OUTAGES_NAMED")
+    };
+    // The test runs the tool in another directory.
+    let tool = flags.tool.as_ref().map(path::absolute).transpose()?;
+    let variables = [
+        ("OUTAGES_RANDOM", flags.random.map(|count| count.to_string())),
+        ("OUTAGES_SEED", flags.seed.map(|seed| seed.to_string())),
+        ("OUTAGES_JOBS", flags.jobs.map(|jobs| jobs.to_string())),
+        ("OUTAGES_BLESS", flags.bless.then(|| "1".to_owned())),
+        ("OUTAGES_NO_CONTROL", flags.no_control.then(|| "1".to_owned())),
+        (tool_variable, tool.map(|tool| tool.display().to_string())),
+        (names_variable, flags.random.is_none().then(|| flags.names.join(","))),
+    ];
+    Ok(variables.into_iter().filter_map(|(name, value)| Some((name, value?))).collect())
 }
 
 #[cfg(test)]
 mod tests {
     use super::variables;
+    use crate::{Task, parse};
 
     #[test]
     fn arguments_become_variables() {
         let check = |text: &str, expect: Option<&str>| {
-            let arguments: Vec<String> = text.split_whitespace().map(str::to_owned).collect();
-            let found = variables(&arguments).ok().map(|variables| {
-                let words = variables.iter().map(|(name, value)| format!("{name}={value}"));
-                words.collect::<Vec<_>>().join(" ")
-            });
-            assert_eq!(found.as_deref(), expect, "{text}");
+            let Some(Task::Outages(flags)) = parse(&format!("outages {text}")) else {
+                return assert_eq!(None, expect, "{text}");
+            };
+            let variables = variables(&flags).unwrap();
+            let words: Vec<_> =
+                variables.iter().map(|(name, value)| format!("{name}={value}")).collect();
+            assert_eq!(Some(&*words.join(" ")), expect, "{text}");
         };
         check("", Some("OUTAGES_NAMED="));
         check("a --bless b", Some("OUTAGES_BLESS=1 OUTAGES_NAMED=a,b"));

@@ -9,29 +9,15 @@ mod tool;
 
 use std::fs;
 
+use crate::Outcome;
 use crate::process::{cargo, root, run, run_in};
 use crate::workspace::{self, Crate};
-use crate::{Command, Outcome, readme};
 use outside::{Outside, TARGET};
 
 pub(crate) use oldest_rust::oldest_rust;
 
-pub(crate) const COMMAND: Command = Command {
-    name: "package",
-    arguments: "[--bless]",
-    about: "Package the published crates, and print the order in which to publish them.\n\
-            Before that, installs the tool from its package and from git, and builds programs that use the libraries.\n\
-            Includes changes that are not committed.\n\
-            --bless  write the output of the tool to its README, like UPDATE_GOLDEN=1",
-    run: |arguments| package(readme::takes_bless(arguments)?),
-};
-
 /// Packages the published crates, and installs and embeds them outside the checkout.
-pub(crate) fn try_out() -> Outcome {
-    package(false)
-}
-
-fn package(bless: bool) -> Outcome {
+pub(crate) fn package(bless: bool) -> Outcome {
     let crates = workspace::published()?;
     let uncommitted = sources::uncommitted()?;
     let outside = Outside::new(&crates)?;

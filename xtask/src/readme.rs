@@ -23,13 +23,9 @@ pub(crate) fn commands() -> Outcome<Commands> {
     parse(&read(README)?)
 }
 
-/// Returns whether the output is to be written to the README: with `--bless`, the only valid argument, or `UPDATE_GOLDEN`.
-pub(crate) fn takes_bless(arguments: &[String]) -> Outcome<bool> {
-    match arguments {
-        [] => Ok(env::var_os("UPDATE_GOLDEN").is_some()),
-        [bless] if bless == "--bless" => Ok(true),
-        _ => Err("the only valid argument is --bless".into()),
-    }
+/// Returns whether the environment asks to write outputs to the pages, as it does for golden files.
+pub(crate) fn updates_golden() -> bool {
+    env::var_os("UPDATE_GOLDEN").is_some()
 }
 
 /// Compares the output of `cargo xtask NAME` with the README, like [`compare_with`].

@@ -15,12 +15,12 @@ use std::env;
 use std::os::unix::process::CommandExt;
 use std::process::ExitCode;
 
-use command::{Command, Outcome};
+use command::Outcome;
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = env::args().skip(1).collect();
-    command::exit_code(if arguments == [tour::COMMAND.name] {
-        (tour::COMMAND.run)(&[])
+    command::exit_code(if arguments == ["tour"] {
+        tour::tour(readme::updates_golden())
     } else {
         let mut xtask =
             process::cargo(["run", "--quiet", "--package", "xtask", "--bin", "xtask", "--"]);

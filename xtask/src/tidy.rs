@@ -13,16 +13,9 @@ use std::fmt;
 use std::fs;
 use std::process;
 
+use crate::Outcome;
 use crate::process::{output, root};
 use crate::workspace::{self, Crate};
-use crate::{Command, Outcome};
-
-pub(crate) const COMMAND: Command = Command {
-    name: "tidy",
-    arguments: "",
-    about: "Check the house rules of CONTRIBUTING.md that other tools cannot check.",
-    run: |_| tidy(),
-};
 
 /// Every rule.
 const RULES: &[fn(&Tree) -> Vec<Finding>] = &[

@@ -10,16 +10,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::process::{build_serfsnap, root};
-use crate::{Command, Outcome, readme};
-
-pub(crate) const COMMAND: Command = Command {
-    name: "tour",
-    arguments: "[--bless]",
-    about: "Show what the project does on real files.\n\
-            Fails if the output differs from docs/TOUR.md or the README, apart from dates and times.\n\
-            --bless  write the output to these pages, like UPDATE_GOLDEN=1",
-    run: from_arguments,
-};
+use crate::{Outcome, readme};
 
 /// The page with the whole output; the README shows only its beginning.
 const PAGE: &str = "docs/TOUR.md";
@@ -41,8 +32,8 @@ const JOINS: &str = r#"{"event":"member-join","members":[{"name":"c","addr":"127
 {"event":"member-join","members":[{"name":"b","addr":"127.0.0.2","port":17946}]}
 "#;
 
-fn from_arguments(arguments: &[String]) -> Outcome {
-    let bless = readme::takes_bless(arguments)?;
+/// Runs the tour and compares its output with the pages, or writes it there if `bless` is set.
+pub(crate) fn tour(bless: bool) -> Outcome {
     let program = build_serfsnap()?;
     let directory = Directory::new()?;
     let mut tour = Tour { program, directory: directory.path.clone(), output: String::new() };
@@ -53,8 +44,8 @@ fn from_arguments(arguments: &[String]) -> Outcome {
     tour.torn_line()?;
     tour.kill_while_idle()?;
     let output = without_plan_id(&without_times(&tour.output));
-    readme::compare_with(PAGE, COMMAND.name, &output, str::to_owned, bless)?;
-    readme::compare(COMMAND.name, &sample, str::to_owned, bless)
+    readme::compare_with(PAGE, "tour", &output, str::to_owned, bless)?;
+    readme::compare("tour", &sample, str::to_owned, bless)
 }
 
 /// Runs the commands of the tour and collects their output.

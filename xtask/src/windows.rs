@@ -4,19 +4,11 @@ use std::process::Command as Process;
 
 use crate::process::{cargo, root, run, rustup};
 use crate::skip::skip_missing;
-use crate::{Command, Outcome, workspace};
+use crate::{Outcome, workspace};
 
 pub(crate) mod wine;
 
 use wine::Wine;
-
-pub(crate) const COMMAND: Command = Command {
-    name: "windows",
-    arguments: "",
-    about: "Run the tests for Windows under Wine.\n\
-            Needs Debian's packages mingw-w64, wine64 and wine64-preloader.",
-    run: |_| test(),
-};
 
 pub(crate) const WINDOWS: &str = "x86_64-pc-windows-gnu";
 
