@@ -1,12 +1,13 @@
 //! A disk that stops answering.
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Arc, Condvar, Mutex};
 
-use snapshot_io::{Access, Comparison, Storage, StorageFile};
+use snapshot_io::{Comparison, Storage, StorageFile};
 
 use super::DEADLINE;
+use super::hooks::{File, Hooked, Hooks};
 
 /// A storage whose writing calls block while its gate is closed.
 #[derive(Clone, Debug)]
@@ -28,8 +29,8 @@ struct Turnstile {
 }
 
 impl Gate {
-    pub fn before<S: Storage>(&self, disk: S) -> Gated<S> {
-        Gated { disk, gate: self.clone() }
+    pub fn before<S: Storage>(&self, disk: S) -> Hooked<Gated<S>> {
+        Hooked(Gated { disk, gate: self.clone() })
     }
 
     pub fn shut(&self) {
@@ -70,42 +71,23 @@ impl Gate {
     }
 }
 
-impl<S: Storage> Storage for Gated<S> {
-    fn resolve(&self, path: &Path) -> io::Result<PathBuf> {
-        self.disk.resolve(path)
+impl<S: Storage> Hooks for Gated<S> {
+    fn disk(&self) -> &dyn Storage {
+        &self.disk
     }
 
-    fn lock(
-        &self,
-        path: &Path,
-        like: &Path,
-        mode: u32,
-    ) -> io::Result<Option<Box<dyn StorageFile>>> {
-        self.disk.lock(path, like, mode)
+    fn wrap(&self, file: File, _: bool) -> File {
+        Box::new(GatedFile { file, gate: self.gate.clone() })
     }
 
-    fn open(&self, path: &Path, access: Access) -> io::Result<Box<dyn StorageFile>> {
-        let file = self.disk.open(path, access)?;
-        Ok(Box::new(GatedFile { file, gate: self.gate.clone() }))
-    }
-
-    fn create(&self, path: &Path, like: &Path, mode: u32) -> io::Result<Box<dyn StorageFile>> {
+    fn create(&self, path: &Path, like: &Path, mode: u32) -> io::Result<File> {
         self.gate.pass();
-        let file = self.disk.create(path, like, mode)?;
-        Ok(Box::new(GatedFile { file, gate: self.gate.clone() }))
+        Ok(self.wrap(self.disk.create(path, like, mode)?, true))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         self.gate.pass();
         self.disk.rename(from, to)
-    }
-
-    fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
-        self.disk.link(from, to)
-    }
-
-    fn remove(&self, path: &Path) -> io::Result<()> {
-        self.disk.remove(path)
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
@@ -116,7 +98,7 @@ impl<S: Storage> Storage for Gated<S> {
 
 #[derive(Debug)]
 struct GatedFile {
-    file: Box<dyn StorageFile>,
+    file: File,
     gate: Gate,
 }
 

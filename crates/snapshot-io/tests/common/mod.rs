@@ -4,6 +4,7 @@
 
 pub mod child;
 pub mod gate;
+pub mod hooks;
 
 use std::fs;
 use std::path::Path;

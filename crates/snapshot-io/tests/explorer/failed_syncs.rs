@@ -1,13 +1,14 @@
 //! Checks that a file is neither written nor synced again after a failed sync (G8), whatever the disk has kept of it.
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use snapshot_io::sim::SimStorage;
-use snapshot_io::{Access, Comparison, Storage, StorageFile};
+use snapshot_io::{Comparison, Storage, StorageFile};
 
+use crate::common::hooks::{File, Hooked, Hooks};
 use crate::proof;
 use crate::run::Run;
 use crate::workloads::syncs::{DEFERRED, DROPPED, REVERTED};
@@ -22,53 +23,18 @@ struct Watch {
 
 #[derive(Debug)]
 struct WatchedFile {
-    file: Box<dyn StorageFile>,
+    file: File,
     watch: Watch,
     has_failed: bool,
 }
 
-impl Watch {
-    fn file(&self, file: Box<dyn StorageFile>) -> Box<dyn StorageFile> {
+impl Hooks for Watch {
+    fn disk(&self) -> &dyn Storage {
+        &self.disk
+    }
+
+    fn wrap(&self, file: File, _: bool) -> File {
         Box::new(WatchedFile { file, watch: self.clone(), has_failed: false })
-    }
-}
-
-impl Storage for Watch {
-    fn resolve(&self, path: &Path) -> io::Result<PathBuf> {
-        self.disk.resolve(path)
-    }
-
-    fn lock(
-        &self,
-        path: &Path,
-        like: &Path,
-        mode: u32,
-    ) -> io::Result<Option<Box<dyn StorageFile>>> {
-        self.disk.lock(path, like, mode)
-    }
-
-    fn open(&self, path: &Path, access: Access) -> io::Result<Box<dyn StorageFile>> {
-        self.disk.open(path, access).map(|file| self.file(file))
-    }
-
-    fn create(&self, path: &Path, like: &Path, mode: u32) -> io::Result<Box<dyn StorageFile>> {
-        self.disk.create(path, like, mode).map(|file| self.file(file))
-    }
-
-    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        self.disk.rename(from, to)
-    }
-
-    fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
-        self.disk.link(from, to)
-    }
-
-    fn remove(&self, path: &Path) -> io::Result<()> {
-        self.disk.remove(path)
-    }
-
-    fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        self.disk.sync_dir(dir)
     }
 }
 
@@ -117,7 +83,7 @@ fn a_file_is_not_used_after_a_failed_sync() {
             let (failed, touched) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicU64::new(0)));
             let (all, after) = (Arc::clone(&failed), Arc::clone(&touched));
             let door = move |disk| -> Arc<dyn Storage> {
-                Arc::new(Watch { disk, failed: Arc::clone(&all), touched: Arc::clone(&after) })
+                Arc::new(Hooked(Watch { disk, failed: all.clone(), touched: after.clone() }))
             };
             let mut run = Run::new(settings, SimStorage::new(), Arc::new(door), None);
             (workload.play)(&mut run);

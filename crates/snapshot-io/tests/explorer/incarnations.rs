@@ -1,13 +1,14 @@
 //! Checks that no incarnation is returned twice (G10), after a crash at any call, with any failing call before it.
 
 use std::collections::HashSet;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::{fmt, io, iter};
 
 use snapshot_io::sim::{At, Call, Fault, SimStorage, SyncFailure, errno};
-use snapshot_io::{Access, IncarnationError, Options, Snapshotter, Storage, StorageFile};
+use snapshot_io::{IncarnationError, Options, Snapshotter, Storage};
 
+use crate::common::hooks::{Hooked, Hooks};
 use crate::common::{ADDR, DEADLINE, alive, read};
 use crate::proof;
 
@@ -170,7 +171,7 @@ fn no_incarnation_repeats_after_a_failed_call_and_a_crash() {
 #[test]
 fn a_failed_sync_for_an_incarnation_loses_no_rename_of_the_log() {
     let storage = AfterRename::default();
-    let (log, _) = Options::new().storage(storage.clone()).open(PATH).unwrap();
+    let (log, _) = Options::new().storage(Hooked(storage.clone())).open(PATH).unwrap();
     let (disk, clone) = (storage.disk.clone(), log.clone());
     storage.once(move || {
         disk.fail(At::Nth(Call::SyncDir, 1), EIO.lasting());
@@ -190,7 +191,7 @@ fn a_failed_sync_for_an_incarnation_loses_no_rename_of_the_log() {
 #[test]
 fn a_panic_of_the_storage_fails_only_its_request() {
     let storage = AfterRename::default();
-    let (log, _) = Options::new().storage(storage.clone()).open(PATH).unwrap();
+    let (log, _) = Options::new().storage(Hooked(storage.clone())).open(PATH).unwrap();
     storage.once(|| panic!("on purpose"));
     let failed = log.next_incarnation().wait(DEADLINE);
     assert!(matches!(failed, Err(IncarnationError::Thread(_))), "{failed:?}");
@@ -219,7 +220,11 @@ impl fmt::Debug for AfterRename {
     }
 }
 
-impl Storage for AfterRename {
+impl Hooks for AfterRename {
+    fn disk(&self) -> &dyn Storage {
+        &self.disk
+    }
+
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         self.disk.rename(from, to)?;
         let action = self.action.lock().unwrap().take();
@@ -227,33 +232,5 @@ impl Storage for AfterRename {
             action();
         }
         Ok(())
-    }
-
-    fn resolve(&self, path: &Path) -> io::Result<PathBuf> {
-        self.disk.resolve(path)
-    }
-
-    fn lock(&self, at: &Path, like: &Path, mode: u32) -> io::Result<Option<Box<dyn StorageFile>>> {
-        self.disk.lock(at, like, mode)
-    }
-
-    fn open(&self, path: &Path, access: Access) -> io::Result<Box<dyn StorageFile>> {
-        self.disk.open(path, access)
-    }
-
-    fn create(&self, path: &Path, like: &Path, mode: u32) -> io::Result<Box<dyn StorageFile>> {
-        self.disk.create(path, like, mode)
-    }
-
-    fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
-        self.disk.link(from, to)
-    }
-
-    fn remove(&self, path: &Path) -> io::Result<()> {
-        self.disk.remove(path)
-    }
-
-    fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        self.disk.sync_dir(dir)
     }
 }

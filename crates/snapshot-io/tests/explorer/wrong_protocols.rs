@@ -1,13 +1,14 @@
 //! Checks the explorer itself: it must detect each wrong protocol between the snapshot and its disk.
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use snapshot_io::sim::SimStorage;
 use snapshot_io::{Access, Comparison, Storage, StorageFile};
 
 use crate::budget::Budget;
+use crate::common::hooks::{File, Hooked, Hooks};
 use crate::explore::{Figures, explore};
 use crate::proof;
 use crate::run::{Door, NEXT, PATH};
@@ -47,43 +48,28 @@ struct Wrong {
 
 #[derive(Debug)]
 struct WrongFile {
-    file: Box<dyn StorageFile>,
+    file: File,
     mistake: Mistake,
     is_new: bool,
     is_synced: bool,
     kept: Vec<u8>,
 }
 
-impl Wrong {
-    fn wrap(&self, file: Box<dyn StorageFile>, is_new: bool) -> Box<dyn StorageFile> {
+impl Hooks for Wrong {
+    fn disk(&self) -> &dyn Storage {
+        &self.disk
+    }
+
+    fn wrap(&self, file: File, is_new: bool) -> File {
         let (mistake, is_synced, kept) = (self.mistake, false, Vec::new());
         Box::new(WrongFile { file, mistake, is_new, is_synced, kept })
     }
-}
 
-impl Storage for Wrong {
-    fn resolve(&self, path: &Path) -> io::Result<PathBuf> {
-        self.disk.resolve(path)
-    }
-
-    fn lock(
-        &self,
-        path: &Path,
-        like: &Path,
-        mode: u32,
-    ) -> io::Result<Option<Box<dyn StorageFile>>> {
-        self.disk.lock(path, like, mode)
-    }
-
-    fn open(&self, path: &Path, access: Access) -> io::Result<Box<dyn StorageFile>> {
-        self.disk.open(path, access).map(|file| self.wrap(file, false))
-    }
-
-    fn create(&self, path: &Path, like: &Path, mode: u32) -> io::Result<Box<dyn StorageFile>> {
+    fn create(&self, path: &Path, like: &Path, mode: u32) -> io::Result<File> {
         let reuses = self.mistake == Mistake::LeftoverAppendedTo;
         match self.disk.create(path, like, mode) {
             Err(error) if reuses && error.kind() == io::ErrorKind::AlreadyExists => {
-                self.open(path, Access::Append)
+                Ok(self.wrap(self.disk.open(path, Access::Append)?, false))
             }
             file => file.map(|file| self.wrap(file, true)),
         }
@@ -100,10 +86,6 @@ impl Storage for Wrong {
             self.disk.open(to, Access::Append)?.sync()?;
         }
         Ok(())
-    }
-
-    fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
-        self.disk.link(from, to)
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
@@ -188,7 +170,7 @@ impl StorageFile for WrongFile {
 
 /// Returns the failure of the workload that must detect the mistake.
 fn caught(mistake: Mistake, by: &Workload) -> String {
-    let door: Door = Arc::new(move |disk| Arc::new(Wrong { disk, mistake }));
+    let door: Door = Arc::new(move |disk| Arc::new(Hooked(Wrong { disk, mistake })));
     // A few disks per crash nearly always suffice. If not, more are tried.
     let found = [Budget::QUICK, Budget::LONGER]
         .iter()

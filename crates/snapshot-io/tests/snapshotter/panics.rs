@@ -2,14 +2,15 @@
 
 use std::future::Future as _;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::pin::pin;
 use std::sync::{Arc, mpsc};
 use std::task::{Context, Wake, Waker};
 
-use snapshot_io::{Access, Cause, Options, OsStorage, Snapshotter, Storage, StorageFile, Warning};
+use snapshot_io::{Cause, Options, OsStorage, Snapshotter, Storage, Warning};
 
 use crate::common::gate::Gate;
+use crate::common::hooks::{Hooked, Hooks};
 use crate::common::{DEADLINE, health_until, join, read_at};
 use crate::place;
 
@@ -77,39 +78,13 @@ fn recording_survives_a_panic_in_a_waker() {
 #[derive(Debug)]
 struct Broken;
 
-type File = Box<dyn StorageFile>;
-
-impl Storage for Broken {
-    fn resolve(&self, path: &Path) -> io::Result<PathBuf> {
-        OsStorage.resolve(path)
-    }
-
-    fn lock(&self, path: &Path, like: &Path, mode: u32) -> io::Result<Option<File>> {
-        OsStorage.lock(path, like, mode)
-    }
-
-    fn open(&self, path: &Path, access: Access) -> io::Result<File> {
-        OsStorage.open(path, access)
-    }
-
-    fn create(&self, path: &Path, like: &Path, mode: u32) -> io::Result<File> {
-        OsStorage.create(path, like, mode)
+impl Hooks for Broken {
+    fn disk(&self) -> &dyn Storage {
+        &OsStorage
     }
 
     fn rename(&self, _: &Path, _: &Path) -> io::Result<()> {
         mistake()
-    }
-
-    fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
-        OsStorage.link(from, to)
-    }
-
-    fn remove(&self, path: &Path) -> io::Result<()> {
-        OsStorage.remove(path)
-    }
-
-    fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        OsStorage.sync_dir(dir)
     }
 }
 
@@ -121,7 +96,8 @@ fn a_stopped_writer_is_never_good_and_ends_all_waits() {
     assert_eq!(log.health().stale, Some(Cause::Closed));
 
     let (tell, changes) = mpsc::channel();
-    let options = Options::new().storage(Broken).on_health(move |health| _ = tell.send(health));
+    let options =
+        Options::new().storage(Hooked(Broken)).on_health(move |health| _ = tell.send(health));
     let (log, _) = options.open(&path).unwrap();
     let compaction = log.compact();
     health_until(&changes, |health| health.stale == Some(Cause::WriterStopped));
