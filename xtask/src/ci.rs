@@ -12,8 +12,8 @@ use self::head_start::HeadStart;
 use crate::process::{cargo, run, rustup};
 use crate::skip::skip_missing;
 use crate::{
-    Outcome, bench, crash, demo, dist, fleet, fuzz, instructions, interop, package, readme, semver,
-    soak, tidy, windows,
+    Outcome, bench, crash, demo, dist, fuzz, instructions, interop, package, readme, semver, soak,
+    tidy, windows,
 };
 
 /// Run the gate of continuous integration, all steps, or only the named ones.
@@ -312,7 +312,7 @@ fn every_bench(_: &Options) -> Outcome {
 }
 
 fn large_fleet(_: &Options) -> Outcome {
-    fleet::measure(2000, 2000)
+    bench::bench(&bench::Flags { only: vec!["fleet".to_owned()], ..bench::Flags::default() })
 }
 
 fn instructions(_: &Options) -> Outcome {

@@ -11,7 +11,6 @@ mod command;
 mod crash;
 mod demo;
 mod dist;
-mod fleet;
 mod fuzz;
 mod instructions;
 mod interop;
@@ -60,13 +59,6 @@ enum Task {
     /// `SOURCE_DATE_EPOCH` sets the time of all files (default: that of the commit).
     #[command(verbatim_doc_comment)]
     Dist,
-    /// Measure the time and memory of `serfsnap fleet`.
-    Fleet {
-        #[arg(default_value_t = 2000)]
-        files: usize,
-        #[arg(default_value_t = 2000)]
-        nodes: usize,
-    },
     /// Run the fuzz targets, one per core at a time.
     ///
     /// New inputs are saved in target/fuzz-corpus, failing inputs in fuzz/artifacts.
@@ -145,7 +137,6 @@ fn main() -> ExitCode {
         Task::Crash(flags) => crash::crash(&flags),
         Task::Demo(flag) => demo::demo(blesses(flag)),
         Task::Dist => dist::dist(),
-        Task::Fleet { files, nodes } => fleet::measure(files, nodes),
         Task::Fuzz { targets, seconds } => fuzz::fuzz(&targets, seconds),
         Task::Instructions { bless } => instructions::count(bless),
         Task::Interop { files, seed } => interop::interop(files, seed),

@@ -2,6 +2,7 @@
 
 mod doctor;
 mod file;
+mod fleet;
 mod guard;
 mod record;
 mod replay;
@@ -31,8 +32,8 @@ pub(crate) enum Needs {
     Namespaces,
 }
 
-/// Rows that have a table of their own on the page. They are measured only on request.
-pub(crate) const APART: [&str; 3] = ["doctor", "doctor-fleet", "guard"];
+/// Rows that have a table of their own on a page. They are measured only on request.
+pub(crate) const APART: [&str; 4] = ["doctor", "doctor-fleet", "fleet", "guard"];
 
 /// Every row, in the order of the page.
 pub(crate) const ROWS: &[Row] = &[
@@ -50,5 +51,6 @@ pub(crate) const ROWS: &[Row] = &[
     Row { name: "rewrite", needs: Needs::Nothing, run: file::rewrite },
     Row { name: "doctor", needs: Needs::Nothing, run: doctor::doctor },
     Row { name: "doctor-fleet", needs: Needs::Nothing, run: doctor::fleet },
+    Row { name: "fleet", needs: Needs::Nothing, run: fleet::fleet },
     Row { name: "guard", needs: Needs::Namespaces, run: guard::guard },
 ];

@@ -145,7 +145,7 @@ fn log(data_bytes: u64, entries: u64, is_shuffled: bool) -> Vec<u8> {
 }
 
 /// Runs a program that must exit with `code`, and returns its time, its CPU time and its peak memory.
-fn run(program: &mut Command, code: i32) -> Outcome<[f64; 3]> {
+pub(super) fn run(program: &mut Command, code: i32) -> Outcome<[f64; 3]> {
     let (start, cpu_before) = (Instant::now(), cpu_of_children()?);
     let mut child = test_support::KillOnDrop(program.stdout(Stdio::null()).spawn()?);
     let mut peak = 0;
