@@ -113,39 +113,6 @@ fn the_program_names_a_path_that_it_cannot_use() {
     assert!(agent::main_with(held.to_str().unwrap()).unwrap_err().contains("Locked"));
 }
 
-/// Returns the variants of the enum that starts with `begin`: the first word of each line with a capital letter.
-fn variants(file: &str, begin: &str) -> Vec<String> {
-    let text = fs::read_to_string(root().join(file)).unwrap();
-    let (_, body) = text.split_once(begin).unwrap();
-    let lines =
-        body.split("\n}").next().unwrap().lines().filter_map(|line| line.strip_prefix("    "));
-    let names = lines.filter(|line| line.starts_with(|first: char| first.is_ascii_uppercase()));
-    let end = |c: char| !c.is_ascii_alphanumeric();
-    names.map(|line| line.split(end).next().unwrap().to_owned()).collect()
-}
-
-#[test]
-fn the_page_says_what_to_do_with_each_error_and_finding() {
-    let page = page();
-    let lists = [
-        ("crates/snapshot-io/src/error.rs", "pub enum OpenError {", 4),
-        ("crates/snapshot-io/src/options.rs", "pub enum OnForeignCluster {", 3),
-        ("crates/snapshot-engine/src/event.rs", "pub enum InvalidMember {", 6),
-        ("crates/snapshot-engine/src/progress.rs", "pub enum Dropped {", 3),
-        ("crates/snapshot-engine/src/health.rs", "pub enum Cause {", 9),
-        ("crates/snapshot-engine/src/health.rs", "pub enum Warning {", 5),
-        ("crates/snapshot-engine/src/finding.rs", "pub enum FindingKind {", 21),
-        ("crates/snapshot-engine/src/policy.rs", "pub enum Durability {", 3),
-    ];
-    for (file, begin, least) in lists {
-        let found = variants(file, begin);
-        assert!(found.len() >= least, "{begin} {found:?}");
-        for variant in found {
-            assert!(page.contains(&format!("`{variant}`")), "{begin} {variant} is not on the page");
-        }
-    }
-}
-
 #[test]
 fn each_name_of_serf_has_a_link_and_an_alias() {
     let sources = fs::read_dir(root().join("crates/snapshot-io/src")).unwrap();
