@@ -1,6 +1,6 @@
 //! Properties of the snapshot crates and of cluster-recovery, as functions that panic if a property is violated.
 //!
-//! `tests/corpus.rs` checks each property on the files of `corpus/<target>/` and on simple mutations of them.
+//! `src/tests/corpus.rs` checks each property on the files of `corpus/<target>/` and on simple mutations of them.
 //! cargo-fuzz searches for more inputs, see `README.md`.
 //!
 //! The function of each target describes its input format.
@@ -23,6 +23,8 @@ mod recovery;
 mod replay;
 mod roundtrip;
 mod sealed;
+#[cfg(test)]
+mod tests;
 
 pub use chunks::decoder_chunks;
 pub use input::{MAX_STRETCHED, RUN, RUN_LENGTHS, SEAL_MARK, expand, stretch};

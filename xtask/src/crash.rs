@@ -110,7 +110,7 @@ const PARTS: &[Part] = &[
     Part {
         name: "concurrency",
         about: "many threads and a disk that blocks",
-        test: &["--release", "-p", "snapshot-io", "--test", "concurrency"],
+        test: &["--release", "-p", "snapshot-io", "--test", "it", "concurrency::"],
         prepare: |_, _| {},
     },
     Part {
@@ -125,7 +125,7 @@ const PARTS: &[Part] = &[
     Part {
         name: "machine",
         about: "random histories of events, I/O errors, kills and power cuts",
-        test: &["--release", "-p", "snapshot-io", "--test", "machine"],
+        test: &["--release", "-p", "snapshot-io", "--test", "it", "machine::"],
         prepare: |command, volume| {
             command.env("PROPTEST_CASES", volume.histories.to_string());
         },

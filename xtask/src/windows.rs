@@ -18,7 +18,7 @@ const PACKAGES: [&str; 4] = ["snapshot-io", "agent-client", "serfsnap", "snapsho
 /// Test programs of the libraries.
 ///
 /// Those that use only the simulated disk are left out: they run the same code on every system, for a long time.
-const LIBRARIES: [&str; 4] = ["--lib", "--test=storage", "--test=snapshotter", "--test=http"];
+const LIBRARIES: [&str; 3] = ["--lib", "--test=system", "--test=http"];
 
 /// The tests of the programs that run code for Windows.
 const PROGRAMS: [&str; 4] = ["--bins", "--", "system::", "read::text::stdin"];
@@ -46,7 +46,7 @@ pub(crate) fn test() -> Outcome {
     run(&mut for_windows("build"))?;
     run(for_windows("test").args(LIBRARIES).args(["--bins", "--no-run"]))?;
     let wine = Wine::start()?;
-    for tests in [LIBRARIES, PROGRAMS] {
+    for tests in [&LIBRARIES[..], &PROGRAMS] {
         run(wine.environment(for_windows("test").arg("--no-fail-fast").args(tests)))?;
     }
     let programs = root().join("target").join(WINDOWS).join("debug");

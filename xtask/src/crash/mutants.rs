@@ -306,9 +306,9 @@ mod tests {
             "-p snapshot-io --test explorer incarnations::",
         ),
         ("snapshot-io/tests/faults/main.rs", "-p snapshot-io --test faults"),
-        ("snapshot-io/tests/serfs_faults/main.rs", "-p snapshot-io --test serfs_faults"),
-        ("snapshot-io/tests/snapshotter/dropped.rs", "-p snapshot-io --test snapshotter dropped::"),
-        ("snapshot-io/tests/snapshotter/foreign.rs", "-p snapshot-io --test snapshotter foreign::"),
+        ("snapshot-io/tests/it/serfs_faults/mod.rs", "-p snapshot-io --test it serfs_faults::"),
+        ("snapshot-io/tests/system/dropped.rs", "-p snapshot-io --test system dropped::"),
+        ("snapshot-io/tests/system/foreign.rs", "-p snapshot-io --test system foreign::"),
     ];
 
     #[test]

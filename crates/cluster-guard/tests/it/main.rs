@@ -6,8 +6,11 @@ mod common;
 
 mod file;
 mod guard;
+mod guide;
 mod load;
 mod raft;
 mod record;
+#[path = "../released_api.rs"]
+mod released_api;
 mod rules;
 mod simulation;

@@ -21,6 +21,8 @@ mod findings;
 mod flush;
 mod life;
 mod rejoin;
+#[path = "../released_api.rs"]
+mod released_api;
 mod replay;
 mod rewrite;
 mod sampler;

@@ -1,5 +1,8 @@
 //! Tests of the recorder, a module for each topic. They are one program, because linking each alone would take longer than
 //! running it.
+//!
+//! Apart are `system`, which also runs under Wine; `explorer`, which other threads would slow down; `faults`, which counts
+//! log lines; and `model`, which needs loom.
 #![forbid(unsafe_code)]
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails, also in its helpers")]
 #![allow(clippy::print_stdout, reason = "skips and figures are printed")]
@@ -9,16 +12,22 @@ mod common;
 
 mod appending;
 mod bad_input;
+mod concurrency;
 mod conventions;
 mod edited_by_hand;
 mod examples;
 mod failed_nodes;
+mod guide;
 mod identity;
 mod in_memory;
+mod machine;
 mod members;
 mod old_events;
 mod one_dependency;
 mod refused;
 mod rejoin;
 mod released;
+#[path = "../released_api.rs"]
+mod released_api;
+mod serfs_faults;
 mod serialization;

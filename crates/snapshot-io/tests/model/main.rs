@@ -1,6 +1,6 @@
 //! Explores every interleaving of the writer thread with the threads that record and wait.
 //!
-//! Run it with `RUSTFLAGS="--cfg loom" cargo test -p snapshot-io --test model --release`. Other builds explore nothing.
+//! Run it with `RUSTFLAGS="--cfg loom" cargo test -p snapshot-io --test model --release`. Other builds have no test.
 //! `LOOM_MAX_PREEMPTIONS` sets the maximum number of preemptions.
 //!
 //! Waits have no time limit under the model. A lost wake-up, or a thread that is still waiting after a close, therefore
@@ -17,10 +17,3 @@
 
 #[cfg(loom)]
 mod handoff;
-
-#[cfg(not(loom))]
-#[test]
-fn the_hand_off_is_explored_under_another_cfg() {
-    println!("proof: model skipped=1");
-    println!("skipped: the hand-off is explored by RUSTFLAGS=\"--cfg loom\"");
-}

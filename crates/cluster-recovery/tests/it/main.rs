@@ -1,0 +1,20 @@
+//! Tests of the plan, and of the readers of Raft directories and configurations.
+#![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
+
+#[cfg(unix)]
+mod agents;
+mod damage;
+mod details;
+mod free_pages;
+mod oracle;
+mod orders;
+mod plans;
+mod raft_db;
+#[path = "../released_api.rs"]
+mod released_api;
+mod settings;
+#[cfg(unix)]
+mod startup;
+#[cfg(unix)]
+mod startup_plans;
+mod wal;

@@ -1,0 +1,222 @@
+//! Compiles and runs the code of docs/EMBEDDING.md and docs/LIBRARY.md: each file beside this one has exactly the text of
+//! a page, and one more block is in the tests of cluster-guard.
+#![expect(unreachable_pub, reason = "the page shows functions as a host's crate has them")]
+
+/// The program of the page. It is included, so that this module can call its private functions.
+#[expect(clippy::print_stdout, clippy::print_stderr, reason = "the page has a program, no library")]
+#[expect(clippy::needless_pass_by_value, reason = "an engine passes its events by value")]
+#[expect(dead_code, reason = "its `main` reads the arguments of the process")]
+mod agent {
+    include!("agent.rs");
+
+    /// Runs the program, and returns the error that it prints.
+    pub(super) fn main_with(path: &str) -> Result<(), String> {
+        run(Path::new(path)).map_err(|error| format!("{error:?}"))
+    }
+}
+mod asynchronous;
+/// Lets `cargo fmt` see the included file.
+#[cfg(rustfmt)]
+#[path = "agent.rs"]
+mod formatted;
+mod leave;
+mod metrics;
+mod pass_on;
+mod power;
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use snapshot_io::sim::SimStorage;
+use snapshot_io::{Durability, Options, Snapshotter};
+
+use crate::common::child;
+
+/// The files with the blocks of the page.
+const BLOCKS: [&str; 6] = [
+    include_str!("asynchronous.rs"),
+    include_str!("leave.rs"),
+    include_str!("metrics.rs"),
+    include_str!("pass_on.rs"),
+    include_str!("power.rs"),
+    include_str!("../../../../cluster-guard/tests/it/guide/agent.rs"),
+];
+
+fn page() -> String {
+    let read = |page| fs::read_to_string(root().join(page)).unwrap();
+    read("docs/EMBEDDING.md") + &read("docs/LIBRARY.md")
+}
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
+}
+
+/// Returns the blocks of the page that begin with this line.
+fn blocks<'a>(page: &'a str, begin: &str) -> Vec<&'a str> {
+    let blocks = page.split(begin).skip(1);
+    blocks.map(|block| block.split("```\n").next().unwrap()).collect()
+}
+
+#[test]
+fn the_page_shows_code_that_runs() {
+    let page = page();
+    let program = blocks(&page, "\n```rust agent\n").join("\n");
+    assert_eq!(
+        program,
+        include_str!("agent.rs"),
+        "the program differs from tests/it/guide/agent.rs"
+    );
+    let others = blocks(&page, "\n```rust\n");
+    for block in &others {
+        assert!(BLOCKS.contains(block), "no file of the tests has exactly this code:\n{block}");
+    }
+    assert_eq!(others.len(), BLOCKS.len());
+    assert_eq!(
+        page.matches("```rust").count(),
+        others.len() + page.matches("```rust agent\n").count()
+    );
+}
+
+#[test]
+fn the_program_finds_its_cluster_again() {
+    if let Some(path) = child::given() {
+        return agent::main_with(&path).unwrap();
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("serf.snapshot");
+    let life = || {
+        let child =
+            child::command("guide::the_program_finds_its_cluster_again", path.to_str().unwrap());
+        let said = child::passed(&{ child }.output().unwrap());
+        let of_agent = |line: &&str| line.starts_with("joins") || line.starts_with("handles");
+        said.lines().filter(of_agent).map(str::to_owned).collect::<Vec<_>>()
+    };
+    assert_eq!(life(), ["joins at 10.0.0.9:7946, at Lamport time 2", "handles event 41"]);
+    let again = life();
+    assert!(again[0].starts_with("joins at 10.0.0.2:7946, at Lamport time "), "{again:?}");
+    assert_eq!(again.len(), 1, "it has handled the event: {again:?}");
+    let (log, recovery) = Options::new().open(&path).unwrap();
+    assert_eq!((recovery.alive, log.rejoin_candidates(9).len()), (1, 2));
+    drop(log);
+    fs::write(&path, "alive: web-1 10.0.0.1:7946\n").unwrap();
+    assert!(life()[0].starts_with("joins at 10.0.0.9:7946"), "its file has only itself");
+}
+
+#[test]
+fn the_program_names_a_path_that_it_cannot_use() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("missing/serf.snapshot");
+    let error = agent::main_with(path.to_str().unwrap()).unwrap_err();
+    assert!(error.contains("missing/serf.snapshot"), "{error}");
+    let held = dir.path().join("held");
+    let (_log, _) = Options::new().open(&held).unwrap();
+    assert!(agent::main_with(held.to_str().unwrap()).unwrap_err().contains("Locked"));
+}
+
+#[test]
+fn each_name_of_serf_has_a_link_and_an_alias() {
+    let sources = fs::read_dir(root().join("crates/snapshot-io/src")).unwrap();
+    let sources: String =
+        sources.filter_map(|file| fs::read_to_string(file.unwrap().path()).ok()).collect();
+    let aliases: String =
+        sources.split("#[doc(alias").skip(1).map(|rest| rest.split(']').next().unwrap()).collect();
+    let page = fs::read_to_string(root().join("docs/FROM_SERF.md")).unwrap();
+    let rows: Vec<_> = page.lines().filter(|line| line.starts_with("| [`")).collect();
+    assert!(rows.len() > 25);
+    assert!(!page.contains("\n| `"), "a row has no link to Serf");
+    // The search ignores case, and finds these names without an alias.
+    let same = ["Leave", "compact", "replay", "path", "clock"];
+    for row in rows {
+        let cells: Vec<_> = row.split('|').collect();
+        assert!(cells[2].contains("](../crates/"), "{row}");
+        for name in cells[1].split('`').skip(1).step_by(2) {
+            let is_found = same.contains(&name) || aliases.contains(&format!("\"{name}\""));
+            assert!(is_found || name.starts_with("serf.snapshot."), "{name} is no alias");
+        }
+    }
+}
+
+#[test]
+fn an_agent_leaves_its_cluster_even_without_a_disk() {
+    let disk = SimStorage::new();
+    let open = || Options::new().storage(disk.clone()).open("/serf.snapshot").unwrap().0;
+    let leave = |log: Snapshotter| {
+        log.record_alive("web-2", "10.0.0.2:7946").unwrap();
+        let mut told = false;
+        (leave::leave(log, || told = true).is_ok(), told)
+    };
+    assert_eq!(leave(open()), (true, true));
+    assert!(open().rejoin_candidates(9).is_empty());
+    assert_eq!(leave(Snapshotter::in_memory()), (true, true));
+    let log = open();
+    disk.limit_space(Some(0));
+    assert_eq!(leave(log), (false, true));
+}
+
+#[test]
+fn the_agent_continues_when_the_disk_is_full() {
+    let disk = SimStorage::new();
+    let (log, _) = Options::new().storage(disk.clone()).open("/serf.snapshot").unwrap();
+    disk.limit_space(Some(0));
+    log.record_alive("web-2", "10.0.0.2:7946").unwrap();
+    assert!(log.sync().wait(Duration::from_secs(5)).is_err());
+    assert!(!log.health().is_good());
+    disk.limit_space(None);
+    // Nothing is lost: it is written from memory.
+    while log.sync().wait(Duration::from_secs(5)).is_err() {}
+    assert!(log.health().is_good());
+}
+
+#[tokio::test]
+async fn the_asynchronous_agent_recovers_after_a_restart() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("serf.snapshot");
+    for alive in [0, 1] {
+        let (log, recovery) = Options::new().open(&path).unwrap();
+        assert_eq!(recovery.alive, alive);
+        let task = asynchronous::rejoin(&log, &["10.0.0.9:7946".into()], |_| async { false });
+        log.record_alive("web-2", "10.0.0.2:7946").unwrap();
+        asynchronous::shut_down(log).await.unwrap();
+        task.await.unwrap();
+    }
+}
+
+#[test]
+fn every_counter_has_a_metric() {
+    let dir = tempfile::tempdir().unwrap();
+    let options = Options::new().durability(Durability::Always);
+    let (log, _) = options.open(dir.path().join("serf.snapshot")).unwrap();
+    log.record_alive("web-2", "10.0.0.2:7946").unwrap();
+    log.sync().wait(Duration::from_secs(5)).unwrap();
+    let text = metrics::metrics(&log);
+    for line in ["snapshot_healthy 1", "snapshot_durable 1", "snapshot_records_total 1"] {
+        assert!(text.lines().any(|found| found == line), "{line} is not in\n{text}");
+    }
+    let stats = fs::read_to_string(root().join("crates/snapshot-engine/src/progress.rs")).unwrap();
+    let (_, fields) = stats.split_once("pub struct Stats {").unwrap();
+    let fields = fields.split("\n}").next().unwrap().lines();
+    let fields: Vec<_> = fields.filter_map(|line| line.strip_prefix("    pub ")).collect();
+    assert!(fields.len() >= 10);
+    for field in fields {
+        let name = field.split(':').next().unwrap();
+        assert!(text.contains(&format!("snapshot_{name}")), "{name} is missing");
+    }
+}
+
+#[test]
+fn events_are_recorded_and_passed_on_until_the_application_ends() {
+    let log = Snapshotter::in_memory();
+    let pass = |times: [u64; 2], application| {
+        let (engine, events) = std::sync::mpsc::channel();
+        times.into_iter().try_for_each(|time| engine.send(time)).unwrap();
+        drop(engine);
+        pass_on::pass_on(&log, events, application);
+        log.clocks().event_clock.0
+    };
+    let (application, heard) = std::sync::mpsc::channel();
+    assert_eq!(pass([2, 1], &application), 2);
+    assert_eq!(heard.try_iter().collect::<Vec<_>>(), [2, 1]);
+    drop(heard);
+    assert_eq!(pass([3, 4], &application), 3);
+}

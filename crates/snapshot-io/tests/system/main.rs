@@ -1,0 +1,46 @@
+//! Tests on the operating system, also under Wine: its storage, and the snapshot as hosts use it, with its thread.
+#![forbid(unsafe_code)]
+#![allow(clippy::unwrap_used, reason = "a panic is how a test fails, also in its helpers")]
+#![allow(clippy::print_stdout, reason = "a child reports to its parent")]
+
+#[path = "../common/mod.rs"]
+mod common;
+
+mod dropped;
+mod endings;
+mod foreign;
+mod incarnations;
+mod life;
+mod load;
+mod locks;
+mod panics;
+// Links, modes and owners.
+#[cfg(unix)]
+mod places;
+mod promises;
+mod relative;
+mod replacement;
+mod sources;
+mod storage;
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use snapshot_io::{Durability, Options, Recovery, Snapshotter};
+use tempfile::TempDir;
+
+/// The durability levels.
+const LEVELS: [Durability; 3] =
+    [Durability::Always, Durability::Interval(Duration::from_millis(20)), Durability::Os];
+
+/// Returns an empty directory, and the path of the snapshot in it.
+fn place() -> (TempDir, PathBuf) {
+    test_support::watch();
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("serf.snapshot");
+    (dir, path)
+}
+
+fn open(path: &Path) -> (Snapshotter, Recovery) {
+    Options::new().open(path).unwrap()
+}
