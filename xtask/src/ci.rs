@@ -41,6 +41,12 @@ const ALONE: &[Step] = &[
     Step { name: "tidy", scope: Gate, about: "the house rules hold", run: |_| tidy::tidy() },
     Step { name: "clippy", scope: Gate, about: "clippy has no warnings", run: clippy },
     Step { name: "test", scope: Gate, about: "the test command of the README passes", run: test },
+    Step {
+        name: "machinery",
+        scope: Gate,
+        about: "the tests of the tasks, benchmarks and test helpers pass",
+        run: machinery,
+    },
     Step { name: "agent", scope: Gate, about: "the tests of the reference agent pass", run: agent },
     Step {
         name: "demo",
@@ -160,6 +166,9 @@ const BESIDE: &[Step] = &[
     },
 ];
 
+/// The crates that the step `machinery` tests.
+const MACHINERY: [&str; 4] = ["xtask", "snapshot-bench", "snapshot-interop", "test-support"];
+
 /// A target without an operating system, for which there is no std.
 const BARE_METAL: &str = "thumbv7m-none-eabi";
 
@@ -254,6 +263,11 @@ fn test(_: &Options) -> Outcome {
     run(&mut cargo(readme::commands()?.test.iter().map(String::as_str)))
 }
 
+/// Not part of plain `cargo test`, because these crates are not the product.
+fn machinery(_: &Options) -> Outcome {
+    run(cargo(["test"]).args(MACHINERY.iter().flat_map(|package| ["--package", package])))
+}
+
 /// Not part of plain `cargo test`, because the dependencies of the agent take longer to build than everything else.
 fn agent(_: &Options) -> Outcome {
     // The step `soak` runs this test for a longer time.
@@ -328,7 +342,10 @@ fn fuzz_all(options: &Options) -> Outcome {
 
 #[cfg(test)]
 mod tests {
+    use cargo_metadata::MetadataCommand;
+
     use super::*;
+    use crate::process::root;
     use crate::{Task, parse};
 
     /// Checks the chosen steps, the seconds of fuzzing, and whether a release package is built early.
@@ -344,8 +361,19 @@ mod tests {
     }
 
     #[test]
+    fn the_gate_tests_every_crate() {
+        let metadata = MetadataCommand::new().current_dir(root()).no_deps().exec().unwrap();
+        let by_default = metadata.workspace_default_packages();
+        for package in &metadata.packages {
+            let name = package.name.as_str();
+            let has_step = MACHINERY.contains(&name) || name == "snapshot-agent";
+            assert!(has_step || by_default.contains(&package), "no step tests {name}");
+        }
+    }
+
+    #[test]
     fn the_gate_is_short_and_every_step_runs_with_full_or_by_name() {
-        let gate = "fmt tidy clippy test agent tour semver deny doc fuzz platforms model interop bare-metal";
+        let gate = "fmt tidy clippy test machinery agent tour semver deny doc fuzz platforms model interop bare-metal";
         let all = steps().map(|step| step.name).collect::<Vec<_>>().join(" ");
         check("", gate, 10, false);
         check("--seconds 5", gate, 5, false);

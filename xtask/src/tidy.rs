@@ -1,7 +1,7 @@
 //! Checks the house rules of CONTRIBUTING.md that rustc, clippy and cargo-deny cannot check.
 //!
 //! A rule is a function from a tree of files to findings, so that tests can pass it a made-up tree.
-//! `cargo test` runs every rule on the real tree.
+//! `cargo test -p xtask` runs every rule on the real tree.
 
 mod invariants;
 mod links;
