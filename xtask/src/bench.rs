@@ -1,6 +1,6 @@
 //! Benchmarks the snapshot crates and the real Serf library.
 
-use std::fs;
+use std::path::PathBuf;
 use std::process::Command as Process;
 
 use crate::process::{cargo, root, run};
@@ -25,15 +25,10 @@ pub(crate) struct Flags {
 
 /// Builds the benchmarks and runs them.
 pub(crate) fn bench(flags: &Flags) -> Outcome {
-    // The program that users get; in CI, the step `dist` has built it. The benchmarks look for it in their directory.
-    let released = dist::build()?;
-    build()?;
-    let directory = root().join("target/release");
-    let serfsnap = directory.join("serfsnap");
-    // Removed first, because Cargo links this name to a file that it uses again.
-    let _ = fs::remove_file(&serfsnap);
-    fs::copy(released, serfsnap)?;
-    let mut measure = Process::new(directory.join("snapshot-bench"));
+    // The program that users get; in CI, the step `dist` has built it.
+    let serfsnap = dist::build()?;
+    let mut measure = Process::new(build()?);
+    measure.arg("--serfsnap").arg(serfsnap);
     if let Some(missing) = interop::missing() {
         skip_missing(&format!("measuring Serf: {missing}"))?;
     } else {
@@ -45,14 +40,18 @@ pub(crate) fn bench(flags: &Flags) -> Outcome {
     run(measure.args(flags.quick.then_some("--quick")))
 }
 
-/// Builds the benchmarks, with the databases if their libraries are installed.
-pub(crate) fn build() -> Outcome {
-    let mut build = cargo(["build", "--quiet", "--release", "--package", "snapshot-bench"]);
+/// Builds the benchmarks, with the databases if their libraries are installed, and returns the program.
+pub(crate) fn build() -> Outcome<PathBuf> {
+    // Otherwise Cargo would build in `target/dist`, which has the packages and is emptied for them.
+    const TARGET: &str = "target/bench";
+    let mut build = cargo(["build", "--quiet", "--package", "snapshot-bench"]);
+    build.args(["--profile", dist::PROFILE, "--target-dir", TARGET]);
     let sqlite = Process::new("pkg-config").args(["--exists", "sqlite3"]).status();
     if sqlite.is_ok_and(|status| status.success()) {
         build.args(["--features", "databases"]);
     } else {
         skip_missing("measuring databases needs `apt-get install libsqlite3-dev pkg-config`")?;
     }
-    run(&mut build)
+    run(&mut build)?;
+    Ok(root().join(TARGET).join(dist::PROFILE).join("snapshot-bench"))
 }

@@ -356,7 +356,7 @@ mod tests {
         assert_eq!(chosen.iter().map(|step| step.name).collect::<Vec<_>>().join(" "), names);
         assert_eq!(flags.options().fuzz_seconds, seconds);
         let is_package =
-            |build: &process::Command| build.get_args().any(|word| word == "--release");
+            |build: &process::Command| build.get_args().any(|word| word == dist::PROFILE);
         assert_eq!(flags.early_builds().unwrap().iter().any(is_package), builds_package);
     }
 

@@ -24,6 +24,9 @@ use crate::windows::WINDOWS;
 
 pub(crate) use try_out::try_out;
 
+/// The profile of the packages, and of the benchmarks, which measure what users get.
+pub(crate) const PROFILE: &str = "dist";
+
 /// Returns the output directory.
 fn directory() -> PathBuf {
     root().join("target/dist")
@@ -68,7 +71,7 @@ fn linux_target() -> String {
 /// Builds the binary for a target, and returns its directory.
 fn build_for(target: &str) -> Outcome<PathBuf> {
     run(&mut building(target))?;
-    Ok(root().join("target/static").join(target).join("release"))
+    Ok(root().join("target/static").join(target).join(PROFILE))
 }
 
 /// Returns the commands that build the programs of all packages.
@@ -95,14 +98,13 @@ fn building(target: &str) -> Process {
         home.map(|home| format!("--remap-path-prefix={}/registry/src=/crates", home.display())),
     );
     // With `--target`, the flags do not apply to build scripts and macros, which cannot be static.
-    let mut command =
-        cargo(["build", "--release", "--locked", "--package", "serfsnap", "--target", target]);
+    let mut command = cargo(["build", "--profile", PROFILE, "--locked", "--package", "serfsnap"]);
     // A separate directory, because the other flags would invalidate every other build of this target.
-    command.args(["--target-dir", "target/static"]);
+    command.args(["--target", target, "--target-dir", "target/static"]);
     if is_windows {
         // Takes a fraction of the time, and only long files are read more slowly.
-        command.args(["--config", "profile.release.lto='off'"]);
-        command.args(["--config", "profile.release.codegen-units=16"]);
+        command.args(["--config", "profile.dist.lto='off'"]);
+        command.args(["--config", "profile.dist.codegen-units=16"]);
     }
     // This variable allows spaces in paths, and takes precedence over `RUSTFLAGS`.
     command.env("CARGO_ENCODED_RUSTFLAGS", flags.join("\u{1f}"));

@@ -4,6 +4,7 @@
 
 use std::fmt::Write as _;
 use std::fs;
+use std::path::Path;
 use std::process::{Command as Process, Stdio};
 
 use crate::process::{output, root};
@@ -26,13 +27,13 @@ pub(crate) fn count(bless: bool) -> Outcome {
     if let Some(missing) = missing() {
         return Err(missing.into());
     }
-    bench::build()?;
+    let bench = bench::build()?;
     let path = root().join(COUNTS);
     let known = fs::read_to_string(&path).map_err(|error| format!("{COUNTS}: {error}"))?;
     let (mut counts, mut slower) = (String::new(), Vec::new());
     for line in known.lines() {
         let (name, before) = line.split_once(' ').ok_or_else(|| format!("{COUNTS}: {line:?}"))?;
-        let (before, now) = (before.parse()?, count_one(name)?);
+        let (before, now) = (before.parse()?, count_one(&bench, name)?);
         println!("{name:<14}{now:>12} instructions, {:+.2} %", change(before, now));
         writeln!(counts, "{name} {now}")?;
         if is_slower(before, now) {
@@ -54,22 +55,16 @@ pub(crate) fn count(bless: bool) -> Outcome {
 }
 
 /// Runs one path under Valgrind, which counts all of `serfsnap inspect`, and of the others only the function `counted`.
-fn count_one(name: &str) -> Outcome<u64> {
-    const BENCH: &str = "target/release/snapshot-bench";
+fn count_one(bench: &Path, name: &str) -> Outcome<u64> {
     const CHURN: &str = "target/churn";
     let mut valgrind = Process::new("valgrind");
     valgrind.args(["--tool=callgrind", "--callgrind-out-file=/dev/null", "--log-fd=1"]);
     if name == "inspect" {
-        output(Process::new(root().join(BENCH)).args(["alone", "write-churn", CHURN]))?;
+        output(Process::new(bench).args(["alone", "write-churn", CHURN]))?;
         valgrind.arg(dist::build()?).args(["inspect", "--format", "json", CHURN]);
     } else {
-        valgrind.args([
-            "--toggle-collect=snapshot_bench::hot::counted",
-            BENCH,
-            "alone",
-            "hot",
-            name,
-        ]);
+        valgrind.arg("--toggle-collect=snapshot_bench::hot::counted");
+        valgrind.arg(bench).args(["alone", "hot", name]);
     }
     let output = output(&mut valgrind)?;
     collected(&output)

@@ -99,6 +99,10 @@ fn parse<'a>(mut words: &[&'a str]) -> Outcome<(Settings, Vec<&'a str>)> {
                 settings.judge = Some(judge.into());
                 rest
             }
+            ["--serfsnap", serfsnap, ref rest @ ..] => {
+                settings.serfsnap = serfsnap.into();
+                rest
+            }
             ["--peer", peer, ref rest @ ..] => {
                 settings.peer = Some(peer.into());
                 rest
