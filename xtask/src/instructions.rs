@@ -31,9 +31,8 @@ pub(crate) fn count(bless: bool) -> Outcome {
     let path = root().join(COUNTS);
     let known = fs::read_to_string(&path).map_err(|error| format!("{COUNTS}: {error}"))?;
     let (mut counts, mut slower) = (String::new(), Vec::new());
-    for line in known.lines() {
-        let (name, before) = line.split_once(' ').ok_or_else(|| format!("{COUNTS}: {line:?}"))?;
-        let (before, now) = (before.parse()?, count_one(&bench, name)?);
+    for (name, before) in parse(&known)? {
+        let now = count_one(&bench, name)?;
         println!("{name:<14}{now:>12} instructions, {:+.2} %", change(before, now));
         writeln!(counts, "{name} {now}")?;
         if is_slower(before, now) {
@@ -52,6 +51,19 @@ pub(crate) fn count(bless: bool) -> Outcome {
         slower.join(", ")
     )
     .into())
+}
+
+/// Returns the paths of [`COUNTS`] with their numbers; there must be one at least.
+fn parse(text: &str) -> Outcome<Vec<(&str, u64)>> {
+    let mut paths = Vec::new();
+    for line in text.lines() {
+        let (name, count) = line.split_once(' ').ok_or_else(|| format!("{COUNTS}: {line:?}"))?;
+        paths.push((name, count.parse()?));
+    }
+    if paths.is_empty() {
+        return Err(format!("{COUNTS} names no path, so nothing would be counted").into());
+    }
+    Ok(paths)
 }
 
 /// Runs one path under Valgrind, which counts all of `serfsnap inspect`, and of the others only the function `counted`.
@@ -89,7 +101,13 @@ fn change(before: u64, now: u64) -> f64 {
 
 #[cfg(test)]
 mod tests {
-    use super::{collected, is_slower};
+    use super::*;
+
+    #[test]
+    fn the_list_has_paths() {
+        parse(&fs::read_to_string(root().join(COUNTS)).unwrap()).unwrap();
+        assert!(parse("").is_err());
+    }
 
     #[test]
     fn a_small_increase_is_tolerated() {

@@ -4,7 +4,7 @@ use std::num::NonZeroU32;
 use std::path::{self, PathBuf};
 
 use crate::Outcome;
-use crate::process::{cargo, run};
+use crate::process::{cargo, run_tests};
 
 /// Cause outages on real Consul and Nomad servers, and check `doctor` and `recover` by starting the agents.
 ///
@@ -45,10 +45,13 @@ const GUARD_TEST: &str = "guard::outages::clusters_serve_without_an_operator";
 
 /// Runs the test that causes the outages.
 pub(crate) fn outages(flags: &Flags) -> Outcome {
-    let mut test = cargo(["test", "--package", "serfsnap", "--test", "it", "--"]);
-    let name = if flags.guard { GUARD_TEST } else { TEST };
-    test.args([name, "--exact", "--nocapture"]).env("SERFSNAP_REQUIRE_PROGRAMS", "1");
-    run(test.envs(variables(flags)?))
+    let variables = variables(flags)?;
+    let test = || {
+        let mut test = cargo(["test", "--package", "serfsnap", "--test", "it"]);
+        test.env("SERFSNAP_REQUIRE_PROGRAMS", "1").envs(variables.clone());
+        test
+    };
+    run_tests(test, &[if flags.guard { GUARD_TEST } else { TEST }], &["--exact", "--nocapture"])
 }
 
 /// Returns the environment variables that pass the flags to the test.

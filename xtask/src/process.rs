@@ -70,6 +70,21 @@ pub(crate) fn run_in(directory: &Path, command: &mut Command) -> Outcome {
     if status.success() { Ok(()) } else { Err(format!("`{line}` ended with {status}").into()) }
 }
 
+/// Runs the tests of a `cargo test` command whose names begin with one of these prefixes.
+///
+/// Fails if a prefix has no test: Cargo reports success when tests have been renamed or moved.
+pub(crate) fn run_tests(cargo: impl Fn() -> Command, prefixes: &[&str], flags: &[&str]) -> Outcome {
+    require_tests(&output(cargo().args(["--", "--list"]).args(prefixes))?, prefixes)?;
+    run(cargo().arg("--").args(prefixes).args(flags))
+}
+
+fn require_tests(list: &str, prefixes: &[&str]) -> Outcome {
+    match prefixes.iter().find(|prefix| !list.lines().any(|test| test.starts_with(**prefix))) {
+        Some(prefix) => Err(format!("no test begins with `{prefix}`; has it been renamed?").into()),
+        None => Ok(()),
+    }
+}
+
 /// Runs a command and returns its standard output.
 pub(crate) fn output(command: &mut Command) -> Outcome<String> {
     let line = command_line(command);
@@ -100,6 +115,14 @@ pub(crate) fn command_line(command: &Command) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn tests_that_are_gone_are_an_error() {
+        let list = "a::one: test\r\nb::c::two: test\n\n2 tests, 0 benchmarks\n";
+        require_tests(list, &["a::", "b::c::two"]).unwrap();
+        let error = require_tests(list, &["a::", "c::"]).unwrap_err();
+        assert!(error.to_string().contains("`c::`"), "{error}");
+    }
 
     #[test]
     fn cargo_does_not_inherit_the_variables_of_this_package() {

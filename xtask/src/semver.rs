@@ -7,11 +7,13 @@
 //!
 //! Only the newest release is compared item by item, because each release was compared with the one before.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::process::{Command, Stdio};
 
 use crate::Outcome;
 use crate::process::{cargo, output, root, run};
+use crate::workspace::{self, Crate};
 
 /// The libraries that users build on.
 const CRATES: [&str; 6] = [
@@ -33,6 +35,7 @@ pub(crate) fn check() -> Outcome {
     let text = fs::read_to_string(root().join(RELEASED))
         .map_err(|error| format!("{RELEASED}: {error}"))?;
     let commits = commits(&text)?;
+    require_same_libraries(&workspace::crates()?)?;
     require_tool()?;
     for &commit in &commits {
         require_commit(commit)?;
@@ -42,6 +45,22 @@ pub(crate) fn check() -> Outcome {
     }
     let newest = commits.last().ok_or("no released commit")?;
     FEATURES.iter().try_for_each(|features| compare(newest, features))
+}
+
+/// Fails unless [`CRATES`] has exactly the libraries of the workspace, each in the folder where this step looks.
+///
+/// Any other crate would count as not yet released, and not be compared.
+fn require_same_libraries(crates: &[Crate]) -> Outcome {
+    let libraries = crates.iter().filter(|found| found.is_stable_library());
+    let found: BTreeSet<_> = libraries.map(|found| found.manifest.clone()).collect();
+    let listed = BTreeSet::from(CRATES.map(|package| format!("crates/{package}/Cargo.toml")));
+    match found.symmetric_difference(&listed).next() {
+        Some(path) => Err(format!(
+            "{path}: `CRATES` in xtask/src/semver.rs and the published libraries differ"
+        )
+        .into()),
+        None => Ok(()),
+    }
 }
 
 /// Returns the crates that this commit already has.
@@ -141,7 +160,20 @@ fn compare(commit: &str, features: &str) -> Outcome {
 
 #[cfg(test)]
 mod tests {
-    use super::{commits, unused};
+    use super::*;
+
+    #[test]
+    fn a_library_that_is_gone_moved_or_new_is_an_error() {
+        let check = |name: &str, change: fn(&mut Crate)| {
+            let mut crates = workspace::crates().unwrap();
+            change(crates.iter_mut().find(|found| found.name == name).unwrap());
+            require_same_libraries(&crates).is_ok()
+        };
+        assert!(check("cluster-recovery", |_| {}));
+        assert!(!check("cluster-recovery", |found| found.is_published = false));
+        assert!(!check("cluster-recovery", |found| found.manifest.insert_str(0, "libs/")));
+        assert!(!check("test-support", |found| found.is_published = true));
+    }
 
     #[test]
     fn only_full_hashes_are_commits() {

@@ -1,15 +1,17 @@
 //! Runs agents for a long time and compares the end with the beginning.
 
 use crate::Outcome;
-use crate::process::{cargo, run};
+use crate::process::{cargo, run_tests};
 
 /// The name of the test.
-pub(crate) const TEST: &str = "agents_work_the_same_after_many_events";
+pub(crate) const TEST: &str = "endurance::agents_work_the_same_after_many_events";
 
 /// Runs the endurance test of the agent for this time.
 pub(crate) fn soak(minutes: u64) -> Outcome {
-    let test = ["test", "--package", "snapshot-agent", "--test", "processes", "--"];
-    let mut soak = cargo(test);
-    soak.args([TEST, "--nocapture"]);
-    run(soak.env("AGENT_ENDURANCE_SECONDS", (minutes * 60).to_string()))
+    let test = || {
+        let mut test = cargo(["test", "--package", "snapshot-agent", "--test", "processes"]);
+        test.env("AGENT_ENDURANCE_SECONDS", (minutes * 60).to_string());
+        test
+    };
+    run_tests(test, &[TEST], &["--nocapture"])
 }

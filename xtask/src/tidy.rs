@@ -20,7 +20,9 @@ use crate::workspace::{self, Crate};
 /// Every rule.
 const RULES: &[fn(&Tree) -> Vec<Finding>] = &[
     sources::no_ignored_tests,
+    sources::no_hidden_tests,
     sources::no_sleeping,
+    sources::sleepers_exist,
     sources::assertions_are_on,
     sources::no_modules_of_other_crates,
     sources::storage_only,
@@ -28,6 +30,7 @@ const RULES: &[fn(&Tree) -> Vec<Finding>] = &[
     manifests::reasons,
     manifests::shared_lints,
     manifests::direction,
+    manifests::layers_exist,
     links::links_have_targets,
     text::no_local_paths,
     invariants::tests_exist,
@@ -86,6 +89,15 @@ impl Tree {
         Ok(Self { files, crates: workspace::crates()? })
     }
 
+    fn file(&self, path: &str) -> Option<&File> {
+        self.files.iter().find(|file| file.path == path)
+    }
+
+    /// Returns the crate in whose folder a file is.
+    fn crate_of(&self, file: &File) -> Option<&Crate> {
+        self.crates.iter().find(|found| file.path.starts_with(found.folder()))
+    }
+
     fn with_extension(&self, extension: &str) -> impl Iterator<Item = &File> {
         self.files.iter().filter(move |file| {
             file.path.rsplit_once('.').is_some_and(|(_, found)| found == extension)
@@ -94,12 +106,6 @@ impl Tree {
 }
 
 impl File {
-    /// Returns the path from the folder of the file's crate on, which has the crate's name.
-    fn path_from_crate(&self) -> &str {
-        let below = ["crates/", "testing/"].iter().find_map(|group| self.path.strip_prefix(group));
-        below.unwrap_or(&self.path)
-    }
-
     /// Returns the lines with their numbers, from 1.
     fn lines(&self) -> impl Iterator<Item = (usize, &str)> {
         self.text.lines().enumerate().map(|(index, line)| (index + 1, line))
@@ -113,6 +119,14 @@ impl File {
 
     fn finding(&self, line: usize, message: impl Into<String>) -> Finding {
         Finding { path: self.path.clone(), line, message: message.into() }
+    }
+}
+
+impl Finding {
+    /// Reports that a path or crate that a rule names is gone. Otherwise the rule would pass without having checked it.
+    fn gone(name: &str) -> Self {
+        let message = "a rule in xtask/src/tidy names it, but it does not exist".to_owned();
+        Self { path: name.to_owned(), line: 0, message }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::process::Command as Process;
 
-use crate::process::{cargo, root, run, rustup};
+use crate::process::{cargo, root, run, run_tests, rustup};
 use crate::skip::skip_missing;
 use crate::{Outcome, workspace};
 
@@ -20,8 +20,8 @@ const PACKAGES: [&str; 4] = ["snapshot-io", "agent-client", "serfsnap", "snapsho
 /// Those that use only the simulated disk are left out: they run the same code on every system, for a long time.
 const LIBRARIES: [&str; 3] = ["--lib", "--test=system", "--test=http"];
 
-/// The tests of the programs that run code for Windows.
-const PROGRAMS: [&str; 4] = ["--bins", "--", "system::", "read::text::stdin"];
+/// The unit tests of the programs and of the tool's internal crates that run code for Windows.
+const PROGRAMS: [&str; 2] = ["system::", "read::text::stdin"];
 
 /// Tests that start `serfsnap` for Windows from this system, whose shell and signals they need.
 const SESSIONS: [&str; 3] = ["golden::", "record::events::", "guard::record::"];
@@ -42,21 +42,38 @@ pub(crate) fn test() -> Outcome {
         return skip_missing(&missing);
     }
     rustup(["target", "add", WINDOWS])?;
+    // The internal crates are named only here, because not all of their tests are for Windows.
+    let crates = workspace::crates()?;
+    let unit_tests = || {
+        let mut test = for_windows("test");
+        let internal = crates.iter().filter(|found| found.is_internal());
+        test.args(internal.flat_map(|found| ["--package", &found.name]));
+        test.args(["--no-fail-fast", "--lib", "--bins"]);
+        test
+    };
     // Before Wine starts, since building takes longer than all tests.
     run(&mut for_windows("build"))?;
-    run(for_windows("test").args(LIBRARIES).args(["--bins", "--no-run"]))?;
+    run(for_windows("test").args(LIBRARIES).arg("--no-run"))?;
+    run(unit_tests().arg("--no-run"))?;
     let wine = Wine::start()?;
-    for tests in [&LIBRARIES[..], &PROGRAMS] {
-        run(wine.environment(for_windows("test").arg("--no-fail-fast").args(tests)))?;
-    }
+    let under_wine = |mut command: Process| {
+        wine.environment(&mut command);
+        command
+    };
+    run(under_wine(for_windows("test")).arg("--no-fail-fast").args(LIBRARIES))?;
+    run_tests(|| under_wine(unit_tests()), &PROGRAMS, &[])?;
     let programs = root().join("target").join(WINDOWS).join("debug");
     run(
         wine.environment(Process::new("wine").arg(programs.join("snapshot-agent.exe")).arg("demo"))
     )?;
     let serfsnap = format!("wine {}", programs.join("serfsnap.exe").display());
-    // Without the name of the package, cargo uses the builds of the step `test`.
-    let mut sessions = cargo(["test", "--no-fail-fast", "--test=it", "--"]);
-    run(wine.environment(sessions.args(SESSIONS).env("SERFSNAP_PROGRAM", serfsnap)))
+    let sessions = || {
+        // Without the name of the package, cargo uses the builds of the step `test`.
+        let mut test = cargo(["test", "--no-fail-fast", "--test=it"]);
+        test.env("SERFSNAP_PROGRAM", &serfsnap);
+        under_wine(test)
+    };
+    run_tests(sessions, &SESSIONS, &[])
 }
 
 /// Returns a cargo command for all packages, built for Windows.

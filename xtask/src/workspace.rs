@@ -7,6 +7,7 @@ use crate::process::root;
 
 /// A crate of the workspace.
 #[derive(Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(crate) struct Crate {
     pub(crate) name: String,
     pub(crate) version: String,
@@ -16,6 +17,8 @@ pub(crate) struct Crate {
     pub(crate) manifest: String,
     pub(crate) is_published: bool,
     pub(crate) is_library: bool,
+    /// Whether `cargo test` builds the tests below `src`.
+    pub(crate) builds_unit_tests: bool,
     /// Whether it has the feature `std`, which adds items to some crates.
     pub(crate) has_std: bool,
     /// The names of its dependencies, each with whether only its tests have it.
@@ -32,11 +35,30 @@ impl Crate {
             manifest,
             is_published: package.publish != Some(Vec::new()),
             is_library: package.targets.iter().any(cargo_metadata::Target::is_lib),
+            builds_unit_tests: package
+                .targets
+                .iter()
+                .any(|target| target.test && !target.is_test()),
             has_std: package.features.contains_key("std"),
             dependencies: dependencies
                 .map(|found| (found.name.clone(), found.kind == DependencyKind::Development))
                 .collect(),
         }
+    }
+
+    /// Returns whether it is a part of the tool, which is published but has no stable API.
+    pub(crate) fn is_internal(&self) -> bool {
+        self.is_published && self.name.starts_with("serfsnap-")
+    }
+
+    /// Returns whether users build on its API.
+    pub(crate) fn is_stable_library(&self) -> bool {
+        self.is_published && self.is_library && !self.is_internal()
+    }
+
+    /// Returns its folder from the root of the workspace, with a slash at the end.
+    pub(crate) fn folder(&self) -> &str {
+        self.manifest.trim_end_matches("Cargo.toml")
     }
 
     /// Returns the name with the version, as cargo names packages.

@@ -50,6 +50,9 @@ pub(super) fn of_dependencies(target: &str) -> Outcome<String> {
             texts.entry(WITHOUT_FILE.to_owned()).or_default().insert(line);
         }
     }
+    if texts.is_empty() {
+        return Err("`cargo tree` names no dependency of serfsnap".into());
+    }
     let mut all = HEAD.to_owned();
     for (text, crates) in texts {
         let crates = Vec::from_iter(crates).join("\n");

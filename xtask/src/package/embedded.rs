@@ -52,7 +52,7 @@ fn check_agent(agent: &Path, directory: &Path) -> Outcome {
 pub(super) fn examples(outside: &Outside, crates: &[Crate]) -> Outcome {
     let mut dependencies = String::new();
     let mut modules = String::new();
-    for library in crates.iter().filter(|found| found.is_library) {
+    for library in crates.iter().filter(|found| found.is_stable_library()) {
         let features = if library.has_std { "\"std\"" } else { "" };
         let name = &library.name;
         writeln!(dependencies, "{name} = {{ version = \"*\", features = [{features}] }}")?;

@@ -87,15 +87,18 @@ pub(super) fn direction(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
+/// Finds entries of [`LAYERS`] that name no crate of the workspace, or one whose manifest git ignores.
+pub(super) fn layers_exist(tree: &Tree) -> Vec<Finding> {
+    let exists = |name: &str| manifests(tree).any(|(found, _)| found.name == name);
+    LAYERS.iter().map(|(name, _)| *name).filter(|name| !exists(name)).map(Finding::gone).collect()
+}
+
 fn layer(name: &str) -> Option<&'static [&'static str]> {
     LAYERS.iter().find(|(ours, _)| *ours == name).map(|(_, below)| *below)
 }
 
 fn manifests(tree: &Tree) -> impl Iterator<Item = (&Crate, &File)> {
-    let crates = tree.crates.iter();
-    crates.filter_map(|found| {
-        Some((found, tree.files.iter().find(|file| file.path == found.manifest)?))
-    })
+    tree.crates.iter().filter_map(|found| Some((found, tree.file(&found.manifest)?)))
 }
 
 #[cfg(test)]

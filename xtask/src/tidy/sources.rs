@@ -1,6 +1,6 @@
 //! Rules for Rust files.
 
-use super::{File, Finding, Tree};
+use super::{Crate, File, Finding, Tree};
 
 /// The oracle must be short enough to be verified by reading it.
 const ORACLE_LINES: usize = 250;
@@ -24,12 +24,35 @@ pub(super) fn no_ignored_tests(tree: &Tree) -> Vec<Finding> {
     search(tree.with_extension("rs"), File::code, concat!("#[", "ignore"), "an ignored test")
 }
 
+/// Finds tests that `test = false` in a manifest keeps from being built.
+pub(super) fn no_hidden_tests(tree: &Tree) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for found in &tree.crates {
+        let folder = found.folder();
+        if !found.builds_unit_tests {
+            let source = format!("{folder}src/");
+            let files = tree.with_extension("rs").filter(|file| file.path.starts_with(&source));
+            let message = "this test is not built: remove `test = false` from the crate's manifest";
+            findings.extend(search(files, File::code, "test]", message));
+        }
+        let main = tree.file(&format!("{folder}tests/it/main.rs"));
+        let is_module =
+            main.is_some_and(|main| main.code().any(|(_, line)| line == "mod released_api;"));
+        if let Some(api) = tree.file(&format!("{folder}tests/released_api.rs"))
+            && !is_module
+        {
+            findings.push(api.finding(0, "this is not built: make it a module of `tests/it`"));
+        }
+    }
+    findings
+}
+
 /// Finds debug assertions in crates for which the development profile turns them off, so that they cannot fail.
 pub(super) fn assertions_are_on(tree: &Tree) -> Vec<Finding> {
-    let manifest = tree.files.iter().find(|file| file.path == "Cargo.toml");
+    let manifest = tree.file("Cargo.toml");
     let is_on = |file: &File| {
-        let name = file.path_from_crate().split('/').next().unwrap_or_default();
-        let setting = format!("{name}.debug-assertions = true");
+        let Some(found) = tree.crate_of(file) else { return false };
+        let setting = format!("{}.debug-assertions = true", found.name);
         manifest.is_some_and(|manifest| manifest.lines().any(|(_, line)| line == setting))
     };
     let files = tree.with_extension("rs").filter(|file| !is_on(file));
@@ -42,7 +65,8 @@ pub(super) fn assertions_are_on(tree: &Tree) -> Vec<Finding> {
 pub(super) fn no_modules_of_other_crates(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for file in tree.with_extension("rs") {
-        let depth = file.path_from_crate().matches('/').count();
+        let folder = tree.crate_of(file).map_or("", Crate::folder);
+        let depth = file.path[folder.len()..].matches('/').count() + 1;
         let outside = format!("#[path = \"{}", "../".repeat(depth));
         for (line, _) in file.lines().filter(|(_, text)| text.trim_start().starts_with(&outside)) {
             findings.push(file.finding(line, "a module of another crate: move it to test-support"));
@@ -64,10 +88,18 @@ pub(super) fn no_sleeping(tree: &Tree) -> Vec<Finding> {
     )
 }
 
+/// Finds entries of [`MAY_SLEEP`] that name no file.
+pub(super) fn sleepers_exist(tree: &Tree) -> Vec<Finding> {
+    MAY_SLEEP.iter().copied().filter(|path| tree.file(path).is_none()).map(Finding::gone).collect()
+}
+
 /// Finds file system access in snapshot-io outside its trait `Storage`, which tests replace by a simulated disk.
 pub(super) fn storage_only(tree: &Tree) -> Vec<Finding> {
-    let files = sources(tree, "crates/snapshot-io/src/");
-    let others = files.filter(|file| !file.path.starts_with("crates/snapshot-io/src/os"));
+    const ROOT: &str = "crates/snapshot-io/src/";
+    if sources(tree, ROOT).next().is_none() {
+        return vec![Finding::gone(ROOT)];
+    }
+    let others = sources(tree, ROOT).filter(|file| !file.path[ROOT.len()..].starts_with("os/"));
     search(others, before_tests, "std::fs", "file system access that does not go through `Storage`")
 }
 
@@ -75,6 +107,9 @@ pub(super) fn storage_only(tree: &Tree) -> Vec<Finding> {
 pub(super) fn small_oracle(tree: &Tree) -> Vec<Finding> {
     const ROOT: &str = "testing/snapshot-model/src/";
     let lines = sources(tree, ROOT).flat_map(before_tests).count();
+    if lines == 0 {
+        return vec![Finding::gone(ROOT)];
+    }
     let message = format!("the oracle has {lines} lines of code, more than {ORACLE_LINES}");
     let finding = Finding { path: ROOT.to_owned(), line: 0, message };
     (lines > ORACLE_LINES).then_some(finding).into_iter().collect()
@@ -113,8 +148,9 @@ fn is_test_file(path: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::check;
+    use super::super::tests::{check, check_crates};
     use super::*;
+    use crate::workspace::tests::made_up;
 
     #[test]
     fn ignored_tests_and_sleeps_are_found() {
@@ -126,24 +162,48 @@ mod tests {
     }
 
     #[test]
+    fn tests_that_are_not_built_are_found() {
+        let check = |builds_unit_tests, files: &[_], expect: &[_]| {
+            let found = Crate { builds_unit_tests, ..made_up("a", &[]) };
+            check_crates(no_hidden_tests, vec![found], files, expect);
+        };
+        let tests = [("a/src/b.rs", "#[test]\n#[tokio::test]\n"), ("a/tests/c.rs", "#[test]\n")];
+        check(true, &tests, &[]);
+        check(false, &tests, &[("a/src/b.rs:1", "not built"), ("a/src/b.rs:2", "not built")]);
+        let (api, main) = ("a/tests/released_api.rs", "a/tests/it/main.rs");
+        check(true, &[(api, ""), (main, "mod released_api;\n")], &[]);
+        check(true, &[(api, ""), (main, "// mod released_api;\n")], &[(api, "not built")]);
+    }
+
+    #[test]
     fn assertions_that_are_off_are_found() {
         let text = concat!("debug_", "assert!(a);\n");
         let manifest = ("Cargo.toml", "a.debug-assertions = true\n");
-        let files = [manifest, ("crates/a/src/a.rs", text), ("crates/b/src/b.rs", text)];
-        check(assertions_are_on, &files, &[("crates/b/src/b.rs:1", "are off")]);
+        let files = [manifest, ("a/src/a.rs", text), ("b/src/b.rs", text)];
+        check_crates(
+            assertions_are_on,
+            vec![made_up("a", &[])],
+            &files,
+            &[("b/src/b.rs:1", "are off")],
+        );
     }
 
     #[test]
     fn modules_of_other_crates_are_found() {
         let text = "#[path = \"../src/a.rs\"]\nmod a;\n#[path = \"../../b/b.rs\"]\nmod b;\n";
-        let found = [("crates/a/tests/it.rs:3", "another crate")];
-        check(no_modules_of_other_crates, &[("crates/a/tests/it.rs", text)], &found);
+        let found = [("a/tests/it.rs:3", "another crate")];
+        check_crates(
+            no_modules_of_other_crates,
+            vec![made_up("a", &[])],
+            &[("a/tests/it.rs", text)],
+            &found,
+        );
     }
 
     #[test]
     fn direct_file_system_access_is_found() {
         const DIRECT: &str = "use std::fs::File;\n";
-        let (disk, os) = ("crates/snapshot-io/src/disk.rs", "crates/snapshot-io/src/os.rs");
+        let (disk, os) = ("crates/snapshot-io/src/disk.rs", "crates/snapshot-io/src/os/a.rs");
         let files = [(disk, DIRECT), (os, DIRECT), ("crates/serfsnap/src/input.rs", DIRECT)];
         check(storage_only, &files, &[("crates/snapshot-io/src/disk.rs:1", "`Storage`")]);
     }

@@ -28,16 +28,60 @@ pub(super) fn check_crates(
     }
 }
 
-/// Checks that rules have no findings on the real tree.
-fn assert_tidy(rules: &[fn(&Tree) -> Vec<Finding>]) {
+/// Returns the real tree, or `None` if the test is skipped.
+fn real_tree() -> Option<Tree> {
     if !root().join(".git").exists() {
         eprintln!("skipped: not a git work tree, so the files of the project are unknown");
-        return;
+        return None;
     }
-    let tree = Tree::read().unwrap();
+    Some(Tree::read().unwrap())
+}
+
+/// Checks that rules have no findings on the real tree.
+fn assert_tidy(rules: &[fn(&Tree) -> Vec<Finding>]) {
+    let Some(tree) = real_tree() else { return };
     let findings: Vec<String> =
         rules.iter().flat_map(|rule| rule(&tree)).map(|finding| finding.to_string()).collect();
     assert!(findings.is_empty(), "{findings:#?}");
+}
+
+#[test]
+fn a_rule_fails_if_what_it_names_has_moved() {
+    let check = |rule: fn(&Tree) -> Vec<Finding>, folder: &str, gone: &str| {
+        let Some(mut tree) = real_tree() else { return };
+        for file in tree.files.iter_mut().filter(|file| file.path.starts_with(folder)) {
+            file.path.insert_str(0, "moved/");
+        }
+        assert!(rule(&tree).iter().any(|finding| finding.path == gone), "{folder}");
+    };
+    check(sources::storage_only, "crates/snapshot-io/", "crates/snapshot-io/src/");
+    check(sources::small_oracle, "testing/", "testing/snapshot-model/src/");
+    check(sources::sleepers_exist, "testing/", "testing/test-support/src/wait.rs");
+    check(manifests::layers_exist, "testing/", "snapshot-bench");
+    check(invariants::tests_exist, "docs/", "docs/ARCHITECTURE.md");
+}
+
+#[test]
+fn the_rules_for_code_cover_every_crate() {
+    let Some(mut tree) = real_tree() else { return };
+    let faults = [
+        concat!("#[", "ignore]"),
+        concat!("thread::", "sleep(a);"),
+        concat!("// /ho", "me/a"),
+        "#[path = \"../../a.rs\"]",
+    ];
+    let broken = |found: &Crate| File {
+        path: format!("{}src/a.rs", found.folder()),
+        text: faults.join("\n"),
+    };
+    tree.files = tree.crates.iter().map(broken).collect();
+    let findings: Vec<_> = RULES.iter().flat_map(|rule| rule(&tree)).collect();
+    for file in &tree.files {
+        for (line, fault) in file.lines() {
+            let is_it = |finding: &Finding| finding.path == file.path && finding.line == line;
+            assert!(findings.iter().any(is_it), "{}: {fault}", file.path);
+        }
+    }
 }
 
 #[test]
