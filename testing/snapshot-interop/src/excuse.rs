@@ -1,8 +1,13 @@
-//! Why hardened replay reads a file otherwise than Serf: section 3 of `docs/FORMAT.md`, written down once more in the
-//! plainest way, so that a finding cannot excuse itself.
+//! Explains each difference between our hardened replay and Serf's; this module calls such an explanation an excuse.
 //!
-//! A finding changes what one line says: it is skipped, or read as another line. The file in which each such line has
-//! been replaced holds no more damage that matters, and the real library must read that as we read the damaged one.
+//! We read a damaged line differently on purpose: we skip it, or read it as another line, and report a finding.
+//! For example, Serf ignores `cloalive: a 1.1.1.1:1`, from which we salvage the node `a`.
+//! A difference is accepted only if two checks pass:
+//!
+//! 1. Each line with a finding has the damage that the finding names. This module decides that with its own copy of the
+//!    rules in section 3 of `docs/FORMAT.md`. With the engine's code, a wrong finding would confirm itself.
+//! 2. Serf reads the mended file as we read the damaged one. In the mended file, each line with a finding is removed, or
+//!    replaced by the line that we have read it as: here `alive: a 1.1.1.1:1`. The caller asks Serf for that.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, Ipv6Addr};
@@ -15,34 +20,34 @@ use snapshot_model::meant;
 use crate::Outcome;
 use crate::view::policy;
 
-/// The reasons for one reading.
+/// The explanation of the differences in one file.
 #[derive(Debug, Default)]
 pub(crate) struct Excuse {
-    /// The file as Serf should have found it.
+    /// The file without its damage.
     pub(crate) mended: Vec<u8>,
-    /// The kinds of findings on lines that Serf reads otherwise.
+    /// The kinds of findings that can explain a difference, because Serf reads their lines differently.
     pub(crate) causes: BTreeSet<FindingKind>,
-    /// Findings on lines that do not deserve them.
+    /// Findings whose lines do not have the damage that they name.
     pub(crate) unjustified: Vec<String>,
-    /// How many findings there were, on any line.
+    /// The number of all findings.
     pub(crate) findings: u64,
-    /// The ends of addresses that were typed without a port, in the mended file.
+    /// The offsets in `mended` of each port 0, which stands for an address that was typed without a port.
     without_port: Vec<usize>,
 }
 
-/// A line in question.
+/// A line that may have a finding, with the facts that the rules need.
 struct Suspect<'a> {
     bytes: &'a [u8],
     length: u64,
     is_first: bool,
     trust: Trust,
-    /// Whether the node that hides in the line is alive already.
+    /// Whether the node that [`Self::hidden`] returns is alive already.
     hides_alive: bool,
     /// Whether a `not-alive` line names a node that is known, a carriage return at the end of the name included.
     names_known: bool,
 }
 
-/// Goes through a file line by line.
+/// Replays a file, checks each finding, and mends its line.
 pub(crate) fn excuse(file: &[u8], rejoin: bool) -> Outcome<Excuse> {
     let mut excuse = Excuse::default();
     let mut replay = Replay::new(Mode::Hardened, &policy(rejoin), 7);
@@ -64,7 +69,7 @@ pub(crate) fn excuse(file: &[u8], rejoin: bool) -> Outcome<Excuse> {
             }
         }
     })?;
-    // A torn end is a record to nobody.
+    // Both readers ignore a last line without a newline, so it stays.
     excuse.mended.extend(decoder.torn().into_iter().flat_map(|torn| torn.bytes));
     excuse.add_ports(&replay.finish(None).0);
     Ok(excuse)
@@ -76,6 +81,7 @@ impl Excuse {
         self.mended.push(b'\n');
     }
 
+    /// Checks a finding, and adds the line that we have read, if any, to the mended file.
     fn take(&mut self, line: &Suspect<'_>, kind: FindingKind) {
         self.findings += 1;
         if !line.deserves(kind) {
@@ -101,8 +107,9 @@ impl Excuse {
                 }
                 None => self.unjustified.push("nothing to interpret".to_owned()),
             },
-            // Comments to Serf; kept, since the seals must stay where they are.
+            // Serf reads a seal as a comment, so it can stay.
             FindingKind::SealMismatch | FindingKind::SealLength => self.keep(line.bytes),
+            // We have skipped the line.
             _ => {}
         }
     }
@@ -125,7 +132,7 @@ impl Excuse {
 }
 
 impl<'a> Suspect<'a> {
-    /// What the state before the line says about it.
+    /// Looks up the nodes that the line names in the state before it.
     fn look_up(&mut self, state: &State) {
         let is_alive =
             |name: &[u8]| Name::new(name).is_ok_and(|name| state.addr_of(name).is_some());
@@ -135,8 +142,10 @@ impl<'a> Suspect<'a> {
         });
     }
 
-    /// Whether the line is of the kind that its finding says, with its carriage return or, in unsealed bytes, without, or
-    /// as it was meant.
+    /// Returns whether the line has the damage that its finding names.
+    ///
+    /// An editor may have changed a line without a seal. Such a line also counts if it has the damage after its carriage
+    /// return is removed, or after its typing mistakes are corrected.
     fn deserves(&self, kind: FindingKind) -> bool {
         let unsealed = !matches!(self.trust, Trust::Sealed(_));
         let trimmed = self.trimmed(FindingKind::CarriageReturn);
@@ -144,6 +153,7 @@ impl<'a> Suspect<'a> {
         self.is(kind, self.plain()) || (unsealed && (self.is(kind, trimmed) || meant()))
     }
 
+    /// Returns whether one spelling of the line has this kind of damage.
     fn is(&self, kind: FindingKind, line: &[u8]) -> bool {
         let node = node_of(line);
         let unsealed = !matches!(self.trust, Trust::Sealed(_));
@@ -179,12 +189,15 @@ impl<'a> Suspect<'a> {
                 !is_record(line)
             }
             FindingKind::InvalidCoordinate => line.starts_with(b"coordinate: "),
-            // No identity is asked for here, and a new kind has no excuse yet.
+            // This replay expects no name of a node or cluster, so it cannot find a wrong one. A new kind needs a rule.
             _ => false,
         }
     }
 
-    /// Whether Serf makes something of the line that the finding took from us, or nothing of what it gave.
+    /// Returns whether Serf may read the line differently: it uses a line that we skip, or misreads one that we correct.
+    ///
+    /// For example, Serf stores the node of `alive: a nowhere`, which we skip. Both skip `clock: -1`, so that finding
+    /// explains no difference.
     fn is_read_by_serf(&self, kind: FindingKind) -> bool {
         match kind {
             FindingKind::Glued => self.bytes.starts_with(b"alive: "),
@@ -200,12 +213,13 @@ impl<'a> Suspect<'a> {
         }
     }
 
-    /// The line without what may have been dropped from it.
+    /// Returns the line without the byte order mark that may begin a file.
     fn plain(&self) -> &'a [u8] {
         let first = if self.is_first { self.bytes.strip_prefix(MARK) } else { None };
         first.unwrap_or(self.bytes)
     }
 
+    /// Returns the plain line, without its carriage return if the finding is about that.
     fn trimmed(&self, kind: FindingKind) -> &'a [u8] {
         let line = self.plain();
         if kind == FindingKind::CarriageReturn {
@@ -215,13 +229,16 @@ impl<'a> Suspect<'a> {
         }
     }
 
-    /// The rightmost valid node that begins inside the line, or inside the line that was meant.
+    /// Returns the name and address of the last valid `alive` record that begins after the first byte of the line.
+    ///
+    /// A crash leaves one there if it cuts a line and the agent then appends to the file.
     fn hidden(&self) -> Option<(Vec<u8>, Vec<u8>)> {
         let plain = self.plain();
         let meant = meant(plain).unwrap_or_default();
         let trimmed = self.trimmed(FindingKind::CarriageReturn);
         let mut lines = [plain, trimmed, &meant];
-        // A line that says nothing is corrected first, which may change a name inside it.
+        // Replay corrects the typing mistakes of an invalid line before it searches it. That may change the hidden name,
+        // so the corrected line comes first.
         let says_nothing = node_of(trimmed).is_none_or(|(_, addr)| !is_dialable(addr));
         if says_nothing && meant.starts_with(b"alive: ") {
             lines.rotate_right(1);
@@ -242,7 +259,7 @@ impl<'a> Suspect<'a> {
 
 const MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// The name and the address of an `alive` line, or of one about a failed node.
+/// Returns the name and the address in an `alive` or `#@failed` line.
 fn node_of(line: &[u8]) -> Option<(&[u8], &[u8])> {
     if let Some(body) = line.strip_prefix(b"#@failed: ") {
         return split(split(body)?.0);
@@ -262,7 +279,7 @@ fn clock_of(line: &[u8]) -> Option<u64> {
     digits.bytes().all(|byte| byte.is_ascii_digit()).then(|| digits.parse().ok())?
 }
 
-/// Whether Serf takes the line for something.
+/// Returns whether Serf recognises the line as a record or a comment.
 fn is_record(line: &[u8]) -> bool {
     line == b"leave"
         || node_of(line).is_some()
