@@ -10,9 +10,10 @@ use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgGroup, CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::edit::{compact, prune, readdress, repair, revive, set_clock};
+use crate::fleet::command as fleet;
 use crate::recovery::{doctor, facts, recover};
 use crate::view::{check, diff, dump, export, follow, history, inspect};
-use crate::{fleet, guard, import, members, record, report};
+use crate::{guard, import, members, record, report};
 
 /// Read, check, record and edit the snapshot files of Serf, Consul and Nomad agents, one or a whole fleet of them.
 ///

@@ -11,11 +11,11 @@ use std::path::PathBuf;
 
 pub(crate) use self::args::Args;
 use crate::failure::{Outcome, printed};
+use crate::identity::identity;
 use crate::import::source::Import;
 use crate::import::target::Written;
 use crate::output::format::Format;
 use crate::output::stdio::Out;
-use crate::record::identity;
 
 pub(crate) fn run(args: &Args) -> Outcome {
     let identity = identity(args.cluster.as_ref(), args.node.as_ref())?;

@@ -6,12 +6,14 @@
 // Only the module `write` changes files.
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
+mod case_output;
 mod cli;
 mod diagnosis;
 mod edit;
 mod failure;
 mod fleet;
 mod guard;
+mod identity;
 mod import;
 mod members;
 mod output;
@@ -19,6 +21,7 @@ mod read;
 mod record;
 mod recovery;
 mod report;
+mod sections;
 mod seed;
 mod shell;
 mod state;
@@ -61,7 +64,7 @@ fn main() -> ExitCode {
         Command::Import(args) => import::run(&args),
         Command::Completions(args) => cli::completions::run(&args, Cli::described()),
         Command::Man(args) => cli::man::run(&args, Cli::described()),
-        Command::Fleet(args) => fleet::run(&args),
+        Command::Fleet(args) => fleet::command::run(&args),
         Command::Report(args) => report::run(&args),
     };
     match outcome {

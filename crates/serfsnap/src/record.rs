@@ -16,9 +16,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use clap::ValueEnum;
-use snapshot_engine::{Durability, Identity, Policy};
+use snapshot_engine::{Durability, Policy};
 
 use crate::failure::{Failure, Outcome};
+use crate::identity::identity;
 use crate::read::input;
 use crate::read::text::stdin::Stdin;
 use crate::read::text::units;
@@ -194,27 +195,5 @@ impl Args {
         policy.rejoin_after_leave = self.rejoin_after_leave;
         policy.identity = identity(self.cluster.as_ref(), self.node.as_ref())?;
         Ok(policy)
-    }
-}
-
-/// Returns the identity that --cluster and --node give.
-pub(crate) fn identity(
-    cluster: Option<&OsString>,
-    node: Option<&OsString>,
-) -> Result<Identity, Failure> {
-    let identity = Identity::new(given("--cluster", cluster)?, given("--node", node)?);
-    identity.map_err(|error| Failure::told(format!("--cluster or --node: {error}")))
-}
-
-/// Checks the bytes of an identity: the engine would cut a long one and ignore an empty one.
-fn given<'a>(option: &str, value: Option<&'a OsString>) -> Result<Option<&'a [u8]>, Failure> {
-    let Some(value) = value else { return Ok(None) };
-    match value.len() {
-        0 => Err(Failure::told(format!("{option} is empty; leave it out, or set it"))),
-        len if len > Identity::MAX_LEN => Err(Failure::told(format!(
-            "{option} has {len} bytes; the maximum is {}",
-            Identity::MAX_LEN
-        ))),
-        _ => Ok(Some(value.as_encoded_bytes())),
     }
 }

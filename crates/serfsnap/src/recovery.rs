@@ -4,7 +4,7 @@
 
 pub(crate) mod doctor;
 pub(crate) mod facts;
-pub(crate) mod places;
+mod places;
 pub(crate) mod recover;
 
 mod case;
@@ -14,10 +14,11 @@ mod journal;
 mod json;
 mod long_lists;
 mod packed;
-mod page;
+pub(crate) mod page;
 mod slips;
 mod snapshot;
 mod undo;
+mod undo_record;
 mod view;
 
 pub(crate) use self::case::Case;

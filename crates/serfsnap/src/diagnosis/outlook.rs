@@ -190,6 +190,26 @@ pub(crate) fn repair_command(subject: Subject<'_>) -> Command {
     Command::new("serfsnap repair").file(subject.path)
 }
 
+/// Returns the verdict with its reason.
+pub(crate) fn verdict(report: &Report) -> String {
+    let word = report.verdict().as_str();
+    match (report.verdict(), &report.torn) {
+        (Verdict::Damaged, _) => format!("{word}, {}", count(report.findings_total, "finding")),
+        (Verdict::Torn, Some(torn)) => format!(
+            "{word}, the last {} from byte {} on are an unfinished line, as in a live file or after a crash",
+            count(torn.end - torn.start, "byte"),
+            torn.start
+        ),
+        (Verdict::Torn, None) => {
+            let from = report.sealed_until;
+            format!(
+                "{word}, the lines from byte {from} on are not sealed: an agent wrote them, or a crash cut off their seal"
+            )
+        }
+        (Verdict::Clean, _) => word.to_owned(),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::ffi::OsStr;

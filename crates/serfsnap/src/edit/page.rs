@@ -11,10 +11,10 @@ use crate::output::escape::{count, shown_path};
 use crate::output::stdio::{Out, Tone};
 use crate::output::table::{Column, Table};
 use crate::output::time::utc;
+use crate::sections::findings;
 use crate::shell::Command;
 use crate::state::difference::ClockChange;
 use crate::state::node_status::NodeStatus;
-use crate::view::inspect::page::findings;
 
 /// Prints what an edit would change, or has changed if there is a backup.
 pub(super) fn print(

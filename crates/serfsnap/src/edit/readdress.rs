@@ -2,24 +2,21 @@
 
 mod columns;
 mod listed;
-mod map;
+pub(crate) mod map;
 mod map_file;
 mod relocation;
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 
 use snapshot_engine::Document;
-
-pub(crate) use self::map::{Map, Moves};
 
 use crate::edit::original::Original;
 use crate::edit::plan::{Edit, Edited};
 use crate::edit::readdress::listed::Listed;
+use crate::edit::readdress::map::{Map, Moves, moves};
 use crate::edit::readdress::relocation::relocate;
 use crate::edit::target::Target;
-use crate::failure::{Failure, Outcome};
-use crate::output::escape::shown_path;
-use crate::read::text::list::List;
+use crate::failure::Outcome;
 use crate::read::text::members::MemberList;
 
 /// Change the addresses of nodes that have moved.
@@ -82,24 +79,6 @@ pub(crate) fn run(args: &Args) -> Outcome {
         return super::run(&Listed::new(MemberList::read_file(path)?), &args.target);
     }
     super::run(&moves(&args.map, args.map_file.as_deref(), args.trust_list)?, &args.target)
-}
-
-/// Combines the entries of `--map` and `--map-file`.
-pub(crate) fn moves(
-    maps: &[Map],
-    file: Option<&OsStr>,
-    trust_list: bool,
-) -> Result<Moves, Failure> {
-    if !trust_list {
-        maps.iter().try_for_each(Map::refuse_placeholder).map_err(Failure::told)?;
-    }
-    let mut maps = maps.to_vec();
-    if let Some(path) = file {
-        let shown = shown_path(path);
-        let read = map_file::parse(&List::read_file(path)?, trust_list);
-        maps.extend(read.map_err(|why| Failure::told(format!("{shown}: {why}")))?);
-    }
-    Moves::new(maps).map_err(Failure::told)
 }
 
 impl Edit for Moves {

@@ -2,11 +2,11 @@
 
 use snapshot_engine::{Report, Verdict};
 
+use crate::diagnosis::outlook::verdict;
 use crate::edit::original::{Needs, Original};
 use crate::edit::plan::{Edit, Edited, Plan};
 use crate::edit::target::Target;
 use crate::failure::Outcome;
-use crate::view::inspect::page::verdict;
 
 /// Repair a damaged snapshot: rewrite it with all that our reader recovers.
 ///

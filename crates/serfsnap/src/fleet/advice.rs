@@ -8,6 +8,9 @@ use crate::fleet::survey::Survey;
 use crate::output::escape::{count, shown_name};
 use crate::shell::{Command, Sentence};
 
+/// Maximum number of names in a cell.
+pub(crate) const MAX_NAMES: usize = 4;
+
 /// Returns the verdict with the number of faults, files and nodes.
 pub(crate) fn headline(survey: &Survey) -> String {
     let troubles = survey.troubles().count() as u64;
@@ -182,4 +185,24 @@ pub(crate) fn revive_command(fleet: &Fleet, hint: &Hint) -> Option<Command> {
 /// Returns the command for a join that is needed although the agents start in the common order.
 pub(crate) fn join_command(survey: &Survey, join: &Join) -> Command {
     survey.pools[join.pool].join(join.to)
+}
+
+/// Lists the running agents that an agent finds when it starts.
+pub(crate) fn finds(fleet: &Fleet, agent: usize, runs: impl Fn(usize) -> bool) -> String {
+    let found: Vec<usize> =
+        fleet.at_start().0.successors(agent).filter(|other| runs(*other)).collect();
+    if found.is_empty() {
+        return "no peer, begins a cluster".to_owned();
+    }
+    names(fleet, &found)
+}
+
+/// Lists the first few names and the number of the others.
+pub(crate) fn names(fleet: &Fleet, agents: &[usize]) -> String {
+    let first = agents.iter().take(MAX_NAMES);
+    let mut names: Vec<_> = first.map(|agent| shown_name(&fleet.owners[*agent].name)).collect();
+    if agents.len() > MAX_NAMES {
+        names.push(format!("{} more", agents.len() - MAX_NAMES));
+    }
+    names.join(", ")
 }

@@ -5,8 +5,8 @@ use std::io::{self, Write};
 
 use crate::diagnosis::probe;
 use crate::fleet::advice::{
-    advice, gaps, headline, hint_text, join_command, knows_all, not_checked, revive_command,
-    sentence,
+    MAX_NAMES, advice, finds, gaps, headline, hint_text, join_command, knows_all, names,
+    not_checked, revive_command, sentence,
 };
 use crate::fleet::comparison::{Connectivity, Fleet};
 use crate::fleet::ids::Bits;
@@ -18,8 +18,6 @@ use crate::output::table::{Column, Table};
 
 /// Maximum number of rows in each section; the JSON output has all.
 const MAX_LISTED: usize = 20;
-/// Maximum number of names in a cell.
-const MAX_NAMES: usize = 4;
 
 pub(crate) fn print(out: &mut Out, survey: &Survey) -> io::Result<()> {
     let verdict = survey.verdict();
@@ -157,26 +155,6 @@ fn order(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
 
 const fn when(needs_fixes: bool) -> &'static str {
     if needs_fixes { "one by one, with the fixes" } else { "one by one" }
-}
-
-/// Lists the running agents that an agent finds when it starts.
-pub(crate) fn finds(fleet: &Fleet, agent: usize, runs: impl Fn(usize) -> bool) -> String {
-    let found: Vec<usize> =
-        fleet.at_start().0.successors(agent).filter(|other| runs(*other)).collect();
-    if found.is_empty() {
-        return "no peer, begins a cluster".to_owned();
-    }
-    names(fleet, &found)
-}
-
-/// Lists the first few names and the number of the others.
-pub(crate) fn names(fleet: &Fleet, agents: &[usize]) -> String {
-    let first = agents.iter().take(MAX_NAMES);
-    let mut names: Vec<_> = first.map(|agent| shown_name(&fleet.owners[*agent].name)).collect();
-    if agents.len() > MAX_NAMES {
-        names.push(format!("{} more", agents.len() - MAX_NAMES));
-    }
-    names.join(", ")
 }
 
 fn hints(out: &mut Out, fleet: &Fleet) -> io::Result<()> {

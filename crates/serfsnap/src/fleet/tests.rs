@@ -1,4 +1,5 @@
 use std::collections::BTreeSet;
+use std::ffi::OsString;
 use std::fmt::Write as _;
 use std::fs::{self, OpenOptions};
 use std::io::Write as _;
@@ -13,8 +14,11 @@ use super::*;
 
 #[derive(Parser)]
 struct Line {
+    paths: Vec<OsString>,
     #[command(flatten)]
-    args: Args,
+    rules: Rules,
+    #[command(flatten)]
+    behaviour: Behaviour,
 }
 
 /// A temporary directory with the files of a fleet.
@@ -42,7 +46,7 @@ impl Files {
     fn survey(&self, flags: &str) -> Survey {
         let words = ["fleet"].into_iter().chain(flags.split_whitespace()).map(OsString::from);
         let line = Line::parse_from(words.chain([self.directory.path().into()]));
-        Survey::read(&line.args.paths, line.args.behaviour.assumptions(line.args.rules)).unwrap()
+        Survey::read(&line.paths, line.behaviour.assumptions(line.rules)).unwrap()
     }
 }
 

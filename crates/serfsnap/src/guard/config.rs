@@ -9,7 +9,7 @@ use agent_client::http::Options;
 use cluster_recovery::Product;
 use cluster_recovery::read::Settings;
 
-use crate::recovery::places::usual_configs;
+use crate::read::names::usual_configs;
 
 /// The configuration of the guarded agent.
 pub(super) struct Config {

@@ -14,8 +14,8 @@ use crate::output::escape::{count, shown_path};
 use crate::output::json;
 use crate::output::stdio::{Out, Tone};
 use crate::output::table::{Column, Table};
+use crate::sections::{clocks, nodes, section};
 use crate::state::content::sorted;
-use crate::view::inspect::page::{clocks, nodes, section};
 
 /// Prints what FILE contains, what was not imported, and what happened to OUT.
 pub(super) fn print(

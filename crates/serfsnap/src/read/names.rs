@@ -3,6 +3,8 @@
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
+use cluster_recovery::Product;
+
 /// The folder in a data directory that has one folder for each recovery.
 pub(crate) const UNDO_FOLDER: &str = "serfsnap-recover";
 /// The file in such a folder with the facts from which its plan was made.
@@ -85,6 +87,14 @@ pub(crate) fn is_state(path: &Path, top: &Path) -> bool {
 pub(super) fn unpacked(path: &Path) -> Option<PathBuf> {
     const EXTENSIONS: [&str; 6] = ["gz", "zst", "xz", "bz2", "lz4", "zip"];
     EXTENSIONS.contains(&path.extension()?.to_str()?).then(|| path.with_extension(""))
+}
+
+/// Returns where packages and container images have the configuration of an agent.
+pub(crate) const fn usual_configs(product: Product) -> [&'static str; 3] {
+    match product {
+        Product::Consul => ["/etc/consul.d", "/consul/config", "/usr/local/etc/consul.d"],
+        _ => ["/etc/nomad.d", "/etc/nomad", "/usr/local/etc/nomad.d"],
+    }
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ use super::places::Configs;
 use super::slips::{self, Mapping};
 use super::view::{self, Unseen};
 use crate::diagnosis::raft_data::data_directory;
-use crate::edit::readdress::{self, Map};
+use crate::edit::readdress::map::{Map, moves};
 use crate::failure::{CODE, Failure};
 use crate::fleet;
 use crate::output::escape::shown_path;
@@ -83,7 +83,7 @@ impl Arguments {
         let directories: Vec<_> = directories.iter().map(PathBuf::as_path).collect();
         let configs = Configs::new(&self.config, &directories)?;
         let maps: Vec<_> = self.map.iter().map(|(_, map)| map.clone()).collect();
-        let moves = readdress::moves(&maps, self.map_file.as_deref(), true)?;
+        let moves = moves(&maps, self.map_file.as_deref(), true)?;
         // A leader removes a server whose address in Raft differs from the one in gossip.
         if let Some(name) = moves.first_new_name() {
             return Err(Failure::told(format!(

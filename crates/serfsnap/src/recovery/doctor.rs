@@ -3,7 +3,8 @@
 use std::io::Write;
 
 use super::case::{Arguments, Case};
-use super::{json, page};
+use super::json;
+use crate::case_output;
 use crate::failure::{Outcome, printed};
 use crate::output::format::Format;
 use crate::output::stdio::Out;
@@ -39,7 +40,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let written = cases.iter().enumerate().try_for_each(|(at, case)| match args.shared.format {
         Format::Table => {
             write!(out, "{}", if at > 0 { "\n" } else { "" })?;
-            page::print(&mut out, case, true)
+            case_output::print(&mut out, case, true)
         }
         Format::Json | Format::Jsonl => json::print(&mut out, case, None),
     });

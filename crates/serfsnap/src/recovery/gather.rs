@@ -280,7 +280,7 @@ pub(super) fn directory(
     }
     let mut journal = if is_packed { packed_journal(path)? } else { Journal::newest(path)? };
     if let Some(journal) = &mut journal {
-        super::undo::refuse_if_interrupted(journal)?;
+        super::undo_record::refuse_if_interrupted(journal)?;
         journal.after.iter_mut().chain([&mut journal.before]).for_each(long_lists::pack);
         journal.complete(&mut facts);
     }

@@ -23,7 +23,7 @@ pub(super) struct Journal {
     /// The facts after the last step; `None` until then.
     pub(super) after: Option<Facts>,
     /// What an undo needs. Version 0.2.0 has it only in `undo.sh`.
-    pub(super) undo: Option<super::undo::Record>,
+    pub(super) undo: Option<super::undo_record::Record>,
     /// The folder with the journal and the old files.
     #[serde(skip)]
     pub(super) folder: PathBuf,

@@ -1,6 +1,5 @@
 //! A plan in words, for the terminal and for `report`.
 
-use std::io::{self, Write};
 use std::path::PathBuf;
 
 use cluster_recovery::{Action, Fallback, Kind, Member, Product, Side, Step, Store, Turn, Verdict};
@@ -9,7 +8,6 @@ use super::case::Case;
 use super::evidence::{self, time_text};
 use crate::diagnosis::pool::Pool;
 use crate::output::escape::{count, shown};
-use crate::output::stdio::{Out, Tone};
 use crate::shell::Command;
 
 /// A title, which may be empty, and its lines, in which all text from files is escaped.
@@ -18,37 +16,29 @@ pub(crate) struct Section {
     pub(crate) lines: Vec<String>,
 }
 
-/// Prints the verdict, the causes, the steps and the limits. `suggests` adds the command that does the steps.
-pub(super) fn print(out: &mut Out, case: &Case, suggests: bool) -> io::Result<()> {
-    let tone = if case.exit_code() == 0 { Tone::Good } else { Tone::Bad };
-    writeln!(out, "{}", out.paint(tone, &headline(case)))?;
-    print_sections(out, &sections(case, suggests))
-}
-
-/// Prints what a recovery has done, and what remains.
-pub(super) fn print_rest(out: &mut Out, case: &Case, undo: &[PathBuf]) -> io::Result<()> {
+/// Says what a recovery has done here.
+pub(crate) fn done(case: &Case) -> String {
     let done = case.plan.steps.iter().filter(|step| case.is_here(step)).count() as u64;
     let said = if done == 0 {
         "Nothing to change here".to_owned()
     } else {
         format!("Done: {}", count(done, "step"))
     };
-    let said =
-        if case.plan.steps.is_empty() { said } else { format!("{said} (plan {})", case.plan.id) };
-    writeln!(out, "\n{}", out.paint(Tone::Good, &said))?;
+    if case.plan.steps.is_empty() { said } else { format!("{said} (plan {})", case.plan.id) }
+}
+
+/// Says how to undo a recovery that has these folders, and what remains to do.
+pub(crate) fn rest(case: &Case, undo: &[PathBuf]) -> [Section; 3] {
     let undo =
         undo.iter().map(|folder| Command::new("sh").file(folder.join("undo.sh")).to_string());
     let has_servers = case.plan.agents.iter().any(|member| member.turn != Turn::Client);
     let until = if has_servers { " until the cluster serves" } else { "" };
     let rest = steps(case, |step| !case.is_here(step));
-    print_sections(
-        out,
-        &[
-            section("To undo them, with the agents stopped", undo),
-            on_other_machines(case),
-            section(&format!("What remains{until}"), rest),
-        ],
-    )
+    [
+        section("To undo them, with the agents stopped", undo),
+        on_other_machines(case),
+        section(&format!("What remains{until}"), rest),
+    ]
 }
 
 /// Says what to run on the machines that have further steps.
@@ -276,14 +266,4 @@ fn machine(case: &Case, member: &Member) -> String {
 
 fn section(title: &str, lines: impl IntoIterator<Item = String>) -> Section {
     Section { title: title.to_owned(), lines: lines.into_iter().collect() }
-}
-
-fn print_sections(out: &mut Out, sections: &[Section]) -> io::Result<()> {
-    for section in sections.iter().filter(|section| !section.lines.is_empty()) {
-        if !section.title.is_empty() {
-            writeln!(out, "\n{}", out.paint(Tone::Heading, &section.title))?;
-        }
-        section.lines.iter().try_for_each(|line| writeln!(out, "  {line}"))?;
-    }
-    Ok(())
 }

@@ -11,6 +11,7 @@ use crate::failure::Failure;
 use crate::output::escape::shown_path;
 use crate::output::stdio::complain;
 use crate::read::archive;
+use crate::read::names::usual_configs;
 use crate::system::arguments::split_at_equals;
 use crate::system::files::canonicalize;
 
@@ -108,14 +109,6 @@ impl Configs {
             ));
         }
         Ok(found)
-    }
-}
-
-/// Returns where packages and container images have the configuration of an agent.
-pub(crate) const fn usual_configs(product: Product) -> [&'static str; 3] {
-    match product {
-        Product::Consul => ["/etc/consul.d", "/consul/config", "/usr/local/etc/consul.d"],
-        _ => ["/etc/nomad.d", "/etc/nomad", "/usr/local/etc/nomad.d"],
     }
 }
 

@@ -13,7 +13,9 @@ use serde_json::json;
 
 use super::case::{Arguments, Case};
 use super::journal::Journal;
-use super::{gather, json, page, snapshot, undo};
+use super::undo_record::Record;
+use super::{gather, json, snapshot, undo};
+use crate::case_output;
 use crate::failure::{CODE, Failure, Outcome, printed};
 use crate::output::escape::shown_path;
 use crate::output::format::Format;
@@ -84,13 +86,13 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let mut out = Out::new();
     // A closed pipe must not stop a recovery halfway, so this error waits.
     let shown = if is_table {
-        page::print(&mut out, case, !writes).and_then(|()| out.flush())
+        case_output::print(&mut out, case, !writes).and_then(|()| out.flush())
     } else {
         Ok(())
     };
     let undo = writes.then(|| carry_out(case, args.assume_stopped)).transpose()?;
     let written = shown.and_then(|()| match &undo {
-        Some(undo) if is_table => page::print_rest(&mut out, case, undo),
+        Some(undo) if is_table => case_output::print_rest(&mut out, case, undo),
         None if is_table => Ok(()),
         undo => json::print(&mut out, case, undo.as_deref()),
     });
@@ -162,7 +164,7 @@ fn carry_out(case: &Case, assume_stopped: bool) -> Result<Vec<PathBuf>, Failure>
 
 /// Keeps the old files of an agent, and writes its journal.
 fn begin(case: &Case, agent: usize, directory: &mut DataDirectory) -> Result<Journal, Failure> {
-    let record = undo::Record::new(case, agent, actions(case, agent), directory)?;
+    let record = Record::new(case, agent, actions(case, agent), directory)?;
     let files = record.files.clone();
     let peers = actions(case, agent).find_map(|action| match action {
         Action::WritePeers { servers, .. } => Some(servers.clone()),

@@ -10,7 +10,7 @@ use super::evidence::time_text;
 use super::gather::Given;
 use super::journal::Journal;
 use super::long_lists::{packed_nodes, unpacked};
-use crate::edit::readdress::{Map, Moves};
+use crate::edit::readdress::map::{Map, Moves};
 use crate::shell::Command;
 
 /// The maximum time between the facts of one plan. Those of an outage are gathered within minutes or hours.

@@ -7,6 +7,7 @@ use maud::{Markup, Render, html};
 use snapshot_engine::{UnixMillis, Verdict};
 use snapshot_format::Name;
 
+use crate::diagnosis::outlook;
 use crate::failure::Failure;
 use crate::output::escape::{count, meaning, quoted, shown_path};
 use crate::read::rules::Rules;
@@ -18,7 +19,6 @@ use crate::report::plots;
 use crate::report::tables::{Cell, Rows, small};
 use crate::report::timeline::{NodeHistory, Timeline};
 use crate::state::content::{live_bytes, sorted};
-use crate::view::inspect::page;
 
 /// Maximum number of flapping nodes in the plot.
 const MAX_FLAPPING: usize = 12;
@@ -31,7 +31,7 @@ pub(super) fn report(subject: Subject<'_>, rules: Rules) -> Result<Report, Failu
         Verdict::Torn => ("Torn at the end", Tone::Notable),
         Verdict::Damaged => ("Damaged", Tone::Bad),
     };
-    let verdict = page::verdict(&file.report);
+    let verdict = outlook::verdict(&file.report);
     let sentence = html! { "If this agent starts now, it " (file.outlook.sentence()) "." };
     let next = file.outlook.next(subject, &file.report);
     let next = next.map(|next| html! { (next) "." });

@@ -1,15 +1,23 @@
+use std::ffi::OsString;
 use std::fmt::Write as _;
 use std::fs;
 
 use clap::Parser;
 
-use super::*;
+use crate::fleet::{Behaviour, Survey};
+use crate::read::rules::Rules;
+use crate::read::subject::Subject;
 use crate::report::page::Report;
+use crate::report::{file_page, fleet_page, tables};
+use crate::write::{Generated, Output};
 
 #[derive(Parser)]
 struct Line {
+    files: Vec<OsString>,
     #[command(flatten)]
-    args: Args,
+    rules: Rules,
+    #[command(flatten)]
+    behaviour: Behaviour,
 }
 
 /// Returns the report about these files.
@@ -21,8 +29,8 @@ fn page(files: &[(&str, &[u8])]) -> Report {
         fs::write(&path, text).unwrap();
         paths.push(path.into_os_string());
     }
-    let words = ["report", "-o", "-"].map(OsString::from);
-    let args = Line::parse_from(words.into_iter().chain(paths)).args;
+    let words = ["report"].map(OsString::from);
+    let args = Line::parse_from(words.into_iter().chain(paths));
     match args.files.as_slice() {
         [file] => file_page::report(Subject::new(file), args.rules).unwrap(),
         files => fleet_page::report(

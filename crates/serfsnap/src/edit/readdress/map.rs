@@ -1,6 +1,7 @@
 //! Old and new addresses.
 
 use std::collections::{BTreeSet, HashMap};
+use std::ffi::OsStr;
 use std::fmt;
 use std::net::Ipv6Addr;
 use std::str::FromStr;
@@ -10,7 +11,11 @@ use prefix_trie::joint::JointPrefixMap;
 use snapshot_format::Addr;
 
 use crate::edit::host::{self, Host};
+use crate::edit::readdress::map_file;
+use crate::failure::Failure;
 use crate::output::escape::quoted;
+use crate::output::escape::shown_path;
+use crate::read::text::list::List;
 
 /// What people and programs write for an address that they do not have.
 const PLACEHOLDERS: &str = "tbd tba tbc todo fixme changeme pending unknown unassigned undefined missing none null nil \
@@ -273,6 +278,24 @@ fn can_exist(host: &Host) -> bool {
     labels.iter().all(is_label) && !is_like_ip
 }
 
+/// Combines the entries of `--map` and `--map-file`.
+pub(crate) fn moves(
+    maps: &[Map],
+    file: Option<&OsStr>,
+    trust_list: bool,
+) -> Result<Moves, Failure> {
+    if !trust_list {
+        maps.iter().try_for_each(Map::refuse_placeholder).map_err(Failure::told)?;
+    }
+    let mut maps = maps.to_vec();
+    if let Some(path) = file {
+        let shown = shown_path(path);
+        let read = map_file::parse(&List::read_file(path)?, trust_list);
+        maps.extend(read.map_err(|why| Failure::told(format!("{shown}: {why}")))?);
+    }
+    Moves::new(maps).map_err(Failure::told)
+}
+
 #[cfg(test)]
 mod tests {
     use std::net::IpAddr;
@@ -280,7 +303,6 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::edit::readdress::map_file;
     use crate::read::text::list::List;
 
     fn moves(maps: &[&str]) -> Result<Moves, String> {

@@ -1,30 +1,25 @@
 //! Prints `inspect` for people.
 
-use std::fmt::Display;
 use std::io::{self, Write};
 
 use snapshot_engine::{Mode, Report, State, Verdict};
-use snapshot_format::{Addr, Name};
 
 use crate::diagnosis::outlook::{self, Outlook};
 use crate::diagnosis::probe::{self, Answers};
 use crate::diagnosis::trouble::Trouble;
-use crate::output::escape::{count, meaning, quoted, shown, shown_path};
+use crate::output::escape::{count, quoted, shown, shown_path};
 use crate::output::stdio::{Out, Tone};
-use crate::output::table::{Column, Table};
 use crate::output::time::utc;
 use crate::read::reading::Reading;
 use crate::read::rules::{Reader, Rules};
 use crate::read::subject::Subject;
-use crate::state::content::{live_bytes, sorted};
+use crate::sections::{clocks, findings, nodes, section};
+use crate::state::content::live_bytes;
 use crate::state::difference::{ClockChange, Difference};
 use crate::state::node_status::{Change, NodeStatus};
 
 /// The maximum number of listed differences of each kind.
 const MAX_LISTED: usize = 20;
-
-/// The maximum number of alive nodes, and of failed ones, on a terminal. More would scroll everything else away.
-const MAX_ON_TERMINAL: usize = 100;
 
 pub(crate) struct Page<'a> {
     pub(crate) subject: Subject<'a>,
@@ -90,33 +85,13 @@ impl Page<'_> {
             Verdict::Torn => Tone::Notable,
             Verdict::Damaged => Tone::Bad,
         };
-        let verdict = out.paint(tone, &verdict(report));
+        let verdict = out.paint(tone, &outlook::verdict(report));
         writeln!(out, "{}: {verdict}", shown_path(self.subject.path()))?;
         for trouble in self.troubles {
             let heading = out.paint(Tone::Bad, "Act");
             writeln!(out, "{heading}: {}", trouble.sentence())?;
         }
         Ok(())
-    }
-}
-
-/// Returns the verdict with its reason.
-pub(crate) fn verdict(report: &Report) -> String {
-    let word = report.verdict().as_str();
-    match (report.verdict(), &report.torn) {
-        (Verdict::Damaged, _) => format!("{word}, {}", count(report.findings_total, "finding")),
-        (Verdict::Torn, Some(torn)) => format!(
-            "{word}, the last {} from byte {} on are an unfinished line, as in a live file or after a crash",
-            count(torn.end - torn.start, "byte"),
-            torn.start
-        ),
-        (Verdict::Torn, None) => {
-            let from = report.sealed_until;
-            format!(
-                "{word}, the lines from byte {from} on are not sealed: an agent wrote them, or a crash cut off their seal"
-            )
-        }
-        (Verdict::Clean, _) => word.to_owned(),
     }
 }
 
@@ -131,51 +106,6 @@ fn rules_in_words(rules: Rules) -> String {
     format!("{reader}, {rejoins} rejoin_after_leave")
 }
 
-/// Prints the nodes: all of them in a pipe, the first ones on a terminal.
-pub(crate) fn nodes(out: &mut Out, state: &State, answers: Option<&Answers>) -> io::Result<()> {
-    let (alive, failed) = (state.len(), state.failed_len());
-    section(out, "Nodes", &format_args!("{alive} alive, {failed} failed"))?;
-    let answer = |name: Name<'_>, addr: Addr<'_>| {
-        let answer = answers.and_then(|answers| answers.of(addr.as_bytes()));
-        answer.map(|answer| answer.describe(name.as_bytes())).unwrap_or_default()
-    };
-    // Without results, the column is empty and needs no title.
-    let title = if answers.is_some() { "PROBE" } else { "" };
-    let listed = if out.width.is_some() { MAX_ON_TERMINAL } else { usize::MAX };
-    if alive > 0 {
-        let columns = [Column::elastic("NAME"), Column::left("ADDRESS"), Column::left(title)];
-        let mut table = Table::new(columns);
-        for (name, addr) in sorted(state).take(listed) {
-            table.row([name.to_string(), addr.to_string(), answer(name, addr)]);
-        }
-        table.print(out)?;
-        more(out, alive.saturating_sub(listed))?;
-    }
-    if failed > 0 {
-        let columns = [
-            Column::elastic("FAILED"),
-            Column::left("LAST ADDRESS"),
-            Column::left("FAILED AT"),
-            Column::left(title),
-        ];
-        let mut table = Table::new(columns);
-        for (name, addr, at) in state.failed().take(listed) {
-            table.row([name.to_string(), addr.to_string(), utc(at), answer(name, addr)]);
-        }
-        table.print(out)?;
-        more(out, failed.saturating_sub(listed))?;
-    }
-    Ok(())
-}
-
-/// Reports how many rows a terminal did not show.
-fn more(out: &mut Out, rows: usize) -> io::Result<()> {
-    if rows == 0 {
-        return Ok(());
-    }
-    writeln!(out, "  {rows} more; a pipe gets all of them, as in `| less`")
-}
-
 /// Prints how many of the asked nodes answered.
 fn probed(out: &mut Out, state: &State, answers: &Answers) -> io::Result<()> {
     let nodes = state.alive().chain(state.failed().map(|(name, addr, _)| (name, addr)));
@@ -187,55 +117,6 @@ fn probed(out: &mut Out, state: &State, answers: &Answers) -> io::Result<()> {
     let heading = out.paint(Tone::Heading, "Probe");
     let sentence = out.paint(if is_good { Tone::Good } else { Tone::Bad }, &sentence);
     writeln!(out, "{heading}: {sentence}")
-}
-
-pub(crate) fn clocks(out: &mut Out, state: &State) -> io::Result<()> {
-    let clocks = state.clocks();
-    let (clock, event, query) = (clocks.clock, clocks.event_clock, clocks.query_clock);
-    section(
-        out,
-        "Clocks",
-        &format_args!("clock {clock}, event-clock {event}, query-clock {query}"),
-    )?;
-    let Some(coordinate) = state.coordinate() else { return Ok(()) };
-    writeln!(
-        out,
-        "  coordinate with error {} and height {} s",
-        coordinate.error(),
-        coordinate.height()
-    )
-}
-
-pub(crate) fn findings(out: &mut Out, report: &Report) -> io::Result<()> {
-    let (total, listed) = (report.findings_total, report.findings.len());
-    if total == 0 {
-        return section(out, "Findings", &"none");
-    }
-    if total > listed as u64 {
-        section(out, "Findings", &format_args!("{total}, the first {listed} of them"))?;
-    } else {
-        section(out, "Findings", &total)?;
-    }
-    let columns = [
-        Column::right("LINE"),
-        Column::right("BYTE"),
-        Column::right("LENGTH"),
-        Column::left("KIND"),
-        Column::left("MEANING"),
-        Column::elastic("TEXT"),
-    ];
-    let mut table = Table::new(columns);
-    for finding in &report.findings {
-        table.row([
-            finding.line.to_string(),
-            finding.offset.to_string(),
-            finding.len.to_string(),
-            finding.kind.to_string(),
-            meaning(finding).into_owned(),
-            quoted(&finding.excerpt),
-        ]);
-    }
-    table.print(out)
 }
 
 fn size(out: &mut Out, state: &State, report: &Report) -> io::Result<()> {
@@ -298,9 +179,4 @@ fn list(out: &mut Out, what: &str, items: impl ExactSizeIterator<Item = String>)
         writeln!(out, "  {what}: {} more", total - MAX_LISTED)?;
     }
     Ok(())
-}
-
-pub(crate) fn section(out: &mut Out, title: &str, text: &dyn Display) -> io::Result<()> {
-    let title = out.paint(Tone::Heading, title);
-    writeln!(out, "\n{title}: {text}")
 }

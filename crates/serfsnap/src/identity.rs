@@ -1,0 +1,29 @@
+//! The flags `--cluster` and `--node` of the commands that write a new snapshot.
+
+use std::ffi::OsString;
+
+use snapshot_engine::Identity;
+
+use crate::failure::Failure;
+
+/// Returns the identity that --cluster and --node give.
+pub(crate) fn identity(
+    cluster: Option<&OsString>,
+    node: Option<&OsString>,
+) -> Result<Identity, Failure> {
+    let identity = Identity::new(given("--cluster", cluster)?, given("--node", node)?);
+    identity.map_err(|error| Failure::told(format!("--cluster or --node: {error}")))
+}
+
+/// Checks the bytes of an identity: the engine would cut a long one and ignore an empty one.
+fn given<'a>(option: &str, value: Option<&'a OsString>) -> Result<Option<&'a [u8]>, Failure> {
+    let Some(value) = value else { return Ok(None) };
+    match value.len() {
+        0 => Err(Failure::told(format!("{option} is empty; leave it out, or set it"))),
+        len if len > Identity::MAX_LEN => Err(Failure::told(format!(
+            "{option} has {len} bytes; the maximum is {}",
+            Identity::MAX_LEN
+        ))),
+        _ => Ok(Some(value.as_encoded_bytes())),
+    }
+}
