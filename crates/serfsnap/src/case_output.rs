@@ -1,11 +1,13 @@
 //! Prints the plan for a cluster, as `doctor` and `recover` do.
 
+pub(crate) mod json;
+
 use std::io::{self, Write};
 use std::path::PathBuf;
 
-use crate::output::stdio::{Out, Tone};
-use crate::recovery::Case;
-use crate::recovery::page::{Section, done, headline, rest, sections};
+use serfsnap_analysis::recovery::Case;
+use serfsnap_analysis::recovery::page::{Section, done, headline, rest, sections};
+use serfsnap_files::output::stdio::{Out, Tone};
 
 /// Prints the verdict, the causes, the steps and the limits. `suggests` adds the command that does the steps.
 pub(crate) fn print(out: &mut Out, case: &Case, suggests: bool) -> io::Result<()> {

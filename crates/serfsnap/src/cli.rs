@@ -1,19 +1,17 @@
-//! The command line, and the completions and manual pages that are generated from it.
+//! The command line: the list of commands, and what the flags of all of them share.
 
-pub(crate) mod completions;
-pub(crate) mod man;
 mod spelling;
 
 use clap::builder::styling::AnsiColor;
 use clap::builder::{ArgPredicate, Styles, UnknownArgumentValueParser};
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgGroup, CommandFactory, FromArgMatches, Parser, Subcommand};
+use serfsnap_guard as guard;
 
-use crate::edit::{compact, prune, readdress, repair, revive, set_clock};
-use crate::fleet::command as fleet;
-use crate::recovery::{doctor, facts, recover};
-use crate::view::{check, diff, dump, export, follow, history, inspect};
-use crate::{guard, import, members, record, report};
+use crate::commands::{
+    check, compact, completions, diff, doctor, dump, export, facts, fleet, follow, history, import,
+    inspect, man, members, prune, readdress, record, recover, repair, report, revive, set_clock,
+};
 
 /// Read, check, record and edit the snapshot files of Serf, Consul and Nomad agents, one or a whole fleet of them.
 ///
@@ -98,7 +96,8 @@ impl Cli {
     /// Parses the arguments of this process.
     pub(crate) fn read() -> Result<Self, clap::Error> {
         let mut command = Self::described();
-        let arguments = spelling::corrected(crate::system::arguments::all(&command), &command);
+        let arguments =
+            spelling::corrected(serfsnap_files::system::arguments::all(&command), &command);
         let matches = command.try_get_matches_from_mut(&arguments).map_err(|error| {
             let first = arguments.get(1).filter(|_| error.kind() == ErrorKind::InvalidSubcommand);
             let first = first.filter(|first| command.find_subcommand(first).is_none());

@@ -1,39 +1,31 @@
-//! Commands that edit a snapshot: `compact`, `repair`, `prune`, `readdress`, `revive` and `set-clock`.
+//! What the commands that edit a snapshot share: `compact`, `repair`, `prune`, `readdress`, `revive` and `set-clock`.
 //!
 //! Each command has a module with its own changes. Reading, showing, locking and replacing the file is the same for all
 //! commands.
 //! The plan is made once to show it, and again under the lock before it is written.
 
-pub(crate) mod compact;
-pub(crate) mod prune;
-pub(crate) mod readdress;
-pub(crate) mod repair;
-pub(crate) mod revive;
-pub(crate) mod set_clock;
-
-mod change;
-mod departures;
-mod host;
-mod original;
+pub(crate) mod change;
+pub(crate) mod original;
 mod page;
-mod plan;
+pub(crate) mod plan;
 mod row;
-mod target;
+pub(crate) mod target;
 
 use std::io::Write;
 use std::path::Path;
 
+use serfsnap_files::failure::{self, Outcome};
+use serfsnap_files::output::format::Format;
+use serfsnap_files::output::json;
+use serfsnap_files::output::stdio::Out;
+use serfsnap_files::snapshot::subject::Subject;
+use serfsnap_files::write::AgentFile;
+
 use crate::edit::plan::{Edit, Plan};
 use crate::edit::target::Target;
-use crate::failure::{self, Outcome};
-use crate::output::format::Format;
-use crate::output::json;
-use crate::output::stdio::Out;
-use crate::read::subject::Subject;
-use crate::write::AgentFile;
 
 /// Shows the changes of an edit, and writes them with --yes.
-fn run(edit: &impl Edit, target: &Target) -> Outcome {
+pub(crate) fn run(edit: &impl Edit, target: &Target) -> Outcome {
     let subject = Subject::new(&target.file);
     let path = subject.path();
     AgentFile::check(subject.path)?;

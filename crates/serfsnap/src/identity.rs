@@ -2,9 +2,8 @@
 
 use std::ffi::OsString;
 
+use serfsnap_files::failure::Failure;
 use snapshot_engine::Identity;
-
-use crate::failure::Failure;
 
 /// Returns the identity that --cluster and --node give.
 pub(crate) fn identity(

@@ -3,38 +3,24 @@
 //! Data goes to stdout, diagnostics to stderr.
 //! Agents do not need this tool; they link `snapshot-io`.
 #![forbid(unsafe_code)]
-// Only the module `write` changes files.
+// Only `serfsnap_files::write` changes files.
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 mod case_output;
 mod cli;
-mod diagnosis;
+mod commands;
 mod edit;
-mod failure;
-mod fleet;
-mod guard;
 mod identity;
-mod import;
-mod members;
-mod output;
-mod read;
-mod record;
-mod recovery;
-mod report;
 mod sections;
-mod seed;
-mod shell;
-mod state;
-mod system;
-mod view;
-mod write;
 
 use std::env;
 use std::ffi::OsString;
 use std::process::ExitCode;
 
+use serfsnap_files::failure;
+use serfsnap_files::output::{escape, stdio};
+
 use crate::cli::{Cli, Command};
-use crate::output::{escape, stdio};
 
 fn main() -> ExitCode {
     let command = match Cli::read() {
@@ -42,30 +28,30 @@ fn main() -> ExitCode {
         Err(error) => return usage_error(&error),
     };
     let outcome = match command {
-        Command::Doctor(args) => recovery::doctor::run(&args),
-        Command::Facts(args) => recovery::facts::run(&args),
-        Command::Recover(args) => recovery::recover::run(&args),
-        Command::Inspect(args) => view::inspect::run(&args),
-        Command::Check(args) => view::check::run(&args),
-        Command::Dump(args) => view::dump::run(&args),
-        Command::Record(args) => record::run(&args),
-        Command::Guard(args) => guard::run(&args),
-        Command::Compact(args) => edit::compact::run(&args),
-        Command::Repair(args) => edit::repair::run(&args),
-        Command::Prune(args) => edit::prune::run(&args),
-        Command::Readdress(args) => edit::readdress::run(&args),
-        Command::Revive(args) => edit::revive::run(&args),
-        Command::SetClock(args) => edit::set_clock::run(&args),
-        Command::Diff(args) => view::diff::run(&args),
-        Command::History(args) => view::history::run(&args),
-        Command::Follow(args) => view::follow::run(&args),
-        Command::Export(args) => view::export::run(&args),
-        Command::Members(args) => members::run(&args),
-        Command::Import(args) => import::run(&args),
-        Command::Completions(args) => cli::completions::run(&args, Cli::described()),
-        Command::Man(args) => cli::man::run(&args, Cli::described()),
-        Command::Fleet(args) => fleet::command::run(&args),
-        Command::Report(args) => report::run(&args),
+        Command::Doctor(args) => commands::doctor::run(&args),
+        Command::Facts(args) => commands::facts::run(&args),
+        Command::Recover(args) => commands::recover::run(&args),
+        Command::Inspect(args) => commands::inspect::run(&args),
+        Command::Check(args) => commands::check::run(&args),
+        Command::Dump(args) => commands::dump::run(&args),
+        Command::Record(args) => commands::record::run(&args),
+        Command::Guard(args) => serfsnap_guard::run(&args),
+        Command::Compact(args) => commands::compact::run(&args),
+        Command::Repair(args) => commands::repair::run(&args),
+        Command::Prune(args) => commands::prune::run(&args),
+        Command::Readdress(args) => commands::readdress::run(&args),
+        Command::Revive(args) => commands::revive::run(&args),
+        Command::SetClock(args) => commands::set_clock::run(&args),
+        Command::Diff(args) => commands::diff::run(&args),
+        Command::History(args) => commands::history::run(&args),
+        Command::Follow(args) => commands::follow::run(&args),
+        Command::Export(args) => commands::export::run(&args),
+        Command::Members(args) => commands::members::run(&args),
+        Command::Import(args) => commands::import::run(&args),
+        Command::Completions(args) => commands::completions::run(&args, Cli::described()),
+        Command::Man(args) => commands::man::run(&args, Cli::described()),
+        Command::Fleet(args) => commands::fleet::run(&args),
+        Command::Report(args) => commands::report::run(&args),
     };
     match outcome {
         Ok(code) => ExitCode::from(code),

@@ -3,15 +3,14 @@
 use std::fmt::Display;
 use std::io::{self, Write};
 
+use serfsnap_analysis::diagnosis::probe::Answers;
+use serfsnap_analysis::state::content::sorted;
+use serfsnap_files::output::escape::{meaning, quoted};
+use serfsnap_files::output::stdio::{Out, Tone};
+use serfsnap_files::output::table::{Column, Table};
+use serfsnap_files::output::time::utc;
 use snapshot_engine::{Report, State};
 use snapshot_format::{Addr, Name};
-
-use crate::diagnosis::probe::Answers;
-use crate::output::escape::{meaning, quoted};
-use crate::output::stdio::{Out, Tone};
-use crate::output::table::{Column, Table};
-use crate::output::time::utc;
-use crate::state::content::sorted;
 
 /// The maximum number of alive nodes, and of failed ones, on a terminal. More would scroll everything else away.
 const MAX_ON_TERMINAL: usize = 100;

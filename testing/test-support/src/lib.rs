@@ -31,6 +31,7 @@ pub mod raft_db;
 mod random;
 #[cfg(unix)]
 pub mod serf;
+pub mod serf_crate;
 mod settings;
 mod skip;
 #[cfg(unix)]

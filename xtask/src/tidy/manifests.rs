@@ -9,6 +9,10 @@ const MODEL: &str = "snapshot-model";
 const AGENT_CLIENT: &str = "agent-client";
 const CLUSTER_GUARD: &str = "cluster-guard";
 const CLUSTER_RECOVERY: &str = "cluster-recovery";
+const FILES: &str = "serfsnap-files";
+const ANALYSIS: &str = "serfsnap-analysis";
+const GUARD: &str = "serfsnap-guard";
+const REPORT: &str = "serfsnap-report";
 const TEST_SUPPORT: &str = "test-support";
 
 /// The crates of this project, each with those that it may depend on.
@@ -24,7 +28,25 @@ const LAYERS: &[(&str, &[&str])] = &[
     (AGENT_CLIENT, &[]),
     (CLUSTER_GUARD, &[FORMAT, ENGINE]),
     (CLUSTER_RECOVERY, &[]),
-    ("serfsnap", &[FORMAT, ENGINE, IO, AGENT_CLIENT, CLUSTER_GUARD, CLUSTER_RECOVERY]),
+    (FILES, &[FORMAT, ENGINE, IO, AGENT_CLIENT, CLUSTER_GUARD, CLUSTER_RECOVERY]),
+    (ANALYSIS, &[FORMAT, ENGINE, IO, AGENT_CLIENT, CLUSTER_RECOVERY, FILES]),
+    (GUARD, &[FORMAT, ENGINE, IO, AGENT_CLIENT, CLUSTER_GUARD, CLUSTER_RECOVERY, FILES]),
+    (REPORT, &[FORMAT, ENGINE, FILES, ANALYSIS]),
+    (
+        "serfsnap",
+        &[
+            FORMAT,
+            ENGINE,
+            IO,
+            AGENT_CLIENT,
+            CLUSTER_GUARD,
+            CLUSTER_RECOVERY,
+            FILES,
+            ANALYSIS,
+            GUARD,
+            REPORT,
+        ],
+    ),
     ("snapshot-agent", &[FORMAT, ENGINE, IO, CLUSTER_GUARD]),
     ("quickstart", &[IO]),
     ("serfsnap-fuzz", &[FORMAT, ENGINE, IO, MODEL, CLUSTER_RECOVERY]),

@@ -8,11 +8,11 @@ const ORACLE_LINES: usize = 250;
 /// The files that may sleep. Elsewhere a sleep hides a race condition.
 const MAY_SLEEP: &[&str] = &[
     // Reads a file with a torn end again after 50 ms, in which its writer may complete the line.
-    "crates/serfsnap/src/view/check.rs",
+    "crates/serfsnap/src/commands/check.rs",
     // Gives a program that only reads the file the time to close it.
-    "crates/serfsnap/src/write/holders.rs",
+    "crates/serfsnap-files/src/write/holders.rs",
     // Waits between two connections to an agent that does not answer.
-    "crates/serfsnap/src/guard/serf.rs",
+    "crates/serfsnap-guard/src/serf.rs",
     // Polls the state of another process, which offers nothing to wait for.
     "testing/test-support/src/wait.rs",
     // Shows what a file contains after an idle time.

@@ -7,10 +7,9 @@ use std::path::Path;
 
 use clap::Command;
 use clap::error::ErrorKind;
-
-use crate::output::escape::shown_path;
-use crate::output::stdio;
-use crate::shell;
+use serfsnap_files::output::escape::shown_path;
+use serfsnap_files::output::stdio;
+use serfsnap_files::shell;
 
 /// Returns the arguments with `--version` for `version`, and with two dashes before each long option.
 pub(super) fn corrected(mut arguments: Vec<OsString>, command_line: &Command) -> Vec<OsString> {

@@ -2,52 +2,52 @@
 
 use std::collections::BTreeMap;
 
+use serfsnap_analysis::state::difference::{ClockChange, Difference, View};
+use serfsnap_analysis::state::node_status::{Change, NodeStatus};
+use serfsnap_files::output::escape::count;
 use snapshot_engine::Document;
 use snapshot_format::Name;
 
 use crate::edit::original::Original;
-use crate::output::escape::count;
-use crate::state::difference::{ClockChange, Difference, View};
-use crate::state::node_status::{Change, NodeStatus};
 
 /// All changes, sorted by name.
 #[derive(Default)]
-pub(super) struct Changes<'a> {
-    pub(super) nodes: Vec<NodeChange<'a>>,
-    pub(super) clocks: Vec<ClockEdit>,
+pub(crate) struct Changes<'a> {
+    pub(crate) nodes: Vec<NodeChange<'a>>,
+    pub(crate) clocks: Vec<ClockEdit>,
 }
 
 /// A node whose status changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct NodeChange<'a> {
-    pub(super) seen: Seen,
-    pub(super) name: Name<'a>,
+pub(crate) struct NodeChange<'a> {
+    pub(crate) seen: Seen,
+    pub(crate) name: Name<'a>,
     /// The old status: alive nodes as Serf reads them, failed nodes as our reader does. `None` if the node is not in
     /// the file.
-    pub(super) was: Option<NodeStatus<'a>>,
-    pub(super) becomes: Option<NodeStatus<'a>>,
+    pub(crate) was: Option<NodeStatus<'a>>,
+    pub(crate) becomes: Option<NodeStatus<'a>>,
     /// Whether our reader recovers the new status from the old file. The change then comes from the repair, and not
     /// from the command.
-    pub(super) mended: bool,
+    pub(crate) mended: bool,
 }
 
 /// A clock that changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct ClockEdit {
-    pub(super) seen: Seen,
-    pub(super) change: ClockChange,
+pub(crate) struct ClockEdit {
+    pub(crate) seen: Seen,
+    pub(crate) change: ClockChange,
 }
 
 /// The setting of `rejoin_after_leave` under which an agent sees a change. It matters only in files with a `leave`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Seen {
+pub(crate) enum Seen {
     Both,
     Rejoining,
     Leaving,
 }
 
 impl<'a> Changes<'a> {
-    pub(super) fn new(original: &'a Original, after: &'a Document) -> Self {
+    pub(crate) fn new(original: &'a Original, after: &'a Document) -> Self {
         let of = |rejoins| {
             let ours = original.document.state(rejoins);
             // Serf's reader ignores failed nodes, so they come from ours.
@@ -81,12 +81,12 @@ impl<'a> Changes<'a> {
         Self { nodes, clocks: merge(&clocks, &rejoining_clocks) }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.nodes.is_empty() && self.clocks.is_empty()
     }
 
     /// Summarises the changes in a sentence.
-    pub(super) fn heading(&self, done: bool) -> String {
+    pub(crate) fn heading(&self, done: bool) -> String {
         let mut names: Vec<_> = self.nodes.iter().map(|change| change.name).collect();
         names.dedup();
         let mut clocks: Vec<_> = self.clocks.iter().map(|change| change.change.clock).collect();
@@ -101,7 +101,7 @@ impl<'a> Changes<'a> {
 
 impl NodeChange<'_> {
     /// Returns the word for people.
-    pub(super) fn label(&self) -> &'static str {
+    pub(crate) fn label(&self) -> &'static str {
         match self.word() {
             // No real node is lost: its line was damaged, and another line may have the node.
             "lost" => "dropped",
@@ -110,7 +110,7 @@ impl NodeChange<'_> {
     }
 
     /// Returns the word in JSON.
-    pub(super) fn word(&self) -> &'static str {
+    pub(crate) fn word(&self) -> &'static str {
         use NodeStatus::{Alive, Failed};
         match (self.was, self.becomes) {
             (None, Some(_)) if self.mended => "salvaged",
@@ -126,7 +126,7 @@ impl NodeChange<'_> {
 
 impl Seen {
     /// Returns the value in JSON.
-    pub(super) const fn as_str(self) -> &'static str {
+    pub(crate) const fn as_str(self) -> &'static str {
         match self {
             Self::Both => "both",
             Self::Rejoining => "rejoining",
@@ -135,7 +135,7 @@ impl Seen {
     }
 
     /// Returns the words for people.
-    pub(super) const fn words(self) -> &'static str {
+    pub(crate) const fn words(self) -> &'static str {
         match self {
             Self::Both => "always",
             Self::Rejoining => "with rejoin_after_leave",

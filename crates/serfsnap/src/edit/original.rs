@@ -2,46 +2,45 @@
 
 use std::ffi::OsStr;
 
+use serfsnap_analysis::departures::Departures;
+use serfsnap_analysis::diagnosis::owner::{Clues, Owner, Shared, States};
+use serfsnap_files::failure::{self, Failure};
+use serfsnap_files::hash_seed::random_seed;
+use serfsnap_files::output::escape::{count, shown_path};
+use serfsnap_files::snapshot::blocks::for_each_block;
+use serfsnap_files::snapshot::input::Input;
+use serfsnap_files::snapshot::last_line;
+use serfsnap_files::snapshot::rules::{Reader, policy};
+use serfsnap_files::snapshot::self_records::LogOwner;
+use serfsnap_files::snapshot::subject::Subject;
 use snapshot_engine::{Document, DocumentReader, Mode, Report, State, Verdict};
-
-use crate::diagnosis::owner::{Clues, Owner, Shared, States};
-use crate::edit::departures::Departures;
-use crate::failure::{self, Failure};
-use crate::output::escape::{count, shown_path};
-use crate::read::blocks::for_each_block;
-use crate::read::input::Input;
-use crate::read::last_line;
-use crate::read::rules::{Reader, policy};
-use crate::read::self_records::LogOwner;
-use crate::read::subject::Subject;
-use crate::seed::random_seed;
 
 /// What an edit needs besides the state that our reader recovers.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Needs {
+pub(crate) struct Needs {
     /// The state that Serf recovers, if the file is damaged.
-    pub(super) serf_state: bool,
+    pub(crate) serf_state: bool,
     /// The nodes that later lines have removed.
-    pub(super) departures: bool,
+    pub(crate) departures: bool,
 }
 
 /// The file before an edit, for both settings of `rejoin_after_leave`.
-pub(super) struct Original {
+pub(crate) struct Original {
     /// What our reader recovers; a rewrite starts from it.
-    pub(super) document: Document,
-    pub(super) report: Report,
+    pub(crate) document: Document,
+    pub(crate) report: Report,
     /// The last line, if only its newline is missing.
-    pub(super) last_line: Option<Vec<u8>>,
+    pub(crate) last_line: Option<Vec<u8>>,
     /// What Serf recovers, if it may differ.
     serf: Option<Document>,
     /// The removed nodes, if the edit needs them.
-    pub(super) departures: Departures,
+    pub(crate) departures: Departures,
     /// The node that the file belongs to.
-    pub(super) owner: Owner,
+    pub(crate) owner: Owner,
 }
 
 impl Original {
-    pub(super) fn read(
+    pub(crate) fn read(
         subject: Subject<'_>,
         needs: Needs,
         takes_damage: impl Fn(&Report) -> bool,
@@ -80,11 +79,11 @@ impl Original {
     }
 
     /// Returns the state that an unmodified agent recovers. All readers agree on undamaged files.
-    pub(super) fn serf_state(&self, rejoins: bool) -> &State {
+    pub(crate) fn serf_state(&self, rejoins: bool) -> &State {
         self.serf.as_ref().unwrap_or(&self.document).state(rejoins)
     }
 
-    pub(super) fn is_damaged(&self) -> bool {
+    pub(crate) fn is_damaged(&self) -> bool {
         self.serf.is_some()
     }
 }

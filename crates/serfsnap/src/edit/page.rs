@@ -3,21 +3,21 @@
 use std::ffi::OsStr;
 use std::io::{self, Write};
 
+use serfsnap_analysis::state::difference::ClockChange;
+use serfsnap_analysis::state::node_status::NodeStatus;
+use serfsnap_files::output::escape::{count, shown_path};
+use serfsnap_files::output::stdio::{Out, Tone};
+use serfsnap_files::output::table::{Column, Table};
+use serfsnap_files::output::time::utc;
+use serfsnap_files::shell::Command;
 use snapshot_engine::{State, Verdict};
 
 use crate::edit::change::{Changes, ClockEdit, NodeChange, Seen};
 use crate::edit::plan::{Edit, Plan};
-use crate::output::escape::{count, shown_path};
-use crate::output::stdio::{Out, Tone};
-use crate::output::table::{Column, Table};
-use crate::output::time::utc;
 use crate::sections::findings;
-use crate::shell::Command;
-use crate::state::difference::ClockChange;
-use crate::state::node_status::NodeStatus;
 
 /// Prints what an edit would change, or has changed if there is a backup.
-pub(super) fn print(
+pub(crate) fn print(
     out: &mut Out,
     edit: &impl Edit,
     plan: &Plan,

@@ -1,26 +1,26 @@
 //! The planned contents of a file, and the changes.
 
+use serfsnap_files::failure::Failure;
+use serfsnap_files::limits::{ROW_BYTES, check_memory_for_nodes};
+use serfsnap_files::output::escape::{quoted, shown_path};
+use serfsnap_files::output::time::now;
+use serfsnap_files::snapshot::subject::Subject;
 use snapshot_engine::{Document, Report};
 use snapshot_format::{Lines, Record};
 
 use crate::edit::change::Changes;
 use crate::edit::original::{Needs, Original};
-use crate::failure::Failure;
-use crate::output::escape::{quoted, shown_path};
-use crate::output::time::now;
-use crate::read::limits::{ROW_BYTES, check_memory_for_nodes};
-use crate::read::subject::Subject;
 
 /// A file before and after an edit.
-pub(super) struct Plan {
-    pub(super) original: Original,
+pub(crate) struct Plan {
+    pub(crate) original: Original,
     edited: Edited,
-    pub(super) new_bytes: u64,
-    pub(super) new_lines: u64,
+    pub(crate) new_bytes: u64,
+    pub(crate) new_lines: u64,
 }
 
 /// A command that edits a file.
-pub(super) trait Edit {
+pub(crate) trait Edit {
     /// What the edit needs besides the state that our reader recovers.
     const NEEDS: Needs = Needs { serf_state: false, departures: false };
 
@@ -55,16 +55,16 @@ pub(super) trait Edit {
 
 /// The result of an edit.
 #[derive(Default)]
-pub(super) struct Edited {
+pub(crate) struct Edited {
     /// `None` if the edit itself changes nothing.
-    pub(super) document: Option<Document>,
+    pub(crate) document: Option<Document>,
     /// Additional information for people.
-    pub(super) notes: Vec<String>,
+    pub(crate) notes: Vec<String>,
 }
 
 impl Plan {
     /// Reads the file and makes the change in memory.
-    pub(super) fn new<E: Edit>(
+    pub(crate) fn new<E: Edit>(
         edit: &E,
         subject: Subject<'_>,
         allow_empty: bool,
@@ -98,7 +98,7 @@ impl Plan {
     }
 
     /// Returns the new contents of the file.
-    pub(super) fn document(&self) -> &Document {
+    pub(crate) fn document(&self) -> &Document {
         self.edited.document.as_ref().unwrap_or(&self.original.document)
     }
 
@@ -112,27 +112,27 @@ impl Plan {
         })
     }
 
-    pub(super) fn report(&self) -> &Report {
+    pub(crate) fn report(&self) -> &Report {
         &self.original.report
     }
 
-    pub(super) fn notes(&self) -> &[String] {
+    pub(crate) fn notes(&self) -> &[String] {
         &self.edited.notes
     }
 
-    pub(super) fn changes(&self) -> Changes<'_> {
+    pub(crate) fn changes(&self) -> Changes<'_> {
         if self.edited.document.is_none() && !self.original.is_damaged() {
             return Changes::default();
         }
         Changes::new(&self.original, self.document())
     }
 
-    pub(super) fn torn_bytes(&self) -> u64 {
+    pub(crate) fn torn_bytes(&self) -> u64 {
         self.report().torn.as_ref().map_or(0, |torn| torn.end - torn.start)
     }
 
     /// Returns the number of nodes that stay alive at the same address, as Serf reads both files.
-    pub(super) fn kept(&self, rejoins: bool) -> usize {
+    pub(crate) fn kept(&self, rejoins: bool) -> usize {
         let (before, after) = (self.original.serf_state(rejoins), self.document().state(rejoins));
         before.alive().filter(|(name, addr)| after.addr_of(*name) == Some(*addr)).count()
     }

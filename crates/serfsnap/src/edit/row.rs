@@ -4,15 +4,15 @@ use std::borrow::Cow;
 use std::ffi::OsStr;
 
 use serde::Serialize;
+use serfsnap_analysis::state::node_status::NodeStatus;
+use serfsnap_files::output::json::{self, Found};
 
 use crate::edit::change::{ClockEdit, NodeChange};
 use crate::edit::plan::{Edit, Plan};
-use crate::output::json::{self, Found};
-use crate::state::node_status::NodeStatus;
 
 /// The object that every editing command prints.
 #[derive(Serialize)]
-pub(super) struct Row<'a> {
+pub(crate) struct Row<'a> {
     schema: u32,
     path: Cow<'a, str>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -68,7 +68,7 @@ struct Clock {
 }
 
 impl<'a> Row<'a> {
-    pub(super) fn new(
+    pub(crate) fn new(
         edit: &impl Edit,
         plan: &'a Plan,
         path: &'a OsStr,

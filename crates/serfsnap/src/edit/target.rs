@@ -2,27 +2,27 @@
 
 use std::ffi::OsString;
 
-use crate::output::format::Format;
+use serfsnap_files::output::format::Format;
 
 /// The arguments that all editing commands share.
 #[derive(clap::Args)]
 pub(crate) struct Target {
     /// The snapshot; NODE=FILE names the node that it belongs to
-    pub(super) file: OsString,
+    pub(crate) file: OsString,
 
     /// Write the changes
     #[arg(long)]
-    pub(super) yes: bool,
+    pub(crate) yes: bool,
 
     /// Do not check whether another process has FILE open; use this only if no other process writes to it
     #[arg(long)]
-    pub(super) assume_stopped: bool,
+    pub(crate) assume_stopped: bool,
 
     /// Write the file even if it has no alive nodes left
     #[arg(long)]
-    pub(super) allow_empty: bool,
+    pub(crate) allow_empty: bool,
 
     /// Output format
     #[arg(long, value_enum, default_value_t = Format::Table)]
-    pub(super) format: Format,
+    pub(crate) format: Format,
 }

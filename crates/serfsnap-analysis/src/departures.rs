@@ -1,0 +1,274 @@
+//! Finds nodes that later lines of a log have removed.
+
+use std::collections::{BTreeMap, HashMap};
+
+use serfsnap_files::snapshot::typos;
+use snapshot_engine::{DocumentReader, State};
+use snapshot_format::{Addr, Line, Name, Record, Trust};
+
+/// The maximum number of removed nodes per setting. Clusters have some ten thousand nodes at most, but a malicious file
+/// can have any number.
+const MAX_NODES: usize = 100_000;
+/// The maximum size of their names and addresses, in bytes.
+const MAX_TEXT: usize = 32 * 1024 * 1024;
+
+/// The nodes that were removed and have not returned, for both settings of `rejoin_after_leave`.
+///
+/// Serf writes the same line for a node that failed and for one that left. Three cases show that a node left for good.
+/// A second `not-alive` line means that the node was removed after it had failed. In sealed lines, which only this
+/// project writes, a failure has a `#@failed` line, and a leave has none. After a `leave` of the owner, no earlier node
+/// counts.
+#[derive(Default)]
+pub struct Departures {
+    leaving: Known,
+    rejoining: Known,
+}
+
+#[derive(Default)]
+struct Known {
+    nodes: HashMap<Box<[u8]>, Departure>,
+    /// Each line removes at most one node.
+    by_line: BTreeMap<u64, Box<[u8]>>,
+    text: usize,
+    forgotten: u64,
+}
+
+/// A removed node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Departure {
+    addr: Box<[u8]>,
+    /// Number of the line that removed it, or of the first one that reports its failure.
+    pub line: u64,
+    pub how: How,
+}
+
+/// Why a node is not alive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum How {
+    /// It was alive, and failed or left.
+    Gone,
+    /// It was alive, and left for good.
+    Left,
+    /// It failed, and was then removed: by autopilot, `force-leave`, or its own leave.
+    Removed,
+    /// Only its `#@failed` line is left, because an earlier rewrite has removed the `alive` line.
+    Failed,
+}
+
+impl Departures {
+    /// Passes the next line to the reader, and remembers the node that it removes.
+    pub fn line(&mut self, reader: &mut DocumentReader, line: Line<'_>, trust: Trust) {
+        let is_sealed = matches!(trust, Trust::Sealed(_));
+        let is_alive = |name: Name<'_>| {
+            [false, true].iter().any(|rejoins| reader.state(*rejoins).addr_of(name).is_some())
+        };
+        // A space in the name of a removed node is no typing mistake, unless the reader takes it for one.
+        let knows = |name: Name<'_>| {
+            is_alive(name)
+                || self.rejoining.nodes.contains_key(name.as_bytes())
+                    && !Name::new(name.as_bytes().trim_ascii()).is_ok_and(is_alive)
+        };
+        let record = line.record();
+        let meant = if is_sealed { None } else { typos::meant(&line, &record, knows) };
+        let record = meant.as_deref().map_or(record, Record::parse);
+        let places = match record {
+            Ok(Record::NotAlive { name }) => [false, true].map(|rejoins| {
+                reader.state(rejoins).addr_of(name).map(|addr| Box::from(addr.as_bytes()))
+            }),
+            _ => [None, None],
+        };
+        reader.line(line, trust);
+        for (rejoins, place) in [false, true].into_iter().zip(places) {
+            let state = reader.state(rejoins);
+            let departed = if rejoins { &mut self.rejoining } else { &mut self.leaving };
+            match record {
+                Ok(Record::Alive { name, .. }) => departed.forget(name.as_bytes()),
+                Ok(Record::NotAlive { name }) => {
+                    departed.take_out(name, place, state, line.number, is_sealed);
+                }
+                Ok(Record::Failed { name, addr, .. }) => {
+                    departed.fail(name, addr, state, line.number);
+                }
+                Ok(Record::Leave) if !rejoins => departed.clear(),
+                _ => {}
+            }
+        }
+    }
+
+    /// Returns the departures in order, without nodes that were removed after a failure.
+    #[cfg(test)]
+    fn iter(&self, rejoins: bool) -> impl Iterator<Item = (Name<'_>, &Departure)> {
+        self.all(rejoins).filter(|(_, departure)| departure.how != How::Removed)
+    }
+
+    /// Returns all departures in order.
+    pub fn all(&self, rejoins: bool) -> impl Iterator<Item = (Name<'_>, &Departure)> {
+        let known = if rejoins { &self.rejoining } else { &self.leaving };
+        known
+            .by_line
+            .values()
+            .filter_map(|name| Some((Name::new(name).ok()?, known.nodes.get(name)?)))
+    }
+
+    /// Returns the number of early departures that were dropped to limit the memory.
+    pub const fn forgotten(&self) -> u64 {
+        self.rejoining.forgotten
+    }
+}
+
+impl Departure {
+    /// Returns the last address. It is always valid, because it comes from a parsed line.
+    pub fn addr(&self) -> Option<Addr<'_>> {
+        Addr::new(&self.addr).ok()
+    }
+}
+
+impl Known {
+    fn take_out(
+        &mut self,
+        name: Name<'_>,
+        place: Option<Box<[u8]>>,
+        state: &State,
+        line: u64,
+        is_sealed: bool,
+    ) {
+        match place {
+            Some(addr) if state.addr_of(name).is_none() => {
+                let how = if is_sealed { How::Left } else { How::Gone };
+                self.remember(name.as_bytes(), Departure { addr, line, how });
+            }
+            // In a damaged file, the line may mean another node.
+            Some(_) => {}
+            None => {
+                if let Some(departure) = self.nodes.get_mut(name.as_bytes()) {
+                    departure.how = How::Removed;
+                }
+            }
+        }
+    }
+
+    fn fail(&mut self, name: Name<'_>, addr: Addr<'_>, state: &State, line: u64) {
+        if state.addr_of(name).is_some() {
+            return;
+        }
+        let bytes = name.as_bytes();
+        match self.nodes.get_mut(bytes) {
+            Some(departure) if departure.how == How::Left => departure.how = How::Gone,
+            Some(departure) if departure.how == How::Gone => {}
+            _ => {
+                let addr = addr.as_bytes().into();
+                self.remember(bytes, Departure { addr, line, how: How::Failed });
+            }
+        }
+    }
+
+    fn remember(&mut self, name: &[u8], departure: Departure) {
+        self.forget(name);
+        self.text += name.len() + departure.addr.len();
+        self.by_line.insert(departure.line, name.into());
+        self.nodes.insert(name.into(), departure);
+        while (self.nodes.len() > MAX_NODES || self.text > MAX_TEXT)
+            && let Some((_, name)) = self.by_line.first_key_value()
+        {
+            let name = name.clone();
+            self.forget(&name);
+            self.forgotten += 1;
+        }
+    }
+
+    fn forget(&mut self, name: &[u8]) {
+        if let Some((name, departure)) = self.nodes.remove_entry(name) {
+            self.text -= name.len() + departure.addr.len();
+            self.by_line.remove(&departure.line);
+        }
+    }
+
+    fn clear(&mut self) {
+        *self = Self::default();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serfsnap_files::snapshot::rules::policy;
+    use snapshot_engine::Mode;
+    use snapshot_format::Lines;
+
+    fn departures(lines: &[u8]) -> Departures {
+        let mut reader = DocumentReader::new(Mode::Hardened, &policy(false), 7);
+        let mut departures = Departures::default();
+        for line in Lines::new(lines) {
+            departures.line(&mut reader, line, Trust::Unsealed);
+        }
+        departures
+    }
+
+    fn check(lines: &str, expect: [&[(&str, u64, How)]; 2]) {
+        let departures = departures(lines.as_bytes());
+        for (rejoins, expect) in [false, true].into_iter().zip(expect) {
+            let found: Vec<_> = departures
+                .iter(rejoins)
+                .map(|(name, departure)| (name.to_string(), departure.line, departure.how))
+                .collect();
+            let found: Vec<_> =
+                found.iter().map(|(name, line, how)| (name.as_str(), *line, *how)).collect();
+            assert_eq!(found, expect, "{lines:?} with rejoin {rejoins}");
+        }
+    }
+
+    #[test]
+    fn removed_nodes_that_have_not_returned() {
+        let a = "alive: a 1.1.1.1:1\n";
+        check(a, [&[], &[]]);
+        let gone: &[_] = &[("a", 2, How::Gone)];
+        check(&format!("{a}not-alive: a\n"), [gone, gone]);
+        check(&format!("{a}not-alive: a\n{a}"), [&[], &[]]);
+        // The second line means that the node left after it had failed.
+        check(&format!("{a}not-alive: a\nnot-alive: a\n"), [&[], &[]]);
+        check("not-alive: a\n", [&[], &[]]);
+        check(&format!("{a}not-alive: a\n#@failed: a 1.1.1.1:1 5\n"), [gone, gone]);
+        let failed: &[_] = &[("a", 1, How::Failed)];
+        check("#@failed: a 1.1.1.1:1 5\n", [failed, failed]);
+        check("#@failed: a 1.1.1.1:1 5\nnot-alive: a\n", [&[], &[]]);
+    }
+
+    #[test]
+    fn a_second_removal_counts_with_spaces_around_the_name() {
+        for (name, again) in [("a ", "a "), (" a", " a"), ("a\r", "a\r"), ("a", "a ")] {
+            check(
+                &format!("alive: {name} 1.1.1.1:1\nnot-alive: {name}\nnot-alive: {again}\n"),
+                [&[], &[]],
+            );
+        }
+    }
+
+    #[test]
+    fn a_leave_of_the_owner_removes_no_other_node() {
+        let file = "alive: a 1.1.1.1:1\nalive: b 1.1.1.1:2\nnot-alive: a\nleave\n";
+        check(file, [&[], &[("a", 3, How::Gone)]]);
+        check(
+            &format!("{file}alive: c 1.1.1.1:3\nnot-alive: c\nnot-alive: b\n"),
+            [
+                &[("c", 6, How::Gone)],
+                &[("a", 3, How::Gone), ("c", 6, How::Gone), ("b", 7, How::Gone)],
+            ],
+        );
+    }
+
+    #[test]
+    fn memory_is_bounded_for_any_file() {
+        let both = |name: &str| format!("alive: {name} 1.1.1.1:1\nnot-alive: {name}\n");
+        let lines: Vec<_> = (0..MAX_NODES + 10).map(|n| both(&n.to_string())).collect();
+        let lines = lines.concat();
+        let many = departures(lines.as_bytes());
+        assert_eq!((many.rejoining.nodes.len(), many.forgotten()), (MAX_NODES, 10));
+        assert_eq!(many.rejoining.by_line.len(), MAX_NODES);
+        assert_eq!(many.iter(true).next().unwrap().0.as_bytes(), b"10", "the oldest were dropped");
+        let long = "x".repeat(16 * 1024 - 8);
+        let lines: Vec<_> = (0..2200).map(|n| both(&format!("{long}{n:08}"))).collect();
+        let lines = lines.concat();
+        let long = departures(lines.as_bytes());
+        assert!(long.rejoining.text <= MAX_TEXT && long.forgotten() > 100);
+    }
+}

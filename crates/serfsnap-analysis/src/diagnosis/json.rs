@@ -1,0 +1,62 @@
+//! The owner of a file and its peers in JSON.
+
+use std::borrow::Cow;
+
+use serde::Serialize;
+use serfsnap_files::output::json;
+
+use crate::diagnosis::outlook::Outlook;
+use crate::diagnosis::owner::Node;
+
+/// The owner of a file. An unknown owner has no name.
+#[derive(Serialize)]
+pub struct OwnerRow<'a> {
+    name: Option<Cow<'a, str>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    name_hex: Option<String>,
+    /// The source of the name.
+    named_by: &'static str,
+    addr: Option<Cow<'a, str>>,
+}
+
+impl<'a> OwnerRow<'a> {
+    pub fn new(outlook: &'a Outlook) -> Self {
+        let owner = &outlook.owner;
+        let known = outlook.knows_owner().then(|| json::text(&owner.name));
+        let (name, name_hex) = known.unzip();
+        let addr = owner.own_addr().map(String::from_utf8_lossy);
+        Self { name, name_hex: name_hex.flatten(), named_by: owner.by.as_str(), addr }
+    }
+}
+
+/// The peers that the owner would contact.
+#[derive(Serialize)]
+pub struct PeersRow<'a> {
+    total: u64,
+    /// The first few peers.
+    first: Vec<PeerRow<'a>>,
+    /// Nodes of the file that no agent can dial.
+    unreachable: u64,
+    /// Other names at the address of the owner.
+    own_address: Vec<Cow<'a, str>>,
+}
+
+#[derive(Serialize)]
+struct PeerRow<'a> {
+    name: Cow<'a, str>,
+    addr: Cow<'a, str>,
+}
+
+impl<'a> PeersRow<'a> {
+    pub fn new(outlook: &'a Outlook) -> Self {
+        let peers = &outlook.peers;
+        let text = |bytes: &'a Vec<u8>| String::from_utf8_lossy(bytes);
+        let row = |(name, addr): &'a Node| PeerRow { name: text(name), addr: text(addr) };
+        Self {
+            total: peers.total(),
+            first: peers.first.iter().map(row).collect(),
+            unreachable: peers.unreachable,
+            own_address: peers.aliases.iter().map(text).collect(),
+        }
+    }
+}

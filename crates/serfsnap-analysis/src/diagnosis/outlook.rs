@@ -1,0 +1,326 @@
+//! Determines the peers that the agent of a file would contact if it started now.
+
+use serfsnap_files::output::escape::{count, cut, shown_name};
+use serfsnap_files::shell::{Command, Sentence};
+use serfsnap_files::snapshot::reading::Reading;
+use serfsnap_files::snapshot::rules::Rules;
+use serfsnap_files::snapshot::self_records::LogOwner;
+use serfsnap_files::snapshot::subject::Subject;
+use snapshot_engine::{Report, State, Verdict};
+use snapshot_format::Name;
+
+use crate::diagnosis::owner::{Clues, Owner, Shared, States};
+use crate::diagnosis::peers::{Dialling, Peers};
+use crate::diagnosis::pool::Pool;
+
+/// The owner of a file and its peers.
+pub struct Outlook {
+    pub owner: Owner,
+    pub pool: Pool,
+    pub peers: Peers,
+    /// The line of the leave, if the agent has not rejoined since and would not rejoin at a start.
+    left_at: Option<u64>,
+    /// The number of peers with `rejoin_after_leave`.
+    rejoining: u64,
+    /// The agent has no peers, but `revive` may find some in its log.
+    may_revive: bool,
+    /// The file has only the agent itself.
+    is_alone: bool,
+    /// The file has no bytes.
+    is_empty: bool,
+}
+
+impl Outlook {
+    pub fn new(subject: Subject<'_>, shared: &Shared, rules: Rules, reading: &Reading) -> Self {
+        let Reading { state, report, rejoining, strikes_out, .. } = reading;
+        let owner = owner(subject, shared, reading);
+        let before_leave = rejoining.as_ref().unwrap_or(state);
+        let pool = Pool::of_path(subject.path)
+            .or_else(|| Pool::of_addrs(before_leave.alive().map(|(_, addr)| addr.as_bytes())))
+            .unwrap_or(Pool::Serf)
+            .or_of(rules.reader);
+        let dialling = Dialling::new(rules.reader, &owner, &pool);
+        let peers = dialling.count(state);
+        let then =
+            rejoining.as_ref().map_or_else(|| peers.total(), |state| dialling.count(state).total());
+        let left_at = report.left_at.filter(|_| report.left && !rules.rejoins());
+        let nodes = state.len() + state.failed_len();
+        Self {
+            left_at,
+            rejoining: then,
+            may_revive: *strikes_out && peers.total() == 0 && left_at.is_none(),
+            is_alone: nodes == 1 && owner.is_known() && holds(state, &owner.name),
+            is_empty: report.bytes == 0,
+            owner,
+            pool,
+            peers,
+        }
+    }
+
+    /// Returns whether this is the owner, if the owner is known.
+    pub(crate) fn is_owner(&self, name: Name<'_>) -> bool {
+        self.knows_owner() && self.owner.name == name.as_bytes()
+    }
+
+    /// Returns whether the owner is known.
+    pub fn knows_owner(&self) -> bool {
+        self.owner.is_known()
+    }
+
+    /// Returns the number of nodes that the agent would contact.
+    pub const fn candidates(&self) -> u64 {
+        self.peers.total()
+    }
+
+    /// Returns the minimum number of peers. If the owner is unknown, one candidate is probably the owner itself.
+    pub fn certain(&self) -> u64 {
+        self.candidates().saturating_sub(u64::from(!self.knows_owner()))
+    }
+
+    /// Returns the next step, if the file needs one.
+    pub fn next(&self, subject: Subject<'_>, report: &Report) -> Option<Sentence> {
+        if !report.is_snapshot() {
+            Some("name another file; this one has no records".to_owned().into())
+        } else if report.verdict() == Verdict::Damaged {
+            Some(repair(subject))
+        } else if self.may_revive {
+            let revive = Command::new("serfsnap revive").file(subject.path);
+            Some(Sentence::new("", revive, " shows which peers can be restored from the log"))
+        } else {
+            None
+        }
+    }
+
+    /// Describes the peers in a sentence.
+    pub fn sentence(&self) -> String {
+        if let Some(line) = self.left_at {
+            let then = count(self.rejoining, "peer");
+            return format!(
+                "contacts no peers: the agent left in line {line}; with rejoin_after_leave it contacts {then}"
+            );
+        }
+        let candidates = self.candidates();
+        if candidates == 0 {
+            return if self.is_alone {
+                format!(
+                    "contacts no peers: the file has only {} itself",
+                    shown_name(&self.owner.name)
+                )
+            } else if self.peers.unreachable > 0 {
+                let nodes = count(self.peers.unreachable, "node");
+                format!("contacts no peers: the addresses of {nodes} cannot be dialled")
+            } else if self.is_empty {
+                "contacts no peers: the file is empty; restore a backup, or join the agent to a member by hand"
+                    .to_owned()
+            } else {
+                "contacts no peers: the file has none".to_owned()
+            };
+        }
+        let last = last_resort(&self.peers);
+        if !self.knows_owner() {
+            return format!(
+                "has {candidates} candidates{last}, probably including the agent itself"
+            );
+        }
+        format!("contacts {}{last}", count(candidates, "peer"))
+    }
+
+    /// Describes the peers in a sentence, with the names of the first few.
+    pub fn sentence_with_peers(&self) -> String {
+        /// The maximum width in columns of a name, so that it does not hide the rest of the line.
+        const MAX_NAME: usize = 40;
+        let sentence = self.sentence();
+        if self.left_at.is_some() || self.peers.first.is_empty() {
+            return sentence;
+        }
+        let mut names: Vec<_> = self
+            .peers
+            .first
+            .iter()
+            .map(|(name, _)| cut(&shown_name(name), MAX_NAME).into_owned())
+            .collect();
+        // The order in the file has no meaning, because the agent shuffles the nodes.
+        names.sort_unstable();
+        let more = self.candidates() - names.len() as u64;
+        if more > 0 {
+            names.push(format!("{more} more"));
+        }
+        format!("{sentence}: {}", names.join(", "))
+    }
+
+    /// Describes the owner and how it is known.
+    pub fn whose(&self, subject: Subject<'_>) -> String {
+        if !self.knows_owner() {
+            return format!("unknown; name it with {}", Command::naming_owner(subject.path));
+        }
+        format!("{}, {}", shown_name(&self.owner.name), self.owner.by.reason())
+    }
+}
+
+/// Finds the owner of a file that was read.
+pub fn owner(subject: Subject<'_>, shared: &Shared, reading: &Reading) -> Owner {
+    let Reading { state, report, rejoining, itself, .. } = reading;
+    let clues = Clues { subject, shared, named: report.identity.node.as_deref() };
+    let members = States([Some(state), rejoining.as_ref()].into_iter().flatten().collect());
+    Owner::new(&clues, &members, || itself.clone().or_else(|| LogOwner::read(subject)))
+}
+
+fn last_resort(peers: &Peers) -> String {
+    if peers.failed == 0 {
+        return String::new();
+    }
+    format!(" ({} alive, then {} failed as a last resort)", peers.alive, peers.failed)
+}
+
+fn holds(state: &State, name: &[u8]) -> bool {
+    Name::new(name).is_ok_and(|name| state.addr_of(name).is_some())
+}
+
+/// Returns the next step for a damaged file.
+pub fn repair(subject: Subject<'_>) -> Sentence {
+    Sentence::new("", repair_command(subject), " shows what can be recovered")
+}
+
+pub fn repair_command(subject: Subject<'_>) -> Command {
+    Command::new("serfsnap repair").file(subject.path)
+}
+
+/// Returns the verdict with its reason.
+pub fn verdict(report: &Report) -> String {
+    let word = report.verdict().as_str();
+    match (report.verdict(), &report.torn) {
+        (Verdict::Damaged, _) => format!("{word}, {}", count(report.findings_total, "finding")),
+        (Verdict::Torn, Some(torn)) => format!(
+            "{word}, the last {} from byte {} on are an unfinished line, as in a live file or after a crash",
+            count(torn.end - torn.start, "byte"),
+            torn.start
+        ),
+        (Verdict::Torn, None) => {
+            let from = report.sealed_until;
+            format!(
+                "{word}, the lines from byte {from} on are not sealed: an agent wrote them, or a crash cut off their seal"
+            )
+        }
+        (Verdict::Clean, _) => word.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ffi::OsStr;
+    use std::fs;
+
+    use clap::Parser;
+
+    use super::*;
+    use serfsnap_files::snapshot::input::Input;
+
+    #[derive(Parser)]
+    struct Line {
+        #[command(flatten)]
+        rules: Rules,
+    }
+
+    /// Reads a file as if it were at this path.
+    fn read(path: &str, file: &str, options: &str) -> (Outlook, Report) {
+        let directory = tempfile::tempdir().unwrap();
+        let real = directory.path().join("file");
+        fs::write(&real, file).unwrap();
+        let rules = Line::parse_from(["check"].into_iter().chain(options.split_whitespace())).rules;
+        let mut input = Input::open(real.as_os_str(), rules.reader).unwrap();
+        let reading = Reading::new(&mut input, rules).unwrap();
+        let subject = Subject::new(OsStr::new(path));
+        (Outlook::new(subject, &Shared::default(), rules, &reading), reading.report)
+    }
+
+    #[track_caller]
+    fn check(path: &str, file: &str, options: &str, expect: (u64, &str)) {
+        let (outlook, _) = read(path, file, options);
+        assert_eq!((outlook.candidates(), &*outlook.sentence()), expect, "{path} {file:?}");
+    }
+
+    const AB: &str = "alive: a 10.0.0.1:1\nalive: b 10.0.0.2:1\n";
+    const UNKNOWN: &str = "has 2 candidates, probably including the agent itself";
+
+    #[test]
+    fn the_owner_is_no_peer() {
+        check("x", "clock: 1\n", "", (0, "contacts no peers: the file has none"));
+        let only = "alive: web-1 10.0.0.1:1\n";
+        check("x", only, "", (0, "contacts no peers: the file has only web-1 itself"));
+        check("x", AB, "", (2, UNKNOWN));
+        check("var/a/x", AB, "", (1, "contacts 1 peer"));
+        check("b.snap", AB, "", (1, "contacts 1 peer"));
+        check("a/b/x", AB, "", (1, "contacts 1 peer"));
+        check("b=x", AB, "", (1, "contacts 1 peer"));
+    }
+
+    #[test]
+    fn an_empty_file_is_named_with_the_next_step() {
+        let sentence = "contacts no peers: the file is empty; restore a backup, or join the agent to a member by hand";
+        check("x", "", "", (0, sentence));
+    }
+
+    #[test]
+    fn the_next_step_is_named() {
+        let check = |path: &str, file: &str, expect: Option<&str>| {
+            let (outlook, report) = read(path, file, "");
+            let subject = Subject::new(OsStr::new(path));
+            let next =
+                outlook.next(subject, &report).map(|next| next.to_string().replace('"', "'"));
+            assert_eq!(next.as_deref(), expect, "{file:?}");
+        };
+        let damaged = format!("{AB}odd\n");
+        check("a b", &damaged, Some("`serfsnap repair 'a b'` shows what can be recovered"));
+        let lonely = "alive: a 10.0.0.1:1\n";
+        check("x", lonely, None);
+        check("x", &format!("{AB}not-alive: b\nleave\n{lonely}"), None);
+        check(
+            "-",
+            &format!("{AB}not-alive: b\n"),
+            Some("`serfsnap revive FILE` shows which peers can be restored from the log"),
+        );
+        check("x", "odd\n", Some("name another file; this one has no records"));
+        check("x", AB, None);
+        check("x", &format!("{AB}leave\n"), None);
+    }
+
+    #[test]
+    fn failed_nodes_are_a_last_resort() {
+        let file = "alive: a 10.0.0.1:1\n#@failed: b 10.0.0.2:1 5\n";
+        let sentence = "contacts 1 peer (0 alive, then 1 failed as a last resort)";
+        check("a", file, "", (1, sentence));
+    }
+
+    #[test]
+    fn an_agent_that_left_contacts_no_peers() {
+        let left = format!("{AB}leave\nclock: 3\n");
+        let rejoins = |peers| {
+            format!(
+                "contacts no peers: the agent left in line 3; with rejoin_after_leave it contacts {peers}"
+            )
+        };
+        check("a", &left, "", (0, &rejoins("1 peer")));
+        check("x", &left, "", (0, &rejoins("2 peers")));
+        check("x", &left, "--rejoin-after-leave", (2, UNKNOWN));
+        let back = format!("{left}alive: a 10.0.0.1:1\n");
+        check("a", &back, "", (0, "contacts no peers: the file has only a itself"));
+    }
+
+    #[test]
+    fn nodes_between_two_leaves_count_only_for_agents_that_rejoin() {
+        let file = format!("{AB}leave\r\nalive: c 10.0.0.3:1\nleave\n");
+        let sentence = "contacts no peers: the agent left in line 5; with rejoin_after_leave it contacts 3 peers";
+        check("x", &file, "", (0, sentence));
+        let nomad = "has 3 candidates, probably including the agent itself";
+        check("x", &file.replace('\r', ""), "--as nomad --rejoin-after-leave", (3, nomad));
+    }
+
+    #[test]
+    fn all_blocks_of_a_long_file_count() {
+        // A block has about ten thousand lines.
+        let nodes: Vec<_> = (0..60_000).map(|n| format!("alive: node-{n} 10.0.0.1:1\n")).collect();
+        let file = format!("{AB}leave\n{}leave\n", nodes.concat());
+        let sentence = "contacts no peers: the agent left in line 60004; with rejoin_after_leave it contacts 60002 peers";
+        check("x", &file, "", (0, sentence));
+    }
+}

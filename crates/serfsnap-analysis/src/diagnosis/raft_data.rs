@@ -1,0 +1,66 @@
+//! Finds Raft data beside a snapshot.
+//!
+//! A snapshot shows only whether servers find each other. Whether they elect a leader depends on this data.
+
+use std::collections::HashSet;
+use std::path::{Path, PathBuf};
+
+use serfsnap_files::archive;
+use serfsnap_files::shell::Command;
+
+/// The maximum number of directories in a command. A cluster has at most seven voters in practice.
+const MAX_DIRECTORIES: usize = 20;
+
+/// Returns the command that judges the servers among the agents of these files, or `None` if there is no Raft data.
+pub fn doctor_command<'a>(snapshots: impl Iterator<Item = &'a Path>) -> Option<Command> {
+    let mut seen = HashSet::new();
+    let directories = snapshots.filter_map(data_directory).filter(|data| seen.insert(data.clone()));
+    let directories: Vec<_> = directories.take(MAX_DIRECTORIES + 1).collect();
+    match directories.len() {
+        0 => None,
+        1..=MAX_DIRECTORIES => {
+            Some(directories.iter().fold(Command::new("serfsnap doctor"), Command::file))
+        }
+        _ => Some(Command::new("serfsnap doctor DIR...")),
+    }
+}
+
+/// Returns the data directory of a server, from `DIR/serf/local.snapshot` or `DIR/server/serf/snapshot`.
+pub(crate) fn data_directory(snapshot: &Path) -> Option<PathBuf> {
+    let is_nomad = match snapshot.file_name()?.to_str()? {
+        "local.snapshot" | "remote.snapshot" => false,
+        "snapshot" => true,
+        _ => return None,
+    };
+    let beside = leave(&above(snapshot), "serf")?;
+    if !archive::can_be_named(snapshot) || !archive::has_directory(&beside.join("raft")) {
+        return None;
+    }
+    if is_nomad { leave(&beside, "server") } else { Some(beside) }
+}
+
+/// Returns the directory above one with this name. Paths such as `.` do not show their name, so they count as well.
+fn leave(directory: &Path, name: &str) -> Option<PathBuf> {
+    directory.file_name().is_none_or(|own| own == name).then(|| above(directory))
+}
+
+fn above(path: &Path) -> PathBuf {
+    match path.parent().filter(|_| path.file_name().is_some()) {
+        Some(parent) if parent.as_os_str().is_empty() => ".".into(),
+        Some(parent) => parent.to_owned(),
+        None if path == Path::new(".") => "..".into(),
+        None => path.join(".."),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_directory_above_is_found_for_relative_paths() {
+        for (path, expect) in [("a/serf", "a"), ("serf", "."), (".", ".."), ("..", "../..")] {
+            assert_eq!(above(Path::new(path)), Path::new(expect));
+        }
+    }
+}

@@ -1,0 +1,351 @@
+//! Finds faults in an agent's view of its cluster that are not damage to the file.
+
+use std::collections::HashMap;
+use std::hash::BuildHasher;
+use std::ops::ControlFlow;
+
+use foldhash::fast::FixedState;
+use serde::Serialize;
+use serfsnap_files::archive;
+use serfsnap_files::hash_seed::random_seed;
+use serfsnap_files::output::escape::{count, shown_name};
+use serfsnap_files::shell::Command;
+use serfsnap_files::snapshot::blocks::for_each_block;
+use serfsnap_files::snapshot::from_end;
+use serfsnap_files::snapshot::input::Input;
+use serfsnap_files::snapshot::reading::Reading;
+use serfsnap_files::snapshot::rules::{Reader, Rules};
+use serfsnap_files::snapshot::subject::Subject;
+use serfsnap_files::system::files;
+use snapshot_engine::{Clocks, State};
+use snapshot_format::{Addr, Name, Record};
+
+use crate::diagnosis::known::Replaced;
+use crate::diagnosis::outlook::{Outlook, repair_command};
+use crate::diagnosis::peers::MAX_ALIASES;
+use crate::diagnosis::probe::Answers;
+
+/// A fault that needs action, and the command that fixes it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Trouble {
+    pub kind: Kind,
+    /// A sentence in which all text from files is escaped.
+    pub text: String,
+    /// A shell command, or `None` if a person must decide.
+    pub fix: Option<Command>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Kind {
+    /// A clock so high that the agent ignores new events.
+    PoisonedClock,
+    /// Another name has the agent's own address.
+    OwnAddress,
+    /// Several agents come from one disk image.
+    Clones,
+    /// Two names have the same address.
+    SameAddress,
+    /// The address of a node now belongs to another agent.
+    ForeignAddress,
+    /// An address that the agent cannot dial because of how the file was saved.
+    CarriageReturn,
+    /// Several agents advertise one address.
+    AdvertiseAddress,
+    /// An agent encrypts its gossip with a key that the keyring does not have.
+    WrongKey,
+}
+
+impl Trouble {
+    /// Returns the sentence with the command that fixes the fault.
+    pub fn sentence(&self) -> String {
+        match &self.fix {
+            Some(fix) => format!("{}; fix: {fix}", self.text),
+            None => self.text.clone(),
+        }
+    }
+}
+
+/// Finds the faults in one file.
+pub fn of_file(
+    subject: Subject<'_>,
+    rules: Rules,
+    reading: &Reading,
+    outlook: &Outlook,
+) -> Vec<Trouble> {
+    of_probed_file(subject, rules, reading, outlook, &Answers::default())
+}
+
+/// Finds the faults in one file, also those that the agents at the addresses of its nodes show.
+pub fn of_probed_file(
+    subject: Subject<'_>,
+    rules: Rules,
+    reading: &Reading,
+    outlook: &Outlook,
+    answers: &Answers,
+) -> Vec<Trouble> {
+    let clocks = poisoned(subject, rules, reading);
+    let Outlook { owner, peers, .. } = outlook;
+    let itself = (owner.name.as_slice(), owner.own_addr().unwrap_or_default());
+    let own = own_address(subject, itself, &peers.aliases, peers.aliases_total);
+    let returns = carriage_return(subject, outlook);
+    let replaced = replaced(subject, &answers.replaced(&reading.state));
+    let same = same_addresses(subject, &reading.state, outlook, answers);
+    clocks.into_iter().chain(own).chain(returns).chain(replaced).chain(same).collect()
+}
+
+/// Finds a clock above the highest valid time.
+///
+/// By Serf's rules, the state has this clock. The hardened reader reports it and keeps the last valid one.
+pub(crate) fn poisoned(subject: Subject<'_>, rules: Rules, reading: &Reading) -> Option<Trouble> {
+    let highest = rules.policy().max_clock;
+    let (clocks, report) = (named(reading.state.clocks()), &reading.report);
+    let mut clocks = clocks.into_iter().zip(named(report.poisoned_clocks));
+    let ((name, kept), (_, ignored)) =
+        clocks.find(|((_, kept), (_, ignored))| *kept.max(ignored) > highest.0)?;
+    // `set-clock` refuses other damage, and `repair` removes poisoned clocks, too.
+    let fix = if report.has_damage_besides_poison() {
+        repair_command(subject).exact()
+    } else {
+        set_clock(subject, name, (kept <= highest.0).then_some(kept))
+    };
+    let text = format!("{name} {} is poisoned: this agent ignores new events", kept.max(ignored));
+    Some(Trouble { kind: Kind::PoisonedClock, text, fix })
+}
+
+/// Returns the clocks with their names in the file.
+pub(crate) fn named(clocks: Clocks) -> [(&'static str, u64); 3] {
+    [
+        ("clock", clocks.clock.0),
+        ("event-clock", clocks.event_clock.0),
+        ("query-clock", clocks.query_clock.0),
+    ]
+}
+
+/// Returns the command that lowers a clock. Without a valid time, it has `N` as a placeholder.
+pub fn set_clock(subject: Subject<'_>, name: &'static str, good: Option<u64>) -> Option<Command> {
+    Command::new("serfsnap set-clock").number(name, good).file(subject.path).exact()
+}
+
+/// Reports other names at the agent's own address. `aliases` may be only the first of `total` names.
+pub(crate) fn own_address(
+    subject: Subject<'_>,
+    (own, addr): (&[u8], &[u8]),
+    aliases: &[Vec<u8>],
+    total: usize,
+) -> Option<Trouble> {
+    let first = shown_name(aliases.first()?);
+    let (own, addr) = (shown_name(own), shown_name(addr));
+    let others = match total {
+        1 => format!("{first} has"),
+        _ => format!("{first} and {} have", count(total as u64 - 1, "other name")),
+    };
+    let rest = if total > MAX_ALIASES {
+        format!(" (the command removes {MAX_ALIASES} of them, so check again afterwards)")
+    } else {
+        String::new()
+    };
+    Some(Trouble {
+        kind: Kind::OwnAddress,
+        text: format!(
+            "{others} the address of {own} itself, {addr}: this agent may join itself and contact no peers{rest}"
+        ),
+        fix: prune(subject, aliases.iter().take(MAX_ALIASES).map(Vec::as_slice)),
+    })
+}
+
+/// Lists names for a sentence, such as `a, b, c, d and 3 others`.
+pub fn listed<'a>(names: impl ExactSizeIterator<Item = &'a [u8]>) -> String {
+    const MAX_NAMES: usize = 4;
+    let total = names.len();
+    let mut listed: Vec<_> = names.take(MAX_NAMES).map(shown_name).collect();
+    if total > MAX_NAMES {
+        listed.push(count((total - MAX_NAMES) as u64, "other"));
+    }
+    match listed.pop() {
+        Some(last) if !listed.is_empty() => format!("{} and {last}", listed.join(", ")),
+        last => last.unwrap_or_default(),
+    }
+}
+
+/// Returns the command that removes nodes by name.
+pub fn prune<'a>(subject: Subject<'_>, names: impl Iterator<Item = &'a [u8]>) -> Option<Command> {
+    let prune =
+        names.fold(Command::new("serfsnap prune"), |prune, name| prune.option("name", name));
+    prune.file(subject.path).exact()
+}
+
+fn carriage_return(subject: Subject<'_>, outlook: &Outlook) -> Option<Trouble> {
+    let (name, addr) = outlook.peers.first_unreachable.as_ref()?;
+    let is_returned = addr.ends_with(b"\r");
+    is_returned.then(|| Trouble {
+        kind: Kind::CarriageReturn,
+        text: format!(
+            "the agent cannot dial {} at {}: the file was saved with Windows line ends",
+            shown_name(name),
+            shown_name(addr)
+        ),
+        fix: repair_command(subject).exact(),
+    })
+}
+
+/// Reports nodes whose addresses now belong to members with other names, according to running agents.
+pub fn replaced(subject: Subject<'_>, replaced: &[Replaced]) -> Option<Trouble> {
+    let first = replaced.first()?;
+    let (old, new, addr) =
+        (shown_name(&first.old), shown_name(&first.new), shown_name(&first.addr));
+    let more = match replaced.len() - 1 {
+        0 => String::new(),
+        more => format!(", and {}", count(more as u64, "more such node")),
+    };
+    Some(Trouble {
+        kind: Kind::ForeignAddress,
+        text: format!("{old} is outdated: its address {addr} now belongs to {new}{more}"),
+        fix: prune(subject, replaced.iter().map(|replaced| replaced.old.as_slice())),
+    })
+}
+
+/// Finds names with the same address, unless an agent answers there. Only one of them can be current.
+fn same_addresses(
+    subject: Subject<'_>,
+    state: &State,
+    outlook: &Outlook,
+    answers: &Answers,
+) -> Vec<Trouble> {
+    /// The maximum number of addresses that are reported.
+    const MAX_LISTED: usize = 10;
+    /// The maximum number of names in a command, which would otherwise grow with the file.
+    const MAX_NAMES: usize = 1000;
+    let own = outlook.owner.own_addr();
+    let repeated = repeated_addresses(state);
+    let mut by_addr: HashMap<&[u8], Vec<&[u8]>> = HashMap::new();
+    for (name, addr) in repeated {
+        let addr: &[u8] = addr.as_bytes();
+        if Some(addr) != own && answers.agent_at(addr).is_none() {
+            by_addr.entry(addr).or_default().push(name.as_bytes());
+        }
+    }
+    let mut pairs: Vec<_> = by_addr.into_iter().filter(|(_, names)| names.len() > 1).collect();
+    pairs.sort_unstable();
+    pairs.truncate(MAX_LISTED);
+    let last = last_at(subject, &pairs.iter().map(|(addr, _)| *addr).collect::<Vec<_>>());
+    let trouble = |(addr, mut names): (&[u8], Vec<&[u8]>)| {
+        names.sort_unstable();
+        let (listed, all) =
+            (listed(names.iter().copied()), if names.len() == 2 { "both" } else { "all" });
+        let last = last.get(addr).filter(|last| names.contains(&last.as_slice()));
+        let old = names.iter().copied().filter(|name| last.is_none_or(|last| last != name));
+        let newest = last
+            .map_or_else(String::new, |last| format!(" ({} was recorded last)", shown_name(last)));
+        Trouble {
+            kind: Kind::SameAddress,
+            text: format!("{listed} are {all} at {}{newest}", shown_name(addr)),
+            fix: last.and_then(|_| prune(subject, old.take(MAX_NAMES))),
+        }
+    };
+    pairs.into_iter().map(trouble).collect()
+}
+
+/// Returns the nodes that share an address, and a few others.
+///
+/// It uses a Bloom filter, which is much faster than a hash table of all nodes.
+fn repeated_addresses(state: &State) -> Vec<(Name<'_>, Addr<'_>)> {
+    /// With this many bits for each node, about one in 100 unique addresses is returned, too.
+    const BITS: usize = 16;
+    let words = (state.len() * BITS / 64).next_power_of_two();
+    // Addresses come from the network, and a random seed prevents chosen collisions.
+    let hasher = FixedState::with_seed(random_seed());
+    let place = |addr: Addr<'_>| {
+        let hash = hasher.hash_one(addr.as_bytes());
+        let word = usize::try_from(hash >> 32).unwrap_or(0) & (words - 1);
+        (word, 1_u64 << (hash & 63) | 1 << (hash >> 6 & 63))
+    };
+    let (mut seen, mut again) = (vec![0; words], vec![0; words]);
+    state.alive().for_each(|(_, addr)| {
+        let (word, bits) = place(addr);
+        if seen[word] & bits == bits {
+            again[word] |= bits;
+        }
+        seen[word] |= bits;
+    });
+    let is_repeated = |&(_, addr): &(Name<'_>, Addr<'_>)| {
+        let (word, bits) = place(addr);
+        again[word] & bits == bits
+    };
+    state.alive().filter(is_repeated).collect()
+}
+
+/// Returns the node that was recorded last at each address. It reads the log again, from its end.
+pub(crate) fn last_at(subject: Subject<'_>, addrs: &[&[u8]]) -> HashMap<Vec<u8>, Vec<u8>> {
+    let mut last = HashMap::new();
+    if addrs.is_empty() {
+        return last;
+    }
+    let Ok(mut input) = Input::open(subject.path(), Reader::Ours) else { return last };
+    input.silence();
+    if !input.is_regular() {
+        return last;
+    }
+    // Comparing the last bytes is much faster than parsing each line. A shorter address may be in any line.
+    let end = |text: &[u8]| text.last_chunk().copied().map(u64::from_ne_bytes);
+    let ends: Option<Vec<u64>> = addrs.iter().map(|addr| end(addr)).collect();
+    let may_match = |line: &[u8]| {
+        ends.as_ref().is_none_or(|ends| end(line).is_some_and(|end| ends.contains(&end)))
+    };
+    let node_at = |line: &[u8]| {
+        addrs.iter().find(|addr| line.ends_with(addr))?;
+        match Record::parse(line) {
+            Ok(Record::Alive { name, addr }) if addrs.contains(&addr.as_bytes()) => {
+                Some((addr.as_bytes().to_vec(), name.as_bytes().to_vec()))
+            }
+            _ => None,
+        }
+    };
+    let read = if input.is_utf16() || archive::member(subject.path).is_some() {
+        // Only the beginning of UTF-16 shows how to convert the rest, and the system cannot open a file in an archive.
+        for_each_block(&mut input, |block| {
+            last.extend(block.lines.filter_map(|line| node_at(line.bytes)));
+            Ok(())
+        })
+        .is_ok()
+    } else {
+        let each = |line: &[u8]| {
+            if may_match(line)
+                && let Some((addr, name)) = node_at(line)
+            {
+                last.entry(addr).or_insert(name);
+            }
+            if last.len() < addrs.len() {
+                ControlFlow::Continue(())
+            } else {
+                ControlFlow::Break(())
+            }
+        };
+        files::open(subject.path()).and_then(|mut file| from_end::lines(&mut file, each)).is_ok()
+    };
+    if read { last } else { HashMap::new() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_last_node_at_an_address_is_found_in_any_encoding() {
+        let log = "alive: a 10.0.0.1:1\nalive: b 10.0.0.1:1\nalive: c 10.0.0.2:1\nalive: a 10.0.0.3:1\n\
+                   alive: d 110.0.0.2:1\nalive: torn 10.0.0.1:1";
+        let utf16 = log.encode_utf16().flat_map(u16::to_le_bytes);
+        let utf16: Vec<u8> = b"\xff\xfe".iter().copied().chain(utf16).collect();
+        for bytes in [log.as_bytes(), &utf16] {
+            let file = tempfile::NamedTempFile::new().unwrap();
+            std::fs::write(file.path(), bytes).unwrap();
+            let addrs: [&[u8]; 3] = [b"10.0.0.1:1", b"10.0.0.2:1", b"10.0.0.4:1"];
+            let mut last: Vec<_> = last_at(Subject::new(file.path().as_os_str()), &addrs)
+                .into_iter()
+                .map(|(addr, name)| String::from_utf8([addr, name].join(&b' ')).unwrap())
+                .collect();
+            last.sort_unstable();
+            assert_eq!(last, ["10.0.0.1:1 b", "10.0.0.2:1 c"]);
+        }
+    }
+}

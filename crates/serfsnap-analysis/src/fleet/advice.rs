@@ -1,0 +1,209 @@
+//! The result for a fleet in sentences and commands, shared by the terminal and the HTML report.
+
+use serfsnap_files::output::escape::{count, shown_name};
+use serfsnap_files::shell::{Command, Sentence};
+
+use crate::diagnosis::pool::Pool;
+use crate::fleet::comparison::{Connectivity, Fleet};
+use crate::fleet::hints::{Hint, Revive};
+use crate::fleet::order::Join;
+use crate::fleet::survey::Survey;
+
+/// Maximum number of names in a cell.
+pub const MAX_NAMES: usize = 4;
+
+/// Returns the verdict with the number of faults, files and nodes.
+pub fn headline(survey: &Survey) -> String {
+    let troubles = survey.troubles().count() as u64;
+    let faults =
+        if troubles > 0 { format!(", {} to fix", count(troubles, "fault")) } else { String::new() };
+    let verdict = [vec![verdict(survey).to_owned()], gaps(survey)].concat().join(", ");
+    let (files, nodes) = (count(survey.files() as u64, "file"), count(survey.nodes(), "node"));
+    let pools = survey.pools.len() as u64;
+    let pools = if pools > 1 { format!(", {}", count(pools, "pool")) } else { String::new() };
+    format!("{verdict}{faults} ({files}, {nodes}{pools})")
+}
+
+/// Returns the first words of the headline.
+pub fn verdict(survey: &Survey) -> &'static str {
+    match survey.verdict() {
+        Connectivity::Whole if gaps(survey).is_empty() => "Whole",
+        Connectivity::Whole => "Partly checked",
+        Connectivity::Order => "Start order matters",
+        Connectivity::Split => "Split",
+    }
+}
+
+/// Returns what is missing to call a fleet whole, if the agents that were compared find each other.
+pub fn gaps(survey: &Survey) -> Vec<String> {
+    let mut gaps = Vec::new();
+    if survey.verdict() != Connectivity::Whole {
+        return gaps;
+    }
+    if survey.is_partial() {
+        gaps.push(format!("{} left out", count(survey.left_out() as u64, "file")));
+    }
+    let is_deserted = |fleet: &Fleet| matches!(&fleet.owners[..], [only] if only.has_lost_peers);
+    match survey.pools.iter().map(|fleet| fleet.without_file).sum() {
+        0 if survey.pools.iter().any(is_deserted) => {
+            gaps.push("former peers have no file".to_owned());
+        }
+        0 => {}
+        1 => gaps.push("1 node has no file".to_owned()),
+        nodes => gaps.push(format!("{} have no file", count(nodes, "node"))),
+    }
+    gaps
+}
+
+/// Says that the result is about gossip only, if the files are of Consul or Nomad.
+pub fn not_checked(survey: &Survey) -> Option<Sentence> {
+    const GOSSIP: &str = "Raft, because this command judges gossip only";
+    if let Some(doctor) = survey.doctor_command() {
+        let after = " says whether the servers will elect a leader";
+        return Some(Sentence::new(format!("{GOSSIP}; "), doctor, after));
+    }
+    let has_raft =
+        |fleet: &Fleet| fleet.pool.clone().or_of(fleet.assumptions.rules.reader) != Pool::Serf;
+    let text = format!("{GOSSIP}; servers that find each other may still elect no leader");
+    survey.pools.iter().any(has_raft).then(|| text.into())
+}
+
+/// Returns a sentence about how many clusters the agents of a pool would form.
+pub fn sentence(fleet: &Fleet) -> String {
+    let agents = fleet.owners.len();
+    let clusters = fleet.islands_in_order();
+    let all = if agents == 2 { "Both".to_owned() } else { format!("All {agents}") };
+    match (fleet.verdict(), fleet.assumptions.retrying) {
+        (Connectivity::Whole, _) if agents == 1 => {
+            "Only one agent: add the files of its peers to compare them.".to_owned()
+        }
+        (Connectivity::Whole, true) => {
+            format!("{all} agents find each other, because they keep trying.")
+        }
+        (Connectivity::Whole, false) if knows_all(fleet) => {
+            format!("{all} agents know each other, so any start order gives one cluster.")
+        }
+        (Connectivity::Whole, false) => {
+            format!("{all} agents can find each other, directly or through others.")
+        }
+        (Connectivity::Order, _) => format!(
+            "The {agents} agents form one cluster if you start them in the listed order. No files need editing."
+        ),
+        (Connectivity::Split, true) => {
+            format!("The {agents} agents form {clusters} clusters, even if they keep trying.")
+        }
+        (Connectivity::Split, false) => {
+            format!("In any start order, the {agents} agents form at least {clusters} clusters.")
+        }
+    }
+}
+
+/// Returns what to know before starting or joining agents, one sentence per line.
+pub fn advice(fleet: &Fleet) -> Vec<Sentence> {
+    if fleet.has_wrong_address {
+        return vec![
+            "No start order and no edit helps until the advertise address is corrected."
+                .to_owned()
+                .into(),
+        ];
+    }
+    let mut lines = Vec::new();
+    let average = fleet.islands_in_random_order();
+    if !fleet.assumptions.retrying && average > 1.005 && fleet.owners.len() > 1 {
+        lines.push(
+            format!("In a random start order, they form {average:.1} clusters on average.").into(),
+        );
+    }
+    if fleet.without_file > 0 && fleet.verdict() != Connectivity::Whole {
+        let (have, them) = if fleet.without_file == 1 { ("has", "it") } else { ("have", "them") };
+        lines.push(
+            format!(
+                "{} {have} no file here; more agents may find each other through {them}.",
+                count(fleet.without_file, "node")
+            )
+            .into(),
+        );
+    }
+    if fleet.is_mixed && fleet.verdict() != Connectivity::Whole {
+        lines.push(
+            "These files seem to belong to several clusters, so no join is suggested."
+                .to_owned()
+                .into(),
+        );
+    } else if let Some(join) = common_join(fleet) {
+        lines.push(Sentence::new(
+            "If the agents already run, do not restart them: run ",
+            join,
+            " on one agent of each cluster.",
+        ));
+    }
+    lines
+}
+
+/// Returns whether each agent knows all others, so that any start order gives one cluster.
+pub fn knows_all(fleet: &Fleet) -> bool {
+    let agents = fleet.owners.len();
+    (0..agents).all(|agent| fleet.graph.successors(agent).count() + 1 == agents)
+}
+
+/// Returns the command that joins all clusters to the first agent in the start order that has an address.
+fn common_join(fleet: &Fleet) -> Option<Command> {
+    let join = fleet.order.iter().find_map(|agent| fleet.join(*agent).exact());
+    join.filter(|_| fleet.verdict() != Connectivity::Whole)
+}
+
+/// Describes the address that an agent lacks, and how to add it unless [`revive_command`] does.
+pub fn hint_text(fleet: &Fleet, hint: &Hint) -> String {
+    let (agent, of) = (&fleet.owners[hint.agent], &fleet.owners[hint.of]);
+    let addr = shown_name(of.addr.as_deref().unwrap_or_default());
+    let (name, of) = (shown_name(&agent.name), shown_name(&of.name));
+    if revive_command(fleet, hint).is_some() {
+        return format!(
+            "{name} no longer knows {of} at {addr}, but its log still has the address:"
+        );
+    }
+    let join = fleet.join(hint.of);
+    if fleet.can_rejoin(hint) {
+        return format!(
+            "{name} left on purpose: start it with rejoin_after_leave, or run `{join}` on it once it runs"
+        );
+    }
+    format!(
+        "{name} does not know {of}: run `{join}` on it once it runs, or add the address to its retry_join"
+    )
+}
+
+/// Returns the command that adds the address of a hint, if the agent's log still has it.
+pub fn revive_command(fleet: &Fleet, hint: &Hint) -> Option<Command> {
+    let revive = match hint.revive? {
+        Revive::Alive => "serfsnap revive --yes",
+        Revive::WithFailed => "serfsnap revive --yes --with-failed",
+        Revive::WithRemoved => "serfsnap revive --yes --with-removed",
+    };
+    Command::new(revive).file(&fleet.owners[hint.agent].path).exact()
+}
+
+/// Returns the command for a join that is needed although the agents start in the common order.
+pub fn join_command(survey: &Survey, join: &Join) -> Command {
+    survey.pools[join.pool].join(join.to)
+}
+
+/// Lists the running agents that an agent finds when it starts.
+pub fn finds(fleet: &Fleet, agent: usize, runs: impl Fn(usize) -> bool) -> String {
+    let found: Vec<usize> =
+        fleet.at_start().0.successors(agent).filter(|other| runs(*other)).collect();
+    if found.is_empty() {
+        return "no peer, begins a cluster".to_owned();
+    }
+    names(fleet, &found)
+}
+
+/// Lists the first few names and the number of the others.
+pub fn names(fleet: &Fleet, agents: &[usize]) -> String {
+    let first = agents.iter().take(MAX_NAMES);
+    let mut names: Vec<_> = first.map(|agent| shown_name(&fleet.owners[*agent].name)).collect();
+    if agents.len() > MAX_NAMES {
+        names.push(format!("{} more", agents.len() - MAX_NAMES));
+    }
+    names.join(", ")
+}

@@ -1,0 +1,102 @@
+//! The fixes for a pool, and the start order that holds once they are applied.
+
+use crate::fleet::agent::Agent;
+use crate::fleet::graph::{Graph, Islands};
+use crate::fleet::hints::{Hint, hints};
+use crate::fleet::ids::Ids;
+
+/// The fixes for a pool, and how to start its agents.
+pub(crate) struct Advised {
+    pub hints: Vec<Hint>,
+    pub order: Vec<usize>,
+    /// The contacts after the fixes, if the order relies on them.
+    pub(crate) fixed: Option<(Graph, Islands)>,
+}
+
+/// The contacts between the agents of a pool.
+#[derive(Clone, Copy)]
+pub(crate) struct Situation<'a> {
+    pub agents: &'a [Agent],
+    pub graph: &'a Graph,
+    pub islands: &'a Islands,
+    /// The contacts if all agents that left are started with `rejoin_after_leave`, unless they are the same.
+    pub(crate) rejoined: Option<&'a Graph>,
+    pub retrying: bool,
+}
+
+impl Situation<'_> {
+    /// Returns the fixes and the start order.
+    ///
+    /// Files of several clusters get no joins, and agents with a wrong advertise address no fixes at all.
+    pub(crate) fn advise(&self, is_mixed: bool, has_wrong_address: bool) -> Advised {
+        if has_wrong_address {
+            return self.without_fixes();
+        }
+        if !is_mixed && self.islands.sinks().count() > 1 {
+            return self.for_split();
+        }
+        let mut hints = hints(self.agents, self.graph, self.islands, self.retrying);
+        hints.retain(|hint| !is_mixed || hint.revive.is_some());
+        Advised { hints, ..self.without_fixes() }
+    }
+
+    /// Returns the start order for the files as they are, and no fixes.
+    fn without_fixes(&self) -> Advised {
+        Advised { hints: Vec::new(), order: self.order(self.graph, self.islands), fixed: None }
+    }
+
+    /// Returns the fixes for a split, and the start order that gives one cluster with them.
+    fn for_split(&self) -> Advised {
+        let rejoined = self.rejoined.unwrap_or(self.graph);
+        let islands = self.islands_of(rejoined);
+        let mut hints = if islands.sinks().count() > 1 {
+            hints(self.agents, rejoined, &islands, self.retrying)
+        } else {
+            Vec::new()
+        };
+        // A join by hand follows the start, so only edits of files change the order.
+        let edits: Vec<_> = hints.iter().filter(|hint| hint.revive.is_some()).collect();
+        if edits.is_empty() && self.rejoined.is_none() {
+            return Advised { hints, ..self.without_fixes() };
+        }
+        let graph = with_edges(rejoined, &edits);
+        let islands = self.islands_of(&graph);
+        let order = self.order(&graph, &islands);
+        hints.extend(self.rejoins(rejoined, &order));
+        hints.sort_by_key(|hint| hint.agent);
+        Advised { hints, order, fixed: Some((graph, islands)) }
+    }
+
+    /// Returns a hint for each agent that left and still knows a peer. It names the peer that starts first.
+    fn rejoins(&self, rejoined: &Graph, order: &[usize]) -> Vec<Hint> {
+        let mut step = vec![0; order.len()];
+        for (number, agent) in order.iter().enumerate() {
+            step[*agent] = number;
+        }
+        let left = (0..self.agents.len()).filter(|agent| self.agents[*agent].left_at.is_some());
+        let hint = |agent: usize| {
+            let of = rejoined.successors(agent).min_by_key(|other| step[*other])?;
+            Some(Hint { agent, of, revive: None })
+        };
+        left.filter_map(hint).collect()
+    }
+
+    fn islands_of(&self, graph: &Graph) -> Islands {
+        if self.retrying { graph.connected() } else { graph.islands() }
+    }
+
+    fn order(&self, graph: &Graph, islands: &Islands) -> Vec<usize> {
+        if self.retrying { islands.members.concat() } else { graph.order(islands) }
+    }
+}
+
+/// Returns the graph with the edges of these hints, which are sorted by agent.
+fn with_edges(graph: &Graph, hints: &[&Hint]) -> Graph {
+    let row = |agent: usize| {
+        let own = &hints[hints.partition_point(|hint| hint.agent < agent)..];
+        let added = own.iter().take_while(|hint| hint.agent == agent).map(|hint| hint.of);
+        let all = graph.successors(agent).chain(added);
+        Ids::new(all.filter_map(|other| u32::try_from(other).ok()).collect())
+    };
+    Graph::new((0..graph.len()).map(row).collect())
+}

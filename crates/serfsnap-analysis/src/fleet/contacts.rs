@@ -1,0 +1,202 @@
+//! Builds the graph of contacts: an edge leads from each agent to the agents at the addresses that it would contact.
+
+use std::collections::HashMap;
+
+use serfsnap_files::snapshot::rules::Reader;
+use snapshot_format::Addr;
+
+use crate::diagnosis::owner::{By, Owner, is_same_node};
+use crate::diagnosis::peers::{Dial, Dialling};
+use crate::diagnosis::pool::Pool;
+use crate::fleet::agent::Agent;
+use crate::fleet::graph::{Graph, root};
+use crate::fleet::ids::{Bits, Ids};
+use crate::fleet::nodes::Nodes;
+
+/// The graph, and the addresses that now belong to other agents.
+pub(crate) struct Contacts {
+    pub graph: Graph,
+    pub(crate) reused: Vec<Reused>,
+    /// Pairs of an agent and a node with another name that it knows at its own address.
+    pub(crate) aliases: Vec<(usize, usize)>,
+}
+
+/// A node that agents know at an address which now belongs to another agent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Reused {
+    /// The number of the node.
+    pub node: usize,
+    /// The agent that has the address now.
+    pub now: usize,
+    /// The agents that know the node at this address.
+    pub(crate) known_by: Vec<usize>,
+    /// Whether they may be in different clusters: no file shows a connection, so no join may be suggested.
+    pub(crate) is_foreign: bool,
+}
+
+pub(crate) fn contacts(agents: &[Agent], nodes: &Nodes, pool: &Pool, reader: Reader) -> Contacts {
+    connect(agents, nodes, pool, reader, |agent| &agent.alive)
+}
+
+/// Returns the graph for agents with `rejoin_after_leave`, or `None` if that setting gives no agent a contact.
+pub(crate) fn rejoined(
+    agents: &[Agent],
+    nodes: &Nodes,
+    pool: &Pool,
+    reader: Reader,
+) -> Option<Graph> {
+    let mut left = (0..agents.len()).filter(|at| agents[*at].rejoining.is_some()).peekable();
+    left.peek()?;
+    let Contacts { graph, .. } = connect(agents, nodes, pool, reader, |agent| {
+        agent.rejoining.as_ref().unwrap_or(&agent.alive)
+    });
+    left.any(|at| graph.successors(at).next().is_some()).then_some(graph)
+}
+
+fn connect(
+    agents: &[Agent],
+    nodes: &Nodes,
+    pool: &Pool,
+    reader: Reader,
+    alive: fn(&Agent) -> &Ids,
+) -> Contacts {
+    let mut aliases = Vec::new();
+    let places = Places::new(agents, nodes, reader);
+    let mut clusters = None;
+    let mut reused: HashMap<(usize, usize), Reused> = HashMap::new();
+    let mut rows = Vec::with_capacity(agents.len());
+    for (at, agent) in agents.iter().enumerate() {
+        let mut row = Vec::new();
+        let (name, addr) = (agent.node.clone(), agent.addr.clone());
+        let owner = Owner { name, by: By::Path, addr, former: None, newcomer: None };
+        let dialling = Dialling::new(reader, &owner, pool);
+        for number in alive(agent).iter().chain(agent.failed.iter()) {
+            let found = places.of(number, nodes, &dialling);
+            // An agent skips itself, by name and by address.
+            if found.iter().any(|other| places.are_same_node(*other, at)) {
+                let is_there =
+                    |other: &u32| is_same_node(nodes.name(number), &agents[*other as usize].node);
+                if !found.iter().any(is_there) {
+                    aliases.push((at, number));
+                }
+                continue;
+            }
+            if !places.renamed.has(number) {
+                row.extend_from_slice(found);
+                continue;
+            }
+            if nodes.name(number) == agent.node {
+                continue;
+            }
+            let clusters = clusters.get_or_insert_with(|| Clusters::new(agents, nodes));
+            for other in found {
+                let now = *other as usize;
+                let is_same_cluster = clusters.share(at, now);
+                if is_same_cluster {
+                    row.push(*other);
+                }
+                if !is_same_node(nodes.name(number), &agents[now].node) {
+                    let new =
+                        || Reused { node: number, now, known_by: Vec::new(), is_foreign: false };
+                    let reused = reused.entry((number, now)).or_insert_with(new);
+                    reused.known_by.push(at);
+                    reused.is_foreign |= !is_same_cluster;
+                }
+            }
+        }
+        rows.push(Ids::new(row));
+    }
+    let mut reused: Vec<_> = reused.into_values().collect();
+    // Node numbers depend on which file was read first, so the output is sorted by name.
+    let key = |reused: &Reused| (nodes.name(reused.node), nodes.addr(reused.node), reused.now);
+    reused.sort_unstable_by(|one, other| key(one).cmp(&key(other)));
+    Contacts { graph: Graph::new(rows), reused, aliases }
+}
+
+/// The agents at the address of each node, computed once per node instead of once per file.
+struct Places<'a> {
+    by_addr: HashMap<&'a [u8], Vec<u32>>,
+    /// The agents at the address of each node; empty for the nodes in `special`.
+    found: Vec<Box<[u32]>>,
+    /// Nodes whose address belongs to an agent with another name.
+    renamed: Bits,
+    /// Nodes that only some kinds of agents can dial, or only after adding a port.
+    special: Bits,
+    /// For each agent, the first agent with the same name: two files of one node are not peers.
+    first: Vec<usize>,
+}
+
+impl<'a> Places<'a> {
+    fn new(agents: &'a [Agent], nodes: &Nodes, reader: Reader) -> Self {
+        let mut by_addr: HashMap<&[u8], Vec<u32>> = HashMap::new();
+        let mut by_name: HashMap<&[u8], usize> = HashMap::new();
+        let mut first = Vec::with_capacity(agents.len());
+        for (at, agent) in (0..).zip(agents) {
+            if let Some(addr) = &agent.addr {
+                by_addr.entry(addr).or_default().push(at);
+            }
+            first.push(*by_name.entry(&agent.node).or_insert(at as usize));
+        }
+        let (mut renamed, mut special) = (Bits::new(nodes.len()), Bits::new(nodes.len()));
+        let mut found = Vec::with_capacity(nodes.len());
+        for number in 0..nodes.len() {
+            let (name, addr) = (nodes.name(number), nodes.addr(number));
+            let there = by_addr.get(addr).map_or(&[][..], Vec::as_slice);
+            if there.iter().any(|at| !is_same_node(name, &agents[*at as usize].node)) {
+                renamed.add(number);
+            }
+            let is_dialable = Addr::new(addr).is_ok_and(|addr| addr.is_dialable());
+            let is_special = !is_dialable || reader != Reader::Ours && name.contains(&b'/');
+            if is_special {
+                special.add(number);
+            }
+            found.push(if is_special { Box::default() } else { there.into() });
+        }
+        Self { by_addr, found, renamed, special, first }
+    }
+
+    fn of(&self, number: usize, nodes: &Nodes, dialling: &Dialling<'_>) -> &[u32] {
+        if !self.special.has(number) {
+            return &self.found[number];
+        }
+        match dialling.dial(nodes.name(number), nodes.addr(number)) {
+            Dial::Peer(addr) => self.by_addr.get(&*addr).map_or(&[], Vec::as_slice),
+            _ => &[],
+        }
+    }
+
+    fn are_same_node(&self, one: u32, other: usize) -> bool {
+        self.first[one as usize] == self.first[other]
+    }
+}
+
+/// The clusters that the files show: agents that know each other by name, directly or through others.
+struct Clusters(Vec<usize>);
+
+impl Clusters {
+    fn new(agents: &[Agent], nodes: &Nodes) -> Self {
+        let mut by_name: HashMap<&[u8], Vec<usize>> = HashMap::new();
+        for (at, agent) in agents.iter().enumerate() {
+            for name in [&agent.node].into_iter().chain(&agent.old_name) {
+                by_name.entry(name).or_default().push(at);
+            }
+        }
+        let mut parents: Vec<usize> = (0..agents.len()).collect();
+        for (at, agent) in agents.iter().enumerate() {
+            for number in agent.alive.iter().chain(agent.failed.iter()) {
+                for other in by_name.get(nodes.name(number)).into_iter().flatten() {
+                    let (a, b) = (root(&mut parents, at), root(&mut parents, *other));
+                    parents[a.max(b)] = a.min(b);
+                }
+            }
+        }
+        for at in 0..parents.len() {
+            parents[at] = root(&mut parents, at);
+        }
+        Self(parents)
+    }
+
+    fn share(&self, one: usize, other: usize) -> bool {
+        self.0[one] == self.0[other]
+    }
+}

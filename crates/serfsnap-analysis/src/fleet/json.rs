@@ -1,0 +1,282 @@
+//! The JSON output of `fleet`.
+
+use std::borrow::Cow;
+use std::io::{self, Write};
+
+use serde::Serialize;
+use serfsnap_files::output::json;
+use serfsnap_files::shell::Command;
+use snapshot_format::{Addr, Name};
+
+use crate::diagnosis::trouble::Trouble;
+use crate::fleet::advice::{join_command, revive_command};
+use crate::fleet::comparison::Fleet;
+use crate::fleet::findings;
+use crate::fleet::order::Step;
+use crate::fleet::probes::Probed;
+use crate::fleet::survey::Survey;
+use crate::fleet::troubles::Outlier;
+
+/// The fields of a pool, in an order that programs may rely on; new fields are added at the end.
+#[derive(Serialize)]
+struct Object<'a> {
+    schema: u32,
+    files: usize,
+    nodes: u64,
+    verdict: &'static str,
+    islands: Vec<Vec<Cow<'a, str>>>,
+    order: Vec<Cow<'a, str>>,
+    islands_in_order: usize,
+    hints: Vec<Hint<'a>>,
+    stale: Vec<Stale<'a>>,
+    clones: Vec<Vec<Cow<'a, str>>>,
+    clock_outliers: Vec<Times<'a>>,
+    findings: Vec<Finding<'a>>,
+    islands_in_random_order: f64,
+    nodes_without_file: u64,
+    retrying: bool,
+    with_failed: bool,
+    r#as: &'static str,
+    owners: Vec<Owner<'a>>,
+    skipped: u64,
+    other_files: u64,
+    troubles: Vec<&'a Trouble>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    probed: Option<Vec<json::Node<'a>>>,
+}
+
+/// The complete output: the fields of a pool with totals over all pools, and then each pool.
+#[derive(Serialize)]
+struct Whole<'a> {
+    #[serde(flatten)]
+    all: Object<'a>,
+    /// Joins that are needed after the agents have started in this order.
+    joins: Vec<Join<'a>>,
+    pools: Vec<Pool<'a>>,
+    /// The command that judges the Raft data beside the files.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    doctor: Option<Command>,
+}
+
+#[derive(Serialize)]
+struct Pool<'a> {
+    pool: String,
+    #[serde(flatten)]
+    object: Object<'a>,
+}
+
+#[derive(Serialize)]
+struct Join<'a> {
+    pool: String,
+    node: Cow<'a, str>,
+    command: Command,
+}
+
+#[derive(Serialize)]
+struct Hint<'a> {
+    node: Cow<'a, str>,
+    add: Cow<'a, str>,
+    of: Cow<'a, str>,
+    /// The command that adds the address; null if the log no longer has it.
+    revive: Option<Command>,
+}
+
+#[derive(Serialize)]
+struct Stale<'a> {
+    name: Cow<'a, str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    name_hex: Option<String>,
+    addrs: Vec<Cow<'a, str>>,
+    current: Option<Cow<'a, str>>,
+}
+
+#[derive(Serialize)]
+struct Times<'a> {
+    node: Cow<'a, str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    clock: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    event_clock: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    query_clock: Option<u64>,
+    median: u64,
+}
+
+#[derive(Serialize)]
+struct Finding<'a> {
+    kind: &'static str,
+    node: Option<Cow<'a, str>>,
+    path: Cow<'a, str>,
+    text: String,
+}
+
+#[derive(Serialize)]
+struct Owner<'a> {
+    node: Cow<'a, str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    node_hex: Option<String>,
+    named_by: &'static str,
+    addr: Option<Cow<'a, str>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    addr_hex: Option<String>,
+    path: Cow<'a, str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    path_hex: Option<String>,
+    verdict: &'static str,
+    alive: usize,
+    /// Number of other agents in this output that it would contact.
+    tries: usize,
+}
+
+pub fn print<'a>(out: &mut impl Write, survey: &'a Survey) -> io::Result<()> {
+    let object = |fleet: &'a Fleet| {
+        let findings = findings(fleet.findings.iter());
+        Object { findings, ..object(fleet) }
+    };
+    let pools = survey.pools.iter();
+    let pools: Vec<_> =
+        pools.map(|fleet| Pool { pool: fleet.pool.as_json(), object: object(fleet) }).collect();
+    let joins = survey.plan.joins.iter().map(|join| Join {
+        pool: survey.pools[join.pool].pool.as_json(),
+        node: String::from_utf8_lossy(&survey.pools[join.pool].owners[join.agent].name),
+        command: join_command(survey, join),
+    });
+    json::line(
+        out,
+        &Whole { all: all(survey), joins: joins.collect(), pools, doctor: survey.doctor_command() },
+    )
+}
+
+/// Returns the totals over all pools.
+fn all(survey: &Survey) -> Object<'_> {
+    let mut objects = survey.pools.iter().map(object);
+    let first = objects.next().unwrap_or_else(|| unreachable!("a survey has a pool"));
+    let mut all = objects.fold(first, |mut all, next| {
+        all.files += next.files;
+        all.nodes += next.nodes;
+        all.islands.extend(next.islands);
+        all.islands_in_order += next.islands_in_order;
+        all.hints.extend(next.hints);
+        all.stale.extend(next.stale);
+        all.clones.extend(next.clones);
+        all.clock_outliers.extend(next.clock_outliers);
+        all.islands_in_random_order += next.islands_in_random_order;
+        all.nodes_without_file += next.nodes_without_file;
+        all.owners.extend(next.owners);
+        all.troubles.extend(next.troubles);
+        all.probed = all.probed.into_iter().chain(next.probed).reduce(|mut all, next| {
+            all.extend(next);
+            all
+        });
+        all
+    });
+    all.verdict = survey.verdict().as_str();
+    all.order = survey.plan.steps.iter().map(|step| step_name(survey, step)).collect();
+    all.findings = findings(survey.findings().into_iter());
+    (all.skipped, all.other_files) = (survey.skipped, survey.others);
+    all
+}
+
+fn step_name<'a>(survey: &'a Survey, step: &Step) -> Cow<'a, str> {
+    let (pool, agent) = step.places[0];
+    String::from_utf8_lossy(&survey.pools[pool].owners[agent].name)
+}
+
+fn object(fleet: &Fleet) -> Object<'_> {
+    let name = |agent: &usize| String::from_utf8_lossy(&fleet.owners[*agent].name);
+    let names = |agents: &[usize]| agents.iter().map(name).collect::<Vec<_>>();
+    Object {
+        schema: json::SCHEMA,
+        files: fleet.owners.len(),
+        nodes: fleet.nodes,
+        verdict: fleet.verdict().as_str(),
+        islands: fleet.by_size().iter().map(|at| names(&fleet.islands.members[*at])).collect(),
+        order: names(&fleet.order),
+        islands_in_order: fleet.islands_in_order(),
+        hints: hints(fleet),
+        stale: stale(fleet),
+        clones: fleet.clones.iter().map(|clones| names(clones)).collect(),
+        clock_outliers: fleet.outliers.iter().map(|outlier| times(fleet, outlier)).collect(),
+        findings: Vec::new(),
+        islands_in_random_order: (fleet.islands_in_random_order() * 1000.0).round() / 1000.0,
+        nodes_without_file: fleet.without_file,
+        retrying: fleet.assumptions.retrying,
+        with_failed: fleet.assumptions.with_failed,
+        r#as: fleet.assumptions.rules.reader.as_str(),
+        owners: (0..fleet.owners.len()).map(|agent| owner(fleet, agent)).collect(),
+        skipped: 0,
+        other_files: 0,
+        troubles: fleet.troubles.iter().collect(),
+        probed: fleet.probed.as_ref().map(|all| all.iter().filter_map(probed).collect()),
+    }
+}
+
+/// Returns a node with what answers at its address.
+fn probed(probed: &Probed) -> Option<json::Node<'_>> {
+    let (name, addr) = (Name::new(&probed.name).ok()?, Addr::new(&probed.addr).ok()?);
+    Some(json::Node::new(name, addr, None).probed(Some(probed.answer.row())))
+}
+
+fn hints(fleet: &Fleet) -> Vec<Hint<'_>> {
+    let text = |bytes| String::from_utf8_lossy(bytes);
+    let hints = fleet.hints.iter().map(|hint| {
+        let (agent, of) = (&fleet.owners[hint.agent], &fleet.owners[hint.of]);
+        Hint {
+            node: text(&agent.name),
+            add: text(of.addr.as_deref().unwrap_or_default()),
+            of: text(&of.name),
+            revive: revive_command(fleet, hint),
+        }
+    });
+    hints.collect()
+}
+
+fn stale(fleet: &Fleet) -> Vec<Stale<'_>> {
+    let stale = fleet.stale.iter().map(|stale| {
+        let (name, name_hex) = json::text(&stale.name);
+        let addrs = stale.addrs.iter().map(|addr| String::from_utf8_lossy(addr)).collect();
+        let current = stale.current.as_deref().map(String::from_utf8_lossy);
+        Stale { name, name_hex, addrs, current }
+    });
+    stale.collect()
+}
+
+fn times<'a>(fleet: &'a Fleet, outlier: &Outlier) -> Times<'a> {
+    let time = |clock| (outlier.clock == clock).then_some(outlier.time);
+    Times {
+        node: String::from_utf8_lossy(&fleet.owners[outlier.agent].name),
+        clock: time("clock"),
+        event_clock: time("event_clock"),
+        query_clock: time("query_clock"),
+        median: outlier.median,
+    }
+}
+
+fn findings<'a>(findings: impl Iterator<Item = &'a findings::Finding>) -> Vec<Finding<'a>> {
+    let row = |finding: &'a findings::Finding| Finding {
+        kind: finding.kind.as_str(),
+        node: finding.node.as_deref().map(String::from_utf8_lossy),
+        path: finding.path.to_string_lossy(),
+        text: finding.text.to_string(),
+    };
+    findings.map(row).collect()
+}
+
+fn owner(fleet: &Fleet, agent: usize) -> Owner<'_> {
+    let owner = &fleet.owners[agent];
+    let (node, node_hex) = json::text(&owner.name);
+    let (addr, addr_hex) = owner.addr.as_deref().map(json::text).unzip();
+    let (path, path_hex) = json::text(owner.path.as_os_str().as_encoded_bytes());
+    Owner {
+        node,
+        node_hex,
+        named_by: owner.by.as_str(),
+        addr,
+        addr_hex: addr_hex.flatten(),
+        path,
+        path_hex,
+        verdict: owner.verdict.as_str(),
+        alive: owner.alive.len(),
+        tries: fleet.graph.successors(agent).count(),
+    }
+}

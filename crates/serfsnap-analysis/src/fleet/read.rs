@@ -1,0 +1,181 @@
+//! Reads the files of a fleet in parallel.
+//!
+//! Only the owner, the clocks and a set of node numbers are kept of each file, and each different node is stored once.
+
+use std::num::NonZero;
+use std::path::Path;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Mutex, PoisonError};
+use std::thread;
+
+use serfsnap_files::failure::Failure;
+use serfsnap_files::limits::{ROW_BYTES, bytes_to_limit, check_memory_for_nodes};
+use serfsnap_files::output::escape::shown_path;
+use serfsnap_files::output::progress::Progress;
+use serfsnap_files::snapshot::input::Input;
+use serfsnap_files::snapshot::reading::Reading;
+use serfsnap_files::snapshot::rules::{Reader, Rules};
+use serfsnap_files::snapshot::subject::Subject;
+use serfsnap_files::{archive, layout};
+use snapshot_engine::{Clocks, Report, State};
+
+use crate::diagnosis::outlook;
+use crate::diagnosis::owner::{Owner, Shared, SharedByPool};
+use crate::diagnosis::pool::Pool;
+use crate::diagnosis::trouble::{self, Trouble};
+use crate::fleet::ids::Ids;
+use crate::fleet::images::{HEAD, Image};
+use crate::fleet::nodes::{NodeInterner, Nodes};
+use crate::fleet::paths::Source;
+
+/// Maximum number of threads; more would not make the disks faster.
+const MAX_READERS: usize = 8;
+
+/// The contents of all files.
+pub(crate) struct Readings {
+    /// In the order of the sources; `None` for files in directories that are no snapshots.
+    pub files: Vec<Option<Result<Facts, Failure>>>,
+    pub nodes: Nodes,
+}
+
+/// The data that is kept of a file.
+pub(crate) struct Facts {
+    pub owner: Owner,
+    /// The pool, if the file name or the ports show it.
+    pub pool: Option<Pool>,
+    pub alive: Ids,
+    /// Empty unless agents contact failed nodes.
+    pub failed: Ids,
+    /// The alive nodes with `rejoin_after_leave`, if the agent left and does not have that setting.
+    pub rejoining: Option<Ids>,
+    /// Whether the log has removed a node.
+    pub(crate) has_lost_peers: bool,
+    pub clocks: Clocks,
+    pub report: Report,
+    /// The line of its leave, if the agent does not rejoin afterwards.
+    pub left_at: Option<u64>,
+    pub image: Option<Image>,
+    pub(crate) poisoned: Option<Trouble>,
+    /// Whether the file can be read again.
+    pub is_regular: bool,
+}
+
+/// Reads all files.
+pub(super) fn read(
+    sources: &[Source],
+    shared: &SharedByPool,
+    rules: Rules,
+    with_failed: bool,
+) -> Readings {
+    let interner = NodeInterner::default();
+    let total = sources.iter().map(|source| source.size).sum();
+    let progress = Mutex::new(Progress::new(Some(total)));
+    let files = map_in_parallel(sources, |source| {
+        let found = read_one(source, shared.of(&source.path), rules, |state| {
+            let failed = if with_failed { interner.failed(state) } else { Ids::new(Vec::new()) };
+            (interner.alive(state), failed)
+        });
+        let size = usize::try_from(source.size).unwrap_or(usize::MAX);
+        progress.lock().unwrap_or_else(PoisonError::into_inner).advance(size);
+        found.transpose()
+    });
+    Readings { files, nodes: interner.finish() }
+}
+
+/// Applies a function to all items on several threads, and returns the results in the order of the items.
+pub(crate) fn map_in_parallel<T: Sync, R: Send>(
+    items: &[T],
+    work: impl Fn(&T) -> R + Sync,
+) -> Vec<R> {
+    // The allocator reserves much address space for each thread, and their checks of memory would overlap.
+    if bytes_to_limit().is_some() {
+        return items.iter().map(work).collect();
+    }
+    let next = AtomicUsize::new(0);
+    let worker = || {
+        let mut done = Vec::new();
+        while let Some((at, item)) = {
+            let at = next.fetch_add(1, Ordering::Relaxed);
+            items.get(at).map(|item| (at, item))
+        } {
+            done.push((at, work(item)));
+        }
+        done
+    };
+    let workers = thread::available_parallelism().map_or(1, NonZero::get);
+    let workers = workers.min(MAX_READERS).min(items.len());
+    let mut done = thread::scope(|scope| {
+        let workers: Vec<_> = (0..workers).map(|_| scope.spawn(worker)).collect();
+        let join = |worker: thread::ScopedJoinHandle<'_, Vec<(usize, R)>>| match worker.join() {
+            Ok(done) => done,
+            Err(panic) => std::panic::resume_unwind(panic),
+        };
+        workers.into_iter().flat_map(join).collect::<Vec<_>>()
+    });
+    done.sort_unstable_by_key(|(at, _)| *at);
+    done.into_iter().map(|(_, result)| result).collect()
+}
+
+fn read_one(
+    source: &Source,
+    shared: &Shared,
+    rules: Rules,
+    gather: impl Fn(&State) -> (Ids, Ids),
+) -> Result<Option<Facts>, Failure> {
+    // Serf's library reads any file. With our reader, `open` refuses files from directories that are no snapshots.
+    let reader = if source.found { Reader::Ours } else { rules.reader };
+    let opened = Input::open(source.path.as_os_str(), reader);
+    // Data directories contain many other files.
+    let may_skip = source.found && !layout::is_agents(&source.path);
+    let mut input = match opened {
+        Err(_) if may_skip && is_readable(&source.path) => return Ok(None),
+        opened => opened?,
+    };
+    input.silence();
+    let head: Vec<u8> = input.first(HEAD)?.into();
+    let reading = Reading::new(&mut input, rules)?;
+    let Reading { state, report, rejoining, .. } = &reading;
+    if may_skip && !(report.is_snapshot() && may_be_meant(&source.path, report)) {
+        return Ok(None);
+    }
+    if source.found && !report.is_snapshot() {
+        return Err(Failure::told(format!(
+            "{}: this file has no records, so it was probably overwritten and its agent knows no peers; restore a \
+             backup, or remove the file and join the agent to a member by hand",
+            shown_path(source.path.as_os_str())
+        )));
+    }
+    let subject = Subject { node: source.node.as_deref(), path: &source.path };
+    let owner = outlook::owner(subject, shared, &reading);
+    let before_leave = rejoining.as_ref().unwrap_or(state);
+    let pool = Pool::of_path(&source.path)
+        .or_else(|| Pool::of_addrs(before_leave.alive().map(|(_, addr)| addr.as_bytes())));
+    check_memory_for_nodes(source.path.as_os_str(), state.len(), ROW_BYTES)?;
+    let (alive, failed) = gather(state);
+    let left_at = report.left_at.filter(|_| report.left && !rules.rejoins());
+    Ok(Some(Facts {
+        image: Image::new(&head, &owner),
+        poisoned: trouble::poisoned(subject, rules, &reading),
+        owner,
+        pool,
+        alive,
+        failed,
+        clocks: state.clocks(),
+        rejoining: left_at.map(|_| gather(before_leave).0),
+        has_lost_peers: reading.strikes_out,
+        left_at,
+        is_regular: input.is_regular(),
+        report: reading.report,
+    }))
+}
+
+/// Returns whether the file can be opened, which means that it was refused because of its content.
+fn is_readable(path: &Path) -> bool {
+    archive::member(path).is_some() || std::fs::File::open(path).is_ok()
+}
+
+/// Returns whether a file from a directory is probably a snapshot: it has records or a seal, or the name says so.
+fn may_be_meant(path: &Path, report: &Report) -> bool {
+    let named = path.file_name().is_some_and(|name| name.to_string_lossy().contains("snap"));
+    report.records > 0 || report.is_sealed() || named
+}

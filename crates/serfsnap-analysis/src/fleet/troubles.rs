@@ -1,0 +1,264 @@
+//! Faults that only a comparison of the files of a pool can show.
+
+use std::collections::{HashMap, HashSet};
+
+use serfsnap_files::output::escape::shown_name;
+use serfsnap_files::shell::Command;
+
+use crate::diagnosis::pool::Pool;
+use crate::diagnosis::probe::Answers;
+use crate::diagnosis::trouble::{Kind, Trouble, last_at, listed, own_address, prune, set_clock};
+use crate::fleet::advertised::Advertised;
+use crate::fleet::agent::Agent;
+use crate::fleet::contacts::Reused;
+use crate::fleet::ids::Bits;
+use crate::fleet::images::Image;
+use crate::fleet::nodes::Nodes;
+use crate::fleet::probes::{Answered, Probed};
+
+/// A clock that is far ahead of the other agents.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Outlier {
+    pub agent: usize,
+    pub clock: &'static str,
+    pub time: u64,
+    pub median: u64,
+}
+
+/// The results of the comparison from which faults are derived.
+pub(crate) struct Evidence<'a> {
+    pub agents: &'a [Agent],
+    pub nodes: &'a Nodes,
+    pub outliers: &'a [Outlier],
+    pub clones: &'a [Vec<usize>],
+    pub(crate) reused: &'a [Reused],
+    /// Pairs of an agent and another node at its address, sorted by agent.
+    pub(crate) aliases: &'a [(usize, usize)],
+    pub(crate) advertised: &'a [Advertised<'a>],
+    /// The pool, which decides the names of settings.
+    pub pool: &'a Pool,
+    pub probed: &'a [Probed],
+    /// The agents that answer at the addresses. They count more than the files.
+    pub answers: &'a Answers,
+    pub answered: &'a [Answered],
+}
+
+/// Maximum number of commands in one fix; a fault in more files needs a loop anyway.
+const MAX_COMMANDS: usize = 20;
+
+impl Evidence<'_> {
+    /// Returns all faults, most urgent first.
+    pub(super) fn troubles(&self) -> Vec<Trouble> {
+        let of_files = self.agents.iter().filter_map(|agent| agent.poisoned.clone());
+        let clocks = self.outliers.iter().map(|outlier| self.clock(outlier));
+        // Several backups of one agent's file are not clones.
+        let has_names = |clones: &&Vec<usize>| {
+            let node = |at: &usize| &self.agents[*at].node;
+            clones.iter().any(|at| node(at) != node(&clones[0]))
+        };
+        let clones = self.clones.iter().filter(has_names).map(|clones| self.clone_of_disk(clones));
+        let is_open = |reused: &&Reused| {
+            self.answers.agent_at(self.nodes.addr(reused.node)).is_none()
+                && !self.is_advertised(reused.node)
+        };
+        let reused = self.reused.iter().filter(is_open).map(
+            |&Reused { node, now, ref known_by, is_foreign }| {
+                self.replaced(node, &self.agents[now].name, known_by, is_foreign)
+            },
+        );
+        let answered = self.answered.iter().filter(|answered| !self.is_advertised(answered.node));
+        let answered = answered.map(|answered| {
+            self.replaced(answered.node, &answered.now, &answered.known_by, answered.is_foreign)
+        });
+        let advertised =
+            self.advertised.iter().map(|advertised| self.advertise_address(advertised));
+        advertised
+            .chain(of_files)
+            .chain(clocks)
+            .chain(clones)
+            .chain(self.wrong_key())
+            .chain(answered)
+            .chain(reused)
+            .chain(self.own_addresses())
+            .chain(self.same_addresses())
+            .collect()
+    }
+
+    /// Returns whether a node is at an address that several agents advertise. Then it is not outdated.
+    fn is_advertised(&self, node: usize) -> bool {
+        self.advertised.iter().any(|advertised| advertised.addr == self.nodes.addr(node))
+    }
+
+    fn advertise_address(&self, advertised: &Advertised<'_>) -> Trouble {
+        let setting = match self.pool {
+            Pool::Nomad => "serf in the block advertise",
+            Pool::Wan => "advertise_addr_wan",
+            Pool::Serf => "advertise",
+            Pool::Lan | Pool::Datacenter(_) | Pool::Segment(_) => "advertise_addr",
+        };
+        let (names, addr) = (listed(advertised.nodes.iter().copied()), shown_name(advertised.addr));
+        Trouble {
+            kind: Kind::AdvertiseAddress,
+            text: format!(
+                "the advertise address is wrong: {names} advertise {addr}, so they cannot reach each other; set \
+                 {setting} to each machine's own address and restart them, or leave out the files of replaced machines"
+            ),
+            fix: None,
+        }
+    }
+
+    fn wrong_key(&self) -> Option<Trouble> {
+        let refusing = self.probed.iter().filter(|node| node.answer.has_other_key());
+        let names: Vec<_> = refusing.map(|node| node.name.as_slice()).collect();
+        (!names.is_empty()).then(|| Trouble {
+            kind: Kind::WrongKey,
+            text: format!(
+                "no key fits at {}: agents with this keyring cannot gossip there; give all agents the same keyring, or \
+                 correct --keyring and --label",
+                listed(names.into_iter())
+            ),
+            fix: None,
+        })
+    }
+
+    /// Reports agents that know other names at their own address, such as their old names.
+    fn own_addresses(&self) -> impl Iterator<Item = Trouble> {
+        self.aliases.chunk_by(|one, other| one.0 == other.0).filter_map(|aliases| {
+            let agent = &self.agents[aliases[0].0];
+            let numbers = aliases.iter().map(|(_, node)| *node);
+            let numbers =
+                numbers.filter(|node| agent.alive.has(*node) && !self.is_advertised(*node));
+            let mut names: Vec<_> = numbers.map(|node| self.nodes.name(node).to_vec()).collect();
+            names.sort_unstable();
+            own_address(agent.subject(), (&agent.name, agent.addr.as_deref()?), &names, names.len())
+        })
+    }
+
+    fn clock(&self, outlier: &Outlier) -> Trouble {
+        let agent = &self.agents[outlier.agent];
+        let clock = match outlier.clock {
+            "event_clock" => "event-clock",
+            "query_clock" => "query-clock",
+            clock => clock,
+        };
+        let (name, time, median) = (shown_name(&agent.name), outlier.time, outlier.median);
+        Trouble {
+            kind: Kind::PoisonedClock,
+            text: format!(
+                "{name}: {clock} {time} is far ahead of the median {median}, so this agent ignores new events"
+            ),
+            fix: set_clock(agent.subject(), clock, Some(median)),
+        }
+    }
+
+    fn clone_of_disk(&self, clones: &[usize]) -> Trouble {
+        let is_original = |agent: &&Agent| {
+            agent.image.as_ref().and_then(Image::first_node) == Some(agent.node.as_slice())
+        };
+        let all = clones.iter().map(|at| &self.agents[*at]);
+        let (originals, agents): (Vec<_>, Vec<_>) = all.partition(is_original);
+        let remove = |agent: &&Agent| {
+            // The image also contained the node ID of the Consul agent, which must be unique.
+            let id =
+                agent.path.parent().and_then(|serf| serf.parent()).map(|data| data.join("node-id"));
+            let id = id.filter(|_| agent.path.ends_with("serf/local.snapshot"));
+            Command::remove([&*agent.path].into_iter().chain(id.as_deref()))
+        };
+        let names = listed(agents.iter().map(|agent| agent.name.as_slice()));
+        let (are, each) =
+            if agents.len() == 1 { ("is a clone", "the") } else { ("are clones", "each") };
+        let of = match originals[..] {
+            [original] => shown_name(&original.name),
+            _ => "one disk image".to_owned(),
+        };
+        Trouble {
+            kind: Kind::Clones,
+            text: format!(
+                "{names} {are} of {of}: their files begin with the same lines; stop {each} clone, remove its copied \
+                 files, and start it with the address of a peer"
+            ),
+            fix: joined(agents.iter().map(remove)),
+        }
+    }
+
+    /// Reports a node whose address now belongs to another agent.
+    fn replaced(&self, node: usize, now: &[u8], known_by: &[usize], is_foreign: bool) -> Trouble {
+        let old = self.nodes.name(node);
+        let who = listed(known_by.iter().map(|at| self.agents[*at].name.as_slice()));
+        let know = if known_by.len() == 1 { "knows" } else { "know" };
+        let (addr, now) = (shown_name(self.nodes.addr(node)), shown_name(now));
+        let foreign =
+            if is_foreign { ", possibly of another cluster: do not join them" } else { "" };
+        let commands =
+            known_by.iter().map(|at| prune(self.agents[*at].subject(), [old].into_iter()));
+        Trouble {
+            kind: Kind::ForeignAddress,
+            text: format!(
+                "{who} {know} {} at {addr}, but the agent there is {now} now{foreign}",
+                shown_name(old)
+            ),
+            fix: joined(commands),
+        }
+    }
+
+    /// Returns nodes that share an address, if neither a file nor an answer shows which agent has it.
+    fn same_addresses(&self) -> Vec<Trouble> {
+        let has_file: HashSet<&[u8]> =
+            self.agents.iter().filter_map(|agent| agent.addr.as_deref()).collect();
+        let mut present = Bits::new(self.nodes.len());
+        for agent in self.agents {
+            agent.alive.iter().for_each(|number| _ = present.add(number));
+        }
+        let mut by_addr: HashMap<&[u8], Vec<usize>> = HashMap::new();
+        for number in (0..self.nodes.len()).filter(|number| present.has(*number)) {
+            by_addr.entry(self.nodes.addr(number)).or_default().push(number);
+        }
+        let is_known =
+            |addr: &[u8]| has_file.contains(addr) || self.answers.agent_at(addr).is_some();
+        by_addr.retain(|addr, numbers| numbers.len() > 1 && !is_known(addr));
+        let mut same: Vec<_> = by_addr.into_iter().collect();
+        same.sort_unstable();
+        same.iter()
+            .take(MAX_COMMANDS)
+            .map(|(addr, numbers)| self.same_address(addr, numbers))
+            .collect()
+    }
+
+    fn same_address(&self, addr: &[u8], numbers: &[usize]) -> Trouble {
+        let mut names: Vec<_> = numbers.iter().map(|number| self.nodes.name(*number)).collect();
+        names.sort_unstable();
+        let holds_all = |agent: &&Agent| agent.alive.common(numbers).len() == numbers.len();
+        // In a file with all of them, the last record is the current one.
+        let last = self.agents.iter().find(holds_all);
+        let last = last.and_then(|agent| last_at(agent.subject(), &[addr]).remove(addr));
+        let commands = last.as_ref().map(|last| {
+            let old = |agent: &Agent| {
+                let there = agent.alive.common(numbers).into_iter();
+                let names = there.map(|number| self.nodes.name(number));
+                names.filter(|name| name != last).collect::<Vec<_>>()
+            };
+            let agents = self.agents.iter().map(|agent| (agent, old(agent)));
+            joined(
+                agents
+                    .filter(|(_, old)| !old.is_empty())
+                    .map(|(agent, old)| prune(agent.subject(), old.into_iter())),
+            )
+        });
+        let who = last
+            .map_or_else(String::new, |last| format!(" ({} was recorded last)", shown_name(&last)));
+        Trouble {
+            kind: Kind::SameAddress,
+            text: format!(
+                "{} have the same address {}{who}",
+                listed(names.into_iter()),
+                shown_name(addr)
+            ),
+            fix: commands.flatten(),
+        }
+    }
+}
+
+/// Joins commands into one line; `None` if one of them cannot be written for a shell.
+fn joined(commands: impl Iterator<Item = Option<Command>>) -> Option<Command> {
+    Command::all(commands.take(MAX_COMMANDS))
+}

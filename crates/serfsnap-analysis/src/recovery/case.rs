@@ -1,0 +1,275 @@
+//! The arguments that `doctor` and `recover` share, and the plan for them.
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use cluster_recovery::{Action, Circumstances, Facts, Member, Plan, Step, Verdict};
+use serfsnap_files::archive;
+use serfsnap_files::failure::{CODE, Failure};
+use serfsnap_files::lists::address_map::{Map, moves};
+use serfsnap_files::output::escape::shown_path;
+use serfsnap_files::output::format::Format;
+use serfsnap_files::output::time::now;
+use serfsnap_files::shell::Command;
+
+use super::gather::{Given, directories_and_files, gather};
+use super::journal::Journal;
+use super::places::Configs;
+use super::slips::{self, Mapping};
+use super::view::{self, Unseen};
+use crate::diagnosis::raft_data::data_directory;
+use crate::fleet;
+
+const RECOVER: &str = "serfsnap recover --yes";
+
+/// The arguments that `doctor` and `recover` share.
+#[derive(clap::Args)]
+pub struct Arguments {
+    /// Data directories, or files with the output of `serfsnap facts` (default: the agent of this machine)
+    #[arg(value_name = "DIR")]
+    paths: Vec<OsString>,
+
+    /// Old and new address, host or network, as for `readdress`; may be repeated
+    #[arg(long, value_name = "OLD=NEW", value_parser = with_text)]
+    map: Vec<(String, Map)>,
+
+    /// Read old and new addresses from a file, as `readdress` does
+    #[arg(long, value_name = "FILE")]
+    map_file: Option<OsString>,
+
+    /// A server whose Raft data is gone for good: its node name, id, address or directory; may be repeated
+    #[arg(long, value_name = "SERVER", value_delimiter = ',')]
+    lost: Vec<String>,
+
+    /// Agree to lose all writes after this entry of Raft, if no intact log has them; `doctor` names it
+    #[arg(long, value_name = "ENTRY")]
+    back_to: Option<u64>,
+
+    /// An agent's configuration, a file or a folder; it belongs to DIR, or to its `data_dir`; may be repeated
+    #[arg(long, value_name = "[DIR=]PATH")]
+    config: Vec<OsString>,
+
+    /// Output format
+    #[arg(long, value_enum, default_value_t = Format::Table)]
+    pub format: Format,
+}
+
+/// The agents of one cluster, and the plan for them.
+pub struct Case {
+    pub given: Vec<Given>,
+    pub plan: Plan,
+    /// Whether a recovery has begun this plan, so that the journals have the facts from which it was made.
+    pub is_begun: bool,
+    /// What the edits of the plan leave out in a large fleet.
+    pub unseen: Unseen,
+    /// Whether the operator has named moves.
+    pub(super) has_map: bool,
+    /// The command that carries out the plan, without `--back-to`.
+    pub recover: Command,
+    /// The command for other machines, without `--back-to` and the paths of this one.
+    pub(super) recover_elsewhere: Command,
+    /// The command that shows it, without `--back-to`.
+    pub doctor: Command,
+    /// The entry of `--back-to`.
+    pub back_to: Option<u64>,
+}
+
+impl Arguments {
+    /// Makes a plan; without paths, one for each agent of this machine. `continues` is for `recover`.
+    pub fn cases(&self, continues: bool) -> Result<Vec<Case>, Failure> {
+        let (directories, sheets) = directories_and_files(&self.paths, continues)?;
+        let directories: Vec<_> = directories.iter().map(PathBuf::as_path).collect();
+        let configs = Configs::new(&self.config, &directories)?;
+        let maps: Vec<_> = self.map.iter().map(|(_, map)| map.clone()).collect();
+        let moves = moves(&maps, self.map_file.as_deref(), true)?;
+        // A leader removes a server whose address in Raft differs from the one in gossip.
+        if let Some(name) = moves.first_new_name() {
+            return Err(Failure::told(format!(
+                "the new address `{name}` is no IP address, which Raft needs; correct the map"
+            )));
+        }
+        let mapping = Mapping { moves, flags: maps, has_file: self.map_file.is_some() };
+        let has_map = mapping.is_given();
+        let groups = if self.paths.is_empty() {
+            let found = configs.directories(!self.config.is_empty())?;
+            found.into_iter().map(|path| vec![PathBuf::into_os_string(path)]).collect()
+        } else {
+            vec![self.paths.clone()]
+        };
+        let case = |paths: &Vec<OsString>| {
+            let given = gather(paths, &configs, continues)?;
+            let (plan, unseen, is_begun) = self.plan(&given, &mapping, continues);
+            let (doctor, recover) =
+                (self.command("serfsnap doctor", paths), self.recover_command(paths));
+            let recover_elsewhere = sheets.iter().fold(self.with_choices(RECOVER), Command::file);
+            Ok(Case {
+                given,
+                plan,
+                is_begun,
+                unseen,
+                has_map,
+                recover,
+                recover_elsewhere,
+                doctor,
+                back_to: self.back_to,
+            })
+        };
+        let cases: Vec<_> = groups.iter().map(case).collect::<Result<_, Failure>>()?;
+        if !self.config.is_empty() {
+            let given = cases.iter().flat_map(|case| &case.given);
+            let read: Vec<_> = given.filter_map(|given| given.directory.as_deref()).collect();
+            configs.require_used(&read)?;
+        }
+        Ok(cases)
+    }
+
+    /// Returns the plan, and whether a recovery has begun it. Only with `continues` may that be a finished one.
+    fn plan(&self, given: &[Given], mapping: &Mapping, continues: bool) -> (Plan, Unseen, bool) {
+        let (now, moved) = (now().0 / 1000, |address: &str| mapping.apply(address));
+        let circumstances =
+            Circumstances { lost: &self.lost, now, moved: &moved, reach: &fleet::reach };
+        let plan_for = |facts: &dyn Fn(&Given) -> &Facts| {
+            let agents: Vec<_> =
+                given.iter().map(|given| (given.label.as_str(), facts(given))).collect();
+            view::plan(&agents, &moved, |agents| match self.back_to {
+                Some(index) => Plan::back_to(index, agents, circumstances),
+                None => Plan::new(agents, circumstances),
+            })
+        };
+        let journals = || given.iter().filter_map(|given| given.journal.as_ref());
+        let unfinished = journals().find(|journal| journal.after.is_none());
+        // Folders are numbered, so the last name is that of the newest recovery.
+        let newest = journals().max_by_key(|journal| journal.folder.file_name());
+        let repeats = continues && given.iter().all(|given| !given.has_later_sheet);
+        let begun = unfinished.or(newest.filter(|_| repeats)).and_then(|begun| {
+            let plan = plan_for(&|given| {
+                given.journal_of(&begun.plan).map_or(&given.facts, |journal| &journal.before)
+            });
+            (plan.0.id == begun.plan).then_some(plan)
+        });
+        let is_begun = begun.is_some();
+        let (mut plan, unseen) = begun.unwrap_or_else(|| plan_for(&|given| &given.facts));
+        let interrupted = unfinished.filter(|_| !is_begun).map(|journal| {
+            format!(
+                "an earlier recovery was interrupted; run it again with the same arguments and version, or undo it \
+                 with undo.sh in {}",
+                shown_path(journal.folder.as_os_str())
+            )
+        });
+        if let Some(why) =
+            interrupted.or_else(|| slips::check(given, mapping, now, &mut plan).err())
+        {
+            refuse(&mut plan, why);
+        }
+        (plan, unseen, is_begun)
+    }
+
+    /// Returns the command that carries out the plan. It needs the real directories in place of an archive.
+    fn recover_command(&self, paths: &[OsString]) -> Command {
+        if paths.iter().any(|path| archive::on(Path::new(path)).is_some()) {
+            return self.command(RECOVER, &[]).directories();
+        }
+        self.command(RECOVER, paths)
+    }
+
+    fn command(&self, words: &'static str, paths: &[OsString]) -> Command {
+        let add =
+            |command: Command, path: &OsString| command.option("config", path.as_encoded_bytes());
+        paths.iter().fold(self.config.iter().fold(self.with_choices(words), add), Command::file)
+    }
+
+    /// Returns a command with the flags that are the same on every machine.
+    fn with_choices(&self, words: &'static str) -> Command {
+        let maps = self.map.iter().map(|(text, _)| ("map", text.as_bytes()));
+        let file = self.map_file.iter().map(|path| ("map-file", path.as_encoded_bytes()));
+        let lost = self.lost.iter().map(|word| ("lost", word.as_bytes()));
+        let options = maps.chain(file).chain(lost);
+        options.fold(Command::new(words), |command, (name, value)| command.option(name, value))
+    }
+}
+
+impl Case {
+    /// Judges the servers whose snapshots or directories are among the paths; `None` if there is none.
+    pub fn around<'a>(paths: impl Iterator<Item = &'a Path>) -> Option<Result<Self, Failure>> {
+        let directory = |path: &Path| data_directory(path).unwrap_or_else(|| path.to_owned());
+        let has_raft = |path: &Path| {
+            archive::can_be_named(path)
+                && ["raft", "server/raft"]
+                    .iter()
+                    .any(|raft| archive::has_directory(&path.join(raft)))
+        };
+        let is_wiped =
+            |path: &Path| fs::read_dir(path).is_ok_and(|mut entries| entries.next().is_none());
+        let found: BTreeSet<_> =
+            paths.map(directory).filter(|path| has_raft(path) || is_wiped(path)).collect();
+        if !found.iter().any(|path| has_raft(path)) {
+            return None;
+        }
+        let arguments = Arguments {
+            paths: found.into_iter().map(OsString::from).collect(),
+            map: Vec::new(),
+            map_file: None,
+            lost: Vec::new(),
+            back_to: None,
+            config: Vec::new(),
+            format: Format::Table,
+        };
+        arguments.cases(false).map(|mut cases| cases.pop()).transpose()
+    }
+
+    pub fn exit_code(&self) -> u8 {
+        match self.plan.verdict() {
+            Verdict::Serves | Verdict::Starts => 0,
+            Verdict::Steps => 1,
+            _ => CODE,
+        }
+    }
+
+    /// Returns whether `recover` cannot do a step on any machine. Keys never leave a machine through this tool.
+    pub fn is_by_hand(&self, step: &Step) -> bool {
+        match step.action {
+            Action::Copy { from, .. } => {
+                [from, step.agent].iter().any(|agent| self.given[*agent].directory.is_none())
+            }
+            _ => step.action.file().is_none(),
+        }
+    }
+
+    /// Returns whether `recover` does a step on this machine.
+    pub fn is_here(&self, step: &Step) -> bool {
+        self.given[step.agent].directory.is_some() && !self.is_by_hand(step)
+    }
+
+    /// Returns the path of a file of an agent from its directory.
+    pub fn path(&self, agent: usize, file: &str) -> String {
+        let facts = &self.given[agent].facts;
+        self.plan.product.map_or_else(|| file.to_owned(), |product| facts.path(product, file))
+    }
+
+    pub fn label(&self, member: &Member) -> &str {
+        &self.given[member.agent].label
+    }
+}
+
+impl Given {
+    /// Returns the journal of the directory if it is one of this plan.
+    pub fn journal_of(&self, plan: &str) -> Option<&Journal> {
+        self.journal.as_ref().filter(|journal| journal.plan == plan)
+    }
+}
+
+/// Withdraws a plan, with the choices that it offers: they were made for wrong arguments.
+fn refuse(plan: &mut Plan, why: String) {
+    (plan.refusal, plan.fallback) = (Some(why), None);
+    plan.steps.clear();
+    plan.sides.clear();
+    plan.unconfirmed_losses.clear();
+    plan.unconfirmed_moves.clear();
+}
+
+/// Parses an entry of the map, and keeps its text for the suggested command.
+fn with_text(text: &str) -> Result<(String, Map), String> {
+    Ok((text.to_owned(), text.parse()?))
+}

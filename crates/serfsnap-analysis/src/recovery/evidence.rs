@@ -1,0 +1,118 @@
+//! What a verdict rests on: two sentences, and the table of the servers.
+
+use cluster_recovery::{Member, Missing, Raft, Role};
+use serfsnap_files::output::escape::{count, shown};
+use serfsnap_files::output::time::utc;
+use snapshot_engine::UnixMillis;
+use unicode_width::UnicodeWidthStr;
+
+use super::case::Case;
+
+/// The number of characters of an id that are shown. `--lost` accepts as few.
+const ID_CHARS: usize = 8;
+
+/// Says which files were seen, and which addresses are assumed.
+pub(super) fn basis(case: &Case) -> Vec<String> {
+    if case.plan.agents.is_empty() {
+        return Vec::new();
+    }
+    let members = || case.plan.agents.iter();
+    let clients = members().filter(|member| member.role == Role::Client).count();
+    let servers = case.plan.agents.len() - clients;
+    let agents = [(servers, "server"), (clients, "client")].into_iter().filter(|(n, _)| *n > 0);
+    let agents: Vec<_> = agents.map(|(number, noun)| count(number as u64, noun)).collect();
+    let unseen = match case.plan.missing.len() as u64 {
+        0 => String::new(),
+        number => format!(" They lack the log of {}.", count(number, "voter")),
+    };
+    let sheets = || case.given.iter().filter(|given| given.directory.is_none());
+    let age = match sheets().map(|given| given.time).min() {
+        None => "as they are now".to_owned(),
+        Some(None) => "as of facts without a time".to_owned(),
+        Some(Some(time)) => format!("as of facts from {} or later", time_text(time)),
+    };
+    let place = if case.has_map {
+        "where --map puts it, or else where it last ran"
+    } else {
+        "where it last ran"
+    };
+    vec![
+        format!("This rests on the files of {}, {age}.{unseen}", agents.join(" and ")),
+        format!("It assumes that each agent starts {place}."),
+    ]
+}
+
+/// Returns the lines of a table of the servers. The column of times is left out if no log has one.
+pub(super) fn servers(case: &Case) -> Vec<String> {
+    let members = case.plan.agents.iter().filter(|member| member.role != Role::Client);
+    let mut rows: Vec<_> = members.map(|member| row(case, member)).collect();
+    // A wiped server has at most its name to show which voter it was.
+    let is_given = |voter: &Missing| {
+        let is_it = |it: &Member| {
+            it.id.as_ref() == Some(&voter.id) || voter.name.as_ref() == Some(&it.title)
+        };
+        case.plan.agents.iter().any(is_it)
+    };
+    for voter in case.plan.missing.iter().filter(|voter| !is_given(voter)) {
+        let name = voter.name.as_deref().unwrap_or("-");
+        let cells = [name, &voter.address, &short(&voter.id), "voter", "-", "not here", ""];
+        rows.push(cells.map(|cell| shown(cell.as_bytes())));
+    }
+    if rows.is_empty() {
+        return Vec::new();
+    }
+    let time = if rows.iter().any(|[.., time]| !time.is_empty()) { "written" } else { "" };
+    rows.insert(
+        0,
+        ["name", "address", "id", "role", "term", "last entry", time].map(str::to_owned),
+    );
+    let width = |column: usize| rows.iter().map(|row| row[column].width()).max().unwrap_or(0);
+    let line = |row: &[String; 7]| {
+        let pad = |(at, cell): (usize, &String)| {
+            format!("{cell}{}", " ".repeat(width(at) - cell.width()))
+        };
+        row.iter().enumerate().map(pad).collect::<Vec<_>>().join("  ").trim_end().to_owned()
+    };
+    rows.iter().map(line).collect()
+}
+
+/// Formats a Unix time in seconds.
+pub fn time_text(seconds: u64) -> String {
+    utc(UnixMillis(seconds.saturating_mul(1000)))
+}
+
+fn row(case: &Case, member: &Member) -> [String; 7] {
+    let facts = &case.given[member.agent].facts;
+    let details = &facts.details.raft;
+    let (term, entry, time) = match (&facts.raft, &details.snapshot) {
+        (Raft::Log(log), _) => (Some(log.last.term), log.last.index.to_string(), details.last_time),
+        (Raft::Damaged(_), Some(snapshot)) => {
+            (Some(snapshot.at.term), format!("{} (snapshot)", snapshot.at.index), snapshot.time)
+        }
+        (Raft::Damaged(_), None) => (None, "damaged".to_owned(), None),
+        (Raft::Empty, _) => (None, "no log".to_owned(), None),
+        _ => (None, "unknown".to_owned(), None),
+    };
+    let role = match member.role {
+        Role::Voter => "voter",
+        Role::NonVoter => "non-voter",
+        _ => "-",
+    };
+    let or_dash = |text: Option<String>| {
+        text.filter(|text| !text.is_empty()).unwrap_or_else(|| "-".to_owned())
+    };
+    [
+        member.title.clone(),
+        or_dash(member.address.clone()),
+        or_dash(member.id.as_deref().map(short)),
+        role.to_owned(),
+        or_dash(term.map(|term| term.to_string())),
+        entry,
+        time.map(time_text).unwrap_or_default(),
+    ]
+    .map(|cell| shown(cell.as_bytes()))
+}
+
+fn short(id: &str) -> String {
+    id.chars().take(ID_CHARS).collect()
+}

@@ -1,0 +1,430 @@
+//! Turns the arguments into facts: of directories on this machine, and from files for those on others.
+
+use std::collections::HashSet;
+use std::ffi::{OsStr, OsString};
+use std::fs::File;
+use std::io::{self, BufRead, Read};
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
+
+use cluster_recovery::read::{self, DirectoryError, Settings};
+use cluster_recovery::{Facts, Product};
+use memchr::memmem;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use serfsnap_files::archive;
+use serfsnap_files::failure::Failure;
+use serfsnap_files::layout::{JOURNAL, UNDO_FOLDER};
+use serfsnap_files::limits::check_memory_to_parse;
+use serfsnap_files::lists::list::List;
+use serfsnap_files::output::escape::shown_path;
+use serfsnap_files::output::progress::Progress;
+use serfsnap_files::output::time::now;
+use serfsnap_files::snapshot::input::why_not_open;
+use serfsnap_files::system::files::canonicalize;
+
+use super::journal::Journal;
+use super::places::Configs;
+use super::snapshot::{self, Snapshot};
+use super::{long_lists, packed};
+use crate::fleet::map_in_parallel;
+
+/// The version of the JSON of `facts`. Another one is refused, because a plan must know all facts.
+const VERSION: u64 = 1;
+
+/// The maximum number of arguments that are read one after another. Each server's log is read by several threads.
+const MAX_SERVERS: usize = 9;
+
+/// The maximum length of a line of facts that is parsed alone, which is enough for 100,000 nodes.
+const MAX_LINE_BYTES: u64 = 8 * 1024 * 1024;
+
+/// An agent that the command line names.
+pub struct Given {
+    /// The argument.
+    pub label: String,
+    /// Its facts. Those of a client may be [packed](long_lists), also in the journals.
+    pub facts: Facts,
+    /// Its directory, if that is on this machine.
+    pub directory: Option<PathBuf>,
+    /// The recovery that has last changed the directory, unless the agent has run since.
+    pub journal: Option<Journal>,
+    /// The newest recovery of the directory, if its files have changed since.
+    pub(super) past: Option<Journal>,
+    /// The Unix time, in seconds, at which the facts were gathered. Those of version 0.2.0 have none.
+    pub time: Option<u64>,
+    /// Whether a file of facts describes it, so that other machines can make the same plan.
+    pub(super) has_sheet: bool,
+    /// Whether that file was made after the recovery of the journal. Other machines then know nothing of that plan.
+    pub(super) has_later_sheet: bool,
+}
+
+/// The output of `facts`.
+#[derive(Serialize, Deserialize)]
+pub struct Sheet {
+    serfsnap_facts: u64,
+    /// The Unix time, in seconds. It is not among the facts, so it changes neither a comparison nor a plan.
+    time: Option<u64>,
+    #[serde(flatten)]
+    facts: Facts,
+}
+
+impl Sheet {
+    pub fn new(facts: &Facts) -> Self {
+        let facts = long_lists::unpacked(facts).into_owned();
+        Self { serfsnap_facts: VERSION, time: Some(now().0 / 1000), facts }
+    }
+
+    fn packed(mut self) -> Self {
+        long_lists::pack(&mut self.facts);
+        self
+    }
+}
+
+/// Reads directories, archives of them, and files of facts. Facts of a directory on this machine must still be true.
+///
+/// With `continues`, they may also be from before a recovery that has changed the directory.
+pub fn gather(
+    paths: &[OsString],
+    configs: &Configs,
+    continues: bool,
+) -> Result<Vec<Given>, Failure> {
+    let (named, files) = directories_and_files(paths, continues)?;
+    let mut all = Vec::new();
+    let read = read_all(&files, |file| size_bytes(Path::new(file)), |file| sheets(file))?;
+    for (file, sheets) in files.iter().zip(read) {
+        for Sheet { facts, time, .. } in sheets {
+            let label = shown_path(file);
+            all.push(Given {
+                label,
+                facts,
+                directory: None,
+                journal: None,
+                past: None,
+                time,
+                has_sheet: true,
+                has_later_sheet: false,
+            });
+        }
+    }
+    let host = host()?;
+    let mut directories: Vec<_> = named.clone();
+    if directories.is_empty() {
+        let here = all.iter().filter(|given| given.facts.host == host);
+        directories.extend(
+            here.map(|given| PathBuf::from(&given.facts.directory)).filter(|path| path.is_dir()),
+        );
+    }
+    let (mut places, mut different) = (HashSet::new(), Vec::new());
+    for path in directories {
+        let place = absolute(&path)?;
+        if places.insert(place.clone()) {
+            let is_here = |facts: &Facts| facts.host == host && facts.directory == place;
+            let sheets: Vec<_> = (0..all.len()).filter(|at| is_here(&all[*at].facts)).collect();
+            different.push((path, sheets));
+        }
+    }
+    let read = read_all(
+        &different,
+        |(path, _)| snapshot_bytes(path),
+        |(path, sheets)| {
+            let sheets = sheets.iter().map(|at| (*at, &all[*at]));
+            directory_of_sheet(path, configs.of(path), sheets, continues)
+        },
+    )?;
+    for (sheet, own) in read {
+        match sheet {
+            Some(at) if named.is_empty() => all[at] = Given { label: all[at].label.clone(), ..own },
+            Some(at) => all[at] = own,
+            None => all.push(own),
+        }
+    }
+    let mut unique: Vec<Given> = Vec::new();
+    for given in all {
+        // A comparison of whole facts can copy them, which is too slow for each pair of a fleet.
+        let is_same = |other: &Facts| {
+            (&other.host, &other.directory) == (&given.facts.host, &given.facts.directory)
+                && other.matches(&given.facts)
+        };
+        if !unique.iter().any(|other| is_same(&other.facts)) {
+            unique.push(given);
+        }
+    }
+    Ok(unique)
+}
+
+/// Reads a directory, and returns which of the numbered facts with its host name and path describes it.
+///
+/// Several machines can have the same name and path. Then the content decides.
+fn directory_of_sheet<'a>(
+    path: &Path,
+    settings: Option<&Settings>,
+    sheets: impl Iterator<Item = (usize, &'a Given)>,
+    continues: bool,
+) -> Result<(Option<usize>, Given), Failure> {
+    let mut stale = None;
+    for (at, given) in sheets {
+        let mut own = directory(path, settings, Some(&given.facts))?;
+        let is_before = |journal: &Journal| {
+            (continues || journal.after.is_none()) && journal.before.matches(&given.facts)
+        };
+        let is_from_before = own.journal.as_ref().is_some_and(is_before);
+        if own.facts.matches(&given.facts) || is_from_before {
+            own.has_later_sheet = own.journal.is_some() && !is_from_before;
+            // Every machine must judge alike: the age of the facts, and the name if older facts do not show a new one.
+            (own.time, own.has_sheet) = (given.time, true);
+            if given.facts.details.gossip.newcomer.is_none() {
+                own.facts.details.gossip.newcomer = None;
+            }
+            return Ok((Some(at), own));
+        }
+        stale = Some(&given.label);
+    }
+    match stale {
+        None => Ok((None, directory(path, settings, None)?)),
+        Some(file) => Err(Failure::told(format!(
+            "{file}: these facts no longer match {}; run `serfsnap facts` again on every machine",
+            shown_path(path.as_os_str())
+        ))),
+    }
+}
+
+/// Reads files or directories, those of a fleet in parallel, with a progress bar. Returns the first error in their order.
+fn read_all<T: Sync, R: Send>(
+    items: &[T],
+    size_bytes: impl Fn(&T) -> u64 + Sync,
+    read: impl Fn(&T) -> Result<R, Failure> + Sync,
+) -> Result<Vec<R>, Failure> {
+    if items.len() <= MAX_SERVERS {
+        return items.iter().map(read).collect();
+    }
+    let progress = Mutex::new(Progress::new(Some(items.iter().map(&size_bytes).sum())));
+    let read = |item: &T| {
+        let found = read(item);
+        let size = usize::try_from(size_bytes(item)).unwrap_or(usize::MAX);
+        progress.lock().unwrap_or_else(PoisonError::into_inner).advance(size);
+        found
+    };
+    map_in_parallel(items, read).into_iter().collect()
+}
+
+/// Returns the size of the gossip snapshot in a directory, for the progress bar.
+fn snapshot_bytes(directory: &Path) -> u64 {
+    let names = ["serf/local.snapshot", "serf/snapshot", "server/serf/snapshot"];
+    names.iter().map(|name| size_bytes(&directory.join(name))).sum()
+}
+
+/// Returns the size of a file, for the progress bar. An error is reported when the file is read.
+fn size_bytes(file: &Path) -> u64 {
+    file.metadata().map_or(0, |metadata| metadata.len())
+}
+
+/// Separates the directories, also those in archives, from the other arguments. `recover` takes no archives.
+pub(super) fn directories_and_files(
+    paths: &[OsString],
+    is_for_recover: bool,
+) -> Result<(Vec<PathBuf>, Vec<&OsString>), Failure> {
+    let (mut directories, mut files) = (Vec::new(), Vec::new());
+    for argument in paths {
+        let path = Path::new(argument);
+        if path.is_dir() {
+            directories.push(path.to_owned());
+        } else if is_for_recover && archive::on(path).is_some() {
+            return Err(Failure::told(format!(
+                "{}: an archive cannot be changed; name the agents' data directories, or unpack it first",
+                shown_path(argument)
+            )));
+        } else if let Some(packed) = packed::directories(path)? {
+            directories.extend(packed);
+        } else {
+            files.push(argument);
+        }
+    }
+    Ok((directories, files))
+}
+
+/// Reads a directory. Without `settings`, what they would show is taken from `earlier` facts.
+pub fn directory(
+    path: &Path,
+    settings: Option<&Settings>,
+    earlier: Option<&Facts>,
+) -> Result<Given, Failure> {
+    let label = shown_path(path.as_os_str());
+    let is_packed = archive::is_directory(path);
+    if !is_packed && archive::on(path).is_some() {
+        return Err(Failure::told(format!(
+            "{label}: facts are those of a directory on this machine; `doctor` takes an archive itself"
+        )));
+    }
+    let mut facts = read::directory_in(packed::files(path), path, settings).map_err(|error| {
+        Failure::told(match error {
+            DirectoryError::Io { path, source } if is_packed => {
+                format!("{}: {source}", shown_path(path.as_os_str()))
+            }
+            DirectoryError::Io { path, source } => why_not_open(path.as_os_str(), &source),
+            DirectoryError::NoAgent => {
+                format!("{label}: not a data directory: {error}; name the agent's data_dir")
+            }
+            error => error.to_string(),
+        })
+    })?;
+    (facts.host, facts.directory) = (host()?, absolute(path)?);
+    if let Some(earlier) = earlier.filter(|earlier| settings.is_none() && earlier.config.is_some())
+    {
+        facts.config.clone_from(&earlier.config);
+        // Without the configuration, nothing is checked in a wiped directory, and a former server seems to be one.
+        if facts.product.is_none() || facts.is_server != earlier.is_server {
+            facts.details.owners.clone_from(&earlier.details.owners);
+        }
+        facts.product = facts.product.or(earlier.product);
+        facts.is_server = earlier.is_server;
+    }
+    let mut journal = if is_packed { packed_journal(path)? } else { Journal::newest(path)? };
+    if let Some(journal) = &mut journal {
+        super::undo_record::refuse_if_interrupted(journal)?;
+        journal.after.iter_mut().chain([&mut journal.before]).for_each(long_lists::pack);
+        journal.complete(&mut facts);
+    }
+    add_gossip(&mut facts, path, is_packed)?;
+    let (journal, past) = match journal {
+        Some(journal) if !journal.explains(&facts) => (None, Some(journal)),
+        journal => (journal, None),
+    };
+    Ok(Given {
+        label,
+        facts,
+        directory: Some(path.into()),
+        journal,
+        past,
+        time: Some(now().0 / 1000),
+        has_sheet: false,
+        has_later_sheet: false,
+    })
+}
+
+/// Adds what the gossip snapshots of a directory show.
+fn add_gossip(facts: &mut Facts, directory: &Path, is_packed: bool) -> Result<(), Failure> {
+    let Some(product) = facts.product else { return Ok(()) };
+    let mut read = |name: &str| {
+        let is_lan = name != Product::WAN_SNAPSHOT;
+        let name = facts.path(product, name);
+        let snapshot = gossip(&directory.join(&name), is_packed, facts, is_lan)?;
+        if snapshot.is_poisoned {
+            let text = format!("{name} has a poisoned clock; `serfsnap check` shows the fix");
+            facts.warnings.push(text);
+        }
+        Ok::<_, Failure>(snapshot)
+    };
+    let (lan, wan) = (read(product.snapshot())?, read(Product::WAN_SNAPSHOT)?);
+    let details = &mut facts.details.gossip;
+    (details.is_utf16, details.is_wan_utf16) = (lan.is_utf16, wan.is_utf16);
+    (facts.gossip, facts.wan_gossip, details.newcomer) = (lan.gossip, wan.gossip, lan.newcomer);
+    Ok(())
+}
+
+/// Reads a snapshot. A missing one is empty.
+fn gossip(file: &Path, is_packed: bool, facts: &Facts, is_lan: bool) -> Result<Snapshot, Failure> {
+    let empty = || snapshot::read(io::empty(), facts, is_lan);
+    if is_packed {
+        let read = packed::open(file)
+            .and_then(|found| found.map_or_else(empty, |it| snapshot::read(it, facts, is_lan)));
+        return read
+            .map_err(|why| Failure::told(format!("{}: {why}", shown_path(file.as_os_str()))));
+    }
+    let read = if file.is_file() {
+        File::open(file).and_then(|file| snapshot::read(file, facts, is_lan))
+    } else {
+        file.try_exists().and_then(|_| empty())
+    };
+    read.map_err(|error| Failure::told(why_not_open(file.as_os_str(), &error)))
+}
+
+/// Reads the newest journal of a directory in an archive.
+fn packed_journal(directory: &Path) -> Result<Option<Journal>, Failure> {
+    let all = directory.join(UNDO_FOLDER);
+    let is_journal =
+        |path: &PathBuf| path.ends_with(JOURNAL) && path.ancestors().nth(2) == Some(&all);
+    let Some(path) = archive::entries_below(&all).into_iter().filter(is_journal).max() else {
+        return Ok(None);
+    };
+    let read = || -> io::Result<Journal> {
+        let file = packed::open(&path)?.ok_or(io::ErrorKind::NotFound)?;
+        Ok(serde_json::from_reader(io::BufReader::new(file))?)
+    };
+    let journal = read().map_err(|why| {
+        let shown = shown_path(path.as_os_str());
+        Failure::told(format!("{shown}: cannot read the record of an earlier recovery: {why}"))
+    })?;
+    Ok(Some(Journal { folder: path.with_file_name(""), ..journal }))
+}
+
+/// Reads a file with the output of `facts`, of one machine or of several.
+fn sheets(path: &OsStr) -> Result<Vec<Sheet>, Failure> {
+    if let Some(sheets) = unchanged_sheets(path) {
+        return Ok(sheets);
+    }
+    let shown = shown_path(path);
+    let refused = |why: &dyn std::fmt::Display| Failure::told(format!("{shown}: {why}"));
+    let neither = || refused(&"neither a data directory nor the output of `serfsnap facts`");
+    let list = List::read_file(path)?;
+    if list.is_empty() {
+        return Err(refused(
+            &"the file is empty; check that `serfsnap facts` has run on its machine",
+        ));
+    }
+    // `ssh` and `kubectl exec` can add lines of their own.
+    let among_text = || {
+        let rows =
+            list.rows().filter(|(_, row)| memmem::find(row, b"\"serfsnap_facts\"").is_some());
+        let values: Option<Vec<Value>> =
+            rows.map(|(_, row)| serde_json::from_slice(row).ok()).collect();
+        values.filter(|values| !values.is_empty())
+    };
+    let values = match list.json() {
+        Ok(Some(values)) => Some(values),
+        other => {
+            among_text().map_or(other, |values| Ok(Some(values))).map_err(|why| refused(&why))?
+        }
+    };
+    let sheet = |value: Value| match value.get("serfsnap_facts").and_then(Value::as_u64) {
+        Some(VERSION) => serde_json::from_value(value).map(Sheet::packed).map_err(|why| {
+            refused(&format_args!("damaged facts: {why}; run `serfsnap facts` again"))
+        }),
+        Some(_) => Err(refused(
+            &"another version of serfsnap wrote these facts; use the same on all machines",
+        )),
+        None => Err(neither()),
+    };
+    values.filter(|values| !values.is_empty()).ok_or_else(neither)?.into_iter().map(sheet).collect()
+}
+
+/// Reads a file that has nothing but lines as `facts` prints them, in the memory for one line.
+///
+/// Returns `None` for any other file, and after any error. The caller then reads it again, and reports what is wrong.
+fn unchanged_sheets(path: &OsStr) -> Option<Vec<Sheet>> {
+    // A pipe cannot be read again.
+    if path == "-" || !Path::new(path).is_file() {
+        return None;
+    }
+    let mut file = io::BufReader::new(File::open(path).ok()?);
+    let (mut sheets, mut line) = (Vec::new(), Vec::new());
+    while file.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', &mut line).ok()? > 0 {
+        check_memory_to_parse(&line).ok()?;
+        let sheet: Sheet = serde_json::from_slice(&line).ok()?;
+        sheets.push((sheet.serfsnap_facts == VERSION).then(|| sheet.packed())?);
+        line.clear();
+    }
+    (!sheets.is_empty()).then_some(sheets)
+}
+
+fn host() -> Result<String, Failure> {
+    let name = hostname::get()
+        .map_err(|error| Failure::told(format!("this machine has no name: {error}")))?;
+    Ok(name.to_string_lossy().into_owned())
+}
+
+fn absolute(path: &Path) -> Result<String, Failure> {
+    let path =
+        if archive::is_directory(path) { std::path::absolute(path) } else { canonicalize(path) }
+            .map_err(|error| Failure::told(why_not_open(path.as_os_str(), &error)))?;
+    Ok(path.to_string_lossy().into_owned())
+}

@@ -1,0 +1,93 @@
+//! The record of a recovery in a data directory, from which an interrupted one continues.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use cluster_recovery::{Facts, Log, PeersFile, Raft, Server};
+use serde::{Deserialize, Serialize};
+use serfsnap_files::failure::Failure;
+use serfsnap_files::layout::{JOURNAL, UNDO_FOLDER};
+use serfsnap_files::output::escape::shown_path;
+
+/// The newest recovery of a directory.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Journal {
+    /// The id of the plan.
+    pub plan: String,
+    /// The facts from which the plan was made.
+    pub before: Facts,
+    /// The servers of the `peers.json` that the plan gives this directory.
+    pub peers: Option<Vec<Server>>,
+    /// The facts after the last step; `None` until then.
+    pub after: Option<Facts>,
+    /// What an undo needs. Version 0.2.0 has it only in `undo.sh`.
+    pub undo: Option<super::undo_record::Record>,
+    /// The folder with the journal and the old files.
+    #[serde(skip)]
+    pub folder: PathBuf,
+}
+
+impl Journal {
+    /// Reads the newest journal. A folder without one is from a recovery that was undone, or that changed nothing.
+    pub fn newest(directory: &Path) -> Result<Option<Self>, Failure> {
+        let all = directory.join(UNDO_FOLDER);
+        let failed = |path: &Path, error: &dyn std::fmt::Display| {
+            let shown = shown_path(path.as_os_str());
+            Failure::told(format!(
+                "{shown}: cannot read the record of an earlier recovery: {error}"
+            ))
+        };
+        let entries = fs::read_dir(&all).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+        let folders = match entries {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            entries => entries.map_err(|error| failed(&all, &error))?,
+        };
+        let journals = folders.iter().map(|entry| entry.path().join(JOURNAL));
+        let Some(path) = journals.filter(|path| path.is_file()).max() else { return Ok(None) };
+        let file = fs::File::open(&path).map_err(|error| failed(&path, &error))?;
+        let journal: Self = serde_json::from_reader(io::BufReader::new(file))
+            .map_err(|error| failed(&path, &error))?;
+        Ok(Some(Self { folder: path.with_file_name(""), ..journal }))
+    }
+
+    /// Adds what the files alone do not show: that a wiped directory is a server's, and whose `peers.json` it has.
+    pub fn complete(&self, facts: &mut Facts) {
+        facts.is_server |= self.before.is_server && facts.raft == Raft::Empty;
+        // A second recovery keeps the file of the first one, if that is still right.
+        let is_inherited = |servers: &Vec<Server>| matches!(&self.before.peers_file, Some(PeersFile::Planned(planned)) if planned == servers);
+        if let Some(PeersFile::Servers(servers)) = &facts.peers_file
+            && (self.peers.as_ref() == Some(servers) || is_inherited(servers))
+            && self.has_same_log(facts)
+        {
+            facts.peers_file = Some(PeersFile::Planned(servers.clone()));
+        }
+    }
+
+    /// Returns whether nothing but this recovery has changed the directory since `before`.
+    pub(super) fn explains(&self, now: &Facts) -> bool {
+        let is_untouched =
+            || !now.is_running && (self.has_same_log(now) || now.raft == Raft::Empty);
+        self.after.as_ref().map_or_else(is_untouched, |after| after.matches(now))
+    }
+
+    /// Returns whether the log is the one from before, or the empty one with which the server goes back to a snapshot.
+    fn has_same_log(&self, now: &Facts) -> bool {
+        let snapshot = self.before.details.raft.snapshot.as_ref().map(|snapshot| snapshot.at);
+        let is_at_snapshot =
+            |log: &Log| Some(log.last) == snapshot && log.current_term == log.last.term;
+        // Until all damaged snapshots have moved away, the reason of the damage can change.
+        let is_salvaged = matches!(self.before.raft, Raft::Damaged(_))
+            && now.details.raft.snapshot == self.before.details.raft.snapshot
+            && now.log().map_or(snapshot.is_some(), is_at_snapshot);
+        now.raft == self.before.raft || is_salvaged
+    }
+
+    pub fn to_bytes(&self) -> io::Result<Vec<u8>> {
+        let mut whole = self.clone();
+        for facts in whole.after.iter_mut().chain([&mut whole.before]) {
+            *facts = super::long_lists::unpacked(facts).into_owned();
+        }
+        Ok(serde_json::to_vec(&whole)?)
+    }
+}

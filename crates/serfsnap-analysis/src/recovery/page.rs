@@ -1,0 +1,269 @@
+//! A plan in words, for the terminal and for `report`.
+
+use std::path::PathBuf;
+
+use cluster_recovery::{Action, Fallback, Kind, Member, Product, Side, Step, Store, Turn, Verdict};
+use serfsnap_files::output::escape::{count, shown};
+use serfsnap_files::shell::Command;
+
+use super::case::Case;
+use super::evidence::{self, time_text};
+use crate::diagnosis::pool::Pool;
+
+/// A title, which may be empty, and its lines, in which all text from files is escaped.
+pub struct Section {
+    pub title: String,
+    pub lines: Vec<String>,
+}
+
+/// Says what a recovery has done here.
+pub fn done(case: &Case) -> String {
+    let done = case.plan.steps.iter().filter(|step| case.is_here(step)).count() as u64;
+    let said = if done == 0 {
+        "Nothing to change here".to_owned()
+    } else {
+        format!("Done: {}", count(done, "step"))
+    };
+    if case.plan.steps.is_empty() { said } else { format!("{said} (plan {})", case.plan.id) }
+}
+
+/// Says how to undo a recovery that has these folders, and what remains to do.
+pub fn rest(case: &Case, undo: &[PathBuf]) -> [Section; 3] {
+    let undo =
+        undo.iter().map(|folder| Command::new("sh").file(folder.join("undo.sh")).to_string());
+    let has_servers = case.plan.agents.iter().any(|member| member.turn != Turn::Client);
+    let until = if has_servers { " until the cluster serves" } else { "" };
+    let rest = steps(case, |step| !case.is_here(step));
+    [
+        section("To undo them, with the agents stopped", undo),
+        on_other_machines(case),
+        section(&format!("What remains{until}"), rest),
+    ]
+}
+
+/// Says what to run on the machines that have further steps.
+fn on_other_machines(case: &Case) -> Section {
+    let title = if case.given.iter().all(|given| given.has_sheet) {
+        "On each other machine, run this with the same facts, and compare the plan's id"
+    } else {
+        "Copy the output of `serfsnap facts` of this machine to each other one, and run this there with that file added"
+    };
+    let command = with_back_to(case.recover_elsewhere.clone(), case.back_to);
+    section(title, is_elsewhere(case).then(|| command.to_string()))
+}
+
+/// Returns the first line, which says whether the cluster will serve.
+pub fn headline(case: &Case) -> String {
+    let product = case.plan.product.map_or(String::new(), |product| format!("{} ", product.name()));
+    let has_servers = case.plan.agents.iter().any(|member| member.turn != Turn::Client);
+    let has_no_quorum = case.plan.causes.iter().any(|cause| cause.kind == Kind::NoQuorum);
+    match case.plan.verdict() {
+        Verdict::Serves => format!("The {product}cluster will serve: just start the agents"),
+        Verdict::Starts => {
+            format!("The {product}clients can start; whether their servers serve is not checked")
+        }
+        Verdict::Steps if has_no_quorum => {
+            format!("The {product}cluster will not serve: it cannot keep a leader")
+        }
+        Verdict::Steps if !has_servers => format!("The {product}clients are not ready to start"),
+        Verdict::Steps if case.plan.steps.is_empty() => {
+            format!("The {product}cluster will serve if its servers start in order")
+        }
+        Verdict::Steps => format!("The {product}cluster is not ready to serve"),
+        _ => format!("Cannot judge whether the {product}cluster will serve"),
+    }
+}
+
+/// Returns what follows the headline. Some sections have no lines.
+pub fn sections(case: &Case, suggests: bool) -> Vec<Section> {
+    let plan = &case.plan;
+    let escaped = |text: &String| shown(text.as_bytes());
+    let causes = plan.causes.iter().map(|cause| escaped(&cause.text));
+    let is_refused = plan.refusal.is_some();
+    let is_automatic = plan.steps.iter().any(|step| !case.is_by_hand(step));
+    let place = if is_elsewhere(case) {
+        format!(" of plan {}, run on each machine", plan.id)
+    } else {
+        String::new()
+    };
+    // What is wrong, and then what to do.
+    let why = plan.refusal.iter().flat_map(|text| text.splitn(2, "; "));
+    let mut sections = vec![
+        section("", evidence::basis(case)),
+        section("Servers", evidence::servers(case)),
+        section("Why", why.map(|line| shown(line.as_bytes()))),
+    ];
+    if is_refused {
+        sections.extend(ways_on(case));
+    }
+    sections.extend([
+        section(if is_refused { "Found so far" } else { "Cause" }, causes),
+        section("Steps", if is_refused { Vec::new() } else { steps(case, |_| true) }),
+        section(
+            &format!("To make the changes{place}"),
+            (suggests && is_automatic)
+                .then(|| with_back_to(case.recover.clone(), case.back_to).to_string()),
+        ),
+        section("Warnings", plan.warnings.iter().map(escaped)),
+        section("Not checked", plan.not_checked.iter().map(escaped)),
+    ]);
+    sections
+}
+
+/// Returns the commands with the flags that would end a refusal, each under its condition.
+fn ways_on(case: &Case) -> Vec<Section> {
+    let plan = &case.plan;
+    if !plan.sides.is_empty() {
+        let way = |side: &Side| {
+            let members = plan.agents.iter().filter(|member| side.keep.contains(&member.agent));
+            let title =
+                format!("To keep the data of {}", listed(members.map(|it| it.title.as_str())));
+            let command = with_all(case.doctor.clone(), "lost", &side.lost);
+            section(&title, [with_back_to(command, side.back_to.or(case.back_to)).to_string()])
+        };
+        return plan.sides.iter().map(way).collect();
+    }
+    let doctor = with_back_to(case.doctor.clone(), case.back_to);
+    if !plan.unconfirmed_moves.is_empty() {
+        let moves = plan.unconfirmed_moves.iter().map(|(old, new)| format!("{old}={new}"));
+        return vec![section("If they have moved", [with_all(doctor, "map", moves).to_string()])];
+    }
+    if !plan.unconfirmed_losses.is_empty() {
+        let command = with_all(doctor, "lost", &plan.unconfirmed_losses);
+        return vec![section("Only if that data is gone for good", [command.to_string()])];
+    }
+    plan.fallback.iter().map(|fallback| way_back(case, fallback)).collect()
+}
+
+/// Says how to go back to a snapshot.
+fn way_back(case: &Case, fallback: &Fallback) -> Section {
+    let index = fallback.at.index;
+    let time = fallback.time.map(|time| format!(" of {}", time_text(time))).unwrap_or_default();
+    let title = format!("To go back to entry {index}{time}, and lose all later writes");
+    if fallback.store == Store::Bolt {
+        return section(&title, [with_back_to(case.recover.clone(), Some(index)).to_string()]);
+    }
+    let given = &case.given[fallback.agent];
+    let folder =
+        format!("{}/{}", given.facts.directory, case.path(fallback.agent, &fallback.folder));
+    let program =
+        if case.plan.product == Some(Product::Nomad) { "nomad operator" } else { "consul" };
+    let steps = [
+        shown(
+            format!(
+                "1. Copy meta.json and state.bin from {}:{folder} into an empty folder",
+                given.facts.host
+            )
+            .as_bytes(),
+        ),
+        "2. There: sha256sum meta.json state.bin > SHA256SUMS".to_owned(),
+        "3. There: tar -b1 -czf backup.snap meta.json state.bin SHA256SUMS".to_owned(),
+        "4. On every server, move the folder raft away, and start the servers as a new cluster"
+            .to_owned(),
+        format!("5. {program} snapshot restore backup.snap"),
+    ];
+    section(&format!("{title} (these steps were not run on a server with raft/wal)"), steps)
+}
+
+fn with_back_to(command: Command, index: Option<u64>) -> Command {
+    with_all(command, "back-to", index.map(|index| index.to_string()))
+}
+
+fn with_all(
+    command: Command,
+    name: &'static str,
+    values: impl IntoIterator<Item = impl AsRef<str>>,
+) -> Command {
+    values
+        .into_iter()
+        .fold(command, |command, value| command.option(name, value.as_ref().as_bytes()))
+}
+
+/// Returns whether `recover` has steps on another machine.
+fn is_elsewhere(case: &Case) -> bool {
+    case.plan.steps.iter().any(|step| !case.is_by_hand(step) && !case.is_here(step))
+}
+
+/// Numbers the wanted steps by machine, then the start, then the joins.
+fn steps(case: &Case, is_wanted: impl Fn(&Step) -> bool) -> Vec<String> {
+    let (mut lines, mut number) = (Vec::new(), 0);
+    let mut add = |heading: String, texts: Vec<String>| {
+        let indent = if heading.is_empty() { "" } else { "  " };
+        lines.extend((!texts.is_empty() && !heading.is_empty()).then_some(heading));
+        for text in texts {
+            number += 1;
+            lines.push(format!("{indent}{number}. {text}"));
+        }
+    };
+    let of = |member: &Member, joins: bool| {
+        let own =
+            case.plan.steps.iter().filter(|step| step.agent == member.agent && is_wanted(step));
+        let own = own.filter(|step| matches!(step.action, Action::Join { .. }) == joins);
+        own.map(|step| instruction(case, step)).collect::<Vec<_>>()
+    };
+    for member in &case.plan.agents {
+        add(format!("On {}:", machine(case, member)), of(member, false));
+    }
+    let is_changed = case.plan.steps.iter().any(&is_wanted);
+    add(if is_changed { "Then:" } else { "" }.to_owned(), start(case));
+    for member in &case.plan.agents {
+        add(format!("As soon as they run, on {}:", machine(case, member)), of(member, true));
+    }
+    lines
+}
+
+fn instruction(case: &Case, step: &Step) -> String {
+    let text = shown(step.text.as_bytes());
+    match &step.action {
+        Action::Join { address } => {
+            let pool =
+                if case.plan.product == Some(Product::Nomad) { Pool::Nomad } else { Pool::Lan };
+            format!("{text}: {}", pool.join(address.as_bytes()))
+        }
+        _ if case.is_by_hand(step) => format!("{text} (by hand)"),
+        _ => text,
+    }
+}
+
+fn start(case: &Case) -> Vec<String> {
+    let turns = [
+        (Turn::First, "Start"),
+        (Turn::Later, "Wait until a write succeeds, and only then start"),
+        (Turn::Client, "Start the clients:"),
+    ];
+    let line = |(turn, verb): (Turn, &str)| {
+        let members = case.plan.agents.iter().filter(|member| member.turn == turn);
+        let titles: Vec<_> = members.map(|member| member.title.as_str()).collect();
+        let how = if titles.len() > 1 && turn != Turn::Client { ", one after another" } else { "" };
+        (!titles.is_empty()).then(|| format!("{verb} {}{how}", listed(titles.iter().copied())))
+    };
+    let mut lines: Vec<_> = turns.into_iter().filter_map(line).collect();
+    if case.plan.missing_start_later {
+        lines
+            .push("Start no other server until a write succeeds, not even an empty one".to_owned());
+    }
+    lines
+}
+
+/// Joins all names as in "a, b and c".
+fn listed<'a>(names: impl Iterator<Item = &'a str>) -> String {
+    let names: Vec<_> = names.map(|name| shown(name.as_bytes())).collect();
+    match names.split_last() {
+        Some((last, others)) if !others.is_empty() => format!("{} and {last}", others.join(", ")),
+        _ => names.concat(),
+    }
+}
+
+/// Names an agent, and where its files are.
+fn machine(case: &Case, member: &Member) -> String {
+    let (title, given) = (shown(member.title.as_bytes()), &case.given[member.agent]);
+    let place = match given.directory {
+        Some(_) => given.label.clone(),
+        None => shown(format!("{}:{}", given.facts.host, given.facts.directory).as_bytes()),
+    };
+    if title == place { title } else { format!("{title} ({place})") }
+}
+
+fn section(title: &str, lines: impl IntoIterator<Item = String>) -> Section {
+    Section { title: title.to_owned(), lines: lines.into_iter().collect() }
+}

@@ -1,0 +1,218 @@
+//! Finds arguments that would have no effect, or another one than the operator expects.
+//!
+//! A plan for a mistyped map is the plan for servers that have not moved, and says "will serve". So every argument must
+//! count, or the command stops.
+
+use cluster_recovery::{Action, Facts, Gossip, Log, Node, PeersFile, Plan, host_of};
+use serfsnap_files::lists::address_map::{Map, Moves};
+use serfsnap_files::shell::Command;
+use snapshot_format::Addr;
+
+use super::evidence::time_text;
+use super::gather::Given;
+use super::journal::Journal;
+use super::long_lists::{packed_nodes, unpacked};
+
+/// The maximum time between the facts of one plan. Those of an outage are gathered within minutes or hours.
+const MAX_SPREAD_SECONDS: u64 = 24 * 3600;
+
+/// The moves of a command line.
+pub(super) struct Mapping {
+    /// The entries of `--map` and of `--map-file`.
+    pub moves: Moves,
+    /// The entries of `--map`.
+    pub flags: Vec<Map>,
+    pub(super) has_file: bool,
+}
+
+impl Mapping {
+    /// Returns whether the operator has named moves.
+    pub(super) fn is_given(&self) -> bool {
+        self.has_file || !self.flags.is_empty()
+    }
+
+    /// Returns the new form of `host:port`, if it has moved. A host that moves takes all its ports along.
+    pub(super) fn apply(&self, address: &str) -> Option<String> {
+        self.moves.apply_with_host(Addr::new(address.as_bytes()).ok()?)
+    }
+}
+
+/// Returns the first reason to stop, and adds warnings to the plan.
+pub(super) fn check(
+    given: &[Given],
+    mapping: &Mapping,
+    now: u64,
+    plan: &mut Plan,
+) -> Result<(), String> {
+    check_times(given, now, plan)?;
+    if plan.product.is_some() && mapping.is_given() {
+        check_map(given, mapping, plan)?;
+    }
+    for (agent, given) in given.iter().enumerate() {
+        let journal = given.journal.as_ref().or(given.past.as_ref());
+        let Some(journal) = journal.filter(|_| mapping.is_given()) else { continue };
+        // A step by hand, such as the copy of a keyring, is no run of the agent.
+        let Facts { raft, gossip, .. } = &given.facts;
+        match &journal.after {
+            Some(after) if after.raft == *raft && after.gossip == *gossip => {
+                check_correction(agent, journal, mapping, plan)?;
+            }
+            _ if given.past.is_some() => check_repetition(&given.facts, journal, mapping)?,
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// Refuses facts of different days: `*.json` easily catches those of an earlier maintenance.
+fn check_times(given: &[Given], now: u64, plan: &mut Plan) -> Result<(), String> {
+    let times = given.iter().filter_map(|given| Some((given.time?, &given.label)));
+    if let Some(((first, oldest), (last, newest))) = times.clone().min().zip(times.max()) {
+        if last - first > MAX_SPREAD_SECONDS {
+            return Err(format!(
+                "the facts of {oldest} are from {}, more than a day before those of {newest} from {}; run `serfsnap \
+                 facts` again on every machine, or leave out the files of servers that are gone",
+                time_text(first),
+                time_text(last)
+            ));
+        }
+        if now.saturating_sub(first) > MAX_SPREAD_SECONDS {
+            let text = format!(
+                "the facts are from {}, and are wrong if an agent has run since",
+                time_text(first)
+            );
+            plan.warnings.push(text);
+        }
+    }
+    let undated = given.iter().filter(|given| given.time.is_none());
+    let mut undated: Vec<_> = undated.map(|given| given.label.as_str()).collect();
+    undated.dedup();
+    if let Some(first) = undated.first() {
+        let others = if undated.len() > 1 {
+            format!(" and {} more", undated.len() - 1)
+        } else {
+            String::new()
+        };
+        plan.warnings.push(format!(
+            "the facts in {first}{others} have no time, so they may be outdated; an older serfsnap wrote them, and \
+             checked less"
+        ));
+    }
+    Ok(())
+}
+
+/// Refuses a `--map` that matches nothing, and a file of which no entry matches. A file may list a whole site.
+fn check_map(given: &[Given], mapping: &Mapping, plan: &mut Plan) -> Result<(), String> {
+    // After a recovery, only its journal may still have the old addresses.
+    let journals = given.iter().flat_map(|given| given.journal.iter().chain(&given.past));
+    let facts = given.iter().map(|given| &given.facts).chain(journals.map(|it| &it.before));
+    let packed = packed_nodes(facts.clone());
+    let addresses = facts.flat_map(addresses).chain(packed.iter().map(|node| &node.address));
+    let addresses = addresses.filter_map(|it| Addr::new(it.as_bytes()).ok());
+    let unused: Vec<_> = mapping.moves.unused(addresses).collect();
+    let advice = "check that OLD comes first, and that a network has its /length";
+    if let Some(old) = mapping.flags.iter().map(Map::old).find(|old| unused.contains(old)) {
+        return Err(format!("no address in the files matches {old} of --map; {advice}"));
+    }
+    let is_used_in_file =
+        |old| !unused.contains(&old) && mapping.flags.iter().all(|flag| flag.old() != old);
+    let repeats_flags = unused.is_empty() && !mapping.flags.is_empty();
+    if mapping.has_file && !repeats_flags && !mapping.moves.olds().into_iter().any(is_used_in_file)
+    {
+        return Err(format!("no entry of --map-file matches an address in the files; {advice}"));
+    }
+    if let Some(first) = unused.first() {
+        let others = if unused.len() > 1 {
+            format!(" and {} more", unused.len() - 1)
+        } else {
+            String::new()
+        };
+        plan.warnings.push(format!("no address in the files matches {first}{others} of the map"));
+    }
+    Ok(())
+}
+
+/// Refuses a plan that would leave an address from an earlier run, which this map moves elsewhere.
+fn check_correction(
+    agent: usize,
+    journal: &Journal,
+    mapping: &Mapping,
+    plan: &Plan,
+) -> Result<(), String> {
+    let Some(after) = &journal.after else { return Ok(()) };
+    let (before, after) = (unpacked(&journal.before), unpacked(after));
+    let edits = plan.steps.iter().filter(|step| step.agent == agent);
+    let written = edits.flat_map(|step| match &step.action {
+        Action::EditSnapshot { owner, set, .. } => set.iter().chain(owner).collect(),
+        _ => Vec::new(),
+    });
+    let mut written: Vec<&Node> = written.collect();
+    written.sort_unstable();
+    for (old, wrong) in changes(&before, &after) {
+        let Some(address) = mapping.apply(&old.address) else { continue };
+        let right = Node { name: wrong.name.clone(), address };
+        if right != *wrong && written.binary_search(&&right).is_err() {
+            return Err(format!(
+                "an earlier recovery has put {} at {}, but this map puts it at {}; undo that recovery on every \
+                 machine first, here with {}",
+                wrong.name,
+                wrong.address,
+                right.address,
+                Command::new("sh").file(journal.folder.join("undo.sh"))
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Refuses a map that has been carried out, if it would move the servers once more, as an exchange does.
+fn check_repetition(facts: &Facts, journal: &Journal, mapping: &Mapping) -> Result<(), String> {
+    let (Some(old), Some(own)) = (&journal.before.gossip.owner, &facts.gossip.owner) else {
+        return Ok(());
+    };
+    // Another map can share an entry with the earlier one, but then some node is not where it would have put it.
+    let is_as_mapped = |(old, now): (&Node, &Node)| {
+        mapping.apply(&old.address).as_ref().unwrap_or(&old.address) == &now.address
+    };
+    let (before, facts) = (unpacked(&journal.before), unpacked(facts));
+    let has_arrived = old != own && pairs(&before.gossip, &facts.gossip).all(is_as_mapped);
+    match mapping.apply(&own.address).filter(|next| has_arrived && *next != own.address) {
+        Some(next) => Err(format!(
+            "an earlier recovery has moved {} to {} by this map, which would now move it on to {next}; leave out the \
+             map, or, if it has moved again, first move {} out of the data directory",
+            own.name,
+            own.address,
+            journal.folder.display()
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Returns the nodes that a recovery has given another host, each before and after it.
+fn changes<'a>(before: &'a Facts, after: &'a Facts) -> impl Iterator<Item = (&'a Node, &'a Node)> {
+    let pools = [(&before.gossip, &after.gossip), (&before.wan_gossip, &after.wan_gossip)];
+    let nodes = pools.into_iter().flat_map(|(before, after)| pairs(before, after));
+    nodes.filter(|(old, new)| host_of(&old.address) != host_of(&new.address))
+}
+
+/// Returns the owner and each node that both snapshots have, as it is in each.
+fn pairs<'a>(before: &'a Gossip, after: &'a Gossip) -> impl Iterator<Item = (&'a Node, &'a Node)> {
+    let others = before.alive.iter().filter_map(|old| {
+        let at = after.alive.binary_search_by(|new| new.name.cmp(&old.name)).ok()?;
+        Some((old, &after.alive[at]))
+    });
+    others.chain(before.owner.iter().zip(&after.owner))
+}
+
+/// Returns every address that the files of an agent have for it or for others.
+fn addresses(facts: &Facts) -> impl Iterator<Item = &String> {
+    let planned = match &facts.peers_file {
+        Some(PeersFile::Planned(servers)) => servers.as_slice(),
+        _ => &[],
+    };
+    let salvaged = facts.details.raft.snapshot.iter().flat_map(|snapshot| &snapshot.servers);
+    let servers = facts.log().into_iter().flat_map(Log::ever_known).chain(planned).chain(salvaged);
+    let pools = [&facts.gossip, &facts.wan_gossip].into_iter();
+    let nodes = pools.flat_map(|gossip| gossip.alive.iter().chain(&gossip.owner));
+    servers.map(|server| &server.address).chain(nodes.map(|node| &node.address))
+}

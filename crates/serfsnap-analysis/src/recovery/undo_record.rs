@@ -1,0 +1,100 @@
+//! What a recovery keeps of a data directory, so that `recover --undo` can put it back.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::Path;
+
+use cluster_recovery::{Action, Product};
+use serde::{Deserialize, Serialize};
+use serfsnap_files::failure::Failure;
+use serfsnap_files::output::escape::shown_path;
+use serfsnap_files::write::{DataDirectory, Kept};
+
+use super::case::Case;
+use super::journal::Journal;
+
+/// The files beside `raft` that a Consul server writes when it runs, and on which its place in the cluster depends.
+const CONSUL_FILES: &[&str] = &[
+    "node-id",
+    "serf/local.keyring",
+    "serf/local.snapshot",
+    "serf/remote.keyring",
+    "serf/remote.snapshot",
+    "server_metadata.json",
+];
+/// The files beside `raft` that a Nomad server writes when it runs.
+const NOMAD_FILES: &[&str] = &["node-id", "keystore", "serf.keyring", "serf/snapshot"];
+/// The maximum size of an `undo.sh` of version 0.2.0, which has one short line for each file.
+const MAX_SCRIPT_BYTES: u64 = 1 << 20;
+
+/// The part of a journal that an undo needs.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct Record {
+    /// The files to put back.
+    pub files: Vec<Kept>,
+    /// Whether the plan begins a new history, so that every server has kept its `raft`.
+    pub keeps_logs: bool,
+    /// The directories of the plan's other servers on this machine.
+    pub neighbours: Vec<String>,
+    /// Whether an undo has begun to change files.
+    pub is_begun: bool,
+}
+
+impl Record {
+    /// Decides what an agent keeps before these actions change it.
+    pub fn new<'a>(
+        case: &'a Case,
+        agent: usize,
+        actions: impl Iterator<Item = &'a Action>,
+        directory: &DataDirectory,
+    ) -> Result<Self, Failure> {
+        let facts = &case.given[agent].facts;
+        let keeps_logs =
+            case.plan.steps.iter().any(|step| {
+                matches!(step.action, Action::WritePeers { .. } | Action::Create { .. })
+            });
+        let mut others = Vec::new();
+        if let Some(product) = case.plan.product.filter(|_| facts.is_server) {
+            let small = if product == Product::Nomad { NOMAD_FILES } else { CONSUL_FILES };
+            let names = small.iter().copied().chain(keeps_logs.then_some("raft"));
+            others.extend(names.map(|name| facts.path(product, name)));
+        }
+        let servers = case.given.iter().map(|given| &given.facts).filter(|other| other.is_server);
+        let neighbours = servers
+            .filter(|other| other.host == facts.host && other.directory != facts.directory)
+            .map(|other| other.directory.clone())
+            .collect();
+        let files = directory.to_keep(actions, &others)?;
+        Ok(Self { files, keeps_logs, neighbours, is_begun: false })
+    }
+
+    /// Reads the lines `restore FILE NAME` and `keep FILE NAME` of a script that version 0.2.0 has written.
+    ///
+    /// That version did not keep the state of every server, so its recoveries count as having kept no logs.
+    pub fn of_script(folder: &Path) -> io::Result<Self> {
+        let mut script = String::new();
+        File::open(folder.join("undo.sh"))?.take(MAX_SCRIPT_BYTES).read_to_string(&mut script)?;
+        let kept = |line: &str| match line.split(' ').collect::<Vec<_>>()[..] {
+            [verb @ ("restore" | "keep"), file, _] => {
+                Some(Kept { file: file.to_owned(), existed: verb == "restore" })
+            }
+            _ => None,
+        };
+        let files: Vec<_> = script.lines().filter_map(kept).collect();
+        if files.is_empty() {
+            return Err(io::Error::other("neither the journal nor undo.sh lists the old files"));
+        }
+        Ok(Self { files, ..Self::default() })
+    }
+}
+
+/// Fails if an undo has stopped halfway. Such a directory is a mix of two states, which may well look healthy.
+pub(super) fn refuse_if_interrupted(journal: &Journal) -> Result<(), Failure> {
+    if journal.undo.as_ref().is_some_and(|record| record.is_begun) {
+        return Err(Failure::told(format!(
+            "{}: an undo was interrupted; start no agent, and run undo.sh in this folder again",
+            shown_path(journal.folder.as_os_str())
+        )));
+    }
+    Ok(())
+}

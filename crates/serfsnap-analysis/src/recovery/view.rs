@@ -1,0 +1,236 @@
+//! Prepares the facts of all agents for the plan: with their present names, and without most nodes of a large fleet.
+//!
+//! All of this is a function of the facts and the map, so each machine, and a recovery that continues, gets the same plan.
+
+use std::borrow::Cow;
+use std::collections::{HashMap, HashSet};
+
+use cluster_recovery::{Action, Facts, Log, Node, Plan, Product, host_of};
+
+use super::long_lists::LongLists;
+use crate::fleet::{Ending, Evidence, weigh};
+
+/// The maximum number of entries in the long lists of all clients that the plan gets in full. They take about 40 MB.
+const MAX_ENTRIES: usize = 100_000;
+
+/// A function that returns the new form of `host:port`, if it has moved.
+type Moved<'a> = &'a dyn Fn(&str) -> Option<String>;
+
+/// The nodes that the map moves, but that the plan has not seen in the snapshots of clients, by number.
+#[derive(Default)]
+pub struct Unseen(Vec<Option<Node>>);
+
+/// Lets `make` plan for the agents, each given as a label and its facts, which may be packed.
+pub(super) fn plan(
+    agents: &[(&str, &Facts)],
+    moved: Moved<'_>,
+    make: impl FnOnce(&[(&str, &Facts)]) -> Plan,
+) -> (Plan, Unseen) {
+    let lists = LongLists::so_far();
+    let mut all: Vec<_> = agents.iter().map(|(_, facts)| Cow::Borrowed(*facts)).collect();
+    let mut warnings = rename(&mut all, &lists, moved);
+    let entries: usize = all.iter().map(|facts| lists.numbers(facts).count()).sum();
+    let excerpts = (entries > MAX_ENTRIES).then(|| Excerpts::new(&all, &lists, moved));
+    for facts in all.iter_mut().filter(|facts| facts.gossip.alive_key.is_some()) {
+        *facts = Cow::Owned(match &excerpts {
+            Some(excerpts) => lists.with(facts, excerpts.of(facts).into_iter()),
+            None => lists.with(facts, lists.numbers(facts)),
+        });
+    }
+    let seen: Vec<_> = agents.iter().zip(&all).map(|((label, _), it)| (*label, &**it)).collect();
+    let mut plan = make(&seen);
+    warnings.sort_unstable();
+    plan.warnings.extend(warnings);
+    let unseen = excerpts.map(Excerpts::unseen).unwrap_or_default();
+    for step in &mut plan.steps {
+        let more = unseen.missing_in(&step.action, agents[step.agent].1, &lists).count();
+        if more > 0 {
+            step.text = format!("{}, and apply the map to {more} more", step.text);
+        }
+    }
+    (plan, unseen)
+}
+
+/// Corrects the owner of each agent that has last run under a new name at a new address, and returns warnings.
+///
+/// A container that is recreated on its volume finds no peer, so its log ends with its own record. The logs of s1 and
+/// s2 then end with task1 and task2, which no other log has. If only one log ends like this, the node can also be a
+/// peer whose join the others have not flushed. Then the configuration or the map must confirm the change.
+fn rename(all: &mut [Cow<'_, Facts>], lists: &LongLists, moved: Moved<'_>) -> Vec<String> {
+    let mut warnings = Vec::new();
+    let evidence = evidence(all, lists);
+    for (facts, evidence) in all.iter_mut().zip(evidence) {
+        let (Some(old), Some(new)) = (&facts.gossip.owner, &facts.details.gossip.newcomer) else {
+            continue;
+        };
+        let is_configured = facts.config.as_ref().is_some_and(|config| {
+            config.name.as_ref() == Some(&new.name)
+                || config.gossip_address.as_ref() == Some(&new.address)
+        });
+        let is_confirmed = is_configured || moved(&old.address).as_ref() == Some(&new.address);
+        let (old, Node { name, address }) = (&old.name, new);
+        match evidence {
+            Evidence::Peer => {}
+            Evidence::Doubtful if is_other_server(facts, new) => {}
+            // A client that is given alone shares no node with another file, and any name of it reaches the servers.
+            Evidence::Doubtful if !is_confirmed && !facts.is_server => {}
+            Evidence::Doubtful if !is_confirmed => {
+                warnings.push(format!(
+                    "{old} may have started again as {name} at {address}, which no other snapshot has; if so, add --map \
+                     or --config"
+                ));
+                let name = name.clone();
+                facts.to_mut().details.gossip.doubtful_name = Some(name);
+            }
+            Evidence::Doubtful | Evidence::Itself => {
+                warnings.push(format!(
+                    "{old} seems to have started again as {name} at {address}; the plan is for that name and address"
+                ));
+                let new = new.clone();
+                facts.to_mut().gossip.owner = Some(new);
+            }
+        }
+    }
+    warnings
+}
+
+/// Returns whether Raft has another server at the host of a node, and the snapshot no other name for it.
+///
+/// The log of a server that is given alone often ends with the join of a peer.
+fn is_other_server(facts: &Facts, node: &Node) -> bool {
+    let mut servers = facts.log().into_iter().flat_map(Log::ever_known);
+    servers.any(|server| {
+        Some(&server.id) != facts.id.as_ref() && host_of(&server.address) == host_of(&node.address)
+    }) && facts.gossip.alive.iter().all(|other| other == node || other.address != node.address)
+}
+
+/// Judges the node with which each log ends, as `fleet` does.
+fn evidence(all: &[Cow<'_, Facts>], lists: &LongLists) -> Vec<Evidence> {
+    fn name(node: &Node) -> &[u8] {
+        node.name.as_bytes()
+    }
+    let endings: Vec<_> = all
+        .iter()
+        .map(|facts| Ending {
+            owner: facts.gossip.owner.as_ref().map_or(&[], name),
+            newcomer: facts.details.gossip.newcomer.as_ref().map(name),
+        })
+        .collect();
+    let mut files: HashMap<_, u32> =
+        endings.iter().filter_map(|ending| Some((ending.newcomer?, 0))).collect();
+    if !files.is_empty() {
+        for node in all.iter().flat_map(|facts| lists.alive(facts)) {
+            files.entry(name(node)).and_modify(|count| *count += 1);
+        }
+    }
+    let files = |name: &[u8]| files.get(name).copied().unwrap_or_default();
+    weigh(&endings, files, |at| lists.alive(&all[at]).map(name))
+}
+
+/// Chooses the nodes of each client that the plan needs.
+///
+/// A client must reach one server, and must not stop at itself, so these are the servers and the nodes at its own
+/// address. One more node shows that it knows any. That is one which moves if there is such a node, so that the plan
+/// edits the snapshot.
+struct Excerpts<'a> {
+    lists: &'a LongLists,
+    moved: Moved<'a>,
+    /// The new address of each node that moves, by number.
+    new_addresses: Vec<Option<String>>,
+    /// Whether each node has the name or the host of a server, before or after the move.
+    is_server: Vec<bool>,
+}
+
+impl<'a> Excerpts<'a> {
+    fn new(all: &[Cow<'_, Facts>], lists: &'a LongLists, moved: Moved<'a>) -> Self {
+        let servers = || all.iter().filter(|facts| facts.is_server);
+        let names: HashSet<_> = servers().flat_map(|facts| own_names(facts)).collect();
+        let in_raft = all.iter().filter_map(|facts| facts.log()).flat_map(Log::ever_known);
+        let addresses = in_raft.map(|server| server.address.as_str());
+        let addresses =
+            with_new(addresses.chain(servers().flat_map(|it| own_addresses(it))), moved);
+        let hosts: HashSet<_> = addresses.iter().map(|address| host_of(address)).collect();
+        let new_addresses: Vec<_> = lists.nodes.iter().map(|node| moved(&node.address)).collect();
+        let is_server = |(node, new): (&Node, &Option<String>)| {
+            names.contains(node.name.as_str())
+                || new.iter().chain([&node.address]).any(|at| hosts.contains(host_of(at)))
+        };
+        let is_server = lists.nodes.iter().zip(&new_addresses).map(is_server).collect();
+        Self { lists, moved, new_addresses, is_server }
+    }
+
+    /// Returns the numbers of the nodes that the plan gets of packed facts.
+    fn of(&self, facts: &Facts) -> Vec<usize> {
+        let names: Vec<_> = own_names(facts).collect();
+        let addresses = with_new(own_addresses(facts), self.moved);
+        let (mut kept, mut example) = (Vec::new(), None);
+        for number in self.lists.numbers(facts) {
+            let (node, new) = (&self.lists.nodes[number], self.new_addresses[number].as_ref());
+            let is_own = names.contains(&node.name.as_str())
+                || addresses.contains(&node.address)
+                || new.is_some_and(|new| addresses.contains(new));
+            let rank = (new.is_none(), node, number);
+            if is_own || self.is_server[number] {
+                kept.push(number);
+            } else if example.is_none_or(|best| rank < best) {
+                example = Some(rank);
+            }
+        }
+        kept.extend(example.map(|(_, _, number)| number));
+        kept
+    }
+
+    fn unseen(self) -> Unseen {
+        let node = |(number, address): (usize, Option<String>)| {
+            let address = address.filter(|_| !self.is_server[number])?;
+            Some(Node { name: self.lists.nodes[number].name.clone(), address })
+        };
+        Unseen(self.new_addresses.into_iter().enumerate().map(node).collect())
+    }
+}
+
+impl Unseen {
+    /// Adds the moves of the unseen nodes to the edit of a client's snapshot. `facts` are those of the plan.
+    ///
+    /// An agent tries its nodes one after another, so thousands of old addresses could delay its join for hours.
+    pub fn complete(&self, action: &Action, facts: &Facts) -> Action {
+        let mut whole = action.clone();
+        if let Action::EditSnapshot { set, .. } = &mut whole
+            && !self.0.is_empty()
+        {
+            set.extend(self.missing_in(action, facts, &LongLists::so_far()).cloned());
+        }
+        whole
+    }
+
+    fn missing_in<'a>(
+        &'a self,
+        action: &'a Action,
+        facts: &Facts,
+        lists: &'a LongLists,
+    ) -> impl Iterator<Item = &'a Node> + use<'a> {
+        let named: Option<Vec<_>> = match action {
+            Action::EditSnapshot { file, owner, set, remove } if file != Product::WAN_SNAPSHOT => {
+                Some(owner.iter().chain(set).map(|node| &node.name).chain(remove).collect())
+            }
+            _ => None,
+        };
+        let moving = lists.numbers(facts).filter_map(|number| self.0.get(number)?.as_ref());
+        moving.filter(move |node| named.as_ref().is_some_and(|named| !named.contains(&&node.name)))
+    }
+}
+
+fn own_names(facts: &Facts) -> impl Iterator<Item = &str> {
+    let configured = facts.config.iter().filter_map(|config| config.name.as_deref());
+    configured.chain(facts.gossip.owner.iter().map(|owner| owner.name.as_str()))
+}
+
+fn own_addresses(facts: &Facts) -> impl Iterator<Item = &str> {
+    let configured = facts.config.iter().filter_map(|config| config.gossip_address.as_deref());
+    configured.chain(facts.gossip.owner.iter().map(|owner| owner.address.as_str()))
+}
+
+/// Returns the addresses, and those to which they move.
+fn with_new<'a>(addresses: impl Iterator<Item = &'a str>, moved: Moved<'_>) -> Vec<String> {
+    addresses.flat_map(|address| [Some(address.to_owned()), moved(address)]).flatten().collect()
+}

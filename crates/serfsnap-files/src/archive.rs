@@ -1,0 +1,244 @@
+//! Compressed snapshots, and tar and zip archives, read into memory.
+//!
+//! An archive counts as a directory, so `backup.tgz/s1/serf/local.snapshot` is the path of a file in it.
+//! Commands find owners and pools by path and open a file several times, so the process has one table of these files.
+//! Only [`load`] and [`load_directories`] add to it. Commands that write load nothing, so they cannot mistake such a file for a real one.
+
+mod gzip;
+mod meter;
+mod stored;
+#[cfg(test)]
+mod tests;
+mod unpack;
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, Cursor, Read};
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+pub use self::stored::Stored;
+use self::unpack::{Format, Unpacker};
+use crate::failure::Failure;
+use crate::layout;
+use crate::limits::ARCHIVE;
+use crate::output::escape::shown_path;
+use crate::output::stdio::complain;
+use crate::snapshot::file_type;
+use crate::system::files;
+
+/// A file in an archive, or the content of a compressed file.
+#[derive(Clone)]
+pub enum Member {
+    /// A file that may be a snapshot.
+    Snapshot(Stored),
+    /// Another file from which `doctor` takes facts.
+    State(Stored),
+    /// A directory. It is listed only for `doctor`, to which an empty one matters.
+    Directory,
+    /// Any other file. Its content is not kept.
+    Other,
+    /// A file whose content is not available, with the rest of the sentence "this is …".
+    Unreadable(&'static str),
+}
+
+/// The files of an archive whose content is kept.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Wanted {
+    Snapshots,
+    /// Also Raft's data, which can be large, ids and keyrings.
+    Directories,
+}
+
+/// An open pipe.
+pub type Pipe = Box<dyn Read + Send>;
+
+/// What the process has loaded.
+struct Loaded {
+    /// The paths of the archives and compressed files.
+    archives: BTreeMap<PathBuf, Wanted>,
+    members: BTreeMap<PathBuf, Member>,
+    /// Pipes that turned out to have no archive, with their first bytes put back.
+    pipes: BTreeMap<PathBuf, Pipe>,
+}
+
+/// Reads the archive or compressed file that the path names or leads into, and returns whether there is one.
+///
+/// The whole archive is read and checked, so no result comes from one that is cut off or corrupt.
+/// A file that cannot be opened is no archive; the caller gets the error when it opens the file.
+pub(crate) fn load(path: &Path) -> Result<bool, Failure> {
+    load_files(path, Wanted::Snapshots)
+}
+
+/// Reads an archive as [`load`] does, with all files that `doctor` needs. It leaves pipes alone, which may have facts.
+pub fn load_directories(path: &Path) -> Result<bool, Failure> {
+    if is_open_pipe(path) { Ok(false) } else { load_files(path, Wanted::Directories) }
+}
+
+/// Returns the loaded file with this path.
+pub fn member(path: &Path) -> Option<Member> {
+    loaded().members.get(path).filter(|member| member.is_file()).cloned()
+}
+
+/// Returns the loaded files in an archive or in one of its directories, sorted by path.
+pub(crate) fn members_below(directory: &Path) -> Vec<(PathBuf, Member)> {
+    let loaded = loaded();
+    let files = loaded.below(directory).filter(|(_, member)| member.is_file());
+    files.map(|(path, member)| (path.clone(), member.clone())).collect()
+}
+
+/// Returns the paths of the files and of the listed directories at and below a path.
+pub fn entries_below(directory: &Path) -> Vec<PathBuf> {
+    loaded().below(directory).map(|(path, _)| path.clone()).collect()
+}
+
+/// Returns whether the path is that of a loaded archive, or of a directory in one.
+pub fn is_directory(path: &Path) -> bool {
+    let loaded = loaded();
+    let is_inside = path.ancestors().any(|above| loaded.archives.contains_key(above));
+    is_inside && loaded.below(path).any(|(entry, member)| entry != path || !member.is_file())
+}
+
+/// Returns whether the path is that of a file on the disk or of a loaded one.
+pub fn is_file(path: &Path) -> bool {
+    member(path).is_some() || path.is_file()
+}
+
+/// Returns whether this is the compressed copy of a file beside it.
+pub fn is_packed_copy(path: &Path) -> bool {
+    layout::unpacked(path).is_some_and(|original| is_file(&original))
+}
+
+/// Returns whether the path is that of a directory on the disk or in a loaded archive.
+pub fn has_directory(path: &Path) -> bool {
+    is_directory(path) || path.is_dir()
+}
+
+/// Returns whether a path can be opened again, which one in an archive from a pipe cannot.
+pub fn can_be_named(path: &Path) -> bool {
+    member(path).is_none() && !is_directory(path) || file_on(path).is_some()
+}
+
+/// Returns a pipe that [`load`] has opened. It must be read from here, because its first bytes were taken.
+pub(crate) fn take_pipe(path: &Path) -> Option<Pipe> {
+    loaded().pipes.remove(path)
+}
+
+/// Returns the archive on the disk that a path names or leads into, without loading it.
+pub fn on(path: &Path) -> Option<&Path> {
+    let archive = file_on(path)?;
+    Format::of(&head(&mut File::open(archive).ok()?).ok()?).map(|_| archive)
+}
+
+/// Returns the archive on the disk that a path leads into.
+pub fn around(path: &Path) -> Option<&Path> {
+    on(path).filter(|archive| *archive != path)
+}
+
+impl Member {
+    const fn is_file(&self) -> bool {
+        !matches!(self, Self::Directory)
+    }
+}
+
+impl Loaded {
+    fn below<'a>(&'a self, top: &'a Path) -> impl Iterator<Item = (&'a PathBuf, &'a Member)> {
+        self.members.range(top.to_owned()..).take_while(move |(path, _)| path.starts_with(top))
+    }
+}
+
+type Members = BTreeMap<PathBuf, Member>;
+
+fn load_files(path: &Path, wanted: Wanted) -> Result<bool, Failure> {
+    let is_pipe = is_open_pipe(path);
+    let Some(archive) = (if is_pipe { Some(path) } else { file_on(path) }) else {
+        return Ok(false);
+    };
+    let earlier = loaded().archives.get(archive).copied();
+    if earlier >= Some(wanted) {
+        return Ok(true);
+    }
+    // An agent would have to read this file as it is, so its unpacked content would give a wrong verdict.
+    if layout::is_in_place(archive) || loaded().pipes.contains_key(archive) {
+        return Ok(false);
+    }
+    let unpacked = if is_pipe { unpack_pipe(archive) } else { unpack_file(archive, wanted) };
+    let shown = shown_path(archive.as_os_str());
+    let unpacked = unpacked.map_err(|why| Failure::told(format!("{shown}: {why}")))?;
+    let Some(members) = unpacked else { return Ok(false) };
+    if earlier.is_none() {
+        warn_of_unread(archive, &members);
+    }
+    let mut loaded = loaded();
+    loaded.archives.insert(archive.to_owned(), wanted);
+    loaded.members.extend(members);
+    Ok(true)
+}
+
+fn unpack_file(path: &Path, wanted: Wanted) -> Result<Option<Members>, String> {
+    let Ok(mut file) = File::open(path) else { return Ok(None) };
+    let Some(format) = head(&mut file).ok().and_then(|head| Format::of(&head)) else {
+        return Ok(None);
+    };
+    Unpacker::new(path, wanted, ARCHIVE).file(format, file).map(Some)
+}
+
+fn unpack_pipe(path: &Path) -> Result<Option<Members>, String> {
+    let mut pipe: Pipe = if path == Path::new("-") {
+        Box::new(io::stdin())
+    } else {
+        let Ok(file) = File::open(path) else { return Ok(None) };
+        Box::new(file)
+    };
+    let head = head(&mut pipe).map_err(|error| format!("cannot be read: {error}"))?;
+    let format = Format::of(&head);
+    // A terminal would wait for a second end of its input.
+    let rest = if head.len() < file_type::HEAD { Box::new(io::empty()) } else { pipe };
+    let pipe = Cursor::new(head).chain(rest);
+    let Some(format) = format else {
+        loaded().pipes.insert(path.to_owned(), Box::new(pipe));
+        return Ok(None);
+    };
+    Unpacker::new(path, Wanted::Snapshots, ARCHIVE).pipe(format, pipe).map(Some)
+}
+
+/// Names files that may hide an agent. Those with the name of a snapshot are reported when they are opened.
+fn warn_of_unread(archive: &Path, members: &Members) {
+    let mut unread = members.iter().filter_map(|(path, member)| match member {
+        Member::Unreadable(what) if !layout::is_agents(path) => Some((path, what)),
+        _ => None,
+    });
+    let Some((path, what)) = unread.next() else { return };
+    complain(&format_args!("{}: skipped, because this is {what}", shown_path(path.as_os_str())));
+    let more = unread.count();
+    if more > 0 {
+        let archive = shown_path(archive.as_os_str());
+        complain(&format_args!("{archive}: skipped {more} more of its links and archives"));
+    }
+}
+
+/// Returns whether this is standard input or a pipe of the shell. Opening a named pipe early could block its writer.
+fn is_open_pipe(path: &Path) -> bool {
+    let is_special = || path.metadata().is_ok_and(|file| !file.is_file() && !file.is_dir());
+    path == Path::new("-") || (path.starts_with("/dev") || files::is_device(path)) && is_special()
+}
+
+/// Returns the regular file that a path names or leads through.
+fn file_on(path: &Path) -> Option<&Path> {
+    path.components().as_path().ancestors().find(|path| path.exists()).filter(|path| path.is_file())
+}
+
+fn head(source: &mut impl Read) -> io::Result<Vec<u8>> {
+    let mut head = Vec::with_capacity(file_type::HEAD);
+    source.take(file_type::HEAD as u64).read_to_end(&mut head)?;
+    Ok(head)
+}
+
+fn loaded() -> MutexGuard<'static, Loaded> {
+    static LOADED: Mutex<Loaded> = Mutex::new(Loaded {
+        archives: BTreeMap::new(),
+        members: BTreeMap::new(),
+        pipes: BTreeMap::new(),
+    });
+    LOADED.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,319 @@
+//! Reads all files of an archive, within limits, and keeps those that are wanted.
+
+use std::io::{self, BufReader, Cursor, ErrorKind, Read, Seek};
+use std::path::{MAIN_SEPARATOR_STR, Path, PathBuf};
+
+use tar::EntryType;
+use zip::ZipArchive;
+use zip::read::{ArchiveOffset, Config};
+use zip::result::ZipError;
+
+use super::gzip::{Gzip, skip_zeros};
+use super::meter::{Meter, exceeds};
+use super::{Member, Members, Stored, Wanted, head};
+use crate::layout;
+use crate::limits::{ArchiveLimit, Bounded, MIB, MemoryWatch, PACKED_SNAPSHOT};
+use crate::output::escape::shown_name;
+use crate::snapshot::file_type;
+
+const NESTED: &str =
+    "an archive or a compressed file inside another one; unpack the outer one first";
+const LINK: &str = "a link whose target is not read; pack the files themselves, as `tar -h` does";
+const SPARSE: &str = "a sparse file in the pax format; unpack the archive first";
+
+/// Reads one archive.
+pub(super) struct Unpacker<'a> {
+    path: &'a Path,
+    wanted: Wanted,
+    limit: ArchiveLimit,
+    members: Members,
+    entries: usize,
+    kept_bytes: usize,
+    memory: MemoryWatch,
+}
+
+/// The format of an archive or of a compressed file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Format {
+    Gzip,
+    Tar,
+    Zip,
+}
+
+impl Format {
+    /// Recognises the format by the first bytes, also if the file ends within them.
+    pub(super) fn of(head: &[u8]) -> Option<Self> {
+        match head {
+            [0x1f] | [0x1f, 0x8b, ..] => Some(Self::Gzip),
+            [b'P', b'K'] | [b'P', b'K', 3] | [b'P', b'K', 3, 4, ..] | [b'P', b'K', 5, 6, ..] => {
+                Some(Self::Zip)
+            }
+            _ => file_type::begins_like_tar(head).then_some(Self::Tar),
+        }
+    }
+}
+
+impl<'a> Unpacker<'a> {
+    pub(super) fn new(path: &'a Path, wanted: Wanted, limit: ArchiveLimit) -> Self {
+        let memory = MemoryWatch::if_limited();
+        Self { path, wanted, limit, members: Members::new(), entries: 0, kept_bytes: 0, memory }
+    }
+
+    /// Reads a file from its beginning. The error is a sentence without the path.
+    pub(super) fn file(
+        mut self,
+        format: Format,
+        mut file: impl Read + Seek,
+    ) -> Result<Members, String> {
+        let read = file.rewind().and_then(|()| match format {
+            Format::Zip => self.zip(file),
+            Format::Gzip | Format::Tar => self.stream(format, file),
+        });
+        read.map(|()| self.members).map_err(|error| explain(format, &error))
+    }
+
+    /// Reads a pipe. The error is a sentence without the path.
+    pub(super) fn pipe(mut self, format: Format, pipe: impl Read) -> Result<Members, String> {
+        let read = self.stream(format, pipe);
+        read.map(|()| self.members).map_err(|error| explain(format, &error))
+    }
+
+    fn stream(&mut self, format: Format, source: impl Read) -> io::Result<()> {
+        // Without this limit, a pipe could send padding for ever.
+        let meter = Meter::new(self.limit);
+        let source = BufReader::new(meter.count(source));
+        match format {
+            Format::Gzip => self.gzip(Gzip::new(source)),
+            Format::Tar => self.tar(source),
+            // The index of a zip archive is at its end.
+            Format::Zip => self.store(source).and_then(|stored| self.zip(stored)),
+        }
+    }
+
+    fn gzip(&mut self, mut source: impl Read) -> io::Result<()> {
+        let head = head(&mut source)?;
+        let format = Format::of(&head);
+        let source = Cursor::new(head).chain(source);
+        let member = match format {
+            Some(Format::Tar) => return self.tar(source),
+            Some(_) => return Err(io::Error::new(ErrorKind::Unsupported, NESTED)),
+            None => Member::Snapshot(self.store(Bounded::new(source, PACKED_SNAPSHOT))?),
+        };
+        self.members.insert(self.path.to_owned(), member);
+        Ok(())
+    }
+
+    fn tar(&mut self, source: impl Read) -> io::Result<()> {
+        let meter = Meter::new(self.limit);
+        let mut archive = tar::Archive::new(meter.count(source));
+        let read = self.tar_entries(&mut archive, &meter);
+        // The library takes the end of the data for the end of the archive, which is a block of zeros.
+        if meter.has_ended() {
+            return Err(ErrorKind::UnexpectedEof.into());
+        }
+        read?;
+        // This also reaches the checksum of gzip.
+        if skip_zeros(&mut BufReader::new(archive.into_inner()))? {
+            return Err(io::Error::other("there is data after its end"));
+        }
+        Ok(())
+    }
+
+    fn tar_entries(
+        &mut self,
+        archive: &mut tar::Archive<impl Read>,
+        meter: &Meter,
+    ) -> io::Result<()> {
+        let mut entries = archive.entries()?;
+        while let Some(entry) = meter.read_header(self.limit.header_bytes, || entries.next()) {
+            let mut entry = entry?;
+            let kind = entry.header().entry_type();
+            meter.check_room(entry.size())?;
+            if kind.is_gnu_sparse() {
+                // The holes of the file are not in the data.
+                meter.add(entry.size())?;
+            }
+            let sparse_name = if kind.is_file() { sparse_name(&mut entry)? } else { None };
+            let path = self.count_entry(sparse_name.as_deref().unwrap_or(&entry.path_bytes()))?;
+            let member = match (&path, kind) {
+                (None, _) => None,
+                _ if sparse_name.is_some() => Some(Member::Unreadable(SPARSE)),
+                // Old archives mark a directory only by its name.
+                _ if kind.is_dir() || entry.path_bytes().ends_with(b"/") => self.directory(),
+                (Some(path), EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse) => {
+                    Some(self.member(path, &mut entry)?)
+                }
+                (Some(path), EntryType::Link) => {
+                    let target = entry.link_name_bytes().and_then(|name| self.path_of(&name));
+                    match target.and_then(|target| self.members.get(&target)) {
+                        Some(kept @ (Member::Snapshot(_) | Member::State(_))) => Some(kept.clone()),
+                        _ => self.link(path),
+                    }
+                }
+                (Some(path), EntryType::Symlink) => self.link(path),
+                _ => None,
+            };
+            io::copy(&mut entry, &mut io::sink())?;
+            // Of two files with one name, the later one counts, as when the archive is unpacked.
+            self.members.extend(path.zip(member));
+        }
+        Ok(())
+    }
+
+    fn zip(&mut self, source: impl Read + Seek) -> io::Result<()> {
+        // Otherwise an archive that is cut off could pass with the index of another one that it contains.
+        let config = Config { archive_offset: ArchiveOffset::Known(0) };
+        let raw = Meter::new(self.limit);
+        let open = || ZipArchive::with_config(config, raw.count(BufReader::new(source)));
+        let mut archive = match raw.read_header(self.limit.index_bytes, open) {
+            Err(ZipError::InvalidArchive(_)) => return Err(ErrorKind::UnexpectedEof.into()),
+            archive => archive.map_err(from_zip)?,
+        };
+        // The index has no checksum, and damage in it could rename a file or hide it.
+        archive.validate_header_consistency().map_err(from_zip)?;
+        let meter = Meter::new(self.limit);
+        for index in 0..archive.len() {
+            let file = archive.by_index(index).map_err(from_zip)?;
+            let Some(path) = self.count_entry(file.name_raw())? else { continue };
+            if file.is_dir() {
+                self.members.extend(self.directory().map(|directory| (path, directory)));
+                continue;
+            }
+            meter.check_room(file.size())?;
+            let is_link = file.is_symlink();
+            let mut file = meter.count(file);
+            let member =
+                if is_link { self.link(&path) } else { Some(self.member(&path, &mut file)?) };
+            // The checksum is compared at the end of the file.
+            io::copy(&mut file, &mut io::sink())?;
+            self.members.extend(member.map(|member| (path, member)));
+        }
+        Ok(())
+    }
+
+    /// Counts an entry, and returns its path unless it is to be skipped.
+    fn count_entry(&mut self, name: &[u8]) -> io::Result<Option<PathBuf>> {
+        let ArchiveLimit { entries, name_bytes, .. } = self.limit;
+        self.entries += 1;
+        if self.entries > entries {
+            return Err(exceeds(&format!("it has more than {entries} files and directories")));
+        }
+        if name.len() > name_bytes {
+            return Err(exceeds(&format!("a path in it has more than {name_bytes} bytes")));
+        }
+        self.reserve(self.path.as_os_str().len() + name.len() + size_of::<(PathBuf, Member)>())?;
+        Ok(self.path_of(name))
+    }
+
+    /// Returns the path of an entry, which is always below that of the archive, or `None` for the metadata of macOS.
+    fn path_of(&self, name: &[u8]) -> Option<PathBuf> {
+        let mut path = self.path.as_os_str().to_owned();
+        // PowerShell writes backslashes.
+        for part in name.split(|byte| b"/\\".contains(byte)) {
+            match part {
+                b"" | b"." | b".." => continue,
+                b"__MACOSX" | b".DS_Store" | [b'.', b'_', ..] => return None,
+                _ => path.push(MAIN_SEPARATOR_STR),
+            }
+            match str::from_utf8(part) {
+                Ok(part) => path.push(part),
+                Err(_) => path.push(part.escape_ascii().to_string().replace('\\', "%")),
+            }
+        }
+        Some(PathBuf::from(path)).filter(|path| path != self.path)
+    }
+
+    /// Reads as much of a file as is needed.
+    fn member(&mut self, path: &Path, file: &mut impl Read) -> io::Result<Member> {
+        if self.is_state(path) {
+            return self.store(file).map(Member::State);
+        }
+        let head = head(file)?;
+        if Format::of(&head).is_some() {
+            return Ok(Member::Unreadable(NESTED));
+        }
+        if !layout::is_agents(path) && !file_type::may_be_snapshot(path, &head) {
+            return Ok(Member::Other);
+        }
+        let file = Bounded::new(Cursor::new(head).chain(file), PACKED_SNAPSHOT);
+        self.store(file).map(Member::Snapshot)
+    }
+
+    fn directory(&self) -> Option<Member> {
+        (self.wanted == Wanted::Directories).then_some(Member::Directory)
+    }
+
+    /// Returns whether `doctor` runs and needs this file, which is not a snapshot.
+    fn is_state(&self, path: &Path) -> bool {
+        self.wanted == Wanted::Directories && layout::is_state(path, self.path)
+    }
+
+    /// Returns a member for a link that may lead to the files of an agent. The tasks of Nomad have many others.
+    fn link(&self, path: &Path) -> Option<Member> {
+        let is_near_top = path.ancestors().take(3).any(|above| above == self.path);
+        let is_of_agent = layout::is_agents(path)
+            || path.ends_with("serf")
+            || path.ends_with("server")
+            || self.is_state(path);
+        (is_near_top || is_of_agent).then_some(Member::Unreadable(LINK))
+    }
+
+    fn store(&mut self, source: impl Read) -> io::Result<Stored> {
+        Stored::new(source, |bytes| self.reserve(bytes))
+    }
+
+    fn reserve(&mut self, bytes: usize) -> io::Result<()> {
+        self.kept_bytes += bytes;
+        if self.kept_bytes > self.limit.memory_bytes {
+            let mib = self.limit.memory_bytes / MIB;
+            return Err(exceeds(&format!("its files need more than {mib} MiB of memory")));
+        }
+        self.memory.advance(bytes)
+    }
+}
+
+/// Returns the name of a sparse file in the pax format, whose data the library does not decode.
+fn sparse_name(entry: &mut tar::Entry<'_, impl Read>) -> io::Result<Option<Vec<u8>>> {
+    let mut is_sparse = false;
+    // The library cannot parse attributes with a newline in their value, which macOS writes.
+    for attribute in entry.pax_extensions()?.into_iter().flatten().flatten() {
+        match attribute.key_bytes() {
+            b"GNU.sparse.name" => return Ok(Some(attribute.value_bytes().to_vec())),
+            b"GNU.sparse.size" => is_sparse = true,
+            _ => {}
+        }
+    }
+    Ok(is_sparse.then(|| entry.path_bytes().into_owned()))
+}
+
+fn from_zip(error: ZipError) -> io::Error {
+    match error {
+        ZipError::Io(error) => error,
+        ZipError::InvalidArchive(why) => io::Error::other(why),
+        error => io::Error::new(ErrorKind::Unsupported, error),
+    }
+}
+
+/// Explains why an archive cannot be read, and what to do next.
+fn explain(format: Format, error: &io::Error) -> String {
+    let what = match format {
+        Format::Gzip => "gzip file",
+        Format::Tar => "tar archive",
+        Format::Zip => "zip archive",
+    };
+    let next = "no file in it was used; copy or create it again";
+    // The messages of the libraries may quote the archive.
+    let why = shown_name(error.to_string().as_bytes());
+    match error.kind() {
+        _ if error.raw_os_error().is_some() => format!("cannot be read: {why}"),
+        ErrorKind::UnexpectedEof => format!("this {what} is cut off, so {next}"),
+        ErrorKind::FileTooLarge | ErrorKind::OutOfMemory => {
+            format!("this {what} is too large: {why}")
+        }
+        ErrorKind::Unsupported if format == Format::Zip => format!(
+            "this zip archive has a password, several parts, or another compression than deflate ({why}); unpack it first"
+        ),
+        ErrorKind::Unsupported => format!("this is {why}"),
+        _ => format!("this {what} is corrupt ({why}), so {next}"),
+    }
+}

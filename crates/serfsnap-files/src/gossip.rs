@@ -1,0 +1,116 @@
+//! What commands need to ask agents at their gossip ports: keys, a label and IP addresses.
+
+use std::ffi::{OsStr, OsString};
+use std::fs::File;
+use std::io;
+use std::net::{SocketAddr, ToSocketAddrs};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc;
+use std::thread;
+use std::time::Duration;
+
+use agent_client::gossip::{Client, Keyring};
+
+use crate::failure::Failure;
+use crate::output::escape::shown_path;
+use crate::snapshot::input::why_not_open;
+
+/// The maximum number of host names that are looked up at the same time.
+const MAX_LOOKUPS: usize = 128;
+
+/// How to talk to the agents of a cluster.
+#[derive(clap::Args)]
+pub struct Access {
+    /// The keyring of an encrypted cluster: a JSON array of keys, or one key; `-` is standard input
+    ///
+    /// Consul keeps it in `serf/local.keyring` of its data directory, and for the WAN in `serf/remote.keyring`.
+    /// Nomad keeps it in `server/serf.keyring`, and Serf in the file of `-keyring-file`.
+    #[arg(long, value_name = "FILE")]
+    keyring: Option<OsString>,
+
+    /// The label of the cluster's gossip, if it has one
+    #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
+    label: String,
+}
+
+impl Access {
+    pub fn client(&self) -> Result<Client, Failure> {
+        let client = labelled(&self.label)?;
+        Ok(match &self.keyring {
+            Some(path) => client.keyring(keyring(path)?),
+            None => client,
+        })
+    }
+
+    /// Returns whether the keyring comes from standard input.
+    pub fn reads_stdin(&self) -> bool {
+        self.keyring.as_ref().is_some_and(|path| path == "-")
+    }
+}
+
+/// Returns a client without keys, for the value of `--label`.
+pub fn labelled(label: &str) -> Result<Client, Failure> {
+    // The length of a label is sent as one byte.
+    if label.len() > usize::from(u8::MAX) {
+        return Err(Failure::told("--label has more than 255 bytes"));
+    }
+    Ok(Client::new().label(label))
+}
+
+fn keyring(path: &OsStr) -> Result<Keyring, Failure> {
+    let (read, place) = if path == "-" {
+        (Keyring::read(io::stdin()), "standard input".to_owned())
+    } else {
+        let file = File::open(path);
+        let file = file.map_err(|error| Failure::told(why_not_open(path, &error)))?;
+        (Keyring::read(file), shown_path(path))
+    };
+    read.map_err(|error| Failure::told(format!("{place}: {error}")))
+}
+
+/// Returns the IP addresses of a host, each with the port.
+pub fn resolve(host: &str, port: u16, timeout: Duration) -> io::Result<Vec<SocketAddr>> {
+    let host = host.to_owned();
+    look_up(timeout, move || (&*host, port).to_socket_addrs().map(Iterator::collect))
+}
+
+/// Runs a lookup on another thread, because the resolver has no time limit.
+///
+/// After a timeout, the thread continues to wait. If too many threads wait, the lookup fails at once.
+fn look_up(
+    timeout: Duration,
+    lookup: impl FnOnce() -> io::Result<Vec<SocketAddr>> + Send + 'static,
+) -> io::Result<Vec<SocketAddr>> {
+    static WAITING: AtomicUsize = AtomicUsize::new(0);
+    if WAITING.fetch_add(1, Ordering::Relaxed) >= MAX_LOOKUPS {
+        WAITING.fetch_sub(1, Ordering::Relaxed);
+        return Err(io::Error::other("the resolver does not answer"));
+    }
+    let (sender, receiver) = mpsc::channel();
+    thread::spawn(move || {
+        // After a timeout, there is no receiver.
+        let _ = sender.send(lookup());
+        WAITING.fetch_sub(1, Ordering::Relaxed);
+    });
+    receiver.recv_timeout(timeout).unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_resolver_that_never_answers_does_not_block() {
+        let (blocker, release) = mpsc::channel::<()>();
+        let timeout = Duration::from_millis(100);
+        let found = look_up(timeout, move || {
+            let _ = release.recv();
+            Ok(vec![])
+        });
+        assert_eq!(found.unwrap_err().kind(), io::ErrorKind::TimedOut);
+        drop(blocker);
+        let found: SocketAddr = "127.0.0.1:1".parse().unwrap();
+        let timeout = Duration::from_secs(60);
+        assert_eq!(look_up(timeout, move || Ok(vec![found])).unwrap(), [found]);
+    }
+}

@@ -1,0 +1,104 @@
+//! Converts UTF-16 to UTF-8 and leaves all other text unchanged.
+
+use std::collections::VecDeque;
+use std::io::{self, ErrorKind, Read};
+
+use encoding_rs::WINDOWS_1252;
+use snapshot_io::FromUtf16;
+
+/// Decodes a text that arrives in pieces.
+///
+/// Windows tools such as PowerShell save UTF-16. It is recognised by its byte-order mark, or by a first character that
+/// is ASCII: one of its two bytes is zero then, and no text in UTF-8 has a zero there.
+pub enum Decoder {
+    /// The first byte, if it is the only one that has arrived.
+    Unknown(Option<u8>),
+    /// UTF-8, or names with other bytes, which Serf allows.
+    Bytes,
+    Utf16(FromUtf16<Pieces>),
+}
+
+/// The bytes that have arrived, and whether more can follow.
+pub struct Pieces(VecDeque<u8>, bool);
+
+impl Decoder {
+    /// Decodes bytes and appends them to `text`. `last` means that no more bytes follow.
+    pub fn decode(&mut self, bytes: &[u8], last: bool, text: &mut Vec<u8>) {
+        let start: Vec<u8> = match self {
+            Self::Unknown(held) => held.iter().chain(bytes).copied().collect(),
+            Self::Bytes => return text.extend_from_slice(bytes),
+            Self::Utf16(decoder) => {
+                decoder.get_mut().0.extend(bytes);
+                decoder.get_mut().1 = !last;
+                // The only error is that the next piece has not arrived. Invalid characters become U+FFFD.
+                return drop(decoder.read_to_end(text));
+            }
+        };
+        let (mark, rest) = match &start[..] {
+            [] | [_] if !last => return *self = Self::Unknown(start.first().copied()),
+            [0xff, 0xfe, rest @ ..] | rest @ [1..=u8::MAX, 0, ..] => (Some([0xff, 0xfe]), rest),
+            [0xfe, 0xff, rest @ ..] | rest @ [0, 1..=u8::MAX, ..] => (Some([0xfe, 0xff]), rest),
+            rest => (None, rest),
+        };
+        *self = mark.map_or(Self::Bytes, |mark| {
+            let mut decoder = FromUtf16::new(Pieces(mark.into(), true));
+            // The mark is no part of the text.
+            drop(decoder.read_to_end(&mut Vec::new()));
+            Self::Utf16(decoder)
+        });
+        self.decode(rest, last, text);
+    }
+}
+
+impl Read for Pieces {
+    fn read(&mut self, space: &mut [u8]) -> io::Result<usize> {
+        let Self(bytes, has_more) = self;
+        if bytes.is_empty() && *has_more {
+            Err(ErrorKind::WouldBlock.into())
+        } else {
+            bytes.read(space)
+        }
+    }
+}
+
+/// Decodes text that is not UTF-8 as Windows-1252.
+///
+/// The encoding is a guess, so the caller must compare the result with known names.
+pub(crate) fn from_windows(bytes: &[u8]) -> Option<Vec<u8>> {
+    let is_utf8 = str::from_utf8(bytes).is_ok();
+    (!is_utf8).then(|| WINDOWS_1252.decode_without_bom_handling(bytes).0.into_owned().into_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Decodes the bytes at once and one by one.
+    fn check(bytes: &[u8], expect: &[u8]) {
+        for size in [bytes.len().max(1), 1] {
+            let (mut decoder, mut text) = (Decoder::Unknown(None), Vec::new());
+            bytes.chunks(size).for_each(|piece| decoder.decode(piece, false, &mut text));
+            decoder.decode(&[], true, &mut text);
+            assert_eq!(text, expect, "{bytes:?} in pieces of {size}");
+        }
+    }
+
+    #[test]
+    fn each_encoding_with_and_without_a_mark() {
+        let text = "n\u{e4}\u{1f600}\n";
+        let little: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let big: Vec<u8> = text.encode_utf16().flat_map(u16::to_be_bytes).collect();
+        check(&little, text.as_bytes());
+        check(&big, text.as_bytes());
+        check(&[&[0xff, 0xfe], &*little].concat(), text.as_bytes());
+        check(&[&[0xfe, 0xff], &*big].concat(), text.as_bytes());
+        check(text.as_bytes(), text.as_bytes());
+    }
+
+    #[test]
+    fn other_bytes_stay() {
+        check(b"", b"");
+        check(b"x", b"x");
+        check(b"a\xff\0\n", b"a\xff\0\n");
+    }
+}

@@ -1,0 +1,17 @@
+//! Opens a text that an option names.
+
+use std::ffi::OsStr;
+use std::fs::File;
+use std::io::{self, Read};
+
+use crate::failure::Failure;
+use crate::snapshot::input::why_not_open;
+
+/// Opens a file, a pipe, or standard input if `path` is `-`.
+pub(super) fn open(path: &OsStr) -> Result<Box<dyn Read>, Failure> {
+    if path == "-" {
+        return Ok(Box::new(io::stdin()));
+    }
+    let file = File::open(path);
+    Ok(Box::new(file.map_err(|error| Failure::told(why_not_open(path, &error)))?))
+}

@@ -1,0 +1,261 @@
+//! The JSON objects that several commands print. Their keys keep the documented order.
+
+use std::borrow::Cow;
+use std::io::{self, Write};
+
+use serde::Serialize;
+use serde::ser::SerializeSeq;
+use serde_json::ser::{Formatter, Serializer};
+use snapshot_engine::{Coordinate, Finding, UnixMillis};
+use snapshot_format::{Addr, Name};
+
+use crate::output::escape::quoted;
+
+/// The version of all JSON objects, in their field `schema`.
+pub const SCHEMA: u32 = 1;
+
+/// Writes one value on one line.
+pub fn line(out: &mut impl Write, value: &impl Serialize) -> io::Result<()> {
+    piece(out, value)?;
+    out.write_all(b"\n")
+}
+
+/// Writes one value without a newline.
+pub fn piece(out: &mut impl Write, value: &impl Serialize) -> io::Result<()> {
+    // All values can be expressed in JSON, so an error can only come from `out`.
+    value.serialize(&mut Serializer::with_formatter(out, TerminalSafe)).map_err(io::Error::from)
+}
+
+/// A node, alive or failed.
+#[derive(Serialize)]
+pub struct Node<'a> {
+    name: Cow<'a, str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    name_hex: Option<String>,
+    addr: Cow<'a, str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    addr_hex: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    failed_at_ms: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    probe: Option<AnswerRow<'a>>,
+}
+
+impl<'a> Node<'a> {
+    pub fn new(name: Name<'a>, addr: Addr<'a>, failed_at: Option<UnixMillis>) -> Self {
+        let (name, name_hex) = text(name.as_bytes());
+        let (addr, addr_hex) = text(addr.as_bytes());
+        let failed_at_ms = failed_at.map(|at| at.0);
+        Self { name, name_hex, addr, addr_hex, failed_at_ms, probe: None }
+    }
+
+    /// Adds what answers at the address.
+    pub fn probed(mut self, answer: Option<AnswerRow<'a>>) -> Self {
+        self.probe = answer;
+        self
+    }
+}
+
+/// Serialises nodes like [`Node`], but several times faster if they need no escapes, as nearly all do.
+pub fn nodes<'a, S: serde::Serializer>(
+    nodes: impl Iterator<Item = (Name<'a>, Addr<'a>)>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    let mut list = serializer.serialize_seq(None)?;
+    let mut object = Vec::new();
+    for (name, addr) in nodes {
+        if is_plain(name.as_bytes()) && is_plain(addr.as_bytes()) {
+            object.clear();
+            object.extend_from_slice(b"{\"name\":\"");
+            object.extend_from_slice(name.as_bytes());
+            object.extend_from_slice(b"\",\"addr\":\"");
+            object.extend_from_slice(addr.as_bytes());
+            object.extend_from_slice(b"\"}");
+            list.serialize_element(&Verbatim(&object))?;
+        } else {
+            list.serialize_element(&Node::new(name, addr, None))?;
+        }
+    }
+    list.end()
+}
+
+/// Returns whether text is printable ASCII that needs no escapes.
+fn is_plain(text: &[u8]) -> bool {
+    let byte = |byte: u8| (b' '..=b'~').contains(&byte) && byte != b'"' && byte != b'\\';
+    // Without a branch for each byte, the compiler checks a part at once.
+    let part = |part: &[u8; 8]| part.iter().fold(true, |all, &next| all & byte(next));
+    match text.last_chunk() {
+        Some(last) => text.as_chunks().0.iter().all(part) && part(last),
+        None => text.iter().copied().all(byte),
+    }
+}
+
+/// Finished JSON, which [`TerminalSafe`] writes as it is.
+struct Verbatim<'a>(&'a [u8]);
+
+impl Serialize for Verbatim<'_> {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_bytes(self.0)
+    }
+}
+
+/// The result of a connection attempt, and which agent answers.
+#[derive(Default, Serialize)]
+pub struct AnswerRow<'a> {
+    pub result: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ms: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reply: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub agent: Option<Cow<'a, str>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub agent_hex: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub id: Option<Cow<'a, str>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub id_hex: Option<String>,
+}
+
+/// A coordinate with Serf's keys.
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct Place {
+    vec: [f64; snapshot_format::DIMENSIONS],
+    error: f64,
+    adjustment: f64,
+    height: f64,
+}
+
+impl From<Coordinate> for Place {
+    fn from(coordinate: Coordinate) -> Self {
+        Self {
+            vec: *coordinate.vec(),
+            error: coordinate.error(),
+            adjustment: coordinate.adjustment(),
+            height: coordinate.height(),
+        }
+    }
+}
+
+/// A finding.
+#[derive(Serialize)]
+pub struct Found {
+    line: u64,
+    offset: u64,
+    len: u64,
+    kind: &'static str,
+    text: String,
+}
+
+impl From<&Finding> for Found {
+    fn from(finding: &Finding) -> Self {
+        Self {
+            line: finding.line,
+            offset: finding.offset,
+            len: finding.len,
+            kind: finding.kind.as_str(),
+            text: quoted(&finding.excerpt),
+        }
+    }
+}
+
+/// Returns bytes as text, and also in hexadecimal if they are not UTF-8.
+pub fn text(bytes: &[u8]) -> (Cow<'_, str>, Option<String>) {
+    match str::from_utf8(bytes) {
+        Ok(text) => (Cow::Borrowed(text), None),
+        Err(_) => (String::from_utf8_lossy(bytes), Some(hex(bytes))),
+    }
+}
+
+/// Returns two digits for each byte.
+pub fn hex(bytes: &[u8]) -> String {
+    use std::fmt::Write as _;
+    bytes.iter().fold(String::with_capacity(2 * bytes.len()), |mut hex, byte| {
+        // Writing to a string cannot fail.
+        let _ = write!(hex, "{byte:02x}");
+        hex
+    })
+}
+
+/// Escapes characters that are valid in JSON strings but control a terminal or are invisible.
+///
+/// One of them is U+009B, which begins an escape sequence.
+struct TerminalSafe;
+
+impl Formatter for TerminalSafe {
+    /// Only [`Verbatim`] is serialised as bytes.
+    fn write_byte_array<W: ?Sized + Write>(
+        &mut self,
+        writer: &mut W,
+        json: &[u8],
+    ) -> io::Result<()> {
+        writer.write_all(json)
+    }
+
+    fn write_string_fragment<W: ?Sized + Write>(
+        &mut self,
+        writer: &mut W,
+        fragment: &str,
+    ) -> io::Result<()> {
+        if is_plain(fragment.as_bytes()) {
+            return writer.write_all(fragment.as_bytes());
+        }
+        for character in fragment.chars() {
+            let mut utf8 = [0; 4];
+            let utf8 = character.encode_utf8(&mut utf8);
+            // The rules for names decide here, too.
+            if crate::output::escape::shown(utf8.as_bytes()) == *utf8 {
+                writer.write_all(utf8.as_bytes())?;
+                continue;
+            }
+            for unit in character.encode_utf16(&mut [0; 2]) {
+                write!(writer, "\\u{unit:04x}")?;
+            }
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn escaped_json_cannot_control_a_terminal_and_keeps_its_value() {
+        let text = "a\u{1b}[31m\u{9b}2J\u{7f}\u{202e}\u{e0041}\"\\\n\u{e4}\u{4e2d}";
+        let mut line = Vec::new();
+        piece(&mut line, &text).unwrap();
+        let json = String::from_utf8(line).unwrap();
+        assert_eq!(
+            json,
+            "\"a\\u001b[31m\\u009b2J\\u007f\\u202e\\udb40\\udc41\\\"\\\\\\n\u{e4}\u{4e2d}\""
+        );
+        assert_eq!(serde_json::from_str::<String>(&json).unwrap(), text);
+    }
+
+    #[test]
+    fn a_list_of_nodes_is_written_like_each_of_them() {
+        for byte in (0..=u8::MAX).filter(|byte| !b"\n ".contains(byte)) {
+            let place = usize::from(byte) % 12;
+            let mut texts = [b"a".repeat(place + 1 + usize::from(byte) % 7), b"b".to_vec()];
+            texts[0][place] = byte;
+            let all = [(0, 1), (1, 0), (1, 1)].map(|(name, addr)| {
+                (Name::new(&texts[name]).unwrap(), Addr::new(&texts[addr]).unwrap())
+            });
+            let (mut found, mut expect) = (Vec::new(), Vec::new());
+            nodes(all.into_iter(), &mut Serializer::with_formatter(&mut found, TerminalSafe))
+                .unwrap();
+            piece(&mut expect, &all.map(|(name, addr)| Node::new(name, addr, None))).unwrap();
+            assert_eq!(found, expect, "{byte}");
+        }
+    }
+
+    #[test]
+    fn bytes_that_are_not_utf8_are_also_given_in_hexadecimal() {
+        assert_eq!(text(b"a\xff"), ("a\u{fffd}".into(), Some("61ff".to_owned())));
+        assert_eq!(text("\u{fffd}".as_bytes()), ("\u{fffd}".into(), None));
+    }
+}

@@ -1,0 +1,290 @@
+//! Opens FILE for reading: a path, a pipe, `-`, or a file of an archive that has been loaded.
+
+use std::ffi::{OsStr, OsString};
+use std::fs::{self, Metadata};
+use std::io::{self, Read};
+use std::path::Path;
+
+use snapshot_engine::Mode;
+use snapshot_io::FromUtf16;
+
+use crate::archive::{self, Member};
+use crate::failure::Failure;
+use crate::limits::{Bounded, MemoryWatch, PIPED_SNAPSHOT};
+use crate::output::escape::shown_path;
+use crate::output::progress::Progress;
+use crate::snapshot::file_type;
+use crate::snapshot::rules::Reader;
+use crate::system::files;
+
+/// The unchanged bytes, or UTF-16 converted to UTF-8.
+enum Source {
+    Raw(Box<dyn Read>),
+    Text(FromUtf16<Box<dyn Read>>),
+}
+
+impl Read for Source {
+    fn read(&mut self, space: &mut [u8]) -> io::Result<usize> {
+        match self {
+            Self::Raw(source) => source.read(space),
+            Self::Text(source) => source.read(space),
+        }
+    }
+}
+
+/// An open file whose first bytes have been checked.
+pub struct Input {
+    /// The path as it was given.
+    pub path: OsString,
+    source: Source,
+    /// The first bytes, which `read` returns before those of `source`.
+    head: Vec<u8>,
+    /// How many bytes of `head` were returned.
+    returned: usize,
+    /// The size, unless it is a pipe or a device.
+    size: Option<u64>,
+    progress: Progress,
+    memory: MemoryWatch,
+}
+
+impl Input {
+    /// Opens FILE, and refuses it if it cannot be a snapshot.
+    ///
+    /// Serf's library reads any file, so `Reader::Serf` does, too, and only warns on standard error.
+    pub fn open(path: &OsStr, reader: Reader) -> Result<Self, Failure> {
+        let text = |source| Source::Text(FromUtf16::new(source));
+        let wrap = if reader.mode() == Mode::Hardened { text } else { Source::Raw };
+        let input = Self::with(path, wrap)?;
+        input.check_type(reader)?;
+        Ok(input)
+    }
+
+    /// Opens FILE without checking its type.
+    pub fn of_any_kind(path: &OsStr) -> Result<Self, Failure> {
+        Self::with(path, Source::Raw)
+    }
+
+    fn with(path: &OsStr, wrap: fn(Box<dyn Read>) -> Source) -> Result<Self, Failure> {
+        let (source, total) = open(path)?;
+        let regular = total.is_some();
+        let source = if regular { source } else { Box::new(Bounded::new(source, PIPED_SNAPSHOT)) };
+        let progress = Progress::new(total);
+        let (path, source) = (path.to_owned(), wrap(source));
+        let mut input = Self {
+            path,
+            source,
+            head: Vec::new(),
+            returned: 0,
+            size: total,
+            progress,
+            memory: MemoryWatch::if_limited(),
+        };
+        input.read_head()?;
+        Ok(input)
+    }
+
+    /// Returns the first bytes of the file.
+    pub fn head(&self) -> &[u8] {
+        &self.head
+    }
+
+    /// Returns whether FILE is UTF-16 and converted. Agents cannot read any line of such a file.
+    pub const fn is_utf16(&self) -> bool {
+        matches!(&self.source, Source::Text(source) if source.is_utf16())
+    }
+
+    /// Returns whether FILE is UTF-16 and not converted, as an agent reads it.
+    pub(crate) fn is_raw_utf16(&self) -> bool {
+        self.head.starts_with(b"\xff\xfe") || self.head.starts_with(b"\xfe\xff")
+    }
+
+    /// Returns whether FILE can be opened and read again.
+    pub const fn is_regular(&self) -> bool {
+        self.size.is_some()
+    }
+
+    /// Returns the size of FILE in bytes, unless it is a pipe or a device.
+    pub const fn size(&self) -> Option<u64> {
+        self.size
+    }
+
+    /// Disables the progress bar.
+    pub fn silence(&mut self) {
+        self.progress.silence();
+    }
+
+    /// Returns at most this many bytes from the beginning, without consuming them.
+    pub fn first(&mut self, bytes: usize) -> Result<&[u8], Failure> {
+        let missing = bytes.saturating_sub(self.head.len()) as u64;
+        let read = self.source.by_ref().take(missing).read_to_end(&mut self.head);
+        read.map_err(|error| self.failure(&error))?;
+        Ok(&self.head[..bytes.min(self.head.len())])
+    }
+
+    /// Describes a read error with the file and the place.
+    pub fn failure(&self, error: &io::Error) -> Failure {
+        let (path, at) = (shown_path(&self.path), self.progress.done());
+        Failure::told(format!(
+            "{path}: cannot be read at byte {at}: {error}; no results, because the file was not read to its end"
+        ))
+    }
+
+    fn read_head(&mut self) -> Result<(), Failure> {
+        let mut head = Vec::with_capacity(file_type::HEAD);
+        let read = self.source.by_ref().take(file_type::HEAD as u64).read_to_end(&mut head);
+        read.map_err(|error| self.failure(&error))?;
+        self.head = head;
+        Ok(())
+    }
+
+    fn check_type(&self, reader: Reader) -> Result<(), Failure> {
+        let Some(what) = file_type::recognise(&self.head) else { return Ok(()) };
+        let sentence = format!("{}: this is {what}", shown_path(&self.path));
+        if reader != Reader::Serf && !self.is_raw_utf16() {
+            return Err(Failure::told(sentence));
+        }
+        crate::output::stdio::complain(&format_args!(
+            "{sentence}. Reading it anyway, as Serf would"
+        ));
+        Ok(())
+    }
+}
+
+impl Read for Input {
+    fn read(&mut self, space: &mut [u8]) -> io::Result<usize> {
+        let mut head = &self.head[self.returned..];
+        let read = if head.is_empty() { self.source.read(space)? } else { head.read(space)? };
+        self.returned = (self.returned + read).min(self.head.len());
+        self.progress.advance(read);
+        self.memory.advance(read)?;
+        Ok(read)
+    }
+}
+
+/// Opens FILE, and returns its size unless it is a pipe or a device.
+fn open(path: &OsStr) -> Result<(Box<dyn Read>, Option<u64>), Failure> {
+    let refused = |what| Err(Failure::told(format!("{}: this is {what}", shown_path(path))));
+    match archive::member(Path::new(path)) {
+        Some(Member::Snapshot(stored)) => {
+            let total = stored.len();
+            return Ok((Box::new(stored), Some(total)));
+        }
+        Some(Member::State(_) | Member::Directory | Member::Other) => {
+            return refused("not a snapshot: it does not begin with records");
+        }
+        Some(Member::Unreadable(what)) => return refused(what),
+        None => {}
+    }
+    if let Some(pipe) = archive::take_pipe(Path::new(path)) {
+        return Ok((pipe, None));
+    }
+    if path == "-" {
+        return Ok((Box::new(io::stdin()), None));
+    }
+    refuse_empty(path)?;
+    let file = files::open(path).map_err(|error| Failure::told(why_not_open(path, &error)))?;
+    // A device of Windows has none.
+    let metadata = file.metadata().ok();
+    metadata.as_ref().map_or(Ok(()), |metadata| refuse_directory(path, metadata))?;
+    Ok((Box::new(file), metadata.filter(Metadata::is_file).map(|metadata| metadata.len())))
+}
+
+/// Refuses a FILE that cannot be written as a snapshot. A missing file is allowed if its directory exists.
+pub(crate) fn refuse_to_write(path: &Path) -> Result<(), Failure> {
+    let path = path.as_os_str();
+    refuse_empty(path)?;
+    if path == "-" {
+        return Err(Failure::told(
+            "FILE cannot be standard input, because it is written; for a file named `-`, write ./-",
+        ));
+    }
+    if let Some(why) = inside_archive(path) {
+        return Err(Failure::told(why));
+    }
+    let metadata = match fs::metadata(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return refuse_homeless(path),
+        metadata => metadata.map_err(|error| Failure::told(why_not_open(path, &error)))?,
+    };
+    refuse_directory(path, &metadata)?;
+    if !metadata.is_file() {
+        let path = shown_path(path);
+        return Err(Failure::told(format!(
+            "{path}: this is a pipe or a device; name a regular file"
+        )));
+    }
+    Input::open(path, Reader::Ours).map(drop)
+}
+
+/// Refuses to create a file in a missing directory.
+pub(crate) fn refuse_homeless(path: &OsStr) -> Result<(), Failure> {
+    let parent = Path::new(path).parent().filter(|parent| !parent.as_os_str().is_empty());
+    let Some(parent) = parent.filter(|parent| !parent.exists()) else { return Ok(()) };
+    let (path, parent) = (shown_path(path), shown_path(parent.as_os_str()));
+    Err(Failure::told(format!("{path}: there is no directory {parent}; create it first")))
+}
+
+fn refuse_empty(path: &OsStr) -> Result<(), Failure> {
+    if !path.is_empty() {
+        return Ok(());
+    }
+    Err(Failure::told(
+        "the path of FILE is empty; if it comes from a variable in a script, set the variable",
+    ))
+}
+
+fn refuse_directory(path: &OsStr, metadata: &Metadata) -> Result<(), Failure> {
+    /// The snapshots of Consul and Nomad, from their data directory or a directory below it.
+    const USUAL: [&str; 6] = [
+        "serf/local.snapshot",
+        "serf/remote.snapshot",
+        "server/serf/snapshot",
+        "local.snapshot",
+        "remote.snapshot",
+        "snapshot",
+    ];
+    if !metadata.is_dir() {
+        return Ok(());
+    }
+    let found = USUAL.iter().map(|usual| Path::new(path).join(usual)).filter(|path| path.is_file());
+    let found: Vec<_> = found.map(|path| shown_path(path.as_os_str())).collect();
+    let next = if found.is_empty() {
+        "name the snapshot in it".to_owned()
+    } else {
+        format!("use {}", found.join(" or "))
+    };
+    Err(Failure::told(format!("{}: this is a directory; {next}", shown_path(path))))
+}
+
+/// Explains why FILE cannot be opened, and what to do next.
+pub fn why_not_open(path: &OsStr, error: &io::Error) -> String {
+    let shown = shown_path(path);
+    let mut orphan = path.to_owned();
+    orphan.push(".compact");
+    let is_missing = files::is_missing(error) || error.kind() == io::ErrorKind::NotADirectory;
+    if is_missing && archive::is_file(Path::new(&orphan)) {
+        let orphan = shown_path(&orphan);
+        return format!(
+            "{shown}: there is no such file, but an interrupted compaction of Serf has left {orphan}; look at that file \
+             with `serfsnap inspect`"
+        );
+    }
+    if let Some(why) = inside_archive(path) {
+        return why;
+    }
+    match error.kind() {
+        _ if files::is_missing(error) => format!("{shown}: there is no such file"),
+        io::ErrorKind::PermissionDenied => {
+            format!("{shown}: permission denied{}", files::why_denied(Path::new(path)))
+        }
+        _ => format!("{shown}: cannot be opened: {error}"),
+    }
+}
+
+/// Explains that a path leads into an archive, which this command or option does not open.
+fn inside_archive(path: &OsStr) -> Option<String> {
+    let archive = shown_path(archive::around(Path::new(path))?.as_os_str());
+    let path = shown_path(path);
+    Some(format!(
+        "{path}: this is inside the archive {archive}, whose snapshots can only be read; unpack it first"
+    ))
+}

@@ -1,0 +1,77 @@
+//! The rules by which a file is read.
+
+use clap::ValueEnum;
+use snapshot_engine::{Mode, Policy};
+
+/// The rules by which a file is read.
+#[derive(Clone, Copy, Debug, clap::Args)]
+pub struct Rules {
+    /// Read the file as this agent would
+    #[arg(long = "as", value_enum, default_value_t = Reader::Ours, value_name = "READER")]
+    pub reader: Reader,
+
+    /// Whether the agent rejoins its cluster after a leave (default: false; true for the JSON of `inspect --as nomad`)
+    #[arg(
+        long,
+        value_name = "BOOL",
+        num_args = 0..=1,
+        require_equals = true,
+        default_missing_value = "true"
+    )]
+    rejoin_after_leave: Option<bool>,
+}
+
+/// The agent whose rules apply.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Reader {
+    /// An agent that uses snapshot-io: recovers more from damaged files, ignores wrong clocks, knows failed nodes
+    Ours,
+    /// A Serf agent, including its errors with damaged files
+    Serf,
+    /// A Consul agent, which reads like Serf
+    Consul,
+    /// A Nomad server, which reads like Serf
+    Nomad,
+}
+
+impl Rules {
+    pub fn rejoins(self) -> bool {
+        self.rejoin_after_leave.unwrap_or(false)
+    }
+
+    /// Returns the rules for the JSON of `inspect`, which promises `rejoin_after_leave` as the default for Nomad.
+    pub fn with_promised_default(self) -> Self {
+        let rejoins = self.rejoin_after_leave.unwrap_or(self.reader == Reader::Nomad);
+        Self { rejoin_after_leave: Some(rejoins), ..self }
+    }
+
+    pub fn policy(self) -> Policy {
+        policy(self.rejoins())
+    }
+}
+
+impl Reader {
+    pub fn mode(self) -> Mode {
+        match self {
+            Self::Ours => Mode::Hardened,
+            Self::Serf | Self::Consul | Self::Nomad => Mode::Serf,
+        }
+    }
+
+    /// Returns the name on the command line and in JSON.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Ours => "ours",
+            Self::Serf => "serf",
+            Self::Consul => "consul",
+            Self::Nomad => "nomad",
+        }
+    }
+}
+
+/// Returns the default policy with this setting of `rejoin_after_leave`.
+pub fn policy(rejoin_after_leave: bool) -> Policy {
+    let mut policy = Policy::default();
+    policy.rejoin_after_leave = rejoin_after_leave;
+    policy
+}

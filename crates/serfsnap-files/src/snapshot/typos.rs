@@ -1,0 +1,25 @@
+//! Corrects typing mistakes for commands that process single lines.
+
+use snapshot_format::{Line, Name, ParseError, Record, intended};
+
+const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+
+/// Returns the corrected line if this one has no effect as written. The caller must check that no seal covers it.
+///
+/// `record` is what the line is as written, and `knows` returns whether the previous lines have a node.
+pub fn meant(
+    line: &Line<'_>,
+    record: &Result<Record<'_>, ParseError>,
+    knows: impl Fn(Name<'_>) -> bool,
+) -> Option<Vec<u8>> {
+    let mark = if line.number == 1 { BYTE_ORDER_MARK } else { b"" };
+    if let Some(bytes) = line.bytes.strip_prefix(mark).filter(|_| !mark.is_empty()) {
+        return intended(bytes).or_else(|| Some(bytes.to_vec()));
+    }
+    let has_effect = match record {
+        Ok(Record::NotAlive { name }) => knows(*name),
+        Ok(Record::Alive { addr, .. }) => addr.is_dialable(),
+        record => record.is_ok(),
+    };
+    if has_effect { None } else { intended(line.bytes) }
+}

@@ -1,0 +1,19 @@
+//! The arguments of this process.
+
+use std::ffi::{OsStr, OsString};
+use std::os::unix::ffi::OsStrExt;
+use std::path::Path;
+
+use clap::Command;
+
+/// Returns the arguments. The shell has expanded their wildcards.
+pub fn all(_command_line: &Command) -> Vec<OsString> {
+    std::env::args_os().collect()
+}
+
+/// Splits an argument at its first `=`.
+pub fn split_at_equals(argument: &OsStr) -> Option<(&[u8], &Path)> {
+    let bytes = argument.as_bytes();
+    let at = memchr::memchr(b'=', bytes)?;
+    Some((&bytes[..at], Path::new(OsStr::from_bytes(&bytes[at + 1..]))))
+}

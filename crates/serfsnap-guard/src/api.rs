@@ -1,0 +1,180 @@
+//! The API of the guarded agent, the same for all products.
+
+use std::net::SocketAddr;
+
+use agent_client::http::{self, Cause};
+use agent_client::members::{Member, Status, Tags};
+use agent_client::{consul, gossip, nomad, raft};
+use cluster_guard::{Pool, State};
+
+use super::itself::Itself;
+use super::serf::Serf;
+use super::sync::Replaceable;
+
+/// Requests to the guarded agent.
+pub(crate) enum Api {
+    Consul(Replaceable<consul::Client>, consul::Pool),
+    Nomad(Replaceable<nomad::Client>),
+    Serf(Serf),
+}
+
+/// Why the agent gave no answer.
+#[derive(Debug)]
+pub(crate) struct Fault {
+    pub(crate) text: String,
+    /// Whether the agent runs, and refuses the token.
+    pub(crate) is_refusal: bool,
+}
+
+impl Api {
+    pub(crate) const fn pool(&self) -> Pool {
+        match self {
+            Self::Consul(_, consul::Pool::Lan) => Pool::Consul,
+            Self::Consul(_, consul::Pool::Wan) => Pool::ConsulWan,
+            Self::Nomad(_) => Pool::Nomad,
+            Self::Serf(_) => Pool::Serf,
+        }
+    }
+
+    /// Asks the agent about itself.
+    pub(crate) fn itself(&self) -> Result<Itself, Fault> {
+        Ok(match self {
+            Self::Consul(client, pool) => Itself::of_consul(client.current().agent()?, *pool)?,
+            Self::Nomad(client) => Itself::of_nomad(client.current().agent()?)?,
+            Self::Serf(agent) => agent.itself()?,
+        })
+    }
+
+    /// Returns the members that the agent lists, and whether it says that ACLs hide others.
+    pub(crate) fn list(&self) -> Result<(Vec<Member>, bool), Fault> {
+        Ok(match self {
+            Self::Consul(client, pool) => {
+                let list = client.current().members(*pool)?;
+                (list.members, list.is_filtered)
+            }
+            Self::Nomad(client) => (client.current().members()?, false),
+            Self::Serf(agent) => (agent.members()?, false),
+        })
+    }
+
+    /// Returns the members of the agent that has just said this about itself.
+    pub(crate) fn members_of(&self, itself: &Itself) -> Result<Vec<Member>, String> {
+        let listed = || self.list().map(|(members, _)| members).map_err(|fault| fault.text);
+        itself.gossiped.clone().map_or_else(listed, Ok)
+    }
+
+    /// Returns how many HTTP connections were opened.
+    pub(crate) fn connections(&self) -> u64 {
+        match self {
+            Self::Consul(client, _) => client.current().connections(),
+            Self::Nomad(client) => client.current().connections(),
+            Self::Serf(_) => 0,
+        }
+    }
+
+    /// Returns the leader and the peers of the agent, which must be a server.
+    pub(crate) fn raft_status(&self) -> Result<raft::Status, String> {
+        match self {
+            Self::Consul(client, _) => client.current().raft_status(),
+            Self::Nomad(client) => client.current().raft_status(),
+            Self::Serf(_) => return Err("Serf has no Raft".to_owned()),
+        }
+        .map_err(|error| error.to_string())
+    }
+
+    /// Lets the agent join the pool of the agent at this gossip address.
+    pub(crate) fn join(&self, addr: SocketAddr) -> Result<(), String> {
+        let addr = addr.to_string();
+        match self {
+            Self::Consul(client, pool) => client.current().join(&addr, *pool),
+            Self::Nomad(client) => client.current().join(&addr),
+            Self::Serf(agent) => return agent.join(&addr),
+        }
+        .map_err(|error| error.to_string())
+    }
+
+    /// Checks that the agent answers on a new connection, if only with a refusal.
+    pub(crate) fn connect(&self) -> Result<(), String> {
+        match self.itself() {
+            Err(fault) if !fault.is_refusal => Err(fault.text),
+            _ => Ok(()),
+        }
+    }
+
+    /// Takes the address and the certificates of another API of the same agent.
+    pub(crate) fn replace(&self, other: &Self) {
+        match (self, other) {
+            (Self::Consul(client, _), Self::Consul(other, _)) => client.replace(other),
+            (Self::Nomad(client), Self::Nomad(other)) => client.replace(other),
+            _ => {}
+        }
+    }
+}
+
+impl From<http::Error> for Fault {
+    fn from(error: http::Error) -> Self {
+        let is_refusal = matches!(error.cause, Cause::Forbidden { .. } | Cause::NoMembers);
+        Self { text: error.to_string(), is_refusal }
+    }
+}
+
+impl From<String> for Fault {
+    fn from(text: String) -> Self {
+        Self { text, is_refusal: false }
+    }
+}
+
+/// Converts a member of the agent's list. One without an address was never reachable.
+pub(crate) fn listed(member: Member) -> Option<cluster_guard::Member> {
+    let addr = member.socket_addr()?;
+    let state = match member.status {
+        Status::Alive => State::Alive,
+        Status::Leaving => State::Leaving,
+        Status::Left => State::Left,
+        Status::Failed | Status::Other(_) => State::Failed,
+    };
+    Some(convert(member.name, addr, state, &member.tags))
+}
+
+/// Returns the tags of a member of the answer of a gossip port.
+pub(crate) fn tags(member: &gossip::Member) -> Tags {
+    let mut tags = Tags::default();
+    for (name, value) in member.tags() {
+        if let (Ok(name), Ok(value)) = (str::from_utf8(name), str::from_utf8(value)) {
+            tags.add(name, value);
+        }
+    }
+    tags
+}
+
+/// Converts a member of the answer of a gossip port.
+pub(crate) fn answered(member: &gossip::Member) -> cluster_guard::Member {
+    let state = match member.state {
+        gossip::State::Alive | gossip::State::Suspect => State::Alive,
+        // Removed by force after a failure.
+        gossip::State::Left if !member.was_removed => State::Left,
+        _ => State::Failed,
+    };
+    let addr = SocketAddr::from((member.addr, member.port));
+    convert(member.name.clone(), addr, state, &tags(member))
+}
+
+/// Returns a node of which an answer has only the name.
+pub(crate) fn former(name: Vec<u8>, state: State) -> cluster_guard::Member {
+    convert(name, SocketAddr::from(([0; 4], 0)), state, &Tags::default())
+}
+
+fn convert(name: Vec<u8>, addr: SocketAddr, state: State, tags: &Tags) -> cluster_guard::Member {
+    // The servers of all datacenters of a Nomad region elect one leader.
+    let area: &[_] =
+        if tags.get("role") == Some("nomad") { &["region"] } else { &["dc", "segment", "ap"] };
+    let area = area.iter().filter_map(|tag| tags.get(tag));
+    cluster_guard::Member {
+        name,
+        addr,
+        id: tags.get("id").map(str::to_owned),
+        is_server: matches!(tags.get("role"), Some("consul" | "nomad")),
+        area: area.collect::<Vec<_>>().join("/"),
+        state,
+    }
+}

@@ -1,0 +1,297 @@
+//! The self-check: finds out before an outage whether the guard could act in one.
+//!
+//! The API and the list are checked with each list, and the ids with each change of the record.
+
+mod files;
+pub(crate) mod options;
+
+use std::io::Write;
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
+use std::time::{Duration, Instant};
+
+use agent_client::http::{self, Cause};
+use agent_client::nomad::JoinRight;
+use agent_client::{consul, nomad};
+use cluster_guard::{Encryption, Pool, Record};
+use serfsnap_files::failure::{self, Outcome};
+use serfsnap_files::output::escape::count;
+use serfsnap_files::output::stdio::Out;
+use serfsnap_files::output::time::now;
+use snapshot_engine::Now;
+
+use super::agent::{Agent, Seen};
+use super::api::Api;
+use super::health::{Finding, Item};
+use super::itself::Itself;
+use super::retry_join;
+
+/// How often a running guard checks what costs nothing.
+pub(crate) const INTERVAL: Duration = Duration::from_secs(30);
+/// How often it checks the token and the Raft port while they work. These checks leave errors in the log of the agent.
+const THOROUGH_INTERVAL: Duration = Duration::from_secs(15 * 60);
+/// How often a client that has a leader asks for it. The question goes to a server, from thousands of clients.
+const LEADER_INTERVAL: Duration = Duration::from_secs(120);
+
+/// An address that Consul rejects after it has checked the token, and before it sends anything.
+const NO_ADDRESS: &str = "serfsnap-guard-self-check:none";
+const MAY_JOIN: &str = "the token may join";
+const ONLY_WITH_LEADER: &str =
+    "the token may join, but a restarted agent refuses it until there is a leader";
+
+/// What the operator lets the guard join without ids.
+#[derive(Clone, Copy)]
+pub(crate) struct Trusts {
+    pub(crate) names: bool,
+    pub(crate) seeds: bool,
+}
+
+/// Runs `guard --check`. `stored` is the record, or why it cannot be used.
+pub(crate) fn run(agent: &Agent, stored: Result<Record, String>, trusts: Trusts) -> Outcome {
+    agent.health.report(Item::Record, record(stored.as_ref().err().cloned()));
+    if let Some(listing) = agent.list(drop) {
+        let mut record = stored.unwrap_or_default();
+        record.update(Now { wall: now(), ..Now::default() }, &listing.list);
+        agent.health.report(Item::Ids, ids(agent, &record, trusts));
+        Checker::default().check(agent, true);
+    } else {
+        let rest = "all other items need the list of the agent".to_owned();
+        agent.health.report(Item::List, Finding::NotChecked(rest));
+    }
+    let (findings, mut out) = (agent.health.findings(), Out::new());
+    let written = findings.iter().try_for_each(|(item, finding)| {
+        writeln!(out, "{:<8} {item:<7} {}", finding.word(), finding.text())
+    });
+    failure::printed(written.and_then(|()| out.flush()), agent.health.has_failures().into())
+}
+
+/// Checks regularly, and thoroughly at each request.
+pub(crate) fn repeat(agent: &Agent, requests: &Receiver<()>) {
+    let mut checker = Checker::default();
+    loop {
+        let is_requested = match requests.recv_timeout(INTERVAL) {
+            Err(RecvTimeoutError::Disconnected) => return,
+            request => request.is_ok(),
+        };
+        requests.try_iter().for_each(drop);
+        if is_requested || agent.health.has_failures() {
+            agent.follow_config();
+        }
+        checker.check(agent, is_requested);
+    }
+}
+
+/// When the expensive checks ran last.
+#[derive(Default)]
+pub(crate) struct Checker {
+    thorough: Option<Instant>,
+    /// When a client had a leader, and how many servers.
+    leader: Option<(Instant, usize)>,
+}
+
+impl Checker {
+    /// Checks what needs requests of its own. While the agent is down, only that is reported.
+    pub(crate) fn check(&mut self, agent: &Agent, is_requested: bool) {
+        let (health, seen) = (&agent.health, agent.seen());
+        if let Some(itself) = seen.itself.as_deref().filter(|_| !health.has_failed(Item::Api)) {
+            let is_thorough =
+                is_requested || self.thorough.is_none_or(|at| at.elapsed() > THOROUGH_INTERVAL);
+            if agent.is_https() || health.has_failed(Item::Connect) {
+                health.report(Item::Connect, connect(&agent.api));
+            }
+            health.report(Item::Gossip, gossip(agent, itself, &seen));
+            if agent.api.pool() != Pool::Serf || itself.snapshot.is_some() {
+                health.report(Item::Files, files::check(itself));
+            }
+            if agent.api.pool() == Pool::Consul && !itself.is_server {
+                health.report(Item::Seeds, seeds(&agent.seeds(), itself));
+            }
+            // Thousands of clients must not ask a server regularly.
+            let asks_raft = if itself.is_server {
+                is_thorough || health.has_failed(Item::Raft)
+            } else {
+                is_requested && seen.server.is_some() && agent.servers.is_some()
+            };
+            if asks_raft {
+                health.report(Item::Raft, raft(agent, itself, &seen));
+            }
+            let has_leader = itself.has_leader.unwrap_or_else(|| self.ask_leader(agent, &seen));
+            if is_thorough || health.has_failed(Item::Token) {
+                health.report(Item::Token, token(&agent.api, itself, has_leader));
+            }
+            if is_thorough {
+                self.thorough = Some(Instant::now());
+            }
+            health.update(|values| values.last_check = now().0 / 1000);
+        }
+    }
+
+    fn ask_leader(&mut self, agent: &Agent, seen: &Seen) -> bool {
+        let Api::Consul(client, _) = &agent.api else { return false };
+        let servers = seen.servers_alive;
+        if self.leader.is_none_or(|(at, then)| at.elapsed() > LEADER_INTERVAL || then != servers) {
+            // An error means that the client reaches no leader, which is what the metric says.
+            let has_leader = servers > 0 && client.current().has_leader().unwrap_or(false);
+            self.leader = has_leader.then(|| (Instant::now(), servers));
+            agent.health.update(|values| values.has_leader = has_leader);
+        }
+        self.leader.is_some()
+    }
+}
+
+/// Checks that the record has nodes that may be joined.
+pub(crate) fn ids(agent: &Agent, record: &Record, trusts: Trusts) -> Finding {
+    let (pool, itself) = (agent.api.pool(), agent.seen().itself.unwrap_or_default());
+    let has_seeds = agent.seeds().iter().any(|entry| retry_join::split(entry).is_ok());
+    let servers = record.kept().filter(|node| node.is_server && node.id.is_some()).count();
+    let without_id = record.kept().filter(|node| node.id.is_none()).count() as u64;
+    // The only server of a cluster needs no other.
+    let needs_server = !itself.is_server || itself.raft_servers.len() > 1 || without_id > 0;
+    if record.has_left() && !itself.gossip.rejoin_after_leave && !has_seeds {
+        Finding::Failed("nothing is joined after a leave: join the agent by hand once".to_owned())
+    } else if pool == Pool::Serf {
+        if trusts.names || agent.keys.encryption(&itself) != Encryption::Off {
+            return Finding::Ok("Serf has no node ids; names and addresses decide".to_owned());
+        }
+        Finding::Failed(
+            "Serf has no node ids, so nothing is joined: encrypt gossip, or give --trust-names"
+                .to_owned(),
+        )
+    } else if servers == 0 && needs_server && !(has_seeds && trusts.seeds) {
+        let advice = if itself.is_server { "" } else { ", or with retry_join" };
+        Finding::Failed(format!(
+            "the id of no other server is on record: join the agent by hand once{advice}"
+        ))
+    } else if without_id > 0 {
+        Finding::Warning(format!(
+            "the record lacks the id of {}, which can be joined only through others",
+            count(without_id, "node")
+        ))
+    } else {
+        Finding::Ok(format!("the record has the ids of {}", count(servers as u64, "other server")))
+    }
+}
+
+pub(crate) fn record(problem: Option<String>) -> Finding {
+    problem.map_or_else(|| Finding::Ok("the record can be written".to_owned()), Finding::Failed)
+}
+
+fn gossip(agent: &Agent, itself: &Itself, seen: &Seen) -> Finding {
+    if itself.uses_mesh_gateways {
+        return Finding::Failed(
+            "the guard cannot ask through mesh gateways: do not guard this WAN pool".to_owned(),
+        );
+    }
+    let client = match agent.keys.client(itself) {
+        Ok(client) => client,
+        Err(why) => return Finding::Failed(why),
+    };
+    // Serf does not say to which address it is bound.
+    let listed = seen.own.as_ref().filter(|_| agent.api.pool() == Pool::Serf);
+    let Some(addr) = itself.gossip.local_addr.or(listed.map(|own| own.member.addr)) else {
+        return Finding::NotChecked("the agent does not say where it gossips".to_owned());
+    };
+    match client.ping(addr, &itself.name) {
+        Ok(()) => Finding::Ok(format!("{addr} answers with the keys and the label of the guard")),
+        Err(error) => Finding::Failed(format!(
+            "the guard cannot ask even its own agent, so check --keyring and --label: {error}"
+        )),
+    }
+}
+
+/// Checks that a join could be sent. The connection that the guard keeps outlasts a change of certificates.
+fn connect(api: &Api) -> Finding {
+    match api.connect() {
+        Ok(()) => Finding::Ok("the agent answers on a new connection".to_owned()),
+        Err(why) => Finding::Failed(format!("a join needs a new connection, which fails: {why}")),
+    }
+}
+
+/// Asks a server about Raft, in the way in which the guard asks servers before a join. A server is asked itself.
+fn raft(agent: &Agent, itself: &Itself, seen: &Seen) -> Finding {
+    let server = if itself.is_server { &seen.own } else { &seen.server };
+    let server = server.as_ref().filter(|server| server.tags.get("port").is_some());
+    let (Some(server), Some(own), Some(client)) = (server, &seen.own, &agent.servers) else {
+        return Finding::NotChecked("the agent lists no RPC port".to_owned());
+    };
+    match server.ask(&client.current(), own.member.addr) {
+        Ok(_) => Finding::Ok("the guard can ask a server for its leader and peers".to_owned()),
+        Err(why) if !itself.is_server => Finding::Warning(format!(
+            "this client is not joined while a server is missing, because the guard cannot ask the servers about Raft: \
+             {why}"
+        )),
+        Err(why) if itself.raft_servers.len() == 1 => {
+            Finding::Warning(format!("a second server could not be asked about Raft: {why}"))
+        }
+        Err(why) => Finding::Failed(format!(
+            "servers are not joined, because the guard cannot ask them about Raft: {why}"
+        )),
+    }
+}
+
+fn token(api: &Api, itself: &Itself, has_leader: bool) -> Finding {
+    let found = match api {
+        Api::Consul(client, pool) if itself.has_acls => {
+            consul_token(&client.current(), *pool, has_leader)
+        }
+        Api::Nomad(client) if itself.has_acls => nomad_token(&client.current(), itself),
+        _ => Ok(Finding::Ok("a join needs no token, because ACLs are off".to_owned())),
+    };
+    found.unwrap_or_else(|why| Finding::Failed(format!("the agent would refuse a join: {why}")))
+}
+
+fn consul_token(
+    client: &consul::Client,
+    pool: consul::Pool,
+    has_leader: bool,
+) -> Result<Finding, http::Error> {
+    client.join(NO_ADDRESS, pool).or_else(|error| match &error.cause {
+        // Consul reports its other errors with the same status.
+        Cause::NotJoined(why) if why.contains(NO_ADDRESS) => Ok(()),
+        _ => Err(error),
+    })?;
+    Ok(match has_leader.then(|| client.servers_know_token()) {
+        None => Finding::Ok(MAY_JOIN.to_owned()),
+        Some(Ok(false)) => Finding::Ok(format!("{MAY_JOIN}, also without a leader")),
+        Some(Ok(true)) => {
+            Finding::Warning(format!("{ONLY_WITH_LEADER}; use the agent's recovery token"))
+        }
+        Some(Err(error)) => {
+            Finding::NotChecked(format!("{MAY_JOIN}, but maybe only with a leader: {error}"))
+        }
+    })
+}
+
+fn nomad_token(client: &nomad::Client, itself: &Itself) -> Result<Finding, http::Error> {
+    Ok(match client.join_right()? {
+        _ if itself.gossiped.is_some() => Finding::Warning(
+            "Nomad refuses every token until it has a leader, so the guard asks its gossip port"
+                .to_owned(),
+        ),
+        JoinRight::Deprecated => Finding::Warning(format!(
+            "{MAY_JOIN}, but Nomad 2.1 will refuse it; give it `agent:write`"
+        )),
+        JoinRight::Token => Finding::Warning(format!("{ONLY_WITH_LEADER}; keep retry_join")),
+        _ => Finding::Ok(MAY_JOIN.to_owned()),
+    })
+}
+
+/// Checks what brings a client back when the nodes on record cannot.
+fn seeds(entries: &[String], itself: &Itself) -> Finding {
+    let unusable = entries.iter().find_map(|entry| retry_join::split(entry).err());
+    let gossip = &itself.gossip;
+    if entries.iter().any(|entry| retry_join::split(entry).is_ok()) {
+        Finding::Ok("if no known server is left, the guard asks retry_join and --seed".to_owned())
+    } else if let Some(why) = unusable {
+        Finding::Warning(format!(
+            "the guard cannot use retry_join: {why}; give --seed for the case that all servers get new addresses"
+        ))
+    } else if gossip.leave_on_terminate && !gossip.rejoin_after_leave {
+        Finding::Warning(
+            "this client leaves when it is stopped, and is then not joined: set rejoin_after_leave or retry_join, or \
+             give --seed"
+                .to_owned(),
+        )
+    } else {
+        Finding::Ok("there is no retry_join or --seed, so only known servers are tried".to_owned())
+    }
+}

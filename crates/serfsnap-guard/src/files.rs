@@ -1,0 +1,99 @@
+//! What the data directory of the agent shows: a leave, a lost snapshot, and the work of an operator.
+//!
+//! The list of the agent shows a leave for less than a second, and at a reboot the guard has ended before. The snapshot
+//! shows it in every case, so a restart and a reboot have the same result.
+
+use std::fs::{self, File};
+use std::io::{self, BufRead, BufReader, Read};
+use std::path::Path;
+
+use cluster_guard::Files;
+use serfsnap_files::output::escape::shown_path;
+use serfsnap_files::output::time::{modified, unix_millis};
+use snapshot_format::{Record, UnixMillis};
+
+/// Longer lines are not records, and are read in pieces.
+const MAX_LINE_BYTES: u64 = 4096;
+
+/// What the files of the agent show.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Found {
+    pub(crate) files: Files,
+    /// How often the agent has started since its last leave, or `None` if it has not left or has had company since.
+    pub(crate) starts_since_leave: Option<usize>,
+}
+
+/// Reads the snapshot of the agent with the name `own`. Only a server has a `raft_dir`.
+pub(crate) fn read(snapshot: &Path, raft_dir: Option<&Path>, own: &[u8]) -> Result<Found, String> {
+    let failed = |path: &Path, error: io::Error| {
+        format!(
+            "{} cannot be read, so a leave of the agent may be missed, and some joins are refused: {error}",
+            shown_path(path.as_os_str())
+        )
+    };
+    let lines = open_snapshot(snapshot).and_then(|file| scan(BufReader::new(file), own));
+    // A running agent always has a snapshot, so a missing one is on a volume that the guard lacks.
+    let (has_past, starts_since_leave) = lines.map_err(|error| failed(snapshot, error))?;
+    if !has_past {
+        return Ok(Found { files: Files::SnapshotLost, starts_since_leave });
+    }
+    // A compaction replaces the snapshot, but not its directory. Some file systems do not record when that was made.
+    let made = snapshot.parent().and_then(|serf| fs::metadata(serf).ok()?.created().ok());
+    let mut since = made.and_then(unix_millis).unwrap_or(UnixMillis(0));
+    if let Some(raft_dir) = raft_dir {
+        // An agent changes this directory itself only when it begins a log, or removes a `peers.json` that it applied.
+        let metadata = fs::metadata(raft_dir).map_err(|error| failed(raft_dir, error))?;
+        since = since.max(modified(&metadata).unwrap_or(UnixMillis(u64::MAX)));
+    }
+    Ok(Found { files: Files::Kept { since }, starts_since_leave })
+}
+
+pub(crate) fn open_snapshot(path: &Path) -> io::Result<File> {
+    // Opening a pipe would wait for a writer.
+    if !fs::metadata(path)?.is_file() {
+        return Err(io::Error::other("not a regular file"));
+    }
+    File::open(path)
+}
+
+/// Returns whether a snapshot has a leave or another node, and the starts since the leave.
+///
+/// An agent writes its own name at each start.
+fn scan(mut lines: impl BufRead, own: &[u8]) -> io::Result<(bool, Option<usize>)> {
+    let (mut has_past, mut starts, mut line) = (false, None, Vec::new());
+    while lines.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', &mut line)? > 0 {
+        match line.strip_suffix(b"\n").map(Record::parse) {
+            Some(Ok(Record::Leave)) => (has_past, starts) = (true, Some(0)),
+            Some(Ok(Record::Alive { name, .. })) if name.is(own) => {
+                starts = starts.map(|starts| starts + 1);
+            }
+            Some(Ok(Record::Alive { .. })) => (has_past, starts) = (true, None),
+            Some(Ok(Record::NotAlive { name })) => has_past |= !name.is(own),
+            _ => {}
+        }
+        line.clear();
+    }
+    Ok((has_past, starts))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::scan;
+
+    #[test]
+    fn a_leave_counts_until_the_agent_has_company() {
+        let check = |lines: &[&str], expect| {
+            assert_eq!(scan(lines.concat().as_bytes(), b"c1").unwrap(), expect, "{lines:?}");
+        };
+        let (own, other) = ("alive: c1 10.0.0.9:8301\n", "alive: s1 10.0.0.1:8301\n");
+        check(&[own, other], (true, None));
+        check(&[own, other, "leave"], (true, None));
+        check(&[own, other, "leave\n", "clock: 7\n"], (true, Some(0)));
+        check(&[own, other, "leave\n", own], (true, Some(1)));
+        check(&["leave\n", own, own], (true, Some(2)));
+        check(&["leave\n", own, other, "not-alive: s1\n"], (true, None));
+        // Only a compaction leaves a failure without the join before it.
+        check(&[own, "not-alive: s1\n"], (true, None));
+        check(&[own, "clock: 7\n", own], (false, None));
+    }
+}

@@ -1,0 +1,188 @@
+//! Makes the calls of the guard.
+
+use std::collections::HashMap;
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::Sender;
+use std::sync::{Arc, Mutex};
+
+use agent_client::gossip;
+use cluster_guard::raft::Report;
+use cluster_guard::{AgentConfig, Agents, Files, Handle, Members, OwnList, State};
+use serfsnap_files::output::stdio::complain;
+
+use super::agent::{Agent, Listing};
+use super::api::{answered, former, tags};
+use super::itself::Itself;
+use super::pruned::Change;
+use super::raft::Server;
+use super::sync::lock;
+use super::{files, retry_join};
+
+/// How many problems are remembered. With more, some are printed again.
+const MAX_COMPLAINTS: usize = 16_384;
+
+/// Calls the guarded agent, and the gossip ports of others.
+pub(crate) struct Host {
+    agent: Arc<Agent>,
+    guard: Handle,
+    /// Asks for a self-check.
+    check: Sender<()>,
+    /// The settings that the guard has.
+    config: Mutex<Option<AgentConfig>>,
+    /// Whether the guard knows of the leave that the snapshot shows.
+    knows_leave: AtomicBool,
+    /// The last problem with each address, name or file. It is not repeated.
+    complaints: Mutex<HashMap<String, String>>,
+}
+
+impl Host {
+    pub(crate) fn new(agent: Arc<Agent>, guard: Handle, check: Sender<()>) -> Self {
+        let (config, knows_leave, complaints) = Default::default();
+        Self { agent, guard, check, config, knows_leave, complaints }
+    }
+
+    /// Passes the settings of the agent to the guard, and returns whether they have changed.
+    fn configure(&self, itself: &Itself) -> bool {
+        let mut config = AgentConfig::new(self.agent.keys.encryption(itself));
+        config.rejoin_after_leave = itself.gossip.rejoin_after_leave;
+        config.reconnect_timeout = itself.gossip.reconnect_timeout;
+        let is_new = lock(&self.config).replace(config) != Some(config);
+        if is_new {
+            self.guard.configure(config);
+        }
+        is_new
+    }
+
+    /// Tells the guard what the files of the agent show. `list` is `None` while the agent does not answer.
+    ///
+    /// This comes with every list, because a restart of the agent can be too quick to be noticed.
+    fn report_files(&self, itself: &Itself, list: Option<&OwnList>) {
+        let Some(snapshot) = &itself.snapshot else { return };
+        let raft_dir =
+            itself.data_dir.as_ref().filter(|_| itself.is_server).map(|dir| dir.join("raft"));
+        let found = files::read(snapshot, raft_dir.as_deref(), &itself.name);
+        // An operator may remove the files of a stopped agent. The next list reports what remains wrong.
+        let found = match list {
+            Some(_) => self.told("the files of the agent".to_owned(), found),
+            None => found.ok(),
+        };
+        self.guard.report_files(found.map_or(Files::Unreadable, |found| found.files));
+        let has_left = found.and_then(|found| found.starts_since_leave).is_some_and(|starts| {
+            // The snapshot shows company only after its next flush.
+            starts == 0 && list.is_none()
+                || !itself.gossip.rejoin_after_leave && list.is_some_and(|list| !list.has_company())
+        });
+        if !self.knows_leave.swap(has_left, Ordering::Relaxed) && has_left {
+            self.guard.agent_leaves();
+        }
+    }
+
+    fn ask_gossip<T>(
+        &self,
+        addr: SocketAddr,
+        request: impl FnOnce(gossip::Client) -> Result<T, gossip::Error>,
+    ) -> Option<T> {
+        let request = |client| request(client).map_err(|error| format!("no list from {error}"));
+        self.told(addr.to_string(), self.agent.gossip().and_then(request))
+    }
+
+    /// Prints an error, unless it was the last result for this subject.
+    fn told<T>(&self, subject: String, result: Result<T, String>) -> Option<T> {
+        let mut complaints = lock(&self.complaints);
+        let last = complaints.remove(&subject);
+        let why = match result {
+            Ok(value) => return Some(value),
+            Err(why) => why,
+        };
+        if last.as_ref() != Some(&why) {
+            complain(&why);
+        }
+        if complaints.len() >= MAX_COMPLAINTS {
+            complaints.clear();
+        }
+        complaints.insert(subject, why);
+        None
+    }
+}
+
+impl Agents for Host {
+    fn list(&self) -> Option<OwnList> {
+        let Some(Listing { itself, list, is_first }) =
+            self.agent.list(|name| self.guard.node_removed(name))
+        else {
+            if let Some(itself) = self.agent.seen().itself {
+                self.report_files(&itself, None);
+            }
+            return None;
+        };
+        if self.configure(&itself) || is_first {
+            // With `--once`, the check comes at the end.
+            let _ = self.check.send(());
+        }
+        self.report_files(&itself, Some(&list));
+        Some(list)
+    }
+
+    fn has_changed(&self) -> bool {
+        let change = self.agent.change();
+        if change == Change::Urgent {
+            self.guard.members_changed();
+        }
+        // A keyring can become readable at any time.
+        if self.agent.seen().itself.is_some_and(|itself| self.configure(&itself)) {
+            let _ = self.check.send(());
+        }
+        change != Change::None
+    }
+
+    fn ask(&self, addr: SocketAddr) -> Option<Members> {
+        let gossip::Answer { mut members, left, failed, .. } =
+            self.ask_gossip(addr, |client| client.ask_with(addr, |member| answered(&member)))?;
+        members.extend(left.into_iter().map(|name| former(name, State::Left)));
+        members.extend(failed.into_iter().map(|name| former(name, State::Failed)));
+        Some(members.into_iter().collect())
+    }
+
+    fn ping(&self, addr: SocketAddr) -> Option<bool> {
+        // Without a name, any agent answers. The rules then say whether it is the right one.
+        Some(self.ask_gossip(addr, |client| client.ping(addr, b"")).is_some())
+    }
+
+    fn ask_raft(&self, addr: SocketAddr) -> Option<Report> {
+        let own = self.agent.seen().own?;
+        if addr == own.member.addr {
+            return Some(own.report(self.agent.api.raft_status()));
+        }
+        // With the box, each of the other members takes only one word.
+        let if_asked = |member: gossip::Member| {
+            let is_asked = SocketAddr::new(member.addr, member.port) == addr
+                && member.state == gossip::State::Alive;
+            is_asked.then(|| Box::new(Server { member: answered(&member), tags: tags(&member) }))
+        };
+        let answer = self.ask_gossip(addr, |client| client.ask_with(addr, if_asked))?;
+        let server = answer.members.into_iter().flatten().next()?;
+        Some(server.report(server.ask(&self.agent.servers.as_ref()?.current(), own.member.addr)))
+    }
+
+    fn join(&self, addr: SocketAddr) -> bool {
+        let joined = self.agent.api.join(addr);
+        if let Err(why) = &joined {
+            complain(why);
+            // The token may have lost its right.
+            let _ = self.check.send(());
+        }
+        joined.is_ok()
+    }
+
+    fn seeds(&self) -> Vec<SocketAddr> {
+        // The self-check names the entries that are not addresses.
+        let entries =
+            self.agent.seeds().into_iter().filter(|entry| retry_join::split(entry).is_ok());
+        let resolve = |entry: String| {
+            let addrs = retry_join::addresses(&entry);
+            self.told(format!("seed {entry}"), addrs)
+        };
+        entries.filter_map(resolve).flatten().collect()
+    }
+}

@@ -1,0 +1,94 @@
+//! What the guarded agent says about itself, the same for all products.
+
+use std::path::{Path, PathBuf};
+
+use agent_client::http::{Gossip, RaftServer};
+use agent_client::members::Member;
+use agent_client::{consul, nomad};
+use serfsnap_files::system::files::canonicalize;
+
+/// The identity, the files and the settings of the agent. All can change when it restarts.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Itself {
+    /// Its name in the pool.
+    pub(crate) name: Vec<u8>,
+    pub(crate) id: Option<String>,
+    /// The directory with its node id, its snapshot and its Raft data, if it is known.
+    pub(crate) data_dir: Option<PathBuf>,
+    /// Its own snapshot, if its data directory is known.
+    pub(crate) snapshot: Option<PathBuf>,
+    /// The file with its gossip keys, if its data directory is known.
+    pub(crate) keyring: Option<PathBuf>,
+    /// Whether gossip is encrypted, if the agent says it.
+    pub(crate) is_encrypted: Option<bool>,
+    pub(crate) gossip: Gossip,
+    pub(crate) is_server: bool,
+    /// Whether it knows a leader. Only servers say it.
+    pub(crate) has_leader: Option<bool>,
+    /// The servers in its latest Raft configuration.
+    pub(crate) raft_servers: Vec<RaftServer>,
+    pub(crate) has_acls: bool,
+    pub(crate) uses_mesh_gateways: bool,
+    /// Its members, if all this comes from its gossip port because its API refuses every token.
+    pub(crate) gossiped: Option<Vec<Member>>,
+}
+
+impl Itself {
+    pub(crate) fn of_consul(agent: consul::Agent, pool: consul::Pool) -> Result<Self, String> {
+        let (name, file, gossip) = match pool {
+            consul::Pool::Lan => (agent.name, "local", agent.lan),
+            consul::Pool::Wan if !agent.is_server => {
+                return Err(format!("{} is no server, so it is not in the WAN pool", agent.name));
+            }
+            consul::Pool::Wan => {
+                (format!("{}.{}", agent.name, agent.datacenter), "remote", agent.wan)
+            }
+        };
+        let file = |end| Some(agent.data_dir.as_ref()?.join("serf").join(format!("{file}.{end}")));
+        Ok(Self {
+            name: name.into_bytes(),
+            id: Some(agent.id),
+            snapshot: file("snapshot"),
+            keyring: file("keyring"),
+            data_dir: agent.data_dir,
+            is_encrypted: agent.is_encrypted,
+            gossip,
+            is_server: agent.is_server,
+            has_leader: agent.raft.has_leader,
+            raft_servers: agent.raft.servers,
+            has_acls: agent.has_acls,
+            uses_mesh_gateways: agent.uses_mesh_gateways && pool == consul::Pool::Wan,
+            gossiped: None,
+        })
+    }
+
+    pub(crate) fn of_nomad(agent: nomad::Agent) -> Result<Self, String> {
+        let name = agent.name.ok_or("this Nomad agent is no server, and only servers gossip")?;
+        Ok(Self {
+            name: name.into_bytes(),
+            id: agent.id,
+            is_encrypted: agent.is_encrypted,
+            gossip: agent.gossip,
+            has_leader: agent.raft.has_leader,
+            raft_servers: agent.raft.servers,
+            has_acls: agent.has_acls,
+            ..Self::nomad_server(agent.data_dir.as_deref(), agent.server_data_dir)
+        })
+    }
+
+    /// Returns a Nomad server with the settings `data_dir` and `server.data_dir`. The latter does not move the keyring.
+    pub(crate) fn nomad_server(data_dir: Option<&Path>, of_server: Option<PathBuf>) -> Self {
+        let usual = data_dir.map(|directory| directory.join("server"));
+        let keyring = usual.as_ref().map(|directory| directory.join("serf.keyring"));
+        let data_dir = of_server.or(usual);
+        let snapshot = data_dir.as_ref().map(|directory| directory.join("serf/snapshot"));
+        Self { data_dir, snapshot, keyring, is_server: true, ..Self::default() }
+    }
+
+    /// Returns whether this is a file of the agent itself.
+    pub(crate) fn owns(&self, path: &Path) -> bool {
+        self.snapshot
+            .as_deref()
+            .is_some_and(|own| own == path || canonicalize(own).is_ok_and(|own| own == path))
+    }
+}

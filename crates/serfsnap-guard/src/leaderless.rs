@@ -1,0 +1,101 @@
+//! Reads the members of a Nomad server whose API refuses every token.
+//!
+//! Nomad keeps tokens in Raft, and a restarted server applies its log only when it has a leader. It has no recovery
+//! token. But its gossip port lists the members for anyone with the key, and Nomad 1.6 joins without a token.
+
+use std::fs::File;
+use std::io::Read;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+
+use agent_client::gossip::{self, State};
+use agent_client::members::{Member, Status};
+use cluster_recovery::read::Settings;
+use serfsnap_files::output::escape::shown_path;
+
+use super::api::tags;
+use super::itself::Itself;
+use super::keys::Keys;
+
+/// The gossip port of Nomad without configuration.
+const DEFAULT_PORT: u16 = 4648;
+/// A node id has 36 bytes.
+const MAX_ID_BYTES: u64 = 128;
+
+/// Asks the gossip port of the server. `last` is what the server said before, and `recorded` its address on record.
+///
+/// The node id proves that the answer comes from this server.
+pub(crate) fn itself(
+    last: Option<&Itself>,
+    config: Option<&Settings>,
+    recorded: Option<SocketAddr>,
+    keys: &Keys,
+) -> Result<Itself, String> {
+    let known = last.cloned().or_else(|| config.map(configured)).ok_or(
+        "give its configuration with --config, so that the guard can ask its gossip port instead",
+    )?;
+    // Encryption may have been switched on with the restart, so the keyring file decides.
+    let mut itself =
+        Itself { is_encrypted: None, has_leader: Some(false), raft_servers: Vec::new(), ..known };
+    let id = node_id(itself.data_dir.as_deref()).or_else(|why| itself.id.take().ok_or(why))?;
+    let client = keys.client(&itself)?;
+    let addrs = [itself.gossip.local_addr, config.and_then(bound), recorded];
+    let mut why = "its gossip address is unknown".to_owned();
+    for addr in addrs.into_iter().flatten() {
+        let members: Vec<_> = match client.members(addr) {
+            Ok(members) => members.iter().map(as_listed).collect(),
+            Err(error) => {
+                why = error.to_string();
+                continue;
+            }
+        };
+        let is_own =
+            |member: &&Member| member.status == Status::Alive && member.tags.get("id") == Some(&id);
+        let mut own = members.iter().filter(is_own);
+        // Only the node that answers a ping for this name is the server itself. Others merely list it.
+        if let Some(own) = own.find(|own| client.ping(addr, &own.name).is_ok()) {
+            itself.name.clone_from(&own.name);
+            itself.gossip.local_addr = Some(addr);
+            return Ok(Itself { id: Some(id), gossiped: Some(members), ..itself });
+        }
+        why = format!("{addr} is the gossip port of another agent");
+    }
+    Err(format!("its gossip port cannot be asked instead: {why}"))
+}
+
+/// Returns what the configuration says about the server.
+fn configured(config: &Settings) -> Itself {
+    let of_server = config.text("server.data_dir").map(PathBuf::from);
+    let mut itself = Itself::nomad_server(config.text("data_dir").map(Path::new), of_server);
+    itself.has_acls = true;
+    itself.gossip.rejoin_after_leave = config.text("server.rejoin_after_leave") == Some("true");
+    itself
+}
+
+/// Returns where the gossip port listens. Without an address, it listens on all, and a template cannot be evaluated.
+fn bound(config: &Settings) -> Option<SocketAddr> {
+    let port = config.text("ports.serf").and_then(|port| port.parse().ok()).unwrap_or(DEFAULT_PORT);
+    let host = config.text("addresses.serf").or(config.text("bind_addr")).unwrap_or("0.0.0.0");
+    let ip: IpAddr = host.trim_matches(['[', ']']).parse().ok()?;
+    Some(SocketAddr::new(if ip.is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { ip }, port))
+}
+
+fn node_id(data_dir: Option<&Path>) -> Result<String, String> {
+    let path = data_dir.ok_or("its configuration has no `data_dir`")?.join("node-id");
+    let mut id = String::new();
+    match File::open(&path).and_then(|file| file.take(MAX_ID_BYTES).read_to_string(&mut id)) {
+        Ok(_) => Ok(id.trim().to_ascii_lowercase()),
+        Err(error) => Err(format!("{} cannot be read: {error}", shown_path(path.as_os_str()))),
+    }
+}
+
+/// Converts a member of the answer of a gossip port to what the API would list.
+fn as_listed(member: &gossip::Member) -> Member {
+    let status = match member.state {
+        State::Alive | State::Suspect => Status::Alive,
+        State::Left => Status::Left,
+        _ => Status::Failed,
+    };
+    let addr = SocketAddr::new(member.addr, member.port).to_string().into_bytes();
+    Member { name: member.name.clone(), addr: Some(addr), status, tags: tags(member) }
+}

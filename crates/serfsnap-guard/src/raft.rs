@@ -1,0 +1,50 @@
+//! Reads the leader and the peers of a server, for the rule against joining two Raft groups.
+
+use std::net::SocketAddr;
+
+use agent_client::members::Tags;
+use agent_client::raft::{Client, Group, Status};
+use cluster_guard::Member;
+use cluster_guard::raft::{Report, View};
+
+/// A server, with the tags that say where its RPC port is.
+#[derive(Clone)]
+pub(crate) struct Server {
+    pub(crate) member: Member,
+    pub(crate) tags: Tags,
+}
+
+impl Server {
+    /// Asks this server on its RPC port, and otherwise on its HTTP port. `own` is the gossip address of our agent.
+    pub(crate) fn ask(&self, client: &Client, own: SocketAddr) -> Result<Status, String> {
+        let tag = |name| self.tags.get(name).unwrap_or_default();
+        let group = if tag("role") == "nomad" {
+            Group::Nomad(tag("region"))
+        } else {
+            Group::Consul(tag("dc"))
+        };
+        client.ask_rpc(self.rpc_addr()?, group).or_else(|of_rpc| {
+            // No tag has the HTTP port. If a server has other ports than our agent, ours may be that of a neighbour.
+            if self.member.addr.port() != own.port() {
+                return Err(of_rpc.to_string());
+            }
+            client
+                .ask_http(self.member.addr.ip(), group)
+                .map_err(|of_http| format!("{of_rpc}; {of_http}"))
+        })
+    }
+
+    pub(crate) fn report(&self, status: Result<Status, String>) -> Report {
+        let view = status.and_then(|status| {
+            let own = self.rpc_addr()?.to_string();
+            Ok(View { own, leader: status.leader, peers: status.peers.into_iter().collect() })
+        });
+        Report { server: self.member.clone(), view }
+    }
+
+    /// Returns the address at which Raft reaches the server. Nomad's tag `rpc_addr` is only for its clients.
+    fn rpc_addr(&self) -> Result<SocketAddr, String> {
+        let port = self.tags.get("port").and_then(|port| port.parse().ok());
+        Ok(SocketAddr::new(self.member.addr.ip(), port.ok_or("it advertises no RPC port")?))
+    }
+}

@@ -1,0 +1,171 @@
+//! The first record, from the snapshot of the agent, its Raft configurations and the catalog.
+
+mod choice;
+mod evidence;
+mod history;
+
+use std::collections::{BTreeMap, HashSet};
+use std::fs::File;
+use std::io;
+use std::path::Path;
+
+use cluster_guard::{Node, Pool, Record, Status};
+use serfsnap_files::failure::Failure;
+use serfsnap_files::limits::{Bounded, PIPED_SNAPSHOT};
+use serfsnap_files::output::escape::{count, names, shown_path};
+use serfsnap_files::output::stdio::complain;
+use serfsnap_files::output::time::{modified, now};
+use serfsnap_files::snapshot::input::why_not_open;
+use snapshot_format::UnixMillis;
+
+use self::evidence::Evidence;
+use self::history::History;
+use super::api::Api;
+use super::itself::Itself;
+
+/// Returns the first record, and whether the agent has left its cluster on purpose.
+///
+/// Returns `None` if no node is known. A snapshot that cannot be read is an error only if the user has named it.
+pub(crate) fn read(
+    given: Option<&Path>,
+    api: &Api,
+    itself: &Itself,
+) -> Result<Option<(Record, bool)>, Failure> {
+    let path = given.or(itself.snapshot.as_deref());
+    let snapshot = match path.map(|path| snapshot(path, itself)).transpose() {
+        Err(why) if given.is_some() => return Err(Failure::told(why)),
+        read => read.unwrap_or_else(|why| without_snapshot(&why)),
+    };
+    let source = path.filter(|_| snapshot.is_some()).map(|path| shown_path(path.as_os_str()));
+    let (history, seen) = snapshot.unwrap_or_else(|| (History::default(), now()));
+    let evidence = Evidence::gather(api, itself, &history);
+    let (nodes, left_out) = choice::nodes(&history, &evidence, seen, given.is_some());
+    if source.is_none() && nodes.is_empty() {
+        return Ok(None);
+    }
+    let record = Record::default().with_inferred_nodes(&itself.name, nodes, now());
+    let has_others = record.kept().any(|node| !history.peers.contains_key(&node.name));
+    let source = match source {
+        Some(path) if has_others => format!("{path} and of Raft"),
+        Some(path) => path,
+        None => "Raft".to_owned(),
+    };
+    let nodes = count(record.kept().count() as u64, "node");
+    complain(&format_args!("begins with {nodes} of {source}"));
+    if left_out > 0 {
+        let nodes = count(left_out as u64, "node");
+        complain(&format_args!("leaves out {nodes} that the cluster no longer knows"));
+    }
+    report_unknown_ids(&record, &evidence);
+    Ok(Some((record, history.has_left)))
+}
+
+/// Returns the record with the ids that its first start could not learn, or `None` if there are no new ones.
+pub(crate) fn complete(
+    record: &Record,
+    given: Option<&Path>,
+    api: &Api,
+    itself: &Itself,
+) -> Option<Record> {
+    let is_complete =
+        record.kept().all(|node| node.id.is_some()) && record.kept().any(|node| node.is_server);
+    if is_complete || api.pool() == Pool::Serf {
+        return None;
+    }
+    let path = given.or(itself.snapshot.as_deref());
+    let snapshot = path.map(|path| snapshot(path, itself)).transpose();
+    let (mut history, seen) = snapshot
+        .unwrap_or_else(|why| without_snapshot(&why))
+        .unwrap_or_else(|| (History::default(), now()));
+    // The agent may have compacted its snapshot since.
+    for node in record.kept().filter(|node| node.id.is_none()) {
+        history.remember(&node.name, node.addr);
+    }
+    let evidence = Evidence::gather(api, itself, &history);
+    let completed = completed(record, &history, &evidence, seen);
+    if let Some(completed) = &completed {
+        let with_id = |record: &Record| record.nodes().filter(|node| node.id.is_some()).count();
+        let nodes = count(with_id(completed).saturating_sub(with_id(record)) as u64, "node");
+        complain(&format_args!("has learned the id of {nodes}"));
+    }
+    report_unknown_ids(completed.as_ref().unwrap_or(record), &evidence);
+    completed
+}
+
+/// Adds ids to the nodes without one, and adds the servers of Raft. What the record says otherwise stays.
+fn completed(
+    record: &Record,
+    history: &History,
+    evidence: &Evidence,
+    seen: UnixMillis,
+) -> Option<Record> {
+    let is_in = |servers: &[evidence::Server], node: &Node| {
+        servers.iter().any(|server| node.id.as_ref() == Some(&server.id))
+    };
+    // The agent may have moved to another cluster. A record with the servers of both would let the guard merge them.
+    let is_of_other_group = |node: &Node| {
+        (node.is_server && node.name.ends_with(evidence.suffix()))
+            && !(is_in(&evidence.current, node) || is_in(&evidence.former, node))
+    };
+    if record.own().is_some_and(|own| own != evidence.own) || record.kept().any(is_of_other_group) {
+        return None;
+    }
+    let ids: HashSet<_> = record.nodes().filter_map(|node| node.id.as_ref()).collect();
+    let mut nodes: BTreeMap<_, _> =
+        record.nodes().map(|node| (node.name.clone(), node.clone())).collect();
+    let mut is_changed = false;
+    for mut new in choice::nodes(history, evidence, seen, false).0 {
+        if new.id.as_ref().is_none_or(|id| ids.contains(id)) || evidence.lists(&new.name) {
+            continue;
+        }
+        match record.node(&new.name) {
+            Some(old) if old.id.is_none() && old.addr == new.addr => {
+                (new.status, new.last_seen) = (old.status, old.last_seen);
+            }
+            // An operator may have removed it from the record.
+            None if new.is_server && !is_in(&evidence.current, &new) => new.status = Status::Left,
+            None if new.is_server => {}
+            _ => continue,
+        }
+        nodes.insert(new.name.clone(), new);
+        is_changed = true;
+    }
+    is_changed.then(|| record.with_inferred_nodes(&evidence.own, nodes.into_values(), now()))
+}
+
+/// Reads a snapshot, and when it was written last.
+fn snapshot(path: &Path, itself: &Itself) -> Result<(History, UnixMillis), String> {
+    let read = || {
+        let file = File::open(path)?;
+        let seen = modified(&file.metadata()?).unwrap_or_else(now);
+        io::Result::Ok((History::read(Bounded::new(file, PIPED_SNAPSHOT), &itself.name)?, seen))
+    };
+    read().map_err(|error| why_not_open(path.as_os_str(), &error))
+}
+
+fn without_snapshot<T>(why: &str) -> Option<T> {
+    complain(&format_args!(
+        "{why}; nodes that only this snapshot names stay unknown; run the guard as the user of the agent, or use --seed-from"
+    ));
+    None
+}
+
+/// Says which missing nodes cannot be joined, and why their ids could not be read.
+fn report_unknown_ids(record: &Record, evidence: &Evidence) {
+    let unknown = record.kept().filter(|node| node.id.is_none() && !evidence.lists(&node.name));
+    let unknown: Vec<_> = unknown.map(|node| &node.name).collect();
+    if unknown.is_empty() || evidence.pool == Pool::Serf {
+        return;
+    }
+    evidence.problems.iter().for_each(|problem| complain(problem));
+    let is_client = evidence.listed.named(&evidence.own).is_some_and(|own| !own.is_server);
+    let advice = if is_client {
+        "a client learns ids only from a server; give it `retry_join`, or join it by hand once"
+    } else {
+        "a guard beside such a node can join this agent; otherwise join it by hand once"
+    };
+    complain(&format_args!("no id is known for {}, so no join is safe: {advice}", names(&unknown)));
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,166 @@
+//! A plan as JSON.
+
+use std::io::{self, Write};
+use std::path::PathBuf;
+
+use cluster_recovery::{
+    Action, Cause, Member, Missing, Position, Product, Role, Side, Step, Turn, Verdict,
+};
+use serde::Serialize;
+use serfsnap_analysis::recovery::case::Case;
+use serfsnap_analysis::recovery::evidence::time_text;
+use serfsnap_analysis::recovery::page::headline;
+use serfsnap_files::output::json;
+
+#[derive(Serialize)]
+struct Row<'a> {
+    verdict: Verdict,
+    text: String,
+    product: Option<Product>,
+    plan: &'a str,
+    refusal: Option<&'a str>,
+    causes: &'a [Cause],
+    steps: Vec<StepRow<'a>>,
+    start: Start<'a>,
+    agents: Vec<AgentRow<'a>>,
+    missing: &'a [Missing],
+    sides: Vec<SideRow<'a>>,
+    fallback: Option<FallbackRow<'a>>,
+    moves: Vec<String>,
+    warnings: &'a [String],
+    not_checked: &'a [String],
+    undo: Vec<String>,
+}
+
+#[derive(Serialize)]
+struct StepRow<'a> {
+    agent: &'a str,
+    #[serde(flatten)]
+    action: Change<'a>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    from: Option<&'a str>,
+    by_hand: bool,
+    done: bool,
+    text: &'a str,
+}
+
+#[derive(Serialize)]
+#[serde(tag = "action", rename_all = "kebab-case")]
+enum Change<'a> {
+    EmptyLog {
+        file: Option<&'a str>,
+        term: u64,
+    },
+    #[serde(untagged)]
+    Other(&'a Action),
+}
+
+#[derive(Serialize)]
+struct SideRow<'a> {
+    keep: Vec<&'a str>,
+    lost: &'a [String],
+    back_to: Option<u64>,
+}
+
+#[derive(Serialize)]
+struct FallbackRow<'a> {
+    agent: &'a str,
+    snapshot: String,
+    #[serde(flatten)]
+    at: Position,
+    time: Option<String>,
+}
+
+#[derive(Serialize)]
+struct Start<'a> {
+    first: Vec<&'a str>,
+    later: Vec<&'a str>,
+    clients: Vec<&'a str>,
+    missing_later: bool,
+}
+
+#[derive(Serialize)]
+struct AgentRow<'a> {
+    agent: &'a str,
+    name: &'a str,
+    address: Option<&'a str>,
+    id: Option<&'a str>,
+    role: Role,
+    last: Option<Position>,
+    time: Option<String>,
+}
+
+/// Prints one line. `undo` has the folders with the old files, if the plan was carried out.
+pub(crate) fn print<'a>(
+    out: &mut impl Write,
+    case: &'a Case,
+    undo: Option<&[PathBuf]>,
+) -> io::Result<()> {
+    let plan = &case.plan;
+    let turn = |turn: Turn| {
+        let members =
+            plan.agents.iter().filter(|member| member.turn == turn && plan.refusal.is_none());
+        members.map(|member| case.label(member)).collect()
+    };
+    let agent = |member: &'a Member| AgentRow {
+        agent: case.label(member),
+        name: &member.title,
+        address: member.address.as_deref(),
+        id: member.id.as_deref(),
+        role: member.role,
+        last: case.given[member.agent].facts.log().map(|log| log.last),
+        time: case.given[member.agent].facts.details.raft.last_time.map(time_text),
+    };
+    let side = |side: &'a Side| SideRow {
+        keep: side.keep.iter().map(|agent| case.given[*agent].label.as_str()).collect(),
+        lost: &side.lost,
+        back_to: side.back_to,
+    };
+    let fallback = plan.fallback.as_ref().map(|fallback| FallbackRow {
+        agent: &case.given[fallback.agent].label,
+        snapshot: case.path(fallback.agent, &fallback.folder),
+        at: fallback.at,
+        time: fallback.time.map(time_text),
+    });
+    let row = Row {
+        verdict: plan.verdict(),
+        text: headline(case),
+        product: plan.product,
+        plan: &plan.id,
+        refusal: plan.refusal.as_deref(),
+        causes: &plan.causes,
+        steps: plan.steps.iter().map(|step| step_row(case, step, undo.is_some())).collect(),
+        start: Start {
+            first: turn(Turn::First),
+            later: turn(Turn::Later),
+            clients: turn(Turn::Client),
+            missing_later: plan.missing_start_later && plan.refusal.is_none(),
+        },
+        agents: plan.agents.iter().map(agent).collect(),
+        missing: &plan.missing,
+        sides: plan.sides.iter().map(side).collect(),
+        fallback,
+        moves: plan.unconfirmed_moves.iter().map(|(old, new)| format!("{old}={new}")).collect(),
+        warnings: &plan.warnings,
+        not_checked: &plan.not_checked,
+        undo: undo.into_iter().flatten().map(|folder| folder.to_string_lossy().into()).collect(),
+    };
+    json::line(out, &row)
+}
+
+fn step_row<'a>(case: &'a Case, step: &'a Step, is_carried_out: bool) -> StepRow<'a> {
+    StepRow {
+        agent: &case.given[step.agent].label,
+        action: match step.empty_log_term {
+            Some(term) => Change::EmptyLog { file: step.action.file(), term },
+            None => Change::Other(&step.action),
+        },
+        from: match step.action {
+            Action::Copy { from, .. } => Some(&case.given[from].label),
+            _ => None,
+        },
+        by_hand: case.is_by_hand(step),
+        done: is_carried_out && case.is_here(step),
+        text: &step.text,
+    }
+}

@@ -1,0 +1,211 @@
+//! Prints the results of `check`.
+
+use std::borrow::Cow;
+use std::io::{self, Write};
+
+use clap::ValueEnum;
+use serde::Serialize;
+use serfsnap_analysis::diagnosis::json::{OwnerRow, PeersRow};
+use serfsnap_analysis::diagnosis::known::Overlap;
+use serfsnap_analysis::diagnosis::raft_data::doctor_command;
+use serfsnap_files::failure::Failure;
+use serfsnap_files::output::escape::shown_path;
+use serfsnap_files::output::json;
+use serfsnap_files::output::stdio::{Out, Tone};
+use serfsnap_files::shell::Command;
+use serfsnap_files::snapshot::subject::Subject;
+use snapshot_engine::Verdict;
+
+use crate::commands::check::prom::Exposition;
+use crate::commands::check::verdict::{Checked, exit_code};
+
+/// Output format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Shape {
+    /// Text for people
+    Table,
+    /// One JSON object
+    Json,
+    /// One JSON object per line
+    Jsonl,
+    /// Metrics for the textfile collector of the Prometheus `node_exporter`
+    Prom,
+}
+
+/// Prints the result of each file as soon as it is known.
+pub(crate) struct Printer {
+    out: Out,
+    format: Shape,
+    files: u64,
+    exposition: Exposition,
+    /// Whether the output was closed. The other files are still checked, for the exit code.
+    closed: bool,
+}
+
+impl Printer {
+    pub(crate) fn new(format: Shape) -> Self {
+        Self { out: Out::new(), format, files: 0, exposition: Exposition::new(), closed: false }
+    }
+
+    pub(crate) fn begin(&mut self) -> Result<(), Failure> {
+        if self.format == Shape::Json {
+            let begun = write!(self.out, "{{\"schema\":{},\"files\":[", json::SCHEMA);
+            return self.written(begun);
+        }
+        Ok(())
+    }
+
+    pub(crate) fn file(
+        &mut self,
+        subject: Subject<'_>,
+        result: &Result<Checked, Failure>,
+    ) -> Result<(), Failure> {
+        if self.closed {
+            return Ok(());
+        }
+        self.files += 1;
+        let written = match self.format {
+            Shape::Table => self.line(subject, result),
+            Shape::Prom => {
+                self.exposition.file(subject.path(), result);
+                Ok(())
+            }
+            Shape::Jsonl => json::line(&mut self.out, &row(subject, result)),
+            Shape::Json => {
+                let comma = if self.files > 1 { "," } else { "" };
+                write!(self.out, "{comma}")
+                    .and_then(|()| json::piece(&mut self.out, &row(subject, result)))
+            }
+        };
+        let written = written.and_then(|()| self.out.flush());
+        self.written(written)
+    }
+
+    fn line(&mut self, subject: Subject<'_>, result: &Result<Checked, Failure>) -> io::Result<()> {
+        let (tone, word) = (tone(result), word(result));
+        let word = self.out.paint(tone, &format!("{word:<7}"));
+        match result {
+            // The message contains the path.
+            Err(failure) => writeln!(self.out, "{word} {failure}"),
+            Ok(checked) => {
+                let verdict = match checked.verdict {
+                    Verdict::Torn if !checked.torn => "clean, with unsealed lines at the end",
+                    verdict => verdict.as_str(),
+                };
+                write!(self.out, "{word} {}: {verdict}; ", shown_path(subject.path()))?;
+                checked.reasons.iter().try_for_each(|why| write!(self.out, "{why}; "))?;
+                let outlook = &checked.outlook;
+                write!(self.out, "{}", outlook.sentence_with_peers())?;
+                write!(self.out, "; owner {}", outlook.whose(subject))?;
+                if let Some(doctor) = doctor(subject) {
+                    write!(self.out, "; this judges gossip only, for Raft run `{doctor}`")?;
+                }
+                writeln!(self.out)
+            }
+        }
+    }
+
+    pub(crate) fn end(&mut self, exit_code: u8) -> Result<(), Failure> {
+        if self.format == Shape::Prom {
+            let printed = self.exposition.print(&mut self.out);
+            let printed = printed.and_then(|()| self.out.flush());
+            return self.written(printed);
+        }
+        if self.format == Shape::Json && !self.closed {
+            let ended = writeln!(self.out, "],\"exit_code\":{exit_code}}}");
+            let ended = ended.and_then(|()| self.out.flush());
+            return self.written(ended);
+        }
+        Ok(())
+    }
+
+    fn written(&mut self, written: io::Result<()>) -> Result<(), Failure> {
+        let written = written.map_err(Failure::from);
+        self.closed |= written.as_ref().is_err_and(Failure::is_closed_pipe);
+        if self.closed { Ok(()) } else { written }
+    }
+}
+
+/// A file in JSON. If the file could not be read, unknown values are null.
+#[derive(Serialize)]
+struct Row<'a> {
+    path: Cow<'a, str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    path_hex: Option<String>,
+    result: &'static str,
+    exit_code: u8,
+    verdict: Option<&'static str>,
+    bytes: Option<u64>,
+    alive: Option<u64>,
+    failed: Option<u64>,
+    candidates: Option<u64>,
+    findings_total: Option<u64>,
+    outlook: Option<String>,
+    reasons: &'a [String],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    members: Option<Members>,
+    error: Option<String>,
+    owner: Option<OwnerRow<'a>>,
+    pool: Option<String>,
+    peers: Option<PeersRow<'a>>,
+    /// The command that judges the Raft data beside the file.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    doctor: Option<Command>,
+}
+
+/// The members of the agent compared with the nodes of the file, as counts.
+#[derive(Serialize)]
+struct Members {
+    known: u64,
+    held: u64,
+    elsewhere: u64,
+    unknown: u64,
+}
+
+fn row<'a>(subject: Subject<'a>, result: &'a Result<Checked, Failure>) -> Row<'a> {
+    let checked = result.as_ref().ok();
+    let (text, path_hex) = json::text(subject.path().as_encoded_bytes());
+    Row {
+        path: text,
+        path_hex,
+        result: word(result),
+        exit_code: exit_code(result),
+        verdict: checked.map(|checked| checked.verdict.as_str()),
+        bytes: checked.map(|checked| checked.bytes),
+        alive: checked.map(|checked| checked.alive),
+        failed: checked.map(|checked| checked.failed),
+        candidates: checked.map(|checked| checked.outlook.candidates()),
+        findings_total: checked.map(|checked| checked.findings_total),
+        outlook: checked.map(|checked| checked.outlook.sentence()),
+        reasons: checked.map_or(&[], |checked| &checked.reasons),
+        members: checked.and_then(|checked| checked.held).map(|held| {
+            let Overlap { known, held, elsewhere, unknown, .. } = held;
+            Members { known, held, elsewhere, unknown }
+        }),
+        error: result.as_ref().err().map(ToString::to_string),
+        owner: checked.map(|checked| OwnerRow::new(&checked.outlook)),
+        pool: checked.map(|checked| checked.outlook.pool.as_json()),
+        peers: checked.map(|checked| PeersRow::new(&checked.outlook)),
+        doctor: doctor(subject),
+    }
+}
+
+fn doctor(subject: Subject<'_>) -> Option<Command> {
+    doctor_command([subject.path].into_iter())
+}
+
+fn word(result: &Result<Checked, Failure>) -> &'static str {
+    match exit_code(result) {
+        0 => "ok",
+        1 => "act",
+        _ => "unknown",
+    }
+}
+
+fn tone(result: &Result<Checked, Failure>) -> Tone {
+    match result {
+        Ok(checked) if checked.reasons.is_empty() && !checked.torn => Tone::Good,
+        Ok(checked) if checked.reasons.is_empty() => Tone::Notable,
+        _ => Tone::Bad,
+    }
+}

@@ -1,0 +1,220 @@
+//! `diff`: compares the nodes and clocks of two files.
+
+use std::ffi::OsString;
+use std::io::{self, Write};
+
+use serde::Serialize;
+use serfsnap_analysis::state::difference::{ClockChange, Difference};
+use serfsnap_analysis::state::node_status::{Change, ChangeKind, NodeStatus, NodeStatusRow};
+use serfsnap_files::failure::{Failure, Outcome, printed};
+use serfsnap_files::limits::{CHANGE_BYTES, ROW_BYTES, check_memory_for_nodes};
+use serfsnap_files::locate;
+use serfsnap_files::output::escape::{count, shown_path};
+use serfsnap_files::output::format::Format;
+use serfsnap_files::output::json;
+use serfsnap_files::output::stdio::{Out, Tone};
+use serfsnap_files::output::table::{Column, Table};
+use serfsnap_files::snapshot::input::Input;
+use serfsnap_files::snapshot::reading::Reading;
+use serfsnap_files::snapshot::rules::Rules;
+
+/// Show the nodes and clocks in which two snapshots differ.
+///
+/// Only the recovered state is compared: the order of lines, replaced records, seals and comments do not matter.
+#[derive(clap::Args)]
+#[command(after_help = EXAMPLES)]
+pub(crate) struct Args {
+    /// The first snapshot, usually the older one; one of the two may be `-` for standard input
+    a: OsString,
+
+    /// The second snapshot; both may be compressed, or be given as ARCHIVE/PATH
+    b: OsString,
+
+    #[command(flatten)]
+    rules: Rules,
+
+    /// Output format
+    #[arg(long, value_enum, default_value_t = Format::Table)]
+    format: Format,
+}
+
+const EXAMPLES: &str = "\
+Examples:
+  serfsnap diff snapshot.bak-20260105T031500Z snapshot
+      Show what an edit, or the agent since then, has changed.
+  ssh web-2 cat /var/lib/serf/snapshot | serfsnap diff /var/lib/serf/snapshot -
+      Compare what two nodes know about the cluster.
+  serfsnap diff --as consul old.snapshot new.snapshot
+      Check whether unmodified agents would recover the same from both.
+
+Exit codes: 0 equal, 1 different, 2 a file cannot be read.";
+
+pub(crate) fn run(args: &Args) -> Outcome {
+    if args.a == "-" && args.b == "-" {
+        return Err(Failure::told("both files are `-`, but there is one standard input; name one"));
+    }
+    let read = |argument| {
+        let path = locate::only(argument)?.into_os_string();
+        let reading = Reading::new(&mut Input::open(&path, args.rules.reader)?, args.rules)?;
+        Ok::<_, Failure>((path, reading.state))
+    };
+    let ((path_a, a), (path_b, b)) = (read(&args.a)?, read(&args.b)?);
+    check_memory_for_nodes(&args.a, a.len() + b.len(), CHANGE_BYTES)?;
+    let report = Report { args, paths: [path_a, path_b], difference: Difference::between(&a, &b) };
+    check_memory_for_nodes(&args.a, report.difference.nodes.len(), ROW_BYTES)?;
+    let mut out = Out::new();
+    let written = match args.format {
+        Format::Table => report.print(&mut out),
+        Format::Json => json::line(&mut out, &report.object()),
+        Format::Jsonl => report.lines(&mut out),
+    };
+    printed(written.and_then(|()| out.flush()), u8::from(!report.difference.is_empty()))
+}
+
+struct Report<'a> {
+    args: &'a Args,
+    /// The files that were read, which may be inside the archives that the arguments name.
+    paths: [OsString; 2],
+    difference: Difference<'a>,
+}
+
+/// The differences as a JSON object.
+#[derive(Serialize)]
+struct Object {
+    schema: u32,
+    a: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    a_hex: Option<String>,
+    b: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    b_hex: Option<String>,
+    r#as: &'static str,
+    rejoin_after_leave: bool,
+    same: bool,
+    nodes: Vec<NodeRow>,
+    clocks: Vec<ClockRow>,
+}
+
+/// A node in JSON; its status is null if a file does not have the node.
+#[derive(Serialize)]
+struct NodeRow {
+    name: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    name_hex: Option<String>,
+    change: &'static str,
+    a: Option<NodeStatusRow>,
+    b: Option<NodeStatusRow>,
+}
+
+#[derive(Serialize)]
+struct ClockRow {
+    clock: &'static str,
+    a: u64,
+    b: u64,
+}
+
+impl Report<'_> {
+    fn print(&self, out: &mut Out) -> io::Result<()> {
+        let paths = format!("{} and {}", shown_path(&self.paths[0]), shown_path(&self.paths[1]));
+        if self.difference.is_empty() {
+            let same = out.paint(Tone::Good, "the same");
+            return writeln!(out, "{paths}: {same}");
+        }
+        let (nodes, clocks) =
+            (self.difference.nodes.len() as u64, self.difference.clocks.len() as u64);
+        let parts =
+            [(nodes, "node"), (clocks, "clock")].into_iter().filter(|(number, _)| *number > 0);
+        let parts: Vec<_> = parts.map(|(number, of)| count(number, of)).collect();
+        let verb = if nodes + clocks == 1 { "differs" } else { "differ" };
+        let differ = format!("{} {verb}", parts.join(" and "));
+        writeln!(out, "{paths}: {}", out.paint(Tone::Notable, &differ))?;
+        if nodes > 0 {
+            let columns = [
+                Column::elastic("NODE"),
+                Column::left("CHANGE"),
+                Column::left("IN A"),
+                Column::left("IN B"),
+            ];
+            let mut table = Table::new(columns);
+            for change in &self.difference.nodes {
+                let shown = |it: Option<NodeStatus<'_>>| {
+                    it.map_or_else(|| "-".to_owned(), |it| it.to_string())
+                };
+                let name = change.name.to_string();
+                table.row([
+                    name,
+                    word(change).to_owned(),
+                    shown(change.before),
+                    shown(change.after),
+                ]);
+            }
+            writeln!(out)?;
+            table.print(out)?;
+        }
+        if clocks > 0 {
+            let columns = [Column::left("CLOCK"), Column::right("IN A"), Column::right("IN B")];
+            let mut table = Table::new(columns);
+            for ClockChange { clock, before, after } in &self.difference.clocks {
+                table.row([(*clock).to_owned(), before.to_string(), after.to_string()]);
+            }
+            writeln!(out)?;
+            table.print(out)?;
+        }
+        Ok(())
+    }
+
+    fn object(&self) -> Object {
+        let path = |path: &OsString| {
+            let (text, hex) = json::text(path.as_encoded_bytes());
+            (text.into_owned(), hex)
+        };
+        let ((a, a_hex), (b, b_hex)) = (path(&self.paths[0]), path(&self.paths[1]));
+        Object {
+            schema: json::SCHEMA,
+            a,
+            a_hex,
+            b,
+            b_hex,
+            r#as: self.args.rules.reader.as_str(),
+            rejoin_after_leave: self.args.rules.rejoins(),
+            same: self.difference.is_empty(),
+            nodes: self.difference.nodes.iter().map(node_row).collect(),
+            clocks: self.difference.clocks.iter().map(clock_row).collect(),
+        }
+    }
+
+    fn lines(&self, out: &mut Out) -> io::Result<()> {
+        self.difference.nodes.iter().try_for_each(|change| json::line(out, &node_row(change)))?;
+        self.difference.clocks.iter().try_for_each(|clock| json::line(out, &clock_row(clock)))
+    }
+}
+
+/// Returns the change of the node from A to B.
+fn word(change: &Change<'_>) -> &'static str {
+    match (change.before, change.after, change.kind()) {
+        (None, ..) => "only in B",
+        (_, None, _) => "only in A",
+        (Some(NodeStatus::Failed(..)), _, ChangeKind::Failed) => "failed again",
+        (_, _, kind) => kind.as_str(),
+    }
+}
+
+fn node_row(change: &Change<'_>) -> NodeRow {
+    let (name, name_hex) = json::text(change.name.as_bytes());
+    NodeRow {
+        name: name.into_owned(),
+        name_hex,
+        change: match word(change) {
+            "only in A" => "only-in-a",
+            "only in B" => "only-in-b",
+            "failed again" => "failed-again",
+            word => word,
+        },
+        a: change.before.map(NodeStatusRow::from),
+        b: change.after.map(NodeStatusRow::from),
+    }
+}
+
+const fn clock_row(change: &ClockChange) -> ClockRow {
+    ClockRow { clock: change.clock, a: change.before, b: change.after }
+}

@@ -1,0 +1,57 @@
+//! `facts`: what `doctor` and `recover` need to know of a directory on another machine.
+
+use std::ffi::OsString;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+use serfsnap_analysis::recovery::gather::{self, Sheet};
+use serfsnap_analysis::recovery::places::Configs;
+use serfsnap_files::failure::{Failure, Outcome, printed};
+use serfsnap_files::output::escape::shown_path;
+use serfsnap_files::output::json;
+use serfsnap_files::output::stdio::Out;
+
+/// Print the facts of a data directory as JSON, for `doctor` and `recover` on other machines.
+///
+/// The facts have node names, ids, addresses, positions in Raft's log and checksums. They have no stored data, and of
+/// keys only fingerprints. Stop the agent first. This command only reads.
+#[derive(clap::Args)]
+#[command(after_help = EXAMPLES)]
+pub(crate) struct Args {
+    /// The data directory of Consul or Nomad (default: that of this machine's agent)
+    #[arg(value_name = "DIR")]
+    directory: Option<PathBuf>,
+
+    /// The agent's configuration, a file or a folder; may be repeated
+    #[arg(long, value_name = "PATH")]
+    config: Vec<OsString>,
+}
+
+const EXAMPLES: &str = "\
+Examples:
+  ssh s1 sudo serfsnap facts > s1.json
+  kubectl exec consul-server-0 -- serfsnap facts /consul/data > consul-server-0.json
+
+Exit codes: 0 printed, also for damaged files; 2 the directory cannot be read.";
+
+pub(crate) fn run(args: &Args) -> Outcome {
+    let named: Vec<&Path> = args.directory.iter().map(PathBuf::as_path).collect();
+    let configs = Configs::new(&args.config, &named)?;
+    let found = match &args.directory {
+        Some(directory) => vec![directory.clone()],
+        None => configs.directories(!args.config.is_empty())?,
+    };
+    let [path] = found.as_slice() else {
+        let found: Vec<_> = found.iter().map(|path| shown_path(path.as_os_str())).collect();
+        return Err(Failure::told(format!(
+            "this machine has several agents; name {}",
+            found.join(" or ")
+        )));
+    };
+    let given = gather::directory(path, configs.of(path), None)?;
+    // Until an interrupted recovery is finished, all machines must keep to its plan.
+    let unfinished = given.journal.filter(|journal| journal.after.is_none());
+    let facts = unfinished.map_or(given.facts, |journal| journal.before);
+    let mut out = Out::new();
+    printed(json::line(&mut out, &Sheet::new(&facts)).and_then(|()| out.flush()), 0)
+}

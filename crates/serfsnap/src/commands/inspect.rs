@@ -1,0 +1,282 @@
+//! `inspect`: shows the contents and problems of a file, and the peers of its owner.
+
+pub(crate) mod page;
+
+use std::cell::LazyCell;
+use std::ffi::OsString;
+use std::io::Write;
+use std::panic::resume_unwind;
+use std::thread;
+
+use agent_client::gossip::Client;
+use serde::Serialize;
+use serde::ser::Serializer;
+use serfsnap_analysis::diagnosis::json::{OwnerRow, PeersRow};
+use serfsnap_analysis::diagnosis::outlook::Outlook;
+use serfsnap_analysis::diagnosis::owner::Shared;
+use serfsnap_analysis::diagnosis::peers::Dialling;
+use serfsnap_analysis::diagnosis::probe::{self, Answer, Answers};
+use serfsnap_analysis::diagnosis::trouble::{self, Trouble};
+use serfsnap_analysis::state::content::{live_bytes, sorted};
+use serfsnap_files::failure::Outcome;
+use serfsnap_files::limits::allows_threads;
+use serfsnap_files::locate;
+use serfsnap_files::output::escape::quoted;
+use serfsnap_files::output::format::Format;
+use serfsnap_files::output::json::{self, Found, Node, Place};
+use serfsnap_files::output::stdio::Out;
+use serfsnap_files::snapshot::input::Input;
+use serfsnap_files::snapshot::reading::Reading;
+use serfsnap_files::snapshot::rules::Rules;
+use serfsnap_files::snapshot::subject::Subject;
+use snapshot_engine::{Finding, State};
+use snapshot_format::{Addr, UnixMillis};
+
+use crate::commands::inspect::page::Page;
+
+/// Show the contents and problems of a snapshot, and the peers that its owner would contact.
+///
+/// The command writes nothing and needs no lock, so the file may be in use.
+/// An agent never contacts itself, so the peers depend on the owner of the file. NODE=FILE names the owner. Otherwise,
+/// it is the node in the #@node line, the node whose name or address is in the path, or the node that recorded itself
+/// first in the log.
+/// Of a Consul server's data directory, it shows the snapshot of the LAN.
+/// A terminal shows the first 100 nodes, and a pipe gets all of them.
+#[derive(clap::Args)]
+#[command(after_help = EXAMPLES)]
+pub(crate) struct Args {
+    /// The snapshot, a data directory or an archive; `-` is standard input; NODE=FILE names the node that it belongs to
+    file: OsString,
+
+    #[command(flatten)]
+    probe: probe::Options,
+
+    #[command(flatten)]
+    rules: Rules,
+
+    /// Output format
+    #[arg(long, value_enum, default_value_t = Format::Table)]
+    format: Format,
+}
+
+const EXAMPLES: &str = "\
+Examples:
+  serfsnap inspect /var/lib/serf/web-1.snapshot
+  serfsnap inspect --as consul --rejoin-after-leave /var/lib/consul/serf/local.snapshot
+      Show what a Consul agent with rejoin_after_leave = true would recover.
+  serfsnap inspect --probe /var/lib/consul/serf/local.snapshot
+      Show which peers answer, and whether other agents have their addresses now.
+  ssh web-1 cat /var/lib/serf/snapshot | serfsnap inspect --format json - | jq .candidates
+
+Exit codes: 0 for any readable file (use `check` for a verdict), 2 if the file cannot be read.";
+
+/// The number of nodes from which a second thread saves more time than its start takes.
+const MANY_NODES: usize = 1000;
+
+pub(crate) fn run(args: &Args) -> Outcome {
+    let subject = Subject::new(&args.file);
+    let client = args.probe.client(subject.path() == "-")?;
+    let path = locate::of_agent(subject.path)?;
+    let subject = Subject { path: &path, ..subject };
+    let mut input = Input::open(subject.path(), args.rules.reader)?;
+    let is_table = matches!(args.format, Format::Table);
+    let rules = if is_table { args.rules } else { args.rules.with_promised_default() };
+    // Only the table shows what the other rules would recover.
+    let (reading, other_mode) = match args.format {
+        Format::Table => Reading::with_other_mode(&mut input, rules)
+            .map(|(reading, other_mode)| (reading, Some(other_mode)))?,
+        Format::Json | Format::Jsonl => (Reading::new(&mut input, rules)?, None),
+    };
+    drop(input);
+    let diagnose = || Diagnosis::new(subject, rules, &reading, client.as_ref());
+    let mut out = Out::new();
+    if let Some(other_mode) = &other_mode {
+        let Diagnosis { outlook, answers, troubles } = &diagnose();
+        let (reading, answers) = (&reading, answers.as_ref());
+        Page { subject, rules, reading, other_mode, answers, troubles }.print(&mut out, outlook)?;
+    } else {
+        thread::scope(|scope| {
+            // JSON has the diagnosis after the nodes, so another thread makes it while they are printed.
+            let spawn = || thread::Builder::new().spawn_scoped(scope, diagnose).ok();
+            let started =
+                (reading.state.len() >= MANY_NODES && allows_threads()).then(spawn).flatten();
+            let diagnosis = LazyCell::new(|| match started {
+                Some(thread) => thread.join().unwrap_or_else(|panic| resume_unwind(panic)),
+                None => diagnose(),
+            });
+            let answers = client.as_ref().and_then(|_| diagnosis.answers.as_ref());
+            json::line(&mut out, &inspection(subject, rules, &reading, answers, &|| &diagnosis))
+        })?;
+    }
+    out.flush()?;
+    Ok(0)
+}
+
+/// What a file means for its agent.
+struct Diagnosis {
+    outlook: Outlook,
+    answers: Option<Answers>,
+    troubles: Vec<Trouble>,
+}
+
+impl Diagnosis {
+    fn new(subject: Subject<'_>, rules: Rules, reading: &Reading, client: Option<&Client>) -> Self {
+        let outlook = Outlook::new(subject, &Shared::default(), rules, reading);
+        let answers = client.map(|client| probe(client, &reading.state, &outlook, rules));
+        let none = Answers::default();
+        let known = answers.as_ref().unwrap_or(&none);
+        let troubles = trouble::of_probed_file(subject, rules, reading, &outlook, known);
+        Self { outlook, answers, troubles }
+    }
+}
+
+/// Asks at the address of each peer that the owner would contact.
+fn probe(client: &Client, state: &State, outlook: &Outlook, rules: Rules) -> Answers {
+    let dialling = Dialling::new(rules.reader, &outlook.owner, &outlook.pool);
+    let nodes = state.alive().chain(state.failed().map(|(name, addr, _)| (name, addr)));
+    let peers = nodes.filter(|(name, addr)| dialling.is_peer(*name, *addr));
+    probe::probe(client, peers.map(|(_, addr)| addr))
+}
+
+/// Nodes with what answers at the address of each.
+#[derive(Clone, Copy)]
+struct Nodes<'a> {
+    state: &'a State,
+    answers: Option<&'a Answers>,
+}
+
+/// The JSON object. The order of its keys is part of the format.
+#[derive(Serialize)]
+struct Inspection<'a> {
+    schema: u32,
+    path: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    path_hex: Option<String>,
+    bytes: u64,
+    records: u64,
+    sealed: bool,
+    verdict: &'static str,
+    r#as: &'static str,
+    rejoin_after_leave: bool,
+    clock: u64,
+    event_clock: u64,
+    query_clock: u64,
+    left: bool,
+    #[serde(serialize_with = "alive")]
+    alive: Nodes<'a>,
+    #[serde(serialize_with = "failed")]
+    failed: Nodes<'a>,
+    coordinate: Option<Place>,
+    cluster: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cluster_hex: Option<String>,
+    node: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    node_hex: Option<String>,
+    live_bytes: u64,
+    #[serde(flatten, serialize_with = "conclusion")]
+    conclusion: (&'a Reading, &'a dyn Fn() -> &'a Diagnosis),
+}
+
+/// The last keys of the JSON object.
+#[derive(Serialize)]
+struct Conclusion<'a> {
+    candidates: u64,
+    #[serde(serialize_with = "findings")]
+    findings: &'a [Finding],
+    findings_total: u64,
+    /// The last line, if only its newline is missing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_line: Option<String>,
+    owner: OwnerRow<'a>,
+    pool: String,
+    peers: PeersRow<'a>,
+    troubles: &'a [Trouble],
+}
+
+fn inspection<'a>(
+    subject: Subject<'_>,
+    rules: Rules,
+    reading: &'a Reading,
+    answers: Option<&'a Answers>,
+    diagnosis: &'a dyn Fn() -> &'a Diagnosis,
+) -> Inspection<'a> {
+    let nodes = Nodes { state: &reading.state, answers };
+    let Reading { state, report, .. } = reading;
+    let owned = |bytes: &[u8]| {
+        let (text, hex) = json::text(bytes);
+        (text.into_owned(), hex)
+    };
+    let (path, path_hex) = owned(subject.path().as_encoded_bytes());
+    let (cluster, cluster_hex) = report.identity.cluster.as_deref().map(owned).unzip();
+    let (node, node_hex) = report.identity.node.as_deref().map(owned).unzip();
+    let clocks = state.clocks();
+    Inspection {
+        schema: json::SCHEMA,
+        path,
+        path_hex,
+        bytes: report.bytes,
+        records: report.records,
+        sealed: report.is_sealed(),
+        verdict: report.verdict().as_str(),
+        r#as: rules.reader.as_str(),
+        rejoin_after_leave: rules.rejoins(),
+        clock: clocks.clock.0,
+        event_clock: clocks.event_clock.0,
+        query_clock: clocks.query_clock.0,
+        left: report.left,
+        alive: nodes,
+        failed: nodes,
+        coordinate: state.coordinate().map(Place::from),
+        cluster,
+        cluster_hex: cluster_hex.flatten(),
+        node,
+        node_hex: node_hex.flatten(),
+        live_bytes: live_bytes(state),
+        conclusion: (reading, diagnosis),
+    }
+}
+
+fn conclusion<'a, S: Serializer>(
+    &(reading, diagnosis): &(&'a Reading, &'a dyn Fn() -> &'a Diagnosis),
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    let (report, Diagnosis { outlook, troubles, .. }) = (&reading.report, diagnosis());
+    let conclusion = Conclusion {
+        candidates: outlook.candidates(),
+        findings: &report.findings,
+        findings_total: report.findings_total,
+        last_line: reading.last_line.as_deref().map(quoted),
+        owner: OwnerRow::new(outlook),
+        pool: outlook.pool.as_json(),
+        peers: PeersRow::new(outlook),
+        troubles,
+    };
+    conclusion.serialize(serializer)
+}
+
+fn alive<S: Serializer>(nodes: &Nodes<'_>, serializer: S) -> Result<S::Ok, S::Error> {
+    if nodes.answers.is_none() {
+        return json::nodes(sorted(nodes.state), serializer);
+    }
+    let node =
+        |(name, addr)| Node::new(name, addr, None).probed(nodes.answer(addr).map(Answer::row));
+    serializer.collect_seq(sorted(nodes.state).map(node))
+}
+
+fn failed<S: Serializer>(nodes: &Nodes<'_>, serializer: S) -> Result<S::Ok, S::Error> {
+    let node = |(name, addr, at): (_, _, UnixMillis)| {
+        Node::new(name, addr, Some(at)).probed(nodes.answer(addr).map(Answer::row))
+    };
+    serializer.collect_seq(nodes.state.failed().map(node))
+}
+
+impl<'a> Nodes<'a> {
+    fn answer(&self, addr: Addr<'_>) -> Option<&'a Answer> {
+        self.answers?.of(addr.as_bytes())
+    }
+}
+
+fn findings<S: Serializer>(findings: &[Finding], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_seq(findings.iter().map(Found::from))
+}

@@ -1,0 +1,237 @@
+//! `prune`: removes nodes that an agent must not rejoin.
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::ffi::OsString;
+
+use clap::ArgGroup;
+use ipnet::IpNet;
+use prefix_trie::joint::JointPrefixSet;
+use serfsnap_analysis::diagnosis::owner::is_same_node;
+use serfsnap_files::address;
+use serfsnap_files::failure::{Failure, Outcome};
+use serfsnap_files::lists::list::List;
+use serfsnap_files::lists::names::{Nodes, Selection, refuse_doubts};
+use serfsnap_files::output::escape::{count, shown_name};
+use snapshot_engine::{Document, State};
+use snapshot_format::{Addr, Name, Record};
+
+use crate::edit;
+use crate::edit::original::Original;
+use crate::edit::plan::{Edit, Edited, Plan};
+use crate::edit::target::Target;
+
+/// Remove nodes that the agent must not rejoin.
+///
+/// Several values of one flag are alternatives, and different flags must all match: `--cidr 10.2.0.0/16 --port 8302`
+/// removes the nodes in this network that use this port. The --keep flags remove all other nodes.
+/// Alive and failed nodes are removed, including their records before a `leave` line. A host name belongs to no
+/// network, because it is not resolved. An IPv4-mapped IPv6 address counts as IPv4.
+/// Nodes of another cluster return as long as one agent knows them: stop all agents, prune all files, and check
+/// `retry_join` before you start the first agent.
+/// Without --yes, the command only shows the changes, and exits 1 if there are any.
+/// Comments are kept, and so are the other nodes before a `leave` line.
+/// The old file is kept as FILE.bak-TIME, a hard link, so nothing is copied.
+/// A damaged file is refused: run `repair` first.
+#[derive(clap::Args)]
+#[command(after_help = EXAMPLES)]
+#[command(group = ArgGroup::new("taken").args(["name", "cidr", "port", "drop_failed"]).multiple(true).conflicts_with("kept"))]
+#[command(group = ArgGroup::new("kept").args(["keep_cidr", "keep_names"]).multiple(true))]
+#[command(group = ArgGroup::new("which").args(["name", "cidr", "port", "drop_failed", "keep_cidr", "keep_names"]).multiple(true).required(true))]
+pub(crate) struct Args {
+    /// Remove the node with this name; may be repeated
+    #[arg(long, value_name = "NAME")]
+    name: Vec<OsString>,
+
+    /// Remove nodes in this network; may be repeated
+    #[arg(long, value_name = "CIDR", value_parser = address::network, value_delimiter = ',')]
+    cidr: Vec<IpNet>,
+
+    /// Remove nodes with this port; may be repeated
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..), value_delimiter = ',')]
+    port: Vec<u16>,
+
+    /// Remove only failed nodes
+    #[arg(long)]
+    drop_failed: bool,
+
+    /// Remove nodes outside this network; if repeated, outside all of them
+    #[arg(long, value_name = "CIDR", value_parser = address::network, value_delimiter = ',')]
+    keep_cidr: Vec<IpNet>,
+
+    /// Remove nodes that are not in this list: names, a table, JSON, or the output of `consul members`; `-` is standard
+    /// input
+    ///
+    /// The list is refused if an entry that matches no node is not a plain name, or contains or resembles a node that
+    /// would be removed.
+    #[arg(long, value_name = "LIST")]
+    keep_names: Option<OsString>,
+
+    /// Ignore all entries of --keep-names that match no node
+    #[arg(long, requires = "keep_names")]
+    trust_list: bool,
+
+    #[command(flatten)]
+    target: Target,
+}
+
+const EXAMPLES: &str = "\
+Examples:
+  serfsnap prune /var/lib/serf/snapshot --name old-1 --name old-2
+      Show the changes without writing them.
+  serfsnap prune --yes /var/lib/consul/serf/remote.snapshot --cidr 10.2.0.0/16
+  consul members | serfsnap prune --keep-names - /var/lib/consul/serf/local.snapshot
+      Remove all nodes that are not in the list.
+
+Exit codes: 0 pruned, or nothing to remove; 1 without --yes if there are changes; 2 failed.";
+
+pub(crate) fn run(args: &Args) -> Outcome {
+    let keep_names = args.keep_names.as_deref().map(List::read_file).transpose()?;
+    if keep_names.as_ref().is_some_and(List::is_empty) && !args.target.allow_empty {
+        return Err(Failure::told(
+            "the list of --keep-names is empty; --allow-empty removes every node",
+        ));
+    }
+    edit::run(&Prune { args, keep_names }, &args.target)
+}
+
+/// The requested selection.
+struct Prune<'a> {
+    args: &'a Args,
+    keep_names: Option<List>,
+}
+
+/// The requested selection with the names in the file.
+struct Choice<'a> {
+    args: &'a Args,
+    nets: JointPrefixSet<IpNet>,
+    kept_nets: JointPrefixSet<IpNet>,
+    ports: HashSet<u16>,
+    names: Selection,
+    keep_names: Option<Selection>,
+}
+
+impl Prune<'_> {
+    fn choose(&self, document: &Document) -> Result<Choice<'_>, String> {
+        let states = [false, true].map(|rejoins| document.state(rejoins));
+        let failed =
+            states.iter().flat_map(|state| state.failed().map(|(name, addr, _)| (name, addr)));
+        let all: Vec<_> = states.iter().flat_map(|state| state.alive()).chain(failed).collect();
+        let nodes = Nodes::new(all.iter().map(|(name, _)| name.as_bytes()));
+        let mut names = Selection::default();
+        for name in &self.args.name {
+            names.add(name.as_encoded_bytes(), &nodes)?;
+        }
+        let keep_names = self.keep_names.as_ref().map(|list| self.kept(list, &nodes, &all));
+        let keep_names = keep_names.transpose().map_err(|why| format!("--keep-names: {why}"))?;
+        let Args { cidr, keep_cidr, port, .. } = self.args;
+        Ok(Choice {
+            args: self.args,
+            nets: cidr.iter().copied().collect(),
+            kept_nets: keep_cidr.iter().copied().collect(),
+            ports: port.iter().copied().collect(),
+            names,
+            keep_names,
+        })
+    }
+
+    /// Returns the nodes of a list, unless it may mean others, too.
+    fn kept(
+        &self,
+        list: &List,
+        nodes: &Nodes<'_>,
+        all: &[(Name<'_>, Addr<'_>)],
+    ) -> Result<Selection, String> {
+        let kept = Selection::of_list(list, nodes)?;
+        if self.args.trust_list {
+            return Ok(kept);
+        }
+        let ip = |addr: &Addr<'_>| address::split(*addr)?.0.ip();
+        let (listed, others): (Vec<&_>, Vec<&_>) =
+            all.iter().partition(|(name, _)| kept.names.contains(name.as_bytes()));
+        let removed: BTreeSet<_> = others.iter().map(|(name, _)| name.as_bytes()).collect();
+        let mut addresses: HashMap<_, _> =
+            others.iter().filter_map(|(name, addr)| Some((ip(addr)?, name.as_bytes()))).collect();
+        for shared in listed.iter().filter_map(|(_, addr)| ip(addr)) {
+            addresses.remove(&shared);
+        }
+        refuse_doubts(list, nodes, &removed, &addresses).map_err(|why| {
+            format!("{why}; write the exact names, or ignore such entries with --trust-list")
+        })?;
+        Ok(kept)
+    }
+}
+
+impl Choice<'_> {
+    /// Returns whether the node is selected.
+    fn is_selected(&self, name: Name<'_>, addr: Addr<'_>) -> bool {
+        let Self { nets, kept_nets, ports, .. } = self;
+        let split = address::split(addr);
+        let ip = split.as_ref().and_then(|(host, _)| host.ip());
+        let is_in = |nets: &JointPrefixSet<IpNet>| ip.is_some_and(|ip| nets.is_covered(&ip.into()));
+        if self.keep_names.is_some() || !kept_nets.is_empty() {
+            let is_kept = |kept: &Selection| kept.names.contains(name.as_bytes());
+            let by_name = self.keep_names.as_ref().is_none_or(is_kept);
+            return !(by_name && (kept_nets.is_empty() || is_in(kept_nets)));
+        }
+        (self.args.name.is_empty() || self.names.names.contains(name.as_bytes()))
+            && (nets.is_empty() || is_in(nets))
+            && (ports.is_empty() || split.is_some_and(|(_, at)| ports.contains(&at)))
+    }
+
+    /// Returns the selected nodes of a state.
+    fn selected<'s>(&self, state: &'s State) -> Vec<Name<'s>> {
+        let failed = state.failed().map(|(name, addr, _)| (name, addr));
+        let alive = state.alive().filter(|_| !self.args.drop_failed);
+        let taken = alive.chain(failed).filter(|(name, addr)| self.is_selected(*name, *addr));
+        taken.map(|(name, _)| name).collect()
+    }
+
+    /// Reports requested names that no node has, because they may be misspelt.
+    fn notes(&self, document: &Document) -> Vec<String> {
+        let states = [false, true].map(|rejoins| document.state(rejoins));
+        let alive = || states.iter().flat_map(|state| state.alive().map(|(name, _)| name));
+        let similar = |wanted: &[u8]| alive().find(|name| is_same_node(name.as_bytes(), wanted));
+        let missing = |name: &Vec<u8>| match similar(name) {
+            Some(other) => format!("no node is called {}; there is {other}", shown_name(name)),
+            None => format!("no node is called {}", shown_name(name)),
+        };
+        let mut notes = Vec::new();
+        for selection in [Some(&self.names), self.keep_names.as_ref()].into_iter().flatten() {
+            notes.extend(selection.unknown.iter().map(missing));
+            let more = selection.unknown_total - selection.unknown.len() as u64;
+            if more > 0 {
+                notes.push(format!("{} that no node has", count(more, "more name")));
+            }
+        }
+        if self.keep_names.as_ref().is_some_and(|kept| kept.names.is_empty()) {
+            notes.push("no name of the list is in the file".to_owned());
+        }
+        notes
+    }
+}
+
+impl Edit for Prune<'_> {
+    fn edit(&self, original: &Original) -> Result<Edited, String> {
+        let before = &original.document;
+        let choice = self.choose(before)?;
+        let keeps_none = choice.keep_names.as_ref().is_some_and(|kept| kept.names.is_empty());
+        if keeps_none && !before.state(true).is_empty() && !self.args.target.allow_empty {
+            return Err("no name of --keep-names is in the file; check the list, or remove every node with --allow-empty".to_owned());
+        }
+        let mut after = before.clone();
+        for rejoins in [false, true] {
+            for name in choice.selected(before.state(rejoins)) {
+                if self.args.drop_failed {
+                    after.forget_failed(name);
+                } else {
+                    after.apply(&Record::NotAlive { name });
+                }
+            }
+        }
+        Ok(Edited { document: Some(after), notes: choice.notes(before) })
+    }
+
+    fn nothing(&self, _plan: &Plan) -> String {
+        "nothing to remove".to_owned()
+    }
+}

@@ -1,0 +1,275 @@
+//! Reads input and records it.
+
+use std::collections::HashSet;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use agent_client::members::Product;
+use serfsnap_files::failure::{self, Failure, Outcome};
+use serfsnap_files::limits::{EVENT_BYTES, MemoryWatch};
+use serfsnap_files::lists::members::{MemberList, MemberLists, Next};
+use serfsnap_files::lists::stdin::Stdin;
+use serfsnap_files::lists::stream::{Piece, Stream};
+use serfsnap_files::output::escape::{count, names, shown, shown_path};
+use serfsnap_files::output::stdio::complain;
+use serfsnap_files::write::AgentFile;
+use snapshot_engine::{Event, InvalidEvent, Name, Policy, Position, Warning};
+use snapshot_io::{Health, Options, Recovery, Snapshotter};
+
+use crate::commands::record::ack::Acks;
+use crate::commands::record::events;
+use crate::commands::record::events::objects::{Found, Objects};
+use crate::commands::record::member::Recorder;
+use crate::commands::record::roster::{self, Missing};
+use crate::commands::record::rpc::Log;
+
+/// Time limit for writing the last records.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// An open log and the state of its input.
+pub(crate) struct Session {
+    path: PathBuf,
+    policy: Policy,
+    log: Snapshotter,
+    /// The position after all recorded events.
+    position: Position,
+    bad: u64,
+    /// The last message about a list; it is not repeated.
+    complaint: String,
+    acks: Option<Acks>,
+    memory: MemoryWatch,
+}
+
+impl Session {
+    pub(crate) fn open(path: &Path, policy: Policy, assume_stopped: bool) -> Result<Self, Failure> {
+        // The nodes that are already in the file count, too.
+        let memory = MemoryWatch::if_limited();
+        let log = open(path, &policy, assume_stopped)?;
+        Ok(Self {
+            path: path.to_owned(),
+            policy,
+            log,
+            position: Position::default(),
+            bad: 0,
+            complaint: String::new(),
+            acks: None,
+            memory,
+        })
+    }
+
+    /// Records events until the input ends. Several objects may share a line, and one may span several lines.
+    pub(crate) fn record_events(&mut self, stdin: Stdin) -> Result<(), Failure> {
+        let mut lines = Stream::new(stdin, EVENT_BYTES);
+        let mut objects = Objects::new();
+        loop {
+            let piece = lines.line().map_err(|error| unreadable(&error))?;
+            let is_end = piece == Piece::End;
+            match piece {
+                Piece::End => objects.end(|found| self.record_event(found)),
+                Piece::Line(line) => {
+                    self.memory.advance(line.len()).map_err(|error| self.stopped(&error))?;
+                    // The line number is available only after the line is no longer borrowed, hence the copy.
+                    let line = line.to_vec();
+                    objects.line(lines.first_line(), &line, |found| self.record_event(found));
+                }
+                _ => self.record_event(Found::TooLarge(lines.first_line())),
+            }
+            if !objects.is_open() {
+                self.note_recorded(lines.lines());
+            }
+            if is_end {
+                return Ok(());
+            }
+        }
+    }
+
+    fn record_event(&mut self, found: Found<'_>) {
+        let (line, outcome) = match found {
+            Found::Object(line, text) => (line, events::record_object(text, self)),
+            Found::Other(line, _) => (line, Err("not a JSON object".to_owned())),
+            Found::TooLarge(line) => (line, Err(format!("longer than {EVENT_BYTES} bytes"))),
+        };
+        self.note(&place(line), false, outcome);
+    }
+
+    /// Records the changes of each member list until the input ends.
+    pub(crate) fn record_lists(&mut self, stdin: Stdin) -> Result<(), Failure> {
+        let mut lists = MemberLists::new(stdin);
+        while let Some(next) = lists.next().map_err(|error| unreadable(&error))? {
+            match next {
+                Next::List(line, list) => {
+                    self.check_memory()?;
+                    self.record_list(&place(line), &list);
+                }
+                Next::Bad(problem) => self.note(&place(problem.line), true, Err(problem.why)),
+                Next::Nothing => {}
+            }
+            self.note_recorded(lists.settled_lines());
+        }
+        Ok(())
+    }
+
+    fn record_list(&mut self, place: &str, list: &MemberList) {
+        let missing = if list.is_whole { Missing::Failed } else { Missing::Unknown };
+        let recorded = roster::record_list(&list.members, &HashSet::new(), missing, self);
+        if !recorded.missing.is_empty() {
+            let why = match list.product {
+                Some(Product::Consul) => "Consul hides members that a token may not read; ",
+                _ => "",
+            };
+            complain(&format_args!(
+                "{place}: missing from the list, and kept as failed: {}; {why}only members that are listed as `left` are removed",
+                names(&recorded.missing),
+            ));
+        }
+        self.note(place, true, recorded.outcome);
+    }
+
+    /// Prints acknowledgements from now on.
+    pub(crate) fn acknowledge(&mut self) {
+        self.acks = Some(Acks::start(self.log.clone()));
+    }
+
+    fn note_recorded(&self, lines: u64) {
+        if let Some(acks) = &self.acks {
+            acks.note_recorded(lines, self.position);
+        }
+    }
+
+    /// Closes the log, even if reading the input failed.
+    pub(crate) fn close(self, recorded: Result<(), Failure>) -> Outcome {
+        let closed = close(&self.path, self.log);
+        let acked = self.acks.map_or(Ok(()), Acks::finish);
+        closed?;
+        recorded?;
+        failure::printed(acked, u8::from(self.bad > 0))
+    }
+
+    fn stopped(&self, error: &io::Error) -> Failure {
+        let path = shown_path(self.path.as_os_str());
+        Failure::told(format!("{path}: closed, and the rest of the input is not recorded: {error}"))
+    }
+
+    /// Reports an error. Messages about lists are reported only if they differ from the last one.
+    fn note(&mut self, place: &str, repeats: bool, outcome: Result<(), String>) {
+        let why = outcome.err().unwrap_or_default();
+        if !why.is_empty() {
+            self.bad += 1;
+            if !repeats || why != self.complaint {
+                complain(&format_args!("{place}: {why}"));
+            }
+        }
+        if repeats {
+            self.complaint = why;
+        }
+    }
+}
+
+impl Recorder for Session {
+    fn record(&mut self, event: Event<'_>) -> Result<(), InvalidEvent> {
+        self.policy.admit(&event)?;
+        let position = self.log.record(event);
+        // The log ignores events after a leave. Their lines are acknowledged with it, as bad lines are.
+        if position.dropped().is_none() {
+            self.position = position;
+        }
+        Ok(())
+    }
+
+    fn is_alive(&self, name: Name<'_>) -> bool {
+        self.log.with_state(|state| state.addr_of(name).is_some())
+    }
+
+    fn without(&self, holds: &dyn Fn(&[u8]) -> bool) -> Vec<Vec<u8>> {
+        self.log.with_state(|state| {
+            let alive = state.alive().map(|(name, _)| name);
+            let names = alive.chain(state.failed().map(|(name, ..)| name));
+            let others = names.map(|name| name.as_bytes()).filter(|name| !holds(name));
+            others.map(<[u8]>::to_vec).collect()
+        })
+    }
+}
+
+impl Log for Session {
+    fn note(&mut self, place: &str, repeats: bool, outcome: Result<(), String>) {
+        Self::note(self, place, repeats, outcome);
+    }
+
+    fn check_memory(&mut self) -> Result<(), Failure> {
+        self.memory.check().map_err(|error| self.stopped(&error))
+    }
+
+    fn begin_again(&mut self) -> Result<(), Failure> {
+        // Any handle that remains would keep the file locked.
+        let log = std::mem::replace(&mut self.log, Snapshotter::disabled());
+        close(&self.path, log)?;
+        // The check for a running agent was made at the start.
+        self.log = open(&self.path, &self.policy, true)?;
+        Ok(())
+    }
+}
+
+fn place(line: u64) -> String {
+    format!("line {line} of the input")
+}
+
+pub(super) fn unreadable(error: &io::Error) -> Failure {
+    Failure::told(format!("cannot read standard input: {error}"))
+}
+
+/// Closes the log and waits until all records are durable.
+fn close(path: &Path, log: Snapshotter) -> Result<(), Failure> {
+    log.close().wait(CLOSE_TIMEOUT).map_err(|error| {
+        let path = shown_path(path.as_os_str());
+        Failure::told(format!(
+            "{path}: the last records may be lost: {error}; repair the disk, and record them again"
+        ))
+    })
+}
+
+fn open(path: &Path, policy: &Policy, assume_stopped: bool) -> Result<Snapshotter, Failure> {
+    let shown = shown_path(path.as_os_str());
+    let had_problem = AtomicBool::new(false);
+    let report_health = move |health: Health| {
+        // Good health is reported only after a problem. A missing lock is reported at the start, and lasts.
+        let is_good =
+            health.stale.is_none() && health.warnings().all(|warning| warning == Warning::Unlocked);
+        if had_problem.swap(!is_good, Ordering::Relaxed) || !is_good {
+            complain(&format_args!("{shown}: {health}"));
+        }
+    };
+    let options = Options::from(policy.clone()).on_health(report_health);
+    let (log, recovery) = AgentFile::continue_log(path, options, assume_stopped)?;
+    report_recovery(path, &recovery);
+    let shown = shown_path(path.as_os_str());
+    for warning in log.health().warnings().filter(|warning| *warning != Warning::Unlocked) {
+        complain(&format_args!("{shown}: {warning}"));
+    }
+    Ok(log)
+}
+
+/// Reports what happened to the existing file.
+fn report_recovery(path: &Path, recovery: &Recovery) {
+    let path = shown_path(path.as_os_str());
+    if recovery.adopted_orphan {
+        complain(&format_args!(
+            "{path}: an interrupted compaction of Serf has left only {path}.compact; it is used instead"
+        ));
+    }
+    if let Some(aside) = &recovery.kept_aside {
+        let aside = shown_path(aside.as_os_str());
+        let whose = recovery.report.identity.cluster.as_deref().map(shown).unwrap_or_default();
+        complain(&format_args!(
+            "{path}: the existing file belongs to cluster {whose:?}, and is kept as {aside}"
+        ));
+    }
+    if let Some(first) = recovery.report.findings.first() {
+        let total = count(recovery.report.findings_total, "finding");
+        complain(&format_args!(
+            "{path}: {total} in the existing file, the first in line {} at byte {}: {}; it is rewritten with the recovered state, {} nodes alive",
+            first.line, first.offset, first.kind, recovery.alive
+        ));
+    }
+}
