@@ -1,5 +1,6 @@
 //! Failures of commands and their exit code.
 
+use std::error::Error;
 use std::ffi::OsStr;
 use std::fmt;
 use std::io;
@@ -13,50 +14,84 @@ use crate::system::files::is_closed_output;
 /// The exit code of every failed command.
 pub const CODE: u8 = 2;
 
-/// Why a command could not do its job.
+/// An error of any type, or a sentence for people.
+pub type Cause = Box<dyn Error + Send + Sync>;
+
+/// Why a command could not do its job. It is printed as `path: context: cause; advice`.
+///
+/// There is no `From<io::Error>`: a `?` cannot know which file failed, or whether it was read or written.
 #[derive(Debug)]
-pub enum Failure {
-    /// A sentence for people: what, where, and what to do next.
-    Told(String),
-    /// The output cannot be written.
-    Output(io::Error),
+pub struct Failure {
+    path: Option<Box<OsStr>>,
+    context: Option<String>,
+    cause: Cause,
+    advice: Option<String>,
+    is_closed_pipe: bool,
 }
 
 /// The exit code of a command that did its job.
 pub type Outcome = Result<u8, Failure>;
 
 impl Failure {
+    pub fn new(cause: impl Into<Cause>) -> Self {
+        Self { path: None, context: None, cause: cause.into(), advice: None, is_closed_pipe: false }
+    }
+
     pub fn told(sentence: impl Into<String>) -> Self {
-        Self::Told(sentence.into())
+        Self::new(sentence.into())
+    }
+
+    /// Returns a failure that concerns one file.
+    pub fn at(path: impl AsRef<OsStr>, cause: impl Into<Cause>) -> Self {
+        Self { path: Some(path.as_ref().into()), ..Self::new(cause) }
+    }
+
+    /// Returns the failure to write the output of a command.
+    pub fn output(error: io::Error) -> Self {
+        let is_closed_pipe = is_closed_output(&error);
+        Self { is_closed_pipe, ..Self::new(error).context("the output cannot be written") }
+    }
+
+    /// Says what failed, such as "cannot be replaced".
+    pub fn context(self, context: impl Into<String>) -> Self {
+        Self { context: Some(context.into()), ..self }
+    }
+
+    /// Says what to do next.
+    pub fn advice(self, advice: impl Into<String>) -> Self {
+        Self { advice: Some(advice.into()), ..self }
     }
 
     /// Returns whether the reader of the output has closed the pipe, as `head` does. That is not an error.
-    pub fn is_closed_pipe(&self) -> bool {
-        matches!(self, Self::Output(error) if is_closed_output(error))
+    pub const fn is_closed_pipe(&self) -> bool {
+        self.is_closed_pipe
     }
 }
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Told(sentence) => f.write_str(sentence),
-            Self::Output(error) => write!(f, "the output cannot be written: {error}"),
+        if let Some(path) = &self.path {
+            write!(f, "{}: ", shown_path(path))?;
         }
+        if let Some(context) = &self.context {
+            write!(f, "{context}: ")?;
+        }
+        write!(f, "{}", self.cause)?;
+        self.advice.iter().try_for_each(|advice| write!(f, "; {advice}"))
+    }
+}
+
+impl Error for Failure {
+    fn source(&self) -> Option<&(dyn Error + 'static)> {
+        Some(&*self.cause)
     }
 }
 
 /// Returns the exit code of a command that has printed its output. A closed pipe does not change it.
 pub fn printed(written: io::Result<()>, code: u8) -> Outcome {
-    match written.map_err(Failure::from) {
+    match written.map_err(Failure::output) {
         Err(failure) if !failure.is_closed_pipe() => Err(failure),
         _ => Ok(code),
-    }
-}
-
-/// Only errors of the output are converted. All others need a sentence with the file and the place.
-impl From<io::Error> for Failure {
-    fn from(error: io::Error) -> Self {
-        Self::Output(error)
     }
 }
 

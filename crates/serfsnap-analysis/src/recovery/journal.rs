@@ -83,11 +83,13 @@ impl Journal {
         now.raft == self.before.raft || is_salvaged
     }
 
-    pub fn to_bytes(&self) -> io::Result<Vec<u8>> {
+    pub fn to_bytes(&self) -> Result<Vec<u8>, Failure> {
         let mut whole = self.clone();
         for facts in whole.after.iter_mut().chain([&mut whole.before]) {
             *facts = super::long_lists::unpacked(facts).into_owned();
         }
-        Ok(serde_json::to_vec(&whole)?)
+        serde_json::to_vec(&whole).map_err(|error| {
+            Failure::new(error).context("the record of the recovery cannot be made")
+        })
     }
 }

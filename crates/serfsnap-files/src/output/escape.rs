@@ -44,8 +44,8 @@ pub fn shown_name(bytes: &[u8]) -> String {
 }
 
 /// Escapes a path.
-pub fn shown_path(path: &std::ffi::OsStr) -> String {
-    shown(path.as_encoded_bytes())
+pub fn shown_path(path: impl AsRef<std::ffi::OsStr>) -> String {
+    shown(path.as_ref().as_encoded_bytes())
 }
 
 /// Escapes the beginning of a line, for the `text` fields in JSON.

@@ -33,7 +33,7 @@ pub fn for_each_block(
         };
         decoder.filled(read);
         while let Some(block) = decoder.next_block() {
-            each(block)?;
+            each(block).map_err(Failure::output)?;
         }
         if read == 0 {
             return Ok(decoder);

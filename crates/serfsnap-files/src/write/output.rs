@@ -89,7 +89,7 @@ impl Output {
         match self.sink {
             Sink::Stdout => {
                 let mut out = Out::new();
-                Ok(body(&mut out).and_then(|()| out.flush())?)
+                body(&mut out).and_then(|()| out.flush()).map_err(Failure::output)
             }
             Sink::Stream => {
                 let opened = File::options().write(true).append(cfg!(unix)).open(&self.path);

@@ -6,7 +6,7 @@ use std::ffi::{OsStr, OsString};
 use std::io::{self, Write};
 
 use serde::Serialize;
-use serfsnap_files::failure::Outcome;
+use serfsnap_files::failure::{Failure, Outcome};
 use serfsnap_files::hash_seed::random_seed;
 use serfsnap_files::locate;
 use serfsnap_files::output::format::Format;
@@ -58,7 +58,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
         // The rows already show the progress.
         input.silence();
     }
-    printer.begin(&file)?;
+    printer.begin(&file).map_err(Failure::output)?;
     let mut replay = Replay::new(args.rules.reader.mode(), &args.rules.policy(), random_seed());
     let decoder = for_each_block(&mut input, |block| {
         let trust = block.trust;
@@ -69,9 +69,11 @@ pub(crate) fn run(args: &Args) -> Outcome {
         })
     })?;
     if let Some(line) = decoder.torn() {
-        printer.row(&line, Parts::torn(line.bytes), seal_state(Trust::Unsealed), None)?;
+        printer
+            .row(&line, Parts::torn(line.bytes), seal_state(Trust::Unsealed), None)
+            .map_err(Failure::output)?;
     }
-    printer.end()?;
+    printer.end().map_err(Failure::output)?;
     Ok(0)
 }
 

@@ -104,11 +104,11 @@ impl Follow<'_> {
         if silent {
             self.read_silently(wait)?;
         }
-        self.printer.following(self.tail.state())?;
+        self.printer.following(self.tail.state()).map_err(Failure::output)?;
         if self.source.is_file() && !silent {
             self.read(wait)?;
         }
-        Ok(self.printer.flush()?)
+        self.printer.flush().map_err(Failure::output)
     }
 
     /// Polls the file once; returns whether this was the last time.
@@ -129,7 +129,7 @@ impl Follow<'_> {
                 self.switch_file(next, wait)?;
             }
         }
-        self.printer.flush()?;
+        self.printer.flush().map_err(Failure::output)?;
         Ok(ended)
     }
 
@@ -138,14 +138,14 @@ impl Follow<'_> {
         let clocks = self.tail.state().clocks();
         let Self { tail, source, printer, .. } = self;
         let ended = tail.read(source, wait, |step, at| printer.step(step, at))?;
-        printer.clocks(clocks, tail.state().clocks())?;
+        printer.clocks(clocks, tail.state().clocks()).map_err(Failure::output)?;
         Ok(ended)
     }
 
     fn read_silently(&mut self, wait: &Wait) -> Result<(), Failure> {
         self.tail.read(&mut self.source, wait, |_, _| Ok(()))?;
         // All current lines are old, including those that wait for their seal.
-        Ok(self.tail.release_held(|_, _| Ok(()))?)
+        self.tail.release_held(|_, _| Ok(())).map_err(Failure::output)
     }
 
     /// Continues with a new file at the path, or with the start of a truncated one.
@@ -153,20 +153,22 @@ impl Follow<'_> {
         // The old file may have got more lines before it was replaced.
         if !next.is_same_file(&self.source) {
             self.read(wait)?;
-            self.tail.release_held(|step, at| self.printer.step(step, at))?;
+            self.tail
+                .release_held(|step, at| self.printer.step(step, at))
+                .map_err(Failure::output)?;
         }
         let bytes = self.source.position();
         self.source = next;
         let old = std::mem::replace(&mut self.tail, Tail::new(self.args.rules));
         self.read_silently(wait)?;
         let (old, new) = (old.state(), self.tail.state());
-        self.printer.rewritten(bytes, self.source.position())?;
+        self.printer.rewritten(bytes, self.source.position()).map_err(Failure::output)?;
         let difference = Difference::between(old, new);
         for change in &difference.nodes {
-            self.printer.change(change, None)?;
+            self.printer.change(change, None).map_err(Failure::output)?;
         }
         for ClockChange { clock, before, after } in difference.clocks {
-            self.printer.clock(clock, before, after)?;
+            self.printer.clock(clock, before, after).map_err(Failure::output)?;
         }
         Ok(())
     }

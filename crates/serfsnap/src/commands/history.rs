@@ -11,7 +11,7 @@ use std::io;
 
 use serfsnap_analysis::state::node_status::{Change, ChangeKind, NodeStatus};
 use serfsnap_analysis::state::tracker::{Event, Tracker};
-use serfsnap_files::failure::Outcome;
+use serfsnap_files::failure::{Failure, Outcome};
 use serfsnap_files::locate;
 use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::format::Format;
@@ -74,7 +74,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
     if printer.shows_progress() {
         input.silence();
     }
-    printer.begin()?;
+    printer.begin().map_err(Failure::output)?;
     let names = || args.node.iter().map(|name| name.as_encoded_bytes());
     let mut history = History {
         names: names().collect(),
@@ -90,7 +90,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
         let trust = block.trust;
         block.lines.into_iter().try_for_each(|line| history.line(&mut tracker, &line, trust))
     })?;
-    let missing_names = history.end()?;
+    let missing_names = history.end().map_err(Failure::output)?;
     for sentence in missing_names.sentences() {
         complain(&format_args!("{}: {sentence}", shown_path(&file)));
     }

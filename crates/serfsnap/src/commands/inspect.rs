@@ -18,7 +18,7 @@ use serfsnap_analysis::diagnosis::peers::Dialling;
 use serfsnap_analysis::diagnosis::probe::{self, Answer, Answers};
 use serfsnap_analysis::diagnosis::trouble::{self, Trouble};
 use serfsnap_analysis::state::content::{live_bytes, sorted};
-use serfsnap_files::failure::Outcome;
+use serfsnap_files::failure::{Failure, Outcome};
 use serfsnap_files::limits::allows_threads;
 use serfsnap_files::locate;
 use serfsnap_files::output::escape::quoted;
@@ -93,7 +93,9 @@ pub(crate) fn run(args: &Args) -> Outcome {
     if let Some(other_mode) = &other_mode {
         let Diagnosis { outlook, answers, troubles } = &diagnose();
         let (reading, answers) = (&reading, answers.as_ref());
-        Page { subject, rules, reading, other_mode, answers, troubles }.print(&mut out, outlook)?;
+        Page { subject, rules, reading, other_mode, answers, troubles }
+            .print(&mut out, outlook)
+            .map_err(Failure::output)?;
     } else {
         thread::scope(|scope| {
             // JSON has the diagnosis after the nodes, so another thread makes it while they are printed.
@@ -106,9 +108,10 @@ pub(crate) fn run(args: &Args) -> Outcome {
             });
             let answers = client.as_ref().and_then(|_| diagnosis.answers.as_ref());
             json::line(&mut out, &inspection(subject, rules, &reading, answers, &|| &diagnosis))
-        })?;
+        })
+        .map_err(Failure::output)?;
     }
-    out.flush()?;
+    out.flush().map_err(Failure::output)?;
     Ok(0)
 }
 

@@ -73,15 +73,15 @@ fn page(command: &Command, title: &str) -> Result<Vec<u8>, Failure> {
     let man =
         Man::new(command.clone()).title(title).source(source).manual("User Commands").date("");
     let mut page = Vec::new();
-    man.render_title(&mut page)?;
-    man.render_name_section(&mut page)?;
-    man.render_synopsis_section(&mut page)?;
-    man.render_description_section(&mut page)?;
+    man.render_title(&mut page).map_err(Failure::output)?;
+    man.render_name_section(&mut page).map_err(Failure::output)?;
+    man.render_synopsis_section(&mut page).map_err(Failure::output)?;
+    man.render_description_section(&mut page).map_err(Failure::output)?;
     if command.get_arguments().next().is_some() {
-        man.render_options_section(&mut page)?;
+        man.render_options_section(&mut page).map_err(Failure::output)?;
     }
     if command.has_subcommands() {
-        man.render_subcommands_section(&mut page)?;
+        man.render_subcommands_section(&mut page).map_err(Failure::output)?;
     }
     let help = command.get_after_help().map(ToString::to_string).unwrap_or_default();
     let (rest, codes) = help.split_once("Exit codes: ").unwrap_or((&help, ""));
@@ -102,7 +102,7 @@ fn page(command: &Command, title: &str) -> Result<Vec<u8>, Failure> {
         rest.control("SH", ["SEE ALSO"]);
         rest.text([clap_mangen::roff::roman("serfsnap(1)")]);
     }
-    rest.to_writer(&mut page)?;
+    rest.to_writer(&mut page).map_err(Failure::output)?;
     Ok(without_repetition(&page))
 }
 

@@ -120,7 +120,7 @@ impl Printer {
     }
 
     fn written(&mut self, written: io::Result<()>) -> Result<(), Failure> {
-        let written = written.map_err(Failure::from);
+        let written = written.map_err(Failure::output);
         self.closed |= written.as_ref().is_err_and(Failure::is_closed_pipe);
         if self.closed { Ok(()) } else { written }
     }

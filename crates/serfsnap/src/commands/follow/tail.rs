@@ -66,7 +66,8 @@ impl Tail {
                 self.sealed |= matches!(trust, Trust::Sealed(_));
                 let (lines, bytes, tracker) = (self.lines, self.bytes, &mut self.tracker);
                 for line in block.lines {
-                    track(tracker, &moved(&line, lines, bytes), trust, &mut each)?;
+                    track(tracker, &moved(&line, lines, bytes), trust, &mut each)
+                        .map_err(Failure::output)?;
                 }
             }
             if !source.is_file()
@@ -86,7 +87,7 @@ impl Tail {
         let ended = !some && !source.is_file();
         self.quiet = !some;
         if self.quiet || !self.sealed {
-            self.release_held(each)?;
+            self.release_held(each).map_err(Failure::output)?;
         }
         Ok(ended)
     }

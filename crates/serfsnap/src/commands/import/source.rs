@@ -43,7 +43,7 @@ impl Import {
         if let Some(finding) = ending(end) {
             members.find(finding);
         }
-        let document = members.document()?;
+        let document = members.document().map_err(|error| Failure::at(file, error))?;
         Ok(Self { members, end, document, notes: Vec::new() })
     }
 
