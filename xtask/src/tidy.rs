@@ -8,6 +8,7 @@ mod links;
 mod manifests;
 mod sources;
 mod text;
+mod tool;
 
 use std::fmt;
 use std::fs;
@@ -31,6 +32,9 @@ const RULES: &[fn(&Tree) -> Vec<Finding>] = &[
     manifests::shared_lints,
     manifests::direction,
     manifests::layers_exist,
+    tool::only_write_changes_files,
+    tool::commands_stand_alone,
+    tool::small_crates,
     links::links_have_targets,
     text::no_local_paths,
     invariants::tests_exist,
