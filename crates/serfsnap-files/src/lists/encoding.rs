@@ -18,8 +18,11 @@ pub enum Decoder {
     Utf16(FromUtf16<Pieces>),
 }
 
-/// The bytes that have arrived, and whether more can follow.
-pub struct Pieces(VecDeque<u8>, bool);
+/// The input of the decoder of UTF-16: a reader that would block when it has given out all that has arrived.
+pub struct Pieces {
+    arrived: VecDeque<u8>,
+    has_more: bool,
+}
 
 impl Decoder {
     /// Decodes bytes and appends them to `text`. `last` means that no more bytes follow.
@@ -28,8 +31,9 @@ impl Decoder {
             Self::Unknown(held) => held.iter().chain(bytes).copied().collect(),
             Self::Bytes => return text.extend_from_slice(bytes),
             Self::Utf16(decoder) => {
-                decoder.get_mut().0.extend(bytes);
-                decoder.get_mut().1 = !last;
+                let pieces = decoder.get_mut();
+                pieces.arrived.extend(bytes);
+                pieces.has_more = !last;
                 // The only error is that the next piece has not arrived. Invalid characters become U+FFFD.
                 return drop(decoder.read_to_end(text));
             }
@@ -41,7 +45,7 @@ impl Decoder {
             rest => (None, rest),
         };
         *self = mark.map_or(Self::Bytes, |mark| {
-            let mut decoder = FromUtf16::new(Pieces(mark.into(), true));
+            let mut decoder = FromUtf16::new(Pieces { arrived: mark.into(), has_more: true });
             // The mark is no part of the text.
             drop(decoder.read_to_end(&mut Vec::new()));
             Self::Utf16(decoder)
@@ -52,11 +56,10 @@ impl Decoder {
 
 impl Read for Pieces {
     fn read(&mut self, space: &mut [u8]) -> io::Result<usize> {
-        let Self(bytes, has_more) = self;
-        if bytes.is_empty() && *has_more {
+        if self.arrived.is_empty() && self.has_more {
             Err(ErrorKind::WouldBlock.into())
         } else {
-            bytes.read(space)
+            self.arrived.read(space)
         }
     }
 }

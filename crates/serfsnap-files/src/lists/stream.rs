@@ -40,8 +40,10 @@ pub struct Stream<S> {
     after_cr: bool,
     /// The rest of the line is dropped.
     dropping: Option<Dropping>,
-    /// The number of bytes that were dropped from this line, or `None` if no piece is read after a long one.
-    skipped: Option<usize>,
+    /// Whether a long line is read to its end, so that the next piece can be returned.
+    skips_long_lines: bool,
+    /// The number of bytes that were dropped from this line.
+    skipped: usize,
     state: State,
     lines: u64,
     first_line: u64,
@@ -97,7 +99,8 @@ impl<S: Source> Stream<S> {
             searched: 0,
             after_cr: false,
             dropping: None,
-            skipped: Some(0),
+            skips_long_lines: true,
+            skipped: 0,
             state: State::Open,
             lines: 0,
             first_line: 0,
@@ -106,7 +109,7 @@ impl<S: Source> Stream<S> {
 
     /// Reports a long line without waiting for its end, for callers that stop there.
     pub(crate) const fn without_skipping(mut self) -> Self {
-        self.skipped = None;
+        self.skips_long_lines = false;
         self
     }
 
@@ -175,7 +178,7 @@ impl<S: Source> Stream<S> {
                 Found::Nothing if self.state != State::Open => return Ok(Piece::End),
                 Found::Nothing => {}
             }
-            if self.skipped > Some(SKIPPED_BYTES) {
+            if self.skipped > SKIPPED_BYTES {
                 let (line, limit) = (self.first_line, SKIPPED_BYTES / MIB);
                 let why = format!(
                     "line {line} has more than {limit} MiB; check the program that writes it"
@@ -201,8 +204,10 @@ impl<S: Source> Stream<S> {
                 self.dropping.get_or_insert(Dropping::TooLong);
             }
             if self.dropping.is_some() {
-                let Some(skipped) = &mut self.skipped else { return Found::TooLong };
-                *skipped += self.searched;
+                if !self.skips_long_lines {
+                    return Found::TooLong;
+                }
+                self.skipped += self.searched;
                 self.start = self.text.len();
                 self.searched = 0;
             }
@@ -224,7 +229,7 @@ impl<S: Source> Stream<S> {
         let start = self.start;
         self.start += len + end;
         self.searched = 0;
-        self.skipped = self.skipped.and(Some(0));
+        self.skipped = 0;
         self.lines += 1;
         match self.dropping.take() {
             Some(Dropping::BadJson) => Found::Line(start, start),

@@ -166,8 +166,9 @@ fn csv(out: &mut dyn Write, state: &State, dialling: &Dialling<'_>) -> io::Resul
 
 /// Returns the original I/O error, so that a closed pipe is recognised.
 fn of_csv(error: csv::Error) -> io::Error {
+    let sentence = error.to_string();
     match error.into_kind() {
         csv::ErrorKind::Io(error) => error,
-        kind => io::Error::other(format!("{kind:?}")),
+        _ => io::Error::other(sentence),
     }
 }
