@@ -17,3 +17,6 @@ pub(crate) mod ready;
 #[cfg_attr(unix, path = "system/unix/signals.rs")]
 #[cfg_attr(windows, path = "system/windows/signals.rs")]
 pub mod signals;
+
+#[cfg(target_os = "linux")]
+pub use holders::answer_if_child;

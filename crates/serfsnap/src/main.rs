@@ -23,6 +23,11 @@ use serfsnap_files::output::{escape, stdio};
 use crate::cli::{Cli, Command};
 
 fn main() -> ExitCode {
+    // The check for a running agent starts this program again.
+    #[cfg(target_os = "linux")]
+    if let Some(code) = serfsnap_files::system::answer_if_child() {
+        return code;
+    }
     let command = match Cli::read() {
         Ok(cli) => cli.command,
         Err(error) => return usage_error(&error),

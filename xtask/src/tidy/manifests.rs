@@ -9,6 +9,7 @@ const MODEL: &str = "snapshot-model";
 const AGENT_CLIENT: &str = "agent-client";
 const CLUSTER_GUARD: &str = "cluster-guard";
 const CLUSTER_RECOVERY: &str = "cluster-recovery";
+const LEASE: &str = "serfsnap-lease";
 const FILES: &str = "serfsnap-files";
 const ANALYSIS: &str = "serfsnap-analysis";
 const GUARD: &str = "serfsnap-guard";
@@ -28,7 +29,8 @@ const LAYERS: &[(&str, &[&str])] = &[
     (AGENT_CLIENT, &[]),
     (CLUSTER_GUARD, &[FORMAT, ENGINE]),
     (CLUSTER_RECOVERY, &[]),
-    (FILES, &[FORMAT, ENGINE, IO, AGENT_CLIENT, CLUSTER_GUARD, CLUSTER_RECOVERY]),
+    (LEASE, &[]),
+    (FILES, &[FORMAT, ENGINE, IO, AGENT_CLIENT, CLUSTER_GUARD, CLUSTER_RECOVERY, LEASE]),
     (ANALYSIS, &[FORMAT, ENGINE, IO, AGENT_CLIENT, CLUSTER_RECOVERY, FILES]),
     (GUARD, &[FORMAT, ENGINE, IO, AGENT_CLIENT, CLUSTER_GUARD, CLUSTER_RECOVERY, FILES]),
     (REPORT, &[FORMAT, ENGINE, FILES, ANALYSIS]),
@@ -78,11 +80,34 @@ pub(super) fn reasons(tree: &Tree) -> Vec<Finding> {
 }
 
 /// Finds crates that do not inherit the workspace's lints, which forbid unsafe code.
+///
+/// The exception is [`LEASE`]. Its own lints must deny unsafe code, and it may use the keyword once.
 pub(super) fn shared_lints(tree: &Tree) -> Vec<Finding> {
-    manifests(tree)
-        .filter(|(_, file)| !file.text.contains("\n[lints]\nworkspace = true\n"))
-        .map(|(_, file)| file.finding(0, "`[lints] workspace = true` is missing"))
-        .collect()
+    let mut findings = Vec::new();
+    for (found, file) in manifests(tree) {
+        let required = if found.name == LEASE {
+            "unsafe_code = \"deny\""
+        } else {
+            "[lints]\nworkspace = true"
+        };
+        if !file.text.contains(&format!("\n{required}\n")) {
+            findings.push(file.finding(0, format!("`{}` is missing", required.replace('\n', " "))));
+        }
+        if found.name == LEASE {
+            let sources = tree.with_extension("rs");
+            let sources = sources.filter(|file| file.path.starts_with(found.folder()));
+            findings.extend(sources.flat_map(uses_of_unsafe).skip(1));
+        }
+    }
+    findings
+}
+
+fn uses_of_unsafe(file: &File) -> impl Iterator<Item = Finding> {
+    file.code().flat_map(|(number, line)| {
+        let words = line.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
+        let uses = words.filter(|word| *word == "unsafe");
+        uses.map(move |_| file.finding(number, "the project may have only one `unsafe` block"))
+    })
 }
 
 /// Finds dependencies between the crates of this project that [`LAYERS`] does not allow.
@@ -126,7 +151,7 @@ fn manifests(tree: &Tree) -> impl Iterator<Item = (&Crate, &File)> {
 #[cfg(test)]
 mod tests {
     use super::super::tests::check_crates;
-    use super::{direction, reasons, shared_lints};
+    use super::{LEASE, direction, reasons, shared_lints};
     use crate::workspace::tests::made_up;
 
     const PATH: &str = "a/Cargo.toml";
@@ -146,6 +171,21 @@ mod tests {
         };
         check("\n[lints]\nworkspace = true\n", &[]);
         check("[package]\n", &[(PATH, "lints")]);
+    }
+
+    #[test]
+    fn only_the_lease_may_have_unsafe_code_and_only_once() {
+        let check = |name, manifest, source, expect| {
+            let files = [(PATH, manifest), ("a/src/a.rs", source)];
+            check_crates(shared_lints, vec![made_up(name, &[])], &files, expect);
+        };
+        let (own, once) =
+            ("\nunsafe_code = \"deny\"\n", "#[expect(unsafe_code)]\nunsafe { a() }\n");
+        check(LEASE, own, once, &[]);
+        check("serfsnap-files", own, once, &[(PATH, "[lints]")]);
+        check(LEASE, "\nunsafe_code = \"allow\"\n", once, &[(PATH, "deny")]);
+        let twice = "unsafe { a() }\nunsafe fn b() {}\n";
+        check(LEASE, own, twice, &[("a/src/a.rs:2", "only one")]);
     }
 
     #[test]

@@ -64,13 +64,21 @@ pub(super) fn appending(path: &Path) -> Result<Option<String>, String> {
 }
 
 /// Returns the processes that still have the file open after the grace period.
+///
+/// With `only_logs`, these are only the ones that may append to it.
 fn lasting(path: &Path, only_logs: bool) -> Result<Vec<String>, String> {
     let start = Instant::now();
     // Opening a pipe would disturb its writer.
     while path.is_file() {
         let found = find(path, only_logs);
-        // A process that is just starting or ending can fail the check. That is worth a wait only before a refusal.
-        if found.as_ref().map_or(only_logs, Vec::is_empty) || start.elapsed() >= GRACE {
+        let is_final = match &found {
+            Ok(holders) => holders.is_empty(),
+            // The check can fail for a moment, for example while a process that `/proc` lists is starting or ending.
+            // An edit is refused after a failure, so it tries again. A check for logs causes at most a warning, which
+            // is not worth a delay.
+            Err(_) => only_logs,
+        };
+        if is_final || start.elapsed() >= GRACE {
             return found;
         }
         thread::sleep(POLL_INTERVAL);

@@ -13,6 +13,8 @@ use std::path::Path;
 
 use rustix::fs::OFlags;
 
+#[cfg(target_os = "linux")]
+pub use self::lease::answer_if_child;
 use super::files::Identity;
 use crate::output::escape::shown;
 

@@ -18,13 +18,17 @@ use crate::common::{KillOnDrop, assert_code, copy_program, corpus, stderr, stdou
 const SNAPSHOT: &str = "alive: a 10.0.0.1:1\nalive: b 10.0.0.2:1\n";
 const ACCESS_LIST: &str = "system.posix_acl_access";
 const AS_NOBODY: &str = "setpriv --reuid 65534 --regid 65534 --clear-groups";
+/// Root in Docker has neither capability.
+const AS_CONTAINER_ROOT: &str = "setpriv --bounding-set -sys_ptrace,-lease --inh-caps -all";
+const WITHOUT_PROC: &str = "mount -t tmpfs tmpfs /proc &&";
+/// The check must need no other program, so that it works in small images.
+const WITHOUT_PERL: &str = "{ [ ! -e /usr/bin/perl ] || mount --bind /dev/null /usr/bin/perl; } &&";
 
 /// The beginnings of command lines that hide an agent of this user.
 const HIDING: [(&str, u32); 4] = [
     ("unshare --pid --fork --mount-proc", NOBODY),
-    // Root in Docker has neither capability.
-    ("setpriv --bounding-set -sys_ptrace,-lease --inh-caps -all", NOBODY),
-    ("mount -t tmpfs tmpfs /proc &&", NOBODY),
+    (AS_CONTAINER_ROOT, NOBODY),
+    (WITHOUT_PROC, NOBODY),
     (AS_NOBODY, 0),
 ];
 
@@ -65,13 +69,25 @@ impl Place {
         shell.current_dir(&self.0).stdin(Stdio::null()).output().unwrap()
     }
 
+    /// Checks that a line refuses the file while a hidden agent has it open, and succeeds when the agent has ended.
     #[track_caller]
-    fn check(&self, line: &str, code: i32, message: &str) {
+    fn check_lease(&self, line: &str, path: &Path, user: u32) {
+        let (before, agent) = (fs::read(path).unwrap(), agent(path, user));
+        self.check(line, 2, "a process of another container or user");
+        assert_eq!(fs::read(path).unwrap(), before);
+        drop(agent);
+        self.check(line, 0, "");
+    }
+
+    /// Checks the exit code and a part of the standard error, which it returns.
+    #[track_caller]
+    fn check(&self, line: &str, code: i32, message: &str) -> String {
         let output = self.run(line);
         let printed = stderr(&output);
         assert!(printed.contains(message), "{line}: {printed}");
         assert_eq!(printed.is_empty(), message.is_empty(), "{line}: {printed}");
         assert_code(&output, code);
+        printed
     }
 }
 
@@ -81,45 +97,91 @@ fn agent(path: &Path, user: u32) -> KillOnDrop {
     KillOnDrop(Command::new("sleep").arg("600").uid(user).gid(user).stdout(log).spawn().unwrap())
 }
 
-/// Runs a test for each way of hiding, with a file name. They run together, because each refusal waits for a second.
-fn for_each_hiding(test: impl Fn(&str, u32, &str) + Sync) {
-    in_parallel(HIDING.into_iter().enumerate(), HIDING.len(), |(number, (hiding, user))| {
-        test(hiding, user, &format!("file-{number}"));
+/// Runs a test for each case, with a file name. They run together, because each refusal waits for a second.
+fn for_each<T: Sync>(cases: &[T], test: impl Fn(&T, &str) + Sync) {
+    in_parallel(cases.iter().enumerate(), cases.len(), |(number, case)| {
+        test(case, &format!("file-{number}"));
     });
+}
+
+/// Returns the beginning of a command line whose child for the lease meets a fault when it becomes the file's owner.
+fn with_fault_in_child(fault: &str, trace: &str) -> String {
+    let strace = format!("strace -f -o {trace} -e trace=setresuid -e inject=setresuid:{fault}");
+    format!("{strace} {AS_CONTAINER_ROOT} ./serfsnap")
 }
 
 #[test]
 fn an_agent_that_proc_does_not_show_is_noticed() {
     let case = Case("hidden-agent");
-    let Some(place) = Place::new(&case, &["/usr/bin/perl"]) else { return };
-    for_each_hiding(|hiding, user, name| {
+    let Some(place) = Place::new(&case, &[]) else { return };
+    for_each(&HIDING, |&(hiding, user), name| {
         for (command, text) in [("compact --yes", SNAPSHOT), ("export --to csv in -o", "")] {
             let path = place.file(name, text);
-            let line = format!("{hiding} ./serfsnap {command} {name}");
-            let agent = agent(&path, user);
-            place.check(&line, 2, "a process of another container or user");
-            assert_eq!(fs::read_to_string(&path).unwrap(), text);
-            drop(agent);
-            place.check(&line, 0, "");
+            let line = format!("{WITHOUT_PERL} {hiding} ./serfsnap {command} {name}");
+            place.check_lease(&line, &path, user);
         }
     });
     case.proof("checks=16");
 }
 
 #[test]
+fn the_lease_needs_no_path_to_the_program() {
+    let case = Case("unreachable-program");
+    let Some(place) = Place::new(&case, &[]) else { return };
+    assert_code(&place.run("mkdir -m 700 private && install -m 700 serfsnap private"), 0);
+    let starts = [
+        // The owner of the file may neither reach nor execute it.
+        format!("{AS_CONTAINER_ROOT} private/serfsnap"),
+        format!("{WITHOUT_PROC} PATH=$PWD/private:$PATH {AS_CONTAINER_ROOT} serfsnap"),
+        // An upgrade has removed it.
+        format!("ln serfsnap old && exec 3<old && rm old && {AS_CONTAINER_ROOT} /proc/self/fd/3"),
+    ];
+    for_each(&starts, |start, name| {
+        let path = place.file(name, SNAPSHOT);
+        place.check_lease(&format!("{start} compact --yes {name}"), &path, NOBODY);
+    });
+    case.proof("checks=6");
+}
+
+#[test]
+fn a_signal_for_the_lease_does_not_end_the_check() {
+    let case = Case("lease-signal");
+    let Some(place) = Place::new(&case, &[]).filter(|_| case.can_trace()) else { return };
+    let path = place.file("file", SNAPSHOT);
+    let line = format!("{} compact --yes file", with_fault_in_child("signal=IO", "trace"));
+    place.check_lease(&line, &path, NOBODY);
+    assert!(fs::read_to_string(place.0.path().join("trace")).unwrap().contains("--- SIGIO"));
+    case.proof("checks=2");
+}
+
+#[test]
 fn a_check_that_is_impossible_is_a_refusal() {
     let case = Case("no-lease");
-    let Some(place) = Place::new(&case, &["/usr/bin/perl"]) else { return };
-    for_each_hiding(|hiding, user, name| {
+    let Some(place) = Place::new(&case, &["bash"]).filter(|_| case.can_trace()) else { return };
+    // Without `/proc`, the child is the program that the first argument names.
+    let with_child =
+        |child| format!("{WITHOUT_PROC} bash -c 'exec -a {child} ./serfsnap \"$@\"' bash");
+    let without_setuid = "setpriv --bounding-set -sys_ptrace,-lease,-setuid --inh-caps -all";
+    let third_user = "setpriv --reuid 1234 --regid 1234 --clear-groups";
+    let starts = [
+        (with_child("/missing"), "cannot start itself"),
+        (with_child("true"), "no answer of the child, exit status: 0"),
+        (with_child("echo"), "no answer of the child, exit status: 0"),
+        (with_fault_in_child("signal=KILL", "/dev/null"), "no answer of the child, signal: 9"),
+        (format!("{without_setuid} ./serfsnap"), "cannot become its owner"),
+        (format!("{third_user} ./serfsnap"), "neither root nor the owner"),
+    ];
+    for_each(&starts, |(start, cause), name| {
         let path = place.file(name, SNAPSHOT);
-        let _agent = agent(&path, user);
-        let line =
-            format!("mount --bind /dev/null /usr/bin/perl && {hiding} ./serfsnap record {name}");
-        place.check(&line, 2, "cannot check whether an agent has it open");
+        fs::set_permissions(&path, Permissions::from_mode(0o666)).unwrap();
+        let _agent = agent(&path, NOBODY);
+        let line = format!("{start} record {name}");
+        let refusal = place.check(&line, 2, "cannot check whether an agent has it open");
+        assert!(refusal.contains(cause), "{line}: {refusal}");
         assert_eq!(fs::read_to_string(&path).unwrap(), SNAPSHOT);
-        place.check(&format!("{line} --assume-stopped"), 0, "");
+        assert_code(&place.run(&format!("{line} --assume-stopped")), 0);
     });
-    case.proof("checks=8");
+    case.proof("checks=12");
 }
 
 #[test]
@@ -199,7 +261,7 @@ fn rights(path: &Path) -> ([u32; 3], [Option<Vec<u8>>; 2]) {
 #[test]
 fn a_replaced_file_keeps_its_owner_access_list_and_attributes() {
     let case = Case("attributes");
-    let Some(place) = Place::new(&case, &["/usr/bin/perl"]) else { return };
+    let Some(place) = Place::new(&case, &[]) else { return };
     let mark = |path: &Path| {
         xattr::set(path, ACCESS_LIST, &access_list(4)).and(xattr::set(path, "user.note", b"kept"))
     };
