@@ -146,7 +146,7 @@ impl Agent {
         if let Err(why) = api.connect()
             && self.api.connect().is_ok()
         {
-            return Err(why);
+            return Err(why.to_string());
         }
         self.api.replace(&api);
         self.servers.iter().for_each(|old| old.replace(&servers));
@@ -161,15 +161,11 @@ impl Agent {
 
     fn ask_itself(&self, watch: Option<&Watch>) -> Result<Arc<Itself>, Fault> {
         let mut itself = match watch.map_or_else(|| self.api.itself(), Watch::itself) {
-            Err(fault) if fault.is_refusal && self.is_leaderless_nomad() => {
+            Err(fault) if fault.is_refusal() && self.is_leaderless_nomad() => {
                 let (last, source) = (self.seen().itself, self.source());
                 let config = source.as_ref().and_then(Source::settings);
-                leaderless::itself(last.as_deref(), config, self.recorded, &self.keys).map_err(
-                    |why| Fault {
-                        text: format!("Nomad has no leader, so it refuses every token; {why}"),
-                        ..fault
-                    },
-                )?
+                leaderless::itself(last.as_deref(), config, self.recorded, &self.keys)
+                    .map_err(Fault::Leaderless)?
             }
             answer => answer?,
         };
@@ -253,11 +249,12 @@ impl Agent {
     }
 
     fn report(&self, fault: &Fault, next: &str) {
-        let file = missing_token_file().filter(|_| fault.is_refusal);
+        let file = missing_token_file().filter(|_| fault.is_refusal());
         let file = file.map(|path| format!("; {} does not exist", shown_path(path.as_os_str())));
-        let text = format!("{}{}{next}", fault.text, file.unwrap_or_default());
-        self.health.report(Item::Api, Finding::Failed(text));
-        self.health.update(|values| values.is_agent_up = fault.is_refusal);
+        let advice = format!("{}{next}", file.unwrap_or_default());
+        let (text, cause) = (format!("{fault}{advice}"), fault.cause() + &advice);
+        self.health.report_with_cause(Item::Api, Finding::Failed(text), cause);
+        self.health.update(|values| values.is_agent_up = fault.is_refusal());
     }
 
     fn watch(&self) -> Option<MutexGuard<'_, Watch>> {

@@ -1,5 +1,6 @@
 //! The API of the guarded agent, the same for all products.
 
+use std::fmt;
 use std::net::SocketAddr;
 
 use agent_client::http::{self, Cause};
@@ -20,10 +21,13 @@ pub(crate) enum Api {
 
 /// Why the agent gave no answer.
 #[derive(Debug)]
-pub(crate) struct Fault {
-    pub(crate) text: String,
-    /// Whether the agent runs, and refuses the token.
-    pub(crate) is_refusal: bool,
+pub(crate) enum Fault {
+    /// A request to Consul or Nomad has failed.
+    Http(http::Error),
+    /// Nomad has no leader and refuses every token. The sentence says why its gossip port was no help.
+    Leaderless(String),
+    /// A request to Serf has failed, or the agent is not in the pool of the guard.
+    Other(String),
 }
 
 impl Api {
@@ -58,9 +62,11 @@ impl Api {
     }
 
     /// Returns the members of the agent that has just said this about itself.
-    pub(crate) fn members_of(&self, itself: &Itself) -> Result<Vec<Member>, String> {
-        let listed = || self.list().map(|(members, _)| members).map_err(|fault| fault.text);
-        itself.gossiped.clone().map_or_else(listed, Ok)
+    pub(crate) fn members_of(&self, itself: &Itself) -> Result<Vec<Member>, Fault> {
+        match &itself.gossiped {
+            Some(members) => Ok(members.clone()),
+            None => self.list().map(|(members, _)| members),
+        }
     }
 
     /// Returns how many HTTP connections were opened.
@@ -73,30 +79,28 @@ impl Api {
     }
 
     /// Returns the leader and the peers of the agent, which must be a server.
-    pub(crate) fn raft_status(&self) -> Result<raft::Status, String> {
+    pub(crate) fn raft_status(&self) -> Result<raft::Status, Fault> {
         match self {
-            Self::Consul(client, _) => client.current().raft_status(),
-            Self::Nomad(client) => client.current().raft_status(),
-            Self::Serf(_) => return Err("Serf has no Raft".to_owned()),
+            Self::Consul(client, _) => Ok(client.current().raft_status()?),
+            Self::Nomad(client) => Ok(client.current().raft_status()?),
+            Self::Serf(_) => Err(Fault::Other("Serf has no Raft".to_owned())),
         }
-        .map_err(|error| error.to_string())
     }
 
     /// Lets the agent join the pool of the agent at this gossip address.
-    pub(crate) fn join(&self, addr: SocketAddr) -> Result<(), String> {
+    pub(crate) fn join(&self, addr: SocketAddr) -> Result<(), Fault> {
         let addr = addr.to_string();
         match self {
-            Self::Consul(client, pool) => client.current().join(&addr, *pool),
-            Self::Nomad(client) => client.current().join(&addr),
-            Self::Serf(agent) => return agent.join(&addr),
+            Self::Consul(client, pool) => Ok(client.current().join(&addr, *pool)?),
+            Self::Nomad(client) => Ok(client.current().join(&addr)?),
+            Self::Serf(agent) => Ok(agent.join(&addr)?),
         }
-        .map_err(|error| error.to_string())
     }
 
     /// Checks that the agent answers on a new connection, if only with a refusal.
-    pub(crate) fn connect(&self) -> Result<(), String> {
+    pub(crate) fn connect(&self) -> Result<(), Fault> {
         match self.itself() {
-            Err(fault) if !fault.is_refusal => Err(fault.text),
+            Err(fault) if !fault.is_refusal() => Err(fault),
             _ => Ok(()),
         }
     }
@@ -111,16 +115,46 @@ impl Api {
     }
 }
 
+impl Fault {
+    /// Returns whether the agent runs, and refuses the token.
+    pub(crate) const fn is_refusal(&self) -> bool {
+        match self {
+            Self::Http(error) => matches!(error.cause, Cause::Forbidden { .. } | Cause::NoMembers),
+            Self::Leaderless(_) => true,
+            Self::Other(_) => false,
+        }
+    }
+
+    /// Describes what went wrong, without the request that happened to meet it.
+    pub(crate) fn cause(&self) -> String {
+        match self {
+            Self::Http(error) => error.cause.to_string(),
+            Self::Leaderless(_) | Self::Other(_) => self.to_string(),
+        }
+    }
+}
+
+impl fmt::Display for Fault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Http(error) => error.fmt(f),
+            Self::Leaderless(why) => {
+                write!(f, "Nomad has no leader, so it refuses every token; {why}")
+            }
+            Self::Other(text) => f.write_str(text),
+        }
+    }
+}
+
 impl From<http::Error> for Fault {
     fn from(error: http::Error) -> Self {
-        let is_refusal = matches!(error.cause, Cause::Forbidden { .. } | Cause::NoMembers);
-        Self { text: error.to_string(), is_refusal }
+        Self::Http(error)
     }
 }
 
 impl From<String> for Fault {
     fn from(text: String) -> Self {
-        Self { text, is_refusal: false }
+        Self::Other(text)
     }
 }
 

@@ -13,7 +13,7 @@ use agent_client::http::{self, Cause};
 use agent_client::nomad::JoinRight;
 use agent_client::{consul, nomad};
 use cluster_guard::{Encryption, Pool, Record};
-use serfsnap_files::failure::{self, Outcome};
+use serfsnap_files::failure::{self, Failure, Outcome};
 use serfsnap_files::output::escape::count;
 use serfsnap_files::output::stdio::Out;
 use serfsnap_files::output::time::now;
@@ -46,8 +46,8 @@ pub(crate) struct Trusts {
 }
 
 /// Runs `guard --check`. `stored` is the record, or why it cannot be used.
-pub(crate) fn run(agent: &Agent, stored: Result<Record, String>, trusts: Trusts) -> Outcome {
-    agent.health.report(Item::Record, record(stored.as_ref().err().cloned()));
+pub(crate) fn run(agent: &Agent, stored: Result<Record, Failure>, trusts: Trusts) -> Outcome {
+    agent.health.report(Item::Record, record(stored.as_ref().err().map(Failure::to_string)));
     if let Some(listing) = agent.list(drop) {
         let mut record = stored.unwrap_or_default();
         record.update(Now { wall: now(), ..Now::default() }, &listing.list);
@@ -59,7 +59,7 @@ pub(crate) fn run(agent: &Agent, stored: Result<Record, String>, trusts: Trusts)
     }
     let (findings, mut out) = (agent.health.findings(), Out::new());
     let written = findings.iter().try_for_each(|(item, finding)| {
-        writeln!(out, "{:<8} {item:<7} {}", finding.word(), finding.text())
+        writeln!(out, "{:<8} {:<7} {}", finding.word(), item.word(), finding.text())
     });
     failure::printed(written.and_then(|()| out.flush()), agent.health.has_failures().into())
 }

@@ -254,8 +254,10 @@ impl Args {
 
 fn stop_at_signal(signals: Signals, guard: Handle) {
     thread::spawn(move || {
-        // An error would end the guard, too, because it could not be stopped any more.
-        let _ = signals.wait(None, None);
+        // An error ends the guard, too, because it could not be stopped any more.
+        if let Err(error) = signals.wait(None, None) {
+            complain(&format_args!("cannot wait for signals, so the guard ends: {error}"));
+        }
         guard.stop();
     });
 }

@@ -1,7 +1,6 @@
 //! Whether the guard is able to act: the latest finding for each item of the self-check.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::sync::{Mutex, MutexGuard};
 
 use serfsnap_files::output::stdio::complain;
@@ -12,8 +11,11 @@ use super::sync::lock;
 /// The findings, which all threads of the guard report. It prints those that change, and writes the metrics.
 pub(crate) struct Health(Mutex<State>);
 
+#[derive(Default)]
 struct State {
     findings: BTreeMap<Item, Finding>,
+    /// The cause of each finding. A problem with the same cause as the last one is not printed again.
+    causes: BTreeMap<Item, String>,
     /// `None` for `--check`, which prints all findings at its end.
     metrics: Option<Metrics>,
 }
@@ -46,25 +48,25 @@ pub(crate) enum Finding {
 
 impl Health {
     pub(crate) fn new(metrics: Option<Metrics>) -> Self {
-        Self(Mutex::new(State { findings: BTreeMap::new(), metrics }))
+        Self(Mutex::new(State { metrics, ..State::default() }))
     }
 
     /// Prints a problem that is new, and the end of a failure.
     pub(crate) fn report(&self, item: Item, finding: Finding) {
+        let cause = finding.text().to_owned();
+        self.report_with_cause(item, finding, cause);
+    }
+
+    /// Does what [`report`](Self::report) does, for a problem whose sentence can change while its cause stays.
+    ///
+    /// For example, an agent that is down refuses two requests in turn, and each sentence names its request.
+    pub(crate) fn report_with_cause(&self, item: Item, finding: Finding, cause: String) {
         let mut state = self.state();
-        let last = state.findings.get(&item);
-        let has_failed = matches!(last, Some(Finding::Failed(_)));
-        match &finding {
-            _ if state.metrics.is_none() => {}
-            Finding::Ok(text) if has_failed => complain(&format_args!("works again: {text}")),
-            Finding::Warning(text) | Finding::Failed(text)
-                if last.is_none_or(|last| last.cause() != finding.cause()) =>
-            {
-                complain(text);
-            }
-            _ => {}
+        if let Some(news) = state.replace(item, finding, cause)
+            && state.metrics.is_some()
+        {
+            complain(&news);
         }
-        state.findings.insert(item, finding);
         state.update(|_| {});
     }
 
@@ -91,6 +93,20 @@ impl Health {
 }
 
 impl State {
+    /// Stores a finding, and returns the sentence for the log if it is news.
+    fn replace(&mut self, item: Item, finding: Finding, cause: String) -> Option<String> {
+        let had_failed = matches!(self.findings.get(&item), Some(Finding::Failed(_)));
+        let is_new = self.causes.get(&item) != Some(&cause);
+        let news = match &finding {
+            Finding::Ok(text) if had_failed => Some(format!("works again: {text}")),
+            Finding::Warning(text) | Finding::Failed(text) if is_new => Some(text.clone()),
+            _ => None,
+        };
+        self.findings.insert(item, finding);
+        self.causes.insert(item, cause);
+        news
+    }
+
     fn update(&mut self, change: impl FnOnce(&mut Values)) {
         let Some(metrics) = &mut self.metrics else { return };
         change(&mut metrics.values);
@@ -116,15 +132,47 @@ impl Finding {
             self;
         text
     }
+}
 
-    /// Returns the text without the request, which comes first and differs for the same problem.
-    fn cause(&self) -> &str {
-        self.text().split_once(": ").map_or(self.text(), |(_, cause)| cause)
+impl Item {
+    /// Returns the word that `--check` prints. Scripts compare it.
+    pub(crate) const fn word(self) -> &'static str {
+        match self {
+            Self::Options => "options",
+            Self::Api => "api",
+            Self::Connect => "connect",
+            Self::List => "list",
+            Self::Token => "token",
+            Self::Gossip => "gossip",
+            Self::Raft => "raft",
+            Self::Files => "files",
+            Self::Ids => "ids",
+            Self::Seeds => "seeds",
+            Self::Record => "record",
+        }
     }
 }
 
-impl fmt::Display for Item {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&format!("{self:?}").to_lowercase())
+#[cfg(test)]
+mod tests {
+    use super::Finding::{Failed, Ok, Warning};
+    use super::*;
+
+    #[test]
+    fn a_problem_is_printed_once_for_each_cause() {
+        let mut state = State::default();
+        let mut check = |finding: Finding, cause: Option<&str>, expect: Option<&str>| {
+            let cause = cause.unwrap_or(finding.text()).to_owned();
+            assert_eq!(state.replace(Item::Raft, finding, cause).as_deref(), expect);
+        };
+        check(Ok("fine".into()), None, None);
+        check(Failed("GET a: refused".into()), Some("refused"), Some("GET a: refused"));
+        check(Failed("GET b: refused".into()), Some("refused"), None);
+        check(Failed("GET b: late".into()), Some("late"), Some("GET b: late"));
+        check(Ok("fine".into()), None, Some("works again: fine"));
+        check(Warning("a risk: closed".into()), None, Some("a risk: closed"));
+        check(Warning("a risk: closed".into()), None, None);
+        // A second server has joined, so the same closed port now keeps the guard from acting.
+        check(Failed("no joins: closed".into()), None, Some("no joins: closed"));
     }
 }

@@ -152,7 +152,8 @@ impl Agents for Host {
     fn ask_raft(&self, addr: SocketAddr) -> Option<Report> {
         let own = self.agent.seen().own?;
         if addr == own.member.addr {
-            return Some(own.report(self.agent.api.raft_status()));
+            let status = self.agent.api.raft_status();
+            return Some(own.report(status.map_err(|fault| fault.to_string())));
         }
         // With the box, each of the other members takes only one word.
         let if_asked = |member: gossip::Member| {

@@ -86,18 +86,16 @@ impl Store {
     }
 
     /// Returns the record without a lock and without changing it, or says why a guard of this pool cannot use or write it.
-    pub(crate) fn check(path: &Path, pool: Pool) -> Result<Record, String> {
-        let found = Found::has_lock(path).and_then(|has_lock| Found::at(path, has_lock));
-        let found = found.map_err(|failure| failure.to_string())?;
+    pub(crate) fn check(path: &Path, pool: Pool) -> Result<Record, Failure> {
+        let found = Found::at(path, Found::has_lock(path)?)?;
         if found.kind != Kind::Record {
-            found.refuse_log(path).map_err(|failure| failure.to_string())?;
+            found.refuse_log(path)?;
         }
         refuse_other_pool(path, &found.contents, pool, None)?;
         if found.kind == Kind::Ruined {
-            let path = shown_path(path.as_os_str());
-            return Err(format!("{path}: ruined; start the guard, which begins a new record"));
+            return Err(Failure::at(path, "ruined; start the guard, which begins a new record"));
         }
-        AgentFile::try_record(path).map_err(|error| not_written(path, &error))?;
+        AgentFile::try_record(path).map_err(|error| Failure::told(not_written(path, &error)))?;
         Ok(found.contents.record)
     }
 
@@ -106,8 +104,7 @@ impl Store {
     /// Refuses the snapshot of the agent, and the record of another pool.
     pub(crate) fn claim(&mut self, pool: Pool, itself: &Itself) -> Result<(), Failure> {
         self.refuse_agents_file(itself)?;
-        refuse_other_pool(&self.path, &self.contents, pool, Some(&itself.name))
-            .map_err(Failure::told)?;
+        refuse_other_pool(&self.path, &self.contents, pool, Some(&itself.name))?;
         self.pool = Some(pool);
         if self.kind == Kind::Ruined {
             let path = shown_path(self.path.as_os_str());
@@ -292,14 +289,14 @@ fn refuse_other_pool(
     contents: &Contents,
     pool: Pool,
     agent: Option<&[u8]>,
-) -> Result<(), String> {
+) -> Result<(), Failure> {
     let Some(other) = contents.other_pool(pool, agent) else { return Ok(()) };
-    Err(format!(
-        "{}: this is the record of the pool {other}, not of {}; the file was not changed; give each pool its own file \
-         with --state, or remove this one if no guard needs it",
-        shown_path(path.as_os_str()),
+    let text = format!(
+        "this is the record of the pool {other}, not of {}; the file was not changed; give each pool its own file with \
+         --state, or remove this one if no guard needs it",
         pool.as_str()
-    ))
+    );
+    Err(Failure::at(path, text))
 }
 
 fn not_written(path: &Path, error: &io::Error) -> String {
