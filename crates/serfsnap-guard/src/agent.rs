@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use agent_client::members::{Member, Status};
 use agent_client::{gossip, raft};
 use cluster_guard::{OwnList, Pool};
+use serfsnap_files::failure::Failure;
 use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::stdio::complain;
 use serfsnap_files::output::time::now;
@@ -78,7 +79,7 @@ impl Agent {
     /// Reads the configuration of the agent again, and takes the address, the certificates and the key from it.
     pub(crate) fn follow_config(&self) {
         let mut last = lock(&self.renewal);
-        let why = self.try_follow_config().err();
+        let why = self.try_follow_config().err().map(|failure| failure.to_string());
         if let Some(why) = why.as_ref().filter(|_| why != *last) {
             complain(&format_args!("{why}; the guard keeps the previous configuration"));
         }
@@ -134,7 +135,7 @@ impl Agent {
         }
     }
 
-    fn try_follow_config(&self) -> Result<(), String> {
+    fn try_follow_config(&self) -> Result<(), Failure> {
         let Some(source) = &self.source else { return Ok(()) };
         let old = lock(source).clone();
         let Some(Clients { api, watch: Some(watch), servers: Some(servers), source: Some(new) }) =
@@ -143,10 +144,10 @@ impl Agent {
             return Ok(());
         };
         // The agent may get the new configuration only at its next restart.
-        if let Err(why) = api.connect()
+        if let Err(fault) = api.connect()
             && self.api.connect().is_ok()
         {
-            return Err(why.to_string());
+            return Err(Failure::new(fault));
         }
         self.api.replace(&api);
         self.servers.iter().for_each(|old| old.replace(&servers));
@@ -250,7 +251,7 @@ impl Agent {
 
     fn report(&self, fault: &Fault, next: &str) {
         let file = missing_token_file().filter(|_| fault.is_refusal());
-        let file = file.map(|path| format!("; {} does not exist", shown_path(path.as_os_str())));
+        let file = file.map(|path| format!("; {} does not exist", shown_path(path)));
         let advice = format!("{}{next}", file.unwrap_or_default());
         let (text, cause) = (format!("{fault}{advice}"), fault.cause() + &advice);
         self.health.report_with_cause(Item::Api, Finding::Failed(text), cause);

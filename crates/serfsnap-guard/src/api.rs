@@ -1,5 +1,6 @@
 //! The API of the guarded agent, the same for all products.
 
+use std::error::Error;
 use std::fmt;
 use std::net::SocketAddr;
 
@@ -142,6 +143,16 @@ impl fmt::Display for Fault {
                 write!(f, "Nomad has no leader, so it refuses every token; {why}")
             }
             Self::Other(text) => f.write_str(text),
+        }
+    }
+}
+
+impl Error for Fault {
+    fn source(&self) -> Option<&(dyn Error + 'static)> {
+        match self {
+            // The message of the error is already that of the fault.
+            Self::Http(error) => error.source(),
+            Self::Leaderless(_) | Self::Other(_) => None,
         }
     }
 }

@@ -1,5 +1,6 @@
 //! The flags of `guard`, and the start of the service.
 
+use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::mpsc::{self, Sender};
@@ -135,7 +136,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const RETRY: Duration = Duration::from_secs(1);
 
 pub fn run(args: &Args) -> Outcome {
-    let no_signals = |error| Failure::told(format!("signals: {error}"));
+    let no_signals = |error: io::Error| Failure::new(error).context("signals");
     if !args.forget.is_empty() {
         return forget::run(&args.state, &args.forget, &Signals::receive().map_err(no_signals)?);
     }

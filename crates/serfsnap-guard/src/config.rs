@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use agent_client::http::Options;
 use cluster_recovery::Product;
 use cluster_recovery::read::Settings;
+use serfsnap_files::failure::Failure;
 use serfsnap_files::layout::usual_configs;
 
 /// The configuration of the guarded agent.
@@ -25,19 +26,19 @@ enum Port {
 
 impl Config {
     /// Reads the arguments of `--config`.
-    pub(crate) fn read(product: Product, paths: &[PathBuf]) -> Result<Self, String> {
-        let settings = Settings::read(paths).map_err(|error| error.to_string())?;
+    pub(crate) fn read(product: Product, paths: &[PathBuf]) -> Result<Self, Failure> {
+        let settings = Settings::read(paths).map_err(Failure::new)?;
         if settings == Settings::default() {
-            return Err("--config: found no setting; name the files of the agent, or their folder"
-                .to_owned());
+            let advice = "name the files of the agent, or their folder";
+            return Err(Failure::new("--config: found no setting").advice(advice));
         }
         Ok(Self { product, settings })
     }
 
     /// Reads the first of the usual places that has settings.
-    pub(crate) fn find(product: Product) -> Result<Option<Self>, String> {
+    pub(crate) fn find(product: Product) -> Result<Option<Self>, Failure> {
         for path in usual_configs(product).into_iter().filter(|path| Path::new(path).exists()) {
-            let settings = Settings::read(&[path.into()]).map_err(|error| error.to_string())?;
+            let settings = Settings::read(&[path.into()]).map_err(Failure::new)?;
             if settings != Settings::default() {
                 return Ok(Some(Self { product, settings }));
             }

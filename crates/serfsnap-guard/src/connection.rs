@@ -113,10 +113,10 @@ impl Connection {
     /// Prepares the clients. This sends nothing.
     pub(crate) fn clients(&self) -> Result<Clients, Failure> {
         if let Some(addr) = &self.consul {
-            return self.with_http(Product::Consul, addr).map_err(Failure::told);
+            return self.with_http(Product::Consul, addr);
         }
         if let Some(addr) = &self.nomad {
-            return self.with_http(Product::Nomad, addr).map_err(Failure::told);
+            return self.with_http(Product::Nomad, addr);
         }
         let addr = self.serf.clone().filter(|addr| !addr.is_empty());
         let addr =
@@ -129,13 +129,13 @@ impl Connection {
         })
     }
 
-    fn with_http(&self, product: Product, addr: &str) -> Result<Clients, String> {
-        let failed = |error: OptionsError| error.to_string();
+    fn with_http(&self, product: Product, addr: &str) -> Result<Clients, Failure> {
         let (environment, name) = match product {
             Product::Consul => (consul::options_from_env(), "CONSUL_HTTP_ADDR"),
             _ => (nomad::options_from_env(), "NOMAD_ADDR"),
         };
-        let mut own = self.options(addr).map_err(failed)?.or(environment.map_err(failed)?);
+        let mut own =
+            self.options(addr).map_err(Failure::new)?.or(environment.map_err(Failure::new)?);
         if let Some(path) = optional_token_file() {
             own = own.or_token_file(path);
         }
@@ -191,7 +191,7 @@ impl Source {
     }
 
     /// Reads the configuration again, and returns new clients if it has changed.
-    pub(crate) fn renewed(&self) -> Result<Option<Clients>, String> {
+    pub(crate) fn renewed(&self) -> Result<Option<Clients>, Failure> {
         // A pipe can be read only once.
         if self.paths.iter().any(|path| path.exists() && !path.is_file() && !path.is_dir()) {
             return Ok(None);
@@ -203,7 +203,7 @@ impl Source {
         config.map(clients).transpose()
     }
 
-    fn read(&self) -> Result<Option<Config>, String> {
+    fn read(&self) -> Result<Option<Config>, Failure> {
         match &self.paths[..] {
             // The address may be that of another agent than the one of this host's configuration.
             [] if self.has_address => Ok(None),
@@ -213,7 +213,7 @@ impl Source {
     }
 
     /// Creates the clients. If they have the default address because the usual places have none, `warn` gets the reason.
-    fn clients(self, warn: impl FnOnce(String)) -> Result<Clients, String> {
+    fn clients(self, warn: impl FnOnce(Failure)) -> Result<Clients, Failure> {
         let own = match self.addressed() {
             Err(why) if self.paths.is_empty() => {
                 warn(why);
@@ -230,20 +230,21 @@ impl Source {
                 .map(|client| Api::Consul(Replaceable::new(client), self.pool)),
             _ => nomad::Client::new(options).map(|client| Api::Nomad(Replaceable::new(client))),
         };
-        let failed = |error: OptionsError| error.to_string();
         Ok(Clients {
-            api: api(&own).map_err(failed)?,
-            watch: Some(Watch::new(api(&own.keep_connection()).map_err(failed)?)),
+            api: api(&own).map_err(Failure::new)?,
+            watch: Some(Watch::new(api(&own.keep_connection()).map_err(Failure::new)?)),
             servers: Some(Replaceable::new(raft::Client::new(&others.timeout(ANSWER_TIMEOUT)))),
             source: Some(self),
         })
     }
 
     /// Returns the own options, with the address of the configuration if they have none.
-    fn addressed(&self) -> Result<Options, String> {
+    fn addressed(&self) -> Result<Options, Failure> {
         let own = self.own.clone();
         match self.config.as_ref().filter(|_| !self.has_address) {
-            Some(config) => config.address(own.is_https()).map(|addr| own.addr(addr)),
+            Some(config) => {
+                config.address(own.is_https()).map(|addr| own.addr(addr)).map_err(Failure::told)
+            }
             None => Ok(own),
         }
     }

@@ -28,7 +28,7 @@ pub(crate) fn read(snapshot: &Path, raft_dir: Option<&Path>, own: &[u8]) -> Resu
     let failed = |path: &Path, error: io::Error| {
         format!(
             "{} cannot be read, so a leave of the agent may be missed, and some joins are refused: {error}",
-            shown_path(path.as_os_str())
+            shown_path(path)
         )
     };
     let lines = open_snapshot(snapshot).and_then(|file| scan(BufReader::new(file), own));

@@ -8,7 +8,6 @@ use std::time::{Duration, Instant};
 
 use cluster_guard::{Record, Status};
 use serfsnap_files::failure::{Failure, Outcome};
-use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::stdio::complain;
 use serfsnap_files::system::signals::Signals;
 use serfsnap_files::write::Request;
@@ -21,23 +20,18 @@ const PATIENCE: Duration = Duration::from_secs(45);
 const POLL: Duration = Duration::from_millis(100);
 
 pub(crate) fn run(state: &Path, names: &[String], signals: &Signals) -> Outcome {
-    let shown = shown_path(state.as_os_str());
-    let failed = |why: String| Failure::told(format!("{shown}: {why}"));
     let mut store = Store::open(state, true)?;
     if store.is_ruined() {
-        return Err(failed(
-            "this record is ruined; nothing was forgotten; start the guard, which begins a new one"
-                .to_owned(),
-        ));
+        let failure = Failure::at(state, "this record is ruined; nothing was forgotten");
+        return Err(failure.advice("start the guard, which begins a new one"));
     }
     if !state.exists() {
-        return Err(failed(
-            "there is no such file; give the same --state as the guard has".to_owned(),
-        ));
+        let failure = Failure::at(state, "there is no such file");
+        return Err(failure.advice("give the same --state as the guard has"));
     }
     let record = store.take_record();
     if let Some(why) = names.iter().find_map(|name| why_not(&record, name)) {
-        return Err(failed(format!("{why}; nothing was forgotten")));
+        return Err(Failure::at(state, format!("{why}; nothing was forgotten")));
     }
     let request = Request::beside(state)?;
     // Another request may be waiting.
@@ -55,9 +49,8 @@ pub(crate) fn run(state: &Path, names: &[String], signals: &Signals) -> Outcome 
     if members.is_empty() {
         return Ok(0);
     }
-    Err(failed(format!(
-        "not forgotten: {members:?}; a node that the agent lists as alive stays on record, so stop it first"
-    )))
+    let advice = "a node that the agent lists as alive stays on record, so stop it first";
+    Err(Failure::at(state, format!("not forgotten: {members:?}")).advice(advice))
 }
 
 fn why_not(record: &Record, name: &str) -> Option<String> {

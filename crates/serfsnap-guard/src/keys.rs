@@ -29,7 +29,7 @@ impl Keys {
         config: Option<&Settings>,
     ) -> Result<Self, Failure> {
         if let Some(path) = &given {
-            Keyring::read_file(path).map_err(|error| Failure::told(error.to_string()))?;
+            Keyring::read_file(path).map_err(Failure::new)?;
         }
         let labelled = labelled(label)?.timeout(ANSWER_TIMEOUT);
         let keys = Self { given, configured: Mutex::default(), labelled };

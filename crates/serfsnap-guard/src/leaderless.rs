@@ -85,7 +85,7 @@ fn node_id(data_dir: Option<&Path>) -> Result<String, String> {
     let mut id = String::new();
     match File::open(&path).and_then(|file| file.take(MAX_ID_BYTES).read_to_string(&mut id)) {
         Ok(_) => Ok(id.trim().to_ascii_lowercase()),
-        Err(error) => Err(format!("{} cannot be read: {error}", shown_path(path.as_os_str()))),
+        Err(error) => Err(format!("{} cannot be read: {error}", shown_path(path))),
     }
 }
 

@@ -36,7 +36,7 @@ pub(crate) fn read(
         Err(why) if given.is_some() => return Err(Failure::told(why)),
         read => read.unwrap_or_else(|why| without_snapshot(&why)),
     };
-    let source = path.filter(|_| snapshot.is_some()).map(|path| shown_path(path.as_os_str()));
+    let source = path.filter(|_| snapshot.is_some()).map(shown_path);
     let (history, seen) = snapshot.unwrap_or_else(|| (History::default(), now()));
     let evidence = Evidence::gather(api, itself, &history);
     let (nodes, left_out) = choice::nodes(&history, &evidence, seen, given.is_some());

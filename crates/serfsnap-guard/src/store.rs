@@ -65,7 +65,7 @@ impl Store {
         }
         let Found { kind, contents } = found;
         if kind != Kind::Ruined && contents.report.findings_total > 0 {
-            let shown = shown_path(path.as_os_str());
+            let shown = shown_path(path);
             complain(&format_args!("{shown}: damaged; continues with what can be recovered"));
         }
         Ok(Self {
@@ -95,7 +95,7 @@ impl Store {
         if found.kind == Kind::Ruined {
             return Err(Failure::at(path, "ruined; start the guard, which begins a new record"));
         }
-        AgentFile::try_record(path).map_err(|error| Failure::told(not_written(path, &error)))?;
+        AgentFile::try_record(path).map_err(|error| not_written(path, error))?;
         Ok(found.contents.record)
     }
 
@@ -107,7 +107,7 @@ impl Store {
         refuse_other_pool(&self.path, &self.contents, pool, Some(&itself.name))?;
         self.pool = Some(pool);
         if self.kind == Kind::Ruined {
-            let path = shown_path(self.path.as_os_str());
+            let path = shown_path(&self.path);
             complain(&format_args!("{path}: ruined; begins a new record"));
             self.begin_again(".ruined");
             // An empty record, so that the next start does not set the file aside again.
@@ -119,10 +119,8 @@ impl Store {
     /// Refuses to write to the snapshot of the agent.
     fn refuse_agents_file(&self, itself: &Itself) -> Result<(), Failure> {
         if OsStorage.resolve(&self.path).is_ok_and(|path| itself.owns(&path)) {
-            let path = shown_path(self.path.as_os_str());
-            return Err(Failure::told(format!(
-                "{path}: this is the snapshot of the agent itself; name another file with --state"
-            )));
+            let failure = Failure::at(&self.path, "this is the snapshot of the agent itself");
+            return Err(failure.advice("name another file with --state"));
         }
         if self.is_new() {
             // The agent may have created the file while the guard waited for it.
@@ -154,7 +152,8 @@ impl Store {
     pub(crate) fn problem(&self) -> Option<String> {
         self.file.as_ref()?;
         self.complaint.clone().or_else(|| {
-            AgentFile::try_record(&self.path).err().map(|error| not_written(&self.path, &error))
+            let error = AgentFile::try_record(&self.path).err()?;
+            Some(not_written(&self.path, error).to_string())
         })
     }
 
@@ -219,22 +218,23 @@ impl Store {
     }
 
     fn write(&mut self, record: &Record) {
-        let why = self.try_write(record).err();
+        let why = self.try_write(record).err().map(|failure| failure.to_string());
         if let Some(why) = why.as_ref().filter(|_| why != self.complaint) {
             complain(&format_args!("{why}; will try again"));
         }
         self.complaint = why;
     }
 
-    fn try_write(&mut self, record: &Record) -> Result<(), String> {
+    fn try_write(&mut self, record: &Record) -> Result<(), Failure> {
         let Some(file) = &mut self.file else { return Ok(()) };
         file.renew_lock();
-        let path = shown_path(self.path.as_os_str());
+        let path = shown_path(&self.path);
         // A file that has disappeared need not be kept.
         if let Some(suffix) = self.keep_as.filter(|_| self.path.try_exists().unwrap_or(true)) {
             let kept = file.keep_as(suffix);
-            let kept = kept.map_err(|error| format!("{path}: cannot be set aside: {error}"))?;
-            complain(&format_args!("{path}: kept as {}", shown_path(kept.as_os_str())));
+            let kept = kept
+                .map_err(|error| Failure::at(&self.path, error).context("cannot be set aside"))?;
+            complain(&format_args!("{path}: kept as {}", shown_path(kept)));
         }
         self.keep_as = None;
         if let Some((saved, changes)) = self.saved.take().and_then(|saved| saved.update(record)) {
@@ -251,7 +251,7 @@ impl Store {
         }
         let head = head(&self.contents.head, self.pool, record);
         let bytes = file.rewrite_record(&head, record);
-        let bytes = bytes.map_err(|error| not_written(&self.path, &error))?;
+        let bytes = bytes.map_err(|error| not_written(&self.path, error))?;
         self.saved = Some(Saved::new(&head, record, bytes, random_seed()));
         Ok(())
     }
@@ -299,6 +299,6 @@ fn refuse_other_pool(
     Err(Failure::at(path, text))
 }
 
-fn not_written(path: &Path, error: &io::Error) -> String {
-    format!("{}: cannot be written: {error}", shown_path(path.as_os_str()))
+fn not_written(path: &Path, error: io::Error) -> Failure {
+    Failure::at(path, error).context("cannot be written")
 }

@@ -21,20 +21,19 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Fails if a process has FILE open, or if that cannot be checked.
 pub fn refuse_if_open(path: &Path) -> Result<(), Failure> {
-    let shown = shown_path(path.as_os_str());
     match lasting(path, false) {
         Ok(holders) if holders.is_empty() => Ok(()),
         Ok(holders) => {
             let (have, them) = if holders.len() == 1 { ("has", "it") } else { ("have", "them") };
-            Err(Failure::told(format!(
-                "{shown}: {} {have} it open; stop {them} first, or add --assume-stopped if nothing writes to it",
-                holders.join(" and ")
-            )))
+            let advice =
+                format!("stop {them} first, or add --assume-stopped if nothing writes to it");
+            Err(Failure::at(path, format!("{} {have} it open", holders.join(" and ")))
+                .advice(advice))
         }
-        Err(why) => Err(Failure::told(format!(
-            "{shown}: cannot check whether an agent has it open: {why}, or add --assume-stopped if the agent is \
-             stopped"
-        ))),
+        Err(why) => {
+            let why = format!("{why}, or add --assume-stopped if the agent is stopped");
+            Err(Failure::at(path, why).context("cannot check whether an agent has it open"))
+        }
     }
 }
 

@@ -20,7 +20,7 @@ pub(super) fn check(itself: &Itself) -> Finding {
         );
     };
     let failed = |what: &str, path: &Path, error: io::Error| {
-        Finding::Failed(format!("{what}: {}: {error}; {ADVICE}", shown_path(path.as_os_str())))
+        Finding::Failed(format!("{what}: {}: {error}; {ADVICE}", shown_path(path)))
     };
     if let Err(error) = open_snapshot(snapshot) {
         let what = "the guard cannot read the agent's snapshot, so it misses a leave and refuses some joins";
