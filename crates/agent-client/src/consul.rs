@@ -21,12 +21,14 @@ use serde_json::Value;
 use ureq::http::Method;
 
 use crate::http::{
-    self, Error, Options, OptionsError, Product, RaftServer, Variables, percent_encode,
+    self, Cause, Error, Options, OptionsError, Product, RaftServer, Variables, percent_encode,
 };
 use crate::members::Member;
 
 /// The address that the agent has without configuration.
 const DEFAULT_ADDR: &str = "127.0.0.1:8500";
+/// An address that Consul rejects after it has checked the token, and before it sends anything.
+const NO_ADDRESS: &str = "serfsnap-guard-self-check:none";
 const PRODUCT: Product = Product {
     token: "X-Consul-Token",
     raft_right: "operator:read",
@@ -132,7 +134,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`Cause::NoMembers`](http::Cause::NoMembers) if the token may not see any, and other causes if there is no answer.
+    /// [`Cause::NoMembers`] if the token may not see any, and other causes if there is no answer.
     pub fn members(&self, pool: Pool) -> Result<Members, Error> {
         let path = format!("/v1/agent/members{}", pool.query());
         let (members, answer) = self.0.members(&path)?;
@@ -167,11 +169,28 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`Cause::NotJoined`](http::Cause::NotJoined) has the reason of the agent, such as `part of wrong datacenter`.
+    /// [`Cause::NotJoined`] has the reason of the agent, such as `part of wrong datacenter`.
     pub fn join(&self, addr: &str, pool: Pool) -> Result<(), Error> {
         let path = format!("/v1/agent/join/{}{}", percent_encode(addr), pool.query());
         let joined = self.0.send(&Method::PUT, &path, "agent:write");
         joined.map(|_| ()).map_err(Error::of_join)
+    }
+
+    /// Checks that the agent would accept a [`join`](Self::join). It is asked to join an invalid address, so it joins
+    /// nothing.
+    ///
+    /// # Errors
+    ///
+    /// [`Cause::Forbidden`] if it would refuse the token, and other causes if it did not get as far as the address.
+    pub fn check_join_right(&self, pool: Pool) -> Result<(), Error> {
+        match self.join(NO_ADDRESS, pool) {
+            // Consul has one status for all errors of a join, and no code. Only the answer to an accepted request
+            // repeats the address, whatever words a version puts around it.
+            Err(Error { cause: Cause::NotJoined(answer), .. }) if answer.contains(NO_ADDRESS) => {
+                Ok(())
+            }
+            other => other,
+        }
     }
 
     /// Returns the nodes in the catalog, also while there is no leader. The token needs `node:read`.
@@ -224,7 +243,7 @@ impl Client {
     pub fn servers_know_token(&self) -> Result<bool, Error> {
         match self.0.send(&Method::GET, "/v1/acl/token/self", "no right") {
             Ok(_) => Ok(true),
-            Err(Error { cause: http::Cause::Forbidden { .. }, .. }) => Ok(false),
+            Err(Error { cause: Cause::Forbidden { .. }, .. }) => Ok(false),
             Err(error) => Err(error),
         }
     }

@@ -9,9 +9,8 @@ use std::io::Write;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-use agent_client::http::{self, Cause};
 use agent_client::nomad::JoinRight;
-use agent_client::{consul, nomad};
+use agent_client::{consul, http, nomad};
 use cluster_guard::{Encryption, Pool, Record};
 use serfsnap_files::failure::{self, Failure, Outcome};
 use serfsnap_files::output::escape::count;
@@ -32,8 +31,6 @@ const THOROUGH_INTERVAL: Duration = Duration::from_secs(15 * 60);
 /// How often a client that has a leader asks for it. The question goes to a server, from thousands of clients.
 const LEADER_INTERVAL: Duration = Duration::from_secs(120);
 
-/// An address that Consul rejects after it has checked the token, and before it sends anything.
-const NO_ADDRESS: &str = "serfsnap-guard-self-check:none";
 const MAY_JOIN: &str = "the token may join";
 const ONLY_WITH_LEADER: &str =
     "the token may join, but a restarted agent refuses it until there is a leader";
@@ -244,11 +241,7 @@ fn consul_token(
     pool: consul::Pool,
     has_leader: bool,
 ) -> Result<Finding, http::Error> {
-    client.join(NO_ADDRESS, pool).or_else(|error| match &error.cause {
-        // Consul reports its other errors with the same status.
-        Cause::NotJoined(why) if why.contains(NO_ADDRESS) => Ok(()),
-        _ => Err(error),
-    })?;
+    client.check_join_right(pool)?;
     Ok(match has_leader.then(|| client.servers_know_token()) {
         None => Finding::Ok(MAY_JOIN.to_owned()),
         Some(Ok(false)) => Finding::Ok(format!("{MAY_JOIN}, also without a leader")),
