@@ -2,7 +2,6 @@
 //!
 //! The API and the list are checked with each list, and the ids with each change of the record.
 
-mod files;
 pub(crate) mod options;
 
 use std::io::Write;
@@ -22,7 +21,7 @@ use super::agent::{Agent, Seen};
 use super::api::Api;
 use super::health::{Finding, Item};
 use super::itself::Itself;
-use super::retry_join;
+use super::{files, retry_join};
 
 /// How often a running guard checks what costs nothing.
 pub(crate) const INTERVAL: Duration = Duration::from_secs(30);

@@ -5,15 +5,20 @@
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use cluster_guard::Files;
 use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::time::{modified, unix_millis};
 use snapshot_format::{Record, UnixMillis};
 
+use super::health::Finding;
+use super::itself::Itself;
+
 /// Longer lines are not records, and are read in pieces.
 const MAX_LINE_BYTES: u64 = 4096;
+
+const ADVICE: &str = "run the guard as the user of the agent; if it has the data directory at another path, give --seed-from";
 
 /// What the files of the agent show.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,15 +28,15 @@ pub(crate) struct Found {
     pub(crate) starts_since_leave: Option<usize>,
 }
 
-/// Reads the snapshot of the agent with the name `own`. Only a server has a `raft_dir`.
-pub(crate) fn read(snapshot: &Path, raft_dir: Option<&Path>, own: &[u8]) -> Result<Found, String> {
+/// Reads the files of an agent that has this snapshot.
+pub(crate) fn read(snapshot: &Path, itself: &Itself) -> Result<Found, String> {
     let failed = |path: &Path, error: io::Error| {
         format!(
             "{} cannot be read, so a leave of the agent may be missed, and some joins are refused: {error}",
             shown_path(path)
         )
     };
-    let lines = open_snapshot(snapshot).and_then(|file| scan(BufReader::new(file), own));
+    let lines = open_snapshot(snapshot).and_then(|file| scan(BufReader::new(file), &itself.name));
     // A running agent always has a snapshot, so a missing one is on a volume that the guard lacks.
     let (has_past, starts_since_leave) = lines.map_err(|error| failed(snapshot, error))?;
     if !has_past {
@@ -40,15 +45,46 @@ pub(crate) fn read(snapshot: &Path, raft_dir: Option<&Path>, own: &[u8]) -> Resu
     // A compaction replaces the snapshot, but not its directory. Some file systems do not record when that was made.
     let made = snapshot.parent().and_then(|serf| fs::metadata(serf).ok()?.created().ok());
     let mut since = made.and_then(unix_millis).unwrap_or(UnixMillis(0));
-    if let Some(raft_dir) = raft_dir {
+    if let Some(raft_dir) = raft_dir(itself) {
         // An agent changes this directory itself only when it begins a log, or removes a `peers.json` that it applied.
-        let metadata = fs::metadata(raft_dir).map_err(|error| failed(raft_dir, error))?;
+        let metadata = fs::metadata(&raft_dir).map_err(|error| failed(&raft_dir, error))?;
         since = since.max(modified(&metadata).unwrap_or(UnixMillis(u64::MAX)));
     }
     Ok(Found { files: Files::Kept { since }, starts_since_leave })
 }
 
-pub(crate) fn open_snapshot(path: &Path) -> io::Result<File> {
+/// Checks that the guard can see these files, without reading them.
+pub(crate) fn check(itself: &Itself) -> Finding {
+    let Some(snapshot) = &itself.snapshot else {
+        return Finding::Failed(
+            "the agent reports no data directory, so the guard cannot see a leave: set `data_dir`"
+                .to_owned(),
+        );
+    };
+    let failed = |what: &str, path: &Path, error: io::Error| {
+        Finding::Failed(format!("{what}: {}: {error}; {ADVICE}", shown_path(path)))
+    };
+    if let Err(error) = open_snapshot(snapshot) {
+        let what = "the guard cannot read the agent's snapshot, so it misses a leave and refuses some joins";
+        return failed(what, snapshot, error);
+    }
+    let Some(raft) = raft_dir(itself) else {
+        return Finding::Ok("the guard can read the agent's snapshot".to_owned());
+    };
+    if let Err(error) = fs::metadata(&raft).and_then(|_| raft.join("raft.db").try_exists()) {
+        let what =
+            "the guard cannot see whether Raft's data was replaced, so it refuses some joins";
+        return failed(what, &raft, error);
+    }
+    Finding::Ok("the guard can read the agent's snapshot, and see Raft's files".to_owned())
+}
+
+/// Returns the directory with Raft's data. Only a server has one.
+fn raft_dir(itself: &Itself) -> Option<PathBuf> {
+    itself.data_dir.as_ref().filter(|_| itself.is_server).map(|directory| directory.join("raft"))
+}
+
+fn open_snapshot(path: &Path) -> io::Result<File> {
     // Opening a pipe would wait for a writer.
     if !fs::metadata(path)?.is_file() {
         return Err(io::Error::other("not a regular file"));

@@ -59,9 +59,7 @@ impl Host {
     /// This comes with every list, because a restart of the agent can be too quick to be noticed.
     fn report_files(&self, itself: &Itself, list: Option<&OwnList>) {
         let Some(snapshot) = &itself.snapshot else { return };
-        let raft_dir =
-            itself.data_dir.as_ref().filter(|_| itself.is_server).map(|dir| dir.join("raft"));
-        let found = files::read(snapshot, raft_dir.as_deref(), &itself.name);
+        let found = files::read(snapshot, itself);
         // An operator may remove the files of a stopped agent. The next list reports what remains wrong.
         let found = match list {
             Some(_) => self.told("the files of the agent".to_owned(), found),
