@@ -198,8 +198,8 @@ impl Args {
                 return Some(itself);
             }
             store.forget_requested();
-            if self.once && start.elapsed() > PATIENCE
-                || signals.wait(None, Some(RETRY)).is_ok_and(|ready| ready.signal)
+            let has_waited_enough = self.once && start.elapsed() > PATIENCE;
+            if has_waited_enough || signals.wait(None, Some(RETRY)).is_ok_and(|ready| ready.signal)
             {
                 return None;
             }

@@ -24,7 +24,7 @@ const ADVICE: &str = "run the guard as the user of the agent; if it has the data
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Found {
     pub(crate) files: Files,
-    /// How often the agent has started since its last leave, or `None` if it has not left or has had company since.
+    /// How often the agent has started since its last leave, or `None` if no leave is in force. See [`Lines`].
     pub(crate) starts_since_leave: Option<usize>,
 }
 
@@ -38,7 +38,7 @@ pub(crate) fn read(snapshot: &Path, itself: &Itself) -> Result<Found, String> {
     };
     let lines = open_snapshot(snapshot).and_then(|file| scan(BufReader::new(file), &itself.name));
     // A running agent always has a snapshot, so a missing one is on a volume that the guard lacks.
-    let (has_past, starts_since_leave) = lines.map_err(|error| failed(snapshot, error))?;
+    let Lines { has_past, starts_since_leave } = lines.map_err(|error| failed(snapshot, error))?;
     if !has_past {
         return Ok(Found { files: Files::SnapshotLost, starts_since_leave });
     }
@@ -92,33 +92,48 @@ fn open_snapshot(path: &Path) -> io::Result<File> {
     File::open(path)
 }
 
-/// Returns whether a snapshot has a leave or another node, and the starts since the leave.
-///
-/// An agent writes its own name at each start.
-fn scan(mut lines: impl BufRead, own: &[u8]) -> io::Result<(bool, Option<usize>)> {
-    let (mut has_past, mut starts, mut line) = (false, None, Vec::new());
-    while lines.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', &mut line)? > 0 {
+/// What the lines of a snapshot show about its agent.
+#[derive(Debug, Default, PartialEq, Eq)]
+struct Lines {
+    /// Whether the agent has ever left or known another node. If not, it is new or has lost its old snapshot.
+    has_past: bool,
+    /// How often the agent has started since its last leave; it records itself as alive at each start.
+    ///
+    /// This is `None` if it has never left, or if another node is alive after the leave, so that it has joined again.
+    /// For example, the lines `leave` and `alive: c1` are one start of c1, and a further `alive: s1` ends the leave.
+    starts_since_leave: Option<usize>,
+}
+
+/// Reads the snapshot of the agent with the name `own`.
+fn scan(mut snapshot: impl BufRead, own: &[u8]) -> io::Result<Lines> {
+    let (mut found, mut line) = (Lines::default(), Vec::new());
+    while snapshot.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', &mut line)? > 0 {
         match line.strip_suffix(b"\n").map(Record::parse) {
-            Some(Ok(Record::Leave)) => (has_past, starts) = (true, Some(0)),
-            Some(Ok(Record::Alive { name, .. })) if name.is(own) => {
-                starts = starts.map(|starts| starts + 1);
+            Some(Ok(Record::Leave)) => {
+                found = Lines { has_past: true, starts_since_leave: Some(0) }
             }
-            Some(Ok(Record::Alive { .. })) => (has_past, starts) = (true, None),
-            Some(Ok(Record::NotAlive { name })) => has_past |= !name.is(own),
+            Some(Ok(Record::Alive { name, .. })) if name.is(own) => {
+                found.starts_since_leave = found.starts_since_leave.map(|starts| starts + 1);
+            }
+            Some(Ok(Record::Alive { .. })) => {
+                found = Lines { has_past: true, starts_since_leave: None }
+            }
+            Some(Ok(Record::NotAlive { name })) => found.has_past |= !name.is(own),
             _ => {}
         }
         line.clear();
     }
-    Ok((has_past, starts))
+    Ok(found)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::scan;
+    use super::{Lines, scan};
 
     #[test]
     fn a_leave_counts_until_the_agent_has_company() {
-        let check = |lines: &[&str], expect| {
+        let check = |lines: &[&str], (has_past, starts_since_leave)| {
+            let expect = Lines { has_past, starts_since_leave };
             assert_eq!(scan(lines.concat().as_bytes(), b"c1").unwrap(), expect, "{lines:?}");
         };
         let (own, other) = ("alive: c1 10.0.0.9:8301\n", "alive: s1 10.0.0.1:8301\n");

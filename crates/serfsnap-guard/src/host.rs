@@ -66,11 +66,8 @@ impl Host {
             None => found.ok(),
         };
         self.guard.report_files(found.map_or(Files::Unreadable, |found| found.files));
-        let has_left = found.and_then(|found| found.starts_since_leave).is_some_and(|starts| {
-            // The snapshot shows company only after its next flush.
-            starts == 0 && list.is_none()
-                || !itself.gossip.rejoin_after_leave && list.is_some_and(|list| !list.has_company())
-        });
+        let starts = found.and_then(|found| found.starts_since_leave);
+        let has_left = starts.is_some_and(|starts| is_leave_in_force(starts, itself, list));
         if !self.knows_leave.swap(has_left, Ordering::Relaxed) && has_left {
             self.guard.agent_leaves();
         }
@@ -183,5 +180,15 @@ impl Agents for Host {
             self.told(format!("seed {entry}"), addrs)
         };
         entries.filter_map(resolve).flatten().collect()
+    }
+}
+
+/// Returns whether an agent is still out of its cluster, given that its snapshot has `starts` starts since a leave.
+fn is_leave_in_force(starts: usize, itself: &Itself, list: Option<&OwnList>) -> bool {
+    match list {
+        // The agent is down. It has stopped with a leave only if it has not run since.
+        None => starts == 0,
+        // An operator may just have joined it. The snapshot shows that only after its next flush, but the list at once.
+        Some(list) => !itself.gossip.rejoin_after_leave && !list.has_company(),
     }
 }

@@ -52,9 +52,9 @@ impl Journal {
         let is_alive = |name: &Vec<u8>| {
             list.members.named(name).is_some_and(|node| node.state == State::Alive)
         };
-        !refused.iter().all(is_alive)
-            || self.agent.api.pool() == Pool::Consul
-                && !list.members.alive().any(|member| member.is_server)
+        let lacks_server = self.agent.api.pool() == Pool::Consul
+            && !list.members.alive().any(|member| member.is_server);
+        lacks_server || !refused.iter().all(is_alive)
     }
 }
 

@@ -98,7 +98,7 @@ impl Watch {
         } else {
             self.api.itself()?.gossip.counts
         };
-        let is_filtered = said_filtered || is_short(counts) && is_short(after);
+        let is_filtered = said_filtered || (is_short(counts) && is_short(after));
         if let Some(last) = &last
             && !is_filtered
             && after.member_time > last.counts.member_time

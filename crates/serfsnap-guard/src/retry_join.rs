@@ -34,7 +34,7 @@ pub(crate) fn split(entry: &str) -> Result<(&str, u16), String> {
         _ => (bare, Some(DEFAULT_PORT)),
     };
     let is_name = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
-    let is_host = host.parse::<IpAddr>().is_ok() || !host.is_empty() && host.chars().all(is_name);
+    let is_host = host.parse::<IpAddr>().is_ok() || (!host.is_empty() && host.chars().all(is_name));
     let port = port.filter(|port| is_host && *port != 0);
     port.map(|port| (host, port)).ok_or_else(|| "expected HOST or HOST:PORT".to_owned())
 }

@@ -171,7 +171,7 @@ impl Store {
             && self.checked.is_none_or(|at| at.elapsed() >= CHECK_INTERVAL)
         {
             file.renew_lock();
-            if self.complaint.is_some() || self.kind == Kind::Record && file.is_lost() {
+            if self.complaint.is_some() || (self.kind == Kind::Record && file.is_lost()) {
                 self.saved = None;
                 self.write(record);
             }

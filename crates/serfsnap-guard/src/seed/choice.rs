@@ -111,7 +111,7 @@ impl<'a> Choice<'a> {
                 && !self.keeps_all
                 && !evidence.lists(name)
                 && name.ends_with(evidence.suffix());
-            if id.is_some() || peer.fate.is_kept() && !is_stale {
+            if id.is_some() || (peer.fate.is_kept() && !is_stale) {
                 self.add(name, peer.addr, id, Status::Failed);
             } else {
                 left_out += usize::from(peer.fate.is_kept());
@@ -157,7 +157,7 @@ impl<'a> Choice<'a> {
         let fate = self.history.peers.get(name).map(|peer| peer.fate);
         let is_alive = name == self.evidence.own
             || self.evidence.listed.named(name).is_some_and(|node| node.state == State::Alive)
-            || status == Status::Failed && fate == Some(Fate::Alive);
+            || (status == Status::Failed && fate == Some(Fate::Alive));
         self.nodes.entry(name.to_vec()).or_insert_with(|| Node {
             name: name.to_vec(),
             addr,
