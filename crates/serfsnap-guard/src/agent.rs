@@ -12,10 +12,10 @@ use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::stdio::complain;
 use serfsnap_files::output::time::now;
 
+use super::agent_info::AgentInfo;
 use super::api::{Api, Fault, listed};
 use super::connection::{Clients, Source, missing_token_file};
 use super::health::{Finding, Health, Item};
-use super::itself::Itself;
 use super::keys::Keys;
 use super::leaderless;
 use super::pruned::{Change, Watch};
@@ -45,7 +45,7 @@ pub(crate) struct Agent {
 /// What the agent said last. It is kept while the agent is down.
 #[derive(Clone, Default)]
 pub(crate) struct Seen {
-    pub(crate) itself: Option<Arc<Itself>>,
+    pub(crate) info: Option<Arc<AgentInfo>>,
     /// The agent, as it listed itself.
     pub(crate) own: Option<Server>,
     /// A server of Consul that it listed as alive.
@@ -55,7 +55,7 @@ pub(crate) struct Seen {
 
 /// A list of the agent.
 pub(crate) struct Listing {
-    pub(crate) itself: Arc<Itself>,
+    pub(crate) info: Arc<AgentInfo>,
     pub(crate) list: OwnList,
     /// Whether the agent may have restarted since the last list.
     pub(crate) is_first: bool,
@@ -91,10 +91,10 @@ impl Agent {
     }
 
     /// Asks the agent about itself. A failure is reported.
-    pub(crate) fn itself(&self) -> Option<Arc<Itself>> {
+    pub(crate) fn info(&self) -> Option<Arc<AgentInfo>> {
         self.follow_config_if_down();
-        let itself = self.ask_itself(self.watch().as_deref());
-        itself.map_err(|fault| self.report(&fault, "; will ask again")).ok()
+        let info = self.ask_info(self.watch().as_deref());
+        info.map_err(|fault| self.report(&fault, "; will ask again")).ok()
     }
 
     /// Finds out without a list whether the last one is still right.
@@ -102,9 +102,9 @@ impl Agent {
         let watch = self.watch().filter(|_| !self.health.has_failed(Item::Api));
         let Some(watch) = watch else { return Change::Urgent };
         // The list that follows a failure reports it.
-        let Ok(itself) = self.ask_itself(Some(&watch)) else { return Change::Urgent };
+        let Ok(info) = self.ask_info(Some(&watch)) else { return Change::Urgent };
         self.health.update(|values| values.last_success = now().0 / 1000);
-        watch.change(&itself)
+        watch.change(&info)
     }
 
     /// Returns the list of the agent, and passes on the nodes that an operator has pruned. A failure is reported.
@@ -119,14 +119,14 @@ impl Agent {
 
     /// Returns a client for gossip ports, with the keys that the agent has now.
     pub(crate) fn gossip(&self) -> Result<gossip::Client, String> {
-        self.keys.client(&self.seen().itself.unwrap_or_default())
+        self.keys.client(&self.seen().info.unwrap_or_default())
     }
 
     /// Returns the entries of `--seed` and `retry_join`. Only the guard of a Consul client uses them.
     pub(crate) fn seeds(&self) -> Vec<String> {
-        let is_client = |itself: &Arc<Itself>| self.api.pool() == Pool::Consul && !itself.is_server;
-        let client = self.seen().itself.filter(is_client);
-        client.map_or_else(Vec::new, |itself| [&self.seeds[..], &itself.gossip.retry_join].concat())
+        let is_client = |info: &Arc<AgentInfo>| self.api.pool() == Pool::Consul && !info.is_server;
+        let client = self.seen().info.filter(is_client);
+        client.map_or_else(Vec::new, |info| [&self.seeds[..], &info.gossip.retry_join].concat())
     }
 
     fn follow_config_if_down(&self) {
@@ -160,23 +160,23 @@ impl Agent {
         Ok(())
     }
 
-    fn ask_itself(&self, watch: Option<&Watch>) -> Result<Arc<Itself>, Fault> {
-        let mut itself = match watch.map_or_else(|| self.api.itself(), Watch::itself) {
+    fn ask_info(&self, watch: Option<&Watch>) -> Result<Arc<AgentInfo>, Fault> {
+        let mut info = match watch.map_or_else(|| self.api.info(), Watch::info) {
             Err(fault) if fault.is_refusal() && self.is_leaderless_nomad() => {
-                let (last, source) = (self.seen().itself, self.source());
+                let (last, source) = (self.seen().info, self.source());
                 let config = source.as_ref().and_then(Source::settings);
-                leaderless::itself(last.as_deref(), config, self.recorded, &self.keys)
+                leaderless::info(last.as_deref(), config, self.recorded, &self.keys)
                     .map_err(Fault::Leaderless)?
             }
             answer => answer?,
         };
         if let Some(given) = &self.snapshot {
-            locate_files(&mut itself, given, self.api.pool());
+            locate_files(&mut info, given, self.api.pool());
         }
-        if let Some(has_leader) = itself.has_leader {
+        if let Some(has_leader) = info.has_leader {
             self.health.update(|values| values.has_leader = has_leader);
         }
-        Ok(Arc::clone(lock(&self.seen).itself.insert(Arc::new(itself))))
+        Ok(Arc::clone(lock(&self.seen).info.insert(Arc::new(info))))
     }
 
     fn is_leaderless_nomad(&self) -> bool {
@@ -188,13 +188,13 @@ impl Agent {
     fn try_list(&self, pruned: impl FnMut(Vec<u8>)) -> Result<Listing, Fault> {
         let mut watch = self.watch();
         let was_down = self.health.has_failed(Item::Api);
-        let itself = match self.seen().itself {
+        let info = match self.seen().info {
             // Serf reports a restart, and a question would need a connection of its own.
-            Some(itself) if watch.is_none() && !was_down => itself,
-            _ => self.ask_itself(watch.as_deref())?,
+            Some(info) if watch.is_none() && !was_down => info,
+            _ => self.ask_info(watch.as_deref())?,
         };
         let mut is_first = was_down || self.seen().own.is_none();
-        let (members, is_filtered) = match (&mut watch, &itself.gossiped) {
+        let (members, is_filtered) = match (&mut watch, &info.gossiped) {
             (Some(watch), Some(members)) => {
                 is_first |= watch.is_connected();
                 watch.reset();
@@ -202,7 +202,7 @@ impl Agent {
             }
             (Some(watch), None) => {
                 is_first |= !watch.is_connected();
-                watch.members(&itself, pruned)?
+                watch.members(&info, pruned)?
             }
             (None, _) => {
                 if let Api::Serf(agent) = &self.api {
@@ -211,23 +211,23 @@ impl Agent {
                 self.api.list()?
             }
         };
-        let list = self.take_list(&itself, members, is_filtered);
-        Ok(Listing { itself, list, is_first })
+        let list = self.take_list(&info, members, is_filtered);
+        Ok(Listing { info, list, is_first })
     }
 
     /// Converts a list, and reports what it shows.
-    fn take_list(&self, itself: &Itself, members: Vec<Member>, is_filtered: bool) -> OwnList {
+    fn take_list(&self, info: &AgentInfo, members: Vec<Member>, is_filtered: bool) -> OwnList {
         let with_tags = |member: &Member| {
             Some(Server { member: listed(member.clone())?, tags: member.tags.clone() })
         };
-        let own = members.iter().find(|member| member.name == itself.name).and_then(with_tags);
+        let own = members.iter().find(|member| member.name == info.name).and_then(with_tags);
         let is_server = |member: &&Member| {
             member.status == Status::Alive && member.tags.get("role") == Some("consul")
         };
         let server = members.iter().find(is_server).and_then(with_tags);
         let members = members.into_iter().filter_map(listed).collect();
-        let list = OwnList { name: itself.name.clone(), members };
-        let name = itself.name.escape_ascii();
+        let list = OwnList { name: info.name.clone(), members };
+        let name = info.name.escape_ascii();
         let finding = if is_filtered || own.is_none() {
             Finding::Failed(format!(
                 "ACLs hide members of {name}, so the guard cannot know who is missing; give the token `node:read` for \
@@ -271,15 +271,15 @@ impl Agent {
 ///
 /// Serf reports no path, and a sidecar may have the data directory at another one. If the directory of the agent does
 /// exist, the file may be a copy, which would show no later leave.
-fn locate_files(itself: &mut Itself, given: &Path, pool: Pool) {
-    let reported = itself.snapshot.as_deref().and_then(Path::parent);
+fn locate_files(info: &mut AgentInfo, given: &Path, pool: Pool) {
+    let reported = info.snapshot.as_deref().and_then(Path::parent);
     if reported.is_some_and(|directory| directory.try_exists().unwrap_or(true)) {
         return;
     }
     if pool == Pool::Serf {
-        itself.snapshot = Some(given.to_owned()).filter(|path| path.is_file() || !path.exists());
+        info.snapshot = Some(given.to_owned()).filter(|path| path.is_file() || !path.exists());
     } else if let Some(directory) = given.parent().filter(|directory| directory.ends_with("serf")) {
-        itself.snapshot = Some(given.to_owned());
-        itself.data_dir = directory.parent().map(Path::to_owned);
+        info.snapshot = Some(given.to_owned());
+        info.data_dir = directory.parent().map(Path::to_owned);
     }
 }

@@ -9,7 +9,7 @@ use agent_client::members::{Member, Status, Tags};
 use agent_client::{consul, gossip, nomad, raft};
 use cluster_guard::{Pool, State};
 
-use super::itself::Itself;
+use super::agent_info::AgentInfo;
 use super::serf::Serf;
 use super::sync::Replaceable;
 
@@ -42,11 +42,11 @@ impl Api {
     }
 
     /// Asks the agent about itself.
-    pub(crate) fn itself(&self) -> Result<Itself, Fault> {
+    pub(crate) fn info(&self) -> Result<AgentInfo, Fault> {
         Ok(match self {
-            Self::Consul(client, pool) => Itself::of_consul(client.current().agent()?, *pool)?,
-            Self::Nomad(client) => Itself::of_nomad(client.current().agent()?)?,
-            Self::Serf(agent) => agent.itself()?,
+            Self::Consul(client, pool) => AgentInfo::of_consul(client.current().agent()?, *pool)?,
+            Self::Nomad(client) => AgentInfo::of_nomad(client.current().agent()?)?,
+            Self::Serf(agent) => agent.info()?,
         })
     }
 
@@ -63,8 +63,8 @@ impl Api {
     }
 
     /// Returns the members of the agent that has just said this about itself.
-    pub(crate) fn members_of(&self, itself: &Itself) -> Result<Vec<Member>, Fault> {
-        match &itself.gossiped {
+    pub(crate) fn members_of(&self, info: &AgentInfo) -> Result<Vec<Member>, Fault> {
+        match &info.gossiped {
             Some(members) => Ok(members.clone()),
             None => self.list().map(|(members, _)| members),
         }
@@ -100,7 +100,7 @@ impl Api {
 
     /// Checks that the agent answers on a new connection, if only with a refusal.
     pub(crate) fn connect(&self) -> Result<(), Fault> {
-        match self.itself() {
+        match self.info() {
             Err(fault) if !fault.is_refusal() => Err(fault),
             _ => Ok(()),
         }

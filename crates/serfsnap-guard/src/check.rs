@@ -18,9 +18,9 @@ use serfsnap_files::output::time::now;
 use snapshot_engine::Now;
 
 use super::agent::{Agent, Seen};
+use super::agent_info::AgentInfo;
 use super::api::Api;
 use super::health::{Finding, Item};
-use super::itself::Itself;
 use super::{files, retry_join};
 
 /// How often a running guard checks what costs nothing.
@@ -88,31 +88,31 @@ impl Checker {
     /// Checks what needs requests of its own. While the agent is down, only that is reported.
     pub(crate) fn check(&mut self, agent: &Agent, is_requested: bool) {
         let (health, seen) = (&agent.health, agent.seen());
-        if let Some(itself) = seen.itself.as_deref().filter(|_| !health.has_failed(Item::Api)) {
+        if let Some(info) = seen.info.as_deref().filter(|_| !health.has_failed(Item::Api)) {
             let is_thorough =
                 is_requested || self.thorough.is_none_or(|at| at.elapsed() > THOROUGH_INTERVAL);
             if agent.is_https() || health.has_failed(Item::Connect) {
                 health.report(Item::Connect, connect(&agent.api));
             }
-            health.report(Item::Gossip, gossip(agent, itself, &seen));
-            if agent.api.pool() != Pool::Serf || itself.snapshot.is_some() {
-                health.report(Item::Files, files::check(itself));
+            health.report(Item::Gossip, gossip(agent, info, &seen));
+            if agent.api.pool() != Pool::Serf || info.snapshot.is_some() {
+                health.report(Item::Files, files::check(info));
             }
-            if agent.api.pool() == Pool::Consul && !itself.is_server {
-                health.report(Item::Seeds, seeds(&agent.seeds(), itself));
+            if agent.api.pool() == Pool::Consul && !info.is_server {
+                health.report(Item::Seeds, seeds(&agent.seeds(), info));
             }
             // Thousands of clients must not ask a server regularly.
-            let asks_raft = if itself.is_server {
+            let asks_raft = if info.is_server {
                 is_thorough || health.has_failed(Item::Raft)
             } else {
                 is_requested && seen.server.is_some() && agent.servers.is_some()
             };
             if asks_raft {
-                health.report(Item::Raft, raft(agent, itself, &seen));
+                health.report(Item::Raft, raft(agent, info, &seen));
             }
-            let has_leader = itself.has_leader.unwrap_or_else(|| self.ask_leader(agent, &seen));
+            let has_leader = info.has_leader.unwrap_or_else(|| self.ask_leader(agent, &seen));
             if is_thorough || health.has_failed(Item::Token) {
-                health.report(Item::Token, token(&agent.api, itself, has_leader));
+                health.report(Item::Token, token(&agent.api, info, has_leader));
             }
             if is_thorough {
                 self.thorough = Some(Instant::now());
@@ -136,16 +136,16 @@ impl Checker {
 
 /// Checks that the record has nodes that may be joined.
 pub(crate) fn ids(agent: &Agent, record: &Record, trusts: Trusts) -> Finding {
-    let (pool, itself) = (agent.api.pool(), agent.seen().itself.unwrap_or_default());
+    let (pool, info) = (agent.api.pool(), agent.seen().info.unwrap_or_default());
     let has_seeds = agent.seeds().iter().any(|entry| retry_join::split(entry).is_ok());
     let servers = record.kept().filter(|node| node.is_server && node.id.is_some()).count();
     let without_id = record.kept().filter(|node| node.id.is_none()).count() as u64;
     // The only server of a cluster needs no other.
-    let needs_server = !itself.is_server || itself.raft_servers.len() > 1 || without_id > 0;
-    if record.has_left() && !itself.gossip.rejoin_after_leave && !has_seeds {
+    let needs_server = !info.is_server || info.raft_servers.len() > 1 || without_id > 0;
+    if record.has_left() && !info.gossip.rejoin_after_leave && !has_seeds {
         Finding::Failed("nothing is joined after a leave: join the agent by hand once".to_owned())
     } else if pool == Pool::Serf {
-        if trusts.names || agent.keys.encryption(&itself) != Encryption::Off {
+        if trusts.names || agent.keys.encryption(&info) != Encryption::Off {
             return Finding::Ok("Serf has no node ids; names and addresses decide".to_owned());
         }
         Finding::Failed(
@@ -153,7 +153,7 @@ pub(crate) fn ids(agent: &Agent, record: &Record, trusts: Trusts) -> Finding {
                 .to_owned(),
         )
     } else if servers == 0 && needs_server && !(has_seeds && trusts.seeds) {
-        let advice = if itself.is_server { "" } else { ", or with retry_join" };
+        let advice = if info.is_server { "" } else { ", or with retry_join" };
         Finding::Failed(format!(
             "the id of no other server is on record: join the agent by hand once{advice}"
         ))
@@ -171,22 +171,22 @@ pub(crate) fn record(problem: Option<String>) -> Finding {
     problem.map_or_else(|| Finding::Ok("the record can be written".to_owned()), Finding::Failed)
 }
 
-fn gossip(agent: &Agent, itself: &Itself, seen: &Seen) -> Finding {
-    if itself.uses_mesh_gateways {
+fn gossip(agent: &Agent, info: &AgentInfo, seen: &Seen) -> Finding {
+    if info.uses_mesh_gateways {
         return Finding::Failed(
             "the guard cannot ask through mesh gateways: do not guard this WAN pool".to_owned(),
         );
     }
-    let client = match agent.keys.client(itself) {
+    let client = match agent.keys.client(info) {
         Ok(client) => client,
         Err(why) => return Finding::Failed(why),
     };
     // Serf does not say to which address it is bound.
     let listed = seen.own.as_ref().filter(|_| agent.api.pool() == Pool::Serf);
-    let Some(addr) = itself.gossip.local_addr.or(listed.map(|own| own.member.addr)) else {
+    let Some(addr) = info.gossip.local_addr.or(listed.map(|own| own.member.addr)) else {
         return Finding::NotChecked("the agent does not say where it gossips".to_owned());
     };
-    match client.ping(addr, &itself.name) {
+    match client.ping(addr, &info.name) {
         Ok(()) => Finding::Ok(format!("{addr} answers with the keys and the label of the guard")),
         Err(error) => Finding::Failed(format!(
             "the guard cannot ask even its own agent, so check --keyring and --label: {error}"
@@ -203,19 +203,19 @@ fn connect(api: &Api) -> Finding {
 }
 
 /// Asks a server about Raft, in the way in which the guard asks servers before a join. A server is asked itself.
-fn raft(agent: &Agent, itself: &Itself, seen: &Seen) -> Finding {
-    let server = if itself.is_server { &seen.own } else { &seen.server };
+fn raft(agent: &Agent, info: &AgentInfo, seen: &Seen) -> Finding {
+    let server = if info.is_server { &seen.own } else { &seen.server };
     let server = server.as_ref().filter(|server| server.tags.get("port").is_some());
     let (Some(server), Some(own), Some(client)) = (server, &seen.own, &agent.servers) else {
         return Finding::NotChecked("the agent lists no RPC port".to_owned());
     };
     match server.ask(&client.current(), own.member.addr) {
         Ok(_) => Finding::Ok("the guard can ask a server for its leader and peers".to_owned()),
-        Err(why) if !itself.is_server => Finding::Warning(format!(
+        Err(why) if !info.is_server => Finding::Warning(format!(
             "this client is not joined while a server is missing, because the guard cannot ask the servers about Raft: \
              {why}"
         )),
-        Err(why) if itself.raft_servers.len() == 1 => {
+        Err(why) if info.raft_servers.len() == 1 => {
             Finding::Warning(format!("a second server could not be asked about Raft: {why}"))
         }
         Err(why) => Finding::Failed(format!(
@@ -224,12 +224,12 @@ fn raft(agent: &Agent, itself: &Itself, seen: &Seen) -> Finding {
     }
 }
 
-fn token(api: &Api, itself: &Itself, has_leader: bool) -> Finding {
+fn token(api: &Api, info: &AgentInfo, has_leader: bool) -> Finding {
     let found = match api {
-        Api::Consul(client, pool) if itself.has_acls => {
+        Api::Consul(client, pool) if info.has_acls => {
             consul_token(&client.current(), *pool, has_leader)
         }
-        Api::Nomad(client) if itself.has_acls => nomad_token(&client.current(), itself),
+        Api::Nomad(client) if info.has_acls => nomad_token(&client.current(), info),
         _ => Ok(Finding::Ok("a join needs no token, because ACLs are off".to_owned())),
     };
     found.unwrap_or_else(|why| Finding::Failed(format!("the agent would refuse a join: {why}")))
@@ -253,9 +253,9 @@ fn consul_token(
     })
 }
 
-fn nomad_token(client: &nomad::Client, itself: &Itself) -> Result<Finding, http::Error> {
+fn nomad_token(client: &nomad::Client, info: &AgentInfo) -> Result<Finding, http::Error> {
     Ok(match client.join_right()? {
-        _ if itself.gossiped.is_some() => Finding::Warning(
+        _ if info.gossiped.is_some() => Finding::Warning(
             "Nomad refuses every token until it has a leader, so the guard asks its gossip port"
                 .to_owned(),
         ),
@@ -268,9 +268,9 @@ fn nomad_token(client: &nomad::Client, itself: &Itself) -> Result<Finding, http:
 }
 
 /// Checks what brings a client back when the nodes on record cannot.
-fn seeds(entries: &[String], itself: &Itself) -> Finding {
+fn seeds(entries: &[String], info: &AgentInfo) -> Finding {
     let unusable = entries.iter().find_map(|entry| retry_join::split(entry).err());
-    let gossip = &itself.gossip;
+    let gossip = &info.gossip;
     if entries.iter().any(|entry| retry_join::split(entry).is_ok()) {
         Finding::Ok("if no known server is left, the guard asks retry_join and --seed".to_owned())
     } else if let Some(why) = unusable {

@@ -13,12 +13,12 @@ use serfsnap_files::output::stdio::complain;
 use serfsnap_files::system::signals::{Signals, announce_start};
 
 use crate::agent::Agent;
+use crate::agent_info::AgentInfo;
 use crate::api::Api;
 use crate::check::{Checker, Trusts};
 use crate::connection::{Clients, Connection, Source};
 use crate::health::Health;
 use crate::host::Host;
-use crate::itself::Itself;
 use crate::journal::Journal;
 use crate::keys::Keys;
 use crate::metrics::Metrics;
@@ -158,17 +158,17 @@ pub fn run(args: &Args) -> Outcome {
     if let Err(error) = announce_start() {
         complain(&format_args!("cannot report the start to systemd at NOTIFY_SOCKET: {error}"));
     }
-    let Some(itself) = args.wait_for(&agent, &mut store, &signals) else {
+    let Some(info) = args.wait_for(&agent, &mut store, &signals) else {
         // The reason has been printed.
         let is_stopped = signals.wait(None, Some(Duration::ZERO)).is_ok_and(|ready| ready.signal);
         return Ok(if is_stopped { 0 } else { failure::CODE });
     };
-    store.claim(pool, &itself)?;
+    store.claim(pool, &info)?;
     if !args.once {
         let agent = Arc::clone(&agent);
         thread::spawn(move || check::repeat(&agent, &requests));
     }
-    args.guard(&agent, &itself, store, signals, check)
+    args.guard(&agent, &info, store, signals, check)
 }
 
 impl Args {
@@ -191,11 +191,16 @@ impl Args {
     }
 
     /// Waits until the agent says who it is. Returns `None` after a signal, and if `--once` has waited long enough.
-    fn wait_for(&self, agent: &Agent, store: &mut Store, signals: &Signals) -> Option<Arc<Itself>> {
+    fn wait_for(
+        &self,
+        agent: &Agent,
+        store: &mut Store,
+        signals: &Signals,
+    ) -> Option<Arc<AgentInfo>> {
         let start = Instant::now();
         loop {
-            if let Some(itself) = agent.itself() {
-                return Some(itself);
+            if let Some(info) = agent.info() {
+                return Some(info);
             }
             store.forget_requested();
             let has_waited_enough = self.once && start.elapsed() > PATIENCE;
@@ -210,16 +215,16 @@ impl Args {
     fn guard(
         &self,
         agent: &Arc<Agent>,
-        itself: &Itself,
+        info: &AgentInfo,
         mut store: Store,
         signals: Signals,
         check: Sender<()>,
     ) -> Outcome {
         let given = self.seed_from.as_deref();
         let seeded = if store.is_new() {
-            seed::read(given, &agent.api, itself)?
+            seed::read(given, &agent.api, info)?
         } else {
-            seed::complete(store.record(), given, &agent.api, itself).map(|record| (record, false))
+            seed::complete(store.record(), given, &agent.api, info).map(|record| (record, false))
         };
         if let Some((record, _)) = &seeded {
             // The guard reports only later changes.
@@ -228,7 +233,7 @@ impl Args {
         let (record, has_left) = seeded.unwrap_or_else(|| (store.take_record(), false));
         let settings = Settings {
             pool: agent.api.pool(),
-            encryption: agent.keys.encryption(itself),
+            encryption: agent.keys.encryption(info),
             trust_names: self.trust_names,
         };
         let runner = Runner::new(settings, Run { once: self.once, dry_run: self.dry_run }, record);
@@ -236,12 +241,12 @@ impl Args {
         let runner = if agent.servers.is_some() { runner.with_raft_rule() } else { runner };
         let runner = if self.trust_seeds { runner.with_trusted_seeds() } else { runner };
         let handle = runner.handle();
-        if has_left && !itself.gossip.rejoin_after_leave {
+        if has_left && !info.gossip.rejoin_after_leave {
             handle.agent_leaves();
         }
         stop_at_signal(signals, handle.clone());
         if let Api::Serf(serf) = &agent.api {
-            serf.follow(itself.name.clone(), handle.clone());
+            serf.follow(info.name.clone(), handle.clone());
         }
         let mut journal = Journal::new(store, Arc::clone(agent), self.trusts(), self.once);
         runner.run(Host::new(Arc::clone(agent), handle, check), &mut journal);

@@ -12,8 +12,8 @@ use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::time::{modified, unix_millis};
 use snapshot_format::{Record, UnixMillis};
 
+use super::agent_info::AgentInfo;
 use super::health::Finding;
-use super::itself::Itself;
 
 /// Longer lines are not records, and are read in pieces.
 const MAX_LINE_BYTES: u64 = 4096;
@@ -29,14 +29,14 @@ pub(crate) struct Found {
 }
 
 /// Reads the files of an agent that has this snapshot.
-pub(crate) fn read(snapshot: &Path, itself: &Itself) -> Result<Found, String> {
+pub(crate) fn read(snapshot: &Path, info: &AgentInfo) -> Result<Found, String> {
     let failed = |path: &Path, error: io::Error| {
         format!(
             "{} cannot be read, so a leave of the agent may be missed, and some joins are refused: {error}",
             shown_path(path)
         )
     };
-    let lines = open_snapshot(snapshot).and_then(|file| scan(BufReader::new(file), &itself.name));
+    let lines = open_snapshot(snapshot).and_then(|file| scan(BufReader::new(file), &info.name));
     // A running agent always has a snapshot, so a missing one is on a volume that the guard lacks.
     let Lines { has_past, starts_since_leave } = lines.map_err(|error| failed(snapshot, error))?;
     if !has_past {
@@ -45,7 +45,7 @@ pub(crate) fn read(snapshot: &Path, itself: &Itself) -> Result<Found, String> {
     // A compaction replaces the snapshot, but not its directory. Some file systems do not record when that was made.
     let made = snapshot.parent().and_then(|serf| fs::metadata(serf).ok()?.created().ok());
     let mut since = made.and_then(unix_millis).unwrap_or(UnixMillis(0));
-    if let Some(raft_dir) = raft_dir(itself) {
+    if let Some(raft_dir) = raft_dir(info) {
         // An agent changes this directory itself only when it begins a log, or removes a `peers.json` that it applied.
         let metadata = fs::metadata(&raft_dir).map_err(|error| failed(&raft_dir, error))?;
         since = since.max(modified(&metadata).unwrap_or(UnixMillis(u64::MAX)));
@@ -54,8 +54,8 @@ pub(crate) fn read(snapshot: &Path, itself: &Itself) -> Result<Found, String> {
 }
 
 /// Checks that the guard can see these files, without reading them.
-pub(crate) fn check(itself: &Itself) -> Finding {
-    let Some(snapshot) = &itself.snapshot else {
+pub(crate) fn check(info: &AgentInfo) -> Finding {
+    let Some(snapshot) = &info.snapshot else {
         return Finding::Failed(
             "the agent reports no data directory, so the guard cannot see a leave: set `data_dir`"
                 .to_owned(),
@@ -68,7 +68,7 @@ pub(crate) fn check(itself: &Itself) -> Finding {
         let what = "the guard cannot read the agent's snapshot, so it misses a leave and refuses some joins";
         return failed(what, snapshot, error);
     }
-    let Some(raft) = raft_dir(itself) else {
+    let Some(raft) = raft_dir(info) else {
         return Finding::Ok("the guard can read the agent's snapshot".to_owned());
     };
     if let Err(error) = fs::metadata(&raft).and_then(|_| raft.join("raft.db").try_exists()) {
@@ -80,8 +80,8 @@ pub(crate) fn check(itself: &Itself) -> Finding {
 }
 
 /// Returns the directory with Raft's data. Only a server has one.
-fn raft_dir(itself: &Itself) -> Option<PathBuf> {
-    itself.data_dir.as_ref().filter(|_| itself.is_server).map(|directory| directory.join("raft"))
+fn raft_dir(info: &AgentInfo) -> Option<PathBuf> {
+    info.data_dir.as_ref().filter(|_| info.is_server).map(|directory| directory.join("raft"))
 }
 
 fn open_snapshot(path: &Path) -> io::Result<File> {

@@ -12,8 +12,8 @@ use cluster_guard::{AgentConfig, Agents, Files, Handle, Members, OwnList, State}
 use serfsnap_files::output::stdio::complain;
 
 use super::agent::{Agent, Listing};
+use super::agent_info::AgentInfo;
 use super::api::{answered, former, tags};
-use super::itself::Itself;
 use super::pruned::Change;
 use super::raft::Server;
 use super::sync::lock;
@@ -43,10 +43,10 @@ impl Host {
     }
 
     /// Passes the settings of the agent to the guard, and returns whether they have changed.
-    fn configure(&self, itself: &Itself) -> bool {
-        let mut config = AgentConfig::new(self.agent.keys.encryption(itself));
-        config.rejoin_after_leave = itself.gossip.rejoin_after_leave;
-        config.reconnect_timeout = itself.gossip.reconnect_timeout;
+    fn configure(&self, info: &AgentInfo) -> bool {
+        let mut config = AgentConfig::new(self.agent.keys.encryption(info));
+        config.rejoin_after_leave = info.gossip.rejoin_after_leave;
+        config.reconnect_timeout = info.gossip.reconnect_timeout;
         let is_new = lock(&self.config).replace(config) != Some(config);
         if is_new {
             self.guard.configure(config);
@@ -57,17 +57,17 @@ impl Host {
     /// Tells the guard what the files of the agent show. `list` is `None` while the agent does not answer.
     ///
     /// This comes with every list, because a restart of the agent can be too quick to be noticed.
-    fn report_files(&self, itself: &Itself, list: Option<&OwnList>) {
-        let Some(snapshot) = &itself.snapshot else { return };
-        let found = files::read(snapshot, itself);
+    fn report_files(&self, info: &AgentInfo, list: Option<&OwnList>) {
+        let Some(snapshot) = &info.snapshot else { return };
+        let found = files::read(snapshot, info);
         // An operator may remove the files of a stopped agent. The next list reports what remains wrong.
         let found = match list {
-            Some(_) => self.told("the files of the agent".to_owned(), found),
+            Some(_) => self.unless_failed("the files of the agent".to_owned(), found),
             None => found.ok(),
         };
         self.guard.report_files(found.map_or(Files::Unreadable, |found| found.files));
         let starts = found.and_then(|found| found.starts_since_leave);
-        let has_left = starts.is_some_and(|starts| is_leave_in_force(starts, itself, list));
+        let has_left = starts.is_some_and(|starts| is_leave_in_force(starts, info, list));
         if !self.knows_leave.swap(has_left, Ordering::Relaxed) && has_left {
             self.guard.agent_leaves();
         }
@@ -79,11 +79,11 @@ impl Host {
         request: impl FnOnce(gossip::Client) -> Result<T, gossip::Error>,
     ) -> Option<T> {
         let request = |client| request(client).map_err(|error| format!("no list from {error}"));
-        self.told(addr.to_string(), self.agent.gossip().and_then(request))
+        self.unless_failed(addr.to_string(), self.agent.gossip().and_then(request))
     }
 
     /// Prints an error, unless it was the last result for this subject.
-    fn told<T>(&self, subject: String, result: Result<T, String>) -> Option<T> {
+    fn unless_failed<T>(&self, subject: String, result: Result<T, String>) -> Option<T> {
         let mut complaints = lock(&self.complaints);
         let last = complaints.remove(&subject);
         let why = match result {
@@ -103,19 +103,19 @@ impl Host {
 
 impl Agents for Host {
     fn list(&self) -> Option<OwnList> {
-        let Some(Listing { itself, list, is_first }) =
+        let Some(Listing { info, list, is_first }) =
             self.agent.list(|name| self.guard.node_removed(name))
         else {
-            if let Some(itself) = self.agent.seen().itself {
-                self.report_files(&itself, None);
+            if let Some(info) = self.agent.seen().info {
+                self.report_files(&info, None);
             }
             return None;
         };
-        if self.configure(&itself) || is_first {
+        if self.configure(&info) || is_first {
             // With `--once`, the check comes at the end.
             let _ = self.check.send(());
         }
-        self.report_files(&itself, Some(&list));
+        self.report_files(&info, Some(&list));
         Some(list)
     }
 
@@ -125,7 +125,7 @@ impl Agents for Host {
             self.guard.members_changed();
         }
         // A keyring can become readable at any time.
-        if self.agent.seen().itself.is_some_and(|itself| self.configure(&itself)) {
+        if self.agent.seen().info.is_some_and(|info| self.configure(&info)) {
             let _ = self.check.send(());
         }
         change != Change::None
@@ -177,18 +177,18 @@ impl Agents for Host {
             self.agent.seeds().into_iter().filter(|entry| retry_join::split(entry).is_ok());
         let resolve = |entry: String| {
             let addrs = retry_join::addresses(&entry);
-            self.told(format!("seed {entry}"), addrs)
+            self.unless_failed(format!("seed {entry}"), addrs)
         };
         entries.filter_map(resolve).flatten().collect()
     }
 }
 
 /// Returns whether an agent is still out of its cluster, given that its snapshot has `starts` starts since a leave.
-fn is_leave_in_force(starts: usize, itself: &Itself, list: Option<&OwnList>) -> bool {
+fn is_leave_in_force(starts: usize, info: &AgentInfo, list: Option<&OwnList>) -> bool {
     match list {
         // The agent is down. It has stopped with a leave only if it has not run since.
         None => starts == 0,
         // An operator may just have joined it. The snapshot shows that only after its next flush, but the list at once.
-        Some(list) => !itself.gossip.rejoin_after_leave && !list.has_company(),
+        Some(list) => !info.gossip.rejoin_after_leave && !list.has_company(),
     }
 }

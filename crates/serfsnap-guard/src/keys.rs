@@ -9,8 +9,8 @@ use cluster_recovery::read::Settings;
 use serfsnap_files::failure::Failure;
 use serfsnap_files::gossip::labelled;
 
+use super::agent_info::AgentInfo;
 use super::connection::ANSWER_TIMEOUT;
-use super::itself::Itself;
 use super::sync::lock;
 
 /// Where the keys come from. They are read for each use, because operators add and replace them while guards run.
@@ -44,8 +44,8 @@ impl Keys {
         *lock(&self.configured) = key.filter(|key| !key.is_empty()).map(str::to_owned);
     }
 
-    pub(crate) fn encryption(&self, itself: &Itself) -> Encryption {
-        match self.read(itself) {
+    pub(crate) fn encryption(&self, info: &AgentInfo) -> Encryption {
+        match self.read(info) {
             Ok(None) => Encryption::Off,
             Ok(Some(_)) => Encryption::On,
             Err(_) => Encryption::KeyMissing,
@@ -53,26 +53,26 @@ impl Keys {
     }
 
     /// Returns a client that encrypts as the agent does.
-    pub(crate) fn client(&self, itself: &Itself) -> Result<Client, String> {
-        let gossip = &itself.gossip;
-        let client = self.labelled.clone().keyring(self.read(itself)?.unwrap_or_default());
+    pub(crate) fn client(&self, info: &AgentInfo) -> Result<Client, String> {
+        let gossip = &info.gossip;
+        let client = self.labelled.clone().keyring(self.read(info)?.unwrap_or_default());
         // An agent that sends without encryption also answers so.
         let accepts = gossip.accepts_unencrypted || gossip.sends_unencrypted;
         Ok(client.send_unencrypted(gossip.sends_unencrypted).accept_unencrypted(accepts))
     }
 
     /// Returns the keys, or `None` if gossip is not encrypted.
-    fn read(&self, itself: &Itself) -> Result<Option<Keyring>, String> {
-        if self.given.is_none() && itself.is_encrypted == Some(false) {
+    fn read(&self, info: &AgentInfo) -> Result<Option<Keyring>, String> {
+        if self.given.is_none() && info.is_encrypted == Some(false) {
             return Ok(None);
         }
-        let own = itself.keyring.as_ref();
+        let own = info.keyring.as_ref();
         let existing = own.filter(|path| path.try_exists().unwrap_or(true));
         let configured = lock(&self.configured).clone();
         let read = match (self.given.as_ref().or(existing), configured, own) {
             (Some(path), ..) => Keyring::read_file(path),
             (None, Some(key), _) => Keyring::new([key]),
-            _ if itself.is_encrypted.is_none() => return Ok(None),
+            _ if info.is_encrypted.is_none() => return Ok(None),
             (None, None, Some(path)) => Keyring::read_file(path),
             (None, None, None) => return Err(missing("")),
         };

@@ -13,8 +13,8 @@ use agent_client::members::{Member, Status};
 use cluster_recovery::read::Settings;
 use serfsnap_files::output::escape::shown_path;
 
+use super::agent_info::AgentInfo;
 use super::api::tags;
-use super::itself::Itself;
 use super::keys::Keys;
 
 /// The gossip port of Nomad without configuration.
@@ -25,21 +25,25 @@ const MAX_ID_BYTES: u64 = 128;
 /// Asks the gossip port of the server. `last` is what the server said before, and `recorded` its address on record.
 ///
 /// The node id proves that the answer comes from this server.
-pub(crate) fn itself(
-    last: Option<&Itself>,
+pub(crate) fn info(
+    last: Option<&AgentInfo>,
     config: Option<&Settings>,
     recorded: Option<SocketAddr>,
     keys: &Keys,
-) -> Result<Itself, String> {
+) -> Result<AgentInfo, String> {
     let known = last.cloned().or_else(|| config.map(configured)).ok_or(
         "give its configuration with --config, so that the guard can ask its gossip port instead",
     )?;
     // Encryption may have been switched on with the restart, so the keyring file decides.
-    let mut itself =
-        Itself { is_encrypted: None, has_leader: Some(false), raft_servers: Vec::new(), ..known };
-    let id = node_id(itself.data_dir.as_deref()).or_else(|why| itself.id.take().ok_or(why))?;
-    let client = keys.client(&itself)?;
-    let addrs = [itself.gossip.local_addr, config.and_then(bound), recorded];
+    let mut info = AgentInfo {
+        is_encrypted: None,
+        has_leader: Some(false),
+        raft_servers: Vec::new(),
+        ..known
+    };
+    let id = node_id(info.data_dir.as_deref()).or_else(|why| info.id.take().ok_or(why))?;
+    let client = keys.client(&info)?;
+    let addrs = [info.gossip.local_addr, config.and_then(bound), recorded];
     let mut why = "its gossip address is unknown".to_owned();
     for addr in addrs.into_iter().flatten() {
         let members: Vec<_> = match client.members(addr) {
@@ -54,9 +58,9 @@ pub(crate) fn itself(
         let mut own = members.iter().filter(is_own);
         // Only the node that answers a ping for this name is the server itself. Others merely list it.
         if let Some(own) = own.find(|own| client.ping(addr, &own.name).is_ok()) {
-            itself.name.clone_from(&own.name);
-            itself.gossip.local_addr = Some(addr);
-            return Ok(Itself { id: Some(id), gossiped: Some(members), ..itself });
+            info.name.clone_from(&own.name);
+            info.gossip.local_addr = Some(addr);
+            return Ok(AgentInfo { id: Some(id), gossiped: Some(members), ..info });
         }
         why = format!("{addr} is the gossip port of another agent");
     }
@@ -64,12 +68,12 @@ pub(crate) fn itself(
 }
 
 /// Returns what the configuration says about the server.
-fn configured(config: &Settings) -> Itself {
+fn configured(config: &Settings) -> AgentInfo {
     let of_server = config.text("server.data_dir").map(PathBuf::from);
-    let mut itself = Itself::nomad_server(config.text("data_dir").map(Path::new), of_server);
-    itself.has_acls = true;
-    itself.gossip.rejoin_after_leave = config.text("server.rejoin_after_leave") == Some("true");
-    itself
+    let mut info = AgentInfo::nomad_server(config.text("data_dir").map(Path::new), of_server);
+    info.has_acls = true;
+    info.gossip.rejoin_after_leave = config.text("server.rejoin_after_leave") == Some("true");
+    info
 }
 
 /// Returns where the gossip port listens. Without an address, it listens on all, and a template cannot be evaluated.

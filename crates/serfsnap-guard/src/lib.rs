@@ -18,6 +18,7 @@
 )]
 
 mod agent;
+mod agent_info;
 mod api;
 mod check;
 mod command;
@@ -27,7 +28,6 @@ mod files;
 mod forget;
 mod health;
 mod host;
-mod itself;
 mod journal;
 mod keys;
 mod leaderless;

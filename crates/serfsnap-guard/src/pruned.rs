@@ -11,8 +11,8 @@
 use agent_client::http::Counts;
 use agent_client::members::Member;
 
+use super::agent_info::AgentInfo;
 use super::api::{Api, Fault};
-use super::itself::Itself;
 
 /// Lists the members through one kept connection, and compares each list with the last one.
 pub(crate) struct Watch {
@@ -43,8 +43,8 @@ impl Watch {
         Self { api, last: None }
     }
 
-    pub(crate) fn itself(&self) -> Result<Itself, Fault> {
-        self.api.itself()
+    pub(crate) fn info(&self) -> Result<AgentInfo, Fault> {
+        self.api.info()
     }
 
     /// Returns whether the last list came through the present connection, so that the agent has not restarted since.
@@ -53,8 +53,8 @@ impl Watch {
     }
 
     /// Compares the numbers that the agent has just given with those of the last list.
-    pub(crate) fn change(&self, itself: &Itself) -> Change {
-        let now = itself.gossip.counts;
+    pub(crate) fn change(&self, info: &AgentInfo) -> Change {
+        let now = info.gossip.counts;
         let alive = |counts: Counts| {
             let gone = counts.failed?.saturating_add(counts.left.unwrap_or(0));
             Some(counts.members?.saturating_sub(gone))
@@ -77,13 +77,13 @@ impl Watch {
     }
 
     /// Returns the members and whether ACLs hide some, and passes on the names of those that were pruned since the last
-    /// call. `itself` is what the agent has just said.
+    /// call. `info` is what the agent has just said.
     pub(crate) fn members(
         &mut self,
-        itself: &Itself,
+        info: &AgentInfo,
         pruned: impl FnMut(Vec<u8>),
     ) -> Result<(Vec<Member>, bool), Fault> {
-        let (counts, connections) = (itself.gossip.counts, self.api.connections());
+        let (counts, connections) = (info.gossip.counts, self.api.connections());
         let last = self.last.take();
         let (members, said_filtered) = self.api.list()?;
         let mut names: Vec<Box<[u8]>> =
@@ -96,7 +96,7 @@ impl Watch {
         let after = if gone.is_empty() && !is_short(counts) {
             counts
         } else {
-            self.api.itself()?.gossip.counts
+            self.api.info()?.gossip.counts
         };
         let is_filtered = said_filtered || (is_short(counts) && is_short(after));
         if let Some(last) = &last

@@ -20,8 +20,8 @@ use snapshot_format::UnixMillis;
 
 use self::evidence::Evidence;
 use self::history::History;
+use super::agent_info::AgentInfo;
 use super::api::Api;
-use super::itself::Itself;
 
 /// Returns the first record, and whether the agent has left its cluster on purpose.
 ///
@@ -29,21 +29,21 @@ use super::itself::Itself;
 pub(crate) fn read(
     given: Option<&Path>,
     api: &Api,
-    itself: &Itself,
+    info: &AgentInfo,
 ) -> Result<Option<(Record, bool)>, Failure> {
-    let path = given.or(itself.snapshot.as_deref());
-    let snapshot = match path.map(|path| snapshot(path, itself)).transpose() {
+    let path = given.or(info.snapshot.as_deref());
+    let snapshot = match path.map(|path| snapshot(path, info)).transpose() {
         Err(why) if given.is_some() => return Err(Failure::told(why)),
         read => read.unwrap_or_else(|why| without_snapshot(&why)),
     };
     let source = path.filter(|_| snapshot.is_some()).map(shown_path);
     let (history, seen) = snapshot.unwrap_or_else(|| (History::default(), now()));
-    let evidence = Evidence::gather(api, itself, &history);
+    let evidence = Evidence::gather(api, info, &history);
     let (nodes, left_out) = choice::nodes(&history, &evidence, seen, given.is_some());
     if source.is_none() && nodes.is_empty() {
         return Ok(None);
     }
-    let record = Record::default().with_inferred_nodes(&itself.name, nodes, now());
+    let record = Record::default().with_inferred_nodes(&info.name, nodes, now());
     let has_others = record.kept().any(|node| !history.peers.contains_key(&node.name));
     let source = match source {
         Some(path) if has_others => format!("{path} and of Raft"),
@@ -65,15 +65,15 @@ pub(crate) fn complete(
     record: &Record,
     given: Option<&Path>,
     api: &Api,
-    itself: &Itself,
+    info: &AgentInfo,
 ) -> Option<Record> {
     let is_complete =
         record.kept().all(|node| node.id.is_some()) && record.kept().any(|node| node.is_server);
     if is_complete || api.pool() == Pool::Serf {
         return None;
     }
-    let path = given.or(itself.snapshot.as_deref());
-    let snapshot = path.map(|path| snapshot(path, itself)).transpose();
+    let path = given.or(info.snapshot.as_deref());
+    let snapshot = path.map(|path| snapshot(path, info)).transpose();
     let (mut history, seen) = snapshot
         .unwrap_or_else(|why| without_snapshot(&why))
         .unwrap_or_else(|| (History::default(), now()));
@@ -81,7 +81,7 @@ pub(crate) fn complete(
     for node in record.kept().filter(|node| node.id.is_none()) {
         history.remember(&node.name, node.addr);
     }
-    let evidence = Evidence::gather(api, itself, &history);
+    let evidence = Evidence::gather(api, info, &history);
     let completed = completed(record, &history, &evidence, seen);
     if let Some(completed) = &completed {
         let with_id = |record: &Record| record.nodes().filter(|node| node.id.is_some()).count();
@@ -134,11 +134,11 @@ fn completed(
 }
 
 /// Reads a snapshot, and when it was written last.
-fn snapshot(path: &Path, itself: &Itself) -> Result<(History, UnixMillis), String> {
+fn snapshot(path: &Path, info: &AgentInfo) -> Result<(History, UnixMillis), String> {
     let read = || {
         let file = File::open(path)?;
         let seen = modified(&file.metadata()?).unwrap_or_else(now);
-        io::Result::Ok((History::read(Bounded::new(file, PIPED_SNAPSHOT), &itself.name)?, seen))
+        io::Result::Ok((History::read(Bounded::new(file, PIPED_SNAPSHOT), &info.name)?, seen))
     };
     read().map_err(|error| why_not_open(path.as_os_str(), &error))
 }

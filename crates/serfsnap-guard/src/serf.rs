@@ -8,7 +8,7 @@ use agent_client::members::{Member, Status};
 use agent_client::rpc::{Change, Client, Error};
 use cluster_guard::Handle;
 
-use super::itself::Itself;
+use super::agent_info::AgentInfo;
 use super::sync::lock;
 
 /// Time limit for an answer.
@@ -38,11 +38,11 @@ impl Serf {
         Self { addr, key, members: Arc::default(), pruned: Arc::default() }
     }
 
-    pub(crate) fn itself(&self) -> Result<Itself, String> {
+    pub(crate) fn info(&self) -> Result<AgentInfo, String> {
         let stats = self.connect().and_then(|mut client| client.stats());
         let stats = stats.map_err(|error| explain(&self.addr, &error))?;
         let is_encrypted = Some(stats.is_encrypted);
-        Ok(Itself { name: stats.node, is_encrypted, ..Itself::default() })
+        Ok(AgentInfo { name: stats.node, is_encrypted, ..AgentInfo::default() })
     }
 
     pub(crate) fn members(&self) -> Result<Vec<Member>, String> {

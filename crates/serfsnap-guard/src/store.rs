@@ -16,7 +16,7 @@ use serfsnap_files::write::{AgentFile, Found, Kind, Request};
 use snapshot_engine::{Document, Identity};
 use snapshot_io::{OsStorage, Storage};
 
-use super::itself::Itself;
+use super::agent_info::AgentInfo;
 
 /// The minimum time between two looks at the file and its lock. A guard may have thousands of events a second.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -102,9 +102,9 @@ impl Store {
     /// Makes the file the record of this pool, and sets it aside if it is ruined.
     ///
     /// Refuses the snapshot of the agent, and the record of another pool.
-    pub(crate) fn claim(&mut self, pool: Pool, itself: &Itself) -> Result<(), Failure> {
-        self.refuse_agents_file(itself)?;
-        refuse_other_pool(&self.path, &self.contents, pool, Some(&itself.name))?;
+    pub(crate) fn claim(&mut self, pool: Pool, info: &AgentInfo) -> Result<(), Failure> {
+        self.refuse_agents_file(info)?;
+        refuse_other_pool(&self.path, &self.contents, pool, Some(&info.name))?;
         self.pool = Some(pool);
         if self.kind == Kind::Ruined {
             let path = shown_path(&self.path);
@@ -117,8 +117,8 @@ impl Store {
     }
 
     /// Refuses to write to the snapshot of the agent.
-    fn refuse_agents_file(&self, itself: &Itself) -> Result<(), Failure> {
-        if OsStorage.resolve(&self.path).is_ok_and(|path| itself.owns(&path)) {
+    fn refuse_agents_file(&self, info: &AgentInfo) -> Result<(), Failure> {
+        if OsStorage.resolve(&self.path).is_ok_and(|path| info.owns(&path)) {
             let failure = Failure::at(&self.path, "this is the snapshot of the agent itself");
             return Err(failure.advice("name another file with --state"));
         }

@@ -13,8 +13,8 @@ use cluster_recovery::read::{self, RaftError};
 use serfsnap_files::output::stdio::complain;
 
 use super::history::History;
+use crate::agent_info::AgentInfo;
 use crate::api::{Api, listed};
-use crate::itself::Itself;
 
 /// How often the Raft log is read. The agent may reuse a page meanwhile, which looks like damage.
 const READS: usize = 3;
@@ -67,18 +67,18 @@ impl Evidence {
     }
 
     /// Asks the sources that need no token first, and the slow ones only if the agent does not list a node.
-    pub(super) fn gather(api: &Api, itself: &Itself, history: &History) -> Self {
-        let mut evidence = Self::none(api.pool(), &itself.name);
-        evidence.ask_members(api, itself);
+    pub(super) fn gather(api: &Api, info: &AgentInfo, history: &History) -> Self {
+        let mut evidence = Self::none(api.pool(), &info.name);
+        evidence.ask_members(api, info);
         if evidence.pool == Pool::Serf {
             return evidence;
         }
         let mut peers = history.peers.iter();
         let is_complete = evidence.is_healthy
             && peers.all(|(name, peer)| !peer.fate.is_kept() || evidence.lists(name));
-        evidence.current = servers(&itself.raft_servers);
+        evidence.current = servers(&info.raft_servers);
         if !is_complete {
-            let data = itself.data_dir.as_deref();
+            let data = info.data_dir.as_deref();
             if let Some(log) = data.and_then(|data| read_log(&data.join("raft"))) {
                 evidence.add_log(&log);
             }
@@ -104,8 +104,8 @@ impl Evidence {
         dot.filter(|_| has_areas).and_then(|dot| self.own.get(dot..)).unwrap_or_default()
     }
 
-    fn ask_members(&mut self, api: &Api, itself: &Itself) {
-        let members = self.noted(api.members_of(itself));
+    fn ask_members(&mut self, api: &Api, info: &AgentInfo) {
+        let members = self.noted(api.members_of(info));
         if let Some(own) = members.iter().find(|member| member.name == self.own) {
             self.expected_servers = expected_servers(&own.tags);
         }

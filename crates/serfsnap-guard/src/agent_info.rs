@@ -9,7 +9,7 @@ use serfsnap_files::system::files::canonicalize;
 
 /// The identity, the files and the settings of the agent. All can change when it restarts.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Itself {
+pub(crate) struct AgentInfo {
     /// Its name in the pool.
     pub(crate) name: Vec<u8>,
     pub(crate) id: Option<String>,
@@ -33,7 +33,7 @@ pub(crate) struct Itself {
     pub(crate) gossiped: Option<Vec<Member>>,
 }
 
-impl Itself {
+impl AgentInfo {
     pub(crate) fn of_consul(agent: consul::Agent, pool: consul::Pool) -> Result<Self, String> {
         let (name, file, gossip) = match pool {
             consul::Pool::Lan => (agent.name, "local", agent.lan),
