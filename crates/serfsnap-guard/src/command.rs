@@ -23,7 +23,7 @@ use crate::journal::Journal;
 use crate::keys::Keys;
 use crate::metrics::Metrics;
 use crate::store::Store;
-use crate::{check, forget, retry_join, seed};
+use crate::{check, first_record, forget, retry_join};
 
 /// Keep an unmodified agent in its cluster.
 ///
@@ -221,16 +221,17 @@ impl Args {
         check: Sender<()>,
     ) -> Outcome {
         let given = self.seed_from.as_deref();
-        let seeded = if store.is_new() {
-            seed::read(given, &agent.api, info)?
+        let first = if store.is_new() {
+            first_record::read(given, &agent.api, info)?
         } else {
-            seed::complete(store.record(), given, &agent.api, info).map(|record| (record, false))
+            first_record::complete(store.record(), given, &agent.api, info)
+                .map(|record| (record, false))
         };
-        if let Some((record, _)) = &seeded {
+        if let Some((record, _)) = &first {
             // The guard reports only later changes.
             store.save(record);
         }
-        let (record, has_left) = seeded.unwrap_or_else(|| (store.take_record(), false));
+        let (record, has_left) = first.unwrap_or_else(|| (store.take_record(), false));
         let settings = Settings {
             pool: agent.api.pool(),
             encryption: agent.keys.encryption(info),
