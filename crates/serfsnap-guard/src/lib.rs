@@ -1,4 +1,17 @@
 //! A part of `serfsnap`, without a stable API: the service that keeps an unmodified agent in its cluster.
+//!
+//! The rules for a join are in `cluster-guard`, which does no I/O. This crate gives them an agent and a file:
+//! [`run`] waits until the agent answers, and then starts the `Runner` of that crate with a `Host`, which makes its
+//! calls, and a `Journal`, which stores its results. A second thread repeats the self-check.
+//!
+//! | job | modules |
+//! |---|---|
+//! | the flags and the start | `command`; `connection` and `config` find the agent's API; `forget` is `--forget` |
+//! | the own agent | `agent` has its last answers; `api`, `agent_info` and `serf` hide the differences of the products |
+//! | what its API does not say | `pruned`: which nodes an operator has removed; `files`: whether it has left; `leaderless`: the members of a Nomad without a leader |
+//! | other agents | `host` asks their gossip ports with `keys`, and `raft` their RPC ports; `retry_join` has more addresses |
+//! | the record of the members | `store` is its file, which `journal` keeps up to date; `first_record` makes it from the agent's files |
+//! | whether the guard could act | `check` finds out, `health` keeps and prints the findings, and `metrics` writes them |
 #![forbid(unsafe_code)]
 // Only `serfsnap_files::write` changes files.
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
