@@ -17,7 +17,6 @@ use serfsnap_analysis::recovery::journal::Journal;
 use serfsnap_analysis::recovery::undo_record::Record;
 use serfsnap_analysis::recovery::{gather, snapshot};
 use serfsnap_files::failure::{CODE, Failure, Outcome, printed};
-use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::format::Format;
 use serfsnap_files::output::stdio::Out;
 use serfsnap_files::write::{DataDirectory, refuse_if_open};
@@ -107,61 +106,123 @@ pub(crate) fn run(args: &Args) -> Outcome {
     printed(written.and_then(|()| out.flush()), if is_refused { CODE } else { u8::from(has_work) })
 }
 
-/// Does the steps of this machine, and returns the folders with the old files.
+/// A data directory of this machine that takes part in the recovery. It is locked until this value is dropped.
+struct Locked<'a> {
+    /// The number of its agent in the plan.
+    agent: usize,
+    path: &'a Path,
+    directory: DataDirectory,
+}
+
+/// A locked directory that has a journal and copies of its old files, so that the steps may change it.
+struct Begun<'a> {
+    locked: Locked<'a>,
+    journal: Journal,
+    /// Whether this run has made the copies. Otherwise it continues an interrupted one.
+    is_new: bool,
+}
+
+/// Does the steps of this machine in the three phases that the head of this file lists. Returns the folders with the
+/// old files.
 fn carry_out(case: &Case, assume_stopped: bool) -> Result<Vec<PathBuf>, Failure> {
+    let locked = lock_all(case, assume_stopped)?;
+    let begun = begin_all(case, locked)?;
+    apply_all(case, &begun)?;
+    let mut undo = finished_folders(case);
+    for one in begun {
+        undo.push(finish(one)?);
+    }
+    Ok(undo)
+}
+
+/// Locks the directories that have something left to do, and refuses if any agent of this machine may run.
+///
+/// All locks come before the first copy. For example, if s3 is in use, nothing may be left behind in s1 and s2.
+fn lock_all(case: &Case, assume_stopped: bool) -> Result<Vec<Locked<'_>>, Failure> {
     let changes_files = case.plan.steps.iter().any(|step| !case.is_by_hand(step));
     let mut locked = Vec::new();
-    let mut undo = Vec::new();
     for (agent, given) in case.given.iter().enumerate() {
         let Some(path) = &given.directory else { continue };
         if let Some(product) = case.plan.product.filter(|_| !assume_stopped && changes_files) {
             refuse_if_open(&path.join(given.facts.path(product, product.snapshot())))?;
         }
-        // A server without a step will run with the recovered cluster, so it must take part in an undo.
-        let takes_part =
-            actions(case, agent).next().is_some() || changes_files && given.facts.is_server;
-        match given.journal_of(&case.plan.id).filter(|_| case.is_begun) {
-            Some(journal) if journal.after.is_some() => undo.push(journal.folder.clone()),
-            None if !takes_part => {}
-            journal => {
-                let directory = DataDirectory::lock(path, actions(case, agent))?;
-                locked.push((agent, path, journal, directory));
+        let has_steps = actions(case, agent).next().is_some();
+        let has_work = match earlier_journal(case, agent) {
+            Some(journal) => journal.after.is_none(),
+            // A server without a step will run with the recovered cluster, so it must take part in an undo.
+            None => has_steps || (changes_files && given.facts.is_server),
+        };
+        if has_work {
+            let directory = DataDirectory::lock(path, actions(case, agent))?;
+            locked.push(Locked { agent, path, directory });
+        }
+    }
+    Ok(locked)
+}
+
+/// Gives each directory a journal and copies of its old files, or lets it continue with those of an interrupted run.
+///
+/// A failure removes the copies that this run has made: no step has followed them, and they may be what fills the disk.
+/// Those of an interrupted run stay, because its steps may already have changed the files.
+fn begin_all<'a>(case: &Case, all: Vec<Locked<'a>>) -> Result<Vec<Begun<'a>>, Failure> {
+    let mut begun = Vec::new();
+    for mut locked in all {
+        if let Some(journal) = earlier_journal(case, locked.agent) {
+            locked.directory.resume(&journal.folder);
+            begun.push(Begun { locked, journal: journal.clone(), is_new: false });
+            continue;
+        }
+        match begin(case, locked.agent, &mut locked.directory) {
+            Ok(journal) => begun.push(Begun { locked, journal, is_new: true }),
+            Err(mut failure) => {
+                for new in begun.iter().filter(|one| one.is_new) {
+                    failure = new.locked.directory.abandon(failure);
+                }
+                return Err(failure);
             }
         }
     }
-    let (mut begun, mut new) = (Vec::<(_, _, _, DataDirectory)>::new(), Vec::<usize>::new());
-    for (agent, path, journal, mut directory) in locked {
-        let journal = if let Some(journal) = journal {
-            directory.resume(&journal.folder);
-            journal.clone()
-        } else {
-            // No step has followed the copies that this run has made, and they may be what fills the disk.
-            let journal = begin(case, agent, &mut directory)
-                .map_err(|cause| new.iter().fold(cause, |cause, at| begun[*at].3.abandon(cause)))?;
-            new.push(begun.len());
-            journal
-        };
-        begun.push((agent, path, journal, directory));
-    }
+    Ok(begun)
+}
+
+/// Does the steps in the order of the plan, not directory by directory.
+///
+/// For example, the stale log of s2 moves away before s1 gets its `peers.json`, in case this run is interrupted.
+fn apply_all(case: &Case, begun: &[Begun<'_>]) -> Result<(), Failure> {
     for step in case.plan.steps.iter().filter(|step| case.is_here(step)) {
-        let Some((_, path, journal, directory)) =
-            begun.iter().find(|(agent, ..)| *agent == step.agent)
+        // An earlier run has finished the other directories.
+        let Some(Begun { locked, journal, .. }) =
+            begun.iter().find(|one| one.locked.agent == step.agent)
         else {
             continue;
         };
-        apply(case, step, path, &journal.before, directory).map_err(|error| {
-            let file = path.join(step.action.file().unwrap_or_default());
-            Failure::told(format!(
-                "{}: {error}; start no agent yet: remove the cause, and run the same command again",
-                shown_path(file.as_os_str())
-            ))
+        apply(case, step, locked.path, &journal.before, &locked.directory).map_err(|error| {
+            let file = locked.path.join(step.action.file().unwrap_or_default());
+            let advice = "start no agent yet: remove the cause, and run the same command again";
+            Failure::at(file, error).advice(advice)
         })?;
     }
-    for (_, path, mut journal, directory) in begun {
-        journal.after = Some(gather::directory(path, None, Some(&journal.before))?.facts);
-        undo.push(directory.write_journal(&journal.to_bytes()?)?);
-    }
-    Ok(undo)
+    Ok(())
+}
+
+/// Marks a journal as finished by adding the new facts, and returns its folder.
+fn finish(begun: Begun<'_>) -> Result<PathBuf, Failure> {
+    let Begun { locked, mut journal, .. } = begun;
+    journal.after = Some(gather::directory(locked.path, None, Some(&journal.before))?.facts);
+    locked.directory.write_journal(&journal.to_bytes()?)
+}
+
+/// Returns the folders of the directories of this machine in which an earlier run has finished this plan.
+fn finished_folders(case: &Case) -> Vec<PathBuf> {
+    let here = (0..case.given.len()).filter(|agent| case.given[*agent].directory.is_some());
+    let journals = here.filter_map(|agent| earlier_journal(case, agent));
+    let finished = journals.filter(|journal| journal.after.is_some());
+    finished.map(|journal| journal.folder.clone()).collect()
+}
+
+/// Returns the journal that an earlier run of this plan has left in the directory of an agent.
+fn earlier_journal(case: &Case, agent: usize) -> Option<&Journal> {
+    case.given[agent].journal_of(&case.plan.id).filter(|_| case.is_begun)
 }
 
 /// Keeps the old files of an agent, and writes its journal.
@@ -211,13 +272,16 @@ fn apply(
         Action::EditSnapshot { file, owner, set, remove } => directory
             .write(file, &snapshot::edited(&path.join(file), facts, owner.as_ref(), set, remove)?),
         Action::WritePeers { file, servers } => {
-            let peer = |server: &Server| json!({ "id": server.id, "address": server.address, "non_voter": !server.is_voter });
-            directory.write(
-                file,
-                format!("{:#}\n", servers.iter().map(peer).collect::<serde_json::Value>())
-                    .as_bytes(),
-            )
+            directory.write(file, peers_file(servers).as_bytes())
         }
         Action::Configure | Action::Join { .. } => Ok(()),
     }
+}
+
+/// Returns the content of a `peers.json` for Raft protocol 3.
+fn peers_file(servers: &[Server]) -> String {
+    let peers = servers.iter().map(|Server { id, address, is_voter }| {
+        json!({ "id": id, "address": address, "non_voter": !is_voter })
+    });
+    format!("{:#}\n", peers.collect::<serde_json::Value>())
 }
