@@ -86,8 +86,7 @@ pub fn sections(case: &Case, suggests: bool) -> Vec<Section> {
     } else {
         String::new()
     };
-    // What is wrong, and then what to do.
-    let why = plan.refusal.iter().flat_map(|text| text.splitn(2, "; "));
+    let why = plan.refusal.iter().flat_map(|text| in_two_lines(text));
     let mut sections = vec![
         section("", evidence::basis(case)),
         section("Servers", evidence::servers(case)),
@@ -262,6 +261,13 @@ fn machine(case: &Case, member: &Member) -> String {
         None => shown(format!("{}:{}", given.facts.host, given.facts.directory).as_bytes()),
     };
     if title == place { title } else { format!("{title} ({place})") }
+}
+
+/// Breaks a long sentence at its first semicolon, where a refusal turns from what is wrong to what to do.
+///
+/// This is only layout: both lines are printed alike, and nothing depends on what they say.
+fn in_two_lines(sentence: &str) -> impl Iterator<Item = &str> {
+    sentence.splitn(2, "; ")
 }
 
 fn section(title: &str, lines: impl IntoIterator<Item = String>) -> Section {
