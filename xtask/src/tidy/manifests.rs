@@ -103,7 +103,7 @@ pub(super) fn shared_lints(tree: &Tree) -> Vec<Finding> {
 }
 
 fn uses_of_unsafe(file: &File) -> impl Iterator<Item = Finding> {
-    file.code().flat_map(|(number, line)| {
+    file.code().flat_map(move |(number, line)| {
         let words = line.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
         let uses = words.filter(|word| *word == "unsafe");
         uses.map(move |_| file.finding(number, "the project may have only one `unsafe` block"))
