@@ -6,6 +6,7 @@
 
 mod gzip;
 mod meter;
+mod sparse;
 mod stored;
 #[cfg(test)]
 mod tests;

@@ -134,6 +134,31 @@ fn links_and_long_or_repeated_names_are_read_as_tar_reads_them() {
     check(&tar(&entries), &["x/a lines", "x/b lines", link, &long, "x/s sparse"]);
 }
 
+/// Returns an archive with one sparse file of the pax format.
+fn sparse(attributes: &[&str], data: &[u8]) -> Vec<u8> {
+    // The length of an attribute includes its own two digits.
+    let line = |text: &&str| format!("{} GNU.sparse.{text}\n", text.len() + 15);
+    let attributes: String = attributes.iter().map(line).collect();
+    tar(&[entry(EntryType::XHeader, "pax", "", attributes.as_bytes()), file("s.snap", data)])
+}
+
+#[test]
+fn each_version_of_sparse_files_is_expanded() {
+    let with_map = |map: &str| [format!("{map:\0<512}").as_bytes(), b"abc"].concat();
+    let newest = ["major=1", "minor=0", "name=real.snap", "realsize=8"];
+    check(&sparse(&newest, &with_map("2\n1\n2\n5\n1\n")), &["x/real.snap \0ab\0\0c\0\0"]);
+    check(&sparse(&["size=8", "map=1,2,5,1"], b"abc"), &["x/s.snap \0ab\0\0c\0\0"]);
+    let oldest = ["size=6", "offset=1", "numbytes=2", "offset=5", "numbytes=1"];
+    check(&sparse(&oldest, b"abc"), &["x/s.snap \0ab\0\0c"]);
+    check(&sparse(&["major=2", "realsize=8"], b"abc"), &["x/s.snap sparse"]);
+    // Regions that overlap, exceed the file, or have more or less data than the entry.
+    for map in ["2\n1\n2\n2\n1\n", "1\n6\n3\n", "1\n0\n2\n", "1\n0\n4\n", "1\nx\n3\n"] {
+        check_refused(&sparse(&newest, &with_map(map)), ARCHIVE, "map of a sparse file");
+    }
+    let large = sparse(&["size=20000", "map=0,3"], b"abc");
+    check_refused(&large, ArchiveLimit { bytes: 19_000, ..ARCHIVE }, "MiB unpacked");
+}
+
 #[test]
 fn an_archive_that_ends_early_is_cut_off() {
     let plain = tar(&[file("a", LINES), file("b", LINES)]);

@@ -10,6 +10,7 @@ use zip::result::ZipError;
 
 use super::gzip::{Gzip, skip_zeros};
 use super::meter::{Meter, exceeds};
+use super::sparse::Sparse;
 use super::{Member, Members, Stored, Wanted, head};
 use crate::layout;
 use crate::limits::{ArchiveLimit, Bounded, MIB, MemoryWatch, PACKED_SNAPSHOT};
@@ -19,7 +20,8 @@ use crate::snapshot::file_type;
 const NESTED: &str =
     "an archive or a compressed file inside another one; unpack the outer one first";
 const LINK: &str = "a link whose target is not read; pack the files themselves, as `tar -h` does";
-const SPARSE: &str = "a sparse file in the pax format; unpack the archive first";
+const SPARSE: &str =
+    "a sparse file in an unknown version of the pax format; unpack the archive first";
 
 /// Reads one archive.
 pub(super) struct Unpacker<'a> {
@@ -125,6 +127,8 @@ impl<'a> Unpacker<'a> {
         meter: &Meter,
     ) -> io::Result<()> {
         let mut entries = archive.entries()?;
+        // The holes of a sparse file in the pax format count only as far as they are read.
+        let expanded = Meter::new(self.limit);
         while let Some(entry) = meter.read_header(self.limit.header_bytes, || entries.next()) {
             let mut entry = entry?;
             let kind = entry.header().entry_type();
@@ -133,15 +137,23 @@ impl<'a> Unpacker<'a> {
                 // The holes of the file are not in the data.
                 meter.add(entry.size())?;
             }
-            let sparse_name = if kind.is_file() { sparse_name(&mut entry)? } else { None };
-            let path = self.count_entry(sparse_name.as_deref().unwrap_or(&entry.path_bytes()))?;
+            let sparse = if kind.is_file() { Sparse::of(&mut entry)? } else { None };
+            let real_name = sparse.as_ref().and_then(|sparse| sparse.name.as_deref());
+            let path = self.count_entry(real_name.unwrap_or(&entry.path_bytes()))?;
             let member = match (&path, kind) {
                 (None, _) => None,
-                _ if sparse_name.is_some() => Some(Member::Unreadable(SPARSE)),
+
                 // Old archives mark a directory only by its name.
                 _ if kind.is_dir() || entry.path_bytes().ends_with(b"/") => self.directory(),
                 (Some(path), EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse) => {
-                    Some(self.member(path, &mut entry)?)
+                    let entry_bytes = entry.size();
+                    Some(match sparse {
+                        None => self.member(path, &mut entry)?,
+                        Some(sparse) => match sparse.expand(&mut entry, entry_bytes)? {
+                            Some(file) => self.member(path, &mut expanded.count(file))?,
+                            None => Member::Unreadable(SPARSE),
+                        },
+                    })
                 }
                 (Some(path), EntryType::Link) => {
                     let target = entry.link_name_bytes().and_then(|name| self.path_of(&name));
@@ -270,20 +282,6 @@ impl<'a> Unpacker<'a> {
         }
         self.memory.advance(bytes)
     }
-}
-
-/// Returns the name of a sparse file in the pax format, whose data the library does not decode.
-fn sparse_name(entry: &mut tar::Entry<'_, impl Read>) -> io::Result<Option<Vec<u8>>> {
-    let mut is_sparse = false;
-    // The library cannot parse attributes with a newline in their value, which macOS writes.
-    for attribute in entry.pax_extensions()?.into_iter().flatten().flatten() {
-        match attribute.key_bytes() {
-            b"GNU.sparse.name" => return Ok(Some(attribute.value_bytes().to_vec())),
-            b"GNU.sparse.size" => is_sparse = true,
-            _ => {}
-        }
-    }
-    Ok(is_sparse.then(|| entry.path_bytes().into_owned()))
 }
 
 fn from_zip(error: ZipError) -> io::Error {
