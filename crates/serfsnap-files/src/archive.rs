@@ -12,18 +12,18 @@ mod stored;
 mod tests;
 mod unpack;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, Cursor, Read};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 pub use self::stored::Stored;
-use self::unpack::{Format, Unpacker};
+use self::unpack::{Format, Unpacked, Unpacker};
 use crate::failure::Failure;
 use crate::layout;
 use crate::limits::ARCHIVE;
-use crate::output::escape::shown_path;
+use crate::output::escape::{count, shown_path};
 use crate::output::stdio::complain;
 use crate::snapshot::file_type;
 use crate::system::files;
@@ -166,9 +166,10 @@ fn load_files(path: &Path, wanted: Wanted) -> Result<bool, Failure> {
     let unpacked = if is_pipe { unpack_pipe(archive) } else { unpack_file(archive, wanted) };
     let shown = shown_path(archive.as_os_str());
     let unpacked = unpacked.map_err(|why| Failure::told(format!("{shown}: {why}")))?;
-    let Some(members) = unpacked else { return Ok(false) };
+    let Some(Unpacked { members, repeated }) = unpacked else { return Ok(false) };
     if earlier.is_none() {
         warn_of_unread(archive, &members);
+        warn_of_repeated(archive, &repeated);
     }
     let mut loaded = loaded();
     loaded.archives.insert(archive.to_owned(), wanted);
@@ -176,7 +177,7 @@ fn load_files(path: &Path, wanted: Wanted) -> Result<bool, Failure> {
     Ok(true)
 }
 
-fn unpack_file(path: &Path, wanted: Wanted) -> Result<Option<Members>, String> {
+fn unpack_file(path: &Path, wanted: Wanted) -> Result<Option<Unpacked>, String> {
     let Ok(mut file) = File::open(path) else { return Ok(None) };
     let Some(format) = head(&mut file).ok().and_then(|head| Format::of(&head)) else {
         return Ok(None);
@@ -184,7 +185,7 @@ fn unpack_file(path: &Path, wanted: Wanted) -> Result<Option<Members>, String> {
     Unpacker::new(path, wanted, ARCHIVE).file(format, file).map(Some)
 }
 
-fn unpack_pipe(path: &Path) -> Result<Option<Members>, String> {
+fn unpack_pipe(path: &Path) -> Result<Option<Unpacked>, String> {
     let mut pipe: Pipe = if path == Path::new("-") {
         Box::new(io::stdin())
     } else {
@@ -216,6 +217,18 @@ fn warn_of_unread(archive: &Path, members: &Members) {
         let archive = shown_path(archive.as_os_str());
         complain(&format_args!("{archive}: skipped {more} more of its links and archives"));
     }
+}
+
+/// Names paths that several files have. `tar -C s1 . -C s2 .` mixes the files of two agents in this way.
+fn warn_of_repeated(archive: &Path, repeated: &BTreeSet<PathBuf>) {
+    let Some(first) = repeated.first() else { return };
+    complain(&format_args!(
+        "{}: it has {} more than once, such as {}; only the last file of each is read, so pack each agent in a folder \
+         of its own",
+        shown_path(archive),
+        count(repeated.len() as u64, "path"),
+        shown_path(first),
+    ));
 }
 
 /// Returns whether this is standard input or a pipe of the shell. Opening a named pipe early could block its writer.

@@ -59,7 +59,7 @@ fn unpack(bytes: &[u8], limit: ArchiveLimit) -> Result<Vec<String>, String> {
         let what = what.replace(str::from_utf8(LINES).unwrap(), "lines");
         format!("{} {what}", path.display()).replace('\\', "/")
     };
-    let list = |members: Members| members.into_iter().map(describe).collect::<Vec<_>>();
+    let list = |all: Unpacked| all.members.into_iter().map(describe).collect::<Vec<_>>();
     let unpacker = || Unpacker::new(Path::new("x"), Wanted::Snapshots, limit);
     let from_file = unpacker().file(format, Cursor::new(bytes)).map(list);
     assert_eq!(unpacker().pipe(format, bytes).map(list).ok(), from_file.clone().ok());

@@ -1,5 +1,6 @@
 //! Reads all files of an archive, within limits, and keeps those that are wanted.
 
+use std::collections::BTreeSet;
 use std::io::{self, BufReader, Cursor, ErrorKind, Read, Seek};
 use std::path::{MAIN_SEPARATOR_STR, Path, PathBuf};
 
@@ -29,9 +30,17 @@ pub(super) struct Unpacker<'a> {
     wanted: Wanted,
     limit: ArchiveLimit,
     members: Members,
+    repeated: BTreeSet<PathBuf>,
     entries: usize,
     kept_bytes: usize,
     memory: MemoryWatch,
+}
+
+/// The files of an archive.
+pub(super) struct Unpacked {
+    pub(super) members: Members,
+    /// The paths that several files have.
+    pub(super) repeated: BTreeSet<PathBuf>,
 }
 
 /// The format of an archive or of a compressed file.
@@ -58,7 +67,16 @@ impl Format {
 impl<'a> Unpacker<'a> {
     pub(super) fn new(path: &'a Path, wanted: Wanted, limit: ArchiveLimit) -> Self {
         let memory = MemoryWatch::if_limited();
-        Self { path, wanted, limit, members: Members::new(), entries: 0, kept_bytes: 0, memory }
+        Self {
+            path,
+            wanted,
+            limit,
+            members: Members::new(),
+            repeated: BTreeSet::new(),
+            entries: 0,
+            kept_bytes: 0,
+            memory,
+        }
     }
 
     /// Reads a file from its beginning. The error is a sentence without the path.
@@ -66,18 +84,30 @@ impl<'a> Unpacker<'a> {
         mut self,
         format: Format,
         mut file: impl Read + Seek,
-    ) -> Result<Members, String> {
+    ) -> Result<Unpacked, String> {
         let read = file.rewind().and_then(|()| match format {
             Format::Zip => self.zip(file),
             Format::Gzip | Format::Tar => self.stream(format, file),
         });
-        read.map(|()| self.members).map_err(|error| explain(format, &error))
+        read.map(|()| self.finish()).map_err(|error| explain(format, &error))
     }
 
     /// Reads a pipe. The error is a sentence without the path.
-    pub(super) fn pipe(mut self, format: Format, pipe: impl Read) -> Result<Members, String> {
+    pub(super) fn pipe(mut self, format: Format, pipe: impl Read) -> Result<Unpacked, String> {
         let read = self.stream(format, pipe);
-        read.map(|()| self.members).map_err(|error| explain(format, &error))
+        read.map(|()| self.finish()).map_err(|error| explain(format, &error))
+    }
+
+    fn finish(self) -> Unpacked {
+        Unpacked { members: self.members, repeated: self.repeated }
+    }
+
+    /// Adds a file. Of two with one path, the later one counts, as when the archive is unpacked.
+    fn add(&mut self, path: PathBuf, member: Member) {
+        if self.members.get(&path).is_some_and(Member::is_file) {
+            self.repeated.insert(path.clone());
+        }
+        self.members.insert(path, member);
     }
 
     fn stream(&mut self, format: Format, source: impl Read) -> io::Result<()> {
@@ -157,7 +187,9 @@ impl<'a> Unpacker<'a> {
                 }
                 (Some(path), EntryType::Link) => {
                     let target = entry.link_name_bytes().and_then(|name| self.path_of(&name));
-                    match target.and_then(|target| self.members.get(&target)) {
+                    match target.as_ref().and_then(|target| self.members.get(target)) {
+                        // GNU tar writes a file that is named twice as a link to itself.
+                        Some(_) if target.as_ref() == Some(path) => None,
                         Some(kept @ (Member::Snapshot(_) | Member::State(_))) => Some(kept.clone()),
                         _ => self.link(path),
                     }
@@ -166,8 +198,9 @@ impl<'a> Unpacker<'a> {
                 _ => None,
             };
             io::copy(&mut entry, &mut io::sink())?;
-            // Of two files with one name, the later one counts, as when the archive is unpacked.
-            self.members.extend(path.zip(member));
+            if let Some((path, member)) = path.zip(member) {
+                self.add(path, member);
+            }
         }
         Ok(())
     }
@@ -198,7 +231,9 @@ impl<'a> Unpacker<'a> {
                 if is_link { self.link(&path) } else { Some(self.member(&path, &mut file)?) };
             // The checksum is compared at the end of the file.
             io::copy(&mut file, &mut io::sink())?;
-            self.members.extend(member.map(|member| (path, member)));
+            if let Some(member) = member {
+                self.add(path, member);
+            }
         }
         Ok(())
     }
