@@ -7,6 +7,7 @@
 pub mod address_map;
 pub(crate) mod cells;
 pub mod encoding;
+pub mod facts;
 mod file;
 mod json;
 pub mod list;

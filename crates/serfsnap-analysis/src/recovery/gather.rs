@@ -9,14 +9,13 @@ use std::sync::{Mutex, PoisonError};
 
 use cluster_recovery::read::{self, DirectoryError, Settings};
 use cluster_recovery::{Facts, Product};
-use memchr::memmem;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serfsnap_files::archive;
 use serfsnap_files::failure::Failure;
 use serfsnap_files::layout::{JOURNAL, UNDO_FOLDER};
 use serfsnap_files::limits::check_memory_to_parse;
-use serfsnap_files::lists::list::List;
+use serfsnap_files::lists::facts;
 use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::progress::Progress;
 use serfsnap_files::output::time::now;
@@ -362,39 +361,17 @@ fn sheets(path: &OsStr) -> Result<Vec<Sheet>, Failure> {
     if let Some(sheets) = unchanged_sheets(path) {
         return Ok(sheets);
     }
-    let shown = shown_path(path);
-    let refused = |why: &dyn std::fmt::Display| Failure::told(format!("{shown}: {why}"));
-    let neither = || refused(&"neither a data directory nor the output of `serfsnap facts`");
-    let list = List::read_file(path)?;
-    if list.is_empty() {
-        return Err(refused(
-            &"the file is empty; check that `serfsnap facts` has run on its machine",
-        ));
-    }
-    // `ssh` and `kubectl exec` can add lines of their own.
-    let among_text = || {
-        let rows =
-            list.rows().filter(|(_, row)| memmem::find(row, b"\"serfsnap_facts\"").is_some());
-        let values: Option<Vec<Value>> =
-            rows.map(|(_, row)| serde_json::from_slice(row).ok()).collect();
-        values.filter(|values| !values.is_empty())
-    };
-    let values = match list.json() {
-        Ok(Some(values)) => Some(values),
-        other => {
-            among_text().map_or(other, |values| Ok(Some(values))).map_err(|why| refused(&why))?
-        }
-    };
-    let sheet = |value: Value| match value.get("serfsnap_facts").and_then(Value::as_u64) {
+    let path = Path::new(path);
+    facts::read(path, |value| match value.get("serfsnap_facts").and_then(Value::as_u64) {
         Some(VERSION) => serde_json::from_value(value).map(Sheet::packed).map_err(|why| {
-            refused(&format_args!("damaged facts: {why}; run `serfsnap facts` again"))
+            Failure::at(path, format!("damaged facts: {why}; run `serfsnap facts` again"))
         }),
-        Some(_) => Err(refused(
-            &"another version of serfsnap wrote these facts; use the same on all machines",
+        Some(_) => Err(Failure::at(
+            path,
+            "another version of serfsnap wrote these facts; use the same on all machines",
         )),
-        None => Err(neither()),
-    };
-    values.filter(|values| !values.is_empty()).ok_or_else(neither)?.into_iter().map(sheet).collect()
+        None => Err(Failure::at(path, facts::NEITHER)),
+    })
 }
 
 /// Reads a file that has nothing but lines as `facts` prints them, in the memory for one line.

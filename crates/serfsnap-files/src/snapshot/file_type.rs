@@ -14,8 +14,23 @@ pub(crate) const HEAD: usize = 512;
 /// Returns the type of a file that is not a snapshot, and what to do next, to complete the sentence "this is …".
 pub fn recognise(head: &[u8]) -> Option<&'static str> {
     let known = AT_START.iter().find(|(magic, _)| head.starts_with(magic));
-    let known = known.map(|(_, what)| *what);
+    let known = known.map(|(_, what)| *what).or_else(|| other_compression(head));
     known.or_else(|| BY_SHAPE.iter().find(|(is, _)| is(head)).map(|(_, what)| *what))
+}
+
+/// Returns a compression that serfsnap does not unpack, as [`recognise`] does.
+pub(crate) fn other_compression(head: &[u8]) -> Option<&'static str> {
+    match head {
+        [0x28, 0xb5, 0x2f, 0xfd, ..] => {
+            Some("zstd data; unpack it first: zstdcat FILE | serfsnap …")
+        }
+        [0x04, 0x22, 0x4d, 0x18, ..] => Some("lz4 data; unpack it first: lz4cat FILE | serfsnap …"),
+        _ if head.starts_with(b"\xfd7zXZ\0") => {
+            Some("xz data; unpack it first: xzcat FILE | serfsnap …")
+        }
+        _ if head.starts_with(b"7z\xbc\xaf\x27\x1c") => Some("a 7z archive; unpack it first"),
+        _ => is_bzip2(head).then_some("bzip2 data; unpack it first: bzcat FILE | serfsnap …"),
+    }
 }
 
 /// Returns whether a file among others is probably a snapshot: it begins with records, or its name says so.
@@ -45,28 +60,24 @@ pub(crate) fn begins_like_tar(head: &[u8]) -> bool {
 /// Refuses a file whose first bytes show that it is not text, such as a compressed one.
 pub(crate) fn refuse_in_text(head: &[u8]) -> Result<(), String> {
     let known = AT_START.iter().find(|(magic, what)| head.starts_with(magic) && *what != UTF_16);
-    let what = known.and_then(|(_, what)| what.split(['(', ';']).next());
-    let what = what.or_else(|| is_bzip2(head).then_some("bzip2 data"));
+    let what = known.map(|(_, what)| *what).or_else(|| other_compression(head));
+    let what = what.and_then(|what| what.split(['(', ';']).next());
     what.map_or(Ok(()), |what| Err(format!("this is {}, not text", what.trim_end())))
 }
 
 /// Magic numbers at the beginning of a file.
-const AT_START: [(&[u8], &str); 23] = [
+const AT_START: [(&[u8], &str); 19] = [
     (
         b"\x1f\x8b",
         "gzip data; unpack it first, because agents cannot read it and serfsnap does not edit, follow or import it; if it \
          comes from `consul snapshot save` or `nomad operator snapshot save`, it is a Raft archive without members: use \
          serf/local.snapshot in the agent's data directory",
     ),
-    (b"\x28\xb5\x2f\xfd", "zstd data; unpack it first: zstdcat FILE | serfsnap …"),
-    (b"\xfd7zXZ\0", "xz data; unpack it first: xzcat FILE | serfsnap …"),
-    (b"\x04\x22\x4d\x18", "lz4 data; unpack it first: lz4cat FILE | serfsnap …"),
     (
         b"PK\x03\x04",
         "a zip archive; unpack it first, because serfsnap does not edit, follow or import the files in it",
     ),
     (b"PK\x05\x06", "an empty zip archive"),
-    (b"7z\xbc\xaf\x27\x1c", "a 7z archive; unpack it first"),
     (
         b"\x0d\x6b\xeb\x58",
         "a part of a Raft log, such as raft/wal/*.wal of Consul; use serf/local.snapshot in the agent's data directory",
@@ -97,14 +108,13 @@ pub(crate) const HTML: &str = "an HTML page, probably an error or a login page i
 type Shape = fn(&[u8]) -> bool;
 
 /// File types that are recognised by more than a magic number.
-const BY_SHAPE: [(Shape, &str); 8] = [
+const BY_SHAPE: [(Shape, &str); 7] = [
     (is_html, HTML),
     (
         has_only_returns,
         "text with carriage returns instead of newlines, which agents cannot read; convert it first: tr '\\r' '\\n' \
          < FILE",
     ),
-    (is_bzip2, "bzip2 data; unpack it first: bzcat FILE | serfsnap …"),
     (
         is_bolt,
         "a BoltDB database, such as raft.db of Consul and Nomad; use serf/local.snapshot in the agent's data directory",
