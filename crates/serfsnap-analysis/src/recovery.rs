@@ -9,7 +9,7 @@ pub mod evidence;
 pub mod gather;
 pub mod journal;
 mod long_lists;
-mod packed;
+
 pub mod page;
 mod slips;
 pub mod snapshot;

@@ -2,7 +2,8 @@
 //!
 //! An archive counts as a directory, so `backup.tgz/s1/serf/local.snapshot` is the path of a file in it.
 //! Commands find owners and pools by path and open a file several times, so the process has one table of these files.
-//! Only [`load`] and [`load_directories`] add to it. Commands that write load nothing, so they cannot mistake such a file for a real one.
+//! Only [`load`] and [`load_directories`] add to it. The edits load nothing and `recover` refuses the
+//! directories in an archive, so no command mistakes such a file for one that it can change.
 
 mod gzip;
 mod meter;
@@ -33,7 +34,7 @@ use crate::system::files;
 pub enum Member {
     /// A file that may be a snapshot.
     Snapshot(Stored),
-    /// Another file from which `doctor` takes facts.
+    /// Another file that `doctor` needs: a part of a data directory, or the output of `facts`.
     State(Stored),
     /// A directory. It is listed only for `doctor`, to which an empty one matters.
     Directory,
@@ -47,7 +48,7 @@ pub enum Member {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Wanted {
     Snapshots,
-    /// Also Raft's data, which can be large, ids and keyrings.
+    /// Also Raft's data, which can be large, ids, keyrings and facts.
     Directories,
 }
 
@@ -71,9 +72,9 @@ pub(crate) fn load(path: &Path) -> Result<bool, Failure> {
     load_files(path, Wanted::Snapshots)
 }
 
-/// Reads an archive as [`load`] does, with all files that `doctor` needs. It leaves pipes alone, which may have facts.
-pub fn load_directories(path: &Path) -> Result<bool, Failure> {
-    if is_open_pipe(path) { Ok(false) } else { load_files(path, Wanted::Directories) }
+/// Reads an archive as [`load`] does, with all files that `doctor` needs.
+pub(crate) fn load_directories(path: &Path) -> Result<bool, Failure> {
+    load_files(path, Wanted::Directories)
 }
 
 /// Returns the loaded file with this path.
@@ -81,38 +82,36 @@ pub fn member(path: &Path) -> Option<Member> {
     loaded().members.get(path).filter(|member| member.is_file()).cloned()
 }
 
-/// Returns the loaded files in an archive or in one of its directories, sorted by path.
-pub(crate) fn members_below(directory: &Path) -> Vec<(PathBuf, Member)> {
+/// Returns the paths of all files in a loaded archive or in one of its directories.
+pub(crate) fn files_below(directory: &Path) -> Vec<PathBuf> {
     let loaded = loaded();
     let files = loaded.below(directory).filter(|(_, member)| member.is_file());
-    files.map(|(path, member)| (path.clone(), member.clone())).collect()
+    files.map(|(path, _)| path.clone()).collect()
 }
 
-/// Returns the paths of the files and of the listed directories at and below a path.
-pub fn entries_below(directory: &Path) -> Vec<PathBuf> {
-    loaded().below(directory).map(|(path, _)| path.clone()).collect()
+/// Returns the paths of the files and directories that are directly in a loaded archive or in one of its directories.
+pub(crate) fn children(directory: &Path) -> Vec<PathBuf> {
+    let (loaded, depth) = (loaded(), directory.iter().count());
+    let mut names: Vec<_> =
+        loaded.below(directory).filter_map(|(path, _)| path.iter().nth(depth)).collect();
+    names.dedup();
+    names.into_iter().map(|name| directory.join(name)).collect()
+}
+
+/// Returns whether the path is that of a loaded archive, or leads into one.
+pub fn contains(path: &Path) -> bool {
+    let loaded = loaded();
+    path.ancestors().any(|above| loaded.archives.contains_key(above))
 }
 
 /// Returns whether the path is that of a loaded archive, or of a directory in one.
-pub fn is_directory(path: &Path) -> bool {
-    let loaded = loaded();
-    let is_inside = path.ancestors().any(|above| loaded.archives.contains_key(above));
-    is_inside && loaded.below(path).any(|(entry, member)| entry != path || !member.is_file())
+pub(crate) fn is_directory(path: &Path) -> bool {
+    contains(path) && loaded().below(path).any(|(entry, member)| entry != path || !member.is_file())
 }
 
-/// Returns whether the path is that of a file on the disk or of a loaded one.
-pub fn is_file(path: &Path) -> bool {
-    member(path).is_some() || path.is_file()
-}
-
-/// Returns whether this is the compressed copy of a file beside it.
-pub fn is_packed_copy(path: &Path) -> bool {
-    layout::unpacked(path).is_some_and(|original| is_file(&original))
-}
-
-/// Returns whether the path is that of a directory on the disk or in a loaded archive.
-pub fn has_directory(path: &Path) -> bool {
-    is_directory(path) || path.is_dir()
+/// Returns whether these bytes begin an archive or a compressed file, also one that cannot be loaded.
+pub(crate) fn is_packed(head: &[u8]) -> bool {
+    Format::of(head).is_some() || file_type::other_compression(head).is_some()
 }
 
 /// Returns whether a path can be opened again, which one in an archive from a pipe cannot.
@@ -156,14 +155,16 @@ fn load_files(path: &Path, wanted: Wanted) -> Result<bool, Failure> {
         return Ok(false);
     };
     let earlier = loaded().archives.get(archive).copied();
-    if earlier >= Some(wanted) {
+    // A pipe can be read only once.
+    if earlier >= Some(wanted) || (is_pipe && earlier.is_some()) {
         return Ok(true);
     }
     // An agent would have to read this file as it is, so its unpacked content would give a wrong verdict.
     if layout::is_in_place(archive) || loaded().pipes.contains_key(archive) {
         return Ok(false);
     }
-    let unpacked = if is_pipe { unpack_pipe(archive) } else { unpack_file(archive, wanted) };
+    let unpacked =
+        if is_pipe { unpack_pipe(archive, wanted) } else { unpack_file(archive, wanted) };
     let shown = shown_path(archive.as_os_str());
     let unpacked = unpacked.map_err(|why| Failure::told(format!("{shown}: {why}")))?;
     let Some(Unpacked { members, repeated }) = unpacked else { return Ok(false) };
@@ -185,7 +186,7 @@ fn unpack_file(path: &Path, wanted: Wanted) -> Result<Option<Unpacked>, String> 
     Unpacker::new(path, wanted, ARCHIVE).file(format, file).map(Some)
 }
 
-fn unpack_pipe(path: &Path) -> Result<Option<Unpacked>, String> {
+fn unpack_pipe(path: &Path, wanted: Wanted) -> Result<Option<Unpacked>, String> {
     let mut pipe: Pipe = if path == Path::new("-") {
         Box::new(io::stdin())
     } else {
@@ -201,7 +202,7 @@ fn unpack_pipe(path: &Path) -> Result<Option<Unpacked>, String> {
         loaded().pipes.insert(path.to_owned(), Box::new(pipe));
         return Ok(None);
     };
-    Unpacker::new(path, Wanted::Snapshots, ARCHIVE).pipe(format, pipe).map(Some)
+    Unpacker::new(path, wanted, ARCHIVE).pipe(format, pipe).map(Some)
 }
 
 /// Names files that may hide an agent. Those with the name of a snapshot are reported when they are opened.

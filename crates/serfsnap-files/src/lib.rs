@@ -2,7 +2,7 @@
 //!
 //! | to | use |
 //! |---|---|
-//! | find the files that an argument names | [`locate`], [`layout`], [`archive`] |
+//! | find the files that an argument names | [`locate`], which chooses from a [`walk`] through the [`tree`] of disks and [`archive`]s, by the [`layout`] of agents |
 //! | read them | [`snapshot`], [`lists`], within [`limits`] |
 //! | change them | [`mod@write`], and nothing else |
 //! | print | [`output`], and [`shell`] for commands to paste |
@@ -39,4 +39,6 @@ pub mod output;
 pub mod shell;
 pub mod snapshot;
 pub mod system;
+pub mod tree;
+pub mod walk;
 pub mod write;

@@ -1,24 +1,25 @@
-//! Finds the snapshots that an argument names: a file, a data directory, an archive, or a path in an archive.
+//! Finds what an argument names: a file, a data directory, a folder above some, an archive, or a path in an archive.
 //!
-//! Only commands that do not change their FILE use it.
+//! This file finds snapshots, and [`agents`] the inputs of `doctor` and `recover`. Both choose from the same
+//! [walk](crate::walk), so a folder and its archive give the same results. The edits take only files, and use neither.
 
-use std::collections::BTreeSet;
+mod agents;
+
 use std::ffi::{OsStr, OsString};
-use std::fs;
 use std::path::{Path, PathBuf};
 
+pub use self::agents::{Agents, agents};
 use crate::archive::{self, Member};
 use crate::failure::Failure;
-use crate::layout;
+use crate::layout::{self, SnapshotKind};
 use crate::output::escape::shown_path;
 use crate::output::stdio::complain;
 use crate::snapshot::file_type;
-use crate::snapshot::input::why_not_open;
 use crate::snapshot::subject::Subject;
+use crate::tree;
+use crate::walk::Walk;
 
-/// The maximum number of levels down to a directory with snapshots, as in `backup/s1/var/lib/nomad/server/serf`.
-const MAX_DEPTH: usize = 8;
-/// The maximum number of snapshots that a message lists.
+/// The maximum number of paths that a message lists.
 const MAX_LISTED: usize = 10;
 
 /// A snapshot that an argument names.
@@ -26,7 +27,7 @@ pub struct Located<'a> {
     node: Option<&'a [u8]>,
     path: PathBuf,
     /// Why the path, which may be that of a directory or an archive, cannot be read.
-    error: Option<String>,
+    error: Option<Failure>,
 }
 
 impl Located<'_> {
@@ -36,233 +37,223 @@ impl Located<'_> {
 
     /// Fails if this is a directory or an archive that cannot be read.
     pub fn readable(&self) -> Result<(), Failure> {
-        self.error.as_ref().map_or(Ok(()), |why| Err(Failure::told(why)))
+        self.error.as_ref().map_or(Ok(()), |why| Err(Failure::told(why.to_string())))
     }
 }
 
 /// Returns all snapshots that `FILE` or `NODE=FILE` names. There is at least one item, if only for an error.
 pub fn all(argument: &OsStr) -> Vec<Located<'_>> {
     let Subject { node, path } = Subject::new(argument);
-    let itself = |error| vec![Located { node, path: path.to_owned(), error }];
-    let found = match search(path) {
-        Ok(None) => return itself(None),
+    let found = if node.is_some() { Found::of_one_agent(path) } else { Found::in_folder(path) };
+    let found = match found {
         Ok(Some(found)) => found,
-        Err(failure) => return itself(Some(failure.to_string())),
+        other => return vec![Located { node, path: path.to_owned(), error: other.err() }],
     };
-    if node.is_some() && !found.is_of_one_agent() {
-        return itself(Some(found.ambiguous(path).to_string()));
-    }
     let snapshots = found.snapshots.into_iter().map(|path| (path, None));
     let all = snapshots.chain(found.unreadable.into_iter().map(|(path, why)| (path, Some(why))));
     all.map(|(path, error)| Located { node, path, error }).collect()
 }
 
-/// Returns the snapshot of one agent: of a Consul server, that of the LAN.
-pub fn of_agent(path: &Path) -> Result<PathBuf, Failure> {
-    let Some(found) = search(path)? else { return Ok(path.to_owned()) };
-    let is_lan = |path: &&PathBuf| path.ends_with("local.snapshot") && found.is_of_one_agent();
-    found.choose(path, found.only().or_else(|| found.snapshots.iter().find(is_lan)))
+/// Returns the file, or the snapshot of one agent: of a Consul server, that of the LAN. Standard error names a choice.
+pub fn of_agent(path: impl AsRef<Path>) -> Result<PathBuf, Failure> {
+    let place = path.as_ref();
+    let Some(found) = Found::of_one_agent(place)? else { return Ok(place.to_owned()) };
+    let Found { mut snapshots, mut others, .. } = found.readable()?;
+    let is_lan = |path: &PathBuf| layout::snapshot_kind(path) == Some(SnapshotKind::Lan);
+    let (at, reason) = match snapshots.iter().position(is_lan) {
+        Some(at) => (at, "the snapshot of the LAN"),
+        None if snapshots.len() == 1 => (0, "the snapshot of the agent"),
+        None => return Err(ambiguous(place, &snapshots)),
+    };
+    let choice = snapshots.remove(at);
+    snapshots.append(&mut others);
+    let rest = if snapshots.is_empty() {
+        format!("the only snapshot in {}", shown_path(place))
+    } else {
+        format!("{reason}; to see another one, name it: {}", listed(&snapshots))
+    };
+    complain(&format_args!("reading {}, {rest}", shown_path(&choice)));
+    Ok(choice)
 }
 
-/// Returns the file, or the snapshots in an archive that has those of a single agent.
+/// Returns the file, or the snapshots of all pools of one agent.
 pub fn of_node(path: &Path) -> Result<Vec<PathBuf>, Failure> {
-    match search_archive(path)? {
-        None => Ok(vec![path.to_owned()]),
-        Some(found) if found.is_of_one_agent() => Ok(found.snapshots),
-        Some(found) => Err(found.ambiguous(path)),
-    }
+    Found::of_one_agent(path)?
+        .map_or_else(|| Ok(vec![path.into()]), |found| Ok(found.readable()?.snapshots))
 }
 
-/// Returns the file, or the only snapshot in an archive.
-pub fn only(path: impl AsRef<Path>) -> Result<PathBuf, Failure> {
-    let path = path.as_ref();
-    let Some(found) = search_archive(path)? else { return Ok(path.to_owned()) };
-    found.choose(path, found.only())
-}
-
-/// Returns the snapshot if the arguments are one file, or one archive with a single snapshot.
+/// Returns the snapshot if the arguments are one file, or one folder with a single snapshot.
 pub fn single(arguments: &[OsString]) -> Result<Option<Located<'_>>, Failure> {
     let [argument] = arguments else { return Ok(None) };
     let Subject { node, path } = Subject::new(argument);
-    let path = match search_archive(path)? {
-        Some(found) => found.only().cloned(),
-        None => (!path.is_dir()).then(|| path.to_owned()),
-    };
-    Ok(path.map(|path| Located { node, path, error: None }))
+    if !is_folder(path)? {
+        return Ok(Some(Located { node, path: path.to_owned(), error: None }));
+    }
+    let walk = Walk::of(path);
+    let is_whole = walk.unreadable.is_empty() && walk.broken_links.is_empty();
+    let mut snapshots = walk.files.iter().filter_map(|file| snapshot_in_use(file));
+    let only = snapshots.next().filter(|_| is_whole && snapshots.next().is_none());
+    Ok(only.map(|path| Located { node, path, error: None }))
 }
 
-/// Returns all files below a path if it is an archive or a directory in one, and fails if none is a snapshot.
-pub fn members(path: &Path) -> Result<Option<Vec<PathBuf>>, Failure> {
-    let files = |_| files_below(path).map(|(path, _)| path).collect();
-    Ok(search_archive(path)?.map(files))
+/// Returns whether a path is a folder, an archive, or a folder in one. It loads an archive, and fails if that has no
+/// snapshot there.
+pub fn is_folder(path: &Path) -> Result<bool, Failure> {
+    if path != Path::new("-") && path.is_dir() {
+        return Ok(true);
+    }
+    if !archive::load(path)? || archive::member(path).is_some() {
+        return Ok(false);
+    }
+    let has_snapshot = Walk::of(path).files.iter().any(|file| snapshot_in_use(file).is_some());
+    if has_snapshot { Ok(true) } else { Err(not_in_archive(path)) }
 }
 
-/// The snapshots in a directory or an archive.
-#[derive(Default)]
+/// The snapshots in a folder.
 struct Found {
     snapshots: Vec<PathBuf>,
-    /// Directories that cannot be read, and why.
-    unreadable: Vec<(PathBuf, String)>,
+    /// Further snapshots, which are not the agent's.
+    others: Vec<PathBuf>,
+    unreadable: Vec<(PathBuf, Failure)>,
 }
 
 impl Found {
-    fn only(&self) -> Option<&PathBuf> {
-        self.snapshots.first().filter(|_| self.snapshots.len() == 1)
-    }
-
-    fn is_of_one_agent(&self) -> bool {
-        let is_beside = |pair: &[PathBuf]| pair[0].parent() == pair[1].parent();
-        self.snapshots.len() < 2
-            || self.snapshots.iter().all(|path| layout::is_usual(path))
-                && self.snapshots.windows(2).all(is_beside)
-    }
-
-    /// Says on standard error which file is read and which are not, or fails without a choice.
-    fn choose(&self, place: &Path, choice: Option<&PathBuf>) -> Result<PathBuf, Failure> {
-        if let Some((_, why)) = self.unreadable.first() {
-            return Err(Failure::told(why));
+    /// Returns the snapshots in a folder, and `None` for a file. Fails if there are none.
+    fn in_folder(folder: &Path) -> Result<Option<Self>, Failure> {
+        if !is_folder(folder)? {
+            return Ok(None);
         }
-        let choice = choice.ok_or_else(|| self.ambiguous(place))?;
-        let others: Vec<_> = self.snapshots.iter().filter(|path| *path != choice).collect();
-        let rest = if others.is_empty() {
-            format!("the only snapshot in {}", shown_path(place.as_os_str()))
-        } else {
-            format!("the snapshot of the LAN; to see another one, name it: {}", listed(&others))
-        };
-        complain(&format_args!("reading {}, {rest}", shown_path(choice.as_os_str())));
-        Ok(choice.clone())
+        let Walk { files, unreadable, broken_links, .. } = Walk::of(folder);
+        for (_, why) in &broken_links {
+            complain(why);
+        }
+        let all = files.iter().filter_map(|file| snapshot_in_use(file));
+        let (others, snapshots): (Vec<_>, Vec<_>) = all.partition(|path| is_copy(path));
+        if snapshots.is_empty() && others.is_empty() && unreadable.is_empty() {
+            let why = format!(
+                "this is a directory without a snapshot of Consul or Nomad: {}; name the data directory of an agent, \
+                 or the file itself",
+                layout::USUAL_PLACES,
+            );
+            return Err(Failure::at(folder, why));
+        }
+        if snapshots.is_empty() && unreadable.is_empty() {
+            return Err(Failure::at(
+                folder,
+                format!(
+                    "the agent's snapshot is missing; to read a copy, name it: {}",
+                    listed(&others)
+                ),
+            ));
+        }
+        Ok(Some(Self { snapshots, others, unreadable }))
     }
 
-    fn ambiguous(&self, place: &Path) -> Failure {
-        let how = if place == Path::new("-") {
-            "save it as a file, and write that name in place of `-`"
-        } else {
-            "name one"
-        };
-        let (place, count) = (shown_path(place.as_os_str()), self.snapshots.len());
-        Failure::told(format!(
-            "{place}: it has {count} snapshots; {how}: {}",
-            listed(&self.snapshots)
-        ))
+    /// Returns the snapshots in a folder as [`Self::in_folder`] does, but fails if they are those of several agents.
+    fn of_one_agent(folder: &Path) -> Result<Option<Self>, Failure> {
+        let Some(mut found) = Self::in_folder(folder)? else { return Ok(None) };
+        let is_beside = |pair: &[&PathBuf]| pair[0].parent() == pair[1].parent();
+        let named: Vec<_> = found.snapshots.iter().filter(|path| has_agents_name(path)).collect();
+        let is_of_one = named.len() == 1
+            || !named.is_empty()
+                && named.iter().all(|path| layout::is_usual(path))
+                && named.windows(2).all(is_beside);
+        if is_of_one {
+            found.others.extend(found.snapshots.extract_if(.., |path| !has_agents_name(path)));
+        } else if found.snapshots.len() > 1 {
+            return Err(ambiguous(folder, &found.snapshots));
+        }
+        Ok(Some(found))
     }
 
-    /// Searches a directory, and if it is not that of an agent, the directories in it.
-    fn walk(&mut self, directory: &Path, depth: usize, seen: &mut BTreeSet<PathBuf>) {
-        if !seen.insert(fs::canonicalize(directory).unwrap_or_else(|_| directory.to_owned())) {
-            return;
-        }
-        let entries = fs::read_dir(directory).and_then(|entries| {
-            entries.map(|entry| entry.map(|entry| entry.path())).collect::<Result<BTreeSet<_>, _>>()
-        });
-        let entries = match entries {
-            Ok(entries) => entries,
-            Err(error) => {
-                let why = why_not_open(directory.as_os_str(), &error);
-                return self.unreadable.push((directory.to_owned(), why));
-            }
-        };
-        let (mut directories, files): (Vec<_>, Vec<_>) =
-            entries.iter().partition(|path| path.is_dir());
-        let is_agents = |path: &Path| layout::is_agents(path) || path.ends_with("snapshot");
-        let snapshots = files.into_iter().filter_map(|path| in_use(path, is_agents));
-        self.snapshots.extend(snapshots);
-        // The rest of a data directory can be large, and has the files of Nomad's tasks.
-        if ["raft", "node-id", "alloc"].iter().any(|name| entries.contains(&directory.join(name))) {
-            directories.retain(|path| path.ends_with("serf") || path.ends_with("server"));
-        }
-        // Only root can read lost+found.
-        directories.retain(|path| !layout::is_undo_data(path) && !path.ends_with("lost+found"));
-        // Links come last, because the real name of a directory is more likely to name its agent.
-        directories.sort_by_key(|path| path.is_symlink());
-        for below in directories.into_iter().filter(|_| depth < MAX_DEPTH) {
-            let leads_up =
-                || fs::canonicalize(below).is_ok_and(|target| is_above(&target, directory));
-            if !(below.is_symlink() && leads_up()) {
-                self.walk(below, depth + 1, seen);
-            }
+    fn readable(mut self) -> Result<Self, Failure> {
+        if self.unreadable.is_empty() { Ok(self) } else { Err(self.unreadable.swap_remove(0).1) }
+    }
+}
+
+/// Returns the path of a file if it is a snapshot, and not a backup.
+///
+/// For the remains of an interrupted compaction, it returns the missing snapshot, whose error explains them.
+fn snapshot_in_use(file: &Path) -> Option<PathBuf> {
+    let path = match missing_original(file) {
+        Some(original) => original,
+        None if is_backup(file) => return None,
+        None => file.to_owned(),
+    };
+    (has_agents_name(&path) || looks_like_snapshot(file)).then_some(path)
+}
+
+/// Returns whether a file in a folder is a backup, a lock, a temporary file, or the compressed copy of another one.
+pub fn is_backup(file: &Path) -> bool {
+    layout::is_auxiliary(file)
+        || layout::unpacked(file).is_some_and(|original| tree::is_file(&original))
+}
+
+/// Returns the snapshot that is missing if this file remains from an interrupted compaction of Serf.
+pub fn missing_original(file: &Path) -> Option<PathBuf> {
+    let is_remnant = file.extension().is_some_and(|extension| extension == "compact");
+    Some(file.with_extension("")).filter(|original| is_remnant && !tree::is_file(original))
+}
+
+fn has_agents_name(path: &Path) -> bool {
+    layout::is_agents(path) || layout::is_usual(path)
+}
+
+fn looks_like_snapshot(file: &Path) -> bool {
+    match archive::member(file) {
+        Some(member) => matches!(member, Member::Snapshot(_)),
+        // If the file cannot be read, its name decides, and the command reports the error.
+        None => {
+            file_type::may_be_snapshot(file, &tree::head(file, file_type::HEAD).unwrap_or_default())
         }
     }
 }
 
-/// Returns the snapshots in a directory or an archive, and `None` for a file. Fails if there are none.
-fn search(path: &Path) -> Result<Option<Found>, Failure> {
-    if path == Path::new("-") || !path.is_dir() {
-        return search_archive(path);
-    }
-    let mut found = Found::default();
-    found.walk(path, 0, &mut BTreeSet::new());
-    if found.snapshots.is_empty() && found.unreadable.is_empty() {
-        return Err(Failure::told(format!(
-            "{}: this is a directory without a snapshot of Consul or Nomad: {}; name the data directory of an agent, \
-             or the file itself",
-            shown_path(path.as_os_str()),
-            layout::USUAL_PLACES,
-        )));
-    }
-    Ok(Some(found))
+/// Returns whether an operator has left this snapshot among the files of an agent, such as `serf/local.snapshot.2`.
+fn is_copy(path: &Path) -> bool {
+    let Some(folder) = path.parent().filter(|_| !has_agents_name(path)) else { return false };
+    let has = tree::has(folder);
+    layout::has_state(&has)
+        || folder.ends_with(layout::SERF) && layout::SNAPSHOT_NAMES.into_iter().any(&has)
 }
 
-/// Returns the snapshots in an archive or in one of its directories, and `None` for any other path.
-fn search_archive(path: &Path) -> Result<Option<Found>, Failure> {
-    if !archive::load(path)? || archive::member(path).is_some() {
-        return Ok(None);
-    }
-    let snapshots = snapshots_below(path);
-    if !snapshots.is_empty() {
-        return Ok(Some(Found { snapshots, unreadable: Vec::new() }));
-    }
-    let members = archive::members_below(path);
-    let elsewhere = archive::around(path).map(snapshots_below).unwrap_or_default();
+fn ambiguous(place: &Path, snapshots: &[PathBuf]) -> Failure {
+    let how = if place == Path::new("-") {
+        "save it as a file, and write that name in place of `-`"
+    } else {
+        "name one"
+    };
+    Failure::at(
+        place,
+        format!("it has {} snapshots; {how}: {}", snapshots.len(), listed(snapshots)),
+    )
+}
+
+/// Explains that an archive has no snapshot at or below a path.
+fn not_in_archive(path: &Path) -> Failure {
+    let everywhere =
+        archive::around(path).map(|archive| Walk::of(archive).files).unwrap_or_default();
+    let elsewhere: Vec<_> = everywhere.iter().filter_map(|file| snapshot_in_use(file)).collect();
+    let files = archive::files_below(path);
     let why = if !elsewhere.is_empty() {
         format!(
             "the archive has no snapshot with this path; name one of these: {}",
             listed(&elsewhere)
         )
-    } else if archive::member(&path.join("state.bin")).is_some() {
+    } else if tree::is_file(&path.join(layout::RAFT_STATE)) {
         format!("this is {}", file_type::RAFT_ARCHIVE)
-    } else if members.is_empty() {
+    } else if files.is_empty() {
         "the archive has no files here".to_owned()
     } else {
-        let files: Vec<_> = members.into_iter().map(|(path, _)| path).collect();
         format!("the archive has no snapshot, or only backups; its files are {}", listed(&files))
     };
-    Err(Failure::told(format!("{}: {why}", shown_path(path.as_os_str()))))
+    Failure::at(path, why)
 }
 
-fn snapshots_below(directory: &Path) -> Vec<PathBuf> {
-    let snapshots = files_below(directory).filter_map(|(path, member)| {
-        in_use(&path, |path| matches!(member, Member::Snapshot(_)) || layout::is_agents(path))
-    });
-    snapshots.collect()
-}
-
-/// Returns the files in a directory of an archive, without the undo data of `recover`.
-fn files_below(directory: &Path) -> impl Iterator<Item = (PathBuf, Member)> {
-    archive::members_below(directory).into_iter().filter(move |(path, _)| {
-        !path.ancestors().take_while(|above| *above != directory).any(layout::is_undo_data)
-    })
-}
-
-/// Returns the path unless it is that of a backup or of another kind of file.
-///
-/// For the remains of an interrupted compaction, it returns the missing snapshot, whose error explains them.
-fn in_use(path: &Path, is_snapshot: impl Fn(&Path) -> bool) -> Option<PathBuf> {
-    let original = path.with_extension("");
-    if path.extension().is_some_and(|extension| extension == "compact") {
-        return (is_snapshot(&original) && !archive::is_file(&original)).then_some(original);
-    }
-    let is_backup = layout::is_auxiliary(path) || archive::is_packed_copy(path);
-    (is_snapshot(path) && !is_backup).then(|| path.to_owned())
-}
-
-/// Returns whether a real path is that of a directory or of one above it.
-fn is_above(real: &Path, directory: &Path) -> bool {
-    fs::canonicalize(directory).is_ok_and(|directory| directory.starts_with(real))
-}
-
-fn listed(paths: &[impl AsRef<Path>]) -> String {
+/// Lists the first paths and the number of the others.
+pub fn listed(paths: &[impl AsRef<Path>]) -> String {
     let first = paths.iter().take(MAX_LISTED);
-    let mut shown: Vec<_> = first.map(|path| shown_path(path.as_ref().as_os_str())).collect();
+    let mut shown: Vec<_> = first.map(|path| shown_path(path.as_ref())).collect();
     if paths.len() > MAX_LISTED {
         shown.push(format!("and {} more", paths.len() - MAX_LISTED));
     }

@@ -3,7 +3,7 @@
 //! Tokens are never taken from it: the agent's own tokens have more rights than a guard needs.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use agent_client::http::Options;
 use cluster_recovery::Product;
@@ -37,7 +37,7 @@ impl Config {
 
     /// Reads the first of the usual places that has settings.
     pub(crate) fn find(product: Product) -> Result<Option<Self>, Failure> {
-        for path in usual_configs(product).into_iter().filter(|path| Path::new(path).exists()) {
+        for path in usual_configs(product) {
             let settings = Settings::read(&[path.into()]).map_err(Failure::new)?;
             if settings != Settings::default() {
                 return Ok(Some(Self { product, settings }));
@@ -178,7 +178,7 @@ mod tests {
     fn the_address_is_that_of_the_configuration() {
         let address = |product, text: &str, prefers_https| {
             let mut settings = Settings::default();
-            settings.add(Path::new("a.hcl"), text.as_bytes()).unwrap();
+            settings.add("a.hcl".as_ref(), text.as_bytes()).unwrap();
             Config { product, settings }.address(prefers_https).unwrap_or_else(|why| why)
         };
         let check = |product, text: &str, expect: &str| {

@@ -5,8 +5,8 @@
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
-use serfsnap_files::archive;
 use serfsnap_files::shell::Command;
+use serfsnap_files::{archive, layout, tree};
 
 /// The maximum number of directories in a command. A cluster has at most seven voters in practice.
 const MAX_DIRECTORIES: usize = 20;
@@ -27,16 +27,14 @@ pub fn doctor_command<'a>(snapshots: impl Iterator<Item = &'a Path>) -> Option<C
 
 /// Returns the data directory of a server, from `DIR/serf/local.snapshot` or `DIR/server/serf/snapshot`.
 pub(crate) fn data_directory(snapshot: &Path) -> Option<PathBuf> {
-    let is_nomad = match snapshot.file_name()?.to_str()? {
-        "local.snapshot" | "remote.snapshot" => false,
-        "snapshot" => true,
-        _ => return None,
-    };
-    let beside = leave(&above(snapshot), "serf")?;
-    if !archive::can_be_named(snapshot) || !archive::has_directory(&beside.join("raft")) {
+    if !layout::is_usual(snapshot) {
         return None;
     }
-    if is_nomad { leave(&beside, "server") } else { Some(beside) }
+    let beside = leave(&above(snapshot), layout::SERF)?;
+    if !archive::can_be_named(snapshot) || !tree::is_folder(&beside.join(layout::RAFT)) {
+        return None;
+    }
+    if layout::is_consuls(snapshot) { Some(beside) } else { leave(&beside, layout::SERVER) }
 }
 
 /// Returns the directory above one with this name. Paths such as `.` do not show their name, so they count as well.

@@ -9,6 +9,7 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 
 use serfsnap_files::failure::Failure;
+use serfsnap_files::layout;
 use serfsnap_files::limits::{ROW_BYTES, bytes_to_limit, check_memory_for_nodes};
 use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::progress::Progress;
@@ -16,7 +17,6 @@ use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::reading::Reading;
 use serfsnap_files::snapshot::rules::{Reader, Rules};
 use serfsnap_files::snapshot::subject::Subject;
-use serfsnap_files::{archive, layout};
 use snapshot_engine::{Clocks, Report, State};
 
 use crate::diagnosis::outlook;
@@ -122,14 +122,15 @@ fn read_one(
     rules: Rules,
     gather: impl Fn(&State) -> (Ids, Ids),
 ) -> Result<Option<Facts>, Failure> {
-    // Serf's library reads any file. With our reader, `open` refuses files from directories that are no snapshots.
-    let reader = if source.found { Reader::Ours } else { rules.reader };
-    let opened = Input::open(source.path.as_os_str(), reader);
-    // Data directories contain many other files.
+    // A directory has many other files, but one with the name of an agent's snapshot must be one.
     let may_skip = source.found && !layout::is_agents(&source.path);
-    let mut input = match opened {
-        Err(_) if may_skip && is_readable(&source.path) => return Ok(None),
-        opened => opened?,
+    let mut input = if may_skip {
+        let Some(input) = Input::open_if_snapshot(&source.path)? else { return Ok(None) };
+        input
+    } else {
+        // Serf's library reads any file, which only a file on the command line deserves.
+        let reader = if source.found { Reader::Ours } else { rules.reader };
+        Input::open(source.path.as_os_str(), reader)?
     };
     input.silence();
     let head: Vec<u8> = input.first(HEAD)?.into();
@@ -167,11 +168,6 @@ fn read_one(
         is_regular: input.is_regular(),
         report: reading.report,
     }))
-}
-
-/// Returns whether the file can be opened, which means that it was refused because of its content.
-fn is_readable(path: &Path) -> bool {
-    archive::member(path).is_some() || std::fs::File::open(path).is_ok()
 }
 
 /// Returns whether a file from a directory is probably a snapshot: it has records or a seal, or the name says so.

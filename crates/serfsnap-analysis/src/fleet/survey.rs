@@ -43,7 +43,7 @@ impl Survey {
         assumptions: Assumptions,
         client: Option<&Client>,
     ) -> Result<Self, Failure> {
-        let sources = Sources::new(paths)?;
+        let sources = Sources::new(paths);
         let shared = SharedByPool::new(sources.files.iter().map(|source| source.path.as_path()));
         let readings =
             read::read(&sources.files, &shared, assumptions.rules, assumptions.with_failed);

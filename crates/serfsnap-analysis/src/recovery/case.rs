@@ -2,19 +2,18 @@
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use cluster_recovery::{Action, Circumstances, Facts, Member, Plan, Step, Verdict};
-use serfsnap_files::archive;
 use serfsnap_files::failure::{CODE, Failure};
 use serfsnap_files::lists::address_map::{Map, moves};
 use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::format::Format;
 use serfsnap_files::output::time::now;
 use serfsnap_files::shell::Command;
+use serfsnap_files::{archive, layout, tree};
 
-use super::gather::{Given, directories_and_files, gather};
+use super::gather::{Given, Inputs, gather};
 use super::journal::Journal;
 use super::places::Configs;
 use super::slips::{self, Mapping};
@@ -27,7 +26,7 @@ const RECOVER: &str = "serfsnap recover --yes";
 /// The arguments that `doctor` and `recover` share.
 #[derive(clap::Args)]
 pub struct Arguments {
-    /// Data directories, or files with the output of `serfsnap facts` (default: the agent of this machine)
+    /// Data directories, files with the output of `serfsnap facts`, or folders or archives of either (default: the agent of this machine)
     #[arg(value_name = "DIR")]
     paths: Vec<OsString>,
 
@@ -79,8 +78,8 @@ pub struct Case {
 impl Arguments {
     /// Makes a plan; without paths, one for each agent of this machine. `continues` is for `recover`.
     pub fn cases(&self, continues: bool) -> Result<Vec<Case>, Failure> {
-        let (directories, sheets) = directories_and_files(&self.paths, continues)?;
-        let directories: Vec<_> = directories.iter().map(PathBuf::as_path).collect();
+        let named = Inputs::find(&self.paths, continues)?;
+        let directories: Vec<_> = named.directories.iter().map(PathBuf::as_path).collect();
         let configs = Configs::new(&self.config, &directories)?;
         let maps: Vec<_> = self.map.iter().map(|(_, map)| map.clone()).collect();
         let moves = moves(&maps, self.map_file.as_deref(), true)?;
@@ -94,16 +93,20 @@ impl Arguments {
         let has_map = mapping.is_given();
         let groups = if self.paths.is_empty() {
             let found = configs.directories(!self.config.is_empty())?;
-            found.into_iter().map(|path| vec![PathBuf::into_os_string(path)]).collect()
+            found
+                .into_iter()
+                .map(|path| (vec![path.clone().into()], Inputs::of_directory(path)))
+                .collect()
         } else {
-            vec![self.paths.clone()]
+            vec![(self.paths.clone(), named)]
         };
-        let case = |paths: &Vec<OsString>| {
-            let given = gather(paths, &configs, continues)?;
+        let case = |(paths, inputs): &(Vec<OsString>, Inputs)| {
+            let given = gather(inputs, &configs, continues)?;
             let (plan, unseen, is_begun) = self.plan(&given, &mapping, continues);
             let (doctor, recover) =
-                (self.command("serfsnap doctor", paths), self.recover_command(paths));
-            let recover_elsewhere = sheets.iter().fold(self.with_choices(RECOVER), Command::file);
+                (self.command("serfsnap doctor", paths), self.recover_command(paths, inputs));
+            let recover_elsewhere =
+                inputs.arguments_with_facts.iter().fold(self.with_choices(RECOVER), Command::file);
             Ok(Case {
                 given,
                 plan,
@@ -167,8 +170,8 @@ impl Arguments {
     }
 
     /// Returns the command that carries out the plan. It needs the real directories in place of an archive.
-    fn recover_command(&self, paths: &[OsString]) -> Command {
-        if paths.iter().any(|path| archive::on(Path::new(path)).is_some()) {
+    fn recover_command(&self, paths: &[OsString], inputs: &Inputs) -> Command {
+        if inputs.directories.iter().any(|directory| archive::contains(directory)) {
             return self.command(RECOVER, &[]).directories();
         }
         self.command(RECOVER, paths)
@@ -196,14 +199,10 @@ impl Case {
         let directory = |path: &Path| data_directory(path).unwrap_or_else(|| path.to_owned());
         let has_raft = |path: &Path| {
             archive::can_be_named(path)
-                && ["raft", "server/raft"]
-                    .iter()
-                    .any(|raft| archive::has_directory(&path.join(raft)))
+                && layout::RAFT_FOLDERS.iter().any(|raft| tree::is_folder(&path.join(raft)))
         };
-        let is_wiped =
-            |path: &Path| fs::read_dir(path).is_ok_and(|mut entries| entries.next().is_none());
         let found: BTreeSet<_> =
-            paths.map(directory).filter(|path| has_raft(path) || is_wiped(path)).collect();
+            paths.map(directory).filter(|path| has_raft(path) || tree::is_wiped(path)).collect();
         if !found.iter().any(|path| has_raft(path)) {
             return None;
         }

@@ -1,31 +1,30 @@
 //! Turns the arguments into facts: of directories on this machine, and from files for those on others.
 
 use std::collections::HashSet;
-use std::ffi::{OsStr, OsString};
-use std::fs::File;
+use std::ffi::OsString;
 use std::io::{self, BufRead, Read};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
-use cluster_recovery::read::{self, DirectoryError, Settings};
+use cluster_recovery::read::{self, DirectoryError, FileKind, Settings};
 use cluster_recovery::{Facts, Product};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use serfsnap_files::archive;
 use serfsnap_files::failure::Failure;
-use serfsnap_files::layout::{JOURNAL, UNDO_FOLDER};
 use serfsnap_files::limits::check_memory_to_parse;
 use serfsnap_files::lists::facts;
+use serfsnap_files::locate::{self, Agents};
 use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::progress::Progress;
 use serfsnap_files::output::time::now;
 use serfsnap_files::snapshot::input::why_not_open;
 use serfsnap_files::system::files::canonicalize;
+use serfsnap_files::{archive, layout, tree};
 
 use super::journal::Journal;
+use super::long_lists;
 use super::places::Configs;
 use super::snapshot::{self, Snapshot};
-use super::{long_lists, packed};
 use crate::fleet::map_in_parallel;
 
 /// The version of the JSON of `facts`. Another one is refused, because a plan must know all facts.
@@ -36,6 +35,41 @@ const MAX_SERVERS: usize = 9;
 
 /// The maximum length of a line of facts that is parsed alone, which is enough for 100,000 nodes.
 const MAX_LINE_BYTES: u64 = 8 * 1024 * 1024;
+
+/// The data directories and the files of facts that the arguments name.
+#[derive(Default)]
+pub(super) struct Inputs {
+    pub(super) directories: Vec<PathBuf>,
+    files: Vec<PathBuf>,
+    /// The arguments that have given the files.
+    pub(super) arguments_with_facts: Vec<OsString>,
+}
+
+impl Inputs {
+    /// Searches the arguments. `recover` takes facts from an archive, but no directories.
+    pub(super) fn find(arguments: &[OsString], is_for_recover: bool) -> Result<Self, Failure> {
+        let mut inputs = Self::default();
+        for argument in arguments {
+            let path = Path::new(argument);
+            match locate::agents(path)? {
+                Agents::Directories(_) if is_for_recover && archive::contains(path) => {
+                    let why = "an archive cannot be changed; name the agents' data directories, or unpack it first";
+                    return Err(Failure::at(path, why));
+                }
+                Agents::Directories(directories) => inputs.directories.extend(directories),
+                Agents::Facts(files) => {
+                    inputs.files.extend(files);
+                    inputs.arguments_with_facts.push(argument.clone());
+                }
+            }
+        }
+        Ok(inputs)
+    }
+
+    pub(super) fn of_directory(directory: PathBuf) -> Self {
+        Self { directories: vec![directory], ..Self::default() }
+    }
+}
 
 /// An agent that the command line names.
 pub struct Given {
@@ -82,14 +116,14 @@ impl Sheet {
 /// Reads directories, archives of them, and files of facts. Facts of a directory on this machine must still be true.
 ///
 /// With `continues`, they may also be from before a recovery that has changed the directory.
-pub fn gather(
-    paths: &[OsString],
+pub(super) fn gather(
+    inputs: &Inputs,
     configs: &Configs,
     continues: bool,
 ) -> Result<Vec<Given>, Failure> {
-    let (named, files) = directories_and_files(paths, continues)?;
+    let Inputs { directories: named, files, .. } = inputs;
     let mut all = Vec::new();
-    let read = read_all(&files, |file| size_bytes(Path::new(file)), |file| sheets(file))?;
+    let read = read_all(files, |file| tree::size_bytes(file), |file| sheets(file))?;
     for (file, sheets) in files.iter().zip(read) {
         for Sheet { facts, time, .. } in sheets {
             let label = shown_path(file);
@@ -206,39 +240,9 @@ fn read_all<T: Sync, R: Send>(
     map_in_parallel(items, read).into_iter().collect()
 }
 
-/// Returns the size of the gossip snapshot in a directory, for the progress bar.
+/// Returns the size of the gossip snapshots in a directory, for the progress bar.
 fn snapshot_bytes(directory: &Path) -> u64 {
-    let names = ["serf/local.snapshot", "serf/snapshot", "server/serf/snapshot"];
-    names.iter().map(|name| size_bytes(&directory.join(name))).sum()
-}
-
-/// Returns the size of a file, for the progress bar. An error is reported when the file is read.
-fn size_bytes(file: &Path) -> u64 {
-    file.metadata().map_or(0, |metadata| metadata.len())
-}
-
-/// Separates the directories, also those in archives, from the other arguments. `recover` takes no archives.
-pub(super) fn directories_and_files(
-    paths: &[OsString],
-    is_for_recover: bool,
-) -> Result<(Vec<PathBuf>, Vec<&OsString>), Failure> {
-    let (mut directories, mut files) = (Vec::new(), Vec::new());
-    for argument in paths {
-        let path = Path::new(argument);
-        if path.is_dir() {
-            directories.push(path.to_owned());
-        } else if is_for_recover && archive::on(path).is_some() {
-            return Err(Failure::told(format!(
-                "{}: an archive cannot be changed; name the agents' data directories, or unpack it first",
-                shown_path(argument)
-            )));
-        } else if let Some(packed) = packed::directories(path)? {
-            directories.extend(packed);
-        } else {
-            files.push(argument);
-        }
-    }
-    Ok((directories, files))
+    layout::SNAPSHOTS.iter().map(|name| tree::size_bytes(&directory.join(name))).sum()
 }
 
 /// Reads a directory. Without `settings`, what they would show is taken from `earlier` facts.
@@ -248,18 +252,9 @@ pub fn directory(
     earlier: Option<&Facts>,
 ) -> Result<Given, Failure> {
     let label = shown_path(path.as_os_str());
-    let is_packed = archive::is_directory(path);
-    if !is_packed && archive::on(path).is_some() {
-        return Err(Failure::told(format!(
-            "{label}: facts are those of a directory on this machine; `doctor` takes an archive itself"
-        )));
-    }
-    let mut facts = read::directory_in(packed::files(path), path, settings).map_err(|error| {
+    let mut facts = read::directory_in(tree::of(path), path, settings).map_err(|error| {
         Failure::told(match error {
-            DirectoryError::Io { path, source } if is_packed => {
-                format!("{}: {source}", shown_path(path.as_os_str()))
-            }
-            DirectoryError::Io { path, source } => why_not_open(path.as_os_str(), &source),
+            DirectoryError::Io { path, source } => return tree::failure(&path, source),
             DirectoryError::NoAgent => {
                 format!("{label}: not a data directory: {error}; name the agent's data_dir")
             }
@@ -277,13 +272,13 @@ pub fn directory(
         facts.product = facts.product.or(earlier.product);
         facts.is_server = earlier.is_server;
     }
-    let mut journal = if is_packed { packed_journal(path)? } else { Journal::newest(path)? };
+    let mut journal = Journal::newest(path)?;
     if let Some(journal) = &mut journal {
         super::undo_record::refuse_if_interrupted(journal)?;
         journal.after.iter_mut().chain([&mut journal.before]).for_each(long_lists::pack);
         journal.complete(&mut facts);
     }
-    add_gossip(&mut facts, path, is_packed)?;
+    add_gossip(&mut facts, path)?;
     let (journal, past) = match journal {
         Some(journal) if !journal.explains(&facts) => (None, Some(journal)),
         journal => (journal, None),
@@ -301,12 +296,12 @@ pub fn directory(
 }
 
 /// Adds what the gossip snapshots of a directory show.
-fn add_gossip(facts: &mut Facts, directory: &Path, is_packed: bool) -> Result<(), Failure> {
+fn add_gossip(facts: &mut Facts, directory: &Path) -> Result<(), Failure> {
     let Some(product) = facts.product else { return Ok(()) };
     let mut read = |name: &str| {
         let is_lan = name != Product::WAN_SNAPSHOT;
         let name = facts.path(product, name);
-        let snapshot = gossip(&directory.join(&name), is_packed, facts, is_lan)?;
+        let snapshot = gossip(&directory.join(&name), facts, is_lan)?;
         if snapshot.is_poisoned {
             let text = format!("{name} has a poisoned clock; `serfsnap check` shows the fix");
             facts.warnings.push(text);
@@ -321,47 +316,20 @@ fn add_gossip(facts: &mut Facts, directory: &Path, is_packed: bool) -> Result<()
 }
 
 /// Reads a snapshot. A missing one is empty.
-fn gossip(file: &Path, is_packed: bool, facts: &Facts, is_lan: bool) -> Result<Snapshot, Failure> {
-    let empty = || snapshot::read(io::empty(), facts, is_lan);
-    if is_packed {
-        let read = packed::open(file)
-            .and_then(|found| found.map_or_else(empty, |it| snapshot::read(it, facts, is_lan)));
-        return read
-            .map_err(|why| Failure::told(format!("{}: {why}", shown_path(file.as_os_str()))));
-    }
-    let read = if file.is_file() {
-        File::open(file).and_then(|file| snapshot::read(file, facts, is_lan))
-    } else {
-        file.try_exists().and_then(|_| empty())
+fn gossip(file: &Path, facts: &Facts, is_lan: bool) -> Result<Snapshot, Failure> {
+    let read = match tree::of(file).kind(file) {
+        Ok(FileKind::File) => tree::open(file).and_then(|file| snapshot::read(file, facts, is_lan)),
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+        Ok(_) | Err(_) => snapshot::read(io::empty(), facts, is_lan),
     };
-    read.map_err(|error| Failure::told(why_not_open(file.as_os_str(), &error)))
-}
-
-/// Reads the newest journal of a directory in an archive.
-fn packed_journal(directory: &Path) -> Result<Option<Journal>, Failure> {
-    let all = directory.join(UNDO_FOLDER);
-    let is_journal =
-        |path: &PathBuf| path.ends_with(JOURNAL) && path.ancestors().nth(2) == Some(&all);
-    let Some(path) = archive::entries_below(&all).into_iter().filter(is_journal).max() else {
-        return Ok(None);
-    };
-    let read = || -> io::Result<Journal> {
-        let file = packed::open(&path)?.ok_or(io::ErrorKind::NotFound)?;
-        Ok(serde_json::from_reader(io::BufReader::new(file))?)
-    };
-    let journal = read().map_err(|why| {
-        let shown = shown_path(path.as_os_str());
-        Failure::told(format!("{shown}: cannot read the record of an earlier recovery: {why}"))
-    })?;
-    Ok(Some(Journal { folder: path.with_file_name(""), ..journal }))
+    read.map_err(|error| tree::failure(file, error))
 }
 
 /// Reads a file with the output of `facts`, of one machine or of several.
-fn sheets(path: &OsStr) -> Result<Vec<Sheet>, Failure> {
+fn sheets(path: &Path) -> Result<Vec<Sheet>, Failure> {
     if let Some(sheets) = unchanged_sheets(path) {
         return Ok(sheets);
     }
-    let path = Path::new(path);
     facts::read(path, |value| match value.get("serfsnap_facts").and_then(Value::as_u64) {
         Some(VERSION) => serde_json::from_value(value).map(Sheet::packed).map_err(|why| {
             Failure::at(path, format!("damaged facts: {why}; run `serfsnap facts` again"))
@@ -377,12 +345,12 @@ fn sheets(path: &OsStr) -> Result<Vec<Sheet>, Failure> {
 /// Reads a file that has nothing but lines as `facts` prints them, in the memory for one line.
 ///
 /// Returns `None` for any other file, and after any error. The caller then reads it again, and reports what is wrong.
-fn unchanged_sheets(path: &OsStr) -> Option<Vec<Sheet>> {
+fn unchanged_sheets(path: &Path) -> Option<Vec<Sheet>> {
     // A pipe cannot be read again.
-    if path == "-" || !Path::new(path).is_file() {
+    if path == Path::new("-") || !tree::is_file(path) {
         return None;
     }
-    let mut file = io::BufReader::new(File::open(path).ok()?);
+    let mut file = io::BufReader::new(tree::open(path).ok()?);
     let (mut sheets, mut line) = (Vec::new(), Vec::new());
     while file.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', &mut line).ok()? > 0 {
         check_memory_to_parse(&line).ok()?;
@@ -400,8 +368,7 @@ fn host() -> Result<String, Failure> {
 }
 
 fn absolute(path: &Path) -> Result<String, Failure> {
-    let path =
-        if archive::is_directory(path) { std::path::absolute(path) } else { canonicalize(path) }
-            .map_err(|error| Failure::told(why_not_open(path.as_os_str(), &error)))?;
+    let path = if archive::contains(path) { std::path::absolute(path) } else { canonicalize(path) }
+        .map_err(|error| Failure::told(why_not_open(path.as_os_str(), &error)))?;
     Ok(path.to_string_lossy().into_owned())
 }

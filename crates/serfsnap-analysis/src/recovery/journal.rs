@@ -1,6 +1,5 @@
 //! The record of a recovery in a data directory, from which an interrupted one continues.
 
-use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -9,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use serfsnap_files::failure::Failure;
 use serfsnap_files::layout::{JOURNAL, UNDO_FOLDER};
 use serfsnap_files::output::escape::shown_path;
+use serfsnap_files::tree;
 
 /// The newest recovery of a directory.
 #[derive(Clone, Serialize, Deserialize)]
@@ -38,14 +38,13 @@ impl Journal {
                 "{shown}: cannot read the record of an earlier recovery: {error}"
             ))
         };
-        let entries = fs::read_dir(&all).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-        let folders = match entries {
+        let folders = match tree::entries(&all) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             entries => entries.map_err(|error| failed(&all, &error))?,
         };
-        let journals = folders.iter().map(|entry| entry.path().join(JOURNAL));
-        let Some(path) = journals.filter(|path| path.is_file()).max() else { return Ok(None) };
-        let file = fs::File::open(&path).map_err(|error| failed(&path, &error))?;
+        let journals = folders.iter().map(|folder| folder.join(JOURNAL));
+        let Some(path) = journals.filter(|path| tree::is_file(path)).max() else { return Ok(None) };
+        let file = tree::open(&path).map_err(|error| failed(&path, &error))?;
         let journal: Self = serde_json::from_reader(io::BufReader::new(file))
             .map_err(|error| failed(&path, &error))?;
         Ok(Some(Self { folder: path.with_file_name(""), ..journal }))

@@ -1,28 +1,15 @@
 //! Finds data directories and their configurations, on the command line and where packages put them.
 
 use std::ffi::OsString;
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use cluster_recovery::Product;
 use cluster_recovery::read::Settings;
-use serfsnap_files::archive;
 use serfsnap_files::failure::Failure;
-use serfsnap_files::layout::usual_configs;
 use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::stdio::complain;
 use serfsnap_files::system::arguments::split_at_equals;
-use serfsnap_files::system::files::canonicalize;
-
-/// The data directories of packages and container images, for agents that get `-data-dir` as a flag.
-const USUAL_DIRECTORIES: [&str; 6] = [
-    "/opt/consul",
-    "/var/lib/consul",
-    "/consul/data",
-    "/opt/nomad/data",
-    "/opt/nomad",
-    "/var/lib/nomad",
-];
+use serfsnap_files::{archive, layout, tree, write};
 
 /// Configurations, each with the directory that it belongs to.
 pub struct Configs(Vec<(PathBuf, Settings)>);
@@ -59,8 +46,9 @@ impl Configs {
             configs.push((directory, read(&paths)?));
         }
         if arguments.is_empty() {
-            let paths = [Product::Consul, Product::Nomad].into_iter().flat_map(usual_configs);
-            configs.extend(paths.filter_map(|path| usual(Path::new(path))));
+            let paths =
+                [Product::Consul, Product::Nomad].into_iter().flat_map(layout::usual_configs);
+            configs.extend(paths.filter_map(usual));
         }
         Ok(Self(configs))
     }
@@ -82,11 +70,8 @@ impl Configs {
 
     /// Returns the data directories of this machine. With `--config`, only that counts.
     pub fn directories(&self, is_explicit: bool) -> Result<Vec<PathBuf>, Failure> {
-        let has_agent = |path: &&Path| {
-            ["node-id", "serf", "server", "client"].iter().any(|name| path.join(name).exists())
-        };
-        let usual =
-            USUAL_DIRECTORIES.iter().map(Path::new).filter(|_| !is_explicit).filter(has_agent);
+        let usual = layout::USUAL_DIRECTORIES.iter().map(Path::new);
+        let usual = usual.filter(|path| !is_explicit && layout::is_in_use(tree::has(path)));
         let configured = self
             .0
             .iter()
@@ -94,10 +79,7 @@ impl Configs {
             .filter(|path| is_explicit || path.is_dir());
         let mut found: Vec<PathBuf> = Vec::new();
         for path in configured.chain(usual) {
-            if !found
-                .iter()
-                .any(|other| is_same(other, path) || is_same(other, &path.join("server")))
-            {
+            if !found.iter().any(|other| is_for(path, other)) {
                 found.push(path.into());
             }
         }
@@ -113,9 +95,6 @@ impl Configs {
 
 /// Reads a configuration that the command line does not name. If it cannot be read, the verdict goes without it.
 fn usual(path: &Path) -> Option<(PathBuf, Settings)> {
-    if !path.exists() {
-        return None;
-    }
     let settings =
         read(&[path.into()]).inspect_err(|why| complain(&format_args!("{why}; it is not used")));
     let settings = settings.ok()?;
@@ -141,10 +120,10 @@ fn last_own_directory(paths: &[PathBuf]) -> Result<PathBuf, Failure> {
 
 /// Returns whether a configuration with the `data_dir` `own` belongs to a directory.
 fn is_for(own: &Path, directory: &Path) -> bool {
-    is_same(own, directory) || is_same(&own.join("server"), directory)
+    is_same(own, directory) || is_same(&own.join(layout::SERVER), directory)
 }
 
+/// Returns whether two paths lead to one directory. In an archive, each has only one path.
 fn is_same(one: &Path, other: &Path) -> bool {
-    archive::is_directory(one) && one == other
-        || fs::metadata(one).is_ok() && canonicalize(one).ok() == canonicalize(other).ok()
+    if archive::contains(one) { one == other } else { write::is_same(one, other) }
 }

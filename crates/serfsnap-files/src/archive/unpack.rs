@@ -12,9 +12,10 @@ use zip::result::ZipError;
 use super::gzip::{Gzip, skip_zeros};
 use super::meter::{Meter, exceeds};
 use super::sparse::Sparse;
-use super::{Member, Members, Stored, Wanted, head};
+use super::{Member, Members, Stored, Wanted, head, is_packed};
 use crate::layout;
 use crate::limits::{ArchiveLimit, Bounded, MIB, MemoryWatch, PACKED_SNAPSHOT};
+use crate::lists::facts;
 use crate::output::escape::shown_name;
 use crate::snapshot::file_type;
 
@@ -276,14 +277,27 @@ impl<'a> Unpacker<'a> {
             return self.store(file).map(Member::State);
         }
         let head = head(file)?;
-        if Format::of(&head).is_some() {
+        let is_agents = layout::is_agents(path);
+        if Format::of(&head).is_some() || (!is_agents && is_packed(&head)) {
             return Ok(Member::Unreadable(NESTED));
         }
-        if !layout::is_agents(path) && !file_type::may_be_snapshot(path, &head) {
-            return Ok(Member::Other);
+        if !is_agents && !file_type::may_be_snapshot(path, &head) {
+            return self.facts_or_other(head, file);
         }
         let file = Bounded::new(Cursor::new(head).chain(file), PACKED_SNAPSHOT);
         self.store(file).map(Member::Snapshot)
+    }
+
+    /// Keeps a file whose `head` has been read if `doctor` runs and it has facts.
+    fn facts_or_other(&mut self, mut head: Vec<u8>, file: &mut impl Read) -> io::Result<Member> {
+        if self.wanted != Wanted::Directories {
+            return Ok(Member::Other);
+        }
+        file.by_ref().take((facts::HEAD_BYTES - head.len()) as u64).read_to_end(&mut head)?;
+        if !facts::are_in(&head) {
+            return Ok(Member::Other);
+        }
+        self.store(Cursor::new(head).chain(file)).map(Member::State)
     }
 
     fn directory(&self) -> Option<Member> {
@@ -298,10 +312,8 @@ impl<'a> Unpacker<'a> {
     /// Returns a member for a link that may lead to the files of an agent. The tasks of Nomad have many others.
     fn link(&self, path: &Path) -> Option<Member> {
         let is_near_top = path.ancestors().take(3).any(|above| above == self.path);
-        let is_of_agent = layout::is_agents(path)
-            || path.ends_with("serf")
-            || path.ends_with("server")
-            || self.is_state(path);
+        let is_of_agent =
+            layout::is_agents(path) || layout::leads_to_snapshots(path) || self.is_state(path);
         (is_near_top || is_of_agent).then_some(Member::Unreadable(LINK))
     }
 

@@ -11,6 +11,7 @@ use std::path::Path;
 use memchr::{memchr, memchr_iter, memmem, memrchr};
 use serde_json::Value;
 
+use super::encoding::Decoder;
 use super::json::{self, Extent};
 use super::source::Whole;
 use super::stream::{Piece, Stream};
@@ -20,16 +21,26 @@ use crate::limits::{self, Bounded, DOCUMENT_BYTES, MIB};
 use crate::output::escape::{count, quoted, shown_path};
 use crate::output::stdio::complain;
 use crate::snapshot::file_type;
+use crate::{archive, tree};
 
 /// Why a file without facts is refused.
 pub const NEITHER: &str = "neither a data directory nor the output of `serfsnap facts`";
 
+/// How much of a file among others is searched for facts. A banner of `ssh` has a few kB.
+pub(crate) const HEAD_BYTES: usize = 64 * 1024;
 /// How `facts` begins its output.
 const START: &[u8] = b"{\"serfsnap_facts\"";
 /// The key that only facts have. Programs that sort keys move it away from the start.
 const KEY: &[u8] = START.split_at(1).1;
 
-/// Reads all facts in a text, in the order of their first lines. Standard error says which lines have none.
+/// Returns whether the first bytes of a file have facts.
+pub(crate) fn are_in(head: &[u8]) -> bool {
+    let mut text = Vec::new();
+    Decoder::Unknown(None).decode(head, true, &mut text);
+    has_key(&text)
+}
+
+/// Reads all facts in a file or a pipe, in the order of their first lines. Standard error says which lines have none.
 ///
 /// Facts that are cut off or damaged are an error, because their agent would be missing without a word.
 pub fn read<T>(
@@ -37,7 +48,7 @@ pub fn read<T>(
     convert: impl Fn(Value) -> Result<T, Failure>,
 ) -> Result<Vec<T>, Failure> {
     let mut reader = Reader { path, convert, found: Vec::new(), skipped: 0, last_skipped: None };
-    for host in reader.sort_by_host(super::file::open(path.as_os_str())?)?.values() {
+    for host in reader.sort_by_host(open(path)?)?.values() {
         reader.read_host(host)?;
     }
     let Reader { mut found, skipped, last_skipped, .. } = reader;
@@ -58,6 +69,16 @@ pub fn read<T>(
     }
     found.sort_by_key(|(line, _)| *line);
     Ok(found.into_iter().map(|(_, facts)| facts).collect())
+}
+
+fn open(path: &Path) -> Result<Box<dyn Read>, Failure> {
+    if let Some(pipe) = archive::take_pipe(path) {
+        Ok(pipe)
+    } else if archive::contains(path) {
+        Ok(tree::open(path).map_err(|error| tree::failure(path, error))?)
+    } else {
+        super::file::open(path.as_os_str())
+    }
 }
 
 struct Reader<'a, T, F> {

@@ -59,6 +59,15 @@ impl Input {
         Ok(input)
     }
 
+    /// Opens a file among others, and returns `None` if it cannot be a snapshot.
+    pub fn open_if_snapshot(path: &Path) -> Result<Option<Self>, Failure> {
+        if archive::member(path).is_some_and(|member| !matches!(member, Member::Snapshot(_))) {
+            return Ok(None);
+        }
+        let input = Self::with(path.as_os_str(), |source| Source::Text(FromUtf16::new(source)))?;
+        Ok(file_type::recognise(&input.head).is_none().then_some(input))
+    }
+
     /// Opens FILE without checking its type.
     pub fn of_any_kind(path: &OsStr) -> Result<Self, Failure> {
         Self::with(path, Source::Raw)
@@ -183,7 +192,7 @@ fn open(path: &OsStr) -> Result<(Box<dyn Read>, Option<u64>), Failure> {
     }
     refuse_empty(path)?;
     let file = files::open(path).map_err(|error| Failure::told(why_not_open(path, &error)))?;
-    // A device of Windows has none.
+    // On Windows, a device such as NUL has no metadata. It is then read like a pipe.
     let metadata = file.metadata().ok();
     metadata.as_ref().map_or(Ok(()), |metadata| refuse_directory(path, metadata))?;
     Ok((Box::new(file), metadata.filter(Metadata::is_file).map(|metadata| metadata.len())))
@@ -261,7 +270,7 @@ pub fn why_not_open(path: &OsStr, error: &io::Error) -> String {
     let mut orphan = path.to_owned();
     orphan.push(".compact");
     let is_missing = files::is_missing(error) || error.kind() == io::ErrorKind::NotADirectory;
-    if is_missing && archive::is_file(Path::new(&orphan)) {
+    if is_missing && crate::tree::is_file(Path::new(&orphan)) {
         let orphan = shown_path(&orphan);
         return format!(
             "{shown}: there is no such file, but an interrupted compaction of Serf has left {orphan}; look at that file \

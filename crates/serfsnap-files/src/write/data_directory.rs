@@ -12,7 +12,7 @@ use snapshot_io::{OsStorage, Storage};
 use super::atomic::{self, not_written, sync_name};
 use super::tree;
 use crate::failure::Failure;
-use crate::layout::{JOURNAL, UNDO_FOLDER};
+use crate::layout::{JOURNAL, UNDO_FOLDER, WRITTEN_FOLDERS};
 use crate::output::escape::shown_path;
 use crate::output::time;
 
@@ -62,8 +62,7 @@ impl DataDirectory {
         let all = path.join(UNDO_FOLDER);
         let model = all.join("lock");
         // A mount point, or a folder from a run with `sudo`, may belong to root although the agent does not run as root.
-        let folders =
-            ["raft", "server/raft", "serf", "server/serf", "server"].map(|name| path.join(name));
+        let folders = WRITTEN_FOLDERS.map(|name| path.join(name));
         let folders = folders.iter().filter(|folder| folder.is_dir());
         let owned =
             folders.min_by_key(|folder| belongs_to_root(folder)).map_or(path, PathBuf::as_path);

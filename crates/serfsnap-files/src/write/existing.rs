@@ -12,36 +12,14 @@ use snapshot_io::{FromUtf16, OsStorage, Storage};
 
 use super::atomic::not_written;
 use crate::failure::Failure;
-use crate::layout::UNDO_FOLDER;
 use crate::output::escape::shown_path;
 use crate::snapshot::input::why_not_open;
 use crate::snapshot::{file_type, serf_crate};
 use crate::system::files::Identity;
+use crate::{layout, tree};
 
 /// How much of a file is examined: enough to get past lost blocks, and for a join list of 30,000 peers.
 const HEAD_BYTES: u64 = 1024 * 1024;
-
-/// A directory with one of these files holds the data of Consul, of a Nomad server or of a Nomad client.
-const LANDMARKS: [&str; 5] =
-    ["node-id", "client-id", "raft/peers.info", "raft/raft.db", "serf/local.snapshot"];
-
-/// The files and directories of the agent in a data directory. Operators keep their own files there, too.
-const DATA: [&str; 14] = [
-    "acl-tokens.json",
-    "auto-config.json",
-    "checkpoint-signature",
-    "checks",
-    "client-id",
-    "keystore",
-    "node-id",
-    "raft",
-    "secret-id",
-    "serf.keyring",
-    UNDO_FOLDER,
-    "server_metadata.json",
-    "services",
-    "state.db",
-];
 
 /// What is at a path that a command is about to write.
 pub(super) struct Existing {
@@ -108,22 +86,22 @@ pub fn is_same(one: &Path, other: &Path) -> bool {
 
 fn by_place(path: &Path) -> Option<Role> {
     let is_any = |names: [&str; 2]| names.iter().any(|name| path.ends_with(name));
-    if is_any(["serf/local.snapshot", "serf/remote.snapshot"]) {
+    if is_any([layout::LAN_SNAPSHOT, layout::WAN_SNAPSHOT]) {
         return Some(Role::Snapshot);
     }
-    if is_any(["serf/local.keyring", "serf/remote.keyring"]) {
+    if is_any([layout::LAN_KEYRING, layout::WAN_KEYRING]) {
         return Some(Role::Keyring);
     }
     // A directory before `..` does not contain the file.
     let entries = path.ancestors().take_while(|entry| entry.file_name().is_some());
     entries.filter_map(Path::parent).find_map(|directory| {
         let below = path.strip_prefix(directory).ok()?;
-        let role = if below == Path::new("serf/snapshot") {
+        let role = if below == Path::new(layout::NOMAD_SNAPSHOT) {
             Role::Snapshot
         } else {
-            DATA.iter().any(|name| below.starts_with(name)).then_some(Role::Data)?
+            layout::is_data(below).then_some(Role::Data)?
         };
-        LANDMARKS.iter().any(|name| directory.join(name).exists()).then_some(role)
+        layout::may_have_data(tree::has(directory)).then_some(role)
     })
 }
 

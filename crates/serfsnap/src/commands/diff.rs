@@ -27,7 +27,7 @@ pub(crate) struct Args {
     /// The first snapshot, usually the older one; one of the two may be `-` for standard input
     a: OsString,
 
-    /// The second snapshot; both may be compressed, or be given as ARCHIVE/PATH
+    /// The second snapshot; each may also be a data directory or an archive
     b: OsString,
 
     #[command(flatten)]
@@ -54,7 +54,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
         return Err(Failure::told("both files are `-`, but there is one standard input; name one"));
     }
     let read = |argument| {
-        let path = locate::only(argument)?.into_os_string();
+        let path = locate::of_agent(argument)?.into_os_string();
         let reading = Reading::new(&mut Input::open(&path, args.rules.reader)?, args.rules)?;
         Ok::<_, Failure>((path, reading.state))
     };

@@ -28,6 +28,8 @@ Examples:
   serfsnap doctor
       Find the agent of this machine, and judge its directory.
   serfsnap doctor s1/ s2/ s3/
+  serfsnap doctor backup/
+      Judge all data directories in a folder or an archive.
   for host in s1 s2 s3; do ssh $host sudo serfsnap facts > $host.json; done; serfsnap doctor s?.json
   serfsnap doctor --map 10.0.1.0/24=10.0.2.0/24 s1/ s2/ s3/
       Judge servers that will start in another network.

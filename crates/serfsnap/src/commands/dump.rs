@@ -29,7 +29,7 @@ use crate::commands::dump::fields::{Fields, Parts, body};
 #[derive(clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// The snapshot, also compressed or as ARCHIVE/PATH; `-` is standard input
+    /// The snapshot, a data directory or an archive; `-` is standard input
     file: OsString,
 
     #[command(flatten)]
@@ -51,7 +51,7 @@ Examples:
 Exit codes: 0 for any readable file, 2 if the file cannot be read.";
 
 pub(crate) fn run(args: &Args) -> Outcome {
-    let file = locate::only(&args.file)?.into_os_string();
+    let file = locate::of_agent(&args.file)?.into_os_string();
     let mut input = Input::open(&file, args.rules.reader)?;
     let mut printer = Printer::new(args.format);
     if printer.out.width.is_some() {

@@ -41,7 +41,7 @@ use snapshot_format::Name;
 #[derive(clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// The snapshot, also compressed or as ARCHIVE/PATH; `-` is standard input; NODE=FILE names the node that it belongs to
+    /// The snapshot, a data directory or an archive; `-` is standard input; NODE=FILE names the node that it belongs to
     file: OsString,
 
     /// Output format
@@ -80,7 +80,8 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let subject = Subject::new(&args.file);
     let destination = Output::new(&args.output, Generated::Export)?;
     destination.refuse_input(subject.path)?;
-    let path = locate::only(subject.path)?;
+    let path = locate::of_agent(subject.path)?;
+    destination.refuse_input(&path)?;
     let subject = Subject { path: &path, ..subject };
     let mut input = Input::open(subject.path(), args.rules.reader)?;
     let reading = Reading::new(&mut input, args.rules)?;

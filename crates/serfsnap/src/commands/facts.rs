@@ -6,7 +6,9 @@ use std::path::{Path, PathBuf};
 
 use serfsnap_analysis::recovery::gather::{self, Sheet};
 use serfsnap_analysis::recovery::places::Configs;
+use serfsnap_files::archive;
 use serfsnap_files::failure::{Failure, Outcome, printed};
+use serfsnap_files::locate::{self, Agents};
 use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::json;
 use serfsnap_files::output::stdio::Out;
@@ -35,14 +37,14 @@ Examples:
 Exit codes: 0 printed, also for damaged files; 2 the directory cannot be read.";
 
 pub(crate) fn run(args: &Args) -> Outcome {
-    let named: Vec<&Path> = args.directory.iter().map(PathBuf::as_path).collect();
-    let configs = Configs::new(&args.config, &named)?;
-    let found = match &args.directory {
-        Some(directory) => vec![directory.clone()],
+    let named = args.directory.as_deref().map(only_directory).transpose()?;
+    let configs = Configs::new(&args.config, named.as_deref().as_slice())?;
+    let found = match named {
+        Some(directory) => vec![directory],
         None => configs.directories(!args.config.is_empty())?,
     };
     let [path] = found.as_slice() else {
-        let found: Vec<_> = found.iter().map(|path| shown_path(path.as_os_str())).collect();
+        let found: Vec<_> = found.iter().map(shown_path).collect();
         return Err(Failure::told(format!(
             "this machine has several agents; name {}",
             found.join(" or ")
@@ -54,4 +56,30 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let facts = unfinished.map_or(given.facts, |journal| journal.before);
     let mut out = Out::new();
     printed(json::line(&mut out, &Sheet::new(&facts)).and_then(|()| out.flush()), 0)
+}
+
+/// Returns the data directory at or below a path.
+fn only_directory(path: &Path) -> Result<PathBuf, Failure> {
+    if archive::on(path).is_some() {
+        let why =
+            "facts are those of a directory on this machine; `doctor` takes an archive itself";
+        return Err(Failure::at(path, why));
+    }
+    // Reading any other path as a directory gives the error for it.
+    let Some(Agents::Directories(found)) =
+        path.is_dir().then(|| locate::agents(path)).transpose()?
+    else {
+        return Ok(path.to_owned());
+    };
+    match found.as_slice() {
+        [only] => Ok(only.clone()),
+        _ => Err(Failure::at(
+            path,
+            format!(
+                "it has {} data directories; name one: {}",
+                found.len(),
+                locate::listed(&found)
+            ),
+        )),
+    }
 }

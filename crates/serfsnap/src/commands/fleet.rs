@@ -29,7 +29,7 @@ use serfsnap_files::snapshot::rules::Rules;
 #[derive(clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// Snapshots, or directories with snapshots; NODE=PATH names the owner of a file
+    /// Snapshots, or directories or archives with snapshots; NODE=PATH names the owner of a file
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<OsString>,
 

@@ -6,11 +6,13 @@ mod tail;
 mod wait;
 
 use std::ffi::OsString;
+use std::path::Path;
 use std::time::Duration;
 
 use serfsnap_analysis::state::difference::{ClockChange, Difference};
 use serfsnap_files::failure::{Failure, Outcome};
 use serfsnap_files::lists::units;
+use serfsnap_files::locate;
 use serfsnap_files::output::time::now;
 use serfsnap_files::snapshot::rules::Rules;
 use serfsnap_files::system::signals::Signals;
@@ -33,7 +35,7 @@ use crate::commands::follow::wait::{Next, Wait};
 #[derive(clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// The snapshot; `-` is standard input, which is read from its start to its end
+    /// The snapshot or a data directory; `-` is standard input, which is read from its start to its end
     file: OsString,
 
     /// Also print the current contents of the file as changes
@@ -65,11 +67,14 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let signals = Signals::receive()
         .map_err(|error| Failure::told(format!("signals cannot be received: {error}")))?;
     let signals = signals.or_closed_output();
-    let source = Source::open(&args.file, args.rules.reader, &signals)?;
+    // An archive does not grow, so it is not searched, and `open` refuses it.
+    let is_directory = Path::new(&args.file).is_dir();
+    let file = if is_directory { locate::of_agent(&args.file)?.into() } else { args.file.clone() };
+    let source = Source::open(&file, args.rules.reader, &signals)?;
     let mut follow = Follow {
         args,
         tail: Tail::new(args.rules),
-        printer: Printer::new(args.format, args.file.clone()),
+        printer: Printer::new(args.format, file),
         source,
         missing: 0,
     };

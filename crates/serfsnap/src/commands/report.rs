@@ -18,7 +18,7 @@ use serfsnap_report::{file_page, fleet_page, service};
 /// Write an HTML report about one snapshot or a whole fleet.
 ///
 /// For one file, the page shows what is wrong and how to fix it, how the nodes and clocks changed, which nodes are
-/// flapping, and which bytes are live or damaged. For several files or a directory, it shows the result of `fleet` and
+/// flapping, and which bytes are live or damaged. For several files, it shows the result of `fleet` and
 /// which agents know each other.
 /// If Raft data lies beside the files, the page begins with the verdict of `doctor`.
 /// The page is a single file that needs no network. `report.html#q=web-1` opens it with a search for web-1.
@@ -26,7 +26,7 @@ use serfsnap_report::{file_page, fleet_page, service};
 #[derive(clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// Snapshots, or directories with snapshots; NODE=PATH names the owner of a file
+    /// Snapshots, or directories or archives with snapshots; NODE=PATH names the owner of a file
     #[arg(required = true, value_name = "FILE")]
     files: Vec<OsString>,
 
@@ -55,7 +55,8 @@ pub(crate) fn run(args: &Args) -> Outcome {
     args.files.iter().try_for_each(|file| output.refuse_input(Subject::new(file).path))?;
     let given = args.files.iter().map(|file| Subject::new(file).path);
     let (mut report, case) = if let Some(file) = locate::single(&args.files)? {
-        (file_page::report(file.subject(), args.rules)?, Case::around(given))
+        let file = file.subject();
+        (file_page::report(file, args.rules)?, Case::around(given.chain([file.path])))
     } else {
         let survey = Survey::read(&args.files, args.behaviour.assumptions(args.rules))?;
         let owners = survey.pools.iter().flat_map(|pool| &pool.owners);
