@@ -8,6 +8,7 @@ use agent_client::members::{Member, Status};
 use agent_client::{gossip, raft};
 use cluster_guard::{OwnList, Pool};
 use serfsnap_files::failure::Failure;
+use serfsnap_files::layout;
 use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::stdio::complain;
 use serfsnap_files::output::time::now;
@@ -278,7 +279,9 @@ fn locate_files(info: &mut AgentInfo, given: &Path, pool: Pool) {
     }
     if pool == Pool::Serf {
         info.snapshot = Some(given.to_owned()).filter(|path| path.is_file() || !path.exists());
-    } else if let Some(directory) = given.parent().filter(|directory| directory.ends_with("serf")) {
+    } else if let Some(directory) =
+        given.parent().filter(|directory| directory.ends_with(layout::SERF))
+    {
         info.snapshot = Some(given.to_owned());
         info.data_dir = directory.parent().map(Path::to_owned);
     }

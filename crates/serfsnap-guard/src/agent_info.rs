@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use agent_client::http::{Gossip, RaftServer};
 use agent_client::members::Member;
 use agent_client::{consul, nomad};
+use serfsnap_files::layout;
 use serfsnap_files::system::files::canonicalize;
 
 /// The identity, the files and the settings of the agent. All can change when it restarts.
@@ -35,21 +36,25 @@ pub(crate) struct AgentInfo {
 
 impl AgentInfo {
     pub(crate) fn of_consul(agent: consul::Agent, pool: consul::Pool) -> Result<Self, String> {
-        let (name, file, gossip) = match pool {
-            consul::Pool::Lan => (agent.name, "local", agent.lan),
+        let (name, [snapshot, keyring], gossip) = match pool {
+            consul::Pool::Lan => {
+                (agent.name, [layout::LAN_SNAPSHOT, layout::LAN_KEYRING], agent.lan)
+            }
             consul::Pool::Wan if !agent.is_server => {
                 return Err(format!("{} is no server, so it is not in the WAN pool", agent.name));
             }
-            consul::Pool::Wan => {
-                (format!("{}.{}", agent.name, agent.datacenter), "remote", agent.wan)
-            }
+            consul::Pool::Wan => (
+                format!("{}.{}", agent.name, agent.datacenter),
+                [layout::WAN_SNAPSHOT, layout::WAN_KEYRING],
+                agent.wan,
+            ),
         };
-        let file = |end| Some(agent.data_dir.as_ref()?.join("serf").join(format!("{file}.{end}")));
+        let file = |name: &str| Some(agent.data_dir.as_ref()?.join(name));
         Ok(Self {
             name: name.into_bytes(),
             id: Some(agent.id),
-            snapshot: file("snapshot"),
-            keyring: file("keyring"),
+            snapshot: file(snapshot),
+            keyring: file(keyring),
             data_dir: agent.data_dir,
             is_encrypted: agent.is_encrypted,
             gossip,
@@ -78,10 +83,10 @@ impl AgentInfo {
 
     /// Returns a Nomad server with the settings `data_dir` and `server.data_dir`. The latter does not move the keyring.
     pub(crate) fn nomad_server(data_dir: Option<&Path>, of_server: Option<PathBuf>) -> Self {
-        let usual = data_dir.map(|directory| directory.join("server"));
-        let keyring = usual.as_ref().map(|directory| directory.join("serf.keyring"));
+        let usual = data_dir.map(|directory| directory.join(layout::SERVER));
+        let keyring = usual.as_ref().map(|directory| directory.join(layout::NOMAD_KEYRING));
         let data_dir = of_server.or(usual);
-        let snapshot = data_dir.as_ref().map(|directory| directory.join("serf/snapshot"));
+        let snapshot = data_dir.as_ref().map(|directory| directory.join(layout::NOMAD_SNAPSHOT));
         Self { data_dir, snapshot, keyring, is_server: true, ..Self::default() }
     }
 

@@ -9,7 +9,7 @@ use agent_client::http::Options;
 use cluster_recovery::Product;
 use cluster_recovery::read::Settings;
 use serfsnap_files::failure::Failure;
-use serfsnap_files::layout::usual_configs;
+use serfsnap_files::layout::{CONSUL_API_PORT, NOMAD_API_PORT, usual_configs};
 
 /// The configuration of the guarded agent.
 pub(crate) struct Config {
@@ -55,16 +55,18 @@ impl Config {
     /// An error says why the address is unknown, and what to do.
     pub(crate) fn address(&self, prefers_https: bool) -> Result<String, String> {
         let (scheme, port, keys) = match self.product {
-            Product::Consul => match (self.port("ports.http", 8500), self.port("ports.https", 0)) {
-                (Some(port), https) if !prefers_https || https.is_none() => {
-                    ("http", port, ["addresses.http", "client_addr"])
+            Product::Consul => {
+                match (self.port("ports.http", CONSUL_API_PORT), self.port("ports.https", 0)) {
+                    (Some(port), https) if !prefers_https || https.is_none() => {
+                        ("http", port, ["addresses.http", "client_addr"])
+                    }
+                    (_, Some(port)) => ("https", port, ["addresses.https", "client_addr"]),
+                    _ => return Err(NO_API.to_owned()),
                 }
-                (_, Some(port)) => ("https", port, ["addresses.https", "client_addr"]),
-                _ => return Err(NO_API.to_owned()),
-            },
+            }
             _ => (
                 if self.is_on("tls.http") { "https" } else { "http" },
-                self.port("ports.http", 4646).ok_or(NO_API)?,
+                self.port("ports.http", NOMAD_API_PORT).ok_or(NO_API)?,
                 ["addresses.http", "bind_addr"],
             ),
         };

@@ -10,6 +10,7 @@ use clap::ArgGroup;
 use cluster_recovery::Product;
 use cluster_recovery::read::Settings;
 use serfsnap_files::failure::Failure;
+use serfsnap_files::layout::SERF_RPC_ADDRESS;
 use serfsnap_files::output::stdio::complain;
 
 use super::api::Api;
@@ -27,7 +28,6 @@ const TOKEN_FILE: &str = "SERFSNAP_TOKEN_FILE";
 /// Where `serf` finds its agent.
 const SERF_ADDRESS: &str = "SERF_RPC_ADDR";
 const SERF_KEY: &str = "SERF_RPC_AUTH";
-const SERF_DEFAULT: &str = "127.0.0.1:7373";
 
 /// The agent, and how it is reached.
 #[derive(clap::Args)]
@@ -120,7 +120,7 @@ impl Connection {
         }
         let addr = self.serf.clone().filter(|addr| !addr.is_empty());
         let addr =
-            addr.or_else(|| variable(SERF_ADDRESS)).unwrap_or_else(|| SERF_DEFAULT.to_owned());
+            addr.or_else(|| variable(SERF_ADDRESS)).unwrap_or_else(|| SERF_RPC_ADDRESS.to_owned());
         Ok(Clients {
             api: Api::Serf(Serf::new(addr, variable(SERF_KEY))),
             watch: None,

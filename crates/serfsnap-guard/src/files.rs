@@ -8,6 +8,7 @@ use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 
 use cluster_guard::Files;
+use serfsnap_files::layout;
 use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::time::{modified, unix_millis};
 use snapshot_format::{Record, UnixMillis};
@@ -71,7 +72,9 @@ pub(crate) fn check(info: &AgentInfo) -> Finding {
     let Some(raft) = raft_dir(info) else {
         return Finding::Ok("the guard can read the agent's snapshot".to_owned());
     };
-    if let Err(error) = fs::metadata(&raft).and_then(|_| raft.join("raft.db").try_exists()) {
+    if let Err(error) =
+        fs::metadata(&raft).and_then(|_| raft.with_file_name(layout::RAFT_LOG).try_exists())
+    {
         let what =
             "the guard cannot see whether Raft's data was replaced, so it refuses some joins";
         return failed(what, &raft, error);
@@ -81,7 +84,7 @@ pub(crate) fn check(info: &AgentInfo) -> Finding {
 
 /// Returns the directory with Raft's data. Only a server has one.
 fn raft_dir(info: &AgentInfo) -> Option<PathBuf> {
-    info.data_dir.as_ref().filter(|_| info.is_server).map(|directory| directory.join("raft"))
+    info.data_dir.as_ref().filter(|_| info.is_server).map(|directory| directory.join(layout::RAFT))
 }
 
 fn open_snapshot(path: &Path) -> io::Result<File> {

@@ -11,14 +11,13 @@ use std::path::{Path, PathBuf};
 use agent_client::gossip::{self, State};
 use agent_client::members::{Member, Status};
 use cluster_recovery::read::Settings;
+use serfsnap_files::layout;
 use serfsnap_files::output::escape::shown_path;
 
 use super::agent_info::AgentInfo;
 use super::api::tags;
 use super::keys::Keys;
 
-/// The gossip port of Nomad without configuration.
-const DEFAULT_PORT: u16 = 4648;
 /// A node id has 36 bytes.
 const MAX_ID_BYTES: u64 = 128;
 
@@ -78,14 +77,15 @@ fn configured(config: &Settings) -> AgentInfo {
 
 /// Returns where the gossip port listens. Without an address, it listens on all, and a template cannot be evaluated.
 fn bound(config: &Settings) -> Option<SocketAddr> {
-    let port = config.text("ports.serf").and_then(|port| port.parse().ok()).unwrap_or(DEFAULT_PORT);
+    let port =
+        config.text("ports.serf").and_then(|port| port.parse().ok()).unwrap_or(layout::NOMAD_PORT);
     let host = config.text("addresses.serf").or(config.text("bind_addr")).unwrap_or("0.0.0.0");
     let ip: IpAddr = host.trim_matches(['[', ']']).parse().ok()?;
     Some(SocketAddr::new(if ip.is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { ip }, port))
 }
 
 fn node_id(data_dir: Option<&Path>) -> Result<String, String> {
-    let path = data_dir.ok_or("its configuration has no `data_dir`")?.join("node-id");
+    let path = data_dir.ok_or("its configuration has no `data_dir`")?.join(layout::NODE_ID);
     let mut id = String::new();
     match File::open(&path).and_then(|file| file.take(MAX_ID_BYTES).read_to_string(&mut id)) {
         Ok(_) => Ok(id.trim().to_ascii_lowercase()),

@@ -3,11 +3,9 @@
 use std::net::{IpAddr, SocketAddr};
 
 use serfsnap_files::gossip::resolve;
+use serfsnap_files::layout::LAN_PORT;
 
 use super::connection::ANSWER_TIMEOUT;
-
-/// The LAN gossip port of Consul, for an entry without a port.
-const DEFAULT_PORT: u16 = 8301;
 
 /// Checks the value of `--seed`.
 pub(crate) fn parse(entry: &str) -> Result<String, String> {
@@ -31,7 +29,7 @@ pub(crate) fn split(entry: &str) -> Result<(&str, u16), String> {
         Some((host, port)) if bare.parse::<IpAddr>().is_err() => {
             (host.trim_matches(['[', ']']), port.parse().ok())
         }
-        _ => (bare, Some(DEFAULT_PORT)),
+        _ => (bare, Some(LAN_PORT)),
     };
     let is_name = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
     let is_host = host.parse::<IpAddr>().is_ok() || (!host.is_empty() && host.chars().all(is_name));

@@ -6,6 +6,7 @@
 use std::fmt;
 use std::path::Path;
 
+use serfsnap_files::layout::{self, SnapshotKind};
 use serfsnap_files::output::escape::shown_name;
 use serfsnap_files::shell::Command;
 use serfsnap_files::snapshot::rules::Reader;
@@ -33,17 +34,11 @@ impl Pool {
     ///
     /// Copies often have something before `local.snapshot`, so only the end of the name counts.
     pub fn of_path(path: &Path) -> Option<Self> {
-        let name = path.file_name()?.to_str()?;
-        let name = name.strip_suffix(".gz").unwrap_or(name);
-        if name.ends_with("local.snapshot") {
-            Some(Self::Lan)
-        } else if name.ends_with("remote.snapshot") {
-            Some(Self::Wan)
-        } else if path.ends_with("server/serf/snapshot") {
-            Some(Self::Nomad)
-        } else {
-            None
-        }
+        Some(match layout::snapshot_kind(path)? {
+            SnapshotKind::Lan => Self::Lan,
+            SnapshotKind::Wan => Self::Wan,
+            SnapshotKind::Nomad => Self::Nomad,
+        })
     }
 
     /// Recognises the pool by the port of most nodes.
@@ -64,11 +59,11 @@ impl Pool {
     /// Returns the default gossip port.
     pub(crate) const fn usual_port(&self) -> u16 {
         match self {
-            Self::Lan | Self::Datacenter(_) => 8301,
+            Self::Lan | Self::Datacenter(_) => layout::LAN_PORT,
             Self::Segment(port) => *port,
-            Self::Wan => 8302,
-            Self::Nomad => 4648,
-            Self::Serf => 7946,
+            Self::Wan => layout::WAN_PORT,
+            Self::Nomad => layout::NOMAD_PORT,
+            Self::Serf => layout::SERF_PORT,
         }
     }
 

@@ -12,6 +12,7 @@ use crate::fleet::agent::Agent;
 use crate::fleet::comparison::Fleet;
 use crate::fleet::graph::Graph;
 use crate::fleet::ids::Bits;
+use serfsnap_files::layout;
 
 /// The order in which to start all agents.
 #[derive(Debug, Default)]
@@ -84,8 +85,7 @@ fn group_files(pools: &[Fleet]) -> Vec<Step> {
 
 /// Returns whether the directory belongs to this agent alone, unlike a directory with copies from several agents.
 fn is_in_data_directory(agent: &Agent) -> bool {
-    let name = agent.path.file_name();
-    name.is_some_and(|name| name == "local.snapshot" || name == "remote.snapshot")
+    layout::is_consuls(&agent.path)
 }
 
 /// Returns the address without the port, because ports differ between pools.

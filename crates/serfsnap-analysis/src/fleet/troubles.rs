@@ -2,6 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
+use serfsnap_files::layout;
 use serfsnap_files::output::escape::shown_name;
 use serfsnap_files::shell::Command;
 
@@ -159,9 +160,12 @@ impl Evidence<'_> {
         let (originals, agents): (Vec<_>, Vec<_>) = all.partition(is_original);
         let remove = |agent: &&Agent| {
             // The image also contained the node ID of the Consul agent, which must be unique.
-            let id =
-                agent.path.parent().and_then(|serf| serf.parent()).map(|data| data.join("node-id"));
-            let id = id.filter(|_| agent.path.ends_with("serf/local.snapshot"));
+            let id = agent
+                .path
+                .parent()
+                .and_then(|serf| serf.parent())
+                .map(|data| data.join(layout::NODE_ID));
+            let id = id.filter(|_| agent.path.ends_with(layout::LAN_SNAPSHOT));
             Command::remove([&*agent.path].into_iter().chain(id.as_deref()))
         };
         let names = listed(agents.iter().map(|agent| agent.name.as_slice()));

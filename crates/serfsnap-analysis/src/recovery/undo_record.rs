@@ -4,26 +4,16 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
-use cluster_recovery::{Action, Product};
+use cluster_recovery::Action;
 use serde::{Deserialize, Serialize};
 use serfsnap_files::failure::Failure;
+use serfsnap_files::layout;
 use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::write::{DataDirectory, Kept};
 
 use super::case::Case;
 use super::journal::Journal;
 
-/// The files beside `raft` that a Consul server writes when it runs, and on which its place in the cluster depends.
-const CONSUL_FILES: &[&str] = &[
-    "node-id",
-    "serf/local.keyring",
-    "serf/local.snapshot",
-    "serf/remote.keyring",
-    "serf/remote.snapshot",
-    "server_metadata.json",
-];
-/// The files beside `raft` that a Nomad server writes when it runs.
-const NOMAD_FILES: &[&str] = &["node-id", "keystore", "serf.keyring", "serf/snapshot"];
 /// The maximum size of an `undo.sh` of version 0.2.0, which has one short line for each file.
 const MAX_SCRIPT_BYTES: u64 = 1 << 20;
 
@@ -55,8 +45,8 @@ impl Record {
             });
         let mut others = Vec::new();
         if let Some(product) = case.plan.product.filter(|_| facts.is_server) {
-            let small = if product == Product::Nomad { NOMAD_FILES } else { CONSUL_FILES };
-            let names = small.iter().copied().chain(keeps_logs.then_some("raft"));
+            let small = layout::server_files(product);
+            let names = small.iter().copied().chain(keeps_logs.then_some(layout::RAFT));
             others.extend(names.map(|name| facts.path(product, name)));
         }
         let servers = case.given.iter().map(|given| &given.facts).filter(|other| other.is_server);

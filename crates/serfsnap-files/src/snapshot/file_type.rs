@@ -6,6 +6,7 @@ use std::path::Path;
 use snapshot_format::Record;
 use snapshot_io::FromUtf16;
 
+use crate::layout;
 use crate::snapshot::serf_crate;
 
 /// The number of bytes that are checked.
@@ -176,7 +177,8 @@ fn is_tar(head: &[u8]) -> bool {
 /// Returns whether this is a tar archive whose first file belongs to a Raft snapshot.
 fn is_raft_archive(head: &[u8]) -> bool {
     let name = head.split(|&byte| byte == 0).next().unwrap_or_default();
-    [&b"meta.json"[..], b"state.bin", b"SHA256SUMS"].contains(&name) && is_tar(head)
+    [&b"meta.json"[..], layout::RAFT_STATE.as_bytes(), b"SHA256SUMS"].contains(&name)
+        && is_tar(head)
 }
 
 /// Returns whether these bytes begin a JSON array or object and have no line of a snapshot.

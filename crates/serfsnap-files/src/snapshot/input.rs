@@ -10,6 +10,7 @@ use snapshot_io::FromUtf16;
 
 use crate::archive::{self, Member};
 use crate::failure::Failure;
+use crate::layout;
 use crate::limits::{Bounded, MemoryWatch, PIPED_SNAPSHOT};
 use crate::output::escape::shown_path;
 use crate::output::progress::Progress;
@@ -242,19 +243,11 @@ fn refuse_empty(path: &OsStr) -> Result<(), Failure> {
 }
 
 fn refuse_directory(path: &OsStr, metadata: &Metadata) -> Result<(), Failure> {
-    /// The snapshots of Consul and Nomad, from their data directory or a directory below it.
-    const USUAL: [&str; 6] = [
-        "serf/local.snapshot",
-        "serf/remote.snapshot",
-        "server/serf/snapshot",
-        "local.snapshot",
-        "remote.snapshot",
-        "snapshot",
-    ];
     if !metadata.is_dir() {
         return Ok(());
     }
-    let found = USUAL.iter().map(|usual| Path::new(path).join(usual)).filter(|path| path.is_file());
+    let usual = layout::SNAPSHOTS.iter().chain(&layout::SNAPSHOT_NAMES);
+    let found = usual.map(|usual| Path::new(path).join(usual)).filter(|path| path.is_file());
     let found: Vec<_> = found.map(|path| shown_path(path.as_os_str())).collect();
     let next = if found.is_empty() {
         "name the snapshot in it".to_owned()

@@ -10,6 +10,7 @@ use agent_client::members::Tags;
 use cluster_guard::{Members, Pool, State};
 use cluster_recovery::Log;
 use cluster_recovery::read::{self, RaftError};
+use serfsnap_files::layout;
 use serfsnap_files::output::stdio::complain;
 
 use super::history::History;
@@ -79,7 +80,7 @@ impl Evidence {
         evidence.current = servers(&info.raft_servers);
         if !is_complete {
             let data = info.data_dir.as_deref();
-            if let Some(log) = data.and_then(|data| read_log(&data.join("raft"))) {
+            if let Some(log) = data.and_then(|data| read_log(&data.join(layout::RAFT))) {
                 evidence.add_log(&log);
             }
             if evidence.current.is_empty() {

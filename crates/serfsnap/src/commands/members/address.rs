@@ -8,10 +8,8 @@ use std::time::Duration;
 use agent_client::members::host_port;
 use serfsnap_analysis::diagnosis::peers::host_and_port;
 use serfsnap_files::gossip;
+use serfsnap_files::layout::{LAN_PORT, NOMAD_PORT, SERF_PORT, WAN_PORT};
 use snapshot_format::Addr;
-
-/// The port in examples.
-const CONSUL_PORT: u64 = 8301;
 
 /// A host and a port.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,15 +38,15 @@ impl FromStr for Address {
         if let Some((host, port)) = Addr::new(text.as_bytes()).ok().and_then(host_and_port) {
             return Ok(Self { text: text.to_owned(), host: host.to_owned(), port });
         }
-        let example = host_port(text, CONSUL_PORT);
+        let example = host_port(text, LAN_PORT.into());
         let lacks_port = Addr::new(&example).is_ok_and(|addr| addr.is_dialable());
         Err(if lacks_port {
             format!(
-                "the port is missing: use {} for Consul, or port 8302 for its WAN, 7946 for Serf and 4648 for Nomad",
+                "the port is missing: use {} for Consul, or port {WAN_PORT} for its WAN, {SERF_PORT} for Serf and {NOMAD_PORT} for Nomad",
                 String::from_utf8_lossy(&example)
             )
         } else {
-            format!("expected HOST:PORT, such as 10.0.0.1:{CONSUL_PORT} or [::1]:{CONSUL_PORT}")
+            format!("expected HOST:PORT, such as 10.0.0.1:{LAN_PORT} or [::1]:{LAN_PORT}")
         })
     }
 }
