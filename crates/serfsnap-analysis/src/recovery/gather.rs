@@ -1,8 +1,12 @@
 //! Turns the arguments into facts: of directories on this machine, and from files for those on others.
+//!
+//! [`Inputs::find`] searches the arguments, and [`gather`] reads what it has found. An agent can be given twice, as its
+//! directory and as its facts: in `recover s1.json s2.json s3.json` on s2, the facts show which directory is to change.
 
 use std::collections::HashSet;
 use std::ffi::OsString;
 use std::io::{self, BufRead, Read};
+use std::mem;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
@@ -113,7 +117,7 @@ impl Sheet {
     }
 }
 
-/// Reads directories, archives of them, and files of facts. Facts of a directory on this machine must still be true.
+/// Reads the inputs. Facts of a directory on this machine must still be true.
 ///
 /// With `continues`, they may also be from before a recovery that has changed the directory.
 pub(super) fn gather(
@@ -121,104 +125,132 @@ pub(super) fn gather(
     configs: &Configs,
     continues: bool,
 ) -> Result<Vec<Given>, Failure> {
-    let Inputs { directories: named, files, .. } = inputs;
-    let mut all = Vec::new();
-    let read = read_all(files, |file| tree::size_bytes(file), |file| sheets(file))?;
-    for (file, sheets) in files.iter().zip(read) {
-        for Sheet { facts, time, .. } in sheets {
-            let label = shown_path(file);
-            all.push(Given {
-                label,
-                facts,
-                directory: None,
-                journal: None,
-                past: None,
-                time,
-                has_sheet: true,
-                has_later_sheet: false,
-            });
-        }
-    }
-    let host = host()?;
-    let mut directories: Vec<_> = named.clone();
-    if directories.is_empty() {
-        let here = all.iter().filter(|given| given.facts.host == host);
-        directories.extend(
-            here.map(|given| PathBuf::from(&given.facts.directory)).filter(|path| path.is_dir()),
-        );
-    }
-    let (mut places, mut different) = (HashSet::new(), Vec::new());
-    for path in directories {
-        let place = absolute(&path)?;
-        if places.insert(place.clone()) {
-            let is_here = |facts: &Facts| facts.host == host && facts.directory == place;
-            let sheets: Vec<_> = (0..all.len()).filter(|at| is_here(&all[*at].facts)).collect();
-            different.push((path, sheets));
-        }
-    }
-    let read = read_all(
-        &different,
-        |(path, _)| snapshot_bytes(path),
-        |(path, sheets)| {
-            let sheets = sheets.iter().map(|at| (*at, &all[*at]));
-            directory_of_sheet(path, configs.of(path), sheets, continues)
-        },
+    let mut agents = read_files(&inputs.files)?;
+    let directories = local_directories(&inputs.directories, &agents)?;
+    let found = read_all(
+        &directories,
+        |local| snapshot_bytes(&local.path),
+        |local| local.read(configs.of(&local.path), &agents, continues),
     )?;
-    for (sheet, own) in read {
-        match sheet {
-            Some(at) if named.is_empty() => all[at] = Given { label: all[at].label.clone(), ..own },
-            Some(at) => all[at] = own,
-            None => all.push(own),
-        }
-    }
-    let mut unique: Vec<Given> = Vec::new();
-    for given in all {
-        // A comparison of whole facts can copy them, which is too slow for each pair of a fleet.
-        let is_same = |other: &Facts| {
-            (&other.host, &other.directory) == (&given.facts.host, &given.facts.directory)
-                && other.matches(&given.facts)
+    // A directory takes the place of its facts, so the agents have the same order on every machine.
+    for (described_by, mut own) in found {
+        let Some(at) = described_by else {
+            agents.push(own);
+            continue;
         };
-        if !unique.iter().any(|other| is_same(&other.facts)) {
-            unique.push(given);
+        if inputs.directories.is_empty() {
+            // The operator has named the file, and not the directory.
+            own.label = mem::take(&mut agents[at].label);
         }
+        agents[at] = own;
     }
-    Ok(unique)
+    Ok(without_repeats(agents))
 }
 
-/// Reads a directory, and returns which of the numbered facts with its host name and path describes it.
-///
-/// Several machines can have the same name and path. Then the content decides.
-fn directory_of_sheet<'a>(
-    path: &Path,
-    settings: Option<&Settings>,
-    sheets: impl Iterator<Item = (usize, &'a Given)>,
-    continues: bool,
-) -> Result<(Option<usize>, Given), Failure> {
-    let mut stale = None;
-    for (at, given) in sheets {
-        let mut own = directory(path, settings, Some(&given.facts))?;
-        let is_before = |journal: &Journal| {
-            (continues || journal.after.is_none()) && journal.before.matches(&given.facts)
-        };
-        let is_from_before = own.journal.as_ref().is_some_and(is_before);
-        if own.facts.matches(&given.facts) || is_from_before {
-            own.has_later_sheet = own.journal.is_some() && !is_from_before;
-            // Every machine must judge alike: the age of the facts, and the name if older facts do not show a new one.
-            (own.time, own.has_sheet) = (given.time, true);
-            if given.facts.details.gossip.newcomer.is_none() {
-                own.facts.details.gossip.newcomer = None;
-            }
-            return Ok((Some(at), own));
+/// Reads the agents in files of facts.
+fn read_files(files: &[PathBuf]) -> Result<Vec<Given>, Failure> {
+    let all = read_all(files, |file| tree::size_bytes(file), |file| sheets(file))?;
+    let mut agents = Vec::new();
+    for (file, of_file) in files.iter().zip(all) {
+        agents.extend(of_file.into_iter().map(|Sheet { facts, time, .. }| Given {
+            label: shown_path(file),
+            facts,
+            directory: None,
+            journal: None,
+            past: None,
+            time,
+            has_sheet: true,
+            has_later_sheet: false,
+        }));
+    }
+    Ok(agents)
+}
+
+/// A data directory on this machine, or in an archive.
+struct LocalDirectory {
+    path: PathBuf,
+    /// The positions of the agents from files of facts that have its host name and path.
+    candidates: Vec<usize>,
+}
+
+/// Returns each of the `named` directories once. If none is named, it takes those that the facts of this machine name.
+fn local_directories(
+    named: &[PathBuf],
+    from_files: &[Given],
+) -> Result<Vec<LocalDirectory>, Failure> {
+    let host = host()?;
+    let here = from_files.iter().enumerate().filter(|(_, agent)| agent.facts.host == host);
+    let here: Vec<_> = here.map(|(at, agent)| (at, &agent.facts.directory)).collect();
+    let paths = if named.is_empty() {
+        here.iter().map(|(_, path)| PathBuf::from(path)).filter(|path| path.is_dir()).collect()
+    } else {
+        named.to_vec()
+    };
+    let (mut seen, mut directories) = (HashSet::new(), Vec::new());
+    for path in paths {
+        let place = absolute(&path)?;
+        if seen.insert(place.clone()) {
+            let same = here.iter().filter(|(_, other)| **other == place);
+            directories
+                .push(LocalDirectory { path, candidates: same.map(|(at, _)| *at).collect() });
         }
-        stale = Some(&given.label);
     }
-    match stale {
-        None => Ok((None, directory(path, settings, None)?)),
-        Some(file) => Err(Failure::told(format!(
-            "{file}: these facts no longer match {}; run `serfsnap facts` again on every machine",
-            shown_path(path.as_os_str())
-        ))),
+    Ok(directories)
+}
+
+impl LocalDirectory {
+    /// Reads the directory, and returns it with the position of the agent from a file that describes it.
+    ///
+    /// Several machines can have the same name and path, as containers do. Then the content decides.
+    /// If there are candidates but none matches, they are stale, and another machine would make another plan.
+    fn read(
+        &self,
+        settings: Option<&Settings>,
+        from_files: &[Given],
+        continues: bool,
+    ) -> Result<(Option<usize>, Given), Failure> {
+        for &at in &self.candidates {
+            let described = &from_files[at];
+            let mut own = directory(&self.path, settings, Some(&described.facts))?;
+            // A recovery has changed the directory since, but its journal shows that it began with these facts.
+            let is_from_before = own.journal.as_ref().is_some_and(|journal| {
+                (continues || journal.after.is_none()) && journal.before.matches(&described.facts)
+            });
+            if own.facts.matches(&described.facts) || is_from_before {
+                own.has_later_sheet = own.journal.is_some() && !is_from_before;
+                // Every machine must judge alike: the age of the facts, and the name if older facts do not show a new one.
+                (own.time, own.has_sheet) = (described.time, true);
+                if described.facts.details.gossip.newcomer.is_none() {
+                    own.facts.details.gossip.newcomer = None;
+                }
+                return Ok((Some(at), own));
+            }
+        }
+        let Some(&stale) = self.candidates.last() else {
+            return Ok((None, directory(&self.path, settings, None)?));
+        };
+        Err(Failure::told(format!(
+            "{}: these facts no longer match {}; run `serfsnap facts` again on every machine",
+            from_files[stale].label,
+            shown_path(&self.path)
+        )))
     }
+}
+
+/// Keeps the first of agents with the same facts, as from `all.json s1.json`.
+fn without_repeats(agents: Vec<Given>) -> Vec<Given> {
+    let mut unique: Vec<Given> = Vec::new();
+    for agent in agents {
+        if !unique.iter().any(|other| is_same_agent(&other.facts, &agent.facts)) {
+            unique.push(agent);
+        }
+    }
+    unique
+}
+
+fn is_same_agent(one: &Facts, other: &Facts) -> bool {
+    // The place comes first, because a comparison of whole facts can copy them, which is too slow for each pair of a fleet.
+    one.host == other.host && one.directory == other.directory && one.matches(other)
 }
 
 /// Reads files or directories, those of a fleet in parallel, with a progress bar. Returns the first error in their order.
@@ -264,13 +296,7 @@ pub fn directory(
     (facts.host, facts.directory) = (host()?, absolute(path)?);
     if let Some(earlier) = earlier.filter(|earlier| settings.is_none() && earlier.config.is_some())
     {
-        facts.config.clone_from(&earlier.config);
-        // Without the configuration, nothing is checked in a wiped directory, and a former server seems to be one.
-        if facts.product.is_none() || facts.is_server != earlier.is_server {
-            facts.details.owners.clone_from(&earlier.details.owners);
-        }
-        facts.product = facts.product.or(earlier.product);
-        facts.is_server = earlier.is_server;
+        copy_configuration(earlier, &mut facts);
     }
     let mut journal = Journal::newest(path)?;
     if let Some(journal) = &mut journal {
@@ -293,6 +319,17 @@ pub fn directory(
         has_sheet: false,
         has_later_sheet: false,
     })
+}
+
+/// Copies what only the configuration shows into facts that were gathered without it.
+fn copy_configuration(earlier: &Facts, facts: &mut Facts) {
+    facts.config.clone_from(&earlier.config);
+    // Without the configuration, nothing is checked in a wiped directory, and a former server seems to be one.
+    if facts.product.is_none() || facts.is_server != earlier.is_server {
+        facts.details.owners.clone_from(&earlier.details.owners);
+    }
+    facts.product = facts.product.or(earlier.product);
+    facts.is_server = earlier.is_server;
 }
 
 /// Adds what the gossip snapshots of a directory show.
