@@ -1,5 +1,7 @@
 //! Commands that only read take data directories, compressed files and archives; the others refuse archives.
 
+mod alike;
+
 use std::fs;
 use std::io::{Cursor, Write};
 use std::path::Path;
@@ -167,9 +169,9 @@ fn a_data_directory_stands_for_its_snapshots() {
     check(&directory, "check all/new", 2, &["all/new: this is a directory without a snapshot"]);
     check(
         &directory,
-        "dump all.zip/s1",
+        "dump all.zip",
         2,
-        &["it has 2 snapshots; name one: all.zip/s1/serf/local"],
+        &["it has 8 snapshots; name one: all.zip/client/serf/local"],
     );
     check(
         &directory,
