@@ -91,7 +91,7 @@ mod tests {
     fn crates_that_may_change_files_are_found() {
         let (root, other) = ("crates/serfsnap-new/src/lib.rs", "crates/serfsnap-new/src/a.rs");
         let exception = "#[expect(clippy::disallowed_methods)]";
-        let check = |files: &[_], expect: &[_]| {
+        let check = |files: &[_], expect: &[(&str, &str)]| {
             let found =
                 Crate { manifest: "crates/serfsnap-new/Cargo.toml".into(), ..Crate::default() };
             check_crates(only_write_changes_files, vec![found], files, expect);
