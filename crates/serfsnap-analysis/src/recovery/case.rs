@@ -13,7 +13,7 @@ use serfsnap_files::output::time::now;
 use serfsnap_files::shell::Command;
 use serfsnap_files::{archive, layout, tree};
 
-use super::gather::{Given, Inputs, gather};
+use super::gather::{Inputs, NamedAgent, gather};
 use super::journal::Journal;
 use super::places::Configs;
 use super::slips::{self, Mapping};
@@ -57,7 +57,7 @@ pub struct Arguments {
 
 /// The agents of one cluster, and the plan for them.
 pub struct Case {
-    pub given: Vec<Given>,
+    pub given: Vec<NamedAgent>,
     pub plan: Plan,
     /// Whether a recovery has begun this plan, so that the journals have the facts from which it was made.
     pub is_begun: bool,
@@ -129,11 +129,16 @@ impl Arguments {
     }
 
     /// Returns the plan, and whether a recovery has begun it. Only with `continues` may that be a finished one.
-    fn plan(&self, given: &[Given], mapping: &Mapping, continues: bool) -> (Plan, Unseen, bool) {
+    fn plan(
+        &self,
+        given: &[NamedAgent],
+        mapping: &Mapping,
+        continues: bool,
+    ) -> (Plan, Unseen, bool) {
         let (now, moved) = (now().0 / 1000, |address: &str| mapping.apply(address));
         let circumstances =
             Circumstances { lost: &self.lost, now, moved: &moved, reach: &fleet::reach };
-        let plan_for = |facts: &dyn Fn(&Given) -> &Facts| {
+        let plan_for = |facts: &dyn Fn(&NamedAgent) -> &Facts| {
             let agents: Vec<_> =
                 given.iter().map(|given| (given.label.as_str(), facts(given))).collect();
             view::plan(&agents, &moved, |agents| match self.back_to {
@@ -145,7 +150,7 @@ impl Arguments {
         let unfinished = journals().find(|journal| journal.after.is_none());
         // Folders are numbered, so the last name is that of the newest recovery.
         let newest = journals().max_by_key(|journal| journal.folder.file_name());
-        let repeats = continues && given.iter().all(|given| !given.has_later_sheet);
+        let repeats = continues && given.iter().all(|given| !given.has_later_facts_file);
         let begun = unfinished.or(newest.filter(|_| repeats)).and_then(|begun| {
             let plan = plan_for(&|given| {
                 given.journal_of(&begun.plan).map_or(&given.facts, |journal| &journal.before)
@@ -252,7 +257,7 @@ impl Case {
     }
 }
 
-impl Given {
+impl NamedAgent {
     /// Returns the journal of the directory if it is one of this plan.
     pub fn journal_of(&self, plan: &str) -> Option<&Journal> {
         self.journal.as_ref().filter(|journal| journal.plan == plan)

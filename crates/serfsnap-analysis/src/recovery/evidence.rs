@@ -25,8 +25,8 @@ pub(super) fn basis(case: &Case) -> Vec<String> {
         0 => String::new(),
         number => format!(" They lack the log of {}.", count(number, "voter")),
     };
-    let sheets = || case.given.iter().filter(|given| given.directory.is_none());
-    let age = match sheets().map(|given| given.time).min() {
+    let from_files = || case.given.iter().filter(|given| given.directory.is_none());
+    let age = match from_files().map(|given| given.time).min() {
         None => "as they are now".to_owned(),
         Some(None) => "as of facts without a time".to_owned(),
         Some(Some(time)) => format!("as of facts from {} or later", time_text(time)),

@@ -76,7 +76,7 @@ impl Inputs {
 }
 
 /// An agent that the command line names.
-pub struct Given {
+pub struct NamedAgent {
     /// The argument.
     pub label: String,
     /// Its facts. Those of a client may be [packed](long_lists), also in the journals.
@@ -90,14 +90,14 @@ pub struct Given {
     /// The Unix time, in seconds, at which the facts were gathered. Those of version 0.2.0 have none.
     pub time: Option<u64>,
     /// Whether a file of facts describes it, so that other machines can make the same plan.
-    pub(super) has_sheet: bool,
+    pub(super) has_facts_file: bool,
     /// Whether that file was made after the recovery of the journal. Other machines then know nothing of that plan.
-    pub(super) has_later_sheet: bool,
+    pub(super) has_later_facts_file: bool,
 }
 
 /// The output of `facts`.
 #[derive(Serialize, Deserialize)]
-pub struct Sheet {
+pub struct FactsDocument {
     serfsnap_facts: u64,
     /// The Unix time, in seconds. It is not among the facts, so it changes neither a comparison nor a plan.
     time: Option<u64>,
@@ -105,7 +105,7 @@ pub struct Sheet {
     facts: Facts,
 }
 
-impl Sheet {
+impl FactsDocument {
     pub fn new(facts: &Facts) -> Self {
         let facts = long_lists::unpacked(facts).into_owned();
         Self { serfsnap_facts: VERSION, time: Some(now().0 / 1000), facts }
@@ -124,7 +124,7 @@ pub(super) fn gather(
     inputs: &Inputs,
     configs: &Configs,
     continues: bool,
-) -> Result<Vec<Given>, Failure> {
+) -> Result<Vec<NamedAgent>, Failure> {
     let mut agents = read_files(&inputs.files)?;
     let directories = local_directories(&inputs.directories, &agents)?;
     let found = read_all(
@@ -148,19 +148,19 @@ pub(super) fn gather(
 }
 
 /// Reads the agents in files of facts.
-fn read_files(files: &[PathBuf]) -> Result<Vec<Given>, Failure> {
-    let all = read_all(files, |file| tree::size_bytes(file), |file| sheets(file))?;
+fn read_files(files: &[PathBuf]) -> Result<Vec<NamedAgent>, Failure> {
+    let all = read_all(files, |file| tree::size_bytes(file), |file| read_documents(file))?;
     let mut agents = Vec::new();
     for (file, of_file) in files.iter().zip(all) {
-        agents.extend(of_file.into_iter().map(|Sheet { facts, time, .. }| Given {
+        agents.extend(of_file.into_iter().map(|FactsDocument { facts, time, .. }| NamedAgent {
             label: shown_path(file),
             facts,
             directory: None,
             journal: None,
             past: None,
             time,
-            has_sheet: true,
-            has_later_sheet: false,
+            has_facts_file: true,
+            has_later_facts_file: false,
         }));
     }
     Ok(agents)
@@ -176,7 +176,7 @@ struct LocalDirectory {
 /// Returns each of the `named` directories once. If none is named, it takes those that the facts of this machine name.
 fn local_directories(
     named: &[PathBuf],
-    from_files: &[Given],
+    from_files: &[NamedAgent],
 ) -> Result<Vec<LocalDirectory>, Failure> {
     let host = host()?;
     let here = from_files.iter().enumerate().filter(|(_, agent)| agent.facts.host == host);
@@ -206,9 +206,9 @@ impl LocalDirectory {
     fn read(
         &self,
         settings: Option<&Settings>,
-        from_files: &[Given],
+        from_files: &[NamedAgent],
         continues: bool,
-    ) -> Result<(Option<usize>, Given), Failure> {
+    ) -> Result<(Option<usize>, NamedAgent), Failure> {
         for &at in &self.candidates {
             let described = &from_files[at];
             let mut own = directory(&self.path, settings, Some(&described.facts))?;
@@ -217,9 +217,9 @@ impl LocalDirectory {
                 (continues || journal.after.is_none()) && journal.before.matches(&described.facts)
             });
             if own.facts.matches(&described.facts) || is_from_before {
-                own.has_later_sheet = own.journal.is_some() && !is_from_before;
+                own.has_later_facts_file = own.journal.is_some() && !is_from_before;
                 // Every machine must judge alike: the age of the facts, and the name if older facts do not show a new one.
-                (own.time, own.has_sheet) = (described.time, true);
+                (own.time, own.has_facts_file) = (described.time, true);
                 if described.facts.details.gossip.newcomer.is_none() {
                     own.facts.details.gossip.newcomer = None;
                 }
@@ -238,8 +238,8 @@ impl LocalDirectory {
 }
 
 /// Keeps the first of agents with the same facts, as from `all.json s1.json`.
-fn without_repeats(agents: Vec<Given>) -> Vec<Given> {
-    let mut unique: Vec<Given> = Vec::new();
+fn without_repeats(agents: Vec<NamedAgent>) -> Vec<NamedAgent> {
+    let mut unique: Vec<NamedAgent> = Vec::new();
     for agent in agents {
         if !unique.iter().any(|other| is_same_agent(&other.facts, &agent.facts)) {
             unique.push(agent);
@@ -282,7 +282,7 @@ pub fn directory(
     path: &Path,
     settings: Option<&Settings>,
     earlier: Option<&Facts>,
-) -> Result<Given, Failure> {
+) -> Result<NamedAgent, Failure> {
     let label = shown_path(path.as_os_str());
     let mut facts = read::directory_in(tree::of(path), path, settings).map_err(|error| {
         Failure::told(match error {
@@ -309,15 +309,15 @@ pub fn directory(
         Some(journal) if !journal.explains(&facts) => (None, Some(journal)),
         journal => (journal, None),
     };
-    Ok(Given {
+    Ok(NamedAgent {
         label,
         facts,
         directory: Some(path.into()),
         journal,
         past,
         time: Some(now().0 / 1000),
-        has_sheet: false,
-        has_later_sheet: false,
+        has_facts_file: false,
+        has_later_facts_file: false,
     })
 }
 
@@ -363,12 +363,12 @@ fn gossip(file: &Path, facts: &Facts, is_lan: bool) -> Result<Snapshot, Failure>
 }
 
 /// Reads a file with the output of `facts`, of one machine or of several.
-fn sheets(path: &Path) -> Result<Vec<Sheet>, Failure> {
-    if let Some(sheets) = unchanged_sheets(path) {
-        return Ok(sheets);
+fn read_documents(path: &Path) -> Result<Vec<FactsDocument>, Failure> {
+    if let Some(documents) = read_unchanged_documents(path) {
+        return Ok(documents);
     }
     facts::read(path, |value| match value.get("serfsnap_facts").and_then(Value::as_u64) {
-        Some(VERSION) => serde_json::from_value(value).map(Sheet::packed).map_err(|why| {
+        Some(VERSION) => serde_json::from_value(value).map(FactsDocument::packed).map_err(|why| {
             Failure::at(path, format!("damaged facts: {why}; run `serfsnap facts` again"))
         }),
         Some(_) => Err(Failure::at(
@@ -382,20 +382,20 @@ fn sheets(path: &Path) -> Result<Vec<Sheet>, Failure> {
 /// Reads a file that has nothing but lines as `facts` prints them, in the memory for one line.
 ///
 /// Returns `None` for any other file, and after any error. The caller then reads it again, and reports what is wrong.
-fn unchanged_sheets(path: &Path) -> Option<Vec<Sheet>> {
+fn read_unchanged_documents(path: &Path) -> Option<Vec<FactsDocument>> {
     // A pipe cannot be read again.
     if path == Path::new("-") || !tree::is_file(path) {
         return None;
     }
     let mut file = io::BufReader::new(tree::open(path).ok()?);
-    let (mut sheets, mut line) = (Vec::new(), Vec::new());
+    let (mut documents, mut line) = (Vec::new(), Vec::new());
     while file.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', &mut line).ok()? > 0 {
         check_memory_to_parse(&line).ok()?;
-        let sheet: Sheet = serde_json::from_slice(&line).ok()?;
-        sheets.push((sheet.serfsnap_facts == VERSION).then(|| sheet.packed())?);
+        let document: FactsDocument = serde_json::from_slice(&line).ok()?;
+        documents.push((document.serfsnap_facts == VERSION).then(|| document.packed())?);
         line.clear();
     }
-    (!sheets.is_empty()).then_some(sheets)
+    (!documents.is_empty()).then_some(documents)
 }
 
 fn host() -> Result<String, Failure> {

@@ -43,7 +43,7 @@ pub fn rest(case: &Case, undo: &[PathBuf]) -> [Section; 3] {
 
 /// Says what to run on the machines that have further steps.
 fn on_other_machines(case: &Case) -> Section {
-    let title = if case.given.iter().all(|given| given.has_sheet) {
+    let title = if case.given.iter().all(|given| given.has_facts_file) {
         "On each other machine, run this with the same facts, and compare the plan's id"
     } else {
         "Copy the output of `serfsnap facts` of this machine to each other one, and run this there with that file added"

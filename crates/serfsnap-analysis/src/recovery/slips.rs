@@ -9,7 +9,7 @@ use serfsnap_files::shell::Command;
 use snapshot_format::Addr;
 
 use super::evidence::time_text;
-use super::gather::Given;
+use super::gather::NamedAgent;
 use super::journal::Journal;
 use super::long_lists::{packed_nodes, unpacked};
 
@@ -39,7 +39,7 @@ impl Mapping {
 
 /// Returns the first reason to stop, and adds warnings to the plan.
 pub(super) fn check(
-    given: &[Given],
+    given: &[NamedAgent],
     mapping: &Mapping,
     now: u64,
     plan: &mut Plan,
@@ -65,7 +65,7 @@ pub(super) fn check(
 }
 
 /// Refuses facts of different days: `*.json` easily catches those of an earlier maintenance.
-fn check_times(given: &[Given], now: u64, plan: &mut Plan) -> Result<(), String> {
+fn check_times(given: &[NamedAgent], now: u64, plan: &mut Plan) -> Result<(), String> {
     let times = given.iter().filter_map(|given| Some((given.time?, &given.label)));
     if let Some(((first, oldest), (last, newest))) = times.clone().min().zip(times.max()) {
         if last - first > MAX_SPREAD_SECONDS {
@@ -102,7 +102,7 @@ fn check_times(given: &[Given], now: u64, plan: &mut Plan) -> Result<(), String>
 }
 
 /// Refuses a `--map` that matches nothing, and a file of which no entry matches. A file may list a whole site.
-fn check_map(given: &[Given], mapping: &Mapping, plan: &mut Plan) -> Result<(), String> {
+fn check_map(given: &[NamedAgent], mapping: &Mapping, plan: &mut Plan) -> Result<(), String> {
     // After a recovery, only its journal may still have the old addresses.
     let journals = given.iter().flat_map(|given| given.journal.iter().chain(&given.past));
     let facts = given.iter().map(|given| &given.facts).chain(journals.map(|it| &it.before));

@@ -212,7 +212,9 @@ pub(crate) fn refuse_to_write(path: &Path) -> Result<(), Failure> {
         return Err(Failure::told(why));
     }
     let metadata = match fs::metadata(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return refuse_homeless(path),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            return refuse_missing_parent(path);
+        }
         metadata => metadata.map_err(|error| Failure::told(why_not_open(path, &error)))?,
     };
     refuse_directory(path, &metadata)?;
@@ -226,7 +228,7 @@ pub(crate) fn refuse_to_write(path: &Path) -> Result<(), Failure> {
 }
 
 /// Refuses to create a file in a missing directory.
-pub(crate) fn refuse_homeless(path: &OsStr) -> Result<(), Failure> {
+pub(crate) fn refuse_missing_parent(path: &OsStr) -> Result<(), Failure> {
     let parent = Path::new(path).parent().filter(|parent| !parent.as_os_str().is_empty());
     let Some(parent) = parent.filter(|parent| !parent.exists()) else { return Ok(()) };
     let (path, parent) = (shown_path(path), shown_path(parent.as_os_str()));

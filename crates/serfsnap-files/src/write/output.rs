@@ -11,7 +11,7 @@ use crate::failure::Failure;
 use crate::output::escape::shown_path;
 use crate::output::stdio::{Out, complain};
 use crate::snapshot::file_type::is_html;
-use crate::snapshot::input::refuse_homeless;
+use crate::snapshot::input::refuse_missing_parent;
 use crate::system::files::{self, is_closed_output, is_device};
 
 /// Where generated output goes.
@@ -56,7 +56,7 @@ impl Output {
         }
         let output = output(Sink::File);
         // The guard must start although the directory for its metrics appears only later.
-        if kind != Generated::Metrics || refuse_homeless(path.as_os_str()).is_ok() {
+        if kind != Generated::Metrics || refuse_missing_parent(path.as_os_str()).is_ok() {
             output.examine()?;
         }
         Ok(output)
@@ -137,7 +137,7 @@ impl Output {
 
     /// Refuses a file that must not be replaced even with a backup.
     fn examine(&self) -> Result<Existing, Failure> {
-        refuse_homeless(self.path.as_os_str())?;
+        refuse_missing_parent(self.path.as_os_str())?;
         let existing = Existing::at(&self.path)?;
         let head = &existing.head;
         // A page can quote the lines of a snapshot.

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
-use serfsnap_analysis::recovery::gather::{self, Sheet};
+use serfsnap_analysis::recovery::gather::{self, FactsDocument};
 use serfsnap_analysis::recovery::places::Configs;
 use serfsnap_files::archive;
 use serfsnap_files::failure::{Failure, Outcome, printed};
@@ -55,7 +55,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let unfinished = given.journal.filter(|journal| journal.after.is_none());
     let facts = unfinished.map_or(given.facts, |journal| journal.before);
     let mut out = Out::new();
-    printed(json::line(&mut out, &Sheet::new(&facts)).and_then(|()| out.flush()), 0)
+    printed(json::line(&mut out, &FactsDocument::new(&facts)).and_then(|()| out.flush()), 0)
 }
 
 /// Returns the data directory at or below a path.
