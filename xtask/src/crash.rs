@@ -90,7 +90,7 @@ const PARTS: &[Part] = &[
     Part {
         name: "explorer",
         about: "every disk state that a power cut can leave, at every call of every workload",
-        test: &["--release", "-p", "snapshot-io", "--test", "explorer"],
+        test: &["--release", "-p", "snapshot-io", "--test", "it", "explorer::"],
         prepare: |command, volume| {
             if volume.samples > 0 {
                 command.env("EXPLORE_SAMPLES", volume.samples.to_string());

@@ -300,10 +300,13 @@ mod tests {
         ("snapshot-engine/tests/it/failures.rs", "-p snapshot-engine --test it failures::"),
         ("snapshot-engine/tests/it/flush.rs", "-p snapshot-engine --test it flush::"),
         ("snapshot-engine/tests/it/rewrite.rs", "-p snapshot-engine --test it rewrite::"),
-        ("snapshot-io/tests/explorer/main.rs", "-p snapshot-io --test explorer workloads::life"),
         (
-            "snapshot-io/tests/explorer/incarnations.rs",
-            "-p snapshot-io --test explorer incarnations::",
+            "snapshot-io/tests/it/explorer/mod.rs",
+            "-p snapshot-io --test it explorer::workloads::life",
+        ),
+        (
+            "snapshot-io/tests/it/explorer/incarnations.rs",
+            "-p snapshot-io --test it explorer::incarnations::",
         ),
         ("snapshot-io/tests/faults/main.rs", "-p snapshot-io --test faults"),
         ("snapshot-io/tests/it/serfs_faults/mod.rs", "-p snapshot-io --test it serfs_faults::"),

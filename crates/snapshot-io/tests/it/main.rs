@@ -1,8 +1,8 @@
 //! Tests of the recorder, a module for each topic. They are one program, because linking each alone would take longer than
 //! running it.
 //!
-//! Apart are `system`, which also runs under Wine; `explorer`, which other threads would slow down; `faults`, which counts
-//! log lines; and `model`, which needs loom.
+//! Apart are `system`, which also runs under Wine; `faults`, which counts log lines;
+//! and `model`, which needs loom.
 #![forbid(unsafe_code)]
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails, also in its helpers")]
 #![allow(clippy::print_stdout, reason = "skips and figures are printed")]
@@ -16,6 +16,7 @@ mod concurrency;
 mod conventions;
 mod edited_by_hand;
 mod examples;
+mod explorer;
 mod failed_nodes;
 mod guide;
 mod identity;

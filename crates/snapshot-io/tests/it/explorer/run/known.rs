@@ -8,8 +8,8 @@ use snapshot_model::{Model, Rules};
 use super::offline::Offline;
 use super::{Foreign, Line, ORPHAN, PATH, Run};
 use crate::common::model_of;
-use crate::reopen::sealed_part;
-use crate::show;
+use crate::explorer::reopen::sealed_part;
+use crate::explorer::show;
 
 /// What is known about the lines of a run at the moment of its crash.
 pub(crate) struct Known {

@@ -9,9 +9,9 @@ use snapshot_io::sim::SimStorage;
 use snapshot_io::{Comparison, Storage, StorageFile};
 
 use crate::common::hooks::{File, Hooked, Hooks};
-use crate::proof;
-use crate::run::Run;
-use crate::workloads::syncs::{DEFERRED, DROPPED, REVERTED};
+use crate::explorer::proof;
+use crate::explorer::run::Run;
+use crate::explorer::workloads::syncs::{DEFERRED, DROPPED, REVERTED};
 
 /// Counts the failed syncs and the later calls on the same files.
 #[derive(Clone, Debug)]

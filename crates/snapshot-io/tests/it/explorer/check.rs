@@ -6,9 +6,9 @@ use std::fmt;
 use snapshot_io::sim::Fill;
 use snapshot_model::Model;
 
-use crate::reopen::Found;
-use crate::run::Known;
-use crate::show;
+use crate::explorer::reopen::Found;
+use crate::explorer::run::Known;
+use crate::explorer::show;
 
 /// How the process ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,12 +7,12 @@ use std::time::Instant;
 
 use snapshot_io::sim::SimStorage;
 
-use crate::budget::{Budget, State};
-use crate::check::{Crash, check};
-use crate::cores::Core;
-use crate::reopen::{Found, reopen};
-use crate::run::{Door, Run, Settings};
-use crate::workloads::Workload;
+use crate::explorer::budget::{Budget, State};
+use crate::explorer::check::{Crash, check};
+use crate::explorer::cores::Core;
+use crate::explorer::reopen::{Found, reopen};
+use crate::explorer::run::{Door, Run, Settings};
+use crate::explorer::workloads::Workload;
 
 /// Figures of an exploration.
 #[derive(Clone, Copy, Debug, Default)]
@@ -170,10 +170,10 @@ pub(crate) fn prove(workload: &Workload) {
     }
     let _core = Core::take();
     let (start, mut figures) = (Instant::now(), Figures::default());
-    let explored = explore(workload, &crate::plain(), &budget, &mut figures);
+    let explored = explore(workload, &crate::explorer::plain(), &budget, &mut figures);
     let seconds = start.elapsed().as_secs_f64();
     let Figures { crashes, states, disks, sampled, stale } = figures;
-    crate::proof(&format!(
+    crate::explorer::proof(&format!(
         "explorer workload={} states={states} violations={} disks={disks} crashes={crashes} \
          sampled={sampled} stale={stale} seconds={seconds:.1}",
         workload.name,

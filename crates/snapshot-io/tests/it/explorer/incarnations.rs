@@ -10,7 +10,7 @@ use snapshot_io::{IncarnationError, Options, Snapshotter, Storage};
 
 use crate::common::hooks::{Hooked, Hooks};
 use crate::common::{ADDR, DEADLINE, alive, read};
-use crate::proof;
+use crate::explorer::proof;
 
 const PATH: &str = "/snap";
 const FILE: &str = "/snap.incarnation";

@@ -1,9 +1,9 @@
 //! The normal life of a snapshot: it is created, appended to, rewritten, left, closed and opened again.
 
 use super::{CALLS, INTERVAL, Workload};
-use crate::events::LONG;
-use crate::explore::prove;
-use crate::run::Run;
+use crate::explorer::events::LONG;
+use crate::explorer::explore::prove;
+use crate::explorer::run::Run;
 use snapshot_io::Durability;
 
 pub(crate) const FIRST_CREATION: Workload = Workload::new("first-creation", first_creation);

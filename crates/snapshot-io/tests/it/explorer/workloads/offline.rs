@@ -8,9 +8,9 @@ use snapshot_io::sim::{Call, Fault, SyncFailure, errno};
 
 use super::Workload;
 use super::trouble::fail_next;
-use crate::explore::prove;
-use crate::run::offline::MODEL;
-use crate::run::{NEXT, PATH, Run};
+use crate::explorer::explore::prove;
+use crate::explorer::run::offline::MODEL;
+use crate::explorer::run::{NEXT, PATH, Run};
 
 pub(crate) const EDIT: Workload = at("offline-edit", edit);
 pub(crate) const LONG_EDIT: Workload = at("offline-long-edit", long_edit).drawn();

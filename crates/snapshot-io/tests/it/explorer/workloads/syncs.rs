@@ -10,8 +10,8 @@ use snapshot_io::sim::{Call, Fault, SyncFailure, errno};
 
 use super::trouble::fail_next;
 use super::{INTERVAL, Workload};
-use crate::explore::prove;
-use crate::run::{BACK_OFF, Run};
+use crate::explorer::explore::prove;
+use crate::explorer::run::{BACK_OFF, Run};
 
 pub(crate) const DROPPED: Workload = at("sync-dropped", |run| syncs(run, SyncFailure::Dropped));
 pub(crate) const REVERTED: Workload = at("sync-reverted", |run| syncs(run, SyncFailure::Reverted));

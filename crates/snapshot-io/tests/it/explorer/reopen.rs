@@ -10,8 +10,8 @@ use snapshot_io::{Report, read_blocks};
 use snapshot_model::Model;
 
 use crate::common::{START, model_of};
-use crate::run::{ORPHAN, PATH, Run, Settings};
-use crate::{plain, show};
+use crate::explorer::run::{ORPHAN, PATH, Run, Settings};
+use crate::explorer::{plain, show};
 
 /// What was recovered from a disk.
 #[derive(Debug)]

@@ -4,10 +4,10 @@ use snapshot_io::Durability;
 use snapshot_io::sim::SimStorage;
 use snapshot_model::Model;
 
-use crate::reopen::reopen;
-use crate::run::{NEXT, ORPHAN, PATH, Run, Settings};
-use crate::workloads::others::orphan;
-use crate::{plain, proof};
+use crate::explorer::reopen::reopen;
+use crate::explorer::run::{NEXT, ORPHAN, PATH, Run, Settings};
+use crate::explorer::workloads::others::orphan;
+use crate::explorer::{plain, proof};
 
 const SETTINGS: Settings =
     Settings { durability: Durability::Always, rejoin_after_leave: false, max_pending: 1 << 20 };

@@ -5,11 +5,6 @@
 //! last write cut at every byte, and with lost blocks missing or replaced by zeros, old bytes or garbage; also with
 //! everything written, as after a crash of the process alone. The recovered state must match the accepted events as
 //! `docs/DURABILITY.md` promises.
-#![forbid(unsafe_code)]
-#![allow(clippy::unwrap_used, reason = "a panic is how a test fails, also in its helpers")]
-
-#[path = "../common/mod.rs"]
-mod common;
 
 mod budget;
 mod check;
@@ -35,7 +30,6 @@ fn plain() -> Door {
 }
 
 /// Prints a line of figures, which `cargo xtask crash` adds up.
-#[expect(clippy::print_stdout, reason = "`cargo xtask crash` reads the figures")]
 fn proof(figures: &str) {
     println!("proof: {figures}");
 }

@@ -3,8 +3,8 @@
 use snapshot_io::sim::{At, Call, Fault, errno};
 
 use super::{CALLS, INTERVAL, Workload};
-use crate::explore::prove;
-use crate::run::{BACK_OFF, Run};
+use crate::explorer::explore::prove;
+use crate::explorer::run::{BACK_OFF, Run};
 use snapshot_io::Durability;
 
 pub(crate) const OVERFLOW: Workload =

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use snapshot_io::Durability;
 
-use crate::run::{Run, Settings};
+use crate::explorer::run::{Run, Settings};
 
 /// A sequence of events with a name.
 pub(crate) struct Workload {

@@ -2,7 +2,7 @@
 
 use snapshot_io::{Event, LamportTime, Member};
 
-use crate::run::Run;
+use crate::explorer::run::Run;
 
 impl Run {
     pub(crate) fn join(&mut self, node: u8, addr: u8) {

@@ -1,8 +1,8 @@
 //! Files that others leave at the path and beside it: Serf agents, interrupted rewrites, torn writes.
 
 use super::Workload;
-use crate::explore::prove;
-use crate::run::{ORPHAN, Run};
+use crate::explorer::explore::prove;
+use crate::explorer::run::{ORPHAN, Run};
 
 pub(crate) const LEFTOVER: Workload = Workload::new("leftover", leftover);
 pub(crate) const FOREIGN: Workload = Workload::new("foreign-appends", foreign);
@@ -92,7 +92,7 @@ fn serfs_orphan(run: &mut Run) {
 
 /// Returns the compaction at the start of a real agent's file.
 pub(crate) fn orphan() -> Vec<u8> {
-    let file = include_bytes!("../../../../../corpus/13-a-after-forced-compaction.snap");
+    let file = include_bytes!("../../../../../../corpus/13-a-after-forced-compaction.snap");
     let lines = file.split_inclusive(|byte| *byte == b'\n');
     let mut lengths = lines.scan((0, false), |(length, ended), line| {
         if *ended {

@@ -7,17 +7,17 @@ use std::sync::Arc;
 use snapshot_io::sim::SimStorage;
 use snapshot_io::{Access, Comparison, Storage, StorageFile};
 
-use crate::budget::Budget;
 use crate::common::hooks::{File, Hooked, Hooks};
-use crate::explore::{Figures, explore};
-use crate::proof;
-use crate::run::{Door, NEXT, PATH};
-use crate::workloads::Workload;
-use crate::workloads::life::{APPEND, FIRST_CREATION, REWRITE};
-use crate::workloads::offline::{self, EDIT};
-use crate::workloads::others::{FOREIGN, LEFTOVER, SERFS_ORPHAN};
-use crate::workloads::syncs::{DROPPED, REVERTED};
-use crate::workloads::trouble::FAILED_WRITES;
+use crate::explorer::budget::Budget;
+use crate::explorer::explore::{Figures, explore};
+use crate::explorer::proof;
+use crate::explorer::run::{Door, NEXT, PATH};
+use crate::explorer::workloads::Workload;
+use crate::explorer::workloads::life::{APPEND, FIRST_CREATION, REWRITE};
+use crate::explorer::workloads::offline::{self, EDIT};
+use crate::explorer::workloads::others::{FOREIGN, LEFTOVER, SERFS_ORPHAN};
+use crate::explorer::workloads::syncs::{DROPPED, REVERTED};
+use crate::explorer::workloads::trouble::FAILED_WRITES;
 
 /// A mistake in the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

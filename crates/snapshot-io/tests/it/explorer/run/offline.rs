@@ -8,8 +8,8 @@ use snapshot_io::{Exclusive, OpenError, Policy, read_document};
 
 use super::{NEXT, PATH, Run};
 use crate::common::START;
-use crate::events::name;
-use crate::reopen::Found;
+use crate::explorer::events::name;
+use crate::explorer::reopen::Found;
 
 /// The file whose owner a new snapshot gets.
 pub(crate) const MODEL: &str = "/model";

@@ -87,7 +87,7 @@ impl fmt::Display for State {
         }
         write!(
             f,
-            "EXPLORE_STATE={workload}/{settings}/{call}/{disk} cargo test -p snapshot-io --test explorer"
+            "EXPLORE_STATE={workload}/{settings}/{call}/{disk} cargo test -p snapshot-io --test it explorer::"
         )
     }
 }
