@@ -21,6 +21,10 @@ pub(crate) fn root() -> PathBuf {
 pub(crate) fn cargo<'a>(arguments: impl IntoIterator<Item = &'a str>) -> Command {
     let mut command = Command::new("cargo");
     command.args(arguments);
+    if command.get_args().next().is_some_and(|first| first == "test") {
+        // Without it, tests draw only a tenth of their random cases.
+        command.env("SERFSNAP_ALL_ROUNDS", "1");
+    }
     // `cargo run` has set these for xtask. The build of ring, and of all that uses it, is repeated if they differ from
     // those of the user's shell.
     let is_of_xtask =
@@ -122,6 +126,14 @@ mod tests {
         require_tests(list, &["a::", "b::c::two"]).unwrap();
         let error = require_tests(list, &["a::", "c::"]).unwrap_err();
         assert!(error.to_string().contains("`c::`"), "{error}");
+    }
+
+    #[test]
+    fn tests_draw_all_their_random_cases() {
+        let line = command_line(&cargo(["test"]));
+        let (variable, _) = line.split_once("=1 cargo test").unwrap();
+        let reader = root().join("testing/test-support/src/settings.rs");
+        assert!(std::fs::read_to_string(reader).unwrap().contains(&format!("\"{variable}\"")));
     }
 
     #[test]

@@ -14,6 +14,14 @@ pub fn number<N: std::str::FromStr>(variable: &str) -> Option<N> {
     Some(text.parse().unwrap_or_else(|_| panic!("{variable} is no number: {text}")))
 }
 
+/// Returns how many random cases a test draws: `all` in the gate, and a tenth of them in plain `cargo test`.
+///
+/// The tasks set `SERFSNAP_ALL_ROUNDS=1`. Never use this for a list of cases, which would lose some.
+pub fn rounds<N: From<u16>>(all: u16) -> N {
+    let wants_all = number::<u8>("SERFSNAP_ALL_ROUNDS").is_some_and(|value| value > 0);
+    N::from(if wants_all { all } else { all.div_ceil(10) })
+}
+
 /// Returns and prints a new seed, or the one in an environment variable, which repeats a run.
 pub fn seed(variable: &str) -> u64 {
     let now = u64::try_from(SystemTime::UNIX_EPOCH.elapsed().unwrap().as_micros()).unwrap();

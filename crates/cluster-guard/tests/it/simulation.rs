@@ -13,6 +13,7 @@ use network::wrong_joins::WrongJoin;
 use network::{Calls, Merge, Network, Rule, Seeds};
 use rand::RngExt;
 use rand::seq::IndexedRandom;
+use test_support::{number, rounds};
 
 const CONSUL: Settings =
     Settings { pool: Pool::Consul, encryption: Encryption::Off, trust_names: false };
@@ -52,10 +53,9 @@ fn is_whole(network: &Network) -> bool {
 }
 
 /// Returns the seeds to run. `SIMULATION_RUNS` sets their number, and `SIMULATION_SEED` chooses one.
-fn seeds(default: u64) -> std::ops::Range<u64> {
-    let number = |name| std::env::var(name).ok().and_then(|text| text.parse().ok());
-    let runs = 0..number("SIMULATION_RUNS").unwrap_or(default);
-    number("SIMULATION_SEED").map_or(runs, |seed| seed..seed + 1)
+fn seeds(in_gate: u16) -> std::ops::Range<u64> {
+    let runs = 0..number("SIMULATION_RUNS").unwrap_or(rounds(in_gate));
+    number::<u64>("SIMULATION_SEED").map_or(runs, |seed| seed..seed + 1)
 }
 
 #[test]
@@ -113,9 +113,9 @@ fn clusters_merge_only_in_the_documented_cases() {
     let careful = merges(CONSUL, Rule::Careful);
     assert!(!careful.contains_key(&(Merge::Clusters, false)));
     assert!(!careful.contains_key(&(Merge::Copy, false)));
-    let trusting = merges(CONSUL, Rule::Trusting);
-    println!("merges: {careful:?}; if guards trust every node: {trusting:?}");
-    assert!(trusting.contains_key(&(Merge::Clusters, false)), "there was no danger");
+    println!("merges: {careful:?}");
+    let mut trusting = (0..15).filter_map(|seed| merge(seed, CONSUL, Rule::Trusting));
+    assert!(trusting.any(|merge| merge == (Merge::Clusters, false)), "there was no danger");
 }
 
 /// The second server finds the first one in the new cluster, and must not take that for its old cluster.
@@ -210,17 +210,19 @@ fn operate(mut network: Network, count: usize, operations: &[Operation]) -> Netw
     network
 }
 
-/// Returns the wrong joins after one operation on a quiet cluster.
-fn wrong_joins_after(operation: Operation, prepare: impl Fn(u64) -> Network) -> Vec<WrongJoin> {
-    seeds(4).filter_map(|seed| operate(prepare(seed), 1, &[operation]).wrong_join).collect()
+/// Returns the wrong join after one operation on a quiet cluster.
+fn wrong_join_after(operation: Operation, network: Network) -> Option<WrongJoin> {
+    operate(network, 1, &[operation]).wrong_join
 }
 
 #[test]
 fn no_single_operation_causes_a_wrong_join() {
-    let wrong = Operation::ALL.map(|operation| {
-        wrong_joins_after(operation, |seed| consul_clusters(seed, Seeds::Name, 3, 2))
-    });
-    let wrong: BTreeSet<_> = wrong.into_iter().flatten().collect();
+    let mut wrong = BTreeSet::new();
+    for seed in seeds(4) {
+        for operation in Operation::ALL {
+            wrong.extend(wrong_join_after(operation, consul_clusters(seed, Seeds::Name, 3, 2)));
+        }
+    }
     assert_eq!(wrong, BTreeSet::new());
 }
 
@@ -232,10 +234,13 @@ fn guards_without_the_evidence_make_wrong_joins() {
         network.hides_files = true;
         network
     };
-    let is_found = |wrong: Vec<WrongJoin>| wrong.iter().any(|join| join.deception.is_none());
-    assert!(is_found(wrong_joins_after(Operation::NameSwitch, trusting)));
-    assert!(is_found(wrong_joins_after(Operation::StaleHalf, blind)));
-    assert!(is_found(wrong_joins_after(Operation::Move, blind)));
+    let is_found = |operation, prepare: fn(u64) -> Network| {
+        let mut wrong = (0..4).filter_map(|seed| wrong_join_after(operation, prepare(seed)));
+        wrong.any(|join| join.deception.is_none())
+    };
+    assert!(is_found(Operation::NameSwitch, trusting));
+    assert!(is_found(Operation::StaleHalf, blind));
+    assert!(is_found(Operation::Move, blind));
 }
 
 #[test]

@@ -7,10 +7,10 @@ use cluster_recovery::{
     Action, Circumstances, Configuration, Contacts, Facts, Log, Node, Plan, Position, Product,
     Raft, Server, Snapshot, Store, TermHead, Turn, Verdict,
 };
-use test_support::Rng;
+use test_support::{Rng, number, rounds};
 
-/// The number of clusters. `ORDERS_RUNS` sets another one.
-const RUNS: u64 = 4000;
+/// The number of clusters in the gate. `ORDERS_RUNS` sets another one.
+const RUNS: u16 = 4000;
 
 #[derive(Clone, Debug, PartialEq)]
 struct Entry {
@@ -51,7 +51,7 @@ struct World {
 
 #[test]
 fn no_stale_log_wins_in_any_order_that_a_plan_allows() {
-    let runs = std::env::var("ORDERS_RUNS").map_or(RUNS, |runs| runs.parse().unwrap());
+    let runs = number("ORDERS_RUNS").unwrap_or(rounds(RUNS));
     let mut seen = std::collections::BTreeMap::<&str, u64>::new();
     for seed in 0..runs {
         let world = World::draw(&mut Rng::new(seed));

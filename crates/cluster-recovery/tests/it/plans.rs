@@ -770,7 +770,7 @@ fn a_configuration_alone_moves_no_server() {
 /// Flags can override every setting, so a cluster may have run with any of these configurations.
 #[test]
 fn no_configuration_causes_a_write_to_a_cleanly_stopped_cluster() {
-    for seed in 0..3000 {
+    for seed in 0..test_support::rounds(3000) {
         let rng = &mut test_support::Rng::new(seed);
         let size = [1, 3, 5][rng.index(3)];
         let mut outage = cluster([Consul, Nomad][rng.index(2)], size);

@@ -365,7 +365,7 @@ fn check_document(file: &[u8], mode: Mode, policy: &Policy) -> Result<(), TestCa
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 400, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: test_support::rounds(400), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn a_rewritten_document_reads_as_before_under_either_setting(file in file(), max_failed in 0_usize..4) {

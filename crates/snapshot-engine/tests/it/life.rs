@@ -178,12 +178,11 @@ fn heal(driver: &mut Driver) {
     driver.assert_settled();
 }
 
-/// Number of histories in `cargo test`. Set `PROPTEST_CASES` for more.
-const CASES: u32 = 200;
+/// Number of histories in the gate. Set `PROPTEST_CASES` for more.
+const CASES: u16 = 200;
 
 fn config() -> ProptestConfig {
-    let cases = std::env::var("PROPTEST_CASES").ok().and_then(|cases| cases.parse().ok());
-    let cases = cases.unwrap_or(CASES);
+    let cases = test_support::number("PROPTEST_CASES").unwrap_or(test_support::rounds(CASES));
     ProptestConfig { cases, failure_persistence: None, ..ProptestConfig::default() }
 }
 

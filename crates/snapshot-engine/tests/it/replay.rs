@@ -297,7 +297,7 @@ fn file() -> impl Strategy<Value = Vec<u8>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(4000))]
+    #![proptest_config(ProptestConfig::with_cases(test_support::rounds(4000)))]
 
     #[test]
     fn both_readers_equal_the_oracle(file in file(), rejoin in any::<bool>(), max_failed in 1_usize..4) {
@@ -345,7 +345,7 @@ fn long_file() -> impl Strategy<Value = Vec<u8>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(100))]
+    #![proptest_config(ProptestConfig::with_cases(test_support::rounds(100)))]
 
     #[test]
     fn a_long_file_equals_the_oracle(file in long_file(), rejoin in any::<bool>()) {

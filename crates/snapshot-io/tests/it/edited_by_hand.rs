@@ -128,7 +128,7 @@ fn serf_reads_no_line_of_utf_16() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(2000))]
+    #![proptest_config(ProptestConfig::with_cases(test_support::rounds(2000)))]
 
     #[test]
     fn a_log_has_the_same_meaning_in_every_form(log in log(), form in forms(), rejoins in any::<bool>()) {

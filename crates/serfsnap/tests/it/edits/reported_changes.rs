@@ -330,7 +330,7 @@ fn nodes_before_a_leave_cause_no_omissions_after_it() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 150, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: test_support::rounds(150), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn an_edit_changes_exactly_what_it_reports(file in file(), command in command()) {

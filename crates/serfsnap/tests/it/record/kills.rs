@@ -15,8 +15,8 @@ use tempfile::TempDir;
 
 const LEVELS: [&str; 3] = ["always", "interval", "os"];
 
-/// Number of kills; the environment variable `KILLS` overrides it. Each level gets a third.
-const KILLS: usize = 150;
+/// Number of kills in the gate; the environment variable `KILLS` overrides it. Each level gets a third.
+const KILLS: u16 = 150;
 
 /// The variable that repeats a run as far as the scheduling allows.
 const SEED: &str = "KILLS_SEED";
@@ -262,5 +262,7 @@ fn rewrite_of(path: &Path) -> PathBuf {
 
 /// Returns the number of kills at each level.
 fn kills() -> usize {
-    test_support::number("KILLS").unwrap_or(KILLS).div_ceil(LEVELS.len())
+    test_support::number::<usize>("KILLS")
+        .unwrap_or(test_support::rounds(KILLS))
+        .div_ceil(LEVELS.len())
 }

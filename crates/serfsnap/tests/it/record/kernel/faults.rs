@@ -27,8 +27,8 @@ const CALLS: [(&str, &[&str]); 6] = [
 /// Which calls of a thread fail; `+` means that call and all later ones.
 const WHEN: [&str; 6] = ["1", "2", "3", "1+", "2+", "3+"];
 
-/// Number of faults in `cargo test`, half of them in each test; the environment variable `FAULTS` overrides it.
-const FAULTS: usize = 120;
+/// Number of random faults in the gate, half of them in each test; the environment variable `FAULTS` overrides it.
+const FAULTS: u16 = 120;
 
 /// Number of events that are sent together; the test checks the recorder after each round.
 const ROUND: usize = 8;
@@ -131,7 +131,8 @@ fn inject_faults(name: &'static str, is_selected: impl Fn(&str) -> bool) {
     faults.retain(|it| {
         !(it.calls.contains("fsync") && it.error == "EINTR" && it.when.ends_with('+'))
     });
-    let number = faults.len().min(test_support::number("FAULTS").unwrap_or(FAULTS) / 2);
+    let wanted: usize = test_support::number("FAULTS").unwrap_or(test_support::rounds(FAULTS));
+    let number = faults.len().min(wanted / 2);
     let mut figures = Figures::default();
     for _ in 0..number {
         let fault = faults.swap_remove(rng.index(faults.len()));

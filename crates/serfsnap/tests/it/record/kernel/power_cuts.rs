@@ -29,8 +29,8 @@ pub(crate) const PROGRAMS: &[&str] = &["mkfs.ext4", "umount", "sync", "perl"];
 const SHUTDOWN: &str = "open(my $at, '<', $ARGV[0]) or die \"open: $!\"; my $flags = pack('L', $ARGV[1]); <STDIN>; \
                         ioctl($at, 0x8004587d, $flags) or die \"ioctl: $!\";";
 
-/// Default number of power cuts at random moments; `CUTS` overrides it.
-const DEFAULT_CUTS: usize = 24;
+/// Number of power cuts at random moments in the gate; `CUTS` overrides it.
+const DEFAULT_CUTS: u16 = 24;
 
 /// What happens to the journal at a power cut.
 #[derive(Clone, Copy, Debug)]
@@ -90,7 +90,7 @@ fn acknowledged_lines_survive_a_power_cut_at_a_random_moment() {
         let mut rng = Rng::new(seed);
         let path = disk.mount.at.join("cut.snap");
         let (mut holds, mut acknowledged) = (Model::default(), 0);
-        let cuts = test_support::number(CUTS).unwrap_or(DEFAULT_CUTS);
+        let cuts: usize = test_support::number(CUTS).unwrap_or(test_support::rounds(DEFAULT_CUTS));
         for number in 0..cuts {
             let level = ["always", "interval", "os"][number % 3];
             let context = format!("seed {seed}, cut {number}, {level}");
