@@ -1,7 +1,7 @@
 //! Runs a snapshot on a failing disk, and checks everything that must hold after each of its calls.
 
 use std::cell::RefCell;
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -35,8 +35,8 @@ const MOST_TOLD: usize = 8;
 /// Events are recorded during this number of calls.
 const BUSY_CALLS: u64 = 10;
 
-/// The contents of files, so that each is parsed only once.
-pub(crate) type Seen = HashMap<Vec<u8>, Model>;
+/// The contents of files, so that each is parsed only once. Hashing them, or copying their states, takes long.
+pub(crate) type Seen = BTreeMap<Vec<u8>, Rc<Model>>;
 
 pub(crate) struct Run {
     options: Options,
@@ -110,7 +110,7 @@ impl Run {
 
     /// Opens the snapshot, repeatedly if needed. Returns whether the fault made it fail.
     pub(crate) fn open(&mut self) -> bool {
-        let base = self.recover(&self.storage);
+        let base = Model::clone(&self.recover(&self.storage));
         let before = self.storage.contents(PATH);
         let refused = match Stepper::open(&self.options, PATH, START) {
             Ok((stepper, _)) => {
@@ -154,9 +154,9 @@ impl Run {
         let images: Vec<_> = self.storage.crash_images(1, 4).take(4).collect();
         for image in images.iter().filter(|image| image.fill == Fill::Missing) {
             self.cuts += 1;
-            assert_eq!(self.recover(&image.storage), *base, "{what}\n{image}");
+            assert_eq!(*self.recover(&image.storage), *base, "{what}\n{image}");
         }
-        assert_eq!(self.recover(&self.storage.process_crash()), *base, "{what}");
+        assert_eq!(*self.recover(&self.storage.process_crash()), *base, "{what}");
     }
 
     fn begin(&mut self, mut stepper: Stepper, base: Model) {
@@ -197,15 +197,17 @@ impl Run {
     }
 
     /// Returns what a new process would recover.
-    fn recover(&self, storage: &SimStorage) -> Model {
+    fn recover(&self, storage: &SimStorage) -> Rc<Model> {
         let orphan = || storage.contents(ORPHAN).filter(|orphan| !orphan.starts_with(b"#@"));
         self.read(storage.contents(PATH).or_else(orphan).unwrap_or_default())
     }
 
-    fn read(&self, file: Vec<u8>) -> Model {
+    fn read(&self, file: Vec<u8>) -> Rc<Model> {
         let mut seen = self.seen.borrow_mut();
         let rules = rules_of(&self.policy);
-        seen.entry(file).or_insert_with_key(|file| snapshot_model::replay(file, &rules)).clone()
+        seen.entry(file)
+            .or_insert_with_key(|file| snapshot_model::replay(file, &rules).into())
+            .clone()
     }
 
     fn stepper(&mut self) -> &mut Stepper {
@@ -463,7 +465,7 @@ impl Run {
     fn check_file(&mut self) {
         let file = self.storage.contents(PATH).expect("there is a file at the path");
         let found = self.read(file);
-        assert_eq!(found, *self.ledger.as_ref().unwrap().model(), "file and memory");
+        assert_eq!(*found, *self.ledger.as_ref().unwrap().model(), "file and memory");
     }
 
     /// Checks that a final rewrite leaves one file, and that the next process recovers everything, even after a power
@@ -475,7 +477,7 @@ impl Run {
         self.check_file();
         let model = self.ledger.as_ref().unwrap().model().clone();
         for image in self.storage.crash_images(1, 8) {
-            assert_eq!(self.recover(&image.storage), model, "{image}");
+            assert_eq!(*self.recover(&image.storage), model, "{image}");
         }
         self.stepper = None;
         assert_eq!(self.storage.open_files(), 0, "everything is let go");

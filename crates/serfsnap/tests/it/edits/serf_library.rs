@@ -4,13 +4,14 @@
 //! If it cannot be built, the tests are skipped.
 
 use std::fs;
+use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{LazyLock, Mutex};
 
 use crate::common::changes::{apply_changes, bytes, model_of};
-use crate::common::{assert_code, corpus, serfsnap, temporary};
-use serde_json::Value;
+use crate::common::{KillOnDrop, assert_code, corpus, serfsnap, temporary};
+use serde_json::{Value, json};
 use snapshot_model::Model;
 use tempfile::TempDir;
 use test_support::in_parallel;
@@ -39,59 +40,45 @@ const HANDMADE: [&[u8]; 4] = [
     b"alive: a 10.0.0alive: b 10.0.0.2:1\r\nalive: x nowhere\nclock: 12\r\nnot-alive: b\r\nleave\r\nalive: a 10.0.0.1:1\n\0\0\0\0\0\0\0\0alive: e 10.0.0.5:1\n",
 ];
 
+/// The program that calls the library. It answers many requests, because its start takes longer than one.
 struct SerfLibrary {
-    dir: TempDir,
+    judge: Mutex<KillOnDrop>,
+    _directory: TempDir,
 }
 
 impl SerfLibrary {
-    /// Builds the program that calls the library.
+    /// Starts the program.
     ///
     /// # Errors
     /// Explains why it cannot be built here.
-    fn build() -> Result<Self, &'static str> {
-        /// Two builds at once would both compile Go's standard library; so the second one has it from the cache.
-        static ALONE: Mutex<()> = Mutex::new(());
-        let go = test_support::command("go").arg("version").stdout(Stdio::null()).status();
-        if !go.is_ok_and(|status| status.success()) {
-            return Err("go is not installed");
-        }
-        if !Path::new(GOPATH).join(LIBRARY).is_file() {
-            return Err("golang-github-hashicorp-serf-dev is not installed");
-        }
-        let root: PathBuf = [env!("CARGO_MANIFEST_DIR"), "..", ".."].iter().collect();
-        let root = root.canonicalize().unwrap();
-        let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
-        let library = Self { dir: tempfile::tempdir().unwrap() };
-        let mut build = test_support::command("go");
-        build.args(["build", "-o"]).arg(library.program()).arg("./testing/snapshot-interop/judge");
-        // Uses only the packages of the distribution, not the user's configuration or the network.
-        build.env("GO111MODULE", "off").env("GOPATH", GOPATH).env("GOFLAGS", "");
-        build.env("GOCACHE", root.join("target/judge/cache")).current_dir(root);
-        assert!(build.status().unwrap().success(), "testing/snapshot-interop/judge does not build");
-        Ok(library)
-    }
-
-    fn program(&self) -> PathBuf {
-        self.dir.path().join("judge")
+    fn start() -> Result<Self, &'static str> {
+        static PROGRAM: LazyLock<Result<PathBuf, &str>> = LazyLock::new(build);
+        let directory = tempfile::tempdir().unwrap();
+        let mut judge = test_support::command(PROGRAM.clone()?);
+        judge.arg("serve").arg(directory.path()).stdin(Stdio::piped()).stdout(Stdio::piped());
+        Ok(Self { judge: Mutex::new(KillOnDrop(judge.spawn().unwrap())), _directory: directory })
     }
 
     /// Returns the state that the library recovers, and the number of its warnings.
-    fn replay(&self, path: &Path, rejoins: bool) -> (Model, Value) {
-        let mut command = test_support::command(self.program());
-        command.arg("replay").arg(format!("--rejoin-after-leave={rejoins}")).arg(path);
-        let output = command.output().unwrap();
-        assert_code(&output, 0);
-        let object: Value = serde_json::from_slice(&output.stdout).unwrap();
-        (recovered(&object), object["warnings"].clone())
+    fn replay(&self, file: &[u8], rejoins: bool) -> (Model, usize) {
+        let request = json!({ "file": to_hex(file), "rejoin_after_leave": rejoins }).to_string();
+        let judge = &mut self.judge.lock().unwrap().0;
+        writeln!(judge.stdin.as_mut().unwrap(), "{request}").unwrap();
+        // One request has one line as its answer, so the buffer keeps nothing back.
+        let line = BufReader::new(judge.stdout.as_mut().unwrap()).lines().next().unwrap().unwrap();
+        let mut answer: Value = serde_json::from_str(&line).unwrap();
+        assert!(answer["failure"].is_null(), "{answer}");
+        let pairs = answer["alive"].as_array().into_iter().flatten();
+        answer["alive"] =
+            pairs.map(|pair| json!({ "name_hex": pair[0], "addr_hex": pair[1] })).collect();
+        (recovered(&answer), answer["warnings"].as_array().map_or(0, Vec::len))
     }
 
     /// Returns the state of a file without and with `rejoin_after_leave`. Only the oracle knows the failed nodes.
     fn states_of(&self, file: &[u8]) -> [Model; 2] {
-        let copy = tempfile::NamedTempFile::new().unwrap();
-        fs::write(&copy, file).unwrap();
         [false, true].map(|rejoins| Model {
             failed: model_of(file, rejoins).failed,
-            ..self.replay(copy.path(), rejoins).0
+            ..self.replay(file, rejoins).0
         })
     }
 
@@ -118,7 +105,7 @@ impl SerfLibrary {
             for (before, rejoins) in before.iter().cloned().zip([false, true]) {
                 let mut expect = apply_changes(before, &shown, rejoins);
                 expect.failed.clear();
-                let (found, warned) = self.replay(&path, rejoins);
+                let (found, warned) = self.replay(&fs::read(&path).unwrap(), rejoins);
                 let edit = format!("{edit:?} with rejoin {rejoins} on {}", file.escape_ascii());
                 assert_eq!(found, expect, "{edit}");
                 assert_eq!(warned, 0, "{edit}");
@@ -127,6 +114,31 @@ impl SerfLibrary {
         }
         (written, readings)
     }
+}
+
+/// Builds the program that calls the library, or explains why that is not possible here.
+fn build() -> Result<PathBuf, &'static str> {
+    let go = test_support::command("go").arg("version").stdout(Stdio::null()).status();
+    if !go.is_ok_and(|status| status.success()) {
+        return Err("go is not installed");
+    }
+    if !Path::new(GOPATH).join(LIBRARY).is_file() {
+        return Err("golang-github-hashicorp-serf-dev is not installed");
+    }
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize().unwrap();
+    let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join("judge");
+    let mut build = test_support::command("go");
+    build.args(["build", "-o"]).arg(&program).arg("./testing/snapshot-interop/judge");
+    // Uses only the packages of the distribution, not the user's configuration or the network.
+    build.env("GO111MODULE", "off").env("GOPATH", GOPATH).env("GOFLAGS", "");
+    build.env("GOCACHE", root.join("target/judge/cache")).current_dir(root);
+    assert!(build.status().unwrap().success(), "testing/snapshot-interop/judge does not build");
+    Ok(program)
+}
+
+fn to_hex(bytes: &[u8]) -> String {
+    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
+    digits.map(|digit| char::from_digit(digit.into(), 16).unwrap()).collect()
 }
 
 /// Converts the nodes that are alive and the clocks from JSON, which has the same form in both programs.
@@ -155,7 +167,7 @@ fn files() -> Vec<Vec<u8>> {
 
 #[test]
 fn the_library_recovers_the_result_of_every_edit() {
-    let Ok(library) = SerfLibrary::build().map_err(test_support::skip_missing) else { return };
+    let Ok(library) = SerfLibrary::start().map_err(test_support::skip_missing) else { return };
     let files = files();
     let counts = in_parallel(files.chunks(1), 4, |files| library.check_edits(files));
     let (written, readings) =
@@ -166,7 +178,7 @@ fn the_library_recovers_the_result_of_every_edit() {
 
 #[test]
 fn the_library_recovers_the_result_of_every_import() {
-    let Ok(library) = SerfLibrary::build().map_err(test_support::skip_missing) else { return };
+    let Ok(library) = SerfLibrary::start().map_err(test_support::skip_missing) else { return };
     let dir = tempfile::tempdir().unwrap();
     let mut readings = 0;
     for entry in fs::read_dir(corpus("serf-crate")).unwrap() {
@@ -183,7 +195,7 @@ fn the_library_recovers_the_result_of_every_import() {
         for rejoins in [false, true] {
             let left = rejoins && shown["rejoining"].is_object();
             let expect = if left { &shown["rejoining"] } else { &shown };
-            let (found, warned) = library.replay(&out, rejoins);
+            let (found, warned) = library.replay(&fs::read(&out).unwrap(), rejoins);
             assert_eq!(found, recovered(expect), "with rejoin {rejoins} from {}", file.display());
             assert_eq!(warned, 0);
             readings += 1;
