@@ -1,6 +1,6 @@
 //! Runs the quickstart, and compares its output with what the README shows and with the rest.
 #![forbid(unsafe_code)]
-#![allow(clippy::unwrap_used, reason = "a panic is how a test fails, also in its helpers")]
+#![expect(clippy::unwrap_used, reason = "a panic is how a test fails, also in its helpers")]
 
 use std::path::Path;
 use std::process::{Output, Stdio};

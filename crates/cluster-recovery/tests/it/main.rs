@@ -1,5 +1,5 @@
 //! Tests of the plan, and of the readers of Raft directories and configurations.
-#![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
+#![expect(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
 #[cfg(unix)]
 mod agents;

@@ -4,7 +4,7 @@ use snapshot_engine::{Effect, LogFile, Outcome};
 
 /// An effect without its bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Call {
+pub(crate) enum Call {
     Check,
     Create,
     WriteLog,
@@ -19,7 +19,7 @@ pub enum Call {
 
 impl Call {
     /// The calls that may fail.
-    pub const ALL: [Self; 9] = [
+    pub(crate) const ALL: [Self; 9] = [
         Self::Check,
         Self::Create,
         Self::WriteLog,
@@ -31,7 +31,7 @@ impl Call {
         Self::Discard,
     ];
 
-    pub const fn of(effect: &Effect) -> Self {
+    pub(crate) const fn of(effect: &Effect) -> Self {
         match effect {
             Effect::Check => Self::Check,
             Effect::Create => Self::Create,
@@ -49,19 +49,19 @@ impl Call {
 
 /// How a call fails.
 #[derive(Clone, Copy, Debug)]
-pub struct Fault {
-    pub outcome: Outcome,
+pub(crate) struct Fault {
+    pub(crate) outcome: Outcome,
     /// How many bytes of a write arrive anyway. Any other call takes effect despite its failure unless this is 0.
-    pub done: usize,
+    pub(crate) done: usize,
     /// Whether all later calls of this kind fail, too.
-    pub lasting: bool,
+    pub(crate) lasting: bool,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct File {
-    pub bytes: Vec<u8>,
+pub(crate) struct File {
+    pub(crate) bytes: Vec<u8>,
     /// How many bytes at least survive a power failure.
-    pub synced: usize,
+    pub(crate) synced: usize,
     /// Whether a sync failed. The system then considers the lost bytes clean, and no later sync writes them.
     lost: bool,
 }
@@ -69,7 +69,7 @@ pub struct File {
 type Inode = usize;
 
 #[derive(Clone, Debug, Default)]
-pub struct Disk {
+pub(crate) struct Disk {
     files: Vec<File>,
     /// The files at the paths of the log and of the new file.
     path: Option<Inode>,
@@ -86,7 +86,7 @@ pub struct Disk {
 
 impl Disk {
     /// Creates a disk with this file at the path, completely synced.
-    pub fn new(log: Option<&[u8]>) -> Self {
+    pub(crate) fn new(log: Option<&[u8]>) -> Self {
         let synced =
             |bytes: &[u8]| File { bytes: bytes.to_vec(), synced: bytes.len(), lost: false };
         let files = log.map(synced).into_iter().collect();
@@ -95,42 +95,42 @@ impl Disk {
         Self { files, path, log: path, left, durable: vec![path], ..Self::default() }
     }
 
-    pub fn fail(&mut self, call: Call, fault: Fault) {
+    pub(crate) fn fail(&mut self, call: Call, fault: Fault) {
         self.faults.push((call, fault));
     }
 
     /// Ends all faults.
-    pub fn heal(&mut self) {
+    pub(crate) fn heal(&mut self) {
         self.faults.clear();
     }
 
     /// Returns the file that a new process finds at the path.
-    pub fn at_path(&self) -> Option<&[u8]> {
+    pub(crate) fn at_path(&self) -> Option<&[u8]> {
         self.path.map(|inode| &self.files[inode].bytes[..])
     }
 
     /// Returns the new file, as far as it is written.
-    pub fn beside(&self) -> Option<&File> {
+    pub(crate) fn beside(&self) -> Option<&File> {
         self.beside.map(|inode| &self.files[inode])
     }
 
     /// Returns what a power failure may leave at the path: the synced bytes of each file that it may have.
-    pub fn after_power_cut(&self) -> Vec<Option<&[u8]>> {
+    pub(crate) fn after_power_cut(&self) -> Vec<Option<&[u8]>> {
         let synced = |inode: Inode| &self.files[inode].bytes[..self.files[inode].synced];
         self.durable.iter().map(|file| file.map(synced)).collect()
     }
 
     /// Changes the file at the path, as another program could.
-    pub fn edit(&mut self, edit: impl FnOnce(&mut Vec<u8>)) {
+    pub(crate) fn edit(&mut self, edit: impl FnOnce(&mut Vec<u8>)) {
         edit(&mut self.files[self.path.unwrap()].bytes);
     }
 
     /// Replaces or removes the file at the path, as another program could.
-    pub fn plant(&mut self, bytes: Option<&[u8]>) {
+    pub(crate) fn plant(&mut self, bytes: Option<&[u8]>) {
         self.path = bytes.map(|bytes| self.add(bytes));
     }
 
-    pub fn carry_out(&mut self, effect: &Effect) -> Outcome {
+    pub(crate) fn carry_out(&mut self, effect: &Effect) -> Outcome {
         let call = Call::of(effect);
         let at = self.faults.iter().position(|(of, _)| *of == call);
         let fault = at.map(|at| {

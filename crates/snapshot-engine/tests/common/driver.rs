@@ -14,11 +14,11 @@ use super::ledger::Ledger;
 use super::{decode, decode_with, model_of, rules_of};
 
 /// Wall clock time at the start of every test.
-pub const START: UnixMillis = UnixMillis(1_763_867_000_000);
+pub(crate) const START: UnixMillis = UnixMillis(1_763_867_000_000);
 
 /// A point in the history of a driver.
 #[derive(Clone, Copy, Default)]
-pub struct Mark {
+pub(crate) struct Mark {
     calls: usize,
     writes: usize,
 }
@@ -26,16 +26,16 @@ pub struct Mark {
 /// More calls than this at the same time are an infinite loop.
 const MANY: usize = 100_000;
 
-pub struct Driver {
-    pub engine: Engine,
-    pub disk: Disk,
-    pub now: Now,
+pub(crate) struct Driver {
+    pub(crate) engine: Engine,
+    pub(crate) disk: Disk,
+    pub(crate) now: Now,
     /// Every call that was begun, in order.
-    pub calls: Vec<Call>,
+    pub(crate) calls: Vec<Call>,
     /// Every write that was begun.
-    pub writes: Vec<(LogFile, Vec<u8>)>,
+    pub(crate) writes: Vec<(LogFile, Vec<u8>)>,
     /// Whether another program has changed the file. Its contents are not checked then.
-    pub foreign: bool,
+    pub(crate) foreign: bool,
     /// The expected records; `None` if a test has too many of them.
     ledger: Option<Ledger>,
     flight: Option<Effect>,
@@ -49,22 +49,22 @@ pub struct Driver {
 
 impl Driver {
     /// Opens a log with these bytes.
-    pub fn open(policy: &Policy, log: &[u8]) -> Self {
+    pub(crate) fn open(policy: &Policy, log: &[u8]) -> Self {
         let (state, report) = decode_with(log, Mode::Hardened, policy);
         Self::with(policy, state, LogStart::from(&report), Some(log))
     }
 
     /// Opens a log that has only a header, so that every write comes from the test.
-    pub fn new(policy: &Policy) -> Self {
+    pub(crate) fn new(policy: &Policy) -> Self {
         Self::open(policy, &super::sealed(b"#@format: 1\n"))
     }
 
     /// Starts without a log.
-    pub fn missing(policy: &Policy) -> Self {
+    pub(crate) fn missing(policy: &Policy) -> Self {
         Self::with(policy, State::new(policy, 7), LogStart::Missing, None)
     }
 
-    pub fn with(policy: &Policy, state: State, start: LogStart, log: Option<&[u8]>) -> Self {
+    pub(crate) fn with(policy: &Policy, state: State, start: LogStart, log: Option<&[u8]>) -> Self {
         let (recovered, coordinate) = (model_of(&state), state.coordinate());
         let engine = Engine::new(policy.clone(), state, start);
         let before = engine.progress();
@@ -86,12 +86,12 @@ impl Driver {
     }
 
     /// Stops checking each record, for tests with many of them.
-    pub fn without_ledger(mut self) -> Self {
+    pub(crate) fn without_ledger(mut self) -> Self {
         self.ledger = None;
         self
     }
 
-    pub fn record(&mut self, event: Event<'_>) -> Position {
+    pub(crate) fn record(&mut self, event: Event<'_>) -> Position {
         let Progress { accepted: before, written, .. } = self.engine.progress();
         let lines = self.ledger.as_ref().map(|ledger| ledger.lines_of(&event, self.now.wall));
         let position = self.engine.handle_event(self.now, event);
@@ -121,30 +121,30 @@ impl Driver {
         position
     }
 
-    pub fn join(&mut self, name: &str, addr: &str) -> Position {
+    pub(crate) fn join(&mut self, name: &str, addr: &str) -> Position {
         self.record(Event::MemberJoin(member(name, addr)))
     }
 
-    pub fn fail_member(&mut self, name: &str) -> Position {
+    pub(crate) fn fail_member(&mut self, name: &str) -> Position {
         self.record(Event::MemberFailed(member(name, "9.9.9.9:9")))
     }
 
-    pub fn reap(&mut self, name: &str) -> Position {
+    pub(crate) fn reap(&mut self, name: &str) -> Position {
         self.record(Event::MemberReap(member(name, "9.9.9.9:9")))
     }
 
     /// Makes the next call of this kind fail without effect.
-    pub fn fail(&mut self, call: Call, outcome: Outcome) {
+    pub(crate) fn fail(&mut self, call: Call, outcome: Outcome) {
         self.disk.fail(call, Fault { outcome, done: 0, lasting: false });
     }
 
     /// Makes all calls of this kind fail without effect.
-    pub fn fail_always(&mut self, call: Call, outcome: Outcome) {
+    pub(crate) fn fail_always(&mut self, call: Call, outcome: Outcome) {
         self.disk.fail(call, Fault { outcome, done: 0, lasting: true });
     }
 
     /// Begins the next call, if one is due.
-    pub fn begin(&mut self) -> Option<Call> {
+    pub(crate) fn begin(&mut self) -> Option<Call> {
         assert!(self.flight.is_none(), "a call is under way");
         let Some(effect) = self.engine.poll_effect(self.now) else {
             let due = self.engine.poll_timeout();
@@ -164,7 +164,7 @@ impl Driver {
     }
 
     /// Ends the current call.
-    pub fn end(&mut self) -> Outcome {
+    pub(crate) fn end(&mut self) -> Outcome {
         let effect = self.flight.take().expect("no call is under way");
         let outcome = self.disk.carry_out(&effect);
         self.engine.handle_outcome(self.now, effect, outcome);
@@ -173,14 +173,14 @@ impl Driver {
         outcome
     }
 
-    pub fn step(&mut self) -> Option<Call> {
+    pub(crate) fn step(&mut self) -> Option<Call> {
         let call = self.begin()?;
         self.end();
         Some(call)
     }
 
     /// Makes all calls that are due, and returns them.
-    pub fn run(&mut self) -> Vec<Call> {
+    pub(crate) fn run(&mut self) -> Vec<Call> {
         let from = self.calls.len();
         while self.step().is_some() {
             assert!(self.calls.len() < from + MANY, "an infinite loop");
@@ -189,14 +189,14 @@ impl Driver {
     }
 
     /// Makes calls until one of this kind has begun.
-    pub fn run_to(&mut self, call: Call) {
+    pub(crate) fn run_to(&mut self, call: Call) {
         while self.begin().unwrap_or_else(|| panic!("no {call:?} comes")) != call {
             self.end();
         }
     }
 
     /// Ends the current call and makes others until one of this kind has ended. Calls `look` before each of them ends.
-    pub fn run_to_end_of(&mut self, call: Call, look: impl Fn(Progress)) {
+    pub(crate) fn run_to_end_of(&mut self, call: Call, look: impl Fn(Progress)) {
         self.end();
         loop {
             let begun = self.begin().unwrap_or_else(|| panic!("no {call:?} comes"));
@@ -209,7 +209,7 @@ impl Driver {
     }
 
     /// Lets time pass, makes each call when it is due, and returns the calls.
-    pub fn advance(&mut self, by: Duration) -> Vec<Call> {
+    pub(crate) fn advance(&mut self, by: Duration) -> Vec<Call> {
         let from = self.calls.len();
         let end = self.now.instant + by;
         self.run();
@@ -223,33 +223,33 @@ impl Driver {
     }
 
     /// Lets time pass without any calls.
-    pub fn wait(&mut self, by: Duration) {
+    pub(crate) fn wait(&mut self, by: Duration) {
         self.set(self.now.instant + by);
     }
 
     /// Lets time pass until `instant` without any calls, unless it is over.
-    pub fn wait_until(&mut self, instant: Instant) {
+    pub(crate) fn wait_until(&mut self, instant: Instant) {
         self.set(instant.max(self.now.instant));
     }
 
     /// Returns whether a call is in progress.
-    pub const fn is_busy(&self) -> bool {
+    pub(crate) const fn is_busy(&self) -> bool {
         self.flight.is_some()
     }
 
     /// Returns the bytes of all writes to a file since a mark.
-    pub fn written(&self, to: LogFile, since: Mark) -> Vec<u8> {
+    pub(crate) fn written(&self, to: LogFile, since: Mark) -> Vec<u8> {
         let writes = self.writes[since.writes..].iter().filter(|(file, _)| *file == to);
         writes.flat_map(|(_, bytes)| bytes).copied().collect()
     }
 
     /// Returns the state that a new process recovers.
-    pub fn reopened(&self) -> State {
+    pub(crate) fn reopened(&self) -> State {
         decode_with(self.disk.at_path().unwrap(), Mode::Hardened, self.engine.policy()).0
     }
 
     /// Checks that everything accepted is durable, in a file that is sealed completely.
-    pub fn assert_settled(&mut self) {
+    pub(crate) fn assert_settled(&mut self) {
         self.engine.request_sync();
         self.run();
         let progress = self.engine.progress();
@@ -270,12 +270,12 @@ impl Driver {
     }
 
     /// Returns the current point in the history.
-    pub fn mark(&self) -> Mark {
+    pub(crate) fn mark(&self) -> Mark {
         Mark { calls: self.calls.len(), writes: self.writes.len() }
     }
 
     /// Returns how often a call was made since a mark.
-    pub fn count(&self, call: Call, since: Mark) -> usize {
+    pub(crate) fn count(&self, call: Call, since: Mark) -> usize {
         self.calls[since.calls..].iter().filter(|of| **of == call).count()
     }
 
@@ -348,17 +348,17 @@ impl Driver {
 }
 
 /// Creates a member.
-pub fn member<'a>(name: &'a str, addr: &'a str) -> Member<'a> {
+pub(crate) fn member<'a>(name: &'a str, addr: &'a str) -> Member<'a> {
     Member::new(name.as_bytes(), addr.as_bytes()).unwrap()
 }
 
 /// Returns the lines of a file without seals.
-pub fn lines(file: &[u8]) -> String {
+pub(crate) fn lines(file: &[u8]) -> String {
     String::from_utf8_lossy(&without_seals(file)).trim_end_matches('\n').to_owned()
 }
 
 /// Returns the bytes of a file without seals.
-pub fn without_seals(file: &[u8]) -> Vec<u8> {
+pub(crate) fn without_seals(file: &[u8]) -> Vec<u8> {
     let lines = file.split_inclusive(|byte| *byte == b'\n');
     lines.filter(|line| !line.starts_with(b"#@seal: ")).flatten().copied().collect()
 }

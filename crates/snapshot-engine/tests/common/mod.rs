@@ -1,26 +1,25 @@
 //! Helpers for several tests: decoding, sealing, states of the oracle, and an engine driven by hand.
-#![allow(dead_code, unreachable_pub, reason = "each test file uses some of it")]
 
-pub mod disk;
-pub mod driver;
+pub(crate) mod disk;
+pub(crate) mod driver;
 
 use snapshot_engine::{Document, DocumentReader, Mode, Policy, Replay, Report, State, UnixMillis};
 use snapshot_format::{Block, Decoder, Record, Sealer};
 use snapshot_model::Model;
-pub use test_support::ledger::{self, rules_of};
+pub(crate) use test_support::ledger::{self, rules_of};
 
 /// Returns the default policy with some changes.
-pub fn policy(change: impl FnOnce(&mut Policy)) -> Policy {
+pub(crate) fn policy(change: impl FnOnce(&mut Policy)) -> Policy {
     let mut policy = Policy::default();
     change(&mut policy);
     policy
 }
 
-pub fn corpus(name: &str) -> Vec<u8> {
+pub(crate) fn corpus(name: &str) -> Vec<u8> {
     std::fs::read(format!("{}/../../corpus/{name}", env!("CARGO_MANIFEST_DIR"))).unwrap()
 }
 
-pub fn edge_case(id: &str) -> Vec<u8> {
+pub(crate) fn edge_case(id: &str) -> Vec<u8> {
     let cases = String::from_utf8(corpus("edge-cases.jsonl")).unwrap();
     let row = cases
         .lines()
@@ -30,25 +29,25 @@ pub fn edge_case(id: &str) -> Vec<u8> {
     (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap()).collect()
 }
 
-pub fn decode(file: &[u8], mode: Mode, rejoin_after_leave: bool) -> (State, Report) {
+pub(crate) fn decode(file: &[u8], mode: Mode, rejoin_after_leave: bool) -> (State, Report) {
     decode_with(file, mode, &policy(|policy| policy.rejoin_after_leave = rejoin_after_leave))
 }
 
-pub fn decode_with(file: &[u8], mode: Mode, policy: &Policy) -> (State, Report) {
+pub(crate) fn decode_with(file: &[u8], mode: Mode, policy: &Policy) -> (State, Report) {
     let mut replay = Replay::new(mode, policy, 7);
     let decoder = blocks(file, |block| replay.block(block));
     replay.finish(decoder.torn())
 }
 
 /// Reads a file as a tool does, under both settings.
-pub fn document(file: &[u8], mode: Mode, policy: &Policy) -> (Document, Report) {
+pub(crate) fn document(file: &[u8], mode: Mode, policy: &Policy) -> (Document, Report) {
     let mut reader = DocumentReader::new(mode, policy, 7);
     let decoder = blocks(file, |block| reader.block(block));
     reader.finish(decoder.torn())
 }
 
 /// Calls `each` for every block, and returns the decoder, which has the torn end.
-pub fn blocks(mut file: &[u8], mut each: impl FnMut(Block<'_>)) -> Decoder {
+pub(crate) fn blocks(mut file: &[u8], mut each: impl FnMut(Block<'_>)) -> Decoder {
     let mut decoder = Decoder::new();
     loop {
         let space = decoder.space();
@@ -65,7 +64,7 @@ pub fn blocks(mut file: &[u8], mut each: impl FnMut(Block<'_>)) -> Decoder {
     }
 }
 
-pub fn sealed(lines: &[u8]) -> Vec<u8> {
+pub(crate) fn sealed(lines: &[u8]) -> Vec<u8> {
     let mut sealer = Sealer::new();
     sealer.update(lines);
     let mut batch = lines.to_vec();
@@ -73,7 +72,7 @@ pub fn sealed(lines: &[u8]) -> Vec<u8> {
     batch
 }
 
-pub fn model_of(state: &State) -> Model {
+pub(crate) fn model_of(state: &State) -> Model {
     let clocks = state.clocks();
     let failed = state
         .failed()

@@ -1,5 +1,5 @@
 //! The nodes to contact after a restart, and their order.
-#![allow(clippy::format_collect, reason = "a few short lines")]
+#![expect(clippy::format_collect, reason = "a few short lines")]
 
 use std::collections::BTreeSet;
 

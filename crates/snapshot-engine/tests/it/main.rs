@@ -1,7 +1,7 @@
 //! Tests of the engine, a module for each topic. They are one program, because linking each alone would take longer than
 //! running it.
 #![forbid(unsafe_code)]
-#![allow(clippy::unwrap_used, reason = "a panic is how a test fails, also in its helpers")]
+#![expect(clippy::unwrap_used, reason = "a panic is how a test fails, also in its helpers")]
 
 #[path = "../common/mod.rs"]
 mod common;

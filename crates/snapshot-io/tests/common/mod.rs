@@ -1,6 +1,6 @@
 //! Shared by several tests: events, the state according to the oracle, a disk that stops answering, and child
 //! processes.
-#![allow(dead_code, unreachable_pub, reason = "each test file uses some of it")]
+#![expect(unreachable_pub, reason = "three programs share this module")]
 
 pub mod child;
 pub mod gate;

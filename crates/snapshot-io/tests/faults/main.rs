@@ -4,10 +4,11 @@
 //! The tests are deterministic and run in virtual time. `FAULTS=all` tries every combination; otherwise only some of
 //! the rare ones are tried. Each test prints one line that starts with `proof: `.
 #![forbid(unsafe_code)]
-#![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
-#![allow(clippy::print_stdout, reason = "the figures are what the proof is read by")]
+#![expect(clippy::unwrap_used, reason = "a panic is how a test fails")]
+#![expect(clippy::print_stdout, reason = "the figures are what the proof is read by")]
 
 #[path = "../common/mod.rs"]
+#[expect(dead_code, reason = "other programs use the rest")]
 mod common;
 mod lines;
 mod plan;

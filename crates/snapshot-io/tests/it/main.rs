@@ -4,10 +4,11 @@
 //! Apart are `system`, which also runs under Wine; `faults`, which counts log lines;
 //! and `model`, which needs loom.
 #![forbid(unsafe_code)]
-#![allow(clippy::unwrap_used, reason = "a panic is how a test fails, also in its helpers")]
-#![allow(clippy::print_stdout, reason = "skips and figures are printed")]
+#![expect(clippy::unwrap_used, reason = "a panic is how a test fails, also in its helpers")]
+#![expect(clippy::print_stdout, reason = "skips and figures are printed")]
 
 #[path = "../common/mod.rs"]
+#[expect(dead_code, reason = "other programs use the rest")]
 mod common;
 
 mod appending;

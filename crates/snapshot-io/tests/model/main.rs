@@ -12,8 +12,8 @@
 //! - a leave is acknowledged only when it is durable;
 //! - a close ends and closes the files, and so does dropping the last handle, in any order.
 #![forbid(unsafe_code)]
-#![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
-#![allow(clippy::print_stdout, reason = "the figures are what the proof is read by")]
+#![expect(clippy::unwrap_used, reason = "a panic is how a test fails")]
+#![expect(clippy::print_stdout, reason = "the figures are what the proof is read by")]
 
 #[cfg(loom)]
 mod handoff;

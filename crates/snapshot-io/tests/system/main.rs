@@ -1,7 +1,7 @@
 //! Tests on the operating system, also under Wine: its storage, and the snapshot as hosts use it, with its thread.
 #![forbid(unsafe_code)]
-#![allow(clippy::unwrap_used, reason = "a panic is how a test fails, also in its helpers")]
-#![allow(clippy::print_stdout, reason = "a child reports to its parent")]
+#![expect(clippy::unwrap_used, reason = "a panic is how a test fails, also in its helpers")]
+#![expect(clippy::print_stdout, reason = "a child reports to its parent")]
 
 #[path = "../common/mod.rs"]
 mod common;
