@@ -3,7 +3,6 @@
 #![forbid(unsafe_code)]
 #![expect(clippy::unwrap_used, reason = "a panic is how a test fails, also in its helpers")]
 
-#[path = "../common/mod.rs"]
 mod common;
 
 mod burst;
