@@ -231,6 +231,13 @@ mod tests {
     }
 
     #[test]
+    fn a_part_whose_tests_are_gone_fails() {
+        let success = std::process::ExitStatus::default();
+        super::check(&super::PARTS[0], success, 1).unwrap();
+        assert!(super::check(&super::PARTS[0], success, 0).is_err());
+    }
+
+    #[test]
     fn the_volume_is_parsed() {
         check("", Some((FULL, 0)));
         check("--quick kills", Some((QUICK, 1)));

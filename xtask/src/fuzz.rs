@@ -12,9 +12,12 @@ use crate::process::{cargo, root, run};
 /// Default time per target: enough to replay the corpus and try over 100,000 variations on a slow machine.
 pub(crate) const SECONDS: u64 = 30;
 
+/// The directory with a file for each target.
+const TARGETS: &str = "fuzz/fuzz_targets";
+
 /// Runs the named targets, or all if `names` is empty, for `seconds` each.
 pub(crate) fn fuzz(names: &[String], seconds: u64) -> Outcome {
-    let known = targets(&root().join("fuzz/fuzz_targets"))?;
+    let known = targets(&root().join(TARGETS))?;
     if let Some(unknown) = names.iter().find(|name| !known.contains(name)) {
         let known = known.join(", ");
         return Err(format!("unknown fuzz target {unknown:?}; valid targets are {known}").into());
@@ -62,15 +65,21 @@ fn targets(directory: &Path) -> Outcome<Vec<String>> {
 fn fuzz_one(target: &str, seconds: u64) -> Outcome {
     // libFuzzer writes new inputs to the first directory and only reads the second, the committed corpus.
     let found = format!("target/fuzz-corpus/{target}");
-    let committed = format!("fuzz/corpus/{target}");
+    let committed = corpus_of(target)?;
     fs::create_dir_all(root().join(&found))?;
-    if !root().join(&committed).is_dir() {
-        return Err(format!("the fuzz target {target} has no corpus in {committed}").into());
-    }
     let limit = format!("-max_total_time={seconds}");
     run(cargo_fuzz("run")
         .args([target, &found, &committed, "--"])
         .args([limit.as_str(), "-print_final_stats=1"]))
+}
+
+/// Returns the directory of a target's committed inputs.
+fn corpus_of(target: &str) -> Outcome<String> {
+    let corpus = format!("fuzz/corpus/{target}");
+    if !root().join(&corpus).is_dir() {
+        return Err(format!("the fuzz target {target} has no corpus in {corpus}").into());
+    }
+    Ok(corpus)
 }
 
 /// Returns a command of cargo-fuzz for its targets.
@@ -82,4 +91,18 @@ fn cargo_fuzz(command: &str) -> Process {
     // Optimisation across crates takes longer for each target than it saves.
     fuzz.env("CARGO_PROFILE_RELEASE_LTO", "off").env("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "16");
     fuzz
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn targets_or_a_corpus_that_are_gone_are_an_error() {
+        for target in targets(&root().join(TARGETS)).unwrap() {
+            corpus_of(&target).unwrap();
+        }
+        assert!(targets(&root().join("fuzz/corpus")).is_err());
+        assert!(corpus_of("gone").is_err());
+    }
 }
