@@ -78,12 +78,12 @@ fn agents_that_do_not_answer_do_not_stop_the_others() {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let silent = (silent.local_addr().unwrap(), silent);
     let (closed, serf) = (closed().to_string(), start(recorded("serf.bin")).to_string());
-    let output = run(["members", "--timeout", "300ms", &closed, &silent.0.to_string(), &serf]);
+    let output = run(["members", "--timeout", "3s", &closed, &silent.0.to_string(), &serf]);
     assert_code(&output, 2);
     let errors = stderr(&output);
     let [first, second] = errors.lines().collect::<Vec<_>>()[..] else { panic!("{errors}") };
     assert!(first.starts_with(&format!("serfsnap: {closed}: connection refused: ")), "{first}");
-    let late = format!("serfsnap: {}: no complete answer within 300ms: ", silent.0);
+    let late = format!("serfsnap: {}: no complete answer within 3s: ", silent.0);
     assert!(second.starts_with(&late), "{second}");
     assert!(stdout(&output).starts_with(&format!("{serf} knows 2 nodes\n")));
 

@@ -169,9 +169,9 @@ pub(crate) fn seed() -> u64 {
     test_support::seed("KERNEL_SEED")
 }
 
-/// Returns the time limit in seconds. With the default number of power cuts a test takes about 12 seconds.
+/// Returns the time limit in seconds. A test takes about 12 seconds alone, and several times as long beside others.
 fn limit_of_test() -> String {
-    (100 + 2 * number(CUTS).unwrap_or(0)).to_string()
+    (300 + 2 * number(CUTS).unwrap_or(0)).to_string()
 }
 
 /// Returns the PATH with the directories for system administration, which not every root user has.
