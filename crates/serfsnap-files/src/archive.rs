@@ -2,7 +2,7 @@
 //!
 //! An archive counts as a directory, so `backup.tgz/s1/serf/local.snapshot` is the path of a file in it.
 //! Commands find owners and pools by path and open a file several times, so the process has one table of these files.
-//! Only [`load`] and [`load_directories`] add to it. The edits load nothing and `recover` refuses the
+//! Only `load` and `load_directories` add to it. The edits load nothing and `recover` refuses the
 //! directories in an archive, so no command mistakes such a file for one that it can change.
 
 mod gzip;

@@ -1,6 +1,6 @@
 //! Turns the arguments into facts: of directories on this machine, and from files for those on others.
 //!
-//! [`Inputs::find`] searches the arguments, and [`gather`] reads what it has found. An agent can be given twice, as its
+//! `Inputs::find` searches the arguments, and `gather` reads what it has found. An agent can be given twice, as its
 //! directory and as its facts: in `recover s1.json s2.json s3.json` on s2, the facts show which directory is to change.
 
 use std::collections::HashSet;
@@ -79,7 +79,7 @@ impl Inputs {
 pub struct NamedAgent {
     /// The argument.
     pub label: String,
-    /// Its facts. Those of a client may be [packed](long_lists), also in the journals.
+    /// Its facts. Those of a client may be packed (see `long_lists`), also in the journals.
     pub facts: Facts,
     /// Its directory, if that is on this machine.
     pub directory: Option<PathBuf>,

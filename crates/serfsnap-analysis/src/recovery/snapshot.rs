@@ -30,7 +30,7 @@ pub struct Snapshot {
     pub is_utf16: bool,
 }
 
-/// Reads a snapshot. With `packs`, a long list of a client is [packed](long_lists).
+/// Reads a snapshot. With `packs`, a long list of a client is packed (see `long_lists`).
 pub fn read(mut file: impl Read + Seek, facts: &Facts, packs: bool) -> io::Result<Snapshot> {
     let Some(text) = from_utf16(&mut file)? else { return read_text(file, facts, packs) };
     let mut snapshot = read_text(Cursor::new(&text), facts, packs)?;

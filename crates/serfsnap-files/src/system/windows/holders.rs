@@ -12,7 +12,7 @@ const SHARE_WITH_READERS: u32 = 1 | 4;
 /// Describes the other processes that have the file open, or says why they cannot be found.
 ///
 /// With `only_logs`, processes are left out that only read it.
-pub fn find(path: &Path, only_logs: bool) -> Result<Vec<String>, String> {
+pub(crate) fn find(path: &Path, only_logs: bool) -> Result<Vec<String>, String> {
     let shared = if only_logs { SHARE_WITH_READERS } else { 0 };
     // Windows does not open a file for exclusive use if it is open anywhere, also on other machines.
     match OpenOptions::new().read(true).share_mode(shared).open(path) {

@@ -47,7 +47,6 @@ pub struct Pipe(Signals);
 /// What can be awaited together with signals.
 #[derive(Clone, Copy)]
 pub enum Input<'a> {
-    #[expect(dead_code, reason = "there is one pipe for each `Signals`, which has its state")]
     Pipe(&'a Pipe),
     Socket(&'a TcpStream),
 }
@@ -223,7 +222,7 @@ pub(crate) struct Raise(Signals);
 
 #[cfg(test)]
 impl Raise {
-    pub fn pair() -> (Signals, Self) {
+    pub(crate) fn pair() -> (Signals, Self) {
         let signals = Signals::default();
         (signals.clone(), Self(signals))
     }
