@@ -3,8 +3,10 @@
 use std::collections::{BTreeMap, HashMap};
 
 use serfsnap_files::snapshot::typos;
-use snapshot_engine::{DocumentReader, State};
+use snapshot_engine::{Document, DocumentReader, State};
 use snapshot_format::{Addr, Line, Name, Record, Trust};
+
+use crate::diagnosis::owner::Owner;
 
 /// The maximum number of removed nodes per setting. Clusters have some ten thousand nodes at most, but a malicious file
 /// can have any number.
@@ -185,6 +187,115 @@ impl Known {
 
     fn clear(&mut self) {
         *self = Self::default();
+    }
+}
+
+/// The removed nodes that `revive` restores, by its flags.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Revival {
+    /// Only nodes that were removed at this line or later.
+    pub since_line: u64,
+    /// Also those of [`How::Failed`].
+    pub with_failed: bool,
+    /// Also those of [`How::Removed`].
+    pub with_removed: bool,
+}
+
+impl Revival {
+    /// Returns the document with the restored nodes, and the reason for each omitted node.
+    pub fn apply<'a>(
+        self,
+        before: &Document,
+        departures: &'a Departures,
+        owner: &Owner,
+    ) -> (Document, BTreeMap<Name<'a>, String>) {
+        let mut document = before.clone();
+        let mut omitted = BTreeMap::new();
+        for rejoins in [false, true] {
+            omitted.extend(self.restore(before, departures, owner, &mut document, rejoins));
+        }
+        (document, omitted)
+    }
+
+    /// Restores the nodes for one setting of `rejoin_after_leave`. Returns the reason for each omitted node.
+    fn restore<'a>(
+        self,
+        before: &Document,
+        departures: &'a Departures,
+        owner: &Owner,
+        document: &mut Document,
+        rejoins: bool,
+    ) -> BTreeMap<Name<'a>, String> {
+        let state = before.state(rejoins);
+        let failed: BTreeMap<_, _> = state.failed().map(|(name, addr, _)| (name, addr)).collect();
+        let mut omitted = BTreeMap::new();
+        let mut taken: HashMap<Box<[u8]>, String> = state
+            .alive()
+            .map(|(name, addr)| {
+                (addr.as_bytes().into(), format!("{name} has its address {addr} now"))
+            })
+            .collect();
+        if let Some(addr) = owner.own_addr().and_then(|addr| Addr::new(addr).ok()) {
+            taken
+                .insert(addr.as_bytes().into(), format!("the agent itself has its address {addr}"));
+        }
+        // If several nodes had the same address, the latest one is restored.
+        let mut departures: Vec<_> = departures.all(rejoins).collect();
+        departures.reverse();
+        for (name, departure) in departures {
+            if departure.line < self.since_line {
+                continue;
+            }
+            let is_wanted = match departure.how {
+                How::Gone => true,
+                // The state keeps a limited number of failed nodes, and drops the oldest ones.
+                How::Failed => self.with_failed && failed.contains_key(&name),
+                How::Removed => self.with_removed,
+                How::Left => false,
+            };
+            if !is_wanted {
+                let why = match departure.how {
+                    How::Removed => {
+                        "it was removed after it had failed; use --with-removed to restore it"
+                    }
+                    How::Left => "it left",
+                    _ => continue,
+                };
+                omitted.insert(name, why.to_owned());
+                continue;
+            }
+            // The address in the `#@failed` line is newer.
+            let addrs = [failed.get(&name).copied(), departure.addr()];
+            let addrs = || addrs.into_iter().flatten();
+            if let Some(addr) = addrs().find(|addr| !taken.contains_key(addr.as_bytes())) {
+                revive(document, rejoins, name, addr);
+            }
+            // The other setting may have restored the node already, or know it at another address.
+            if let Some(addr) = document.state(rejoins).addr_of(name) {
+                taken
+                    .entry(addr.as_bytes().into())
+                    .or_insert_with(|| format!("{name} was at {addr} later"));
+            } else if let Some(why) = addrs().find_map(|addr| taken.get(addr.as_bytes())) {
+                omitted.insert(name, why.clone());
+            }
+        }
+        omitted
+    }
+}
+
+/// Restores a node, either for all agents or only for those with `rejoin_after_leave`.
+fn revive(document: &mut Document, rejoins: bool, name: Name<'_>, addr: Addr<'_>) {
+    if document.state(rejoins).addr_of(name).is_some() || !addr.is_dialable() {
+        return;
+    }
+    if rejoins {
+        document.apply_before_leave(&Record::Alive { name, addr });
+    } else {
+        // A file can have only one address for a node, so the one that the other agents see is kept.
+        let known: Option<Box<[u8]>> =
+            document.state(true).addr_of(name).map(|addr| addr.as_bytes().into());
+        let addr = known.as_deref().and_then(|known| Addr::new(known).ok()).unwrap_or(addr);
+        document.apply(&Record::Alive { name, addr });
     }
 }
 

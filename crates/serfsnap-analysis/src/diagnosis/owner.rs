@@ -15,6 +15,7 @@ pub use self::words::{Shared, SharedByPool, is_same_node};
 
 use serfsnap_files::snapshot::self_records::LogOwner;
 use serfsnap_files::snapshot::subject::Subject;
+use snapshot_engine::{Document, Report};
 
 use crate::diagnosis::owner::words::parts;
 
@@ -62,6 +63,14 @@ impl Owner {
         let newcomer =
             if by == By::Log { log.as_ref().and_then(|log| log.newcomer.clone()) } else { None };
         Self { name, by, addr: own, former, newcomer }
+    }
+
+    /// Finds the owner of a single file that is read for an edit.
+    pub fn of_document(subject: Subject<'_>, document: &Document, report: &Report) -> Self {
+        let shared = Shared::default();
+        let clues = Clues { subject, shared: &shared, named: report.identity.node.as_deref() };
+        let members = States([false, true].map(|rejoins| document.state(rejoins)).into());
+        Self::new(&clues, &members, || LogOwner::read(subject))
     }
 
     /// Returns the address of the agent, if the file shows it. A renamed agent has probably kept its address.

@@ -1,12 +1,12 @@
 //! `revive`: restores nodes that the log still has.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
-use serfsnap_analysis::departures::How;
+use serfsnap_analysis::departures::{How, Revival};
 use serfsnap_files::failure::Outcome;
 use serfsnap_files::output::escape::count;
-use snapshot_engine::{Document, Report, Verdict};
-use snapshot_format::{Addr, Name, Record};
+use snapshot_engine::{Report, Verdict};
+use snapshot_format::Name;
 
 use crate::edit;
 use crate::edit::original::{Needs, Original};
@@ -67,11 +67,12 @@ impl Edit for Args {
     }
 
     fn edit(&self, original: &Original) -> Result<Edited, String> {
-        let mut document = original.document.clone();
-        let mut omitted = BTreeMap::new();
-        for rejoins in [false, true] {
-            omitted.extend(self.restore(original, &mut document, rejoins));
-        }
+        let Self { since_line, with_failed, with_removed, .. } = *self;
+        let (document, omitted) = Revival { since_line, with_failed, with_removed }.apply(
+            &original.document,
+            &original.departures,
+            &original.owner,
+        );
         Ok(Edited { document: Some(document), notes: self.notes(original, &omitted) })
     }
 
@@ -94,69 +95,6 @@ impl Edit for Args {
 }
 
 impl Args {
-    /// Restores the nodes for one setting of `rejoin_after_leave`. Returns the reason for each omitted node.
-    fn restore<'a>(
-        &self,
-        original: &'a Original,
-        document: &mut Document,
-        rejoins: bool,
-    ) -> BTreeMap<Name<'a>, String> {
-        let state = original.document.state(rejoins);
-        let failed: BTreeMap<_, _> = state.failed().map(|(name, addr, _)| (name, addr)).collect();
-        let mut omitted = BTreeMap::new();
-        let mut taken: HashMap<Box<[u8]>, String> = state
-            .alive()
-            .map(|(name, addr)| {
-                (addr.as_bytes().into(), format!("{name} has its address {addr} now"))
-            })
-            .collect();
-        if let Some(addr) = original.owner.own_addr().and_then(|addr| Addr::new(addr).ok()) {
-            taken
-                .insert(addr.as_bytes().into(), format!("the agent itself has its address {addr}"));
-        }
-        // If several nodes had the same address, the latest one is restored.
-        let mut departures: Vec<_> = original.departures.all(rejoins).collect();
-        departures.reverse();
-        for (name, departure) in departures {
-            if departure.line < self.since_line {
-                continue;
-            }
-            let is_wanted = match departure.how {
-                How::Gone => true,
-                // The state keeps a limited number of failed nodes, and drops the oldest ones.
-                How::Failed => self.with_failed && failed.contains_key(&name),
-                How::Removed => self.with_removed,
-                How::Left => false,
-            };
-            if !is_wanted {
-                let why = match departure.how {
-                    How::Removed => {
-                        "it was removed after it had failed; use --with-removed to restore it"
-                    }
-                    How::Left => "it left",
-                    _ => continue,
-                };
-                omitted.insert(name, why.to_owned());
-                continue;
-            }
-            // The address in the `#@failed` line is newer.
-            let addrs = [failed.get(&name).copied(), departure.addr()];
-            let addrs = || addrs.into_iter().flatten();
-            if let Some(addr) = addrs().find(|addr| !taken.contains_key(addr.as_bytes())) {
-                revive(document, rejoins, name, addr);
-            }
-            // The other setting may have restored the node already, or know it at another address.
-            if let Some(addr) = document.state(rejoins).addr_of(name) {
-                taken
-                    .entry(addr.as_bytes().into())
-                    .or_insert_with(|| format!("{name} was at {addr} later"));
-            } else if let Some(why) = addrs().find_map(|addr| taken.get(addr.as_bytes())) {
-                omitted.insert(name, why.clone());
-            }
-        }
-        omitted
-    }
-
     fn notes(&self, original: &Original, omitted: &BTreeMap<Name<'_>, String>) -> Vec<String> {
         /// The maximum number of omitted nodes that are listed by name.
         const MAX_LISTED: usize = 20;
@@ -183,21 +121,5 @@ impl Args {
             ));
         }
         notes
-    }
-}
-
-/// Restores a node, either for all agents or only for those with `rejoin_after_leave`.
-fn revive(document: &mut Document, rejoins: bool, name: Name<'_>, addr: Addr<'_>) {
-    if document.state(rejoins).addr_of(name).is_some() || !addr.is_dialable() {
-        return;
-    }
-    if rejoins {
-        document.apply_before_leave(&Record::Alive { name, addr });
-    } else {
-        // A file can have only one address for a node, so the one that the other agents see is kept.
-        let known: Option<Box<[u8]>> =
-            document.state(true).addr_of(name).map(|addr| addr.as_bytes().into());
-        let addr = known.as_deref().and_then(|known| Addr::new(known).ok()).unwrap_or(addr);
-        document.apply(&Record::Alive { name, addr });
     }
 }

@@ -3,7 +3,7 @@
 use std::ffi::OsStr;
 
 use serfsnap_analysis::departures::Departures;
-use serfsnap_analysis::diagnosis::owner::{Clues, Owner, Shared, States};
+use serfsnap_analysis::diagnosis::owner::Owner;
 use serfsnap_files::failure::{self, Failure};
 use serfsnap_files::hash_seed::random_seed;
 use serfsnap_files::output::escape::{count, shown_path};
@@ -11,7 +11,6 @@ use serfsnap_files::snapshot::blocks::for_each_block;
 use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::last_line;
 use serfsnap_files::snapshot::rules::{Reader, policy};
-use serfsnap_files::snapshot::self_records::LogOwner;
 use serfsnap_files::snapshot::subject::Subject;
 use snapshot_engine::{Document, DocumentReader, Mode, Report, State, Verdict};
 
@@ -71,7 +70,7 @@ impl Original {
         refuse(path, &report, takes_damage)?;
         let is_damaged = report.verdict() == Verdict::Damaged;
         let serf = serf.filter(|_| is_damaged).map(|serf| serf.finish(decoder.torn()).0);
-        let owner = owner(subject, &document, &report);
+        let owner = Owner::of_document(subject, &document, &report);
         let torn = decoder.torn();
         let last_line =
             torn.and_then(|torn| last_line::whole(torn.bytes, document.state(true), &report));
@@ -86,13 +85,6 @@ impl Original {
     pub(crate) fn is_damaged(&self) -> bool {
         self.serf.is_some()
     }
-}
-
-fn owner(subject: Subject<'_>, document: &Document, report: &Report) -> Owner {
-    let shared = Shared::default();
-    let clues = Clues { subject, shared: &shared, named: report.identity.node.as_deref() };
-    let members = States([false, true].map(|rejoins| document.state(rejoins)).into());
-    Owner::new(&clues, &members, || LogOwner::read(subject))
 }
 
 fn refuse(
