@@ -1,9 +1,15 @@
 //! Finds nodes that later lines of a log have removed.
 
 use std::collections::{BTreeMap, HashMap};
+use std::ffi::OsStr;
 
+use serfsnap_files::failure::Failure;
+use serfsnap_files::hash_seed::random_seed;
+use serfsnap_files::snapshot::blocks::for_each_block;
+use serfsnap_files::snapshot::input::Input;
+use serfsnap_files::snapshot::rules::{Reader, policy};
 use serfsnap_files::snapshot::typos;
-use snapshot_engine::{Document, DocumentReader, State};
+use snapshot_engine::{Document, DocumentReader, Mode, Report, State};
 use snapshot_format::{Addr, Line, Name, Record, Trust};
 
 use crate::diagnosis::owner::Owner;
@@ -58,8 +64,31 @@ pub enum How {
 }
 
 impl Departures {
+    /// Reads a file as `revive` does.
+    pub(crate) fn read(path: &OsStr) -> Result<(Self, Document, Report), Failure> {
+        let mut input = Input::open(path, Reader::Ours)?;
+        input.silence();
+        let mut reader = DocumentReader::new(Mode::Hardened, &policy(false), random_seed());
+        let mut departures = Self::default();
+        let decoder = for_each_block(&mut input, |block| {
+            for line in block.lines {
+                departures.line(&mut reader, line, block.trust);
+            }
+            Ok(())
+        })?;
+        let (document, report) = reader.finish(decoder.torn());
+        Ok((departures, document, report))
+    }
+
     /// Passes the next line to the reader, and remembers the node that it removes.
     pub fn line(&mut self, reader: &mut DocumentReader, line: Line<'_>, trust: Trust) {
+        // Most lines are joins, which matter only for a node that was removed before.
+        if self.leaving.nodes.is_empty()
+            && self.rejoining.nodes.is_empty()
+            && line.bytes.starts_with(b"alive: ")
+        {
+            return reader.line(line, trust);
+        }
         let is_sealed = matches!(trust, Trust::Sealed(_));
         let is_alive = |name: Name<'_>| {
             [false, true].iter().any(|rejoins| reader.state(*rejoins).addr_of(name).is_some())
@@ -302,8 +331,6 @@ fn revive(document: &mut Document, rejoins: bool, name: Name<'_>, addr: Addr<'_>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serfsnap_files::snapshot::rules::policy;
-    use snapshot_engine::Mode;
     use snapshot_format::Lines;
 
     fn departures(lines: &[u8]) -> Departures {

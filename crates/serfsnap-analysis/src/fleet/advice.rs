@@ -176,7 +176,7 @@ pub fn hint_text(fleet: &Fleet, hint: &Hint) -> String {
 /// Returns the command that adds the address of a hint, if the agent's log still has it.
 pub fn revive_command(fleet: &Fleet, hint: &Hint) -> Option<Command> {
     let revive = match hint.revive? {
-        Revive::Alive => "serfsnap revive --yes",
+        Revive::Plain => "serfsnap revive --yes",
         Revive::WithFailed => "serfsnap revive --yes --with-failed",
         Revive::WithRemoved => "serfsnap revive --yes --with-removed",
     };

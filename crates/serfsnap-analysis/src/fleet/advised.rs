@@ -1,6 +1,8 @@
 //! The fixes for a pool, and the start order that holds once they are applied.
 
 use crate::fleet::agent::Agent;
+use crate::fleet::comparison::Assumptions;
+use crate::fleet::findings::Finding;
 use crate::fleet::graph::{Graph, Islands};
 use crate::fleet::hints::{Hint, hints};
 use crate::fleet::ids::Ids;
@@ -21,21 +23,26 @@ pub(crate) struct Situation<'a> {
     pub islands: &'a Islands,
     /// The contacts if all agents that left are started with `rejoin_after_leave`, unless they are the same.
     pub(crate) rejoined: Option<&'a Graph>,
-    pub retrying: bool,
+    pub(crate) assumptions: Assumptions,
 }
 
 impl Situation<'_> {
     /// Returns the fixes and the start order.
     ///
     /// Files of several clusters get no joins, and agents with a wrong advertise address no fixes at all.
-    pub(crate) fn advise(&self, is_mixed: bool, has_wrong_address: bool) -> Advised {
+    pub(crate) fn advise(
+        &self,
+        is_mixed: bool,
+        has_wrong_address: bool,
+        findings: &mut Vec<Finding>,
+    ) -> Advised {
         if has_wrong_address {
             return self.without_fixes();
         }
         if !is_mixed && self.islands.sinks().count() > 1 {
-            return self.for_split();
+            return self.for_split(findings);
         }
-        let mut hints = hints(self.agents, self.graph, self.islands, self.retrying);
+        let mut hints = hints(self.agents, self.graph, self.islands, self.assumptions, findings);
         hints.retain(|hint| !is_mixed || hint.revive.is_some());
         Advised { hints, ..self.without_fixes() }
     }
@@ -46,11 +53,11 @@ impl Situation<'_> {
     }
 
     /// Returns the fixes for a split, and the start order that gives one cluster with them.
-    fn for_split(&self) -> Advised {
+    fn for_split(&self, findings: &mut Vec<Finding>) -> Advised {
         let rejoined = self.rejoined.unwrap_or(self.graph);
         let islands = self.islands_of(rejoined);
         let mut hints = if islands.sinks().count() > 1 {
-            hints(self.agents, rejoined, &islands, self.retrying)
+            hints(self.agents, rejoined, &islands, self.assumptions, findings)
         } else {
             Vec::new()
         };
@@ -82,11 +89,11 @@ impl Situation<'_> {
     }
 
     fn islands_of(&self, graph: &Graph) -> Islands {
-        if self.retrying { graph.connected() } else { graph.islands() }
+        if self.assumptions.retrying { graph.connected() } else { graph.islands() }
     }
 
     fn order(&self, graph: &Graph, islands: &Islands) -> Vec<usize> {
-        if self.retrying { islands.members.concat() } else { graph.order(islands) }
+        if self.assumptions.retrying { islands.members.concat() } else { graph.order(islands) }
     }
 }
 

@@ -108,7 +108,6 @@ impl Fleet {
         crate::fleet::owners::complete(&mut owners, nodes, &mut findings);
         let advertised = advertised::wrong(&owners);
         findings.extend(findings::of_agents(&owners, &advertised));
-        findings::sort(&mut findings);
         let Assumptions { rules: Rules { reader, .. }, retrying, .. } = assumptions;
         let Contacts { graph, reused, aliases } = contacts(&owners, nodes, &pool, reader);
         let rejoined = rejoined(&owners, nodes, &pool, reader);
@@ -127,9 +126,11 @@ impl Fleet {
             graph: &graph,
             islands: &islands,
             rejoined: rejoined.as_ref(),
-            retrying,
+            assumptions,
         };
-        let Advised { hints, order, fixed } = situation.advise(is_mixed, has_wrong_address);
+        let Advised { hints, order, fixed } =
+            situation.advise(is_mixed, has_wrong_address, &mut findings);
+        findings::sort(&mut findings);
         let Names { all, without_file, stale } = Names::new(&owners, nodes);
         let (clones, outliers) =
             (clones(owners.iter().map(|owner| owner.image.as_ref())), outliers(&owners));

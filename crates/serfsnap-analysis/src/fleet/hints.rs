@@ -1,14 +1,20 @@
 //! Finds the addresses that agents must learn to form one cluster.
 
+use std::cell::LazyCell;
+use std::cmp::Reverse;
 use std::collections::HashMap;
 
-use serfsnap_files::snapshot::blocks::for_each_block;
-use serfsnap_files::snapshot::input::Input;
-use serfsnap_files::snapshot::rules::Reader;
-use snapshot_format::{Block, Record};
+use serfsnap_files::failure::Failure;
+use serfsnap_files::snapshot::rules::Rules;
+use snapshot_format::{Addr, Name};
 
-use crate::diagnosis::owner::is_same_node;
+use crate::departures::{Departures, How, Revival};
+use crate::diagnosis::owner::{Owner, is_same_node};
+use crate::diagnosis::peers::Dialling;
+use crate::diagnosis::pool::Pool;
 use crate::fleet::agent::Agent;
+use crate::fleet::comparison::Assumptions;
+use crate::fleet::findings::{Finding, Kind};
 use crate::fleet::graph::{Graph, Islands};
 use crate::fleet::ids::{Bits, Ids};
 use crate::fleet::read::map_in_parallel;
@@ -23,107 +29,233 @@ pub struct Hint {
     pub revive: Option<Revive>,
 }
 
-/// The record in the log that has the address, which decides the flag that `revive` needs.
+/// The flag with which `revive` restores a node, the least intrusive first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Revive {
-    /// An older `alive` line.
-    Alive,
-    /// A `#@failed` line.
+    /// None: the node has an older `alive` line.
+    Plain,
+    /// `--with-failed`: the node has only a `#@failed` line.
     WithFailed,
-    /// An `alive` line of a node that failed and was then removed.
+    /// `--with-removed`: the node failed and was then removed.
     WithRemoved,
 }
 
 /// Returns hints that leave at most one sink, so that a start order gives one cluster.
 ///
-/// Each sink except the main one gets an address from which the main one can be reached. Unless agents keep trying, the
-/// main one gets an address, too.
+/// One sink is the main one. Each other sink gets an address from which the main one can be reached, so it is no sink
+/// any more. Unless agents keep trying, the main one gets an address, too, so that it need not start first.
+///
+/// For example, `a` and `b` know each other, and `c` knows no peer. Then `c` gets the address of `a`, and `a` that
+/// of `c`.
 pub(crate) fn hints(
     owners: &[Agent],
     graph: &Graph,
     islands: &Islands,
-    retrying: bool,
+    assumptions: Assumptions,
+    findings: &mut Vec<Finding>,
 ) -> Vec<Hint> {
     if islands.len() < 2 {
         return Vec::new();
     }
-    let sinks: Vec<usize> = islands.sinks().collect();
-    let logs = logs(owners, islands, &sinks);
-    let size = |island: &usize| islands.members[*island].len();
-    // A hint needs an address.
-    let has_addr = |agent: &usize| owners[*agent].addr.is_some();
-    let contact = |island: &usize| islands.members[*island].iter().copied().find(has_addr);
-    // Among islands of equal size, the first by name wins.
-    let first = |island: &usize| std::cmp::Reverse(islands.members[*island][0]);
-    let best = |sink: &usize| (contact(sink).is_some(), size(sink), first(sink));
-    let Some(main) = sinks.iter().copied().max_by_key(best) else { return Vec::new() };
-    let Some(main_agent) = contact(&main) else { return Vec::new() };
-    let mut reach = Reach::new(graph, islands, main);
-    let mut hints = Vec::new();
-    let mut pending: Vec<usize> = sinks.into_iter().filter(|sink| *sink != main).collect();
-    pending.sort_by_key(|sink| islands.members[*sink][0]);
-    while !pending.is_empty() {
-        let before = pending.len();
-        pending.retain(|sink| {
-            let hint = islands.members[*sink].iter().find_map(|agent| {
-                let log = logs.get(agent)?;
-                let of = log.agents.first_of(&reach.reaches_main)?;
-                Some(Hint { agent: *agent, of, revive: Some(log.revive(of)) })
-            });
-            hints.extend(hint);
-            if hint.is_some() {
-                reach.add(*sink);
-            }
-            hint.is_none()
-        });
-        if pending.len() == before {
-            // No log has a useful address, so an operator must add one: to each sink without any address in its logs,
-            // or else to one sink, after which the logs of others may help.
-            let has_addresses =
-                |agent: &usize| logs.get(agent).is_some_and(|log| log.agents.len() > 0);
-            let has_no_addresses = |sink: &usize| !islands.members[*sink].iter().any(has_addresses);
-            let mut helped: Vec<usize> =
-                pending.extract_if(.., |sink| has_no_addresses(sink)).collect();
-            if helped.is_empty() {
-                helped.push(pending.remove(0));
-            }
-            for sink in helped {
-                hints.push(Hint { agent: islands.members[sink][0], of: main_agent, revive: None });
-                reach.add(sink);
-            }
+    let Some((main, target)) = main_sink(owners, islands) else { return Vec::new() };
+    let mut by_addr: HashMap<&[u8], Vec<usize>> = HashMap::new();
+    for (agent, owner) in owners.iter().enumerate() {
+        if let Some(addr) = &owner.addr {
+            by_addr.entry(addr).or_default().push(agent);
         }
     }
-    if !retrying {
-        hints.extend(back(islands, &logs, main, has_addr));
+    let search = Search { owners, islands, main, by_addr, rules: assumptions.rules };
+    let mut hints = search.towards_main(graph, target, findings);
+    if !assumptions.retrying {
+        hints.extend(search.out_of_main(findings));
     }
     hints.sort_by_key(|hint| hint.agent);
     hints
 }
 
-/// Returns a hint from the main island to an island that no other knows.
-fn back(
-    islands: &Islands,
-    logs: &HashMap<usize, Log>,
+/// Returns the largest sink that has an agent with a known address, and the first such agent.
+fn main_sink(owners: &[Agent], islands: &Islands) -> Option<(usize, usize)> {
+    let with_addr = islands.sinks().filter_map(|sink| {
+        let target = islands.members[sink].iter().find(|agent| owners[**agent].addr.is_some())?;
+        Some((sink, *target))
+    });
+    // Among sinks of equal size, the first by name wins.
+    with_addr
+        .min_by_key(|(sink, _)| (Reverse(islands.members[*sink].len()), islands.members[*sink][0]))
+}
+
+/// The search for the hints of one pool.
+struct Search<'a> {
+    owners: &'a [Agent],
+    islands: &'a Islands,
+    /// The sink that all agents shall reach.
     main: usize,
-    has_addr: impl Fn(&usize) -> bool,
-) -> Option<Hint> {
-    let members = &islands.members[main];
-    let is_unknown = |agent: &usize| {
-        let island = islands.of[*agent];
-        island != main && !islands.is_known[island] && has_addr(agent)
-    };
-    let by_log = |wanted: &dyn Fn(&usize) -> bool| {
-        members.iter().find_map(|agent| {
-            let log = logs.get(agent)?;
-            let of = log.agents.iter().find(wanted)?;
-            Some(Hint { agent: *agent, of, revive: Some(log.revive(of)) })
+    by_addr: HashMap<&'a [u8], Vec<usize>>,
+    rules: Rules,
+}
+
+/// For each flag of `revive`, the agents of other islands that it restores in one file.
+type Revivable = Vec<(Revive, Ids)>;
+
+impl Search<'_> {
+    /// Returns a hint for each other sink. `target` is the agent to join if no log helps.
+    ///
+    /// An edit is better than a join by hand, because it works at the start and needs no operator afterwards. It takes
+    /// rounds: a log may have only an agent that reaches the main sink once its own sink has a hint.
+    fn towards_main(&self, graph: &Graph, target: usize, findings: &mut Vec<Finding>) -> Vec<Hint> {
+        let members = &self.islands.members;
+        let mut pending: Vec<usize> =
+            self.islands.sinks().filter(|sink| *sink != self.main).collect();
+        pending.sort_by_key(|sink| members[*sink][0]);
+        let agents: Vec<usize> = pending.iter().flat_map(|sink| &members[*sink]).copied().collect();
+        let logs = self.read_logs(&agents, findings);
+        let mut reach = Reach::new(graph, self.islands, self.main);
+        let mut hints = Vec::new();
+        while !pending.is_empty() {
+            let before = pending.len();
+            pending.retain(|sink| {
+                let Some(hint) = by_revive(&members[*sink], &logs, &reach.reaches_main) else {
+                    return true;
+                };
+                hints.push(hint);
+                reach.add(*sink);
+                false
+            });
+            if pending.len() < before {
+                continue;
+            }
+            // No log has a useful address. A sink whose logs have none at all can only be joined by hand.
+            let mut joined: Vec<usize> = pending
+                .extract_if(.., |sink| !members[*sink].iter().any(|agent| logs.contains_key(agent)))
+                .collect();
+            // The other sinks know only each other. After a join of one, the logs of the rest may help.
+            if joined.is_empty() {
+                joined.push(pending.remove(0));
+            }
+            for sink in joined {
+                hints.push(Hint { agent: members[sink][0], of: target, revive: None });
+                reach.add(sink);
+            }
+        }
+        hints
+    }
+
+    /// Returns a hint from the main sink to an island that no other knows.
+    fn out_of_main(&self, findings: &mut Vec<Finding>) -> Option<Hint> {
+        /// The number of logs that are read at once. The main sink may have thousands, and often the first helps.
+        const AT_ONCE: usize = 64;
+        let mut unknown = Bits::new(self.owners.len());
+        let mut first = None;
+        for (agent, island) in self.islands.of.iter().enumerate() {
+            if *island != self.main
+                && !self.islands.is_known[*island]
+                && self.owners[agent].addr.is_some()
+            {
+                unknown.add(agent);
+                first.get_or_insert(agent);
+            }
+        }
+        let members = &self.islands.members[self.main];
+        let by_hand = Hint { agent: members[0], of: first?, revive: None };
+        let by_edit = members
+            .chunks(AT_ONCE)
+            .find_map(|agents| by_revive(agents, &self.read_logs(agents, findings), &unknown));
+        Some(by_edit.unwrap_or(by_hand))
+    }
+
+    /// Reads the files of these agents again, and returns those in which `revive` restores an agent of another island.
+    fn read_logs(
+        &self,
+        agents: &[usize],
+        findings: &mut Vec<Finding>,
+    ) -> HashMap<usize, Revivable> {
+        let mut logs = HashMap::new();
+        for (agent, log) in
+            agents.iter().zip(map_in_parallel(agents, |agent| self.revivable(*agent)))
+        {
+            match log {
+                Ok(log) if log.is_empty() => {}
+                Ok(log) => _ = logs.insert(*agent, log),
+                Err(failure) => {
+                    let Agent { path, name, .. } = &self.owners[*agent];
+                    let text = format!(
+                        "{failure}; this was the second reading, so no `revive` is suggested for it"
+                    );
+                    findings.push(Finding::new(Kind::Unreadable, path, Some(name.clone()), text));
+                }
+            }
+        }
+        logs
+    }
+
+    /// Runs `revive` in memory, so that a suggested command does exactly what the hint says.
+    fn revivable(&self, agent: usize) -> Result<Revivable, Failure> {
+        // A pipe can be neither read again nor edited.
+        if !self.owners[agent].is_regular {
+            return Ok(Vec::new());
+        }
+        let subject = self.owners[agent].subject();
+        let (departures, document, report) = Departures::read(subject.path())?;
+        let owner = LazyCell::new(|| Owner::of_document(subject, &document, &report));
+        let rejoins = self.rules.rejoins();
+        let mut revivable = Vec::new();
+        for (revive, how) in [
+            (Revive::Plain, How::Gone),
+            (Revive::WithFailed, How::Failed),
+            (Revive::WithRemoved, How::Removed),
+        ] {
+            let mut removed: Vec<_> =
+                departures.all(rejoins).filter(|(_, node)| node.how == how).collect();
+            // Most removed nodes are of no use, and the edit costs a copy of all nodes.
+            removed.retain(|(name, node)| {
+                let failed = document.state(rejoins).failure_of(*name).map(|(addr, _)| addr);
+                failed
+                    .into_iter()
+                    .chain(node.addr())
+                    .any(|addr| self.peers(agent, *name, addr).next().is_some())
+            });
+            if removed.is_empty() {
+                continue;
+            }
+            let (with_failed, with_removed) = (how == How::Failed, how == How::Removed);
+            let revival = Revival { since_line: 0, with_failed, with_removed };
+            let (revived, _) = revival.apply(&document, &departures, &owner);
+            // Restored addresses have a port, so the pool does not matter.
+            let dialling = Dialling::new(self.rules.reader, &owner, &Pool::Serf);
+            let peers: Vec<u32> = removed
+                .iter()
+                .filter_map(|(name, _)| Some((*name, revived.state(rejoins).addr_of(*name)?)))
+                .filter(|(name, addr)| dialling.is_peer(*name, *addr))
+                .flat_map(|(name, addr)| self.peers(agent, name, addr))
+                .filter_map(|peer| u32::try_from(peer).ok())
+                .collect();
+            if !peers.is_empty() {
+                revivable.push((revive, Ids::new(peers)));
+            }
+        }
+        Ok(revivable)
+    }
+
+    /// Returns the agents of other islands that still have this name and address.
+    fn peers(&self, agent: usize, name: Name<'_>, addr: Addr<'_>) -> impl Iterator<Item = usize> {
+        let there = self.by_addr.get(addr.as_bytes()).map_or(&[][..], Vec::as_slice);
+        there.iter().copied().filter(move |other| {
+            self.islands.of[*other] != self.islands.of[agent]
+                && name.as_bytes() != self.owners[agent].node
+                && is_same_node(name.as_bytes(), &self.owners[*other].node)
         })
-    };
-    let by_hand = || {
-        let of = (0..islands.of.len()).find(is_unknown)?;
-        Some(Hint { agent: members[0], of, revive: None })
-    };
-    by_log(&is_unknown).or_else(by_hand)
+    }
+}
+
+/// Returns a hint for the first of the agents in whose file `revive` restores a wanted agent.
+fn by_revive(agents: &[usize], logs: &HashMap<usize, Revivable>, wanted: &Bits) -> Option<Hint> {
+    agents.iter().find_map(|agent| {
+        let restored = logs.get(agent)?.iter();
+        let (of, revive) = restored
+            .filter_map(|(revive, peers)| Some((peers.first_of(wanted)?, *revive)))
+            .min()?;
+        Some(Hint { agent: *agent, of, revive: Some(revive) })
+    })
 }
 
 /// The agents that can reach the main island, through their files and the hints found so far.
@@ -148,123 +280,5 @@ impl<'a> Reach<'a> {
             let others = self.reversed.successors(agent);
             next.extend(others.filter(|other| self.reaches_main.add(*other)));
         }
-    }
-}
-
-/// Agents that are not alive in an agent's file, but whose addresses are still in its log.
-struct Log {
-    agents: Ids,
-    /// The record of each agent; [`Revive::Alive`] if it is missing.
-    flags: HashMap<usize, Revive>,
-}
-
-impl Log {
-    fn revive(&self, agent: usize) -> Revive {
-        self.flags.get(&agent).copied().unwrap_or(Revive::Alive)
-    }
-}
-
-impl LastSeen<'_> {
-    fn revive(&self) -> Revive {
-        if self.failed {
-            Revive::WithFailed
-        } else if self.not_alive > 1 {
-            Revive::WithRemoved
-        } else {
-            Revive::Alive
-        }
-    }
-}
-
-/// Reads the files of agents in sinks again, for addresses in older lines.
-fn logs(owners: &[Agent], islands: &Islands, sinks: &[usize]) -> HashMap<usize, Log> {
-    let mut by_addr: HashMap<&[u8], Vec<usize>> = HashMap::new();
-    for (agent, owner) in owners.iter().enumerate() {
-        if let Some(addr) = &owner.addr {
-            by_addr.entry(addr).or_default().push(agent);
-        }
-    }
-    let agents: Vec<usize> =
-        sinks.iter().flat_map(|sink| islands.members[*sink].iter().copied()).collect();
-    let logs = map_in_parallel(&agents, |agent| {
-        let is_own = |other: usize| islands.of[other] == islands.of[*agent];
-        log(*agent, owners, &by_addr, is_own)
-    });
-    agents.into_iter().zip(logs).filter_map(|(agent, log)| Some((agent, log?))).collect()
-}
-
-/// The last records in a log about a node.
-struct LastSeen<'a> {
-    agents: &'a [usize],
-    not_alive: u32,
-    failed: bool,
-}
-
-/// Reads the addresses in the older lines of a file; `None` if the file cannot be read again.
-fn log(
-    agent: usize,
-    owners: &[Agent],
-    by_addr: &HashMap<&[u8], Vec<usize>>,
-    is_own: impl Fn(usize) -> bool,
-) -> Option<Log> {
-    let owner = &owners[agent];
-    if !owner.is_regular {
-        return None;
-    }
-    let mut input = Input::open(owner.path.as_os_str(), Reader::Ours).ok()?;
-    input.silence();
-    let mut nodes: HashMap<Vec<u8>, LastSeen<'_>> = HashMap::new();
-    let mut take = |block: Block<'_>| {
-        for line in block.lines {
-            match line.record() {
-                Ok(Record::Alive { name, addr }) => {
-                    note(&mut nodes, by_addr, name.as_bytes(), addr.as_bytes(), false);
-                }
-                Ok(Record::Failed { name, addr, .. }) => {
-                    note(&mut nodes, by_addr, name.as_bytes(), addr.as_bytes(), true);
-                }
-                Ok(Record::NotAlive { name }) => {
-                    if let Some(seen) = nodes.get_mut(name.as_bytes()) {
-                        seen.not_alive += 1;
-                    }
-                }
-                // `revive` ignores lines before the agent's own leave.
-                Ok(Record::Leave) if owner.left_at.is_some() => nodes.clear(),
-                _ => {}
-            }
-        }
-        Ok(())
-    };
-    for_each_block(&mut input, &mut take).ok()?;
-    // `revive` also ignores nodes whose address now belongs to another node.
-    let is_there = |name: &[u8], agents: &[usize]| {
-        agents.iter().any(|agent| is_same_node(name, &owners[*agent].node))
-    };
-    nodes.retain(|name, seen| *name != owner.node && is_there(name, seen.agents));
-    let agents =
-        || nodes.values().flat_map(|seen| seen.agents.iter().map(move |agent| (*agent, seen)));
-    let others = || agents().filter(|(agent, _)| !is_own(*agent));
-    let ids = others().filter_map(|(agent, _)| u32::try_from(agent).ok()).collect();
-    let mut flags = HashMap::new();
-    for (agent, seen) in others() {
-        let flag = flags.entry(agent).or_insert_with(|| seen.revive());
-        *flag = seen.revive().min(*flag);
-    }
-    Some(Log { agents: Ids::new(ids), flags })
-}
-
-fn note<'a>(
-    nodes: &mut HashMap<Vec<u8>, LastSeen<'a>>,
-    by_addr: &'a HashMap<&[u8], Vec<usize>>,
-    name: &[u8],
-    addr: &[u8],
-    failed: bool,
-) {
-    match by_addr.get(addr) {
-        Some(agents) => {
-            nodes.insert(name.to_vec(), LastSeen { agents, not_alive: 0, failed });
-        }
-        // The node has moved to an address without an agent.
-        None => _ = nodes.remove(name),
     }
 }

@@ -241,9 +241,10 @@ fn hints_have_the_flag_that_revive_needs() {
         let fleet = Files::new(&[a, ("b.snap", &text)]).read("");
         assert_eq!(fleet.hints, [Hint { agent: 1, of: 0, revive: expect }], "{gone}");
     };
-    check("not-alive: a\n", Some(Revive::Alive));
+    check("not-alive: a\n", Some(Revive::Plain));
     check("not-alive: a\nnot-alive: a\n", Some(Revive::WithRemoved));
-    check("not-alive: a\n#@failed: a 10.0.0.1:1 5\n", Some(Revive::WithFailed));
+    check("not-alive: a\n#@failed: a 10.0.0.1:1 5\n", Some(Revive::Plain));
+    check("not-alive: a\nnot-alive: a\n#@failed: a 10.0.0.1:1 5\n", Some(Revive::WithFailed));
     check("alive: a 10.0.0.7:1\nnot-alive: a\n", None);
 }
 
