@@ -108,6 +108,14 @@ pub fn advice(fleet: &Fleet) -> Vec<Sentence> {
         ];
     }
     let mut lines = Vec::new();
+    let has_edit = fleet.troubles.iter().any(|trouble| trouble.fix.is_some());
+    if has_edit && fleet.hints.iter().any(|hint| revive_command(fleet, hint).is_some()) {
+        lines.push(
+        "If a file needs several commands, run revive first: any other edit removes the older lines that it needs."
+            .to_owned()
+            .into(),
+    );
+    }
     let average = fleet.islands_in_random_order();
     if !fleet.assumptions.retrying && average > 1.005 && fleet.owners.len() > 1 {
         lines.push(
