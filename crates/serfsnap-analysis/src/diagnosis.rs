@@ -2,6 +2,7 @@
 
 pub mod json;
 pub mod known;
+pub(crate) mod misread;
 pub mod outlook;
 pub mod owner;
 pub mod peers;

@@ -34,11 +34,7 @@ impl Outlook {
     pub fn new(subject: Subject<'_>, shared: &Shared, rules: Rules, reading: &Reading) -> Self {
         let Reading { state, report, rejoining, strikes_out, .. } = reading;
         let owner = owner(subject, shared, reading);
-        let before_leave = rejoining.as_ref().unwrap_or(state);
-        let pool = Pool::of_path(subject.path)
-            .or_else(|| Pool::of_addrs(before_leave.alive().map(|(_, addr)| addr.as_bytes())))
-            .unwrap_or(Pool::Serf)
-            .or_of(rules.reader);
+        let pool = pool(subject, reading).unwrap_or(Pool::Serf).or_of(rules.reader);
         let dialling = Dialling::new(rules.reader, &owner, &pool);
         let peers = dialling.count(state);
         let then =
@@ -163,6 +159,13 @@ pub fn owner(subject: Subject<'_>, shared: &Shared, reading: &Reading) -> Owner 
     let clues = Clues { subject, shared, named: report.identity.node.as_deref() };
     let members = States([Some(state), rejoining.as_ref()].into_iter().flatten().collect());
     Owner::new(&clues, &members, || itself.clone().or_else(|| LogOwner::read(subject)))
+}
+
+/// Finds the pool of a file that was read, if its name or its ports show it.
+pub(crate) fn pool(subject: Subject<'_>, reading: &Reading) -> Option<Pool> {
+    let before_leave = reading.rejoining.as_ref().unwrap_or(&reading.state);
+    Pool::of_path(subject.path)
+        .or_else(|| Pool::of_addrs(before_leave.alive().map(|(_, addr)| addr.as_bytes())))
 }
 
 fn last_resort(peers: &Peers) -> String {

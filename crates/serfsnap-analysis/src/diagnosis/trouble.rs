@@ -54,6 +54,8 @@ pub enum Kind {
     AdvertiseAddress,
     /// An agent encrypts its gossip with a key that the keyring does not have.
     WrongKey,
+    /// Peers in damaged lines, which our reader recovers and an unmodified agent does not.
+    Misread,
 }
 
 impl Trouble {
@@ -88,7 +90,8 @@ pub fn of_probed_file(
     let Outlook { owner, peers, .. } = outlook;
     let itself = (owner.name.as_slice(), owner.own_addr().unwrap_or_default());
     let own = own_address(subject, itself, &peers.aliases, peers.aliases_total);
-    let returns = carriage_return(subject, outlook);
+    let returns = peers.first_unreachable.as_ref().filter(|(_, addr)| addr.ends_with(b"\r"));
+    let returns = returns.map(|(name, addr)| windows_line_ends(subject, name, addr));
     let replaced = replaced(subject, &answers.replaced(&reading.state));
     let same = same_addresses(subject, &reading.state, outlook, answers);
     clocks.into_iter().chain(own).chain(returns).chain(replaced).chain(same).collect()
@@ -175,10 +178,9 @@ pub fn prune<'a>(subject: Subject<'_>, names: impl Iterator<Item = &'a [u8]>) ->
     prune.file(subject.path).exact()
 }
 
-fn carriage_return(subject: Subject<'_>, outlook: &Outlook) -> Option<Trouble> {
-    let (name, addr) = outlook.peers.first_unreachable.as_ref()?;
-    let is_returned = addr.ends_with(b"\r");
-    is_returned.then(|| Trouble {
+/// Reports a peer whose address ends in a carriage return.
+pub(crate) fn windows_line_ends(subject: Subject<'_>, name: &[u8], addr: &[u8]) -> Trouble {
+    Trouble {
         kind: Kind::CarriageReturn,
         text: format!(
             "the agent cannot dial {} at {}: the file was saved with Windows line ends",
@@ -186,7 +188,7 @@ fn carriage_return(subject: Subject<'_>, outlook: &Outlook) -> Option<Trouble> {
             shown_name(addr)
         ),
         fix: repair_command(subject).exact(),
-    })
+    }
 }
 
 /// Reports nodes whose addresses now belong to members with other names, according to running agents.

@@ -86,6 +86,11 @@ pub fn sentence(fleet: &Fleet) -> String {
         (Connectivity::Whole, false) => {
             format!("{all} agents can find each other, directly or through others.")
         }
+        (Connectivity::Order, _) if fleet.owners.iter().any(|agent| agent.dialled.is_some()) => {
+            format!(
+                "Without a repair, the {agents} agents form one cluster only if you start them in the listed order."
+            )
+        }
         (Connectivity::Order, _) => format!(
             "The {agents} agents form one cluster if you start them in the listed order. No files need editing."
         ),

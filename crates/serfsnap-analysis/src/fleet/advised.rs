@@ -21,8 +21,8 @@ pub(crate) struct Situation<'a> {
     pub agents: &'a [Agent],
     pub graph: &'a Graph,
     pub islands: &'a Islands,
-    /// The contacts if all agents that left are started with `rejoin_after_leave`, unless they are the same.
-    pub(crate) rejoined: Option<&'a Graph>,
+    /// The contacts with `rejoin_after_leave` and with repaired files, unless they are the same.
+    pub(crate) unblocked: Option<&'a Graph>,
     pub(crate) assumptions: Assumptions,
 }
 
@@ -44,7 +44,16 @@ impl Situation<'_> {
         }
         let mut hints = hints(self.agents, self.graph, self.islands, self.assumptions, findings);
         hints.retain(|hint| !is_mixed || hint.revive.is_some());
+        hints.retain(|hint| !self.follows_from_repair(hint));
         Advised { hints, ..self.without_fixes() }
+    }
+
+    /// Returns whether the repair of a misread file, which is the fix of a fault, gives the agent this peer anyway.
+    fn follows_from_repair(&self, hint: &Hint) -> bool {
+        self.agents[hint.agent].dialled.is_some()
+            && self
+                .unblocked
+                .is_some_and(|graph| graph.successors(hint.agent).any(|peer| peer == hint.of))
     }
 
     /// Returns the start order for the files as they are, and no fixes.
@@ -54,35 +63,35 @@ impl Situation<'_> {
 
     /// Returns the fixes for a split, and the start order that gives one cluster with them.
     fn for_split(&self, findings: &mut Vec<Finding>) -> Advised {
-        let rejoined = self.rejoined.unwrap_or(self.graph);
-        let islands = self.islands_of(rejoined);
+        let unblocked = self.unblocked.unwrap_or(self.graph);
+        let islands = self.islands_of(unblocked);
         let mut hints = if islands.sinks().count() > 1 {
-            hints(self.agents, rejoined, &islands, self.assumptions, findings)
+            hints(self.agents, unblocked, &islands, self.assumptions, findings)
         } else {
             Vec::new()
         };
         // A join by hand follows the start, so only edits of files change the order.
         let edits: Vec<_> = hints.iter().filter(|hint| hint.revive.is_some()).collect();
-        if edits.is_empty() && self.rejoined.is_none() {
+        if edits.is_empty() && self.unblocked.is_none() {
             return Advised { hints, ..self.without_fixes() };
         }
-        let graph = with_edges(rejoined, &edits);
+        let graph = with_edges(unblocked, &edits);
         let islands = self.islands_of(&graph);
         let order = self.order(&graph, &islands);
-        hints.extend(self.rejoins(rejoined, &order));
+        hints.extend(self.rejoins(unblocked, &order));
         hints.sort_by_key(|hint| hint.agent);
         Advised { hints, order, fixed: Some((graph, islands)) }
     }
 
     /// Returns a hint for each agent that left and still knows a peer. It names the peer that starts first.
-    fn rejoins(&self, rejoined: &Graph, order: &[usize]) -> Vec<Hint> {
+    fn rejoins(&self, unblocked: &Graph, order: &[usize]) -> Vec<Hint> {
         let mut step = vec![0; order.len()];
         for (number, agent) in order.iter().enumerate() {
             step[*agent] = number;
         }
         let left = (0..self.agents.len()).filter(|agent| self.agents[*agent].left_at.is_some());
         let hint = |agent: usize| {
-            let of = rejoined.successors(agent).min_by_key(|other| step[*other])?;
+            let of = unblocked.successors(agent).min_by_key(|other| step[*other])?;
             Some(Hint { agent, of, revive: None })
         };
         left.filter_map(hint).collect()

@@ -27,6 +27,8 @@ pub struct Agent {
     pub(crate) former: Option<Vec<u8>>,
     /// The nodes that it would contact, possibly including itself.
     pub alive: Ids,
+    /// The alive nodes that the agent can read, if it loses others until its file is repaired.
+    pub(crate) dialled: Option<Ids>,
     pub failed: Ids,
     /// The nodes that it would contact with `rejoin_after_leave`, if it left and does not have that setting.
     pub rejoining: Option<Ids>,
@@ -41,8 +43,8 @@ pub struct Agent {
     pub image: Option<Image>,
     /// The line of its leave, if it contacts no peers because of it.
     pub left_at: Option<u64>,
-    /// A clock that is too high even without a comparison with other files.
-    pub(crate) poisoned: Option<Trouble>,
+    /// The faults that its file shows without a comparison with others.
+    pub(crate) troubles: Vec<Trouble>,
     pub is_regular: bool,
     /// The text of its #@cluster line.
     pub cluster: Option<Box<[u8]>>,

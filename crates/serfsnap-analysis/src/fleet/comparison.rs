@@ -12,7 +12,7 @@ use crate::diagnosis::trouble::Trouble;
 use crate::fleet::advertised;
 use crate::fleet::advised::{Advised, Situation};
 use crate::fleet::agent::Agent;
-use crate::fleet::contacts::{Contacts, contacts, rejoined};
+use crate::fleet::contacts::{Contacts, contacts, unblocked};
 use crate::fleet::findings::{self, Finding, Kind};
 use crate::fleet::graph::{Graph, Islands};
 use crate::fleet::hints::Hint;
@@ -39,8 +39,8 @@ pub struct Fleet {
     pub assumptions: Assumptions,
     pub graph: Graph,
     pub islands: Islands,
-    /// The contacts if all agents that left are started with `rejoin_after_leave`, unless they are the same.
-    rejoined: Option<Graph>,
+    /// The contacts with `rejoin_after_leave` and with repaired files, unless they are the same.
+    unblocked: Option<Graph>,
     /// The contacts after the hints, if `order` relies on them.
     fixed: Option<(Graph, Islands)>,
     /// The start order. For a split, it assumes that the hints are applied.
@@ -110,7 +110,7 @@ impl Fleet {
         findings.extend(findings::of_agents(&owners, &advertised));
         let Assumptions { rules: Rules { reader, .. }, retrying, .. } = assumptions;
         let Contacts { graph, reused, aliases } = contacts(&owners, nodes, &pool, reader);
-        let rejoined = rejoined(&owners, nodes, &pool, reader);
+        let unblocked = unblocked(&owners, nodes, &pool, reader);
         let islands = if retrying { graph.connected() } else { graph.islands() };
         let probed = answers.map(|answers| probes::of_pool(&owners, nodes, answers));
         let none = Answers::default();
@@ -125,7 +125,7 @@ impl Fleet {
             agents: &owners,
             graph: &graph,
             islands: &islands,
-            rejoined: rejoined.as_ref(),
+            unblocked: unblocked.as_ref(),
             assumptions,
         };
         let Advised { hints, order, fixed } =
@@ -157,7 +157,7 @@ impl Fleet {
             pool,
             is_mixed,
             has_wrong_address,
-            rejoined,
+            unblocked,
             fixed,
             owners,
             assumptions,
@@ -185,7 +185,7 @@ impl Fleet {
     /// Returns whether `rejoin_after_leave` is enough to give the agent of a hint its address.
     pub fn can_rejoin(&self, hint: &Hint) -> bool {
         let knows = |graph: &Graph| graph.successors(hint.agent).any(|other| other == hint.of);
-        self.owners[hint.agent].left_at.is_some() && self.rejoined.as_ref().is_some_and(knows)
+        self.owners[hint.agent].left_at.is_some() && self.unblocked.as_ref().is_some_and(knows)
     }
 
     /// Returns the fewest clusters that a start order gives without the hints.

@@ -35,22 +35,24 @@ pub(crate) struct Reused {
 }
 
 pub(crate) fn contacts(agents: &[Agent], nodes: &Nodes, pool: &Pool, reader: Reader) -> Contacts {
-    connect(agents, nodes, pool, reader, |agent| &agent.alive)
+    connect(agents, nodes, pool, reader, |agent| agent.dialled.as_ref().unwrap_or(&agent.alive))
 }
 
-/// Returns the graph for agents with `rejoin_after_leave`, or `None` if that setting gives no agent a contact.
-pub(crate) fn rejoined(
+/// Returns the graph once nothing blocks an agent from the nodes of its file: agents that left have
+/// `rejoin_after_leave`, and misread files are repaired. Returns `None` if no such agent has a contact then.
+pub(crate) fn unblocked(
     agents: &[Agent],
     nodes: &Nodes,
     pool: &Pool,
     reader: Reader,
 ) -> Option<Graph> {
-    let mut left = (0..agents.len()).filter(|at| agents[*at].rejoining.is_some()).peekable();
-    left.peek()?;
+    let is_blocked = |at: &usize| agents[*at].rejoining.is_some() || agents[*at].dialled.is_some();
+    let mut blocked = (0..agents.len()).filter(is_blocked).peekable();
+    blocked.peek()?;
     let Contacts { graph, .. } = connect(agents, nodes, pool, reader, |agent| {
         agent.rejoining.as_ref().unwrap_or(&agent.alive)
     });
-    left.any(|at| graph.successors(at).next().is_some()).then_some(graph)
+    blocked.any(|at| graph.successors(at).next().is_some()).then_some(graph)
 }
 
 fn connect(

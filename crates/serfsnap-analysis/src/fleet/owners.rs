@@ -81,6 +81,7 @@ fn agent(
         path: source.path.clone(),
         pool: facts.pool,
         alive: facts.alive,
+        dialled: facts.dialled,
         failed: facts.failed,
         rejoining: facts.rejoining,
         has_lost_peers: facts.has_lost_peers,
@@ -90,7 +91,7 @@ fn agent(
         verdict: facts.report.verdict(),
         image: facts.image,
         left_at: facts.left_at,
-        poisoned: facts.poisoned,
+        troubles: facts.troubles,
         is_regular: facts.is_regular,
         cluster: facts.report.identity.cluster,
     })

@@ -37,6 +37,7 @@ pub(crate) fn reach(product: Product, given: &[Contacts<'_>]) -> Vec<Vec<usize>>
             addr: given.address.map(Vec::from),
             former: None,
             alive: interner.alive(&state),
+            dialled: None,
             failed: Ids::new(Vec::new()),
             rejoining: None,
             has_lost_peers: false,
@@ -46,7 +47,7 @@ pub(crate) fn reach(product: Product, given: &[Contacts<'_>]) -> Vec<Vec<usize>>
             verdict: Verdict::Clean,
             image: None,
             left_at: None,
-            poisoned: None,
+            troubles: Vec::new(),
             is_regular: false,
             cluster: None,
         }

@@ -17,12 +17,12 @@ use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::reading::Reading;
 use serfsnap_files::snapshot::rules::{Reader, Rules};
 use serfsnap_files::snapshot::subject::Subject;
-use snapshot_engine::{Clocks, Report, State};
+use snapshot_engine::{Clocks, Report};
 
-use crate::diagnosis::outlook;
 use crate::diagnosis::owner::{Owner, Shared, SharedByPool};
 use crate::diagnosis::pool::Pool;
 use crate::diagnosis::trouble::{self, Trouble};
+use crate::diagnosis::{misread, outlook};
 use crate::fleet::ids::Ids;
 use crate::fleet::images::{HEAD, Image};
 use crate::fleet::nodes::{NodeInterner, Nodes};
@@ -44,6 +44,8 @@ pub(crate) struct Facts {
     /// The pool, if the file name or the ports show it.
     pub pool: Option<Pool>,
     pub alive: Ids,
+    /// The alive nodes that the agent can read, if it loses others until its file is repaired.
+    pub(crate) dialled: Option<Ids>,
     /// Empty unless agents contact failed nodes.
     pub failed: Ids,
     /// The alive nodes with `rejoin_after_leave`, if the agent left and does not have that setting.
@@ -55,7 +57,7 @@ pub(crate) struct Facts {
     /// The line of its leave, if the agent does not rejoin afterwards.
     pub left_at: Option<u64>,
     pub image: Option<Image>,
-    pub(crate) poisoned: Option<Trouble>,
+    pub(crate) troubles: Vec<Trouble>,
     /// Whether the file can be read again.
     pub is_regular: bool,
 }
@@ -71,10 +73,7 @@ pub(super) fn read(
     let total = sources.iter().map(|source| source.size).sum();
     let progress = Mutex::new(Progress::new(Some(total)));
     let files = map_in_parallel(sources, |source| {
-        let found = read_one(source, shared.of(&source.path), rules, |state| {
-            let failed = if with_failed { interner.failed(state) } else { Ids::new(Vec::new()) };
-            (interner.alive(state), failed)
-        });
+        let found = read_one(source, shared.of(&source.path), rules, with_failed, &interner);
         let size = usize::try_from(source.size).unwrap_or(usize::MAX);
         progress.lock().unwrap_or_else(PoisonError::into_inner).advance(size);
         found.transpose()
@@ -120,7 +119,8 @@ fn read_one(
     source: &Source,
     shared: &Shared,
     rules: Rules,
-    gather: impl Fn(&State) -> (Ids, Ids),
+    with_failed: bool,
+    interner: &NodeInterner,
 ) -> Result<Option<Facts>, Failure> {
     // A directory has many other files, but one with the name of an agent's snapshot must be one.
     let may_skip = source.found && !layout::is_agents(&source.path);
@@ -134,7 +134,8 @@ fn read_one(
     };
     input.silence();
     let head: Vec<u8> = input.first(HEAD)?.into();
-    let reading = Reading::new(&mut input, rules)?;
+    let subject = Subject { node: source.node.as_deref(), path: &source.path };
+    let (reading, misread) = misread::read(&mut input, subject, shared, rules)?;
     let Reading { state, report, rejoining, .. } = &reading;
     if may_skip && !(report.is_snapshot() && may_be_meant(&source.path, report)) {
         return Ok(None);
@@ -146,23 +147,29 @@ fn read_one(
             shown_path(source.path.as_os_str())
         )));
     }
-    let subject = Subject { node: source.node.as_deref(), path: &source.path };
+
     let owner = outlook::owner(subject, shared, &reading);
-    let before_leave = rejoining.as_ref().unwrap_or(state);
-    let pool = Pool::of_path(&source.path)
-        .or_else(|| Pool::of_addrs(before_leave.alive().map(|(_, addr)| addr.as_bytes())));
     check_memory_for_nodes(source.path.as_os_str(), state.len(), ROW_BYTES)?;
-    let (alive, failed) = gather(state);
+    // An unmodified agent knows no failed nodes.
+    let has_failed = with_failed && misread.is_none();
+    let dialled = misread.as_ref().map(|misread| {
+        let alive = state.alive().map(|(name, addr)| (name.as_bytes(), addr.as_bytes()));
+        interner.numbers_of(alive.filter(|(name, _)| !misread.lost.contains(*name)))
+    });
     let left_at = report.left_at.filter(|_| report.left && !rules.rejoins());
     Ok(Some(Facts {
         image: Image::new(&head, &owner),
-        poisoned: trouble::poisoned(subject, rules, &reading),
+        troubles: trouble::poisoned(subject, rules, &reading)
+            .into_iter()
+            .chain(misread.map(|misread| misread.trouble))
+            .collect(),
         owner,
-        pool,
-        alive,
-        failed,
+        pool: outlook::pool(subject, &reading),
+        alive: interner.alive(state),
+        dialled,
+        failed: if has_failed { interner.failed(state) } else { Ids::new(Vec::new()) },
         clocks: state.clocks(),
-        rejoining: left_at.map(|_| gather(before_leave).0),
+        rejoining: left_at.map(|_| interner.alive(rejoining.as_ref().unwrap_or(state))),
         has_lost_peers: reading.strikes_out,
         left_at,
         is_regular: input.is_regular(),

@@ -50,7 +50,7 @@ const MAX_COMMANDS: usize = 20;
 impl Evidence<'_> {
     /// Returns all faults, most urgent first.
     pub(super) fn troubles(&self) -> Vec<Trouble> {
-        let of_files = self.agents.iter().filter_map(|agent| agent.poisoned.clone());
+        let of_files = self.agents.iter().flat_map(|agent| agent.troubles.clone());
         let clocks = self.outliers.iter().map(|outlier| self.clock(outlier));
         // Several backups of one agent's file are not clones.
         let has_names = |clones: &&Vec<usize>| {

@@ -104,7 +104,7 @@ impl Input {
     }
 
     /// Returns whether FILE is UTF-16 and not converted, as an agent reads it.
-    pub(crate) fn is_raw_utf16(&self) -> bool {
+    pub fn is_raw_utf16(&self) -> bool {
         self.head.starts_with(b"\xff\xfe") || self.head.starts_with(b"\xfe\xff")
     }
 
