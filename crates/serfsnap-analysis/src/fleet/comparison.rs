@@ -106,7 +106,7 @@ impl Fleet {
         answers: Option<&Answers>,
     ) -> Self {
         crate::fleet::owners::complete(&mut owners, nodes, &mut findings);
-        let advertised = advertised::wrong(&owners);
+        let advertised = advertised::shared(&owners, nodes);
         findings.extend(findings::of_agents(&owners, &advertised));
         let Assumptions { rules: Rules { reader, .. }, retrying, .. } = assumptions;
         let Contacts { graph, reused, aliases } = contacts(&owners, nodes, &pool, reader);
@@ -120,7 +120,7 @@ impl Fleet {
         let is_mixed = reused.iter().any(|reused| reused.is_foreign)
             || answered.iter().any(|answered| answered.is_foreign)
             || findings.iter().any(|finding| finding.kind == Kind::OtherCluster);
-        let has_wrong_address = !advertised.is_empty();
+        let has_wrong_address = advertised.iter().any(|shared| shared.successor.is_none());
         let situation = Situation {
             agents: &owners,
             graph: &graph,

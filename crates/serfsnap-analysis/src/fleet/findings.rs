@@ -81,7 +81,7 @@ pub(crate) fn of_paths(sources: &Sources) -> Vec<Finding> {
 
 /// Reports agents with the same address, and files of several clusters.
 ///
-/// Addresses in `advertised` are left out, because they are reported as faults.
+/// Wrong advertise addresses are left out, because no file is to blame for them.
 pub(crate) fn of_agents(owners: &[Agent], advertised: &[Advertised<'_>]) -> Vec<Finding> {
     let mut findings = Vec::new();
     let mut by_addr: BTreeMap<&[u8], Vec<&Agent>> = BTreeMap::new();
@@ -94,7 +94,7 @@ pub(crate) fn of_agents(owners: &[Agent], advertised: &[Advertised<'_>]) -> Vec<
             by_cluster.entry(cluster).or_default().push(owner);
         }
     }
-    for wrong in advertised {
+    for wrong in advertised.iter().filter(|shared| shared.successor.is_none()) {
         by_addr.remove(wrong.addr);
     }
     for (addr, same) in by_addr.into_iter().filter(|(_, same)| same.len() > 1) {

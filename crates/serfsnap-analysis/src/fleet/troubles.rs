@@ -98,6 +98,17 @@ impl Evidence<'_> {
             Pool::Lan | Pool::Datacenter(_) | Pool::Segment(_) => "advertise_addr",
         };
         let (names, addr) = (listed(advertised.nodes.iter().copied()), shown_name(advertised.addr));
+        if let Some(successor) = advertised.successor {
+            return Trouble {
+                kind: Kind::SameAddress,
+                text: format!(
+                    "{names} advertise {addr}, but only {} has peers there: leave out the file of the replaced machine, or, if \
+                     both exist, set {setting} to each machine's own address and restart them",
+                    shown_name(successor)
+                ),
+                fix: None,
+            };
+        }
         Trouble {
             kind: Kind::AdvertiseAddress,
             text: format!(

@@ -112,15 +112,15 @@ fn a_shell_passes_suggested_names_unchanged() {
 fn a_shell_passes_suggested_addresses_unchanged() {
     let hosts = TEXTS.into_iter().filter(|text| !text.contains(' '));
     for host in hosts.chain(["[fd00::1]", "[fe80::1%eth0]"]) {
-        let addr = format!("{host}:8301");
-        let [one, two] = ["n1", "n2"].map(|name| format!("alive: {name} {addr}\n"));
-        let (files, join) = ([("n1", &*one), ("n2", &*two)], ["consul", "join", &addr]);
+        let addrs = [8301, 8311].map(|port| format!("{host}:{port}"));
+        let [one, two] = [0, 1].map(|at| format!("alive: n{at} {}\n", addrs[at]));
+        let files = [("n0/local.snapshot", &*one), ("n1/local.snapshot", &*two)];
         let table = output("fleet --as consul", &files);
-        check(between(&table, "run `", "` on one agent"), &join);
+        check(between(&table, "run `", "` on one agent"), &["consul", "join", &addrs[0]]);
         let commands = copied(&output("report --as consul -o -", &files));
         assert_ne!(commands.len(), 0);
         for command in commands {
-            check(&command, &join);
+            check(&command, &["consul", "join", &addrs[usize::from(command.contains(":8311"))]]);
         }
     }
 }
