@@ -7,6 +7,7 @@ use std::ops::ControlFlow;
 use foldhash::fast::FixedState;
 use serde::Serialize;
 use serfsnap_files::archive;
+use serfsnap_files::failure::Failure;
 use serfsnap_files::hash_seed::random_seed;
 use serfsnap_files::output::escape::{count, shown_name};
 use serfsnap_files::shell::Command;
@@ -235,14 +236,15 @@ fn same_addresses(
         names.sort_unstable();
         let (listed, all) =
             (listed(names.iter().copied()), if names.len() == 2 { "both" } else { "all" });
-        let last = last.get(addr).filter(|last| names.contains(&last.as_slice()));
-        let old = names.iter().copied().filter(|name| last.is_none_or(|last| last != name));
-        let newest = last
-            .map_or_else(String::new, |last| format!(" ({} was recorded last)", shown_name(last)));
+        let last = last
+            .as_ref()
+            .map(|last| last.get(addr).map(Vec::as_slice).filter(|last| names.contains(last)));
+        let newest = recorded_last(last);
+        let old = |last| names.iter().copied().filter(move |name| *name != last).take(MAX_NAMES);
         Trouble {
             kind: Kind::SameAddress,
             text: format!("{listed} are {all} at {}{newest}", shown_name(addr)),
-            fix: last.and_then(|_| prune(subject, old.take(MAX_NAMES))),
+            fix: last.ok().flatten().and_then(|last| prune(subject, old(last))),
         }
     };
     pairs.into_iter().map(trouble).collect()
@@ -277,16 +279,28 @@ fn repeated_addresses(state: &State) -> Vec<(Name<'_>, Addr<'_>)> {
     state.alive().filter(is_repeated).collect()
 }
 
-/// Returns the node that was recorded last at each address. It reads the log again, from its end.
-pub(crate) fn last_at(subject: Subject<'_>, addrs: &[&[u8]]) -> HashMap<Vec<u8>, Vec<u8>> {
+/// Says in brackets which node was recorded last at an address, or why that is unknown.
+pub(crate) fn recorded_last(last: Result<Option<&[u8]>, &Failure>) -> String {
+    match last {
+        Ok(Some(name)) => format!(" ({} was recorded last)", shown_name(name)),
+        Ok(None) => String::new(),
+        Err(failure) => format!(" (the current one is unknown: {failure})"),
+    }
+}
+
+/// Returns the node that was recorded last at each address. It reads the log again, from its end, unless it is a pipe.
+pub(crate) fn last_at(
+    subject: Subject<'_>,
+    addrs: &[&[u8]],
+) -> Result<HashMap<Vec<u8>, Vec<u8>>, Failure> {
     let mut last = HashMap::new();
     if addrs.is_empty() {
-        return last;
+        return Ok(last);
     }
-    let Ok(mut input) = Input::open(subject.path(), Reader::Ours) else { return last };
+    let mut input = Input::open(subject.path(), Reader::Ours)?;
     input.silence();
     if !input.is_regular() {
-        return last;
+        return Ok(last);
     }
     // Comparing the last bytes is much faster than parsing each line. A shorter address may be in any line.
     let end = |text: &[u8]| text.last_chunk().copied().map(u64::from_ne_bytes);
@@ -303,13 +317,12 @@ pub(crate) fn last_at(subject: Subject<'_>, addrs: &[&[u8]]) -> HashMap<Vec<u8>,
             _ => None,
         }
     };
-    let read = if input.is_utf16() || archive::member(subject.path).is_some() {
+    if input.is_utf16() || archive::member(subject.path).is_some() {
         // Only the beginning of UTF-16 shows how to convert the rest, and the system cannot open a file in an archive.
         for_each_block(&mut input, |block| {
             last.extend(block.lines.filter_map(|line| node_at(line.bytes)));
             Ok(())
-        })
-        .is_ok()
+        })?;
     } else {
         let each = |line: &[u8]| {
             if may_match(line)
@@ -323,9 +336,11 @@ pub(crate) fn last_at(subject: Subject<'_>, addrs: &[&[u8]]) -> HashMap<Vec<u8>,
                 ControlFlow::Break(())
             }
         };
-        files::open(subject.path()).and_then(|mut file| from_end::lines(&mut file, each)).is_ok()
-    };
-    if read { last } else { HashMap::new() }
+        files::open(subject.path())
+            .and_then(|mut file| from_end::lines(&mut file, each))
+            .map_err(|error| Failure::at(subject.path, error).context("cannot be read again"))?;
+    }
+    Ok(last)
 }
 
 #[cfg(test)]
@@ -343,6 +358,7 @@ mod tests {
             std::fs::write(file.path(), bytes).unwrap();
             let addrs: [&[u8]; 3] = [b"10.0.0.1:1", b"10.0.0.2:1", b"10.0.0.4:1"];
             let mut last: Vec<_> = last_at(Subject::new(file.path().as_os_str()), &addrs)
+                .unwrap()
                 .into_iter()
                 .map(|(addr, name)| String::from_utf8([addr, name].join(&b' ')).unwrap())
                 .collect();

@@ -249,6 +249,28 @@ fn hints_have_the_flag_that_revive_needs() {
 }
 
 #[test]
+fn a_file_that_cannot_be_read_again_is_reported() {
+    let a = "alive: a 10.0.0.1:1\nalive: b 10.0.0.2:1\nnot-alive: b\nalive: x 10.0.0.9:1\nalive: y 10.0.0.9:1\n";
+    let files = Files::new(&[("a.snap", a), B]);
+    let Fleet { pool, mut owners, assumptions, hints, troubles, .. } = files.read("");
+    assert!(hints[0].revive.is_some() && troubles[0].fix.is_some());
+    // The same agents and nodes are compared again, after the first file has vanished.
+    let interner = NodeInterner::default();
+    for (owner, text) in owners.iter_mut().zip(["a 1,x 9,y 9", "a 1,b 2"]) {
+        let nodes = text.split(',').map(|node| (&node[..1], format!("10.0.0.{}:1", &node[2..])));
+        let nodes: Vec<_> = nodes.collect();
+        owner.alive = interner
+            .numbers_of(nodes.iter().map(|(name, addr)| (name.as_bytes(), addr.as_bytes())));
+    }
+    fs::remove_file(&owners[0].path).unwrap();
+    let again = Fleet::new(pool, owners, &interner.finish(), assumptions, Vec::new(), None);
+    assert_eq!((again.hints[0].revive, &again.troubles[0].fix), (None, &None));
+    for text in [&again.findings[0].text.to_string(), &again.troubles[0].text] {
+        assert!(text.contains("a.snap: there is no such file"), "{text}");
+    }
+}
+
+#[test]
 fn parallel_reading_gives_the_same_result_every_time() {
     let names: Vec<_> = (0..200).map(|number| format!("n{number}.snap")).collect();
     let text = |number: u64| {

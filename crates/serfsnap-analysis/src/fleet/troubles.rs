@@ -8,7 +8,9 @@ use serfsnap_files::shell::Command;
 
 use crate::diagnosis::pool::Pool;
 use crate::diagnosis::probe::Answers;
-use crate::diagnosis::trouble::{Kind, Trouble, last_at, listed, own_address, prune, set_clock};
+use crate::diagnosis::trouble::{
+    Kind, Trouble, last_at, listed, own_address, prune, recorded_last, set_clock,
+};
 use crate::fleet::advertised::Advertised;
 use crate::fleet::agent::Agent;
 use crate::fleet::contacts::Reused;
@@ -244,23 +246,14 @@ impl Evidence<'_> {
         names.sort_unstable();
         let holds_all = |agent: &&Agent| agent.alive.common(numbers).len() == numbers.len();
         // In a file with all of them, the last record is the current one.
-        let last = self.agents.iter().find(holds_all);
-        let last = last.and_then(|agent| last_at(agent.subject(), &[addr]).remove(addr));
-        let commands = last.as_ref().map(|last| {
-            let old = |agent: &Agent| {
-                let there = agent.alive.common(numbers).into_iter();
-                let names = there.map(|number| self.nodes.name(number));
-                names.filter(|name| name != last).collect::<Vec<_>>()
-            };
-            let agents = self.agents.iter().map(|agent| (agent, old(agent)));
-            joined(
-                agents
-                    .filter(|(_, old)| !old.is_empty())
-                    .map(|(agent, old)| prune(agent.subject(), old.into_iter())),
-            )
-        });
-        let who = last
-            .map_or_else(String::new, |last| format!(" ({} was recorded last)", shown_name(&last)));
+        let last = self
+            .agents
+            .iter()
+            .find(holds_all)
+            .map(|agent| last_at(agent.subject(), &[addr]))
+            .transpose();
+        let last = last.as_ref().map(|last| last.as_ref()?.get(addr).map(Vec::as_slice));
+        let who = recorded_last(last);
         Trouble {
             kind: Kind::SameAddress,
             text: format!(
@@ -268,8 +261,19 @@ impl Evidence<'_> {
                 listed(names.into_iter()),
                 shown_name(addr)
             ),
-            fix: commands.flatten(),
+            fix: last.ok().flatten().and_then(|last| self.prune_all_but(last, numbers)),
         }
+    }
+
+    /// Returns the commands that remove these nodes from all files, except for the one with this name.
+    fn prune_all_but(&self, kept: &[u8], numbers: &[usize]) -> Option<Command> {
+        joined(self.agents.iter().filter_map(|agent| {
+            let there = agent.alive.common(numbers).into_iter();
+            let mut old =
+                there.map(|number| self.nodes.name(number)).filter(|name| *name != kept).peekable();
+            old.peek()?;
+            Some(prune(agent.subject(), old))
+        }))
     }
 }
 
