@@ -5,6 +5,7 @@ use std::path::Path;
 
 use maud::{Markup, Render, html};
 use serfsnap_analysis::diagnosis::outlook;
+use serfsnap_analysis::diagnosis::outlook::verdict_reason;
 use serfsnap_analysis::state::content::{live_bytes, sorted};
 use serfsnap_files::failure::Failure;
 use serfsnap_files::output::escape::{count, meaning, quoted, shown_path};
@@ -35,7 +36,7 @@ pub fn report(subject: Subject<'_>, rules: Rules) -> Result<Report, Failure> {
     let sentence = html! { "If this agent starts now, it " (file.outlook.sentence()) "." };
     let next = file.outlook.next(subject, &file.report);
     let next = next.map(|next| html! { (html::sentence(&next)) "." });
-    let said = [about(&file, &verdict), sentence].into_iter().chain(next);
+    let said = [about(&file), sentence].into_iter().chain(next);
     let sentences: Vec<_> = file.troubles.iter().map(trouble).chain(said).collect();
     let changed: Vec<_> = changed(Path::new(path)).into_iter().collect();
     let mut page = Page::new(&shown_path(path), tone, word, &sentences, &changed);
@@ -53,7 +54,7 @@ pub fn report(subject: Subject<'_>, rules: Rules) -> Result<Report, Failure> {
     Ok(Report { page: page.finish(), summary })
 }
 
-fn about(file: &Timeline, verdict: &str) -> Markup {
+fn about(file: &Timeline) -> Markup {
     let report = &file.report;
     let lines = count(report.lines, "line");
     let of = match (report.first_seal, report.last_seal) {
@@ -64,7 +65,7 @@ fn about(file: &Timeline, verdict: &str) -> Markup {
     };
     let identity = [("Node", &report.identity.node), ("Cluster", &report.identity.cluster)];
     html! {
-        @if let Some((_, why)) = verdict.split_once(", ") { (capitalized(why)) ". " }
+        @if let Some(why) = verdict_reason(report) { (capitalized(&why)) ". " }
         (lines) ", " (of) "."
         @for (what, text) in identity {
             @if let Some(text) = text { " " (what) ": " (name(text)) "." }

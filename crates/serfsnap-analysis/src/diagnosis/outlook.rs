@@ -191,21 +191,24 @@ pub fn repair_command(subject: Subject<'_>) -> Command {
 /// Returns the verdict with its reason.
 pub fn verdict(report: &Report) -> String {
     let word = report.verdict().as_str();
-    match (report.verdict(), &report.torn) {
-        (Verdict::Damaged, _) => format!("{word}, {}", count(report.findings_total, "finding")),
+    verdict_reason(report).map_or_else(|| word.to_owned(), |reason| format!("{word}, {reason}"))
+}
+
+/// Returns why a file is not clean.
+pub fn verdict_reason(report: &Report) -> Option<String> {
+    Some(match (report.verdict(), &report.torn) {
+        (Verdict::Damaged, _) => count(report.findings_total, "finding"),
         (Verdict::Torn, Some(torn)) => format!(
-            "{word}, the last {} from byte {} on are an unfinished line, as in a live file or after a crash",
+            "the last {} from byte {} on are an unfinished line, as in a live file or after a crash",
             count(torn.end - torn.start, "byte"),
             torn.start
         ),
-        (Verdict::Torn, None) => {
-            let from = report.sealed_until;
-            format!(
-                "{word}, the lines from byte {from} on are not sealed: an agent wrote them, or a crash cut off their seal"
-            )
-        }
-        (Verdict::Clean, _) => word.to_owned(),
-    }
+        (Verdict::Torn, None) => format!(
+            "the lines from byte {} on are not sealed: an agent wrote them, or a crash cut off their seal",
+            report.sealed_until
+        ),
+        (Verdict::Clean, _) => return None,
+    })
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use serfsnap_analysis::fleet::advice::{
     not_checked, revive_command, sentence,
 };
 use serfsnap_analysis::fleet::comparison::{Connectivity, Fleet};
+use serfsnap_analysis::fleet::findings::Kind;
 use serfsnap_analysis::fleet::ids::Bits;
 use serfsnap_analysis::fleet::probes::Probed;
 use serfsnap_analysis::fleet::survey::Survey;
@@ -265,10 +266,12 @@ fn findings(out: &mut Out, survey: &Survey) -> io::Result<()> {
     }
     section(out, "Findings", &findings.len())?;
     for finding in findings.iter().take(MAX_LISTED) {
-        let path = shown_path(finding.path.as_os_str());
-        let text = finding.text.to_string();
-        let text = text.strip_prefix(&format!("{path}: ")).unwrap_or(&text);
-        writeln!(out, "  {path}: {text}")?;
+        // The text of a failure begins with its path.
+        if finding.kind == Kind::Unreadable {
+            writeln!(out, "  {}", finding.text)?;
+        } else {
+            writeln!(out, "  {}: {}", shown_path(&finding.path), finding.text)?;
+        }
     }
     more(out, findings.len(), ".findings")
 }
