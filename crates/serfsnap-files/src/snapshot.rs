@@ -1,6 +1,7 @@
 //! Opens snapshots, and reads them by the rules of an agent.
 
 pub mod blocks;
+pub mod clock;
 pub mod file_type;
 pub mod from_end;
 pub mod input;

@@ -9,6 +9,7 @@ use serfsnap_analysis::diagnosis::outlook::verdict_reason;
 use serfsnap_analysis::state::content::{live_bytes, sorted};
 use serfsnap_files::failure::Failure;
 use serfsnap_files::output::escape::{count, meaning, quoted, shown_path};
+use serfsnap_files::snapshot::clock::Clock;
 use serfsnap_files::snapshot::rules::Rules;
 use serfsnap_files::snapshot::subject::Subject;
 use snapshot_engine::{UnixMillis, Verdict};
@@ -118,8 +119,8 @@ fn curves(page: &mut Page, file: &Timeline) {
     page.section("Alive and failed nodes", &about, plots::nodes(&file.points));
     let clocks = html! {
         div.three {
-            @for (which, title) in ["clock", "event clock", "query clock"].into_iter().enumerate() {
-                div { h3 { (title) } (plots::clock(&file.points, which, title)) }
+            @for clock in Clock::ALL {
+                div { h3 { (clock.title()) } (plots::clock(&file.points, clock)) }
             }
         }
     };

@@ -193,7 +193,7 @@ fn anomalies(page: &mut Page, fleet: &Fleet) {
         let rows = fleet.outliers.iter().take(MAX_LISTED).map(|outlier| {
             [
                 name(&fleet.owners[outlier.agent].name),
-                outlier.clock.replace('_', " ").render(),
+                outlier.clock.title().render(),
                 outlier.time.render(),
                 outlier.median.render(),
             ]

@@ -16,6 +16,7 @@ use plotters::prelude::{
 use plotters::style::text_anchor::{HPos, Pos, VPos};
 use plotters::style::{Color, TextStyle};
 use serfsnap_files::output::escape::{cut, shown};
+use serfsnap_files::snapshot::clock::Clock;
 
 use crate::axis::{Curve, Scale, XAxis, float, whole};
 use crate::html::number;
@@ -161,10 +162,11 @@ pub(crate) fn nodes(points: &[Point]) -> Markup {
 }
 
 /// Plots one of the clocks.
-pub(crate) fn clock(points: &[Point], which: usize, title: &str) -> Markup {
+pub(crate) fn clock(points: &[Point], clock: Clock) -> Markup {
+    let title = clock.title();
     one(title, "plot", (360, 210), |area| {
         let x_axis = XAxis::new(points, 4);
-        let times = x_axis.curve(points, |point| point.clocks[which]);
+        let times = x_axis.curve(points, |point| point.clocks[clock as usize]);
         let x_label = |at: &f64| x_axis.scale.label(x_axis.axis, *at);
         let y_label = |value: &f64| if_whole(*value, number);
         let x = (x_axis.axis.title(), x_axis.scale.labels, &x_label as _);
@@ -259,8 +261,9 @@ mod tests {
     fn all_colours_follow_the_theme() {
         let point = |line| Point { line, alive: line % 7, clocks: [line; 3], ..Point::default() };
         let points: Vec<_> = (1..500).map(point).collect();
-        let svg =
-            nodes(&points).0 + &clock(&points, 1, "x").0 + &flapping(&[(b"<a>", 3), (b"b", 1)]).0;
+        let svg = nodes(&points).0
+            + &clock(&points, Clock::Event).0
+            + &flapping(&[(b"<a>", 3), (b"b", 1)]).0;
         assert!(!svg.contains("\"#"), "{}", &svg[svg.find("\"#").unwrap_or(0)..][..60]);
         assert!(svg.contains("var(--alive)") && svg.contains("&lt;a&gt;"));
         assert_eq!(svg.matches("<svg").count(), svg.matches("</svg>").count());

@@ -8,6 +8,7 @@ use serfsnap_analysis::diagnosis::trouble::{self, Trouble};
 use serfsnap_files::failure::Failure;
 use serfsnap_files::hash_seed::random_seed;
 use serfsnap_files::snapshot::blocks::for_each_block;
+use serfsnap_files::snapshot::clock::Clock;
 use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::reading::Reading;
 use serfsnap_files::snapshot::rules::Rules;
@@ -196,8 +197,7 @@ impl Reader {
     fn sample(&mut self, line: &Line<'_>, at_ms: Option<u64>) {
         let state = self.replay.state();
         let (alive, failed) = (state.len() as u64, state.failed_len() as u64);
-        let clocks = state.clocks();
-        let clocks = [clocks.clock.0, clocks.event_clock.0, clocks.query_clock.0];
+        let clocks = Clock::ALL.map(|clock| clock.time(state.clocks()).0);
         self.samples.add(Point {
             line: line.number,
             at_ms,

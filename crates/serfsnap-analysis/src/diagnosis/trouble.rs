@@ -12,13 +12,14 @@ use serfsnap_files::hash_seed::random_seed;
 use serfsnap_files::output::escape::{count, shown_name};
 use serfsnap_files::shell::Command;
 use serfsnap_files::snapshot::blocks::for_each_block;
+use serfsnap_files::snapshot::clock::Clock;
 use serfsnap_files::snapshot::from_end;
 use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::reading::Reading;
 use serfsnap_files::snapshot::rules::{Reader, Rules};
 use serfsnap_files::snapshot::subject::Subject;
 use serfsnap_files::system::files;
-use snapshot_engine::{Clocks, State};
+use snapshot_engine::State;
 use snapshot_format::{Addr, Name, Record};
 
 use crate::diagnosis::known::Replaced;
@@ -103,32 +104,26 @@ pub fn of_probed_file(
 /// By Serf's rules, the state has this clock. The hardened reader reports it and keeps the last valid one.
 pub(crate) fn poisoned(subject: Subject<'_>, rules: Rules, reading: &Reading) -> Option<Trouble> {
     let highest = rules.policy().max_clock;
-    let (clocks, report) = (named(reading.state.clocks()), &reading.report);
-    let mut clocks = clocks.into_iter().zip(named(report.poisoned_clocks));
-    let ((name, kept), (_, ignored)) =
-        clocks.find(|((_, kept), (_, ignored))| *kept.max(ignored) > highest.0)?;
+    let report = &reading.report;
+    let (clock, kept, ignored) = Clock::ALL
+        .map(|clock| {
+            (clock, clock.time(reading.state.clocks()), clock.time(report.poisoned_clocks))
+        })
+        .into_iter()
+        .find(|(_, kept, ignored)| *kept.max(ignored) > highest)?;
     // `set-clock` refuses other damage, and `repair` removes poisoned clocks, too.
     let fix = if report.has_damage_besides_poison() {
         repair_command(subject).exact()
     } else {
-        set_clock(subject, name, (kept <= highest.0).then_some(kept))
+        set_clock(subject, clock, (kept <= highest).then_some(kept.0))
     };
-    let text = format!("{name} {} is poisoned: this agent ignores new events", kept.max(ignored));
+    let text = format!("{clock} {} is poisoned: this agent ignores new events", kept.max(ignored));
     Some(Trouble { kind: Kind::PoisonedClock, text, fix })
 }
 
-/// Returns the clocks with their names in the file.
-pub(crate) fn named(clocks: Clocks) -> [(&'static str, u64); 3] {
-    [
-        ("clock", clocks.clock.0),
-        ("event-clock", clocks.event_clock.0),
-        ("query-clock", clocks.query_clock.0),
-    ]
-}
-
 /// Returns the command that lowers a clock. Without a valid time, it has `N` as a placeholder.
-pub fn set_clock(subject: Subject<'_>, name: &'static str, good: Option<u64>) -> Option<Command> {
-    Command::new("serfsnap set-clock").number(name, good).file(subject.path).exact()
+pub fn set_clock(subject: Subject<'_>, clock: Clock, good: Option<u64>) -> Option<Command> {
+    Command::new("serfsnap set-clock").number(clock.as_str(), good).file(subject.path).exact()
 }
 
 /// Reports other names at the agent's own address. `aliases` may be only the first of `total` names.

@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::net::SocketAddr;
 
 use serfsnap_files::shell::Command;
+use serfsnap_files::snapshot::clock::Clock;
 use serfsnap_files::snapshot::rules::Rules;
 
 use crate::diagnosis::pool::Pool;
@@ -283,12 +284,8 @@ fn outliers(owners: &[Agent]) -> Vec<Outlier> {
     /// Minimum number of agents for a majority.
     const MIN_AGENTS: usize = 3;
     let mut outliers = Vec::new();
-    for clock in ["clock", "event_clock", "query_clock"] {
-        let time = |owner: &Agent| match clock {
-            "clock" => owner.clocks.clock.0,
-            "event_clock" => owner.clocks.event_clock.0,
-            _ => owner.clocks.query_clock.0,
-        };
+    for clock in Clock::ALL {
+        let time = |owner: &Agent| clock.time(owner.clocks).0;
         let mut times: Vec<u64> = owners.iter().map(time).collect();
         if times.len() < MIN_AGENTS {
             continue;

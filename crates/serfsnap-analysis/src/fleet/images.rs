@@ -5,6 +5,7 @@
 
 use std::collections::HashMap;
 
+use serfsnap_files::snapshot::clock::Clock;
 use snapshot_format::{Lines, Record};
 
 use crate::diagnosis::owner::Owner;
@@ -33,13 +34,11 @@ impl Image {
                     }
                     is_listed = true;
                 }
-                Ok(Record::Clock(_)) => clocks.push(0),
-                Ok(Record::EventClock(_)) => clocks.push(1),
-                Ok(Record::QueryClock(_)) => clocks.push(2),
-                _ => {}
+                Ok(record) => clocks.extend(Clock::of_record(&record).map(|(clock, _)| clock)),
+                Err(_) => {}
             }
             // The agent has compacted its file: it lists all nodes in random order, and then all clocks.
-            if is_listed && clocks == [0, 1, 2] {
+            if is_listed && clocks == Clock::ALL {
                 return None;
             }
             lines += 1;

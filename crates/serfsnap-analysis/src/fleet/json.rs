@@ -6,6 +6,7 @@ use std::io::{self, Write};
 use serde::Serialize;
 use serfsnap_files::output::json;
 use serfsnap_files::shell::Command;
+use serfsnap_files::snapshot::clock::Clock;
 use snapshot_format::{Addr, Name};
 
 use crate::diagnosis::trouble::Trouble;
@@ -245,9 +246,9 @@ fn times<'a>(fleet: &'a Fleet, outlier: &Outlier) -> Times<'a> {
     let time = |clock| (outlier.clock == clock).then_some(outlier.time);
     Times {
         node: String::from_utf8_lossy(&fleet.owners[outlier.agent].name),
-        clock: time("clock"),
-        event_clock: time("event_clock"),
-        query_clock: time("query_clock"),
+        clock: time(Clock::Member),
+        event_clock: time(Clock::Event),
+        query_clock: time(Clock::Query),
         median: outlier.median,
     }
 }

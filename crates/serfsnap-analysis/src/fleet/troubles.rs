@@ -5,6 +5,7 @@ use std::collections::{HashMap, HashSet};
 use serfsnap_files::layout;
 use serfsnap_files::output::escape::shown_name;
 use serfsnap_files::shell::Command;
+use serfsnap_files::snapshot::clock::Clock;
 
 use crate::diagnosis::pool::Pool;
 use crate::diagnosis::probe::Answers;
@@ -23,7 +24,7 @@ use crate::fleet::probes::{Answered, Probed};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Outlier {
     pub agent: usize,
-    pub clock: &'static str,
+    pub clock: Clock,
     pub time: u64,
     pub median: u64,
 }
@@ -150,12 +151,7 @@ impl Evidence<'_> {
 
     fn clock(&self, outlier: &Outlier) -> Trouble {
         let agent = &self.agents[outlier.agent];
-        let clock = match outlier.clock {
-            "event_clock" => "event-clock",
-            "query_clock" => "query-clock",
-            clock => clock,
-        };
-        let (name, time, median) = (shown_name(&agent.name), outlier.time, outlier.median);
+        let (name, Outlier { clock, time, median, .. }) = (shown_name(&agent.name), *outlier);
         Trouble {
             kind: Kind::PoisonedClock,
             text: format!(

@@ -1,6 +1,7 @@
 //! The differences between two states.
 
-use snapshot_engine::State;
+use serfsnap_files::snapshot::clock::Clock;
+use snapshot_engine::{Clocks, State};
 use snapshot_format::Name;
 
 use crate::state::node_status::{Change, NodeStatus};
@@ -15,8 +16,7 @@ pub struct Difference<'a> {
 /// A clock with different values in the two states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClockChange {
-    /// The name of the clock in a snapshot, such as `event-clock`.
-    pub clock: &'static str,
+    pub clock: Clock,
     pub before: u64,
     pub after: u64,
 }
@@ -48,7 +48,10 @@ impl<'a> Difference<'a> {
         let mut nodes: Vec<_> =
             gone_or_changed.chain(new).filter(|change| change.before != change.after).collect();
         nodes.sort_unstable_by_key(|change| change.name);
-        Self { nodes, clocks: clocks(before.alive, after.alive) }
+        Self {
+            nodes,
+            clocks: ClockChange::between(before.alive.clocks(), after.alive.clocks()).collect(),
+        }
     }
 
     pub const fn is_empty(&self) -> bool {
@@ -78,17 +81,16 @@ impl<'a> From<&'a State> for View<'a> {
     }
 }
 
-fn clocks(before: &State, after: &State) -> Vec<ClockChange> {
-    let (before, after) = (before.clocks(), after.clocks());
-    [
-        ("clock", before.clock, after.clock),
-        ("event-clock", before.event_clock, after.event_clock),
-        ("query-clock", before.query_clock, after.query_clock),
-    ]
-    .into_iter()
-    .filter(|(_, before, after)| before != after)
-    .map(|(clock, before, after)| ClockChange { clock, before: before.0, after: after.0 })
-    .collect()
+impl ClockChange {
+    /// Returns the clocks that differ.
+    pub fn between(before: Clocks, after: Clocks) -> impl Iterator<Item = Self> {
+        let all = Clock::ALL.map(|clock| Self {
+            clock,
+            before: clock.time(before).0,
+            after: clock.time(after).0,
+        });
+        all.into_iter().filter(|change| change.before != change.after)
+    }
 }
 
 #[cfg(test)]

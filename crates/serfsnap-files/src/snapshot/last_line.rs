@@ -5,6 +5,8 @@
 use snapshot_engine::{Report, State};
 use snapshot_format::{Addr, Name, Record, intended};
 
+use crate::snapshot::clock::Clock;
+
 /// Returns the last line if the rest of the file shows that it is complete.
 pub fn whole(bytes: &[u8], state: &State, report: &Report) -> Option<Vec<u8>> {
     // An agent that writes seals has written an unfinished last batch again.
@@ -12,7 +14,7 @@ pub fn whole(bytes: &[u8], state: &State, report: &Report) -> Option<Vec<u8>> {
         return None;
     }
     let line = intended(bytes)?;
-    let clocks = state.clocks();
+
     let is_whole = match Record::parse(&line).ok()? {
         Record::Alive { addr, .. } => {
             // A truncated port would differ from the ports of the other nodes.
@@ -26,10 +28,9 @@ pub fn whole(bytes: &[u8], state: &State, report: &Report) -> Option<Vec<u8>> {
             state.addr_of(name).is_some() && !state.alive().any(is_longer)
         }
         // Even if digits are missing, the clock was at least this high.
-        Record::Clock(time) => time > clocks.clock,
-        Record::EventClock(time) => time > clocks.event_clock,
-        Record::QueryClock(time) => time > clocks.query_clock,
-        _ => false,
+        record => {
+            Clock::of_record(&record).is_some_and(|(clock, time)| time > clock.time(state.clocks()))
+        }
     };
     is_whole.then_some(line)
 }

@@ -13,6 +13,7 @@ use foldhash::fast::FixedState;
 use snapshot_format::{Lines, Name, Record};
 
 use crate::hash_seed::random_seed;
+use crate::snapshot::clock::Clock;
 use crate::snapshot::input::Input;
 use crate::snapshot::rules::Reader;
 use crate::snapshot::subject::Subject;
@@ -178,9 +179,9 @@ impl<'a> SelfRecords<'a> {
                 }
                 // This project writes this line, then the clocks, then the nodes in sorted order.
                 Ok(Record::Format(_)) => self.expects = Expects::Nothing,
-                Ok(Record::Clock(_)) => self.clock(0),
-                Ok(Record::EventClock(_)) => self.clock(1),
-                Ok(Record::QueryClock(_)) => self.clock(2),
+                Ok(Record::Clock(_)) => self.clock(Clock::Member),
+                Ok(Record::EventClock(_)) => self.clock(Clock::Event),
+                Ok(Record::QueryClock(_)) => self.clock(Clock::Query),
                 _ => {}
             }
         }
@@ -275,18 +276,20 @@ impl<'a> SelfRecords<'a> {
         Some(old)
     }
 
-    /// Notes a clock line; `number` is its position in a compaction.
-    fn clock(&mut self, number: usize) {
+    /// Notes a clock line.
+    fn clock(&mut self, clock: Clock) {
         self.has_clock = true;
-        self.is_newcomer &= number != 0;
+        self.is_newcomer &= clock != Clock::Member;
         self.expects = match self.expects {
             Expects::Owner => Expects::Owner,
-            Expects::Clocks(2) if number == 2 => {
+            Expects::Clocks(2) if clock == Clock::Query => {
                 // A compaction wrote the nodes so far, so the first one is random.
                 (self.owner, self.predecessor, self.successor) = (None, None, None);
                 Expects::Nothing
             }
-            Expects::Clocks(next) if number == next => Expects::Clocks(next + 1),
+            Expects::Clocks(next) if Clock::ALL.get(next) == Some(&clock) => {
+                Expects::Clocks(next + 1)
+            }
             _ => Expects::Nothing,
         };
     }

@@ -155,7 +155,7 @@ impl Report<'_> {
             let columns = [Column::left("CLOCK"), Column::right("IN A"), Column::right("IN B")];
             let mut table = Table::new(columns);
             for ClockChange { clock, before, after } in &self.difference.clocks {
-                table.row([(*clock).to_owned(), before.to_string(), after.to_string()]);
+                table.row([clock.to_string(), before.to_string(), after.to_string()]);
             }
             writeln!(out)?;
             table.print(out)?;
@@ -216,5 +216,5 @@ fn node_row(change: &Change<'_>) -> NodeRow {
 }
 
 const fn clock_row(change: &ClockChange) -> ClockRow {
-    ClockRow { clock: change.clock, a: change.before, b: change.after }
+    ClockRow { clock: change.clock.as_str(), a: change.before, b: change.after }
 }

@@ -9,7 +9,7 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::time::Duration;
 
-use serfsnap_analysis::state::difference::{ClockChange, Difference};
+use serfsnap_analysis::state::difference::Difference;
 use serfsnap_files::failure::{Failure, Outcome};
 use serfsnap_files::lists::units;
 use serfsnap_files::locate;
@@ -172,9 +172,7 @@ impl Follow<'_> {
         for change in &difference.nodes {
             self.printer.change(change, None).map_err(Failure::output)?;
         }
-        for ClockChange { clock, before, after } in difference.clocks {
-            self.printer.clock(clock, before, after).map_err(Failure::output)?;
-        }
+        self.printer.clocks(old.clocks(), new.clocks()).map_err(Failure::output)?;
         Ok(())
     }
 }

@@ -1,9 +1,9 @@
 //! `set-clock`: lowers a poisoned clock.
 
 use serfsnap_files::failure::Outcome;
+use serfsnap_files::snapshot::clock::Clock;
 use serfsnap_files::snapshot::rules::policy;
-use snapshot_engine::{Clocks, LamportTime, Report};
-use snapshot_format::Record;
+use snapshot_engine::{LamportTime, Report};
 
 use crate::edit;
 use crate::edit::original::{Needs, Original};
@@ -54,19 +54,6 @@ pub(crate) fn run(args: &Args) -> Outcome {
     edit::run(args, &args.target)
 }
 
-/// A clock with its name and the functions to read and write it.
-struct Clock {
-    name: &'static str,
-    of: fn(Clocks) -> LamportTime,
-    record: fn(LamportTime) -> Record<'static>,
-}
-
-const CLOCKS: [Clock; 3] = [
-    Clock { name: "clock", of: |clocks| clocks.clock, record: Record::Clock },
-    Clock { name: "event-clock", of: |clocks| clocks.event_clock, record: Record::EventClock },
-    Clock { name: "query-clock", of: |clocks| clocks.query_clock, record: Record::QueryClock },
-];
-
 impl Edit for Args {
     const NEEDS: Needs = Needs { serf_state: true, departures: false };
 
@@ -78,24 +65,25 @@ impl Edit for Args {
     fn edit(&self, original: &Original) -> Result<Edited, String> {
         let mut document = original.document.clone();
         let wanted = [self.clock, self.event_clock, self.query_clock];
-        for (clock, wanted) in CLOCKS.iter().zip(wanted) {
+        for (clock, wanted) in Clock::ALL.into_iter().zip(wanted) {
             let Some(wanted) = wanted.map(LamportTime) else { continue };
             let highest = policy(false).max_clock;
             if wanted > highest {
-                let name = clock.name;
-                return Err(format!("{name} {wanted} is still too high; the maximum is {highest}"));
+                return Err(format!(
+                    "{clock} {wanted} is still too high; the maximum is {highest}"
+                ));
             }
             let [leaving, rejoining] =
-                [false, true].map(|rejoins| (clock.of)(original.serf_state(rejoins).clocks()));
+                [false, true].map(|rejoins| clock.time(original.serf_state(rejoins).clocks()));
             // Without `rejoin_after_leave`, a `leave` resets the clock to 0, so the other state has the real time.
             if rejoining < wanted {
-                return Err(raised(clock.name, rejoining, wanted));
+                return Err(raised(clock, rejoining, wanted));
             }
             // If the clock is not 0 in both states, it has the same value.
             if leaving > LamportTime(0) {
-                document.apply(&(clock.record)(wanted));
+                document.apply(&clock.record(wanted));
             } else {
-                document.apply_before_leave(&(clock.record)(wanted));
+                document.apply_before_leave(&clock.record(wanted));
             }
         }
         let note = "stop all agents of the cluster and lower the clock in all files before you start one: \
@@ -104,9 +92,9 @@ impl Edit for Args {
     }
 }
 
-fn raised(name: &str, now: LamportTime, wanted: LamportTime) -> String {
+fn raised(clock: Clock, now: LamportTime, wanted: LamportTime) -> String {
     format!(
-        "{name} is {now}, and raising it to {wanted} is refused: the agent would ignore every message up to that time \
+        "{clock} is {now}, and raising it to {wanted} is refused: the agent would ignore every message up to that time \
          that it has not seen yet; a running agent raises its clock by itself"
     )
 }

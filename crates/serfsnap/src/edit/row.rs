@@ -61,7 +61,7 @@ struct Place<'a> {
 #[derive(Serialize)]
 struct Clock {
     #[serde(rename = "clock")]
-    which: String,
+    which: &'static str,
     reading: &'static str,
     was: u64,
     becomes: u64,
@@ -127,7 +127,7 @@ impl<'a> From<NodeStatus<'a>> for Place<'a> {
 impl From<&ClockEdit> for Clock {
     fn from(change: &ClockEdit) -> Self {
         let ClockEdit { seen, change } = change;
-        let which = change.clock.replace('-', "_");
+        let which = change.clock.field();
         Self { which, reading: seen.as_str(), was: change.before, becomes: change.after }
     }
 }

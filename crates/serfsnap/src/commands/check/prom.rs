@@ -7,6 +7,7 @@ use std::io::{self, Write};
 use serfsnap_files::failure::Failure;
 use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::json::hex;
+use serfsnap_files::snapshot::clock::Clock;
 use snapshot_io::MetricsPage;
 
 use crate::commands::check::verdict::{Checked, exit_code};
@@ -50,9 +51,9 @@ impl Exposition {
             "Whether the end of the snapshot is unfinished, as in a live file or after a crash.";
         add("torn", help, None, of.torn.into());
         add("size_bytes", "Size of the snapshot.", None, of.bytes);
-        let clocks = [of.clocks.clock, of.clocks.event_clock, of.clocks.query_clock];
-        for (clock, time) in ["member", "event", "query"].into_iter().zip(clocks) {
-            add("lamport_time", "Lamport clocks of the snapshot.", Some(("clock", clock)), time.0);
+        for (label, clock) in ["member", "event", "query"].into_iter().zip(Clock::ALL) {
+            let time = clock.time(of.clocks).0;
+            add("lamport_time", "Lamport clocks of the snapshot.", Some(("clock", label)), time);
         }
         let Some(members) = of.held else { return };
         add("members_known", "Members that the agent reports as alive.", None, members.known);

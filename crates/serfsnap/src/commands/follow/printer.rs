@@ -6,6 +6,7 @@ use std::io::{self, Write};
 
 use clap::ValueEnum;
 use serde::Serialize;
+use serfsnap_analysis::state::difference::ClockChange;
 use serfsnap_analysis::state::node_status::{Change, ChangeKind};
 use serfsnap_analysis::state::tracker::{Event, Step};
 use serfsnap_files::output::escape::{count, quoted, shown_path};
@@ -174,21 +175,13 @@ impl Printer {
         self.row(&event, &Row { at, node: change.name.to_string(), what })
     }
 
-    /// Prints the clocks that have changed since the last poll.
+    /// Prints the clocks that have changed.
     pub(crate) fn clocks(&mut self, before: Clocks, after: Clocks) -> io::Result<()> {
-        for (clock, before, after) in [
-            ("clock", before.clock, after.clock),
-            ("event-clock", before.event_clock, after.event_clock),
-            ("query-clock", before.query_clock, after.query_clock),
-        ] {
-            if before != after {
-                self.clock(clock, before.0, after.0)?;
-            }
-        }
-        Ok(())
+        ClockChange::between(before, after).try_for_each(|change| self.clock(change))
     }
 
-    pub(crate) fn clock(&mut self, clock: &str, before: u64, value: u64) -> io::Result<()> {
+    fn clock(&mut self, change: ClockChange) -> io::Result<()> {
+        let (clock, before, value) = (change.clock.as_str(), change.before, change.after);
         let what = format!("{value}, was {before}");
         let row = Row { at: None, node: String::new(), what };
         if self.shape == Shape::Table {
