@@ -1,9 +1,14 @@
-//! Hosts of addresses, and networks.
+//! The parts of an address, and networks.
+//!
+//! A file may have any bytes as an address. [`split_port`] and the functions that use it accept them all, and
+//! [`host_and_port`] and [`split`] only what an agent can dial.
 
 use std::fmt;
+use std::hint::select_unpredictable;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use ipnet::{IpNet, Ipv4Net};
+use prefix_trie::joint::JointPrefixSet;
 use snapshot_format::Addr;
 
 /// The host of an address. An IPv4-mapped IPv6 address counts as IPv4.
@@ -56,11 +61,95 @@ impl fmt::Display for Host {
     }
 }
 
-/// Splits an address into host and port, if an agent can dial it.
+/// Splits off the text of the port, if there is one. The host keeps its brackets.
+///
+/// An IPv6 address without brackets has no port, because its last group would look like one.
+pub fn split_port(addr: &[u8]) -> (&[u8], Option<&[u8]>) {
+    let is_bare_v6 = !addr.starts_with(b"[") && memchr::memchr_iter(b':', addr).count() > 1;
+    match memchr::memrchr(b':', addr) {
+        Some(at) if !is_bare_v6 && !addr.ends_with(b"]") => (&addr[..at], Some(&addr[at + 1..])),
+        _ => (addr, None),
+    }
+}
+
+/// Returns the host without its brackets, if it is text.
+pub fn host(addr: &[u8]) -> Option<&str> {
+    let host = str::from_utf8(split_port(addr).0).ok()?;
+    Some(host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host))
+}
+
+/// Returns the port, if there is a valid one.
+pub fn port(addr: &[u8]) -> Option<u16> {
+    str::from_utf8(split_port(addr).1?).ok()?.parse().ok()
+}
+
+/// Returns the IP address without its zone, unless the host is a name.
+pub fn ip(addr: &[u8]) -> Option<IpAddr> {
+    host(addr)?.split('%').next()?.parse().ok()
+}
+
+/// Returns the host as it is written but without brackets, and the port, if an agent can dial the address.
+pub fn host_and_port(addr: Addr<'_>) -> Option<(&str, u16)> {
+    let bytes = addr.is_dialable().then_some(addr.as_bytes())?;
+    host(bytes).zip(port(bytes))
+}
+
+/// Returns the host in a form that can be compared, and the port, if an agent can dial the address.
 pub fn split(addr: Addr<'_>) -> Option<(Host, u16)> {
-    let text = str::from_utf8(addr.as_bytes()).ok().filter(|_| addr.is_dialable())?;
-    let (host, port) = text.rsplit_once(':')?;
-    Some((Host::new(host).ok()?, port.parse().ok()?))
+    let (host, port) = host_and_port(addr)?;
+    Some((Host::new(host).ok()?, port))
+}
+
+/// Returns whether a host of digits and dots has more than four numbers, or one above 255. No host has such a name.
+pub fn is_mistyped_ip(addr: &[u8]) -> bool {
+    let (mut dots, mut number, mut is_too_large) = (0_usize, 0_u32, false);
+    for &byte in addr {
+        match byte {
+            b'0'..=b'9' | b'.' => {}
+            b':' => break,
+            _ => return false,
+        }
+        // The places of the dots are unpredictable, so there is no branch on them.
+        let longer = number.min(256) * 10 + u32::from(byte.wrapping_sub(b'0'));
+        number = select_unpredictable(byte == b'.', 0, longer);
+        dots += usize::from(byte == b'.');
+        is_too_large |= number > 255;
+    }
+    // Some resolvers accept shorter forms, such as `10.9.256`.
+    dots > 3 || dots == 3 && is_too_large
+}
+
+/// A set of networks. The time of a search does not depend on their number.
+#[derive(Debug)]
+pub struct Networks(JointPrefixSet<IpNet>);
+
+impl Networks {
+    /// Creates a set in which no IPv6 network has IPv4 addresses, as `prune` needs it.
+    pub fn new(networks: &[IpNet]) -> Self {
+        Self(networks.iter().copied().collect())
+    }
+
+    /// Creates a set in which an IPv6 network such as `::/0` has the IPv4 addresses, too, by their mapped form.
+    ///
+    /// Only `history` counts so. Both meanings are released: with this one, `prune --cidr ::/0` would begin to remove
+    /// all IPv4 nodes, and with the other, `history` would hide lines that it has shown.
+    pub fn with_mapped_ipv4(networks: &[IpNet]) -> Self {
+        let mapped = IpAddr::V6(Ipv4Addr::UNSPECIFIED.to_ipv6_mapped());
+        let has_ipv4 = networks.iter().any(|net| net.contains(&mapped));
+        let all_ipv4 = has_ipv4.then(|| IpNet::V4(Ipv4Net::default()));
+        Self(networks.iter().copied().chain(all_ipv4).collect())
+    }
+
+    /// Returns whether there is no network.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Returns whether an address, `IP:port`, is in one of the networks. A host name is in none.
+    pub fn contains(&self, addr: Addr<'_>) -> bool {
+        let ip = port(addr.as_bytes()).and_then(|_| ip(addr.as_bytes()));
+        ip.is_some_and(|ip| self.0.is_covered(&ip.to_canonical().into()))
+    }
 }
 
 /// Parses a network, such as `10.0.0.0/8` or `fd00::/8`, or a single address. Bits after the prefix are refused,
@@ -145,6 +234,66 @@ mod tests {
         check("10.1.2.3/8", Err("use 10.0.0.0/8 for the network, or 10.1.2.3/32 for the address"));
         check("10.0.0.0/33", Err("such as"));
         check("web-1", Err("such as"));
+    }
+
+    #[test]
+    fn addresses_are_split_into_host_and_port() {
+        let check = |addr: &str, expect: Option<(&str, u16)>| {
+            assert_eq!(host_and_port(Addr::new(addr.as_bytes()).unwrap()), expect, "{addr}");
+        };
+        check("10.0.0.1:7946", Some(("10.0.0.1", 7946)));
+        check("[fd00::1%eth0]:1", Some(("fd00::1%eth0", 1)));
+        check("web-1.example:8301", Some(("web-1.example", 8301)));
+        check("10.0.0.1", None);
+        check("[fd00::1:1", None);
+    }
+
+    #[test]
+    fn addresses_inside_and_outside() {
+        let check = |cidr: &str, addr: &str, expect: bool| {
+            let cidr = network(cidr).unwrap();
+            let found =
+                Networks::with_mapped_ipv4(&[cidr]).contains(Addr::new(addr.as_bytes()).unwrap());
+            assert_eq!(found, expect, "{cidr:?} {addr}");
+        };
+        check("10.0.0.0/8", "10.255.0.1:1", true);
+        check("10.0.0.0/8", "11.0.0.1:1", false);
+        check("10.0.0.1", "10.0.0.1:7946", true);
+        check("10.0.0.1", "10.0.0.2:7946", false);
+        check("0.0.0.0/0", "1.2.3.4:5", true);
+        check("0.0.0.0/0", "[fd00::1]:5", false);
+        check("::/0", "[fd00::1]:5", true);
+        check("fd00::/8", "[fdff::1%eth0]:5", true);
+        check("fd00::/8", "[fe80::1%eth0]:5", false);
+        check("10.0.0.0/8", "[::ffff:10.0.0.1]:5", true);
+        check("::/0", "1.2.3.4:5", true);
+        assert!(
+            !Networks::new(&[network("::/0").unwrap()]).contains(Addr::new(b"1.2.3.4:5").unwrap())
+        );
+        check("::/0", "web-1:5", false);
+        check("::/0", "web%1]x", false);
+    }
+
+    #[test]
+    fn invalid_networks_are_refused() {
+        for text in ["", "10", "10.0.0.0/33", "10.0.0.0/", "10.0.0.1/8", "fd00::/129", "x/8", "/8"]
+        {
+            assert!(network(text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn an_address_is_found_in_any_of_many_networks() {
+        let cidrs = ["10.0.0.0/24", "10.0.0.7", "fd00::/8", "10.1.0.0/16"]
+            .map(|text| network(text).unwrap());
+        let networks = Networks::new(&cidrs);
+        let found = |addr: &str| networks.contains(Addr::new(addr.as_bytes()).unwrap());
+        for addr in ["10.0.0.7:1", "10.0.0.8:1", "10.1.255.0:1", "[fd07::1]:1"] {
+            assert!(found(addr), "{addr}");
+        }
+        for addr in ["10.0.1.7:1", "10.2.0.0:1", "[fe00::1]:1"] {
+            assert!(!found(addr), "{addr}");
+        }
     }
 
     #[test]

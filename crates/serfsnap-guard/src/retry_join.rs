@@ -2,6 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
+use serfsnap_files::address;
 use serfsnap_files::gossip::resolve;
 use serfsnap_files::layout::LAN_PORT;
 
@@ -24,13 +25,10 @@ pub(crate) fn split(entry: &str) -> Result<(&str, u16), String> {
     if entry.contains("provider=") || entry.contains("{{") {
         return Err("only the agent can evaluate cloud auto-join and templates".to_owned());
     }
-    let bare = entry.trim_matches(['[', ']']);
-    let (host, port) = match entry.rsplit_once(':') {
-        Some((host, port)) if bare.parse::<IpAddr>().is_err() => {
-            (host.trim_matches(['[', ']']), port.parse().ok())
-        }
-        _ => (bare, Some(LAN_PORT)),
-    };
+    let bytes = entry.as_bytes();
+    let host = address::host(bytes).unwrap_or_default();
+    let port =
+        if address::split_port(bytes).1.is_some() { address::port(bytes) } else { Some(LAN_PORT) };
     let is_name = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
     let is_host = host.parse::<IpAddr>().is_ok() || (!host.is_empty() && host.chars().all(is_name));
     let port = port.filter(|port| is_host && *port != 0);

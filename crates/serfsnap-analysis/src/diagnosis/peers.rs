@@ -1,8 +1,8 @@
 //! Finds the peers that an agent would contact at its start.
 
 use std::borrow::Cow;
-use std::hint::select_unpredictable;
 
+use serfsnap_files::address::{self, is_mistyped_ip};
 use serfsnap_files::snapshot::rules::Reader;
 use snapshot_engine::State;
 use snapshot_format::{Addr, Name};
@@ -66,7 +66,7 @@ impl Peers {
 
 impl<'a> Dialling<'a> {
     pub fn new(reader: Reader, owner: &'a Owner, pool: &Pool) -> Self {
-        let own = owner.own_addr().and_then(|addr| split_port(addr).1.filter(|port| *port > 0));
+        let own = owner.own_addr().and_then(|addr| address::port(addr).filter(|port| *port > 0));
         Self { reader, owner, port: own.unwrap_or_else(|| pool.usual_port()) }
     }
 
@@ -104,7 +104,7 @@ impl<'a> Dialling<'a> {
         if is_dialable(addr) {
             return Some(Cow::Borrowed(addr));
         }
-        let (host, None) = split_port(addr) else { return None };
+        let (host, None) = address::split_port(addr) else { return None };
         let whole = [host, format!(":{}", self.port).as_bytes()].concat();
         let bracketed = || [b"[", host, format!("]:{}", self.port).as_bytes()].concat();
         [whole, bracketed()].into_iter().find(|addr| is_dialable(addr)).map(Cow::Owned)
@@ -153,48 +153,6 @@ impl<'a> Dialling<'a> {
                 _ => None,
             }
         })
-    }
-}
-
-/// Returns the host without brackets, and the port, or `None` if the address cannot be dialled.
-pub fn host_and_port(addr: Addr<'_>) -> Option<(&str, u16)> {
-    if !addr.is_dialable() {
-        return None;
-    }
-    let (host, port) = str::from_utf8(addr.as_bytes()).ok()?.rsplit_once(':')?;
-    let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
-    Some((host, port.parse().ok()?))
-}
-
-/// Returns whether a host of digits and dots has more than four numbers, or one above 255. No host has such a name.
-pub fn is_mistyped_ip(addr: &[u8]) -> bool {
-    let (mut dots, mut number, mut is_too_large) = (0_usize, 0_u32, false);
-    for &byte in addr {
-        match byte {
-            b'0'..=b'9' | b'.' => {}
-            b':' => break,
-            _ => return false,
-        }
-        // The places of the dots are unpredictable, so there is no branch on them.
-        let longer = number.min(256) * 10 + u32::from(byte.wrapping_sub(b'0'));
-        number = select_unpredictable(byte == b'.', 0, longer);
-        dots += usize::from(byte == b'.');
-        is_too_large |= number > 255;
-    }
-    // Some resolvers accept shorter forms, such as `10.9.256`.
-    dots > 3 || dots == 3 && is_too_large
-}
-
-/// Splits off the port, if there is one.
-fn split_port(addr: &[u8]) -> (&[u8], Option<u16>) {
-    let is_bare_v6 = !addr.starts_with(b"[") && memchr::memchr_iter(b':', addr).count() > 1;
-    match memchr::memrchr(b':', addr) {
-        Some(at) if !is_bare_v6 && !addr.ends_with(b"]") => {
-            let port = str::from_utf8(&addr[at + 1..]).ok().and_then(|port| port.parse().ok());
-            // An invalid port stays invalid; the default port must not replace it.
-            (&addr[..at], Some(port.unwrap_or(0)))
-        }
-        _ => (addr, None),
     }
 }
 
@@ -275,17 +233,5 @@ mod tests {
                 check(reader, "b", addr, &peer(addr));
             }
         }
-    }
-
-    #[test]
-    fn addresses_are_split_into_host_and_port() {
-        let check = |addr: &str, expect: Option<(&str, u16)>| {
-            assert_eq!(host_and_port(Addr::new(addr.as_bytes()).unwrap()), expect, "{addr}");
-        };
-        check("10.0.0.1:7946", Some(("10.0.0.1", 7946)));
-        check("[fd00::1%eth0]:1", Some(("fd00::1%eth0", 1)));
-        check("web-1.example:8301", Some(("web-1.example", 8301)));
-        check("10.0.0.1", None);
-        check("[fd00::1:1", None);
     }
 }

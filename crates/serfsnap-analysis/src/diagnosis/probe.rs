@@ -3,14 +3,14 @@
 mod reply;
 
 use std::collections::{HashMap, HashSet};
-use std::io;
 use std::net::{SocketAddr, TcpStream};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{io, thread};
 
 use agent_client::gossip::Client;
+use serfsnap_files::address::host_and_port;
 use serfsnap_files::failure::Failure;
 use serfsnap_files::gossip::{self, Access};
 use serfsnap_files::output::escape::shown_name;
@@ -19,7 +19,6 @@ use snapshot_engine::State;
 use snapshot_format::Addr;
 
 use crate::diagnosis::known::Replaced;
-use crate::diagnosis::peers::host_and_port;
 use crate::diagnosis::probe::reply::Reply;
 
 /// The time limit for each connection, and for each lookup of a host name.

@@ -1,7 +1,9 @@
 //! Finds addresses that several agents advertise as their own.
 
 use std::collections::{BTreeMap, HashMap};
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+
+use serfsnap_files::address;
 
 use crate::fleet::agent::Agent;
 use crate::fleet::nodes::Nodes;
@@ -79,6 +81,5 @@ fn has_alive(agent: &Agent, peer: &Agent, numbers: &Numbers<'_>) -> bool {
 fn is_local(addr: &[u8]) -> bool {
     const LOCALHOST: [IpAddr; 2] =
         [IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)];
-    let addr = str::from_utf8(addr).ok().and_then(|addr| addr.parse::<SocketAddr>().ok());
-    addr.is_some_and(|addr| addr.ip().is_unspecified() || LOCALHOST.contains(&addr.ip()))
+    address::ip(addr).is_some_and(|ip| ip.is_unspecified() || LOCALHOST.contains(&ip))
 }

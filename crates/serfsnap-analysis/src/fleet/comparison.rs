@@ -1,8 +1,8 @@
 //! Compares the files of one pool.
 
 use std::collections::{HashMap, HashSet};
-use std::net::SocketAddr;
 
+use serfsnap_files::address;
 use serfsnap_files::shell::Command;
 use serfsnap_files::snapshot::clock::Clock;
 use serfsnap_files::snapshot::rules::Rules;
@@ -262,17 +262,15 @@ impl Names {
             }
             let mut addrs: Vec<_> =
                 same.iter().map(|number| nodes.addr(*number as usize).to_vec()).collect();
-            addrs.sort_by_cached_key(|addr| (socket(addr), addr.clone()));
+            // By number, so that 10.0.0.2 comes before 10.0.0.10.
+            addrs.sort_by_cached_key(|addr| {
+                (address::ip(addr).zip(address::port(addr)), addr.clone())
+            });
             let current = owner.and_then(|owner| owner.addr.clone());
             names.stale.push(Stale { name: name.to_vec(), addrs, current });
         }
         names
     }
-}
-
-/// Parses an address to sort it numerically, so that 10.0.0.2 comes before 10.0.0.10.
-fn socket(addr: &[u8]) -> Option<SocketAddr> {
-    str::from_utf8(addr).ok()?.parse().ok()
 }
 
 /// Returns clocks that are too far ahead of the median to be explained by missed events.

@@ -7,12 +7,14 @@ use std::cmp::Reverse;
 use std::collections::{BinaryHeap, HashMap};
 use std::path::Path;
 
+use serfsnap_files::address;
+use serfsnap_files::layout;
+
 use crate::diagnosis::owner::is_same_node;
 use crate::fleet::agent::Agent;
 use crate::fleet::comparison::Fleet;
 use crate::fleet::graph::Graph;
 use crate::fleet::ids::Bits;
-use serfsnap_files::layout;
 
 /// The order in which to start all agents.
 #[derive(Debug, Default)]
@@ -50,13 +52,14 @@ pub(crate) fn plan(pools: &[Fleet]) -> Plan {
 /// Groups the files of each agent: they are in one data directory, or have the same name and host.
 fn group_files(pools: &[Fleet]) -> Vec<Step> {
     let mut by_directory: HashMap<&Path, usize> = HashMap::new();
-    let mut by_host: HashMap<&[u8], Vec<usize>> = HashMap::new();
+    let mut by_host: HashMap<&str, Vec<usize>> = HashMap::new();
     let mut steps: Vec<Step> = Vec::new();
     for (pool, fleet) in pools.iter().enumerate() {
         for agent in &fleet.order {
             let owner = &fleet.owners[*agent];
             let directory = owner.path.parent().filter(|_| is_in_data_directory(owner));
-            let host = host(owner);
+            // The ports differ between the pools.
+            let host = owner.addr.as_deref().and_then(address::host);
             let is_free =
                 |step: &usize| steps[*step].places.iter().all(|(other, _)| *other != pool);
             let is_same = |step: &usize| {
@@ -86,12 +89,6 @@ fn group_files(pools: &[Fleet]) -> Vec<Step> {
 /// Returns whether the directory belongs to this agent alone, unlike a directory with copies from several agents.
 fn is_in_data_directory(agent: &Agent) -> bool {
     layout::is_consuls(&agent.path)
-}
-
-/// Returns the address without the port, because ports differ between pools.
-fn host(agent: &Agent) -> Option<&[u8]> {
-    let addr = agent.addr.as_deref()?;
-    Some(&addr[..memchr::memrchr(b':', addr)?])
 }
 
 /// Builds the order greedily: it prefers agents that begin no extra cluster.

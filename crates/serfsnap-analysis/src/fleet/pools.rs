@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ffi::OsStr;
 
+use serfsnap_files::address;
+
 use crate::diagnosis::pool::Pool;
 use crate::fleet::agent::Agent;
 use crate::fleet::ids::{Bits, Ids};
@@ -120,14 +122,10 @@ fn connected(agents: Vec<Agent>, nodes: &Nodes) -> Vec<Vec<Agent>> {
 /// Returns the port of the nodes that these agents know, if there are at least two nodes and all have this port.
 fn common_port(agents: &[Agent], nodes: &Nodes) -> Option<u16> {
     let ids = agents.iter().flat_map(|agent| agent.alive.iter());
-    let port = |id| {
-        let addr = str::from_utf8(nodes.addr(id)).ok()?;
-        addr.rsplit_once(':')?.1.parse().ok()
-    };
     let mut found: Option<(u16, usize)> = None;
     let mut is_one_node = true;
     for id in ids {
-        let port = port(id)?;
+        let port = address::port(nodes.addr(id))?;
         let (first, node) = *found.get_or_insert((port, id));
         is_one_node &= node == id;
         if first != port {

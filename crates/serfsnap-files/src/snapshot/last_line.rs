@@ -3,8 +3,9 @@
 //! Agents skip it, because a crash may have truncated it, but some editors save complete lines in this way.
 
 use snapshot_engine::{Report, State};
-use snapshot_format::{Addr, Name, Record, intended};
+use snapshot_format::{Name, Record, intended};
 
+use crate::address;
 use crate::snapshot::clock::Clock;
 
 /// Returns the last line if the rest of the file shows that it is complete.
@@ -18,8 +19,8 @@ pub fn whole(bytes: &[u8], state: &State, report: &Report) -> Option<Vec<u8>> {
     let is_whole = match Record::parse(&line).ok()? {
         Record::Alive { addr, .. } => {
             // A truncated port would differ from the ports of the other nodes.
-            let port = port(addr).filter(|_| addr.is_dialable())?;
-            state.alive().any(|(_, addr)| self::port(addr) == Some(port))
+            let (_, port) = address::host_and_port(addr)?;
+            state.alive().any(|(_, addr)| address::port(addr.as_bytes()) == Some(port))
         }
         Record::NotAlive { name } => {
             let is_longer = |(other, _): (Name<'_>, _)| {
@@ -33,11 +34,6 @@ pub fn whole(bytes: &[u8], state: &State, report: &Report) -> Option<Vec<u8>> {
         }
     };
     is_whole.then_some(line)
-}
-
-fn port(addr: Addr<'_>) -> Option<&[u8]> {
-    let bytes: &[u8] = addr.as_bytes();
-    memchr::memrchr(b':', bytes).map(|at| &bytes[at..])
 }
 
 #[cfg(test)]

@@ -1,6 +1,5 @@
 //! `history`: lists the changes of each node, in the order of the file.
 
-mod cidr;
 mod flapping;
 mod missing_names;
 mod printer;
@@ -9,8 +8,10 @@ use std::collections::HashSet;
 use std::ffi::OsString;
 use std::io;
 
+use ipnet::IpNet;
 use serfsnap_analysis::state::node_status::{Change, ChangeKind, NodeStatus};
 use serfsnap_analysis::state::tracker::{Event, Tracker};
+use serfsnap_files::address::{self, Networks};
 use serfsnap_files::failure::{Failure, Outcome};
 use serfsnap_files::locate;
 use serfsnap_files::output::escape::shown_path;
@@ -21,7 +22,6 @@ use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::rules::Rules;
 use snapshot_format::{Addr, Line, Name, Trust, UnixMillis};
 
-use crate::commands::history::cidr::{Cidr, Networks};
 use crate::commands::history::flapping::Flapping;
 use crate::commands::history::missing_names::MissingNames;
 use crate::commands::history::printer::{Printer, Row};
@@ -46,8 +46,8 @@ pub(crate) struct Args {
     node: Vec<OsString>,
 
     /// Only nodes that are or were in this network, such as `10.0.0.0/8` or `fd00::/8`; may be repeated
-    #[arg(long, value_name = "NETWORK")]
-    cidr: Vec<Cidr>,
+    #[arg(long, value_name = "NETWORK", value_parser = address::network)]
+    cidr: Vec<IpNet>,
 
     #[command(flatten)]
     rules: Rules,
@@ -78,7 +78,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let names = || args.node.iter().map(|name| name.as_encoded_bytes());
     let mut history = History {
         names: names().collect(),
-        networks: Networks::new(&args.cidr),
+        networks: Networks::with_mapped_ipv4(&args.cidr),
         printer,
         missing_names: MissingNames::new(names()),
         flapping: Flapping::default(),

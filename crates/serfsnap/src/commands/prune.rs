@@ -5,9 +5,9 @@ use std::ffi::OsString;
 
 use clap::ArgGroup;
 use ipnet::IpNet;
-use prefix_trie::joint::JointPrefixSet;
 use serfsnap_analysis::diagnosis::owner::is_same_node;
 use serfsnap_files::address;
+use serfsnap_files::address::Networks;
 use serfsnap_files::failure::{Failure, Outcome};
 use serfsnap_files::lists::list::List;
 use serfsnap_files::lists::names::{Nodes, Selection, refuse_doubts};
@@ -103,8 +103,8 @@ struct Prune<'a> {
 /// The requested selection with the names in the file.
 struct Choice<'a> {
     args: &'a Args,
-    nets: JointPrefixSet<IpNet>,
-    kept_nets: JointPrefixSet<IpNet>,
+    nets: Networks,
+    kept_nets: Networks,
     ports: HashSet<u16>,
     names: Selection,
     keep_names: Option<Selection>,
@@ -126,8 +126,8 @@ impl Prune<'_> {
         let Args { cidr, keep_cidr, port, .. } = self.args;
         Ok(Choice {
             args: self.args,
-            nets: cidr.iter().copied().collect(),
-            kept_nets: keep_cidr.iter().copied().collect(),
+            nets: Networks::new(cidr),
+            kept_nets: Networks::new(keep_cidr),
             ports: port.iter().copied().collect(),
             names,
             keep_names,
@@ -165,17 +165,15 @@ impl Choice<'_> {
     /// Returns whether the node is selected.
     fn is_selected(&self, name: Name<'_>, addr: Addr<'_>) -> bool {
         let Self { nets, kept_nets, ports, .. } = self;
-        let split = address::split(addr);
-        let ip = split.as_ref().and_then(|(host, _)| host.ip());
-        let is_in = |nets: &JointPrefixSet<IpNet>| ip.is_some_and(|ip| nets.is_covered(&ip.into()));
         if self.keep_names.is_some() || !kept_nets.is_empty() {
             let is_kept = |kept: &Selection| kept.names.contains(name.as_bytes());
             let by_name = self.keep_names.as_ref().is_none_or(is_kept);
-            return !(by_name && (kept_nets.is_empty() || is_in(kept_nets)));
+            return !(by_name && (kept_nets.is_empty() || kept_nets.contains(addr)));
         }
         (self.args.name.is_empty() || self.names.names.contains(name.as_bytes()))
-            && (nets.is_empty() || is_in(nets))
-            && (ports.is_empty() || split.is_some_and(|(_, at)| ports.contains(&at)))
+            && (nets.is_empty() || nets.contains(addr))
+            && (ports.is_empty()
+                || address::port(addr.as_bytes()).is_some_and(|port| ports.contains(&port)))
     }
 
     /// Returns the selected nodes of a state.

@@ -5,6 +5,8 @@ use std::ffi::OsStr;
 use std::net::IpAddr;
 use std::path::{Component, Path};
 
+use serfsnap_files::address;
+
 use crate::diagnosis::owner::by::By;
 use crate::diagnosis::owner::members::{Member, Members};
 use crate::diagnosis::pool::Pool;
@@ -195,7 +197,7 @@ impl Word<'_> {
         if let Some(ip) = self.ip {
             return (name == self.text)
                 .then_some(Match::Exact)
-                .or_else(|| (host(addr) == Some(ip)).then_some(Match::Address));
+                .or_else(|| (address::ip(addr) == Some(ip)).then_some(Match::Address));
         }
         if !name.first()?.eq_ignore_ascii_case(self.text.first()?) {
             return None;
@@ -232,13 +234,6 @@ fn ip(text: &[u8]) -> Option<IpAddr> {
     let v4 = || text.split([':', '_']).next()?.parse().ok();
     let inner = text.strip_prefix('[').and_then(|rest| rest.split(']').next());
     inner.unwrap_or(text).parse().ok().or_else(v4)
-}
-
-/// Returns the IP address of a node.
-fn host(addr: &[u8]) -> Option<IpAddr> {
-    let text = str::from_utf8(addr).ok()?;
-    let host = text.rsplit_once(':').map_or(text, |(host, _)| host);
-    host.trim_start_matches('[').trim_end_matches(']').parse().ok()
 }
 
 /// Returns the only node whose name is a part of a component, such as `web-1` in `backup-web-1-may.snap`.

@@ -2,8 +2,8 @@
 
 use serfsnap_analysis::diagnosis::known::{Known, Overlap};
 use serfsnap_analysis::diagnosis::outlook::{Outlook, repair_command};
-use serfsnap_analysis::diagnosis::peers::is_mistyped_ip;
 use serfsnap_analysis::diagnosis::trouble::{self, Trouble};
+use serfsnap_files::address::is_mistyped_ip;
 use serfsnap_files::output::escape::{count, shown_name};
 use serfsnap_files::snapshot::reading::Reading;
 use serfsnap_files::snapshot::subject::Subject;

@@ -6,7 +6,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use agent_client::members::host_port;
-use serfsnap_analysis::diagnosis::peers::host_and_port;
+use serfsnap_files::address::host_and_port;
 use serfsnap_files::gossip;
 use serfsnap_files::layout::{LAN_PORT, NOMAD_PORT, SERF_PORT, WAN_PORT};
 use snapshot_format::Addr;
