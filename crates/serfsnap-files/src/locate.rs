@@ -8,16 +8,17 @@ mod agents;
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
-pub use self::agents::{Agents, agents};
 use crate::archive::{self, Member};
 use crate::failure::Failure;
 use crate::layout::{self, SnapshotKind};
-use crate::output::escape::shown_path;
+use crate::output::escape::{self, shown_path};
 use crate::output::stdio::complain;
 use crate::snapshot::file_type;
 use crate::snapshot::subject::Subject;
 use crate::tree;
 use crate::walk::Walk;
+
+pub use self::agents::{Agents, agents};
 
 /// The maximum number of paths that a message lists.
 const MAX_LISTED: usize = 10;
@@ -253,9 +254,5 @@ fn not_in_archive(path: &Path) -> Failure {
 /// Lists the first paths and the number of the others.
 pub fn listed(paths: &[impl AsRef<Path>]) -> String {
     let first = paths.iter().take(MAX_LISTED);
-    let mut shown: Vec<_> = first.map(|path| shown_path(path.as_ref())).collect();
-    if paths.len() > MAX_LISTED {
-        shown.push(format!("and {} more", paths.len() - MAX_LISTED));
-    }
-    shown.join(", ")
+    escape::listed(first.map(|path| shown_path(path.as_ref())), paths.len())
 }

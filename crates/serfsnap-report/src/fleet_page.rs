@@ -159,7 +159,7 @@ fn islands(page: &mut Page, fleet: &Fleet) {
             members.len().render(),
             others(fleet.islands.leads_out[at]),
             others(fleet.islands.is_known[at]),
-            html! { (first) @if members.len() > 6 { ", " (members.len() - 6) " more" } },
+            html! { (first) @if members.len() > 6 { " and " (members.len() - 6) " more" } },
         ]
     };
     let rows = fleet.by_size().into_iter().take(MAX_LISTED).map(row);

@@ -17,7 +17,7 @@ use crate::diagnosis::outlook::{self, repair_command};
 use crate::diagnosis::owner::Shared;
 use crate::diagnosis::peers::{Dial, Dialling};
 use crate::diagnosis::pool::Pool;
-use crate::diagnosis::trouble::{Kind, Trouble, listed, windows_line_ends};
+use crate::diagnosis::trouble::{Kind, Trouble, in_sentence, windows_line_ends};
 
 /// The beginning of each file that this project writes.
 const FORMAT_LINE: &[u8] = b"#@format:";
@@ -117,7 +117,7 @@ impl Misread {
                 kind: Kind::Misread,
                 text: format!(
                     "the agent cannot dial {}: Serf, Consul and Nomad cannot read these lines of the damaged file",
-                    listed(lost.iter().copied())
+                    in_sentence(lost.iter().copied())
                 ),
                 fix: repair_command(subject).exact(),
             },

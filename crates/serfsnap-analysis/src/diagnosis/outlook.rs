@@ -1,6 +1,6 @@
 //! Determines the peers that the agent of a file would contact if it started now.
 
-use serfsnap_files::output::escape::{count, cut, shown_name};
+use serfsnap_files::output::escape::{count, cut, listed, shown_name};
 use serfsnap_files::shell::{Command, Sentence};
 use serfsnap_files::snapshot::reading::Reading;
 use serfsnap_files::snapshot::rules::Rules;
@@ -137,11 +137,8 @@ impl Outlook {
             .collect();
         // The order in the file has no meaning, because the agent shuffles the nodes.
         names.sort_unstable();
-        let more = self.candidates() - names.len() as u64;
-        if more > 0 {
-            names.push(format!("{more} more"));
-        }
-        format!("{sentence}: {}", names.join(", "))
+        let total = usize::try_from(self.candidates()).unwrap_or(usize::MAX);
+        format!("{sentence}: {}", listed(names, total))
     }
 
     /// Describes the owner and how it is known.

@@ -9,7 +9,7 @@ use serde::Serialize;
 use serfsnap_files::archive;
 use serfsnap_files::failure::Failure;
 use serfsnap_files::hash_seed::random_seed;
-use serfsnap_files::output::escape::{count, shown_name};
+use serfsnap_files::output::escape::{self, count, shown_name};
 use serfsnap_files::shell::Command;
 use serfsnap_files::snapshot::blocks::for_each_block;
 use serfsnap_files::snapshot::clock::Clock;
@@ -153,17 +153,15 @@ pub(crate) fn own_address(
     })
 }
 
-/// Lists names for a sentence, such as `a, b, c, d and 3 others`.
-pub fn listed<'a>(names: impl ExactSizeIterator<Item = &'a [u8]>) -> String {
+/// Lists node names as the subject of a sentence: `a and b`, or `a, b, c, d and 3 more`.
+pub fn in_sentence<'a>(names: impl ExactSizeIterator<Item = &'a [u8]>) -> String {
     const MAX_NAMES: usize = 4;
     let total = names.len();
-    let mut listed: Vec<_> = names.take(MAX_NAMES).map(shown_name).collect();
-    if total > MAX_NAMES {
-        listed.push(count((total - MAX_NAMES) as u64, "other"));
-    }
-    match listed.pop() {
-        Some(last) if !listed.is_empty() => format!("{} and {last}", listed.join(", ")),
-        last => last.unwrap_or_default(),
+    match &names.take(MAX_NAMES).map(shown_name).collect::<Vec<_>>()[..] {
+        [first @ .., last] if (2..=MAX_NAMES).contains(&total) => {
+            format!("{} and {last}", first.join(", "))
+        }
+        first => escape::listed(first, total),
     }
 }
 
@@ -230,7 +228,7 @@ fn same_addresses(
     let trouble = |(addr, mut names): (&[u8], Vec<&[u8]>)| {
         names.sort_unstable();
         let (listed, all) =
-            (listed(names.iter().copied()), if names.len() == 2 { "both" } else { "all" });
+            (in_sentence(names.iter().copied()), if names.len() == 2 { "both" } else { "all" });
         let last = last
             .as_ref()
             .map(|last| last.get(addr).map(Vec::as_slice).filter(|last| names.contains(last)));

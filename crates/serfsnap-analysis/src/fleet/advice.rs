@@ -1,6 +1,6 @@
 //! The result for a fleet in sentences and commands, shared by the terminal and the HTML report.
 
-use serfsnap_files::output::escape::{count, shown_name};
+use serfsnap_files::output::escape::{count, listed, shown_name};
 use serfsnap_files::shell::{Command, Sentence};
 
 use crate::diagnosis::pool::Pool;
@@ -214,9 +214,5 @@ pub fn finds(fleet: &Fleet, agent: usize, runs: impl Fn(usize) -> bool) -> Strin
 /// Lists the first few names and the number of the others.
 pub fn names(fleet: &Fleet, agents: &[usize]) -> String {
     let first = agents.iter().take(MAX_NAMES);
-    let mut names: Vec<_> = first.map(|agent| shown_name(&fleet.owners[*agent].name)).collect();
-    if agents.len() > MAX_NAMES {
-        names.push(format!("{} more", agents.len() - MAX_NAMES));
-    }
-    names.join(", ")
+    listed(first.map(|agent| shown_name(&fleet.owners[*agent].name)), agents.len())
 }

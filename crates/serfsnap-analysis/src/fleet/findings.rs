@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use serfsnap_files::output::escape::{count, shown_name, shown_path};
+use serfsnap_files::output::escape::{count, listed, shown_name, shown_path};
 use serfsnap_files::shell::Sentence;
 
 use crate::fleet::advertised::Advertised;
@@ -125,10 +125,5 @@ fn of(owner: &Agent, kind: Kind, text: String) -> Finding {
 /// Lists the first few names and the number of the others.
 fn names(owners: &[&Agent]) -> String {
     const FIRST: usize = 5;
-    let mut names: Vec<_> =
-        owners.iter().take(FIRST).map(|owner| shown_name(&owner.name)).collect();
-    if owners.len() > FIRST {
-        names.push(format!("{} more", owners.len() - FIRST));
-    }
-    names.join(", ")
+    listed(owners.iter().take(FIRST).map(|owner| shown_name(&owner.name)), owners.len())
 }

@@ -10,7 +10,7 @@ use serfsnap_files::snapshot::clock::Clock;
 use crate::diagnosis::pool::Pool;
 use crate::diagnosis::probe::Answers;
 use crate::diagnosis::trouble::{
-    Kind, Trouble, last_at, listed, own_address, prune, recorded_last, set_clock,
+    Kind, Trouble, in_sentence, last_at, own_address, prune, recorded_last, set_clock,
 };
 use crate::fleet::advertised::Advertised;
 use crate::fleet::agent::Agent;
@@ -100,7 +100,8 @@ impl Evidence<'_> {
             Pool::Serf => "advertise",
             Pool::Lan | Pool::Datacenter(_) | Pool::Segment(_) => "advertise_addr",
         };
-        let (names, addr) = (listed(advertised.nodes.iter().copied()), shown_name(advertised.addr));
+        let (names, addr) =
+            (in_sentence(advertised.nodes.iter().copied()), shown_name(advertised.addr));
         if let Some(successor) = advertised.successor {
             return Trouble {
                 kind: Kind::SameAddress,
@@ -130,7 +131,7 @@ impl Evidence<'_> {
             text: format!(
                 "no key fits at {}: agents with this keyring cannot gossip there; give all agents the same keyring, or \
                  correct --keyring and --label",
-                listed(names.into_iter())
+                in_sentence(names.into_iter())
             ),
             fix: None,
         })
@@ -177,7 +178,7 @@ impl Evidence<'_> {
             let id = id.filter(|_| agent.path.ends_with(layout::LAN_SNAPSHOT));
             Command::remove([&*agent.path].into_iter().chain(id.as_deref()))
         };
-        let names = listed(agents.iter().map(|agent| agent.name.as_slice()));
+        let names = in_sentence(agents.iter().map(|agent| agent.name.as_slice()));
         let (are, each) =
             if agents.len() == 1 { ("is a clone", "the") } else { ("are clones", "each") };
         let of = match originals[..] {
@@ -197,7 +198,7 @@ impl Evidence<'_> {
     /// Reports a node whose address now belongs to another agent.
     fn replaced(&self, node: usize, now: &[u8], known_by: &[usize], is_foreign: bool) -> Trouble {
         let old = self.nodes.name(node);
-        let who = listed(known_by.iter().map(|at| self.agents[*at].name.as_slice()));
+        let who = in_sentence(known_by.iter().map(|at| self.agents[*at].name.as_slice()));
         let know = if known_by.len() == 1 { "knows" } else { "know" };
         let (addr, now) = (shown_name(self.nodes.addr(node)), shown_name(now));
         let foreign =
@@ -254,7 +255,7 @@ impl Evidence<'_> {
             kind: Kind::SameAddress,
             text: format!(
                 "{} have the same address {}{who}",
-                listed(names.into_iter()),
+                in_sentence(names.into_iter()),
                 shown_name(addr)
             ),
             fix: last.ok().flatten().and_then(|last| self.prune_all_but(last, numbers)),

@@ -5,6 +5,7 @@
 
 use cluster_recovery::{Action, Facts, Gossip, Log, Node, PeersFile, Plan, host_of};
 use serfsnap_files::lists::address_map::{Map, Moves};
+use serfsnap_files::output::escape::listed;
 use serfsnap_files::shell::Command;
 use snapshot_format::Addr;
 
@@ -88,13 +89,9 @@ fn check_times(given: &[NamedAgent], now: u64, plan: &mut Plan) -> Result<(), St
     let mut undated: Vec<_> = undated.map(|given| given.label.as_str()).collect();
     undated.dedup();
     if let Some(first) = undated.first() {
-        let others = if undated.len() > 1 {
-            format!(" and {} more", undated.len() - 1)
-        } else {
-            String::new()
-        };
+        let files = listed([first], undated.len());
         plan.warnings.push(format!(
-            "the facts in {first}{others} have no time, so they may be outdated; an older serfsnap wrote them, and \
+            "the facts in {files} have no time, so they may be outdated; an older serfsnap wrote them, and \
              checked less"
         ));
     }
@@ -122,12 +119,8 @@ fn check_map(given: &[NamedAgent], mapping: &Mapping, plan: &mut Plan) -> Result
         return Err(format!("no entry of --map-file matches an address in the files; {advice}"));
     }
     if let Some(first) = unused.first() {
-        let others = if unused.len() > 1 {
-            format!(" and {} more", unused.len() - 1)
-        } else {
-            String::new()
-        };
-        plan.warnings.push(format!("no address in the files matches {first}{others} of the map"));
+        let entries = listed([first], unused.len());
+        plan.warnings.push(format!("no address in the files matches {entries} of the map"));
     }
     Ok(())
 }

@@ -85,10 +85,16 @@ pub fn count(number: u64, one: &str) -> String {
 
 /// Lists the first names and the number of the others.
 pub fn names(names: &[impl AsRef<[u8]>]) -> String {
-    let first: Vec<_> = names.iter().take(MAX_NAMES).map(|name| quoted(name.as_ref())).collect();
-    let more = names.len() - first.len();
-    let more = if more > 0 { format!(" and {more} more") } else { String::new() };
-    first.join(", ") + &more
+    listed(names.iter().take(MAX_NAMES).map(|name| quoted(name.as_ref())), names.len())
+}
+
+/// Joins the first of `total` items, which are escaped already, and counts the others: `a, b` or `a, b and 3 more`.
+pub fn listed(first: impl IntoIterator<Item = impl Display>, total: usize) -> String {
+    let first: Vec<_> = first.into_iter().map(|item| item.to_string()).collect();
+    match total.saturating_sub(first.len()) {
+        0 => first.join(", "),
+        more => format!("{} and {more} more", first.join(", ")),
+    }
 }
 
 /// Explains what a finding means and what the reader did with the line.

@@ -13,7 +13,7 @@ use serfsnap_analysis::fleet::findings::Kind;
 use serfsnap_analysis::fleet::ids::Bits;
 use serfsnap_analysis::fleet::probes::Probed;
 use serfsnap_analysis::fleet::survey::Survey;
-use serfsnap_files::output::escape::{count, shown_name, shown_path};
+use serfsnap_files::output::escape::{count, listed, shown_name, shown_path};
 use serfsnap_files::output::stdio::{Out, Tone};
 use serfsnap_files::output::table::{Column, Table};
 
@@ -220,15 +220,12 @@ fn stale(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
     let mut table = Table::new(columns);
     for stale in fleet.stale.iter().take(MAX_LISTED) {
         let current = stale.current.as_deref();
-        let others = stale.addrs.iter().filter(|addr| Some(addr.as_slice()) != current);
-        let mut known: Vec<_> = others.take(MAX_NAMES + 1).map(|addr| shown_name(addr)).collect();
-        if known.len() > MAX_NAMES {
-            known.truncate(MAX_NAMES);
-            let rest = stale.addrs.len() - MAX_NAMES - usize::from(current.is_some());
-            known.push(format!("{rest} more"));
-        }
+        let others: Vec<_> =
+            stale.addrs.iter().filter(|addr| Some(addr.as_slice()) != current).collect();
+        let known =
+            listed(others.iter().take(MAX_NAMES).map(|addr| shown_name(addr)), others.len());
         let current = current.map_or_else(|| "unknown".to_owned(), shown_name);
-        table.row([shown_name(&stale.name), current, known.join(", ")]);
+        table.row([shown_name(&stale.name), current, known]);
     }
     table.print(out)?;
     more(out, fleet.stale.len(), ".stale")

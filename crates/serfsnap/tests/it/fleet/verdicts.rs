@@ -213,7 +213,7 @@ fn a_single_server_has_its_last_name() {
     let compacted: Vec<_> = log.split_inclusive('\n').step_by(2).collect();
     let compacted = compacted.concat() + "clock: 1\nevent-clock: 1\nquery-clock: 0\n";
     fs::write(copy.path(file), compacted).unwrap();
-    copy.check(&format!("check {file}"), 1, &["name003 and 496 others are all at"]);
+    copy.check(&format!("check {file}"), 1, &["name003 and 496 more are all at"]);
 }
 
 #[test]
