@@ -63,9 +63,8 @@ fn one(title: &str, class: &str, size: (u32, u32), draw: impl Fn(&Area<'_>) -> D
     let area = SVGBackend::with_string(&mut svg, size).into_drawing_area();
     let drawn = draw(&area).and_then(|()| Ok(area.present()?));
     drop(area);
-    // Drawing to memory should not fail, and the tables have the same data.
-    if drawn.is_err() {
-        return Markup::default();
+    if let Err(error) = drawn {
+        return html! { p { "This plot cannot be drawn: " (error.to_string()) ". The tables have the same data." } };
     }
     let inner = svg.split_once('>').and_then(|(_, rest)| rest.rsplit_once("</svg>"));
     // Plotters has escaped its texts.
