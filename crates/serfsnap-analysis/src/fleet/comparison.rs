@@ -98,7 +98,9 @@ impl Connectivity {
 
 impl Fleet {
     /// Compares the files of one pool.
-    pub fn new(
+    ///
+    /// `findings` are those about its single files, and `answers` those of `--probe`.
+    pub(crate) fn new(
         pool: Pool,
         mut owners: Vec<Agent>,
         nodes: &Nodes,
@@ -106,21 +108,30 @@ impl Fleet {
         mut findings: Vec<Finding>,
         answers: Option<&Answers>,
     ) -> Self {
+        // Who is who. This sorts the agents, so their numbers are valid only from here on.
         crate::fleet::owners::complete(&mut owners, nodes, &mut findings);
         let advertised = advertised::shared(&owners, nodes);
         findings.extend(findings::of_agents(&owners, &advertised));
+
+        // Who contacts whom. An agent that keeps trying is also found by peers that start later, so then the direction of
+        // a contact does not matter.
         let Assumptions { rules: Rules { reader, .. }, retrying, .. } = assumptions;
         let Contacts { graph, reused, aliases } = contacts(&owners, nodes, &pool, reader);
         let unblocked = unblocked(&owners, nodes, &pool, reader);
         let islands = if retrying { graph.connected() } else { graph.islands() };
+
+        // Who answers at the addresses now.
         let probed = answers.map(|answers| probes::of_pool(&owners, nodes, answers));
         let none = Answers::default();
         let answers = answers.unwrap_or(&none);
         let answered = probes::answered(&owners, nodes, answers, &reused);
-        // A join would merge two clusters for good, so none is suggested for mixed files.
+
+        // What would connect them. A join would merge two clusters for good, so none is suggested if an address leads
+        // to an agent that no file connects with them, or if the files name different clusters.
         let is_mixed = reused.iter().any(|reused| reused.is_foreign)
             || answered.iter().any(|answered| answered.is_foreign)
             || findings.iter().any(|finding| finding.kind == Kind::OtherCluster);
+        // A join to a shared address, such as 172.17.0.1, would reach only the agent itself.
         let has_wrong_address = advertised.iter().any(|shared| shared.successor.is_none());
         let situation = Situation {
             agents: &owners,
@@ -132,9 +143,11 @@ impl Fleet {
         let Advised { hints, order, fixed } =
             situation.advise(is_mixed, has_wrong_address, &mut findings);
         findings::sort(&mut findings);
+
+        // What is wrong, even if all agents find each other.
         let Names { all, without_file, stale } = Names::new(&owners, nodes);
-        let (clones, outliers) =
-            (clones(owners.iter().map(|owner| owner.image.as_ref())), outliers(&owners));
+        let clones = clones(owners.iter().map(|owner| owner.image.as_ref()));
+        let outliers = outliers(&owners);
         let evidence = Evidence {
             agents: &owners,
             nodes,
@@ -254,6 +267,7 @@ impl Names {
             let name = nodes.name(same[0] as usize);
             let owner = owners.get(name);
             names.all += 1;
+            // A name at the address of another agent is that of a replaced machine, so no file is missing for it.
             let is_replaced = |number: &u32| addrs.contains(nodes.addr(*number as usize));
             let is_old = old.contains(name) || same.iter().all(is_replaced);
             names.without_file += u64::from(owner.is_none() && !is_old);
@@ -289,6 +303,7 @@ fn outliers(owners: &[Agent]) -> Vec<Outlier> {
             continue;
         }
         times.sort_unstable();
+        // The lower median, so that two poisoned clocks of four do not count as normal.
         let median = times[(times.len() - 1) / 2];
         let limit = median.saturating_mul(MIN_RATIO).max(median.saturating_add(MIN_DISTANCE));
         let found = owners.iter().map(time).enumerate().filter(|(_, time)| *time > limit);

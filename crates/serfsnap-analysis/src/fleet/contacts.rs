@@ -148,7 +148,7 @@ impl<'a> Places<'a> {
                 renamed.add(number);
             }
             let is_dialable = Addr::new(addr).is_ok_and(|addr| addr.is_dialable());
-            let is_special = !is_dialable || reader != Reader::Ours && name.contains(&b'/');
+            let is_special = !is_dialable || (reader != Reader::Ours && name.contains(&b'/'));
             if is_special {
                 special.add(number);
             }
