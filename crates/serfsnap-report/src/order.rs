@@ -16,19 +16,19 @@ pub(crate) fn common(page: &mut Page, survey: &Survey) {
     let node = |pool: usize, agent: usize| name(&survey.pools[pool].owners[agent].name);
     let steps = html! {
         ol.steps {
-            @for step in survey.plan.steps.iter().take(MAX_LISTED) {
+            @for step in survey.start_order.steps.iter().take(MAX_LISTED) {
                 @let (pool, agent) = step.places[0];
                 @let pools = step.places.iter().map(|(pool, _)| survey.pools[*pool].pool.to_string());
                 li { (node(pool, agent)) small { (pools.collect::<Vec<_>>().join(", ")) } }
             }
         }
-        @for join in survey.plan.joins.iter().take(MAX_LISTED) {
+        @for join in survey.start_order.joins.iter().take(MAX_LISTED) {
             p { "Then run on " (node(join.pool, join.agent)) ": " (html::command(&join_command(survey, join))) }
         }
     };
     let about = format!(
         "For all pools. Start the agents one by one, and wait until each has joined.{}",
-        more(survey.plan.steps.len())
+        more(survey.start_order.steps.len())
     );
     page.section("Start order for all pools", &about, &steps);
 }

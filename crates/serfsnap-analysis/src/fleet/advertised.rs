@@ -19,7 +19,7 @@ pub(crate) struct Advertised<'a> {
 }
 
 /// Returns the addresses that several nodes have as their own.
-pub(crate) fn shared<'a>(agents: &'a [Agent], nodes: &Nodes) -> Vec<Advertised<'a>> {
+pub(crate) fn shared_addresses<'a>(agents: &'a [Agent], nodes: &Nodes) -> Vec<Advertised<'a>> {
     let mut by_addr: BTreeMap<&[u8], BTreeMap<&[u8], &Agent>> = BTreeMap::new();
     for agent in agents {
         if let Some(addr) = &agent.addr {

@@ -1,4 +1,4 @@
-//! The fixes for a pool, and the start order that holds once they are applied.
+//! The hints for a pool, and the start order that holds once they are applied.
 
 use crate::fleet::agent::Agent;
 use crate::fleet::comparison::Assumptions;
@@ -7,11 +7,11 @@ use crate::fleet::graph::{Graph, Islands};
 use crate::fleet::hints::{Hint, hints};
 use crate::fleet::ids::Ids;
 
-/// The fixes for a pool, and how to start its agents.
-pub(crate) struct Advised {
+/// The hints for a pool, and how to start its agents.
+pub(crate) struct HintsAndOrder {
     pub hints: Vec<Hint>,
     pub order: Vec<usize>,
-    /// The contacts after the fixes, if the order relies on them.
+    /// The contacts after the hints, if the order relies on them.
     pub(crate) fixed: Option<(Graph, Islands)>,
 }
 
@@ -27,17 +27,17 @@ pub(crate) struct Situation<'a> {
 }
 
 impl Situation<'_> {
-    /// Returns the fixes and the start order.
+    /// Returns the hints and the start order.
     ///
-    /// Files of several clusters get no joins, and agents with a wrong advertise address no fixes at all.
-    pub(crate) fn advise(
+    /// Files of several clusters get no joins, and agents with a wrong advertise address no hints at all.
+    pub(crate) fn hints_and_order(
         &self,
         is_mixed: bool,
         has_wrong_address: bool,
         findings: &mut Vec<Finding>,
-    ) -> Advised {
+    ) -> HintsAndOrder {
         if has_wrong_address {
-            return self.without_fixes();
+            return self.without_hints();
         }
         if !is_mixed && self.islands.sinks().count() > 1 {
             return self.for_split(findings);
@@ -45,7 +45,7 @@ impl Situation<'_> {
         let mut hints = hints(self.agents, self.graph, self.islands, self.assumptions, findings);
         hints.retain(|hint| !is_mixed || hint.revive.is_some());
         hints.retain(|hint| !self.follows_from_repair(hint));
-        Advised { hints, ..self.without_fixes() }
+        HintsAndOrder { hints, ..self.without_hints() }
     }
 
     /// Returns whether the repair of a misread file, which is the fix of a fault, gives the agent this peer anyway.
@@ -56,13 +56,17 @@ impl Situation<'_> {
                 .is_some_and(|graph| graph.successors(hint.agent).any(|peer| peer == hint.of))
     }
 
-    /// Returns the start order for the files as they are, and no fixes.
-    fn without_fixes(&self) -> Advised {
-        Advised { hints: Vec::new(), order: self.order(self.graph, self.islands), fixed: None }
+    /// Returns the start order for the files as they are, and no hints.
+    fn without_hints(&self) -> HintsAndOrder {
+        HintsAndOrder {
+            hints: Vec::new(),
+            order: self.order(self.graph, self.islands),
+            fixed: None,
+        }
     }
 
-    /// Returns the fixes for a split, and the start order that gives one cluster with them.
-    fn for_split(&self, findings: &mut Vec<Finding>) -> Advised {
+    /// Returns the hints for a split, and the start order that gives one cluster with them.
+    fn for_split(&self, findings: &mut Vec<Finding>) -> HintsAndOrder {
         let unblocked = self.unblocked.unwrap_or(self.graph);
         let islands = self.islands_of(unblocked);
         let mut hints = if islands.sinks().count() > 1 {
@@ -73,18 +77,18 @@ impl Situation<'_> {
         // A join by hand follows the start, so only edits of files change the order.
         let edits: Vec<_> = hints.iter().filter(|hint| hint.revive.is_some()).collect();
         if edits.is_empty() && self.unblocked.is_none() {
-            return Advised { hints, ..self.without_fixes() };
+            return HintsAndOrder { hints, ..self.without_hints() };
         }
         let graph = with_edges(unblocked, &edits);
         let islands = self.islands_of(&graph);
         let order = self.order(&graph, &islands);
-        hints.extend(self.rejoins(unblocked, &order));
+        hints.extend(self.of_agents_that_left(unblocked, &order));
         hints.sort_by_key(|hint| hint.agent);
-        Advised { hints, order, fixed: Some((graph, islands)) }
+        HintsAndOrder { hints, order, fixed: Some((graph, islands)) }
     }
 
     /// Returns a hint for each agent that left and still knows a peer. It names the peer that starts first.
-    fn rejoins(&self, unblocked: &Graph, order: &[usize]) -> Vec<Hint> {
+    fn of_agents_that_left(&self, unblocked: &Graph, order: &[usize]) -> Vec<Hint> {
         let mut step = vec![0; order.len()];
         for (number, agent) in order.iter().enumerate() {
             step[*agent] = number;

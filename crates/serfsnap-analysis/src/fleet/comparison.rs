@@ -10,8 +10,8 @@ use serfsnap_files::snapshot::rules::Rules;
 use crate::diagnosis::pool::Pool;
 use crate::diagnosis::probe::Answers;
 use crate::diagnosis::trouble::Trouble;
-use crate::fleet::advertised;
-use crate::fleet::advised::{Advised, Situation};
+use crate::fleet::advertised::shared_addresses;
+use crate::fleet::advised::{HintsAndOrder, Situation};
 use crate::fleet::agent::Agent;
 use crate::fleet::contacts::{Contacts, contacts, unblocked};
 use crate::fleet::findings::{self, Finding, Kind};
@@ -20,7 +20,8 @@ use crate::fleet::hints::Hint;
 use crate::fleet::ids::Bits;
 use crate::fleet::images::clones;
 use crate::fleet::nodes::Nodes;
-use crate::fleet::probes::{self, Probed};
+use crate::fleet::owners::complete;
+use crate::fleet::probes::{Probed, answered_nodes, probed_nodes};
 use crate::fleet::troubles::{Evidence, Outlier};
 
 /// How the agents read their files and rejoin.
@@ -109,8 +110,8 @@ impl Fleet {
         answers: Option<&Answers>,
     ) -> Self {
         // Who is who. This sorts the agents, so their numbers are valid only from here on.
-        crate::fleet::owners::complete(&mut owners, nodes, &mut findings);
-        let advertised = advertised::shared(&owners, nodes);
+        complete(&mut owners, nodes, &mut findings);
+        let advertised = shared_addresses(&owners, nodes);
         findings.extend(findings::of_agents(&owners, &advertised));
 
         // Who contacts whom. An agent that keeps trying is also found by peers that start later, so then the direction of
@@ -121,10 +122,10 @@ impl Fleet {
         let islands = if retrying { graph.connected() } else { graph.islands() };
 
         // Who answers at the addresses now.
-        let probed = answers.map(|answers| probes::of_pool(&owners, nodes, answers));
+        let probed = answers.map(|answers| probed_nodes(&owners, nodes, answers));
         let none = Answers::default();
         let answers = answers.unwrap_or(&none);
-        let answered = probes::answered(&owners, nodes, answers, &reused);
+        let answered = answered_nodes(&owners, nodes, answers, &reused);
 
         // What would connect them. A join would merge two clusters for good, so none is suggested if an address leads
         // to an agent that no file connects with them, or if the files name different clusters.
@@ -140,13 +141,13 @@ impl Fleet {
             unblocked: unblocked.as_ref(),
             assumptions,
         };
-        let Advised { hints, order, fixed } =
-            situation.advise(is_mixed, has_wrong_address, &mut findings);
+        let HintsAndOrder { hints, order, fixed } =
+            situation.hints_and_order(is_mixed, has_wrong_address, &mut findings);
         findings::sort(&mut findings);
 
         // What is wrong, even if all agents find each other.
         let Names { all, without_file, stale } = Names::new(&owners, nodes);
-        let clones = clones(owners.iter().map(|owner| owner.image.as_ref()));
+        let clones = clones(owners.iter().map(|agent| agent.image.as_ref()));
         let outliers = outliers(&owners);
         let evidence = Evidence {
             agents: &owners,
@@ -250,13 +251,13 @@ struct Names {
 
 impl Names {
     fn new(agents: &[Agent], nodes: &Nodes) -> Self {
-        let owners: HashMap<&[u8], &Agent> =
-            agents.iter().map(|owner| (owner.node.as_slice(), owner)).collect();
+        let by_name: HashMap<&[u8], &Agent> =
+            agents.iter().map(|agent| (agent.node.as_slice(), agent)).collect();
         let addrs: HashSet<_> = agents.iter().filter_map(|agent| agent.addr.as_deref()).collect();
         let old: HashSet<_> = agents.iter().filter_map(|agent| agent.old_name.as_deref()).collect();
         let mut present = Bits::new(nodes.len());
-        for owner in agents {
-            let ids = owner.alive.iter().chain(owner.failed.iter());
+        for agent in agents {
+            let ids = agent.alive.iter().chain(agent.failed.iter());
             ids.for_each(|number| _ = present.add(number));
         }
         let mut numbers = nodes.by_name();
@@ -265,12 +266,12 @@ impl Names {
         let mut names = Self { all: 0, without_file: 0, stale: Vec::new() };
         for same in numbers.chunk_by(same_name) {
             let name = nodes.name(same[0] as usize);
-            let owner = owners.get(name);
+            let agent = by_name.get(name);
             names.all += 1;
             // A name at the address of another agent is that of a replaced machine, so no file is missing for it.
             let is_replaced = |number: &u32| addrs.contains(nodes.addr(*number as usize));
             let is_old = old.contains(name) || same.iter().all(is_replaced);
-            names.without_file += u64::from(owner.is_none() && !is_old);
+            names.without_file += u64::from(agent.is_none() && !is_old);
             if same.len() < 2 {
                 continue;
             }
@@ -280,7 +281,7 @@ impl Names {
             addrs.sort_by_cached_key(|addr| {
                 (address::ip(addr).zip(address::port(addr)), addr.clone())
             });
-            let current = owner.and_then(|owner| owner.addr.clone());
+            let current = agent.and_then(|agent| agent.addr.clone());
             names.stale.push(Stale { name: name.to_vec(), addrs, current });
         }
         names
@@ -297,7 +298,7 @@ fn outliers(owners: &[Agent]) -> Vec<Outlier> {
     const MIN_AGENTS: usize = 3;
     let mut outliers = Vec::new();
     for clock in Clock::ALL {
-        let time = |owner: &Agent| clock.time(owner.clocks).0;
+        let time = |agent: &Agent| clock.time(agent.clocks).0;
         let mut times: Vec<u64> = owners.iter().map(time).collect();
         if times.len() < MIN_AGENTS {
             continue;

@@ -86,12 +86,12 @@ pub(crate) fn of_agents(owners: &[Agent], advertised: &[Advertised<'_>]) -> Vec<
     let mut findings = Vec::new();
     let mut by_addr: BTreeMap<&[u8], Vec<&Agent>> = BTreeMap::new();
     let mut by_cluster: BTreeMap<&[u8], Vec<&Agent>> = BTreeMap::new();
-    for owner in owners {
-        if let Some(addr) = &owner.addr {
-            by_addr.entry(addr).or_default().push(owner);
+    for agent in owners {
+        if let Some(addr) = &agent.addr {
+            by_addr.entry(addr).or_default().push(agent);
         }
-        if let Some(cluster) = &owner.cluster {
-            by_cluster.entry(cluster).or_default().push(owner);
+        if let Some(cluster) = &agent.cluster {
+            by_cluster.entry(cluster).or_default().push(agent);
         }
     }
     for wrong in advertised.iter().filter(|shared| shared.successor.is_none()) {
@@ -118,12 +118,12 @@ pub(crate) fn of_agents(owners: &[Agent], advertised: &[Advertised<'_>]) -> Vec<
     findings
 }
 
-fn of(owner: &Agent, kind: Kind, text: String) -> Finding {
-    Finding::new(kind, &owner.path, Some(owner.name.clone()), text)
+fn of(agent: &Agent, kind: Kind, text: String) -> Finding {
+    Finding::new(kind, &agent.path, Some(agent.name.clone()), text)
 }
 
 /// Lists the first few names and the number of the others.
 fn names(owners: &[&Agent]) -> String {
     const FIRST: usize = 5;
-    listed(owners.iter().take(FIRST).map(|owner| shown_name(&owner.name)), owners.len())
+    listed(owners.iter().take(FIRST).map(|agent| shown_name(&agent.name)), owners.len())
 }

@@ -137,7 +137,7 @@ pub fn print<'a>(out: &mut impl Write, survey: &'a Survey) -> io::Result<()> {
     let pools = survey.pools.iter();
     let pools: Vec<_> =
         pools.map(|fleet| Pool { pool: fleet.pool.as_json(), object: object(fleet) }).collect();
-    let joins = survey.plan.joins.iter().map(|join| Join {
+    let joins = survey.start_order.joins.iter().map(|join| Join {
         pool: survey.pools[join.pool].pool.as_json(),
         node: String::from_utf8_lossy(&survey.pools[join.pool].owners[join.agent].name),
         command: join_command(survey, join),
@@ -172,7 +172,7 @@ fn all(survey: &Survey) -> Object<'_> {
         all
     });
     all.verdict = survey.verdict().as_str();
-    all.order = survey.plan.steps.iter().map(|step| step_name(survey, step)).collect();
+    all.order = survey.start_order.steps.iter().map(|step| step_name(survey, step)).collect();
     all.findings = findings(survey.findings().into_iter());
     (all.skipped, all.other_files) = (survey.skipped, survey.others);
     all

@@ -18,7 +18,7 @@ use crate::fleet::ids::Bits;
 
 /// The order in which to start all agents.
 #[derive(Debug, Default)]
-pub struct Plan {
+pub struct StartOrder {
     pub steps: Vec<Step>,
     /// Joins that are needed once all agents run, because no order suits all pools.
     pub joins: Vec<Join>,
@@ -40,10 +40,10 @@ pub struct Join {
 }
 
 /// Returns the start order for the agents of all pools.
-pub(crate) fn plan(pools: &[Fleet]) -> Plan {
+pub(crate) fn start_order(pools: &[Fleet]) -> StartOrder {
     if let [pool] = pools {
         let step = |agent: &usize| Step { places: vec![(0, *agent)] };
-        return Plan { steps: pool.order.iter().map(step).collect(), joins: Vec::new() };
+        return StartOrder { steps: pool.order.iter().map(step).collect(), joins: Vec::new() };
     }
     let agents = group_files(pools);
     Planner::new(pools, &agents).run()
@@ -108,7 +108,7 @@ struct Planner<'a> {
     started: Vec<bool>,
     /// Steps that may have become free, the first in the pools' own orders first.
     next: BinaryHeap<Reverse<usize>>,
-    plan: Plan,
+    start_order: StartOrder,
 }
 
 impl<'a> Planner<'a> {
@@ -129,12 +129,12 @@ impl<'a> Planner<'a> {
             step_of,
             started: vec![false; agents.len()],
             next: (0..agents.len()).map(Reverse).collect(),
-            plan: Plan::default(),
+            start_order: StartOrder::default(),
         }
     }
 
-    fn run(mut self) -> Plan {
-        while self.plan.steps.len() < self.agents.len() {
+    fn run(mut self) -> StartOrder {
+        while self.start_order.steps.len() < self.agents.len() {
             let free = self.next_free();
             let cheapest = || {
                 let left = (0..self.agents.len()).filter(|step| !self.started[*step]);
@@ -143,7 +143,7 @@ impl<'a> Planner<'a> {
             let Some(step) = free.or_else(cheapest) else { break };
             self.start(step);
         }
-        self.plan
+        self.start_order
     }
 
     fn next_free(&mut self) -> Option<usize> {
@@ -177,7 +177,7 @@ impl<'a> Planner<'a> {
                 && !self.pools[pool].has_wrong_address
                 && let Some(to) = self.first[pool]
             {
-                self.plan.joins.push(Join { pool, agent, to });
+                self.start_order.joins.push(Join { pool, agent, to });
             }
             self.first[pool].get_or_insert(agent);
             self.begun[pool][self.pools[pool].at_start().1.of[agent]] = true;
@@ -188,6 +188,6 @@ impl<'a> Planner<'a> {
             }
         }
         self.started[step] = true;
-        self.plan.steps.push(self.agents[step].clone());
+        self.start_order.steps.push(self.agents[step].clone());
     }
 }

@@ -13,7 +13,7 @@ use crate::fleet::findings::{Finding, Kind};
 use crate::fleet::nodes::Nodes;
 use crate::fleet::paths::Source;
 use crate::fleet::read::Facts;
-use crate::fleet::recreated;
+use crate::fleet::recreated::rename_recreated;
 
 /// Returns the agents with a readable file and a known name, and reports the other files.
 pub(crate) fn agents(
@@ -109,7 +109,7 @@ fn damage(report: &Report) -> Option<Sentence> {
 /// Sorts the agents of one pool, makes their names unique, and takes missing addresses from other files.
 pub(crate) fn complete(agents: &mut [Agent], nodes: &Nodes, findings: &mut Vec<Finding>) {
     let counts = counts(agents, nodes);
-    recreated::rename(agents, nodes, &counts, findings);
+    rename_recreated(agents, nodes, &counts, findings);
     agents.sort_by(|a, b| (&a.name, &a.path).cmp(&(&b.name, &b.path)));
     make_names_unique(agents, findings);
     let own: HashSet<_> = agents.iter().filter_map(|agent| agent.addr.clone()).collect();

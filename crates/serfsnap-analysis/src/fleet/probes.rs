@@ -31,14 +31,14 @@ pub(crate) struct Answered {
 }
 
 /// Asks at the address of each node that an agent has in its file, except for itself.
-pub fn probe(client: &Client, agents: &[Agent], nodes: &Nodes) -> Answers {
-    let peers = peers(agents, nodes);
+pub fn probe_peers(client: &Client, agents: &[Agent], nodes: &Nodes) -> Answers {
+    let peers = known_by_any(agents, nodes);
     probe::probe(client, peers.filter_map(|number| Addr::new(nodes.addr(number)).ok()))
 }
 
 /// Returns the answers for the agents of one pool, by name.
-pub fn of_pool(agents: &[Agent], nodes: &Nodes, answers: &Answers) -> Vec<Probed> {
-    let probed = peers(agents, nodes).filter_map(|number| {
+pub fn probed_nodes(agents: &[Agent], nodes: &Nodes, answers: &Answers) -> Vec<Probed> {
+    let probed = known_by_any(agents, nodes).filter_map(|number| {
         let (name, addr) = (nodes.name(number).to_vec(), nodes.addr(number).to_vec());
         let answer = answers.of(&addr)?.clone();
         Some(Probed { name, addr, answer })
@@ -49,7 +49,7 @@ pub fn of_pool(agents: &[Agent], nodes: &Nodes, answers: &Answers) -> Vec<Probed
 }
 
 /// Returns the nodes at whose addresses agents with other names answer, by name.
-pub(crate) fn answered(
+pub(crate) fn answered_nodes(
     agents: &[Agent],
     nodes: &Nodes,
     answers: &Answers,
@@ -60,7 +60,7 @@ pub(crate) fn answered(
         (now != nodes.name(*number)).then_some(now)
     };
     let mut found: HashMap<usize, Answered> = HashMap::new();
-    for node in peers(agents, nodes) {
+    for node in known_by_any(agents, nodes) {
         if let Some(now) = other(&node) {
             let (now, known_by) = (now.to_vec(), Vec::new());
             found.insert(node, Answered { node, now, known_by, is_foreign: false });
@@ -87,7 +87,7 @@ pub(crate) fn answered(
 }
 
 /// Returns the numbers of all nodes that agents know besides themselves.
-fn peers(agents: &[Agent], nodes: &Nodes) -> impl Iterator<Item = usize> {
+fn known_by_any(agents: &[Agent], nodes: &Nodes) -> impl Iterator<Item = usize> {
     let mut present = Bits::new(nodes.len());
     for agent in agents {
         known(agent, nodes).for_each(|number| _ = present.add(number));

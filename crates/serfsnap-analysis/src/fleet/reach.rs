@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use cluster_recovery::{Contacts, Product};
+use cluster_recovery::Product;
 use serfsnap_files::hash_seed::random_seed;
 use serfsnap_files::snapshot::rules::{Reader, policy};
 use snapshot_engine::{Clocks, State, Verdict};
@@ -16,10 +16,10 @@ use crate::fleet::ids::Ids;
 use crate::fleet::nodes::NodeInterner;
 
 /// Returns for each agent the agents that it would reach when it starts.
-pub(crate) fn reach(product: Product, given: &[Contacts<'_>]) -> Vec<Vec<usize>> {
+pub(crate) fn reach(product: Product, given: &[cluster_recovery::Contacts<'_>]) -> Vec<Vec<usize>> {
     let reader = if product == Product::Nomad { Reader::Nomad } else { Reader::Consul };
     let interner = NodeInterner::default();
-    let agent = |given: &Contacts<'_>| {
+    let agent = |given: &cluster_recovery::Contacts<'_>| {
         let mut state = State::new(&policy(false), random_seed());
         for node in &given.nodes {
             if let (Ok(name), Ok(addr)) =

@@ -40,9 +40,9 @@ pub(crate) fn weigh<'a, Names: Iterator<Item = &'a [u8]>>(
     files: impl Fn(&[u8]) -> u32,
     names: impl Fn(usize) -> Names,
 ) -> Vec<Evidence> {
-    let owners: HashSet<_> = endings.iter().map(|ending| ending.owner).collect();
+    let own_names: HashSet<_> = endings.iter().map(|ending| ending.owner).collect();
     let is_suspect = |ending: &Ending<'_>| {
-        ending.newcomer.is_some_and(|name| files(name) == 1 && !owners.contains(name))
+        ending.newcomer.is_some_and(|name| files(name) == 1 && !own_names.contains(name))
     };
     let suspects = endings.iter().filter(|ending| is_suspect(ending));
     let suspects: HashSet<_> = suspects.map(|ending| ending.owner).collect();
@@ -61,7 +61,7 @@ pub(crate) fn weigh<'a, Names: Iterator<Item = &'a [u8]>>(
 /// Gives agents their new names, if their logs and that of a peer each end with a node that no other file has.
 ///
 /// `counts` has for each node the number of files in which it is alive.
-pub(crate) fn rename(
+pub(crate) fn rename_recreated(
     agents: &mut [Agent],
     nodes: &Nodes,
     counts: &[u32],

@@ -13,16 +13,17 @@ use crate::diagnosis::raft_data::doctor_command;
 use crate::diagnosis::trouble::Trouble;
 use crate::fleet::comparison::{Assumptions, Connectivity, Fleet};
 use crate::fleet::findings::{self, Finding, Kind};
-use crate::fleet::order::{Plan, plan};
+use crate::fleet::order::{StartOrder, start_order};
 use crate::fleet::owners::agents;
 use crate::fleet::paths::Sources;
 use crate::fleet::pools::group;
-use crate::fleet::{probes, read};
+use crate::fleet::probes::probe_peers;
+use crate::fleet::read;
 
 /// The result for a fleet, with at least one pool.
 pub struct Survey {
     pub pools: Vec<Fleet>,
-    pub plan: Plan,
+    pub start_order: StartOrder,
     /// Findings about files that belong to no pool.
     pub findings: Vec<Finding>,
     /// Number of backups, locks and temporary files.
@@ -55,7 +56,7 @@ impl Survey {
         if agents.is_empty() {
             return Err(no_agents(&findings, others + sources.skipped));
         }
-        let answers = client.map(|client| probes::probe(client, &agents, nodes));
+        let answers = client.map(|client| probe_peers(client, &agents, nodes));
         let mut pools = Vec::new();
         for (pool, agents) in group(agents, nodes) {
             let of_pool =
@@ -63,7 +64,13 @@ impl Survey {
             let own = findings.extract_if(.., of_pool).collect();
             pools.push(Fleet::new(pool, agents, nodes, assumptions, own, answers.as_ref()));
         }
-        Ok(Self { plan: plan(&pools), pools, findings, skipped: sources.skipped, others })
+        Ok(Self {
+            start_order: start_order(&pools),
+            pools,
+            findings,
+            skipped: sources.skipped,
+            others,
+        })
     }
 
     /// Returns the worst verdict of all pools.

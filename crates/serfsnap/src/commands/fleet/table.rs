@@ -108,7 +108,7 @@ fn common_order(out: &mut Out, survey: &Survey) -> io::Result<()> {
     let mut table = Table::new(columns);
     let mut started: Vec<_> =
         survey.pools.iter().map(|fleet| Bits::new(fleet.owners.len())).collect();
-    for (number, step) in survey.plan.steps.iter().take(MAX_LISTED).enumerate() {
+    for (number, step) in survey.start_order.steps.iter().take(MAX_LISTED).enumerate() {
         let (pool, agent) = step.places[0];
         let name = shown_name(&survey.pools[pool].owners[agent].name);
         let finds = step.places.iter().map(|(pool, agent)| {
@@ -121,12 +121,12 @@ fn common_order(out: &mut Out, survey: &Survey) -> io::Result<()> {
         }
     }
     table.print(out)?;
-    more(out, survey.plan.steps.len(), ".order")?;
-    for join in survey.plan.joins.iter().take(MAX_LISTED) {
+    more(out, survey.start_order.steps.len(), ".order")?;
+    for join in survey.start_order.joins.iter().take(MAX_LISTED) {
         let node = shown_name(&survey.pools[join.pool].owners[join.agent].name);
         writeln!(out, "  then on {node}: {}", join_command(survey, join))?;
     }
-    more(out, survey.plan.joins.len(), ".joins")
+    more(out, survey.start_order.joins.len(), ".joins")
 }
 
 fn order(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
