@@ -1,42 +1,159 @@
 //! Finds out whether agents would form one cluster if all of them started now.
 
-mod advertised;
-pub mod advice;
-mod advised;
-mod agent;
+mod agents;
 pub mod comparison;
 mod contacts;
+pub mod faults;
 pub mod findings;
 mod graph;
 mod hints;
-pub mod ids;
-mod images;
 pub mod json;
-mod nodes;
-mod order;
-mod owners;
+pub mod nodes;
 mod paths;
 mod pools;
-pub mod probes;
-mod reach;
 mod read;
-mod recreated;
-pub mod survey;
-mod troubles;
+pub mod sentences;
 
-pub use self::advice::{
-    advice, finds, gaps, headline, join_command, not_checked, revive_command, sentence, verdict,
-};
+pub(crate) use self::agents::{Ending, Evidence, weigh};
 pub(crate) use self::comparison::Assumptions;
 pub use self::comparison::{Connectivity, Fleet};
-pub(crate) use self::ids::Ids;
-pub(crate) use self::nodes::NodeInterner;
-pub(crate) use self::reach::reach;
+pub(crate) use self::contacts::reach;
+pub(crate) use self::nodes::{Ids, NodeInterner};
 pub(crate) use self::read::map_in_parallel;
-pub(crate) use self::recreated::{Ending, Evidence, weigh};
-pub use self::survey::Survey;
+pub use self::sentences::{
+    advice, finds, gaps, headline, join_command, not_checked, revive_command, sentence, verdict,
+};
 
+use std::ffi::OsString;
+use std::path::PathBuf;
+
+use agent_client::gossip::Client;
+use serfsnap_files::failure::Failure;
+use serfsnap_files::output::escape::count;
+use serfsnap_files::shell::Command;
 use serfsnap_files::snapshot::rules::Rules;
+
+use self::agents::agents;
+use self::faults::probe_peers;
+use self::findings::{Finding, Kind};
+use self::paths::Sources;
+use self::pools::{StartOrder, group, start_order};
+use crate::diagnosis::owner::SharedByPool;
+use crate::diagnosis::raft_data::doctor_command;
+use crate::diagnosis::trouble::Trouble;
+
+/// The result for a fleet, with at least one pool.
+pub struct Survey {
+    pub pools: Vec<Fleet>,
+    pub start_order: StartOrder,
+    /// Findings about files that belong to no pool.
+    pub findings: Vec<Finding>,
+    /// Number of backups, locks and temporary files.
+    pub skipped: u64,
+    /// Number of other files in the directories that are no snapshots.
+    pub others: u64,
+}
+
+impl Survey {
+    /// Reads and compares all files that the arguments name.
+    pub fn read(paths: &[OsString], assumptions: Assumptions) -> Result<Self, Failure> {
+        Self::read_and_probe(paths, assumptions, None)
+    }
+
+    /// Reads and compares all files, and with a client also asks which agents answer.
+    pub fn read_and_probe(
+        paths: &[OsString],
+        assumptions: Assumptions,
+        client: Option<&Client>,
+    ) -> Result<Self, Failure> {
+        let sources = Sources::new(paths);
+        let shared = SharedByPool::new(sources.files.iter().map(|source| source.path.as_path()));
+        let readings =
+            read::read(&sources.files, &shared, assumptions.rules, assumptions.with_failed);
+        let others = readings.files.iter().filter(|file| file.is_none()).count() as u64;
+        let mut findings = findings::of_paths(&sources);
+        let nodes = &readings.nodes;
+        let agents = agents(&sources.files, &shared, readings.files, nodes, &mut findings);
+        findings::sort(&mut findings);
+        if agents.is_empty() {
+            return Err(no_agents(&findings, others + sources.skipped));
+        }
+        let answers = client.map(|client| probe_peers(client, &agents, nodes));
+        let mut pools = Vec::new();
+        for (pool, agents) in group(agents, nodes) {
+            let of_pool =
+                |finding: &mut Finding| agents.iter().any(|agent| agent.path == finding.path);
+            let own = findings.extract_if(.., of_pool).collect();
+            pools.push(Fleet::new(pool, agents, nodes, assumptions, own, answers.as_ref()));
+        }
+        Ok(Self {
+            start_order: start_order(&pools),
+            pools,
+            findings,
+            skipped: sources.skipped,
+            others,
+        })
+    }
+
+    /// Returns the worst verdict of all pools.
+    pub fn verdict(&self) -> Connectivity {
+        self.pools.iter().map(Fleet::verdict).max().unwrap_or(Connectivity::Whole)
+    }
+
+    pub fn troubles(&self) -> impl Iterator<Item = &Trouble> {
+        self.pools.iter().flat_map(|pool| &pool.troubles)
+    }
+
+    /// Returns the findings of all pools, most serious first.
+    pub fn findings(&self) -> Vec<&Finding> {
+        let of_pools = self.pools.iter().flat_map(|pool| &pool.findings);
+        let mut all: Vec<_> = self.findings.iter().chain(of_pools).collect();
+        all.sort_by(|a, b| (a.kind, &a.path).cmp(&(b.kind, &b.path)));
+        all
+    }
+
+    /// Returns whether a file was left out because it could not be read or its owner is unknown.
+    pub fn is_partial(&self) -> bool {
+        self.left_out() > 0
+    }
+
+    /// Returns the number of files that could not be read or whose owner is unknown.
+    pub fn left_out(&self) -> usize {
+        let is_missing = |kind| matches!(kind, Kind::Unreadable | Kind::UnknownOwner);
+        self.findings.iter().filter(|finding| is_missing(finding.kind)).count()
+    }
+
+    /// Returns the command that judges the Raft data beside the files, if there is any.
+    pub fn doctor_command(&self) -> Option<Command> {
+        let agents = self.pools.iter().flat_map(|pool| &pool.owners).map(|agent| &agent.path);
+        let left_out = self.findings.iter().map(|finding| &finding.path);
+        doctor_command(agents.chain(left_out).map(PathBuf::as_path))
+    }
+
+    pub fn files(&self) -> usize {
+        self.pools.iter().map(|pool| pool.owners.len()).sum()
+    }
+
+    pub fn nodes(&self) -> u64 {
+        self.pools.iter().map(|pool| pool.nodes).sum()
+    }
+}
+
+/// Returns the error for a fleet without any agent.
+fn no_agents(findings: &[Finding], others: u64) -> Failure {
+    match findings.first() {
+        Some(finding) if finding.kind == Kind::UnknownOwner => {
+            let path = serfsnap_files::output::escape::shown_path(finding.path.as_os_str());
+            Failure::told(format!("{path}: {}", finding.text))
+        }
+        Some(finding) => Failure::told(finding.text.to_string()),
+        None if others > 0 => Failure::told(format!(
+            "no snapshots found in {}; backups, locks and temporary files are not read",
+            count(others, "file")
+        )),
+        None => Failure::told("no files found; name snapshots, or directories with snapshots"),
+    }
+}
 
 /// How the agents rejoin: which nodes they contact, and how often.
 #[derive(Clone, Copy, Debug, clap::Args)]

@@ -10,19 +10,13 @@ use serfsnap_files::snapshot::rules::Rules;
 use crate::diagnosis::pool::Pool;
 use crate::diagnosis::probe::Answers;
 use crate::diagnosis::trouble::Trouble;
-use crate::fleet::advertised::shared_addresses;
-use crate::fleet::advised::{HintsAndOrder, Situation};
-use crate::fleet::agent::Agent;
+use crate::fleet::agents::{Agent, clones, complete, shared_addresses};
 use crate::fleet::contacts::{Contacts, contacts, unblocked};
+use crate::fleet::faults::{Evidence, Outlier, Probed, answered_nodes, probed_nodes};
 use crate::fleet::findings::{self, Finding, Kind};
 use crate::fleet::graph::{Graph, Islands};
-use crate::fleet::hints::Hint;
-use crate::fleet::ids::Bits;
-use crate::fleet::images::clones;
-use crate::fleet::nodes::Nodes;
-use crate::fleet::owners::complete;
-use crate::fleet::probes::{Probed, answered_nodes, probed_nodes};
-use crate::fleet::troubles::{Evidence, Outlier};
+use crate::fleet::hints::{Hint, HintsAndOrder, Situation};
+use crate::fleet::nodes::{Bits, Nodes};
 
 /// How the agents read their files and rejoin.
 #[derive(Clone, Copy, Debug)]

@@ -1,17 +1,20 @@
 //! Builds the graph of contacts: an edge leads from each agent to the agents at the addresses that it would contact.
 
 use std::collections::HashMap;
+use std::path::PathBuf;
 
-use serfsnap_files::snapshot::rules::Reader;
-use snapshot_format::Addr;
+use cluster_recovery::Product;
+use serfsnap_files::hash_seed::random_seed;
+use serfsnap_files::snapshot::rules::{Reader, policy};
+use snapshot_engine::{Clocks, State, Verdict};
+use snapshot_format::{Addr, Name, Record};
 
 use crate::diagnosis::owner::{By, Owner, is_same_node};
 use crate::diagnosis::peers::{Dial, Dialling};
 use crate::diagnosis::pool::Pool;
-use crate::fleet::agent::Agent;
+use crate::fleet::agents::Agent;
 use crate::fleet::graph::{Graph, root};
-use crate::fleet::ids::{Bits, Ids};
-use crate::fleet::nodes::Nodes;
+use crate::fleet::nodes::{Bits, Ids, NodeInterner, Nodes};
 
 /// The graph, and the addresses that now belong to other agents.
 pub(crate) struct Contacts {
@@ -201,4 +204,46 @@ impl Clusters {
     fn share(&self, one: usize, other: usize) -> bool {
         self.0[one] == self.0[other]
     }
+}
+
+/// Returns for each agent the agents that it would reach when it starts.
+pub(crate) fn reach(product: Product, given: &[cluster_recovery::Contacts<'_>]) -> Vec<Vec<usize>> {
+    let reader = if product == Product::Nomad { Reader::Nomad } else { Reader::Consul };
+    let interner = NodeInterner::default();
+    let agent = |given: &cluster_recovery::Contacts<'_>| {
+        let mut state = State::new(&policy(false), random_seed());
+        for node in &given.nodes {
+            if let (Ok(name), Ok(addr)) =
+                (Name::new(node.name.as_bytes()), Addr::new(node.address.as_bytes()))
+            {
+                state.apply(&Record::Alive { name, addr });
+            }
+        }
+        Agent {
+            name: given.name.into(),
+            node: given.name.into(),
+            by: By::Argument,
+            path: PathBuf::new(),
+            pool: None,
+            addr: given.address.map(Vec::from),
+            former: None,
+            alive: interner.alive(&state),
+            dialled: None,
+            failed: Ids::new(Vec::new()),
+            rejoining: None,
+            has_lost_peers: false,
+            newcomer: None,
+            old_name: None,
+            clocks: Clocks::default(),
+            verdict: Verdict::Clean,
+            image: None,
+            left_at: None,
+            troubles: Vec::new(),
+            is_regular: false,
+            cluster: None,
+        }
+    };
+    let agents: Vec<_> = given.iter().map(agent).collect();
+    let graph = contacts(&agents, &interner.finish(), &Pool::Serf.or_of(reader), reader).graph;
+    (0..agents.len()).map(|agent| graph.successors(agent).collect()).collect()
 }

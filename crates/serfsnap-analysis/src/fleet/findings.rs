@@ -6,8 +6,7 @@ use std::path::{Path, PathBuf};
 use serfsnap_files::output::escape::{count, listed, shown_name, shown_path};
 use serfsnap_files::shell::Sentence;
 
-use crate::fleet::advertised::Advertised;
-use crate::fleet::agent::Agent;
+use crate::fleet::agents::{Advertised, Agent};
 use crate::fleet::paths::Sources;
 
 /// A problem with a file, or with its place among the others.

@@ -6,7 +6,7 @@
 
 use std::collections::VecDeque;
 
-use crate::fleet::ids::{Bits, Ids, IdsIter};
+use crate::fleet::nodes::{Bits, Ids, IdsIter};
 
 /// A directed graph, stored as the successors of each vertex.
 #[derive(Clone, Debug)]

@@ -10,13 +10,11 @@ use serfsnap_files::snapshot::clock::Clock;
 use snapshot_format::{Addr, Name};
 
 use crate::diagnosis::trouble::Trouble;
-use crate::fleet::advice::{join_command, revive_command};
 use crate::fleet::comparison::Fleet;
-use crate::fleet::findings;
-use crate::fleet::order::Step;
-use crate::fleet::probes::Probed;
-use crate::fleet::survey::Survey;
-use crate::fleet::troubles::Outlier;
+use crate::fleet::faults::{Outlier, Probed};
+use crate::fleet::pools::Step;
+use crate::fleet::sentences::{join_command, revive_command};
+use crate::fleet::{Survey, findings};
 
 /// The fields of a pool, in an order that programs may rely on; new fields are added at the end.
 #[derive(Serialize)]

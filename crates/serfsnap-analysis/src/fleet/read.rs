@@ -23,9 +23,8 @@ use crate::diagnosis::owner::{Owner, Shared, SharedByPool};
 use crate::diagnosis::pool::Pool;
 use crate::diagnosis::trouble::{self, Trouble};
 use crate::diagnosis::{misread, outlook};
-use crate::fleet::ids::Ids;
-use crate::fleet::images::{HEAD, Image};
-use crate::fleet::nodes::{NodeInterner, Nodes};
+use crate::fleet::agents::{HEAD, Image};
+use crate::fleet::nodes::{Ids, NodeInterner, Nodes};
 use crate::fleet::paths::Source;
 
 /// Maximum number of threads; more would not make the disks faster.

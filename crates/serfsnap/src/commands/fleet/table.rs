@@ -4,15 +4,15 @@ use std::fmt::Display;
 use std::io::{self, Write};
 
 use serfsnap_analysis::diagnosis::probe;
-use serfsnap_analysis::fleet::advice::{
+use serfsnap_analysis::fleet::Survey;
+use serfsnap_analysis::fleet::comparison::{Connectivity, Fleet};
+use serfsnap_analysis::fleet::faults::Probed;
+use serfsnap_analysis::fleet::findings::Kind;
+use serfsnap_analysis::fleet::nodes::Bits;
+use serfsnap_analysis::fleet::sentences::{
     MAX_NAMES, advice, finds, gaps, headline, hint_text, join_command, knows_all, names,
     not_checked, revive_command, sentence,
 };
-use serfsnap_analysis::fleet::comparison::{Connectivity, Fleet};
-use serfsnap_analysis::fleet::findings::Kind;
-use serfsnap_analysis::fleet::ids::Bits;
-use serfsnap_analysis::fleet::probes::Probed;
-use serfsnap_analysis::fleet::survey::Survey;
 use serfsnap_files::output::escape::{count, listed, shown_name, shown_path};
 use serfsnap_files::output::stdio::{Out, Tone};
 use serfsnap_files::output::table::{Column, Table};

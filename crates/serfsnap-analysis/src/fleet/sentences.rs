@@ -4,10 +4,10 @@ use serfsnap_files::output::escape::{count, listed, shown_name};
 use serfsnap_files::shell::{Command, Sentence};
 
 use crate::diagnosis::pool::Pool;
+use crate::fleet::Survey;
 use crate::fleet::comparison::{Connectivity, Fleet};
 use crate::fleet::hints::{Hint, Revive};
-use crate::fleet::order::Join;
-use crate::fleet::survey::Survey;
+use crate::fleet::pools::Join;
 
 /// Maximum number of names in a cell.
 pub const MAX_NAMES: usize = 4;
