@@ -16,7 +16,7 @@ pub mod sentences;
 
 pub(crate) use self::agents::{Ending, Evidence, weigh};
 pub(crate) use self::comparison::Assumptions;
-pub use self::comparison::{Connectivity, Fleet};
+pub use self::comparison::{Comparison, Connectivity};
 pub(crate) use self::contacts::reach;
 pub(crate) use self::nodes::{Ids, NodeInterner};
 pub(crate) use self::read::map_in_parallel;
@@ -43,8 +43,8 @@ use crate::diagnosis::raft_data::doctor_command;
 use crate::diagnosis::trouble::Trouble;
 
 /// The result for a fleet, with at least one pool.
-pub struct Survey {
-    pub pools: Vec<Fleet>,
+pub struct Fleet {
+    pub pools: Vec<Comparison>,
     pub start_order: StartOrder,
     /// Findings about files that belong to no pool.
     pub findings: Vec<Finding>,
@@ -54,7 +54,7 @@ pub struct Survey {
     pub others: u64,
 }
 
-impl Survey {
+impl Fleet {
     /// Reads and compares all files that the arguments name.
     pub fn read(paths: &[OsString], assumptions: Assumptions) -> Result<Self, Failure> {
         Self::read_and_probe(paths, assumptions, None)
@@ -84,7 +84,7 @@ impl Survey {
             let of_pool =
                 |finding: &mut Finding| agents.iter().any(|agent| agent.path == finding.path);
             let own = findings.extract_if(.., of_pool).collect();
-            pools.push(Fleet::new(pool, agents, nodes, assumptions, own, answers.as_ref()));
+            pools.push(Comparison::new(pool, agents, nodes, assumptions, own, answers.as_ref()));
         }
         Ok(Self {
             start_order: start_order(&pools),
@@ -97,7 +97,7 @@ impl Survey {
 
     /// Returns the worst verdict of all pools.
     pub fn verdict(&self) -> Connectivity {
-        self.pools.iter().map(Fleet::verdict).max().unwrap_or(Connectivity::Whole)
+        self.pools.iter().map(Comparison::verdict).max().unwrap_or(Connectivity::Whole)
     }
 
     pub fn troubles(&self) -> impl Iterator<Item = &Trouble> {
@@ -125,13 +125,13 @@ impl Survey {
 
     /// Returns the command that judges the Raft data beside the files, if there is any.
     pub fn doctor_command(&self) -> Option<Command> {
-        let agents = self.pools.iter().flat_map(|pool| &pool.owners).map(|agent| &agent.path);
+        let agents = self.pools.iter().flat_map(|pool| &pool.agents).map(|agent| &agent.path);
         let left_out = self.findings.iter().map(|finding| &finding.path);
         doctor_command(agents.chain(left_out).map(PathBuf::as_path))
     }
 
     pub fn files(&self) -> usize {
-        self.pools.iter().map(|pool| pool.owners.len()).sum()
+        self.pools.iter().map(|pool| pool.agents.len()).sum()
     }
 
     pub fn nodes(&self) -> u64 {

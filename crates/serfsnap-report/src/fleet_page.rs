@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use maud::{Render, html};
 use serfsnap_analysis::diagnosis::trouble::Trouble;
 use serfsnap_analysis::fleet::{
-    Connectivity, Fleet, Survey, advice, gaps, headline, not_checked, revive_command, sentence,
+    Comparison, Connectivity, Fleet, advice, gaps, headline, not_checked, revive_command, sentence,
     verdict,
 };
 use serfsnap_files::output::escape::{shown, shown_name, shown_path};
@@ -16,93 +16,94 @@ use crate::page::{Page, Report, Tone, changed, trouble};
 use crate::tables::{Cell, MAX_LISTED, Rows, more, small};
 use crate::{graph, matrix, order};
 
-pub fn report(survey: &Survey) -> Report {
-    let tone = match survey.verdict() {
-        Connectivity::Whole if survey.troubles().next().is_some() => Tone::Bad,
-        Connectivity::Whole if gaps(survey).is_empty() => Tone::Good,
+pub fn report(fleet: &Fleet) -> Report {
+    let tone = match fleet.verdict() {
+        Connectivity::Whole if fleet.troubles().next().is_some() => Tone::Bad,
+        Connectivity::Whole if gaps(fleet).is_empty() => Tone::Good,
         Connectivity::Whole | Connectivity::Order => Tone::Notable,
         Connectivity::Split => Tone::Bad,
     };
-    let word = verdict(survey);
-    let title = headline(survey);
-    let troubles = || survey.troubles().take(MAX_LISTED);
+    let word = verdict(fleet);
+    let title = headline(fleet);
+    let troubles = || fleet.troubles().take(MAX_LISTED);
     let mut said: Vec<Sentence> = Vec::new();
-    for fleet in &survey.pools {
-        let of = if survey.pools.len() > 1 { format!("{}: ", fleet.pool) } else { String::new() };
-        said.push(format!("{of}{}", sentence(fleet)).into());
-        said.extend(advice(fleet));
+    for comparison in &fleet.pools {
+        let of =
+            if fleet.pools.len() > 1 { format!("{}: ", comparison.pool) } else { String::new() };
+        said.push(format!("{of}{}", sentence(comparison)).into());
+        said.extend(advice(comparison));
     }
     let unchecked =
         |rest: Sentence| Sentence { before: format!("Not checked: {}", rest.before), ..rest };
     // With Raft data beside the files, the page begins with the verdict of `doctor`.
-    said.extend(not_checked(survey).filter(|rest| rest.command.is_none()).map(unchecked));
+    said.extend(not_checked(fleet).filter(|rest| rest.command.is_none()).map(unchecked));
     let sentences: Vec<_> =
         troubles().map(trouble).chain(said.iter().map(html::sentence)).collect();
-    let owners = survey.pools.iter().flat_map(|pool| &pool.owners);
-    let dates: Vec<_> = owners.filter_map(|owner| changed(&owner.path)).collect();
+    let agents = fleet.pools.iter().flat_map(|pool| &pool.agents);
+    let dates: Vec<_> = agents.filter_map(|owner| changed(&owner.path)).collect();
     let mut page = Page::new(&title, tone, word, &sentences, &dates);
-    if survey.pools.len() > 1 {
-        order::common(&mut page, survey);
+    if fleet.pools.len() > 1 {
+        order::common(&mut page, fleet);
     }
-    for fleet in &survey.pools {
-        if survey.pools.len() > 1 {
-            page.section(&fleet.pool.to_string(), sentence(fleet), "");
+    for comparison in &fleet.pools {
+        if fleet.pools.len() > 1 {
+            page.section(&comparison.pool.to_string(), sentence(comparison), "");
         }
-        pool(&mut page, fleet);
+        pool(&mut page, comparison);
     }
-    findings(&mut page, survey);
+    findings(&mut page, fleet);
     let first = troubles().next().map_or_else(|| said[0].to_string(), Trouble::sentence);
     Report { page: page.finish(), summary: vec![title, first] }
 }
 
-fn pool(page: &mut Page, fleet: &Fleet) {
-    figures(page, fleet);
-    if fleet.verdict() == Connectivity::Split {
-        hints(page, fleet);
-        order::of_pool(page, fleet);
+fn pool(page: &mut Page, comparison: &Comparison) {
+    figures(page, comparison);
+    if comparison.verdict() == Connectivity::Split {
+        hints(page, comparison);
+        order::of_pool(page, comparison);
     } else {
-        order::of_pool(page, fleet);
-        hints(page, fleet);
+        order::of_pool(page, comparison);
+        hints(page, comparison);
     }
-    contacts(page, fleet);
-    islands(page, fleet);
-    anomalies(page, fleet);
-    all(page, fleet);
+    contacts(page, comparison);
+    islands(page, comparison);
+    anomalies(page, comparison);
+    all(page, comparison);
 }
 
-fn figures(page: &mut Page, fleet: &Fleet) {
+fn figures(page: &mut Page, comparison: &Comparison) {
     let figure = |figure: String, what: &str| (figure, what.to_owned());
-    let average = fleet.islands_in_random_order();
+    let average = comparison.islands_in_random_order();
     page.figures(&[
-        figure(number(fleet.owners.len() as u64), "agents with a file"),
-        figure(number(fleet.islands.len() as u64), "islands"),
-        figure(number(fleet.islands_in_order() as u64), "clusters in the best order"),
+        figure(number(comparison.agents.len() as u64), "agents with a file"),
+        figure(number(comparison.islands.len() as u64), "islands"),
+        figure(number(comparison.islands_in_order() as u64), "clusters in the best order"),
         figure(format!("{average:.1}"), "clusters in a random order"),
-        figure(number(fleet.stale.len() as u64), "nodes with stale addresses"),
-        figure(number(fleet.findings.len() as u64), "findings"),
+        figure(number(comparison.stale.len() as u64), "nodes with stale addresses"),
+        figure(number(comparison.findings.len() as u64), "findings"),
     ]);
 }
 
-fn hints(page: &mut Page, fleet: &Fleet) {
-    if fleet.hints.is_empty() {
+fn hints(page: &mut Page, comparison: &Comparison) {
+    if comparison.hints.is_empty() {
         return;
     }
-    let rows = fleet.hints.iter().take(MAX_LISTED).map(|hint| {
-        let (agent, of) = (&fleet.owners[hint.agent], &fleet.owners[hint.of]);
+    let rows = comparison.hints.iter().take(MAX_LISTED).map(|hint| {
+        let (agent, of) = (&comparison.agents[hint.agent], &comparison.agents[hint.of]);
         let how = html! {
-            @if let Some(revive) = revive_command(fleet, hint) {
+            @if let Some(revive) = revive_command(comparison, hint) {
                 (html::command(&revive))
             } @else {
-                @if fleet.can_rejoin(hint) { "start it with " code { "rejoin_after_leave" } ", or " }
-                @if let Some(join) = fleet.join(hint.of).exact() { (html::command(&join)) " on " (name(&agent.name)) } @else { "join it" }
+                @if comparison.can_rejoin(hint) { "start it with " code { "rejoin_after_leave" } ", or " }
+                @if let Some(join) = comparison.join(hint.of).exact() { (html::command(&join)) " on " (name(&agent.name)) } @else { "join it" }
                 ", or add it to " code { "retry_join" }
             }
         };
         let addr = shown_name(of.addr.as_deref().unwrap_or_default());
         [name(&agent.name), name(&of.name), html! { span.name.keep { (addr) } }, how]
     });
-    let about = match fleet.verdict() {
-        Connectivity::Split if fleet.assumptions.retrying => {
+    let about = match comparison.verdict() {
+        Connectivity::Split if comparison.assumptions.retrying => {
             "With these, the agents form one cluster."
         }
         Connectivity::Split => "With these and the start order, the agents form one cluster.",
@@ -110,21 +111,21 @@ fn hints(page: &mut Page, fleet: &Fleet) {
     };
     let about = html! {
         (about)
-        @if fleet.hints.iter().any(|hint| hint.revive.is_some()) {
+        @if comparison.hints.iter().any(|hint| hint.revive.is_some()) {
             " Stop an agent before you run " code { "serfsnap revive" }
             ", which takes the address from the log in its file."
         }
-        (more(fleet.hints.len()))
+        (more(comparison.hints.len()))
     };
     let table = small(["Agent", "Missing peer", "Address", "Fix"], rows);
     page.section("Fixes", &about, &table);
 }
 
-fn contacts(page: &mut Page, fleet: &Fleet) {
-    if fleet.owners.len() < 2 {
+fn contacts(page: &mut Page, comparison: &Comparison) {
+    if comparison.agents.len() < 2 {
         return;
     }
-    let picture = graph::both(fleet);
+    let picture = graph::both(comparison);
     if let Some((_, picture)) = &picture {
         let about = html! {
             "An arrow leads from an agent to a peer that it knows. All agents in a box can find each other. "
@@ -137,62 +138,64 @@ fn contacts(page: &mut Page, fleet: &Fleet) {
     }
     let about = html! {
         "Each row is an agent, and each column a peer that it may know"
-        @if fleet.assumptions.retrying {
+        @if comparison.assumptions.retrying {
             ": " (key("alive", "known")) "."
         } @else {
             ", both in start order. A known peer " (key("alive", "starts before")) " or " (key("dead", "after"))
             " the agent. An agent without a peer of the first colour begins a cluster."
         }
     };
-    page.section("Contact matrix", &about, matrix::both(fleet));
+    page.section("Contact matrix", &about, matrix::both(comparison));
 }
 
-fn islands(page: &mut Page, fleet: &Fleet) {
-    if fleet.islands.len() < 2 {
+fn islands(page: &mut Page, comparison: &Comparison) {
+    if comparison.islands.len() < 2 {
         return;
     }
     let row = |at: usize| {
-        let members = &fleet.islands.members[at];
+        let members = &comparison.islands.members[at];
         let others = |any: bool| if any { "others" } else { "none" }.render();
-        let first = names(members.iter().take(6).map(|agent| &fleet.owners[*agent].name));
+        let first = names(members.iter().take(6).map(|agent| &comparison.agents[*agent].name));
         [
             members.len().render(),
-            others(fleet.islands.leads_out[at]),
-            others(fleet.islands.is_known[at]),
+            others(comparison.islands.leads_out[at]),
+            others(comparison.islands.is_known[at]),
             html! { (first) @if members.len() > 6 { " and " (members.len() - 6) " more" } },
         ]
     };
-    let rows = fleet.by_size().into_iter().take(MAX_LISTED).map(row);
+    let rows = comparison.by_size().into_iter().take(MAX_LISTED).map(row);
     let table = small(["Agents", "Know", "Known by", "Names"], rows);
     let about =
-        format!("Groups of agents that can all find each other.{}", more(fleet.islands.len()));
+        format!("Groups of agents that can all find each other.{}", more(comparison.islands.len()));
     page.section("Islands", &about, &table);
 }
 
-fn anomalies(page: &mut Page, fleet: &Fleet) {
-    if !fleet.stale.is_empty() {
-        let rows = fleet.stale.iter().take(MAX_LISTED).map(|stale| {
+fn anomalies(page: &mut Page, comparison: &Comparison) {
+    if !comparison.stale.is_empty() {
+        let rows = comparison.stale.iter().take(MAX_LISTED).map(|stale| {
             let is_current = |addr: &&Vec<u8>| stale.current.as_ref() == Some(*addr);
             let others = stale.addrs.iter().filter(|addr| !is_current(addr));
             let current = stale.current.as_deref().map_or_else(|| "unknown".render(), name);
             [name(&stale.name), current, names(others.take(8))]
         });
-        let about =
-            format!("Nodes that are known at more than one address.{}", more(fleet.stale.len()));
+        let about = format!(
+            "Nodes that are known at more than one address.{}",
+            more(comparison.stale.len())
+        );
         page.section("Stale addresses", &about, small(["Node", "Current", "Also known at"], rows));
     }
-    if !fleet.clones.is_empty() {
-        let rows = fleet.clones.iter().take(MAX_LISTED).map(|clones| {
-            let first = clones.iter().take(12).map(|agent| &fleet.owners[*agent].name);
+    if !comparison.clones.is_empty() {
+        let rows = comparison.clones.iter().take(MAX_LISTED).map(|clones| {
+            let first = clones.iter().take(12).map(|agent| &comparison.agents[*agent].name);
             [clones.len().render(), names(first)]
         });
         let about = "Agents whose files begin with the same lines, because their disks come from one image.";
         page.section("Clones", about, small(["Files", "Agents"], rows));
     }
-    if !fleet.outliers.is_empty() {
-        let rows = fleet.outliers.iter().take(MAX_LISTED).map(|outlier| {
+    if !comparison.outliers.is_empty() {
+        let rows = comparison.outliers.iter().take(MAX_LISTED).map(|outlier| {
             [
-                name(&fleet.owners[outlier.agent].name),
+                name(&comparison.agents[outlier.agent].name),
                 outlier.clock.title().render(),
                 outlier.time.render(),
                 outlier.median.render(),
@@ -204,8 +207,8 @@ fn anomalies(page: &mut Page, fleet: &Fleet) {
     }
 }
 
-fn findings(page: &mut Page, survey: &Survey) {
-    let findings = survey.findings();
+fn findings(page: &mut Page, fleet: &Fleet) {
+    let findings = fleet.findings();
     if findings.is_empty() {
         return;
     }
@@ -220,7 +223,7 @@ fn findings(page: &mut Page, survey: &Survey) {
     page.section("Findings", about.trim_start(), small(["Kind", "File", "Meaning"], rows));
 }
 
-fn all(page: &mut Page, fleet: &Fleet) {
+fn all(page: &mut Page, comparison: &Comparison) {
     let mut rows = Rows::new(&[
         ("Agent", "name"),
         ("Address", "addr"),
@@ -233,16 +236,16 @@ fn all(page: &mut Page, fleet: &Fleet) {
         ("File changed", "word"),
     ]);
     let step: HashMap<usize, u64> =
-        fleet.order.iter().zip(1..).map(|(agent, step)| (*agent, step)).collect();
-    let island: HashMap<usize, u64> = fleet.by_size().into_iter().zip(1..).collect();
-    for (agent, owner) in fleet.owners.iter().enumerate() {
+        comparison.order.iter().zip(1..).map(|(agent, step)| (*agent, step)).collect();
+    let island: HashMap<usize, u64> = comparison.by_size().into_iter().zip(1..).collect();
+    for (agent, owner) in comparison.agents.iter().enumerate() {
         rows.add(|| {
             vec![
                 Cell::bytes(&owner.name),
                 Cell::text(owner.addr.as_deref().map_or_else(String::new, shown)),
-                Cell::Number(island.get(&fleet.islands.of[agent]).copied().unwrap_or(0)),
+                Cell::Number(island.get(&comparison.islands.of[agent]).copied().unwrap_or(0)),
                 Cell::Number(step.get(&agent).copied().unwrap_or(0)),
-                Cell::Number(fleet.graph.successors(agent).count() as u64),
+                Cell::Number(comparison.graph.successors(agent).count() as u64),
                 Cell::Number(owner.alive.len() as u64),
                 Cell::text(owner.verdict.as_str()),
                 Cell::bytes(owner.path.as_os_str().as_encoded_bytes()),

@@ -9,7 +9,7 @@ mod picture;
 mod route;
 
 use maud::{Markup, html};
-use serfsnap_analysis::fleet::Fleet;
+use serfsnap_analysis::fleet::Comparison;
 use serfsnap_files::output::escape::{cut, shown};
 
 pub(crate) use self::picture::Detail;
@@ -26,13 +26,14 @@ const MAX_ARROWS: usize = 40;
 const MAX_WIDTH: f64 = 1000.0;
 
 /// Draws the graph for wide pages and for phones, with as much detail as is legible.
-pub(crate) fn both(fleet: &Fleet) -> Option<(Detail, Markup)> {
-    let agents = fleet.owners.len() <= MAX_AGENTS;
-    let agents = agents.then(|| Picture::new(fleet, Detail::Agents)).filter(Picture::is_legible);
+pub(crate) fn both(comparison: &Comparison) -> Option<(Detail, Markup)> {
+    let agents = comparison.agents.len() <= MAX_AGENTS;
+    let agents =
+        agents.then(|| Picture::new(comparison, Detail::Agents)).filter(Picture::is_legible);
     let picture = agents.or_else(|| {
         // A single box would show no contacts.
-        let islands = (2..=MAX_AGENTS).contains(&fleet.islands.len());
-        islands.then(|| Picture::new(fleet, Detail::Islands)).filter(Picture::is_legible)
+        let islands = (2..=MAX_AGENTS).contains(&comparison.islands.len());
+        islands.then(|| Picture::new(comparison, Detail::Islands)).filter(Picture::is_legible)
     })?;
     Some((picture.detail, html! { (picture.draw("wide", true)) (picture.draw("narrow", false)) }))
 }
@@ -78,10 +79,10 @@ impl Picture<'_> {
 
     fn island(&self, place: Place, island: usize) -> Markup {
         let Place { x, y, width, height } = place;
-        let alone = !self.fleet.islands.leads_out[island] && self.fleet.islands.len() > 1;
+        let alone = !self.comparison.islands.leads_out[island] && self.comparison.islands.len() > 1;
         let stroke = if alone { "--failed" } else { "--rule" };
-        let members = &self.fleet.islands.members[island];
-        let name = cut(&shown(&self.fleet.owners[members[0]].name), 18).into_owned();
+        let members = &self.comparison.islands.members[island];
+        let name = cut(&shown(&self.comparison.agents[members[0]].name), 18).into_owned();
         let more = match members.len() {
             1 => "alone".to_owned(),
             agents => format!("and {} more", agents - 1),
@@ -96,8 +97,8 @@ impl Picture<'_> {
 
     /// Returns the position of the dot and of the name of each agent.
     fn dots(&self, layout: &Layout) -> Vec<(At, Label)> {
-        let mut dots = vec![((0.0, 0.0), Label::default()); self.fleet.owners.len()];
-        for (place, members) in layout.places.iter().zip(&self.fleet.islands.members) {
+        let mut dots = vec![((0.0, 0.0), Label::default()); self.comparison.agents.len()];
+        for (place, members) in layout.places.iter().zip(&self.comparison.islands.members) {
             let (middle, ring) = (place.middle(), ring(members.len()));
             if members.len() == 1 && !layout.across {
                 // Arrows arrive from above and leave downwards, so the name is beside the dot.
@@ -124,13 +125,13 @@ impl Picture<'_> {
 
     /// Draws the agents, and the arrows between agents of one island.
     fn agents(&self, class: &str, dots: &[(At, Label)]) -> Markup {
-        let of = &self.fleet.islands.of;
+        let of = &self.comparison.islands.of;
         html! {
             @for (from, to, back) in self.contacts().filter(|(from, to, _)| of[*from] == of[*to]) {
                 @let (from, to) = (dots[from].0, dots[to].0);
                 (arrow(class, &bent(short_of(to, from), short_of(from, to)), None, back))
             }
-            @for (owner, ((x, y), name)) in self.fleet.owners.iter().zip(dots) {
+            @for (owner, ((x, y), name)) in self.comparison.agents.iter().zip(dots) {
                 circle cx=(tenths(*x)) cy=(tenths(*y)) r=(DOT) fill="var(--alive)" {}
                 (label(*name, &cut(&shown(&owner.name), 14), "--ink"))
             }

@@ -4,7 +4,7 @@
 //! So peers to the left of the diagonal already run when the agent starts.
 
 use maud::{Markup, html};
-use serfsnap_analysis::fleet::Fleet;
+use serfsnap_analysis::fleet::Comparison;
 use serfsnap_files::output::escape::{cut, shown};
 
 use crate::html::tenths;
@@ -21,13 +21,13 @@ const SHADES: [&str; 3] = [".4", ".7", "1"];
 const TITLES: u32 = 24;
 
 /// Draws the matrix for wide pages and for phones.
-pub(crate) fn both(fleet: &Fleet) -> Markup {
-    let matrix = Matrix::new(fleet);
+pub(crate) fn both(comparison: &Comparison) -> Markup {
+    let matrix = Matrix::new(comparison);
     html! { (matrix.draw("wide", 920, 620)) (matrix.draw("narrow", 360, 352)) }
 }
 
 struct Matrix<'a> {
-    fleet: &'a Fleet,
+    comparison: &'a Comparison,
     /// Number of agents per row.
     step: usize,
     rows: usize,
@@ -36,21 +36,21 @@ struct Matrix<'a> {
 }
 
 impl<'a> Matrix<'a> {
-    fn new(fleet: &'a Fleet) -> Self {
-        let agents = fleet.order.len();
+    fn new(comparison: &'a Comparison) -> Self {
+        let agents = comparison.order.len();
         let step = agents.div_ceil(MAX_ROWS).max(1);
         let rows = agents.div_ceil(step);
         let mut place = vec![0; agents];
-        for (at, agent) in fleet.order.iter().enumerate() {
+        for (at, agent) in comparison.order.iter().enumerate() {
             place[*agent] = at / step;
         }
         let mut fields = vec![0; rows * rows];
         for (agent, row) in place.iter().enumerate() {
-            for other in fleet.graph.successors(agent) {
+            for other in comparison.graph.successors(agent) {
                 fields[row * rows + place[other]] += 1;
             }
         }
-        Self { fleet, step, rows, fields }
+        Self { comparison, step, rows, fields }
     }
 
     /// Returns one path for all fields of a colour, because thousands of elements would slow the page down.
@@ -106,7 +106,7 @@ impl<'a> Matrix<'a> {
     }
 
     fn contacts(&self) -> Markup {
-        let retrying = self.fleet.assumptions.retrying;
+        let retrying = self.comparison.assumptions.retrying;
         let finds = |row, column| retrying || column < row || self.step > 1 && column == row;
         html! {
             @for (shade, opacity) in SHADES.iter().enumerate() {
@@ -120,10 +120,10 @@ impl<'a> Matrix<'a> {
 
     fn names(&self, right: f64, unit: f64) -> Markup {
         html! {
-            @for (row, agent) in (0_u32..).zip(&self.fleet.order) {
+            @for (row, agent) in (0_u32..).zip(&self.comparison.order) {
                 @let middle = f64::from(TITLES) + unit * (f64::from(row) + 0.5);
                 text x=(tenths(right)) y=(tenths(middle + 4.5)) text-anchor="end" fill="var(--muted)" {
-                    (cut(&shown(&self.fleet.owners[*agent].name), 18))
+                    (cut(&shown(&self.comparison.agents[*agent].name), 18))
                 }
             }
         }

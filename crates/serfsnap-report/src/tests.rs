@@ -3,7 +3,7 @@ use std::fmt::Write as _;
 use std::fs;
 
 use clap::Parser;
-use serfsnap_analysis::fleet::{Behaviour, Survey};
+use serfsnap_analysis::fleet::{Behaviour, Fleet};
 use serfsnap_files::snapshot::rules::Rules;
 use serfsnap_files::snapshot::subject::Subject;
 use serfsnap_files::write::{Generated, Output};
@@ -33,9 +33,9 @@ fn page(files: &[(&str, &[u8])]) -> Report {
     let args = Line::parse_from(words.into_iter().chain(paths));
     match args.files.as_slice() {
         [file] => file_page::report(Subject::new(file), args.rules).unwrap(),
-        files => fleet_page::report(
-            &Survey::read(files, args.behaviour.assumptions(args.rules)).unwrap(),
-        ),
+        files => {
+            fleet_page::report(&Fleet::read(files, args.behaviour.assumptions(args.rules)).unwrap())
+        }
     }
 }
 
@@ -80,7 +80,7 @@ fn the_table_has_every_node_of_the_file() {
 }
 
 /// Returns the page about a fleet in which an agent knows another if `knows` returns true.
-fn fleet(agents: usize, knows: impl Fn(usize, usize) -> bool) -> String {
+fn comparison(agents: usize, knows: impl Fn(usize, usize) -> bool) -> String {
     let alive = |agent| format!("alive: n{agent:03} 10.0.{}.{}:7946\n", agent / 250, agent % 250);
     let file = |agent: usize| {
         let others = (1..=agents).filter(|other| *other != agent && knows(agent, *other));
@@ -97,26 +97,26 @@ fn the_graph_is_drawn_if_it_is_legible() {
         let found = |class: &str| page.matches(&format!(" {class}\" role")).count();
         assert_eq!((found("graph"), found("matrix")), (arrows, squares));
     };
-    check(&fleet(3, |agent, other| agent < other), 2, 0);
-    check(&fleet(12, |agent, other| agent % 4 == other % 4), 2, 0);
+    check(&comparison(3, |agent, other| agent < other), 2, 0);
+    check(&comparison(12, |agent, other| agent % 4 == other % 4), 2, 0);
     // The first graph is too dense, the second too wide.
-    check(&fleet(12, |_, _| true), 0, 2);
-    check(&fleet(12, |agent, other| agent + 1 == other), 0, 2);
+    check(&comparison(12, |_, _| true), 0, 2);
+    check(&comparison(12, |agent, other| agent + 1 == other), 0, 2);
     // There are too many agents, but few islands.
-    check(&fleet(30, |agent, other| agent % 3 == other % 3), 2, 2);
+    check(&comparison(30, |agent, other| agent % 3 == other % 3), 2, 2);
 }
 
 #[test]
 fn running_peers_are_left_of_the_diagonal() {
-    let page = fleet(13, |agent, other| agent < other);
+    let page = comparison(13, |agent, other| agent < other);
     let known = "M0 1h1v1h-1zM0 2h2v1h-2zM0 3h3v1h-3z";
     assert!(page.contains(&format!("<path d=\"{known}")), "{page}");
     let later = |page: &str| page.matches("fill=\"var(--dead)\"").count();
     assert_eq!(later(&page), 0, "each agent starts after all that it knows");
-    let whole = fleet(13, |_, _| true);
+    let whole = comparison(13, |_, _| true);
     assert!(whole.contains(&format!("<path d=\"{known}")) && later(&whole) == 2);
     // Each row covers three agents, and a single contact is still visible.
-    let large = fleet(500, |agent, other| agent == 500 && other == 1);
+    let large = comparison(500, |agent, other| agent == 500 && other == 1);
     assert!(large.contains("<path d=\"M0 166h1v1h-1z\"") && large.contains("=\".4\""), "{large}");
 }
 
@@ -136,7 +136,7 @@ fn axes_have_titles_and_pages_have_dates() {
         assert_eq!(one.matches(&format!(">\n{title}\n</text>")).count(), plots, "{title}");
     }
     assert!(one.contains("; file last changed 20") && one.contains("Page created 20"));
-    assert!(fleet(13, |_, _| true).contains("; files last changed"));
+    assert!(comparison(13, |_, _| true).contains("; files last changed"));
 }
 
 #[test]

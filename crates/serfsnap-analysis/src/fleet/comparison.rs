@@ -29,9 +29,9 @@ pub struct Assumptions {
 }
 
 /// The agents of one pool and how they find each other. Agents are numbered in the order of their names.
-pub struct Fleet {
+pub struct Comparison {
     pub pool: Pool,
-    pub owners: Vec<Agent>,
+    pub agents: Vec<Agent>,
     pub assumptions: Assumptions,
     pub graph: Graph,
     pub islands: Islands,
@@ -91,35 +91,35 @@ impl Connectivity {
     }
 }
 
-impl Fleet {
+impl Comparison {
     /// Compares the files of one pool.
     ///
     /// `findings` are those about its single files, and `answers` those of `--probe`.
     pub(crate) fn new(
         pool: Pool,
-        mut owners: Vec<Agent>,
+        mut agents: Vec<Agent>,
         nodes: &Nodes,
         assumptions: Assumptions,
         mut findings: Vec<Finding>,
         answers: Option<&Answers>,
     ) -> Self {
         // Who is who. This sorts the agents, so their numbers are valid only from here on.
-        complete(&mut owners, nodes, &mut findings);
-        let advertised = shared_addresses(&owners, nodes);
-        findings.extend(findings::of_agents(&owners, &advertised));
+        complete(&mut agents, nodes, &mut findings);
+        let advertised = shared_addresses(&agents, nodes);
+        findings.extend(findings::of_agents(&agents, &advertised));
 
         // Who contacts whom. An agent that keeps trying is also found by peers that start later, so then the direction of
         // a contact does not matter.
         let Assumptions { rules: Rules { reader, .. }, retrying, .. } = assumptions;
-        let Contacts { graph, reused, aliases } = contacts(&owners, nodes, &pool, reader);
-        let unblocked = unblocked(&owners, nodes, &pool, reader);
+        let Contacts { graph, reused, aliases } = contacts(&agents, nodes, &pool, reader);
+        let unblocked = unblocked(&agents, nodes, &pool, reader);
         let islands = if retrying { graph.connected() } else { graph.islands() };
 
         // Who answers at the addresses now.
-        let probed = answers.map(|answers| probed_nodes(&owners, nodes, answers));
+        let probed = answers.map(|answers| probed_nodes(&agents, nodes, answers));
         let none = Answers::default();
         let answers = answers.unwrap_or(&none);
-        let answered = answered_nodes(&owners, nodes, answers, &reused);
+        let answered = answered_nodes(&agents, nodes, answers, &reused);
 
         // What would connect them. A join would merge two clusters for good, so none is suggested if an address leads
         // to an agent that no file connects with them, or if the files name different clusters.
@@ -129,7 +129,7 @@ impl Fleet {
         // A join to a shared address, such as 172.17.0.1, would reach only the agent itself.
         let has_wrong_address = advertised.iter().any(|shared| shared.successor.is_none());
         let situation = Situation {
-            agents: &owners,
+            agents: &agents,
             graph: &graph,
             islands: &islands,
             unblocked: unblocked.as_ref(),
@@ -140,11 +140,11 @@ impl Fleet {
         findings::sort(&mut findings);
 
         // What is wrong, even if all agents find each other.
-        let Names { all, without_file, stale } = Names::new(&owners, nodes);
-        let clones = clones(owners.iter().map(|agent| agent.image.as_ref()));
-        let outliers = outliers(&owners);
+        let Names { all, without_file, stale } = Names::new(&agents, nodes);
+        let clones = clones(agents.iter().map(|agent| agent.image.as_ref()));
+        let outliers = outliers(&agents);
         let evidence = Evidence {
-            agents: &owners,
+            agents: &agents,
             nodes,
             outliers: &outliers,
             clones: &clones,
@@ -168,7 +168,7 @@ impl Fleet {
             has_wrong_address,
             unblocked,
             fixed,
-            owners,
+            agents,
             assumptions,
             graph,
             islands,
@@ -194,7 +194,7 @@ impl Fleet {
     /// Returns whether `rejoin_after_leave` is enough to give the agent of a hint its address.
     pub fn can_rejoin(&self, hint: &Hint) -> bool {
         let knows = |graph: &Graph| graph.successors(hint.agent).any(|other| other == hint.of);
-        self.owners[hint.agent].left_at.is_some() && self.unblocked.as_ref().is_some_and(knows)
+        self.agents[hint.agent].left_at.is_some() && self.unblocked.as_ref().is_some_and(knows)
     }
 
     /// Returns the fewest clusters that a start order gives without the hints.
@@ -213,7 +213,7 @@ impl Fleet {
 
     /// Returns the command that joins another agent to this one.
     pub fn join(&self, agent: usize) -> Command {
-        let addr = self.owners[agent].addr.as_deref().unwrap_or_default();
+        let addr = self.agents[agent].addr.as_deref().unwrap_or_default();
         self.pool.clone().or_of(self.assumptions.rules.reader).join(addr)
     }
 
@@ -283,7 +283,7 @@ impl Names {
 }
 
 /// Returns clocks that are too far ahead of the median to be explained by missed events.
-fn outliers(owners: &[Agent]) -> Vec<Outlier> {
+fn outliers(agents: &[Agent]) -> Vec<Outlier> {
     /// Minimum distance from the median. Agents that were offline missed fewer events.
     const MIN_DISTANCE: u64 = 1_000_000;
     /// Minimum ratio to the median, for clusters with very many events.
@@ -293,7 +293,7 @@ fn outliers(owners: &[Agent]) -> Vec<Outlier> {
     let mut outliers = Vec::new();
     for clock in Clock::ALL {
         let time = |agent: &Agent| clock.time(agent.clocks).0;
-        let mut times: Vec<u64> = owners.iter().map(time).collect();
+        let mut times: Vec<u64> = agents.iter().map(time).collect();
         if times.len() < MIN_AGENTS {
             continue;
         }
@@ -301,7 +301,7 @@ fn outliers(owners: &[Agent]) -> Vec<Outlier> {
         // The lower median, so that two poisoned clocks of four do not count as normal.
         let median = times[(times.len() - 1) / 2];
         let limit = median.saturating_mul(MIN_RATIO).max(median.saturating_add(MIN_DISTANCE));
-        let found = owners.iter().map(time).enumerate().filter(|(_, time)| *time > limit);
+        let found = agents.iter().map(time).enumerate().filter(|(_, time)| *time > limit);
         outliers.extend(found.map(|(agent, time)| Outlier { agent, clock, time, median }));
     }
     outliers

@@ -81,11 +81,11 @@ pub(crate) fn of_paths(sources: &Sources) -> Vec<Finding> {
 /// Reports agents with the same address, and files of several clusters.
 ///
 /// Wrong advertise addresses are left out, because no file is to blame for them.
-pub(crate) fn of_agents(owners: &[Agent], advertised: &[Advertised<'_>]) -> Vec<Finding> {
+pub(crate) fn of_agents(agents: &[Agent], advertised: &[Advertised<'_>]) -> Vec<Finding> {
     let mut findings = Vec::new();
     let mut by_addr: BTreeMap<&[u8], Vec<&Agent>> = BTreeMap::new();
     let mut by_cluster: BTreeMap<&[u8], Vec<&Agent>> = BTreeMap::new();
-    for agent in owners {
+    for agent in agents {
         if let Some(addr) = &agent.addr {
             by_addr.entry(addr).or_default().push(agent);
         }
@@ -122,7 +122,7 @@ fn of(agent: &Agent, kind: Kind, text: String) -> Finding {
 }
 
 /// Lists the first few names and the number of the others.
-fn names(owners: &[&Agent]) -> String {
+fn names(agents: &[&Agent]) -> String {
     const FIRST: usize = 5;
-    listed(owners.iter().take(FIRST).map(|agent| shown_name(&agent.name)), owners.len())
+    listed(agents.iter().take(FIRST).map(|agent| shown_name(&agent.name)), agents.len())
 }

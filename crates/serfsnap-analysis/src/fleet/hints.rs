@@ -162,7 +162,7 @@ pub enum Revive {
 /// For example, `a` and `b` know each other, and `c` knows no peer. Then `c` gets the address of `a`, and `a` that
 /// of `c`.
 pub(crate) fn hints(
-    owners: &[Agent],
+    agents: &[Agent],
     graph: &Graph,
     islands: &Islands,
     assumptions: Assumptions,
@@ -171,14 +171,14 @@ pub(crate) fn hints(
     if islands.len() < 2 {
         return Vec::new();
     }
-    let Some((main, target)) = main_sink(owners, islands) else { return Vec::new() };
+    let Some((main, target)) = main_sink(agents, islands) else { return Vec::new() };
     let mut by_addr: HashMap<&[u8], Vec<usize>> = HashMap::new();
-    for (agent, owner) in owners.iter().enumerate() {
+    for (agent, owner) in agents.iter().enumerate() {
         if let Some(addr) = &owner.addr {
             by_addr.entry(addr).or_default().push(agent);
         }
     }
-    let search = Search { owners, islands, main, by_addr, rules: assumptions.rules };
+    let search = Search { agents, islands, main, by_addr, rules: assumptions.rules };
     let mut hints = search.towards_main(graph, target, findings);
     if !assumptions.retrying {
         hints.extend(search.out_of_main(findings));
@@ -188,9 +188,9 @@ pub(crate) fn hints(
 }
 
 /// Returns the largest sink that has an agent with a known address, and the first such agent.
-fn main_sink(owners: &[Agent], islands: &Islands) -> Option<(usize, usize)> {
+fn main_sink(agents: &[Agent], islands: &Islands) -> Option<(usize, usize)> {
     let with_addr = islands.sinks().filter_map(|sink| {
-        let target = islands.members[sink].iter().find(|agent| owners[**agent].addr.is_some())?;
+        let target = islands.members[sink].iter().find(|agent| agents[**agent].addr.is_some())?;
         Some((sink, *target))
     });
     // Among sinks of equal size, the first by name wins.
@@ -200,7 +200,7 @@ fn main_sink(owners: &[Agent], islands: &Islands) -> Option<(usize, usize)> {
 
 /// The search for the hints of one pool.
 struct Search<'a> {
-    owners: &'a [Agent],
+    agents: &'a [Agent],
     islands: &'a Islands,
     /// The sink that all agents shall reach.
     main: usize,
@@ -258,12 +258,12 @@ impl Search<'_> {
     fn out_of_main(&self, findings: &mut Vec<Finding>) -> Option<Hint> {
         /// The number of logs that are read at once. The main sink may have thousands, and often the first helps.
         const AT_ONCE: usize = 64;
-        let mut unknown = Bits::new(self.owners.len());
+        let mut unknown = Bits::new(self.agents.len());
         let mut first = None;
         for (agent, island) in self.islands.of.iter().enumerate() {
             if *island != self.main
                 && !self.islands.is_known[*island]
-                && self.owners[agent].addr.is_some()
+                && self.agents[agent].addr.is_some()
             {
                 unknown.add(agent);
                 first.get_or_insert(agent);
@@ -291,7 +291,7 @@ impl Search<'_> {
                 Ok(log) if log.is_empty() => {}
                 Ok(log) => _ = logs.insert(*agent, log),
                 Err(failure) => {
-                    let Agent { path, name, .. } = &self.owners[*agent];
+                    let Agent { path, name, .. } = &self.agents[*agent];
                     let text = format!(
                         "{failure}; this was the second reading, so no `revive` is suggested for it"
                     );
@@ -305,10 +305,10 @@ impl Search<'_> {
     /// Runs `revive` in memory, so that a suggested command does exactly what the hint says.
     fn revivable(&self, agent: usize) -> Result<Revivable, Failure> {
         // A pipe can be neither read again nor edited.
-        if !self.owners[agent].is_regular {
+        if !self.agents[agent].is_regular {
             return Ok(Vec::new());
         }
-        let subject = self.owners[agent].subject();
+        let subject = self.agents[agent].subject();
         let (departures, document, report) = Departures::read(subject.path())?;
         let owner = LazyCell::new(|| Owner::of_document(subject, &document, &report));
         let rejoins = self.rules.rejoins();
@@ -355,8 +355,8 @@ impl Search<'_> {
         let there = self.by_addr.get(addr.as_bytes()).map_or(&[][..], Vec::as_slice);
         there.iter().copied().filter(move |other| {
             self.islands.of[*other] != self.islands.of[agent]
-                && name.as_bytes() != self.owners[agent].node
-                && is_same_node(name.as_bytes(), &self.owners[*other].node)
+                && name.as_bytes() != self.agents[agent].node
+                && is_same_node(name.as_bytes(), &self.agents[*other].node)
         })
     }
 }

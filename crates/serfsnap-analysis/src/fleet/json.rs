@@ -10,11 +10,11 @@ use serfsnap_files::snapshot::clock::Clock;
 use snapshot_format::{Addr, Name};
 
 use crate::diagnosis::trouble::Trouble;
-use crate::fleet::comparison::Fleet;
+use crate::fleet::comparison::Comparison;
 use crate::fleet::faults::{Outlier, Probed};
 use crate::fleet::pools::Step;
 use crate::fleet::sentences::{join_command, revive_command};
-use crate::fleet::{Survey, findings};
+use crate::fleet::{Fleet, findings};
 
 /// The fields of a pool, in an order that programs may rely on; new fields are added at the end.
 #[derive(Serialize)]
@@ -36,7 +36,8 @@ struct Object<'a> {
     retrying: bool,
     with_failed: bool,
     r#as: &'static str,
-    owners: Vec<Owner<'a>>,
+    #[serde(rename = "owners")]
+    agents: Vec<Owner<'a>>,
     skipped: u64,
     other_files: u64,
     troubles: Vec<&'a Trouble>,
@@ -127,29 +128,30 @@ struct Owner<'a> {
     tries: usize,
 }
 
-pub fn print<'a>(out: &mut impl Write, survey: &'a Survey) -> io::Result<()> {
-    let object = |fleet: &'a Fleet| {
-        let findings = findings(fleet.findings.iter());
-        Object { findings, ..object(fleet) }
+pub fn print<'a>(out: &mut impl Write, fleet: &'a Fleet) -> io::Result<()> {
+    let object = |comparison: &'a Comparison| {
+        let findings = findings(comparison.findings.iter());
+        Object { findings, ..object(comparison) }
     };
-    let pools = survey.pools.iter();
-    let pools: Vec<_> =
-        pools.map(|fleet| Pool { pool: fleet.pool.as_json(), object: object(fleet) }).collect();
-    let joins = survey.start_order.joins.iter().map(|join| Join {
-        pool: survey.pools[join.pool].pool.as_json(),
-        node: String::from_utf8_lossy(&survey.pools[join.pool].owners[join.agent].name),
-        command: join_command(survey, join),
+    let pools = fleet.pools.iter();
+    let pools: Vec<_> = pools
+        .map(|comparison| Pool { pool: comparison.pool.as_json(), object: object(comparison) })
+        .collect();
+    let joins = fleet.start_order.joins.iter().map(|join| Join {
+        pool: fleet.pools[join.pool].pool.as_json(),
+        node: String::from_utf8_lossy(&fleet.pools[join.pool].agents[join.agent].name),
+        command: join_command(fleet, join),
     });
     json::line(
         out,
-        &Whole { all: all(survey), joins: joins.collect(), pools, doctor: survey.doctor_command() },
+        &Whole { all: all(fleet), joins: joins.collect(), pools, doctor: fleet.doctor_command() },
     )
 }
 
 /// Returns the totals over all pools.
-fn all(survey: &Survey) -> Object<'_> {
-    let mut objects = survey.pools.iter().map(object);
-    let first = objects.next().unwrap_or_else(|| unreachable!("a survey has a pool"));
+fn all(fleet: &Fleet) -> Object<'_> {
+    let mut objects = fleet.pools.iter().map(object);
+    let first = objects.next().unwrap_or_else(|| unreachable!("a fleet has a pool"));
     let mut all = objects.fold(first, |mut all, next| {
         all.files += next.files;
         all.nodes += next.nodes;
@@ -161,7 +163,7 @@ fn all(survey: &Survey) -> Object<'_> {
         all.clock_outliers.extend(next.clock_outliers);
         all.islands_in_random_order += next.islands_in_random_order;
         all.nodes_without_file += next.nodes_without_file;
-        all.owners.extend(next.owners);
+        all.agents.extend(next.agents);
         all.troubles.extend(next.troubles);
         all.probed = all.probed.into_iter().chain(next.probed).reduce(|mut all, next| {
             all.extend(next);
@@ -169,44 +171,52 @@ fn all(survey: &Survey) -> Object<'_> {
         });
         all
     });
-    all.verdict = survey.verdict().as_str();
-    all.order = survey.start_order.steps.iter().map(|step| step_name(survey, step)).collect();
-    all.findings = findings(survey.findings().into_iter());
-    (all.skipped, all.other_files) = (survey.skipped, survey.others);
+    all.verdict = fleet.verdict().as_str();
+    all.order = fleet.start_order.steps.iter().map(|step| step_name(fleet, step)).collect();
+    all.findings = findings(fleet.findings().into_iter());
+    (all.skipped, all.other_files) = (fleet.skipped, fleet.others);
     all
 }
 
-fn step_name<'a>(survey: &'a Survey, step: &Step) -> Cow<'a, str> {
+fn step_name<'a>(fleet: &'a Fleet, step: &Step) -> Cow<'a, str> {
     let (pool, agent) = step.places[0];
-    String::from_utf8_lossy(&survey.pools[pool].owners[agent].name)
+    String::from_utf8_lossy(&fleet.pools[pool].agents[agent].name)
 }
 
-fn object(fleet: &Fleet) -> Object<'_> {
-    let name = |agent: &usize| String::from_utf8_lossy(&fleet.owners[*agent].name);
+fn object(comparison: &Comparison) -> Object<'_> {
+    let name = |agent: &usize| String::from_utf8_lossy(&comparison.agents[*agent].name);
     let names = |agents: &[usize]| agents.iter().map(name).collect::<Vec<_>>();
     Object {
         schema: json::SCHEMA,
-        files: fleet.owners.len(),
-        nodes: fleet.nodes,
-        verdict: fleet.verdict().as_str(),
-        islands: fleet.by_size().iter().map(|at| names(&fleet.islands.members[*at])).collect(),
-        order: names(&fleet.order),
-        islands_in_order: fleet.islands_in_order(),
-        hints: hints(fleet),
-        stale: stale(fleet),
-        clones: fleet.clones.iter().map(|clones| names(clones)).collect(),
-        clock_outliers: fleet.outliers.iter().map(|outlier| times(fleet, outlier)).collect(),
+        files: comparison.agents.len(),
+        nodes: comparison.nodes,
+        verdict: comparison.verdict().as_str(),
+        islands: comparison
+            .by_size()
+            .iter()
+            .map(|at| names(&comparison.islands.members[*at]))
+            .collect(),
+        order: names(&comparison.order),
+        islands_in_order: comparison.islands_in_order(),
+        hints: hints(comparison),
+        stale: stale(comparison),
+        clones: comparison.clones.iter().map(|clones| names(clones)).collect(),
+        clock_outliers: comparison
+            .outliers
+            .iter()
+            .map(|outlier| times(comparison, outlier))
+            .collect(),
         findings: Vec::new(),
-        islands_in_random_order: (fleet.islands_in_random_order() * 1000.0).round() / 1000.0,
-        nodes_without_file: fleet.without_file,
-        retrying: fleet.assumptions.retrying,
-        with_failed: fleet.assumptions.with_failed,
-        r#as: fleet.assumptions.rules.reader.as_str(),
-        owners: (0..fleet.owners.len()).map(|agent| owner(fleet, agent)).collect(),
+        islands_in_random_order: (comparison.islands_in_random_order() * 1000.0).round() / 1000.0,
+        nodes_without_file: comparison.without_file,
+        retrying: comparison.assumptions.retrying,
+        with_failed: comparison.assumptions.with_failed,
+        r#as: comparison.assumptions.rules.reader.as_str(),
+        agents: (0..comparison.agents.len()).map(|agent| owner(comparison, agent)).collect(),
         skipped: 0,
         other_files: 0,
-        troubles: fleet.troubles.iter().collect(),
-        probed: fleet.probed.as_ref().map(|all| all.iter().filter_map(probed).collect()),
+        troubles: comparison.troubles.iter().collect(),
+        probed: comparison.probed.as_ref().map(|all| all.iter().filter_map(probed).collect()),
     }
 }
 
@@ -216,22 +226,22 @@ fn probed(probed: &Probed) -> Option<json::Node<'_>> {
     Some(json::Node::new(name, addr, None).probed(Some(probed.answer.row())))
 }
 
-fn hints(fleet: &Fleet) -> Vec<Hint<'_>> {
+fn hints(comparison: &Comparison) -> Vec<Hint<'_>> {
     let text = |bytes| String::from_utf8_lossy(bytes);
-    let hints = fleet.hints.iter().map(|hint| {
-        let (agent, of) = (&fleet.owners[hint.agent], &fleet.owners[hint.of]);
+    let hints = comparison.hints.iter().map(|hint| {
+        let (agent, of) = (&comparison.agents[hint.agent], &comparison.agents[hint.of]);
         Hint {
             node: text(&agent.name),
             add: text(of.addr.as_deref().unwrap_or_default()),
             of: text(&of.name),
-            revive: revive_command(fleet, hint),
+            revive: revive_command(comparison, hint),
         }
     });
     hints.collect()
 }
 
-fn stale(fleet: &Fleet) -> Vec<Stale<'_>> {
-    let stale = fleet.stale.iter().map(|stale| {
+fn stale(comparison: &Comparison) -> Vec<Stale<'_>> {
+    let stale = comparison.stale.iter().map(|stale| {
         let (name, name_hex) = json::text(&stale.name);
         let addrs = stale.addrs.iter().map(|addr| String::from_utf8_lossy(addr)).collect();
         let current = stale.current.as_deref().map(String::from_utf8_lossy);
@@ -240,10 +250,10 @@ fn stale(fleet: &Fleet) -> Vec<Stale<'_>> {
     stale.collect()
 }
 
-fn times<'a>(fleet: &'a Fleet, outlier: &Outlier) -> Times<'a> {
+fn times<'a>(comparison: &'a Comparison, outlier: &Outlier) -> Times<'a> {
     let time = |clock| (outlier.clock == clock).then_some(outlier.time);
     Times {
-        node: String::from_utf8_lossy(&fleet.owners[outlier.agent].name),
+        node: String::from_utf8_lossy(&comparison.agents[outlier.agent].name),
         clock: time(Clock::Member),
         event_clock: time(Clock::Event),
         query_clock: time(Clock::Query),
@@ -261,8 +271,8 @@ fn findings<'a>(findings: impl Iterator<Item = &'a findings::Finding>) -> Vec<Fi
     findings.map(row).collect()
 }
 
-fn owner(fleet: &Fleet, agent: usize) -> Owner<'_> {
-    let owner = &fleet.owners[agent];
+fn owner(comparison: &Comparison, agent: usize) -> Owner<'_> {
+    let owner = &comparison.agents[agent];
     let (node, node_hex) = json::text(&owner.name);
     let (addr, addr_hex) = owner.addr.as_deref().map(json::text).unzip();
     let (path, path_hex) = json::text(owner.path.as_os_str().as_encoded_bytes());
@@ -276,6 +286,6 @@ fn owner(fleet: &Fleet, agent: usize) -> Owner<'_> {
         path_hex,
         verdict: owner.verdict.as_str(),
         alive: owner.alive.len(),
-        tries: fleet.graph.successors(agent).count(),
+        tries: comparison.graph.successors(agent).count(),
     }
 }

@@ -14,7 +14,7 @@ use serfsnap_files::{address, layout};
 use crate::diagnosis::owner::is_same_node;
 use crate::diagnosis::pool::Pool;
 use crate::fleet::agents::Agent;
-use crate::fleet::comparison::Fleet;
+use crate::fleet::comparison::Comparison;
 use crate::fleet::graph::Graph;
 use crate::fleet::nodes::{Bits, Ids, Nodes};
 
@@ -167,7 +167,7 @@ pub struct Join {
 }
 
 /// Returns the start order for the agents of all pools.
-pub(crate) fn start_order(pools: &[Fleet]) -> StartOrder {
+pub(crate) fn start_order(pools: &[Comparison]) -> StartOrder {
     if let [pool] = pools {
         let step = |agent: &usize| Step { places: vec![(0, *agent)] };
         return StartOrder { steps: pool.order.iter().map(step).collect(), joins: Vec::new() };
@@ -177,13 +177,13 @@ pub(crate) fn start_order(pools: &[Fleet]) -> StartOrder {
 }
 
 /// Groups the files of each agent: they are in one data directory, or have the same name and host.
-fn group_files(pools: &[Fleet]) -> Vec<Step> {
+fn group_files(pools: &[Comparison]) -> Vec<Step> {
     let mut by_directory: HashMap<&Path, usize> = HashMap::new();
     let mut by_host: HashMap<&str, Vec<usize>> = HashMap::new();
     let mut steps: Vec<Step> = Vec::new();
-    for (pool, fleet) in pools.iter().enumerate() {
-        for agent in &fleet.order {
-            let owner = &fleet.owners[*agent];
+    for (pool, comparison) in pools.iter().enumerate() {
+        for agent in &comparison.order {
+            let owner = &comparison.agents[*agent];
             let directory = owner.path.parent().filter(|_| is_in_data_directory(owner));
             // The ports differ between the pools.
             let host = owner.addr.as_deref().and_then(address::host);
@@ -191,7 +191,7 @@ fn group_files(pools: &[Fleet]) -> Vec<Step> {
                 |step: &usize| steps[*step].places.iter().all(|(other, _)| *other != pool);
             let is_same = |step: &usize| {
                 let (pool, agent) = steps[*step].places[0];
-                is_same_node(&pools[pool].owners[agent].node, &owner.node)
+                is_same_node(&pools[pool].agents[agent].node, &owner.node)
             };
             let same_directory =
                 directory.and_then(|directory| by_directory.get(directory).copied());
@@ -220,7 +220,7 @@ fn is_in_data_directory(agent: &Agent) -> bool {
 
 /// Builds the order greedily: it prefers agents that begin no extra cluster.
 struct Planner<'a> {
-    pools: &'a [Fleet],
+    pools: &'a [Comparison],
     agents: &'a [Step],
     /// For each pool, the reversed graph.
     reversed: Vec<Graph>,
@@ -239,8 +239,8 @@ struct Planner<'a> {
 }
 
 impl<'a> Planner<'a> {
-    fn new(pools: &'a [Fleet], agents: &'a [Step]) -> Self {
-        let mut step_of: Vec<_> = pools.iter().map(|pool| vec![0; pool.owners.len()]).collect();
+    fn new(pools: &'a [Comparison], agents: &'a [Step]) -> Self {
+        let mut step_of: Vec<_> = pools.iter().map(|pool| vec![0; pool.agents.len()]).collect();
         for (step, agent) in agents.iter().enumerate() {
             for (pool, agent) in &agent.places {
                 step_of[*pool][*agent] = step;
@@ -250,7 +250,7 @@ impl<'a> Planner<'a> {
             pools,
             agents,
             reversed: pools.iter().map(|pool| pool.at_start().0.reversed()).collect(),
-            ready: pools.iter().map(|pool| Bits::new(pool.owners.len())).collect(),
+            ready: pools.iter().map(|pool| Bits::new(pool.agents.len())).collect(),
             begun: pools.iter().map(|pool| vec![false; pool.at_start().1.len()]).collect(),
             first: vec![None; pools.len()],
             step_of,
@@ -289,11 +289,11 @@ impl<'a> Planner<'a> {
     }
 
     fn is_free(&self, pool: usize, agent: usize) -> bool {
-        let fleet = &self.pools[pool];
-        if fleet.assumptions.retrying || self.ready[pool].has(agent) {
+        let comparison = &self.pools[pool];
+        if comparison.assumptions.retrying || self.ready[pool].has(agent) {
             return true;
         }
-        let (_, islands) = fleet.at_start();
+        let (_, islands) = comparison.at_start();
         let island = islands.of[agent];
         !islands.leads_out[island] && !self.begun[pool][island]
     }

@@ -4,8 +4,8 @@ use serfsnap_files::output::escape::{count, listed, shown_name};
 use serfsnap_files::shell::{Command, Sentence};
 
 use crate::diagnosis::pool::Pool;
-use crate::fleet::Survey;
-use crate::fleet::comparison::{Connectivity, Fleet};
+use crate::fleet::Fleet;
+use crate::fleet::comparison::{Comparison, Connectivity};
 use crate::fleet::hints::{Hint, Revive};
 use crate::fleet::pools::Join;
 
@@ -13,21 +13,21 @@ use crate::fleet::pools::Join;
 pub const MAX_NAMES: usize = 4;
 
 /// Returns the verdict with the number of faults, files and nodes.
-pub fn headline(survey: &Survey) -> String {
-    let troubles = survey.troubles().count() as u64;
+pub fn headline(fleet: &Fleet) -> String {
+    let troubles = fleet.troubles().count() as u64;
     let faults =
         if troubles > 0 { format!(", {} to fix", count(troubles, "fault")) } else { String::new() };
-    let verdict = [vec![verdict(survey).to_owned()], gaps(survey)].concat().join(", ");
-    let (files, nodes) = (count(survey.files() as u64, "file"), count(survey.nodes(), "node"));
-    let pools = survey.pools.len() as u64;
+    let verdict = [vec![verdict(fleet).to_owned()], gaps(fleet)].concat().join(", ");
+    let (files, nodes) = (count(fleet.files() as u64, "file"), count(fleet.nodes(), "node"));
+    let pools = fleet.pools.len() as u64;
     let pools = if pools > 1 { format!(", {}", count(pools, "pool")) } else { String::new() };
     format!("{verdict}{faults} ({files}, {nodes}{pools})")
 }
 
 /// Returns the first words of the headline.
-pub fn verdict(survey: &Survey) -> &'static str {
-    match survey.verdict() {
-        Connectivity::Whole if gaps(survey).is_empty() => "Whole",
+pub fn verdict(fleet: &Fleet) -> &'static str {
+    match fleet.verdict() {
+        Connectivity::Whole if gaps(fleet).is_empty() => "Whole",
         Connectivity::Whole => "Partly checked",
         Connectivity::Order => "Start order matters",
         Connectivity::Split => "Split",
@@ -35,17 +35,18 @@ pub fn verdict(survey: &Survey) -> &'static str {
 }
 
 /// Returns what is missing to call a fleet whole, if the agents that were compared find each other.
-pub fn gaps(survey: &Survey) -> Vec<String> {
+pub fn gaps(fleet: &Fleet) -> Vec<String> {
     let mut gaps = Vec::new();
-    if survey.verdict() != Connectivity::Whole {
+    if fleet.verdict() != Connectivity::Whole {
         return gaps;
     }
-    if survey.is_partial() {
-        gaps.push(format!("{} left out", count(survey.left_out() as u64, "file")));
+    if fleet.is_partial() {
+        gaps.push(format!("{} left out", count(fleet.left_out() as u64, "file")));
     }
-    let is_deserted = |fleet: &Fleet| matches!(&fleet.owners[..], [only] if only.has_lost_peers);
-    match survey.pools.iter().map(|fleet| fleet.without_file).sum() {
-        0 if survey.pools.iter().any(is_deserted) => {
+    let is_deserted =
+        |comparison: &Comparison| matches!(&comparison.agents[..], [only] if only.has_lost_peers);
+    match fleet.pools.iter().map(|comparison| comparison.without_file).sum() {
+        0 if fleet.pools.iter().any(is_deserted) => {
             gaps.push("former peers have no file".to_owned());
         }
         0 => {}
@@ -56,37 +57,40 @@ pub fn gaps(survey: &Survey) -> Vec<String> {
 }
 
 /// Says that the result is about gossip only, if the files are of Consul or Nomad.
-pub fn not_checked(survey: &Survey) -> Option<Sentence> {
+pub fn not_checked(fleet: &Fleet) -> Option<Sentence> {
     const GOSSIP: &str = "Raft, because this command judges gossip only";
-    if let Some(doctor) = survey.doctor_command() {
+    if let Some(doctor) = fleet.doctor_command() {
         let after = " says whether the servers will elect a leader";
         return Some(Sentence::new(format!("{GOSSIP}; "), doctor, after));
     }
-    let has_raft =
-        |fleet: &Fleet| fleet.pool.clone().or_of(fleet.assumptions.rules.reader) != Pool::Serf;
+    let has_raft = |comparison: &Comparison| {
+        comparison.pool.clone().or_of(comparison.assumptions.rules.reader) != Pool::Serf
+    };
     let text = format!("{GOSSIP}; servers that find each other may still elect no leader");
-    survey.pools.iter().any(has_raft).then(|| text.into())
+    fleet.pools.iter().any(has_raft).then(|| text.into())
 }
 
 /// Returns a sentence about how many clusters the agents of a pool would form.
-pub fn sentence(fleet: &Fleet) -> String {
-    let agents = fleet.owners.len();
-    let clusters = fleet.islands_in_order();
+pub fn sentence(comparison: &Comparison) -> String {
+    let agents = comparison.agents.len();
+    let clusters = comparison.islands_in_order();
     let all = if agents == 2 { "Both".to_owned() } else { format!("All {agents}") };
-    match (fleet.verdict(), fleet.assumptions.retrying) {
+    match (comparison.verdict(), comparison.assumptions.retrying) {
         (Connectivity::Whole, _) if agents == 1 => {
             "Only one agent: add the files of its peers to compare them.".to_owned()
         }
         (Connectivity::Whole, true) => {
             format!("{all} agents find each other, because they keep trying.")
         }
-        (Connectivity::Whole, false) if knows_all(fleet) => {
+        (Connectivity::Whole, false) if knows_all(comparison) => {
             format!("{all} agents know each other, so any start order gives one cluster.")
         }
         (Connectivity::Whole, false) => {
             format!("{all} agents can find each other, directly or through others.")
         }
-        (Connectivity::Order, _) if fleet.owners.iter().any(|agent| agent.dialled.is_some()) => {
+        (Connectivity::Order, _)
+            if comparison.agents.iter().any(|agent| agent.dialled.is_some()) =>
+        {
             format!(
                 "Without a repair, the {agents} agents form one cluster only if you start them in the listed order."
             )
@@ -104,8 +108,8 @@ pub fn sentence(fleet: &Fleet) -> String {
 }
 
 /// Returns what to know before starting or joining agents, one sentence per line.
-pub fn advice(fleet: &Fleet) -> Vec<Sentence> {
-    if fleet.has_wrong_address {
+pub fn advice(comparison: &Comparison) -> Vec<Sentence> {
+    if comparison.has_wrong_address {
         return vec![
             "No start order and no edit helps until the advertise address is corrected."
                 .to_owned()
@@ -113,37 +117,38 @@ pub fn advice(fleet: &Fleet) -> Vec<Sentence> {
         ];
     }
     let mut lines = Vec::new();
-    let has_edit = fleet.troubles.iter().any(|trouble| trouble.fix.is_some());
-    if has_edit && fleet.hints.iter().any(|hint| revive_command(fleet, hint).is_some()) {
+    let has_edit = comparison.troubles.iter().any(|trouble| trouble.fix.is_some());
+    if has_edit && comparison.hints.iter().any(|hint| revive_command(comparison, hint).is_some()) {
         lines.push(
         "If a file needs several commands, run revive first: any other edit removes the older lines that it needs."
             .to_owned()
             .into(),
     );
     }
-    let average = fleet.islands_in_random_order();
-    if !fleet.assumptions.retrying && average > 1.005 && fleet.owners.len() > 1 {
+    let average = comparison.islands_in_random_order();
+    if !comparison.assumptions.retrying && average > 1.005 && comparison.agents.len() > 1 {
         lines.push(
             format!("In a random start order, they form {average:.1} clusters on average.").into(),
         );
     }
-    if fleet.without_file > 0 && fleet.verdict() != Connectivity::Whole {
-        let (have, them) = if fleet.without_file == 1 { ("has", "it") } else { ("have", "them") };
+    if comparison.without_file > 0 && comparison.verdict() != Connectivity::Whole {
+        let (have, them) =
+            if comparison.without_file == 1 { ("has", "it") } else { ("have", "them") };
         lines.push(
             format!(
                 "{} {have} no file here; more agents may find each other through {them}.",
-                count(fleet.without_file, "node")
+                count(comparison.without_file, "node")
             )
             .into(),
         );
     }
-    if fleet.is_mixed && fleet.verdict() != Connectivity::Whole {
+    if comparison.is_mixed && comparison.verdict() != Connectivity::Whole {
         lines.push(
             "These files seem to belong to several clusters, so no join is suggested."
                 .to_owned()
                 .into(),
         );
-    } else if let Some(join) = common_join(fleet) {
+    } else if let Some(join) = common_join(comparison) {
         lines.push(Sentence::new(
             "If the agents already run, do not restart them: run ",
             join,
@@ -154,29 +159,29 @@ pub fn advice(fleet: &Fleet) -> Vec<Sentence> {
 }
 
 /// Returns whether each agent knows all others, so that any start order gives one cluster.
-pub fn knows_all(fleet: &Fleet) -> bool {
-    let agents = fleet.owners.len();
-    (0..agents).all(|agent| fleet.graph.successors(agent).count() + 1 == agents)
+pub fn knows_all(comparison: &Comparison) -> bool {
+    let agents = comparison.agents.len();
+    (0..agents).all(|agent| comparison.graph.successors(agent).count() + 1 == agents)
 }
 
 /// Returns the command that joins all clusters to the first agent in the start order that has an address.
-fn common_join(fleet: &Fleet) -> Option<Command> {
-    let join = fleet.order.iter().find_map(|agent| fleet.join(*agent).exact());
-    join.filter(|_| fleet.verdict() != Connectivity::Whole)
+fn common_join(comparison: &Comparison) -> Option<Command> {
+    let join = comparison.order.iter().find_map(|agent| comparison.join(*agent).exact());
+    join.filter(|_| comparison.verdict() != Connectivity::Whole)
 }
 
 /// Describes the address that an agent lacks, and how to add it unless [`revive_command`] does.
-pub fn hint_text(fleet: &Fleet, hint: &Hint) -> String {
-    let (agent, of) = (&fleet.owners[hint.agent], &fleet.owners[hint.of]);
+pub fn hint_text(comparison: &Comparison, hint: &Hint) -> String {
+    let (agent, of) = (&comparison.agents[hint.agent], &comparison.agents[hint.of]);
     let addr = shown_name(of.addr.as_deref().unwrap_or_default());
     let (name, of) = (shown_name(&agent.name), shown_name(&of.name));
-    if revive_command(fleet, hint).is_some() {
+    if revive_command(comparison, hint).is_some() {
         return format!(
             "{name} no longer knows {of} at {addr}, but its log still has the address:"
         );
     }
-    let join = fleet.join(hint.of);
-    if fleet.can_rejoin(hint) {
+    let join = comparison.join(hint.of);
+    if comparison.can_rejoin(hint) {
         return format!(
             "{name} left on purpose: start it with rejoin_after_leave, or run `{join}` on it once it runs"
         );
@@ -187,32 +192,32 @@ pub fn hint_text(fleet: &Fleet, hint: &Hint) -> String {
 }
 
 /// Returns the command that adds the address of a hint, if the agent's log still has it.
-pub fn revive_command(fleet: &Fleet, hint: &Hint) -> Option<Command> {
+pub fn revive_command(comparison: &Comparison, hint: &Hint) -> Option<Command> {
     let revive = match hint.revive? {
         Revive::Plain => "serfsnap revive --yes",
         Revive::WithFailed => "serfsnap revive --yes --with-failed",
         Revive::WithRemoved => "serfsnap revive --yes --with-removed",
     };
-    Command::new(revive).file(&fleet.owners[hint.agent].path).exact()
+    Command::new(revive).file(&comparison.agents[hint.agent].path).exact()
 }
 
 /// Returns the command for a join that is needed although the agents start in the common order.
-pub fn join_command(survey: &Survey, join: &Join) -> Command {
-    survey.pools[join.pool].join(join.to)
+pub fn join_command(fleet: &Fleet, join: &Join) -> Command {
+    fleet.pools[join.pool].join(join.to)
 }
 
 /// Lists the running agents that an agent finds when it starts.
-pub fn finds(fleet: &Fleet, agent: usize, runs: impl Fn(usize) -> bool) -> String {
+pub fn finds(comparison: &Comparison, agent: usize, runs: impl Fn(usize) -> bool) -> String {
     let found: Vec<usize> =
-        fleet.at_start().0.successors(agent).filter(|other| runs(*other)).collect();
+        comparison.at_start().0.successors(agent).filter(|other| runs(*other)).collect();
     if found.is_empty() {
         return "no peer, begins a cluster".to_owned();
     }
-    names(fleet, &found)
+    names(comparison, &found)
 }
 
 /// Lists the first few names and the number of the others.
-pub fn names(fleet: &Fleet, agents: &[usize]) -> String {
+pub fn names(comparison: &Comparison, agents: &[usize]) -> String {
     let first = agents.iter().take(MAX_NAMES);
-    listed(first.map(|agent| shown_name(&fleet.owners[*agent].name)), agents.len())
+    listed(first.map(|agent| shown_name(&comparison.agents[*agent].name)), agents.len())
 }

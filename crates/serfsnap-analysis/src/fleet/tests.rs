@@ -37,28 +37,28 @@ impl Files {
         Self { directory }
     }
 
-    fn read(&self, flags: &str) -> Fleet {
-        let mut survey = self.survey(flags);
-        assert_eq!(survey.pools.len(), 1);
-        survey.pools.remove(0)
+    fn read(&self, flags: &str) -> Comparison {
+        let mut fleet = self.fleet(flags);
+        assert_eq!(fleet.pools.len(), 1);
+        fleet.pools.remove(0)
     }
 
-    fn survey(&self, flags: &str) -> Survey {
+    fn fleet(&self, flags: &str) -> Fleet {
         let words = ["fleet"].into_iter().chain(flags.split_whitespace()).map(OsString::from);
         let line = Line::parse_from(words.chain([self.directory.path().into()]));
-        Survey::read(&line.paths, line.behaviour.assumptions(line.rules)).unwrap()
+        Fleet::read(&line.paths, line.behaviour.assumptions(line.rules)).unwrap()
     }
 }
 
-fn object(survey: &Survey) -> serde_json::Value {
+fn object(fleet: &Fleet) -> serde_json::Value {
     let mut text = Vec::new();
-    json::print(&mut text, survey).unwrap();
+    json::print(&mut text, fleet).unwrap();
     serde_json::from_slice(&text).unwrap()
 }
 
 #[track_caller]
 fn check(files: &[(&str, &str)], flags: &str, key: &str, expect: &str) {
-    let object = object(&Files::new(files).survey(flags));
+    let object = object(&Files::new(files).fleet(flags));
     let expect: serde_json::Value = serde_json::from_str(expect).unwrap();
     assert_eq!(object[key], expect, "{key} of {object}");
 }
@@ -90,7 +90,7 @@ fn the_address_of_an_agent_that_left_comes_from_other_files() {
     check(&[A, left], "", "order", r#"["b","a"]"#);
     check(&[A, left], "--as nomad", "verdict", r#""order""#);
     check(&[A, left], "--as nomad --rejoin-after-leave", "verdict", r#""whole""#);
-    let object = object(&Files::new(&[A, left]).survey(""));
+    let object = object(&Files::new(&[A, left]).fleet(""));
     assert_eq!(object["findings"][0]["kind"], "left");
     assert_eq!(object["owners"][1]["addr"], "10.0.0.2:1");
     let empty = ("b/local.snapshot", "clock: 1\n");
@@ -116,11 +116,11 @@ fn files_with_the_same_beginning_are_clones() {
     let same = "alive: x 10.0.0.1:1\nclock: 1\nalive: y 10.0.0.2:1\n";
     let first = "alive: x 10.0.0.1:1\n";
     check(&[("1/p", first), ("2/q", first)], "", "clones", "[]");
-    let fleet = Files::new(&[("1/p", same), ("2/q", same), A, ("3/empty.snap", "")]).read("");
+    let comparison = Files::new(&[("1/p", same), ("2/q", same), A, ("3/empty.snap", "")]).read("");
     let names = |clones: &Vec<usize>| -> Vec<_> {
-        clones.iter().map(|agent| fleet.owners[*agent].node.clone()).collect()
+        clones.iter().map(|agent| comparison.agents[*agent].node.clone()).collect()
     };
-    assert_eq!(fleet.clones.iter().map(names).collect::<Vec<_>>(), [[b"x", b"x"]]);
+    assert_eq!(comparison.clones.iter().map(names).collect::<Vec<_>>(), [[b"x", b"x"]]);
     let long = |end: &str| format!("{}{end}", "clock: 1\n".repeat(456)).into_bytes();
     let long = ["alive: a 1.1.1.1:1\n", "alive: b 1.1.1.1:1\n"].map(long);
     assert!(long[0].len() > 4096 && long[0][..4096] == long[1][..4096]);
@@ -132,7 +132,7 @@ fn files_with_the_same_beginning_are_clones() {
 fn the_original_of_a_disk_image_keeps_its_file() {
     let image = format!("alive: a 10.0.0.1:1\n{}", "event-clock: 1\n".repeat(300));
     let clone = format!("{image}alive: b 10.0.0.2:1\n");
-    let object = object(&Files::new(&[("a", &image), ("b", &clone)]).survey(""));
+    let object = object(&Files::new(&[("a", &image), ("b", &clone)]).fleet(""));
     let text = object["troubles"][0]["text"].as_str().unwrap();
     assert!(text.starts_with("b is a clone of a: "), "{text}");
     let fix = object["troubles"][0]["fix"].as_str().unwrap();
@@ -141,7 +141,7 @@ fn the_original_of_a_disk_image_keeps_its_file() {
 
 #[test]
 fn two_files_of_one_node_are_two_agents() {
-    let fleet = Files::new(&[("1/a.snap", A.1), ("2/a.snap", A.1), B]).survey("");
+    let fleet = Files::new(&[("1/a.snap", A.1), ("2/a.snap", A.1), B]).fleet("");
     let object = object(&fleet);
     assert_eq!(object["files"], 3);
     let kinds: Vec<_> = object["findings"].as_array().unwrap().iter().map(|f| &f["kind"]).collect();
@@ -195,21 +195,21 @@ fn with_all_hints_an_order_gives_one_cluster() {
         let texts: Vec<_> =
             names.iter().zip(&logs).map(|(name, (text, _))| (&**name, &**text)).collect();
         let files = Files::new(&texts);
-        let fleet = files.read("");
+        let comparison = files.read("");
         for (agent, (_, alive)) in logs.iter().enumerate() {
             let tried: BTreeSet<u64> =
-                fleet.graph.successors(agent).map(|other| other as u64).collect();
+                comparison.graph.successors(agent).map(|other| other as u64).collect();
             assert_eq!(tried, *alive, "n{agent} of {logs:?}");
         }
-        let sinks = fleet.islands_in_order();
-        if fleet.islands.len() == 1 {
-            assert!(fleet.hints.is_empty());
+        let sinks = comparison.islands_in_order();
+        if comparison.islands.len() == 1 {
+            assert!(comparison.hints.is_empty());
             continue;
         }
-        assert_eq!(fleet.hints.len(), sinks, "one per sink: {logs:?}");
-        for hint in &fleet.hints {
+        assert_eq!(comparison.hints.len(), sinks, "one per sink: {logs:?}");
+        for hint in &comparison.hints {
             let line = format!("alive: n{0} 10.0.0.{0}:1\n", hint.of);
-            let path = &fleet.owners[hint.agent].path;
+            let path = &comparison.agents[hint.agent].path;
             if hint.revive.is_some() {
                 by_log += 1;
                 assert!(fs::read_to_string(path).unwrap().contains(&line));
@@ -218,13 +218,13 @@ fn with_all_hints_an_order_gives_one_cluster() {
             file.write_all(line.as_bytes()).unwrap();
         }
         let fixed = files.read("");
-        assert_eq!(fixed.islands_in_order(), 1, "{:?} of {logs:?}", fleet.hints);
+        assert_eq!(fixed.islands_in_order(), 1, "{:?} of {logs:?}", comparison.hints);
         // A join by hand may follow the start, but edits must suit the order that was printed with them.
-        if sinks > 1 && fleet.hints.iter().all(|hint| hint.revive.is_some()) {
+        if sinks > 1 && comparison.hints.iter().all(|hint| hint.revive.is_some()) {
             ordered += 1;
-            for (step, agent) in fleet.order.iter().enumerate().skip(1) {
+            for (step, agent) in comparison.order.iter().enumerate().skip(1) {
                 let mut known = fixed.graph.successors(*agent);
-                assert!(known.any(|other| fleet.order[..step].contains(&other)), "{logs:?}");
+                assert!(known.any(|other| comparison.order[..step].contains(&other)), "{logs:?}");
             }
         }
     }
@@ -238,8 +238,8 @@ fn hints_have_the_flag_that_revive_needs() {
     let b = |gone: &str| format!("alive: b 10.0.0.2:1\nalive: a 10.0.0.1:1\n{gone}");
     let check = |gone: &str, expect: Option<Revive>| {
         let text = b(gone);
-        let fleet = Files::new(&[a, ("b.snap", &text)]).read("");
-        assert_eq!(fleet.hints, [Hint { agent: 1, of: 0, revive: expect }], "{gone}");
+        let comparison = Files::new(&[a, ("b.snap", &text)]).read("");
+        assert_eq!(comparison.hints, [Hint { agent: 1, of: 0, revive: expect }], "{gone}");
     };
     check("not-alive: a\n", Some(Revive::Plain));
     check("not-alive: a\nnot-alive: a\n", Some(Revive::WithRemoved));
@@ -252,18 +252,18 @@ fn hints_have_the_flag_that_revive_needs() {
 fn a_file_that_cannot_be_read_again_is_reported() {
     let a = "alive: a 10.0.0.1:1\nalive: b 10.0.0.2:1\nnot-alive: b\nalive: x 10.0.0.9:1\nalive: y 10.0.0.9:1\n";
     let files = Files::new(&[("a.snap", a), B]);
-    let Fleet { pool, mut owners, assumptions, hints, troubles, .. } = files.read("");
+    let Comparison { pool, mut agents, assumptions, hints, troubles, .. } = files.read("");
     assert!(hints[0].revive.is_some() && troubles[0].fix.is_some());
     // The same agents and nodes are compared again, after the first file has vanished.
     let interner = NodeInterner::default();
-    for (owner, text) in owners.iter_mut().zip(["a 1,x 9,y 9", "a 1,b 2"]) {
+    for (owner, text) in agents.iter_mut().zip(["a 1,x 9,y 9", "a 1,b 2"]) {
         let nodes = text.split(',').map(|node| (&node[..1], format!("10.0.0.{}:1", &node[2..])));
         let nodes: Vec<_> = nodes.collect();
         owner.alive = interner
             .numbers_of(nodes.iter().map(|(name, addr)| (name.as_bytes(), addr.as_bytes())));
     }
-    fs::remove_file(&owners[0].path).unwrap();
-    let again = Fleet::new(pool, owners, &interner.finish(), assumptions, Vec::new(), None);
+    fs::remove_file(&agents[0].path).unwrap();
+    let again = Comparison::new(pool, agents, &interner.finish(), assumptions, Vec::new(), None);
     assert_eq!((again.hints[0].revive, &again.troubles[0].fix), (None, &None));
     for text in [&again.findings[0].text.to_string(), &again.troubles[0].text] {
         assert!(text.contains("a.snap: there is no such file"), "{text}");
@@ -285,9 +285,9 @@ fn parallel_reading_gives_the_same_result_every_time() {
     let files: Vec<_> =
         names.iter().map(|name| &**name).zip(texts.iter().map(|text| &**text)).collect();
     let files = Files::new(&files);
-    let first = object(&files.survey(""));
+    let first = object(&files.fleet(""));
     assert_eq!(first["verdict"], "whole");
     for _ in 0..5 {
-        assert_eq!(object(&files.survey("")), first);
+        assert_eq!(object(&files.fleet("")), first);
     }
 }

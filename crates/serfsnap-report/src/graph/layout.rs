@@ -44,7 +44,7 @@ impl Picture<'_> {
         for (island, level) in levels.into_iter().enumerate() {
             bands[last - level].push(island);
         }
-        let mut places = vec![Place::default(); self.fleet.islands.len()];
+        let mut places = vec![Place::default(); self.comparison.islands.len()];
         let mut along = 4.0;
         let mut rows: Vec<(Vec<usize>, f64)> = Vec::new();
         for band in bands {
@@ -93,7 +93,7 @@ impl Picture<'_> {
 
     /// Returns the length of the longest path from each island to a sink.
     fn levels(&self) -> Vec<usize> {
-        let mut levels = vec![0; self.fleet.islands.len()];
+        let mut levels = vec![0; self.comparison.islands.len()];
         // Islands are in reverse topological order, so the levels of all successors are already known.
         for island in 0..levels.len() {
             let next = self.arrows.range((island, 0)..(island + 1, 0));
@@ -106,7 +106,7 @@ impl Picture<'_> {
         if self.detail == Detail::Islands {
             return (156.0, 52.0);
         }
-        let agents = self.fleet.islands.members[island].len();
+        let agents = self.comparison.islands.members[island].len();
         if agents == 1 && !across {
             return (150.0, 40.0);
         }

@@ -21,7 +21,7 @@ impl Picture<'_> {
         layout: &Layout,
         dots: &[(At, Label)],
     ) -> Vec<(usize, usize, Route)> {
-        let of = &self.fleet.islands.of;
+        let of = &self.comparison.islands.of;
         let island = |island: &usize| Tip { island: *island, agent: None };
         let agent = |agent: usize| Tip { island: of[agent], agent: Some(agent) };
         let mut pairs: Vec<_> = match self.detail {
@@ -65,7 +65,8 @@ impl Picture<'_> {
             let before = |other: &usize| (next_of(*other), *other) < (next_of(at), at);
             let (before, all) = (others.clone().filter(before).count(), others.count());
             let (along, across) = anchor(own);
-            let is_ring = own.agent.is_some() && self.fleet.islands.members[own.island].len() > 1;
+            let is_ring =
+                own.agent.is_some() && self.comparison.islands.members[own.island].len() > 1;
             let spread = if is_ring { SPREAD / 3.0 } else { SPREAD };
             #[expect(clippy::cast_precision_loss, reason = "there are few")]
             let port = across + ((before as f64 + 0.5) / all as f64 - 0.5) * spread;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use serfsnap_analysis::fleet::Fleet;
+use serfsnap_analysis::fleet::Comparison;
 
 use crate::graph::route::At;
 
@@ -10,7 +10,7 @@ use crate::graph::route::At;
 pub(super) const DOT: f64 = 7.0;
 
 pub(super) struct Picture<'a> {
-    pub fleet: &'a Fleet,
+    pub comparison: &'a Comparison,
     /// Pairs of islands between which an arrow leads.
     pub(super) arrows: BTreeSet<(usize, usize)>,
     pub(super) detail: Detail,
@@ -31,19 +31,20 @@ pub(super) struct Label {
 }
 
 impl<'a> Picture<'a> {
-    pub(super) fn new(fleet: &'a Fleet, detail: Detail) -> Self {
+    pub(super) fn new(comparison: &'a Comparison, detail: Detail) -> Self {
         let mut arrows = BTreeSet::new();
-        for agent in 0..fleet.owners.len() {
-            let from = fleet.islands.of[agent];
-            let known = fleet.graph.successors(agent).map(|other| fleet.islands.of[other]);
+        for agent in 0..comparison.agents.len() {
+            let from = comparison.islands.of[agent];
+            let known =
+                comparison.graph.successors(agent).map(|other| comparison.islands.of[other]);
             arrows.extend(known.filter(|to| *to != from).map(|to| (from, to)));
         }
-        Self { fleet, arrows, detail }
+        Self { comparison, arrows, detail }
     }
 
     /// Returns each pair of agents in contact once, and whether both know each other.
     pub(super) fn contacts(&self) -> impl Iterator<Item = (usize, usize, bool)> {
-        let graph = &self.fleet.graph;
+        let graph = &self.comparison.graph;
         let pairs =
             (0..graph.len()).flat_map(|from| graph.successors(from).map(move |to| (from, to)));
         let with_back =

@@ -7,7 +7,7 @@ use std::io::Write;
 
 use serfsnap_analysis::diagnosis::probe;
 use serfsnap_analysis::fleet::findings::Kind;
-use serfsnap_analysis::fleet::{Behaviour, Connectivity, Survey, json};
+use serfsnap_analysis::fleet::{Behaviour, Connectivity, Fleet, json};
 use serfsnap_files::failure::{CODE, Outcome, printed};
 use serfsnap_files::output::format::Format;
 use serfsnap_files::output::stdio::{self, Out};
@@ -64,21 +64,21 @@ or its owner is unknown.";
 pub(crate) fn run(args: &Args) -> Outcome {
     let client = args.probe.client(args.paths.iter().any(|path| path == "-"))?;
     let assumptions = args.behaviour.assumptions(args.rules);
-    let survey = Survey::read_and_probe(&args.paths, assumptions, client.as_ref())?;
-    for finding in survey.findings.iter().filter(|finding| finding.kind == Kind::Unreadable) {
+    let fleet = Fleet::read_and_probe(&args.paths, assumptions, client.as_ref())?;
+    for finding in fleet.findings.iter().filter(|finding| finding.kind == Kind::Unreadable) {
         stdio::complain(&finding.text);
     }
     let mut out = Out::new();
     let written = match args.format {
-        Format::Table => table::print(&mut out, &survey),
-        Format::Json | Format::Jsonl => json::print(&mut out, &survey),
+        Format::Table => table::print(&mut out, &fleet),
+        Format::Json | Format::Jsonl => json::print(&mut out, &fleet),
     };
-    printed(written.and_then(|()| out.flush()), exit_code(&survey))
+    printed(written.and_then(|()| out.flush()), exit_code(&fleet))
 }
 
-fn exit_code(survey: &Survey) -> u8 {
-    if survey.is_partial() {
+fn exit_code(fleet: &Fleet) -> u8 {
+    if fleet.is_partial() {
         return CODE;
     }
-    u8::from(survey.verdict() != Connectivity::Whole || survey.troubles().next().is_some())
+    u8::from(fleet.verdict() != Connectivity::Whole || fleet.troubles().next().is_some())
 }

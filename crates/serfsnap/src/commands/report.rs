@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::io::Write;
 use std::path::Path;
 
-use serfsnap_analysis::fleet::{Behaviour, Survey};
+use serfsnap_analysis::fleet::{Behaviour, Fleet};
 use serfsnap_analysis::recovery::Case;
 use serfsnap_files::failure::{Outcome, printed};
 use serfsnap_files::locate;
@@ -58,11 +58,11 @@ pub(crate) fn run(args: &Args) -> Outcome {
         let file = file.subject();
         (file_page::report(file, args.rules)?, Case::around(given.chain([file.path])))
     } else {
-        let survey = Survey::read(&args.files, args.behaviour.assumptions(args.rules))?;
-        let owners = survey.pools.iter().flat_map(|pool| &pool.owners);
+        let fleet = Fleet::read(&args.files, args.behaviour.assumptions(args.rules))?;
+        let agents = fleet.pools.iter().flat_map(|pool| &pool.agents);
         (
-            fleet_page::report(&survey),
-            Case::around(given.chain(owners.map(|owner| owner.path.as_path()))),
+            fleet_page::report(&fleet),
+            Case::around(given.chain(agents.map(|owner| owner.path.as_path()))),
         )
     };
     if let Some(case) = case {

@@ -4,8 +4,8 @@ use std::fmt::Display;
 use std::io::{self, Write};
 
 use serfsnap_analysis::diagnosis::probe;
-use serfsnap_analysis::fleet::Survey;
-use serfsnap_analysis::fleet::comparison::{Connectivity, Fleet};
+use serfsnap_analysis::fleet::Fleet;
+use serfsnap_analysis::fleet::comparison::{Comparison, Connectivity};
 use serfsnap_analysis::fleet::faults::Probed;
 use serfsnap_analysis::fleet::findings::Kind;
 use serfsnap_analysis::fleet::nodes::Bits;
@@ -20,85 +20,83 @@ use serfsnap_files::output::table::{Column, Table};
 /// Maximum number of rows in each section; the JSON output has all.
 const MAX_LISTED: usize = 20;
 
-pub(crate) fn print(out: &mut Out, survey: &Survey) -> io::Result<()> {
-    let verdict = survey.verdict();
-    let is_troubled = survey.troubles().next().is_some();
+pub(crate) fn print(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
+    let verdict = fleet.verdict();
+    let is_troubled = fleet.troubles().next().is_some();
     let tone = match verdict {
         Connectivity::Whole if is_troubled => Tone::Bad,
-        Connectivity::Whole if !gaps(survey).is_empty() => Tone::Notable,
+        Connectivity::Whole if !gaps(fleet).is_empty() => Tone::Notable,
         Connectivity::Whole => Tone::Good,
         Connectivity::Order => Tone::Notable,
         Connectivity::Split => Tone::Bad,
     };
-    writeln!(out, "{}", out.paint(tone, &headline(survey)))?;
-    for trouble in survey.troubles().take(MAX_LISTED) {
+    writeln!(out, "{}", out.paint(tone, &headline(fleet)))?;
+    for trouble in fleet.troubles().take(MAX_LISTED) {
         let heading = out.paint(Tone::Bad, "Act");
         writeln!(out, "{heading}: {}", trouble.text)?;
         if let Some(fix) = &trouble.fix {
             writeln!(out, "  {fix}")?;
         }
     }
-    more(out, survey.troubles().count(), ".troubles")?;
-    if let [fleet] = &survey.pools[..] {
-        single_pool(out, fleet)?;
+    more(out, fleet.troubles().count(), ".troubles")?;
+    if let [comparison] = &fleet.pools[..] {
+        single_pool(out, comparison)?;
     } else {
-        several_pools(out, survey)?;
+        several_pools(out, fleet)?;
     }
-    probed(out, survey)?;
-    findings(out, survey)?;
-    footer(out, survey)?;
-    not_checked(survey).map_or(Ok(()), |sentence| section(out, "Not checked", &sentence))
+    probed(out, fleet)?;
+    findings(out, fleet)?;
+    footer(out, fleet)?;
+    not_checked(fleet).map_or(Ok(()), |sentence| section(out, "Not checked", &sentence))
 }
 
-fn single_pool(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
-    writeln!(out, "{}", sentence(fleet))?;
-    for line in advice(fleet) {
+fn single_pool(out: &mut Out, comparison: &Comparison) -> io::Result<()> {
+    writeln!(out, "{}", sentence(comparison))?;
+    for line in advice(comparison) {
         writeln!(out, "{line}")?;
     }
-    if fleet.verdict() == Connectivity::Split {
-        hints(out, fleet)?;
-        order(out, fleet)?;
+    if comparison.verdict() == Connectivity::Split {
+        hints(out, comparison)?;
+        order(out, comparison)?;
     } else {
-        order(out, fleet)?;
-        hints(out, fleet)?;
+        order(out, comparison)?;
+        hints(out, comparison)?;
     }
-    details(out, fleet)
+    details(out, comparison)
 }
 
 /// Prints a line for each pool, one start order for all, and then the details of each pool.
-fn several_pools(out: &mut Out, survey: &Survey) -> io::Result<()> {
-    for fleet in &survey.pools {
-        writeln!(out, "{}: {}", fleet.pool, sentence(fleet))?;
-        for line in advice(fleet) {
+fn several_pools(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
+    for comparison in &fleet.pools {
+        writeln!(out, "{}: {}", comparison.pool, sentence(comparison))?;
+        for line in advice(comparison) {
             writeln!(out, "  {line}")?;
         }
     }
-    common_order(out, survey)?;
-    for fleet in &survey.pools {
-        if fleet.verdict() != Connectivity::Whole || !fleet.stale.is_empty() {
-            writeln!(out, "\n{}", out.paint(Tone::Heading, &fleet.pool.to_string()))?;
-            hints(out, fleet)?;
-            details(out, fleet)?;
+    common_order(out, fleet)?;
+    for comparison in &fleet.pools {
+        if comparison.verdict() != Connectivity::Whole || !comparison.stale.is_empty() {
+            writeln!(out, "\n{}", out.paint(Tone::Heading, &comparison.pool.to_string()))?;
+            hints(out, comparison)?;
+            details(out, comparison)?;
         }
     }
     Ok(())
 }
 
-fn details(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
-    islands(out, fleet)?;
-    stale(out, fleet)
+fn details(out: &mut Out, comparison: &Comparison) -> io::Result<()> {
+    islands(out, comparison)?;
+    stale(out, comparison)
 }
 
 /// Prints the start order for agents in several pools.
-fn common_order(out: &mut Out, survey: &Survey) -> io::Result<()> {
-    if survey
-        .pools
-        .iter()
-        .all(|fleet| fleet.assumptions.retrying || knows_all(fleet) || fleet.has_wrong_address)
-    {
+fn common_order(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
+    if fleet.pools.iter().all(|comparison| {
+        comparison.assumptions.retrying || knows_all(comparison) || comparison.has_wrong_address
+    }) {
         return Ok(());
     }
-    let when = when(survey.pools.iter().any(Fleet::order_needs_fixes));
+    let when = when(fleet.pools.iter().any(Comparison::order_needs_fixes));
     section(
         out,
         "Start order",
@@ -107,13 +105,17 @@ fn common_order(out: &mut Out, survey: &Survey) -> io::Result<()> {
     let columns = [Column::right("STEP"), Column::elastic("NODE"), Column::elastic("FINDS")];
     let mut table = Table::new(columns);
     let mut started: Vec<_> =
-        survey.pools.iter().map(|fleet| Bits::new(fleet.owners.len())).collect();
-    for (number, step) in survey.start_order.steps.iter().take(MAX_LISTED).enumerate() {
+        fleet.pools.iter().map(|comparison| Bits::new(comparison.agents.len())).collect();
+    for (number, step) in fleet.start_order.steps.iter().take(MAX_LISTED).enumerate() {
         let (pool, agent) = step.places[0];
-        let name = shown_name(&survey.pools[pool].owners[agent].name);
+        let name = shown_name(&fleet.pools[pool].agents[agent].name);
         let finds = step.places.iter().map(|(pool, agent)| {
-            let fleet = &survey.pools[*pool];
-            format!("{}: {}", fleet.pool, finds(fleet, *agent, |other| started[*pool].has(other)))
+            let comparison = &fleet.pools[*pool];
+            format!(
+                "{}: {}",
+                comparison.pool,
+                finds(comparison, *agent, |other| started[*pool].has(other))
+            )
         });
         table.row([(number + 1).to_string(), name, finds.collect::<Vec<_>>().join("; ")]);
         for (pool, agent) in &step.places {
@@ -121,19 +123,19 @@ fn common_order(out: &mut Out, survey: &Survey) -> io::Result<()> {
         }
     }
     table.print(out)?;
-    more(out, survey.start_order.steps.len(), ".order")?;
-    for join in survey.start_order.joins.iter().take(MAX_LISTED) {
-        let node = shown_name(&survey.pools[join.pool].owners[join.agent].name);
-        writeln!(out, "  then on {node}: {}", join_command(survey, join))?;
+    more(out, fleet.start_order.steps.len(), ".order")?;
+    for join in fleet.start_order.joins.iter().take(MAX_LISTED) {
+        let node = shown_name(&fleet.pools[join.pool].agents[join.agent].name);
+        writeln!(out, "  then on {node}: {}", join_command(fleet, join))?;
     }
-    more(out, survey.start_order.joins.len(), ".joins")
+    more(out, fleet.start_order.joins.len(), ".joins")
 }
 
-fn order(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
-    if fleet.assumptions.retrying || knows_all(fleet) || fleet.has_wrong_address {
+fn order(out: &mut Out, comparison: &Comparison) -> io::Result<()> {
+    if comparison.assumptions.retrying || knows_all(comparison) || comparison.has_wrong_address {
         return Ok(());
     }
-    let when = when(fleet.order_needs_fixes());
+    let when = when(comparison.order_needs_fixes());
     section(out, "Start order", &format_args!("{when}; wait until each agent has joined"))?;
     let columns = [
         Column::right("STEP"),
@@ -142,51 +144,51 @@ fn order(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
         Column::elastic("FINDS"),
     ];
     let mut table = Table::new(columns);
-    let mut started = Bits::new(fleet.owners.len());
-    for (step, agent) in fleet.order.iter().take(MAX_LISTED).enumerate() {
-        let owner = &fleet.owners[*agent];
+    let mut started = Bits::new(comparison.agents.len());
+    for (step, agent) in comparison.order.iter().take(MAX_LISTED).enumerate() {
+        let owner = &comparison.agents[*agent];
         let addr = owner.addr.as_deref().map_or_else(|| "unknown".to_owned(), shown_name);
-        let finds = finds(fleet, *agent, |other| started.has(other));
+        let finds = finds(comparison, *agent, |other| started.has(other));
         table.row([(step + 1).to_string(), shown_name(&owner.name), addr, finds]);
         started.add(*agent);
     }
     table.print(out)?;
-    more(out, fleet.order.len(), ".order")
+    more(out, comparison.order.len(), ".order")
 }
 
 const fn when(needs_fixes: bool) -> &'static str {
     if needs_fixes { "one by one, with the fixes" } else { "one by one" }
 }
 
-fn hints(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
-    if fleet.hints.is_empty() {
+fn hints(out: &mut Out, comparison: &Comparison) -> io::Result<()> {
+    if comparison.hints.is_empty() {
         return Ok(());
     }
-    let why = match fleet.verdict() {
-        Connectivity::Split if fleet.assumptions.retrying => {
+    let why = match comparison.verdict() {
+        Connectivity::Split if comparison.assumptions.retrying => {
             "with these, the agents form one cluster"
         }
         Connectivity::Split => "with these and the start order, the agents form one cluster",
         _ => "not needed if you follow the start order",
     };
-    let edits_a_file = fleet.hints.iter().any(|hint| hint.revive.is_some());
+    let edits_a_file = comparison.hints.iter().any(|hint| hint.revive.is_some());
     let stop = if edits_a_file { "; stop an agent before you edit its file" } else { "" };
     section(out, "Fixes", &format_args!("{why}{stop}"))?;
-    for hint in fleet.hints.iter().take(MAX_LISTED) {
-        writeln!(out, "  {}", hint_text(fleet, hint))?;
-        if let Some(command) = revive_command(fleet, hint) {
+    for hint in comparison.hints.iter().take(MAX_LISTED) {
+        writeln!(out, "  {}", hint_text(comparison, hint))?;
+        if let Some(command) = revive_command(comparison, hint) {
             writeln!(out, "    {command}")?;
         }
     }
-    more(out, fleet.hints.len(), ".hints")
+    more(out, comparison.hints.len(), ".hints")
 }
 
-fn islands(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
-    let total = fleet.islands.len();
+fn islands(out: &mut Out, comparison: &Comparison) -> io::Result<()> {
+    let total = comparison.islands.len();
     if total < 2 {
         return Ok(());
     }
-    let what = if fleet.assumptions.retrying {
+    let what = if comparison.assumptions.retrying {
         format!("{total} groups of agents that find each other in time")
     } else {
         format!("{total} groups of agents that can find each other")
@@ -199,26 +201,31 @@ fn islands(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
         Column::elastic("NAMES"),
     ];
     let mut table = Table::new(columns);
-    for at in fleet.by_size().into_iter().take(MAX_LISTED) {
-        let members = &fleet.islands.members[at];
+    for at in comparison.by_size().into_iter().take(MAX_LISTED) {
+        let members = &comparison.islands.members[at];
         let others = |any: bool| if any { "others" } else { "none" }.to_owned();
-        let (know, known) = (fleet.islands.leads_out[at], fleet.islands.is_known[at]);
-        table.row([members.len().to_string(), others(know), others(known), names(fleet, members)]);
+        let (know, known) = (comparison.islands.leads_out[at], comparison.islands.is_known[at]);
+        table.row([
+            members.len().to_string(),
+            others(know),
+            others(known),
+            names(comparison, members),
+        ]);
     }
     table.print(out)?;
     more(out, total, ".islands")
 }
 
-fn stale(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
-    if fleet.stale.is_empty() {
+fn stale(out: &mut Out, comparison: &Comparison) -> io::Result<()> {
+    if comparison.stale.is_empty() {
         return Ok(());
     }
-    let nodes = count(fleet.stale.len() as u64, "node");
+    let nodes = count(comparison.stale.len() as u64, "node");
     section(out, "Stale addresses", &format_args!("{nodes} known at more than one address"))?;
     let columns =
         [Column::elastic("NODE"), Column::left("CURRENT"), Column::elastic("ALSO KNOWN AT")];
     let mut table = Table::new(columns);
-    for stale in fleet.stale.iter().take(MAX_LISTED) {
+    for stale in comparison.stale.iter().take(MAX_LISTED) {
         let current = stale.current.as_deref();
         let others: Vec<_> =
             stale.addrs.iter().filter(|addr| Some(addr.as_slice()) != current).collect();
@@ -228,16 +235,16 @@ fn stale(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
         table.row([shown_name(&stale.name), current, known]);
     }
     table.print(out)?;
-    more(out, fleet.stale.len(), ".stale")
+    more(out, comparison.stale.len(), ".stale")
 }
 
 /// Prints what answers at the addresses: first other agents, then nodes that do not answer.
-fn probed(out: &mut Out, survey: &Survey) -> io::Result<()> {
-    if survey.pools.iter().all(|fleet| fleet.probed.is_none()) {
+fn probed(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
+    if fleet.pools.iter().all(|comparison| comparison.probed.is_none()) {
         return Ok(());
     }
     let mut nodes: Vec<_> =
-        survey.pools.iter().filter_map(|fleet| fleet.probed.as_ref()).flatten().collect();
+        fleet.pools.iter().filter_map(|comparison| comparison.probed.as_ref()).flatten().collect();
     let (sentence, is_good) =
         probe::summary(nodes.iter().map(|node| (node.name.as_slice(), &node.answer)));
     let tone = if is_good { Tone::Good } else { Tone::Bad };
@@ -256,8 +263,8 @@ fn probed(out: &mut Out, survey: &Survey) -> io::Result<()> {
     more(out, nodes.len(), ".probed")
 }
 
-fn findings(out: &mut Out, survey: &Survey) -> io::Result<()> {
-    let findings = survey.findings();
+fn findings(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
+    let findings = fleet.findings();
     if findings.is_empty() {
         return Ok(());
     }
@@ -273,13 +280,13 @@ fn findings(out: &mut Out, survey: &Survey) -> io::Result<()> {
     more(out, findings.len(), ".findings")
 }
 
-fn footer(out: &mut Out, survey: &Survey) -> io::Result<()> {
+fn footer(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
     let mut left = Vec::new();
-    if survey.skipped > 0 {
-        left.push(count(survey.skipped, "backup, lock or temporary file"));
+    if fleet.skipped > 0 {
+        left.push(count(fleet.skipped, "backup, lock or temporary file"));
     }
-    if survey.others > 0 {
-        left.push(format!("{} in another format", count(survey.others, "file")));
+    if fleet.others > 0 {
+        left.push(format!("{} in another format", count(fleet.others, "file")));
     }
     if left.is_empty() {
         return Ok(());
