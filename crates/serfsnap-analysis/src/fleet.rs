@@ -38,9 +38,9 @@ use self::faults::probe_peers;
 use self::findings::{Finding, Kind};
 use self::paths::Sources;
 use self::pools::{StartOrder, group, start_order};
+use crate::diagnosis::fault::Fault;
 use crate::diagnosis::owner::SharedByPool;
 use crate::diagnosis::raft_data::doctor_command;
-use crate::diagnosis::trouble::Trouble;
 
 /// The result for a fleet, with at least one pool.
 pub struct Fleet {
@@ -100,8 +100,8 @@ impl Fleet {
         self.pools.iter().map(Comparison::verdict).max().unwrap_or(Connectivity::Whole)
     }
 
-    pub fn troubles(&self) -> impl Iterator<Item = &Trouble> {
-        self.pools.iter().flat_map(|pool| &pool.troubles)
+    pub fn faults(&self) -> impl Iterator<Item = &Fault> {
+        self.pools.iter().flat_map(|pool| &pool.faults)
     }
 
     /// Returns the findings of all pools, most serious first.

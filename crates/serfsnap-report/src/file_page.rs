@@ -4,8 +4,8 @@ use std::cmp::Reverse;
 use std::path::Path;
 
 use maud::{Markup, Render, html};
-use serfsnap_analysis::diagnosis::outlook;
-use serfsnap_analysis::diagnosis::outlook::verdict_reason;
+use serfsnap_analysis::diagnosis::startup;
+use serfsnap_analysis::diagnosis::startup::verdict_reason;
 use serfsnap_analysis::state::content::{live_bytes, sorted};
 use serfsnap_files::failure::Failure;
 use serfsnap_files::output::escape::{count, meaning, quoted, shown_path};
@@ -17,7 +17,7 @@ use snapshot_format::Name;
 
 use crate::axis::Axis;
 use crate::html::{self, key, name, number, size, time};
-use crate::page::{Page, Report, Tone, changed, trouble};
+use crate::page::{Page, Report, Tone, changed, fault};
 use crate::plots;
 use crate::tables::{Cell, Rows, small};
 use crate::timeline::{NodeHistory, Timeline};
@@ -33,12 +33,12 @@ pub fn report(subject: Subject<'_>, rules: Rules) -> Result<Report, Failure> {
         Verdict::Torn => ("Torn at the end", Tone::Notable),
         Verdict::Damaged => ("Damaged", Tone::Bad),
     };
-    let verdict = outlook::verdict(&file.report);
-    let sentence = html! { "If this agent starts now, it " (file.outlook.sentence()) "." };
-    let next = file.outlook.next(subject, &file.report);
+    let verdict = startup::verdict(&file.report);
+    let sentence = html! { "If this agent starts now, it " (file.startup.sentence()) "." };
+    let next = file.startup.next(subject, &file.report);
     let next = next.map(|next| html! { (html::sentence(&next)) "." });
     let said = [about(&file), sentence].into_iter().chain(next);
-    let sentences: Vec<_> = file.troubles.iter().map(trouble).chain(said).collect();
+    let sentences: Vec<_> = file.faults.iter().map(fault).chain(said).collect();
     let changed: Vec<_> = changed(Path::new(path)).into_iter().collect();
     let mut page = Page::new(&shown_path(path), tone, word, &sentences, &changed);
     figures(&mut page, &file);
@@ -50,7 +50,7 @@ pub fn report(subject: Subject<'_>, rules: Rules) -> Result<Report, Failure> {
     let (alive, failed) = (file.state.len(), file.state.failed_len());
     let summary = vec![
         format!("{}: {verdict}; {alive} alive, {failed} failed", shown_path(path)),
-        format!("if this agent starts now: {}", file.outlook.sentence()),
+        format!("if this agent starts now: {}", file.startup.sentence()),
     ];
     Ok(Report { page: page.finish(), summary })
 }
@@ -91,7 +91,7 @@ fn figures(page: &mut Page, file: &Timeline) {
     page.figures(&[
         figure(number(state.len() as u64), "nodes alive"),
         figure(number(state.failed_len() as u64), "failed nodes, contacted last"),
-        figure(number(file.outlook.candidates()), "candidates at the next start"),
+        figure(number(file.startup.candidates()), "candidates at the next start"),
         figure(number(report.findings_total), "findings"),
         figure(size(report.bytes), &format!("of which {share} % live")),
         figure(number(clocks.clock.0), "clock"),

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use maud::{Render, html};
-use serfsnap_analysis::diagnosis::trouble::Trouble;
+use serfsnap_analysis::diagnosis::fault::Fault;
 use serfsnap_analysis::fleet::{
     Comparison, Connectivity, Fleet, advice, gaps, headline, not_checked, revive_command, sentence,
     verdict,
@@ -12,20 +12,20 @@ use serfsnap_files::output::escape::{shown, shown_name, shown_path};
 use serfsnap_files::shell::Sentence;
 
 use crate::html::{self, key, name, names, number, time};
-use crate::page::{Page, Report, Tone, changed, trouble};
+use crate::page::{Page, Report, Tone, changed, fault};
 use crate::tables::{Cell, MAX_LISTED, Rows, more, small};
 use crate::{graph, matrix, order};
 
 pub fn report(fleet: &Fleet) -> Report {
     let tone = match fleet.verdict() {
-        Connectivity::Whole if fleet.troubles().next().is_some() => Tone::Bad,
+        Connectivity::Whole if fleet.faults().next().is_some() => Tone::Bad,
         Connectivity::Whole if gaps(fleet).is_empty() => Tone::Good,
         Connectivity::Whole | Connectivity::Order => Tone::Notable,
         Connectivity::Split => Tone::Bad,
     };
     let word = verdict(fleet);
     let title = headline(fleet);
-    let troubles = || fleet.troubles().take(MAX_LISTED);
+    let faults = || fleet.faults().take(MAX_LISTED);
     let mut said: Vec<Sentence> = Vec::new();
     for comparison in &fleet.pools {
         let of =
@@ -37,8 +37,7 @@ pub fn report(fleet: &Fleet) -> Report {
         |rest: Sentence| Sentence { before: format!("Not checked: {}", rest.before), ..rest };
     // With Raft data beside the files, the page begins with the verdict of `doctor`.
     said.extend(not_checked(fleet).filter(|rest| rest.command.is_none()).map(unchecked));
-    let sentences: Vec<_> =
-        troubles().map(trouble).chain(said.iter().map(html::sentence)).collect();
+    let sentences: Vec<_> = faults().map(fault).chain(said.iter().map(html::sentence)).collect();
     let agents = fleet.pools.iter().flat_map(|pool| &pool.agents);
     let dates: Vec<_> = agents.filter_map(|owner| changed(&owner.path)).collect();
     let mut page = Page::new(&title, tone, word, &sentences, &dates);
@@ -52,7 +51,7 @@ pub fn report(fleet: &Fleet) -> Report {
         pool(&mut page, comparison);
     }
     findings(&mut page, fleet);
-    let first = troubles().next().map_or_else(|| said[0].to_string(), Trouble::sentence);
+    let first = faults().next().map_or_else(|| said[0].to_string(), Fault::sentence);
     Report { page: page.finish(), summary: vec![title, first] }
 }
 

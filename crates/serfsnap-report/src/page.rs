@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use maud::{Markup, PreEscaped, Render, html};
-use serfsnap_analysis::diagnosis::trouble::Trouble;
+use serfsnap_analysis::diagnosis::fault::Fault;
 use serfsnap_files::output::time::{modified, now};
 use snapshot_engine::UnixMillis;
 
@@ -38,8 +38,8 @@ pub(crate) enum Tone {
 }
 
 /// Formats a fault and the command that fixes it.
-pub(crate) fn trouble(trouble: &Trouble) -> Markup {
-    html! { (trouble.text) "." @if let Some(fix) = &trouble.fix { " Fix: " (html::command(fix)) } }
+pub(crate) fn fault(fault: &Fault) -> Markup {
+    html! { (fault.text) "." @if let Some(fix) = &fault.fix { " Fix: " (html::command(fix)) } }
 }
 
 /// Returns when a file was last modified; `None` for a pipe.

@@ -2,9 +2,9 @@
 
 use std::collections::HashMap;
 
-use serfsnap_analysis::diagnosis::outlook::Outlook;
+use serfsnap_analysis::diagnosis::fault::{self, Fault};
 use serfsnap_analysis::diagnosis::owner::Shared;
-use serfsnap_analysis::diagnosis::trouble::{self, Trouble};
+use serfsnap_analysis::diagnosis::startup::Startup;
 use serfsnap_files::failure::Failure;
 use serfsnap_files::hash_seed::random_seed;
 use serfsnap_files::snapshot::blocks::for_each_block;
@@ -22,8 +22,8 @@ use crate::samples::{Histogram, Point, Samples};
 pub(crate) struct Timeline {
     pub state: State,
     pub report: Report,
-    pub outlook: Outlook,
-    pub troubles: Vec<Trouble>,
+    pub startup: Startup,
+    pub faults: Vec<Fault>,
     pub(crate) points: Vec<Point>,
     pub bytes: Bytes,
     /// All nodes that the file has ever named.
@@ -73,16 +73,16 @@ impl Timeline {
         let (state, report) = reader.replay.finish(torn);
         let rejoining = reader.rejoining.map(|replay| replay.finish(torn).0);
         // An approximation: `revive` also finds nodes that were alive before the owner left.
-        let strikes_out = reader.nodes.values().any(|history| history.losses > 0);
+        let has_removed_nodes = reader.nodes.values().any(|history| history.losses > 0);
         let reading =
-            Reading { state, report, rejoining, strikes_out, last_line: None, itself: None };
-        let outlook = Outlook::new(subject, &Shared::default(), rules, &reading);
-        let troubles = trouble::of_file(subject, rules, &reading, &outlook);
+            Reading { state, report, rejoining, has_removed_nodes, last_line: None, itself: None };
+        let startup = Startup::new(subject, &Shared::default(), rules, &reading);
+        let faults = fault::of_file(subject, rules, &reading, &startup);
         let Reading { state, report, .. } = reading;
         let mut bytes = reader.bytes;
         add_live(&mut bytes, &state, &reader.nodes, &reader.last);
         let (points, nodes) = (reader.samples.finish(), reader.nodes);
-        Ok(Self { state, report, outlook, troubles, points, bytes, nodes })
+        Ok(Self { state, report, startup, faults, points, bytes, nodes })
     }
 }
 

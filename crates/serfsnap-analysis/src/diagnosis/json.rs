@@ -5,8 +5,8 @@ use std::borrow::Cow;
 use serde::Serialize;
 use serfsnap_files::output::json;
 
-use crate::diagnosis::outlook::Outlook;
 use crate::diagnosis::owner::Node;
+use crate::diagnosis::startup::Startup;
 
 /// The owner of a file. An unknown owner has no name.
 #[derive(Serialize)]
@@ -20,9 +20,9 @@ pub struct OwnerRow<'a> {
 }
 
 impl<'a> OwnerRow<'a> {
-    pub fn new(outlook: &'a Outlook) -> Self {
-        let owner = &outlook.owner;
-        let known = outlook.knows_owner().then(|| json::text(&owner.name));
+    pub fn new(startup: &'a Startup) -> Self {
+        let owner = &startup.owner;
+        let known = startup.knows_owner().then(|| json::text(&owner.name));
         let (name, name_hex) = known.unzip();
         let addr = owner.own_addr().map(String::from_utf8_lossy);
         Self { name, name_hex: name_hex.flatten(), named_by: owner.by.as_str(), addr }
@@ -48,8 +48,8 @@ struct PeerRow<'a> {
 }
 
 impl<'a> PeersRow<'a> {
-    pub fn new(outlook: &'a Outlook) -> Self {
-        let peers = &outlook.peers;
+    pub fn new(startup: &'a Startup) -> Self {
+        let peers = &startup.peers;
         let text = |bytes: &'a Vec<u8>| String::from_utf8_lossy(bytes);
         let row = |(name, addr): &'a Node| PeerRow { name: text(name), addr: text(addr) };
         Self {

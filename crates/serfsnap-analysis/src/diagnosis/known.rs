@@ -8,8 +8,8 @@ use serfsnap_files::lists::members::MemberList;
 use snapshot_engine::State;
 use snapshot_format::{Addr, Name};
 
-use crate::diagnosis::outlook::Outlook;
 use crate::diagnosis::pool::Pool;
+use crate::diagnosis::startup::Startup;
 use crate::state::node_status::NodeStatus;
 
 const NO_MEMBER: &str = "no alive member, although an agent always lists itself; \
@@ -86,16 +86,16 @@ impl Known {
     /// Returns the members of the segment that a file belongs to.
     ///
     /// That is the segment of its owner. For a server, it is the one of which the file has most clients, then servers.
-    fn of_segment(&self, state: &State, outlook: &Outlook) -> Vec<(&Vec<u8>, &Vec<u8>)> {
+    fn of_segment(&self, state: &State, startup: &Startup) -> Vec<(&Vec<u8>, &Vec<u8>)> {
         let found = |name: &[u8]| Some(NodeStatus::of(state, Name::new(name).ok()?)?.addr());
         let is_held =
             |name: &[u8], addr: &[u8]| found(name).is_some_and(|at| at.as_bytes() == addr);
         let is_client = |name: &[u8]| !self.servers.contains(name);
         let evidence = |(_, members): &(&String, &Addrs)| {
-            let owner = &outlook.owner.name;
+            let owner = &startup.owner.name;
             let held = || members.iter().filter(|(name, addr)| is_held(name, addr));
             let has_owner =
-                outlook.knows_owner() && is_client(owner) && members.contains_key(owner);
+                startup.knows_owner() && is_client(owner) && members.contains_key(owner);
             (has_owner, held().filter(|(name, _)| is_client(name)).count(), held().count())
         };
         // The last of equal segments wins, and that must be the default one.
@@ -112,9 +112,9 @@ impl Known {
     }
 
     /// Explains why this list cannot be compared with a file, if they belong to different pools and share no node.
-    pub fn other_pool(&self, overlap: &Overlap, outlook: &Outlook) -> Option<String> {
+    pub fn other_pool(&self, overlap: &Overlap, startup: &Startup) -> Option<String> {
         let list = Pool::of_addrs(self.all().map(|(_, addr)| addr))?;
-        let file = &outlook.pool;
+        let file = &startup.pool;
         if list == *file || *file == Pool::Serf || overlap.held + overlap.elsewhere > 0 {
             return None;
         }
@@ -144,20 +144,20 @@ impl Known {
         all
     }
 
-    pub fn compare(&self, state: &State, outlook: &Outlook) -> Overlap {
+    pub fn compare(&self, state: &State, startup: &Startup) -> Overlap {
         let (mut held, mut elsewhere, mut owner) = (0, 0, (0, 0));
-        let members = self.of_segment(state, outlook);
+        let members = self.of_segment(state, startup);
         for &(name, addr) in &members {
             let Ok(name) = Name::new(name) else { continue };
             let found = NodeStatus::of(state, name).map(|standing| standing.addr());
             let here = u64::from(found.is_some_and(|found| found.as_bytes() == addr));
             held += here;
             elsewhere += u64::from(found.is_some()) - here;
-            if outlook.is_owner(name) {
+            if startup.is_owner(name) {
                 owner = (1, here);
             }
         }
-        if !outlook.knows_owner() {
+        if !startup.knows_owner() {
             // One of the nodes is probably the agent itself.
             owner = (1, u64::from(held > 0));
         }

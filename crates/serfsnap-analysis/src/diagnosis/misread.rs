@@ -13,11 +13,11 @@ use serfsnap_files::snapshot::rules::{Reader, Rules};
 use serfsnap_files::snapshot::subject::Subject;
 use snapshot_engine::{Mode, State, Verdict};
 
-use crate::diagnosis::outlook::{self, repair_command};
+use crate::diagnosis::fault::{Fault, Kind, in_sentence, windows_line_ends};
 use crate::diagnosis::owner::Shared;
 use crate::diagnosis::peers::{Dial, Dialling};
 use crate::diagnosis::pool::Pool;
-use crate::diagnosis::trouble::{Kind, Trouble, in_sentence, windows_line_ends};
+use crate::diagnosis::startup::{self, repair_command};
 
 /// The beginning of each file that this project writes.
 const FORMAT_LINE: &[u8] = b"#@format:";
@@ -26,7 +26,7 @@ const FORMAT_LINE: &[u8] = b"#@format:";
 pub(crate) struct Misread {
     /// The names of the peers that it cannot dial.
     pub(crate) lost: HashSet<Vec<u8>>,
-    pub(crate) trouble: Trouble,
+    pub(crate) fault: Fault,
 }
 
 /// Reads a file to its end, and finds out whether its agent loses peers.
@@ -83,14 +83,14 @@ fn may_be_misread(
         return is_damaged || has_returns || input.is_utf16() || input.is_raw_utf16();
     }
     // Agents of this project write a format line. But so do the edits, also in the files of Consul and Nomad.
-    is_damaged && (!has_format || outlook::pool(subject, reading).is_some())
+    is_damaged && (!has_format || startup::pool(subject, reading).is_some())
 }
 
 impl Misread {
     /// Compares the addresses that an unmodified agent dials after a repair with those that it dials now.
     fn new(subject: Subject<'_>, shared: &Shared, ours: &Reading, serf: &State) -> Option<Self> {
-        let owner = outlook::owner(subject, shared, ours);
-        let pool = outlook::pool(subject, ours).unwrap_or(Pool::Serf);
+        let owner = startup::owner(subject, shared, ours);
+        let pool = startup::pool(subject, ours).unwrap_or(Pool::Serf);
         let dialling = Dialling::new(Reader::Serf, &owner, &pool);
         // Names do not count: a line that was glued to a torn one has a wrong name, but leads to the right agent.
         let dialled: HashSet<_> = dialling.peers(serf).map(|(_, addr)| addr).collect();
@@ -110,10 +110,10 @@ impl Misread {
                 addr.as_bytes().ends_with(b"\r") && name.as_bytes() != owner.name
             })
             .min();
-        let mut trouble = match with_return {
+        let mut fault = match with_return {
             Some((name, addr)) => windows_line_ends(subject, name.as_bytes(), addr.as_bytes()),
             None if lost.is_empty() => return None,
-            None => Trouble {
+            None => Fault {
                 kind: Kind::Misread,
                 text: format!(
                     "the agent cannot dial {}: Serf, Consul and Nomad cannot read these lines of the damaged file",
@@ -123,8 +123,8 @@ impl Misread {
             },
         };
         if owner.is_known() {
-            trouble.text = format!("{}: {}", shown_name(&owner.name), trouble.text);
+            fault.text = format!("{}: {}", shown_name(&owner.name), fault.text);
         }
-        Some(Self { lost: lost.into_iter().map(<[u8]>::to_vec).collect(), trouble })
+        Some(Self { lost: lost.into_iter().map(<[u8]>::to_vec).collect(), fault })
     }
 }

@@ -23,9 +23,9 @@ use serfsnap_files::snapshot::subject::Subject;
 use snapshot_engine::{Clocks, Report, Verdict};
 use snapshot_format::{Lines, Record};
 
+use crate::diagnosis::fault::Fault;
 use crate::diagnosis::owner::{By, Node, Owner, SharedByPool, Words};
 use crate::diagnosis::pool::Pool;
-use crate::diagnosis::trouble::Trouble;
 use crate::fleet::findings::{Finding, Kind};
 use crate::fleet::nodes::{Ids, Nodes};
 use crate::fleet::paths::Source;
@@ -53,7 +53,7 @@ pub struct Agent {
     /// The nodes that it would contact with `rejoin_after_leave`, if it left and does not have that setting.
     pub rejoining: Option<Ids>,
     /// Whether its log has removed a node.
-    pub(crate) has_lost_peers: bool,
+    pub(crate) has_removed_nodes: bool,
     /// The node that joined last, which may be the agent itself under a new name.
     pub newcomer: Option<Node>,
     /// Its name before it was recreated, if only the other files show that.
@@ -64,7 +64,7 @@ pub struct Agent {
     /// The line of its leave, if it contacts no peers because of it.
     pub left_at: Option<u64>,
     /// The faults that its file shows without a comparison with others.
-    pub(crate) troubles: Vec<Trouble>,
+    pub(crate) faults: Vec<Fault>,
     pub is_regular: bool,
     /// The text of its #@cluster line.
     pub cluster: Option<Box<[u8]>>,
@@ -145,14 +145,14 @@ fn agent(
         dialled: facts.dialled,
         failed: facts.failed,
         rejoining: facts.rejoining,
-        has_lost_peers: facts.has_lost_peers,
+        has_removed_nodes: facts.has_removed_nodes,
         newcomer: owner.newcomer.filter(|_| owner.by == By::Log),
         old_name: None,
         clocks: facts.clocks,
         verdict: facts.report.verdict(),
         image: facts.image,
         left_at: facts.left_at,
-        troubles: facts.troubles,
+        faults: facts.faults,
         is_regular: facts.is_regular,
         cluster: facts.report.identity.cluster,
     })

@@ -7,9 +7,9 @@ use serfsnap_files::shell::Command;
 use serfsnap_files::snapshot::clock::Clock;
 use serfsnap_files::snapshot::rules::Rules;
 
+use crate::diagnosis::fault::Fault;
 use crate::diagnosis::pool::Pool;
 use crate::diagnosis::probe::Answers;
-use crate::diagnosis::trouble::Trouble;
 use crate::fleet::agents::{Agent, clones, complete, shared_addresses};
 use crate::fleet::contacts::{Contacts, contacts, unblocked};
 use crate::fleet::faults::{Evidence, Outlier, Probed, answered_nodes, probed_nodes};
@@ -56,7 +56,7 @@ pub struct Comparison {
     /// Whether several agents advertise one address, so that no join can help.
     pub has_wrong_address: bool,
     /// Faults to fix, regardless of the verdict.
-    pub troubles: Vec<Trouble>,
+    pub faults: Vec<Fault>,
     /// What answers at the addresses of the nodes, if requested.
     pub probed: Option<Vec<Probed>>,
 }
@@ -157,7 +157,7 @@ impl Comparison {
             answered: &answered,
         };
         Self {
-            troubles: evidence.troubles(),
+            faults: evidence.faults(),
             probed,
             clones,
             outliers,

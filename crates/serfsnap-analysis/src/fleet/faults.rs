@@ -9,11 +9,11 @@ use serfsnap_files::shell::Command;
 use serfsnap_files::snapshot::clock::Clock;
 use snapshot_format::Addr;
 
+use crate::diagnosis::fault::{
+    Fault, Kind, in_sentence, last_at, own_address, prune, recorded_last, set_clock,
+};
 use crate::diagnosis::pool::Pool;
 use crate::diagnosis::probe::{self, Answer, Answers};
-use crate::diagnosis::trouble::{
-    Kind, Trouble, in_sentence, last_at, own_address, prune, recorded_last, set_clock,
-};
 use crate::fleet::agents::{Advertised, Agent, Image};
 use crate::fleet::contacts::Reused;
 use crate::fleet::nodes::{Bits, Nodes};
@@ -50,8 +50,8 @@ const MAX_COMMANDS: usize = 20;
 
 impl Evidence<'_> {
     /// Returns all faults, most urgent first.
-    pub(super) fn troubles(&self) -> Vec<Trouble> {
-        let of_files = self.agents.iter().flat_map(|agent| agent.troubles.clone());
+    pub(super) fn faults(&self) -> Vec<Fault> {
+        let of_files = self.agents.iter().flat_map(|agent| agent.faults.clone());
         let clocks = self.outliers.iter().map(|outlier| self.clock(outlier));
         // Several backups of one agent's file are not clones.
         let has_names = |clones: &&Vec<usize>| {
@@ -91,7 +91,7 @@ impl Evidence<'_> {
         self.advertised.iter().any(|advertised| advertised.addr == self.nodes.addr(node))
     }
 
-    fn advertise_address(&self, advertised: &Advertised<'_>) -> Trouble {
+    fn advertise_address(&self, advertised: &Advertised<'_>) -> Fault {
         let setting = match self.pool {
             Pool::Nomad => "serf in the block advertise",
             Pool::Wan => "advertise_addr_wan",
@@ -101,7 +101,7 @@ impl Evidence<'_> {
         let (names, addr) =
             (in_sentence(advertised.nodes.iter().copied()), shown_name(advertised.addr));
         if let Some(successor) = advertised.successor {
-            return Trouble {
+            return Fault {
                 kind: Kind::SameAddress,
                 text: format!(
                     "{names} advertise {addr}, but only {} has peers there: leave out the file of the replaced machine, or, if \
@@ -111,7 +111,7 @@ impl Evidence<'_> {
                 fix: None,
             };
         }
-        Trouble {
+        Fault {
             kind: Kind::AdvertiseAddress,
             text: format!(
                 "the advertise address is wrong: {names} advertise {addr}, so they cannot reach each other; set \
@@ -121,10 +121,10 @@ impl Evidence<'_> {
         }
     }
 
-    fn wrong_key(&self) -> Option<Trouble> {
+    fn wrong_key(&self) -> Option<Fault> {
         let refusing = self.probed.iter().filter(|node| node.answer.has_other_key());
         let names: Vec<_> = refusing.map(|node| node.name.as_slice()).collect();
-        (!names.is_empty()).then(|| Trouble {
+        (!names.is_empty()).then(|| Fault {
             kind: Kind::WrongKey,
             text: format!(
                 "no key fits at {}: agents with this keyring cannot gossip there; give all agents the same keyring, or \
@@ -136,7 +136,7 @@ impl Evidence<'_> {
     }
 
     /// Reports agents that know other names at their own address, such as their old names.
-    fn own_addresses(&self) -> impl Iterator<Item = Trouble> {
+    fn own_addresses(&self) -> impl Iterator<Item = Fault> {
         self.aliases.chunk_by(|one, other| one.0 == other.0).filter_map(|aliases| {
             let agent = &self.agents[aliases[0].0];
             let numbers = aliases.iter().map(|(_, node)| *node);
@@ -148,10 +148,10 @@ impl Evidence<'_> {
         })
     }
 
-    fn clock(&self, outlier: &Outlier) -> Trouble {
+    fn clock(&self, outlier: &Outlier) -> Fault {
         let agent = &self.agents[outlier.agent];
         let (name, Outlier { clock, time, median, .. }) = (shown_name(&agent.name), *outlier);
-        Trouble {
+        Fault {
             kind: Kind::PoisonedClock,
             text: format!(
                 "{name}: {clock} {time} is far ahead of the median {median}, so this agent ignores new events"
@@ -160,7 +160,7 @@ impl Evidence<'_> {
         }
     }
 
-    fn clone_of_disk(&self, clones: &[usize]) -> Trouble {
+    fn clone_of_disk(&self, clones: &[usize]) -> Fault {
         let is_original = |agent: &&Agent| {
             agent.image.as_ref().and_then(Image::first_node) == Some(agent.node.as_slice())
         };
@@ -183,7 +183,7 @@ impl Evidence<'_> {
             [original] => shown_name(&original.name),
             _ => "one disk image".to_owned(),
         };
-        Trouble {
+        Fault {
             kind: Kind::Clones,
             text: format!(
                 "{names} {are} of {of}: their files begin with the same lines; stop {each} clone, remove its copied \
@@ -194,7 +194,7 @@ impl Evidence<'_> {
     }
 
     /// Reports a node whose address now belongs to another agent.
-    fn replaced(&self, node: usize, now: &[u8], known_by: &[usize], is_foreign: bool) -> Trouble {
+    fn replaced(&self, node: usize, now: &[u8], known_by: &[usize], is_foreign: bool) -> Fault {
         let old = self.nodes.name(node);
         let who = in_sentence(known_by.iter().map(|at| self.agents[*at].name.as_slice()));
         let know = if known_by.len() == 1 { "knows" } else { "know" };
@@ -203,7 +203,7 @@ impl Evidence<'_> {
             if is_foreign { ", possibly of another cluster: do not join them" } else { "" };
         let commands =
             known_by.iter().map(|at| prune(self.agents[*at].subject(), [old].into_iter()));
-        Trouble {
+        Fault {
             kind: Kind::ForeignAddress,
             text: format!(
                 "{who} {know} {} at {addr}, but the agent there is {now} now{foreign}",
@@ -214,7 +214,7 @@ impl Evidence<'_> {
     }
 
     /// Returns nodes that share an address, if neither a file nor an answer shows which agent has it.
-    fn same_addresses(&self) -> Vec<Trouble> {
+    fn same_addresses(&self) -> Vec<Fault> {
         let has_file: HashSet<&[u8]> =
             self.agents.iter().filter_map(|agent| agent.addr.as_deref()).collect();
         let mut present = Bits::new(self.nodes.len());
@@ -236,7 +236,7 @@ impl Evidence<'_> {
             .collect()
     }
 
-    fn same_address(&self, addr: &[u8], numbers: &[usize]) -> Trouble {
+    fn same_address(&self, addr: &[u8], numbers: &[usize]) -> Fault {
         let mut names: Vec<_> = numbers.iter().map(|number| self.nodes.name(*number)).collect();
         names.sort_unstable();
         let holds_all = |agent: &&Agent| agent.alive.common(numbers).len() == numbers.len();
@@ -249,7 +249,7 @@ impl Evidence<'_> {
             .transpose();
         let last = last.as_ref().map(|last| last.as_ref()?.get(addr).map(Vec::as_slice));
         let who = recorded_last(last);
-        Trouble {
+        Fault {
             kind: Kind::SameAddress,
             text: format!(
                 "{} have the same address {}{who}",

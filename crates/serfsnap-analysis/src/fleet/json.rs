@@ -9,7 +9,7 @@ use serfsnap_files::shell::Command;
 use serfsnap_files::snapshot::clock::Clock;
 use snapshot_format::{Addr, Name};
 
-use crate::diagnosis::trouble::Trouble;
+use crate::diagnosis::fault::Fault;
 use crate::fleet::comparison::Comparison;
 use crate::fleet::faults::{Outlier, Probed};
 use crate::fleet::pools::Step;
@@ -40,7 +40,8 @@ struct Object<'a> {
     agents: Vec<Owner<'a>>,
     skipped: u64,
     other_files: u64,
-    troubles: Vec<&'a Trouble>,
+    #[serde(rename = "troubles")]
+    faults: Vec<&'a Fault>,
     #[serde(skip_serializing_if = "Option::is_none")]
     probed: Option<Vec<json::Node<'a>>>,
 }
@@ -164,7 +165,7 @@ fn all(fleet: &Fleet) -> Object<'_> {
         all.islands_in_random_order += next.islands_in_random_order;
         all.nodes_without_file += next.nodes_without_file;
         all.agents.extend(next.agents);
-        all.troubles.extend(next.troubles);
+        all.faults.extend(next.faults);
         all.probed = all.probed.into_iter().chain(next.probed).reduce(|mut all, next| {
             all.extend(next);
             all
@@ -215,7 +216,7 @@ fn object(comparison: &Comparison) -> Object<'_> {
         agents: (0..comparison.agents.len()).map(|agent| owner(comparison, agent)).collect(),
         skipped: 0,
         other_files: 0,
-        troubles: comparison.troubles.iter().collect(),
+        faults: comparison.faults.iter().collect(),
         probed: comparison.probed.as_ref().map(|all| all.iter().filter_map(probed).collect()),
     }
 }

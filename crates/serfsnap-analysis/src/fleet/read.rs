@@ -19,10 +19,10 @@ use serfsnap_files::snapshot::rules::{Reader, Rules};
 use serfsnap_files::snapshot::subject::Subject;
 use snapshot_engine::{Clocks, Report};
 
+use crate::diagnosis::fault::{self, Fault};
 use crate::diagnosis::owner::{Owner, Shared, SharedByPool};
 use crate::diagnosis::pool::Pool;
-use crate::diagnosis::trouble::{self, Trouble};
-use crate::diagnosis::{misread, outlook};
+use crate::diagnosis::{misread, startup};
 use crate::fleet::agents::{HEAD, Image};
 use crate::fleet::nodes::{Ids, NodeInterner, Nodes};
 use crate::fleet::paths::Source;
@@ -50,13 +50,13 @@ pub(crate) struct Facts {
     /// The alive nodes with `rejoin_after_leave`, if the agent left and does not have that setting.
     pub rejoining: Option<Ids>,
     /// Whether the log has removed a node.
-    pub(crate) has_lost_peers: bool,
+    pub(crate) has_removed_nodes: bool,
     pub clocks: Clocks,
     pub report: Report,
     /// The line of its leave, if the agent does not rejoin afterwards.
     pub left_at: Option<u64>,
     pub image: Option<Image>,
-    pub(crate) troubles: Vec<Trouble>,
+    pub(crate) faults: Vec<Fault>,
     /// Whether the file can be read again.
     pub is_regular: bool,
 }
@@ -147,7 +147,7 @@ fn read_one(
         )));
     }
 
-    let owner = outlook::owner(subject, shared, &reading);
+    let owner = startup::owner(subject, shared, &reading);
     check_memory_for_nodes(source.path.as_os_str(), state.len(), ROW_BYTES)?;
     // An unmodified agent knows no failed nodes.
     let has_failed = with_failed && misread.is_none();
@@ -158,18 +158,18 @@ fn read_one(
     let left_at = report.left_at.filter(|_| report.left && !rules.rejoins());
     Ok(Some(Facts {
         image: Image::new(&head, &owner),
-        troubles: trouble::poisoned(subject, rules, &reading)
+        faults: fault::poisoned(subject, rules, &reading)
             .into_iter()
-            .chain(misread.map(|misread| misread.trouble))
+            .chain(misread.map(|misread| misread.fault))
             .collect(),
         owner,
-        pool: outlook::pool(subject, &reading),
+        pool: startup::pool(subject, &reading),
         alive: interner.alive(state),
         dialled,
         failed: if has_failed { interner.failed(state) } else { Ids::new(Vec::new()) },
         clocks: state.clocks(),
         rejoining: left_at.map(|_| interner.alive(rejoining.as_ref().unwrap_or(state))),
-        has_lost_peers: reading.strikes_out,
+        has_removed_nodes: reading.has_removed_nodes,
         left_at,
         is_regular: input.is_regular(),
         report: reading.report,

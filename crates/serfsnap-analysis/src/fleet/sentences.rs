@@ -14,9 +14,9 @@ pub const MAX_NAMES: usize = 4;
 
 /// Returns the verdict with the number of faults, files and nodes.
 pub fn headline(fleet: &Fleet) -> String {
-    let troubles = fleet.troubles().count() as u64;
+    let faults = fleet.faults().count() as u64;
     let faults =
-        if troubles > 0 { format!(", {} to fix", count(troubles, "fault")) } else { String::new() };
+        if faults > 0 { format!(", {} to fix", count(faults, "fault")) } else { String::new() };
     let verdict = [vec![verdict(fleet).to_owned()], gaps(fleet)].concat().join(", ");
     let (files, nodes) = (count(fleet.files() as u64, "file"), count(fleet.nodes(), "node"));
     let pools = fleet.pools.len() as u64;
@@ -43,8 +43,7 @@ pub fn gaps(fleet: &Fleet) -> Vec<String> {
     if fleet.is_partial() {
         gaps.push(format!("{} left out", count(fleet.left_out() as u64, "file")));
     }
-    let is_deserted =
-        |comparison: &Comparison| matches!(&comparison.agents[..], [only] if only.has_lost_peers);
+    let is_deserted = |comparison: &Comparison| matches!(&comparison.agents[..], [only] if only.has_removed_nodes);
     match fleet.pools.iter().map(|comparison| comparison.without_file).sum() {
         0 if fleet.pools.iter().any(is_deserted) => {
             gaps.push("former peers have no file".to_owned());
@@ -117,7 +116,7 @@ pub fn advice(comparison: &Comparison) -> Vec<Sentence> {
         ];
     }
     let mut lines = Vec::new();
-    let has_edit = comparison.troubles.iter().any(|trouble| trouble.fix.is_some());
+    let has_edit = comparison.faults.iter().any(|fault| fault.fix.is_some());
     if has_edit && comparison.hints.iter().any(|hint| revive_command(comparison, hint).is_some()) {
         lines.push(
         "If a file needs several commands, run revive first: any other edit removes the older lines that it needs."

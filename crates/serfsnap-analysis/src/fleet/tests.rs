@@ -252,8 +252,8 @@ fn hints_have_the_flag_that_revive_needs() {
 fn a_file_that_cannot_be_read_again_is_reported() {
     let a = "alive: a 10.0.0.1:1\nalive: b 10.0.0.2:1\nnot-alive: b\nalive: x 10.0.0.9:1\nalive: y 10.0.0.9:1\n";
     let files = Files::new(&[("a.snap", a), B]);
-    let Comparison { pool, mut agents, assumptions, hints, troubles, .. } = files.read("");
-    assert!(hints[0].revive.is_some() && troubles[0].fix.is_some());
+    let Comparison { pool, mut agents, assumptions, hints, faults, .. } = files.read("");
+    assert!(hints[0].revive.is_some() && faults[0].fix.is_some());
     // The same agents and nodes are compared again, after the first file has vanished.
     let interner = NodeInterner::default();
     for (owner, text) in agents.iter_mut().zip(["a 1,x 9,y 9", "a 1,b 2"]) {
@@ -264,8 +264,8 @@ fn a_file_that_cannot_be_read_again_is_reported() {
     }
     fs::remove_file(&agents[0].path).unwrap();
     let again = Comparison::new(pool, agents, &interner.finish(), assumptions, Vec::new(), None);
-    assert_eq!((again.hints[0].revive, &again.troubles[0].fix), (None, &None));
-    for text in [&again.findings[0].text.to_string(), &again.troubles[0].text] {
+    assert_eq!((again.hints[0].revive, &again.faults[0].fix), (None, &None));
+    for text in [&again.findings[0].text.to_string(), &again.faults[0].text] {
         assert!(text.contains("a.snap: there is no such file"), "{text}");
     }
 }

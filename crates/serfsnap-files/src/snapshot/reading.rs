@@ -18,7 +18,7 @@ pub struct Reading {
     /// The state for an agent with `rejoin_after_leave`, if it differs.
     pub rejoining: Option<State>,
     /// Whether a line removes a node after the owner's last leave, so that older lines may still have it.
-    pub strikes_out: bool,
+    pub has_removed_nodes: bool,
     /// The last line, if it has no newline but is complete.
     pub last_line: Option<Vec<u8>>,
     /// The owner that the log of a pipe shows; a file can be read again for it.
@@ -67,7 +67,7 @@ struct ReadingReader {
     rejoins: bool,
     /// A copy from before the first `leave`, which skips every leave.
     rejoining: Option<Replay>,
-    strikes_out: bool,
+    has_removed_nodes: bool,
     /// The first lines of a pipe.
     head: Option<Vec<u8>>,
 }
@@ -76,7 +76,7 @@ impl ReadingReader {
     fn new(rules: Rules, input: &Input) -> Self {
         let replay = Replay::new(rules.reader.mode(), &rules.policy(), random_seed());
         let head = (!input.is_regular()).then(Vec::new);
-        Self { replay, rejoins: rules.rejoins(), rejoining: None, strikes_out: false, head }
+        Self { replay, rejoins: rules.rejoins(), rejoining: None, has_removed_nodes: false, head }
     }
 
     fn block(&mut self, block: Block<'_>) {
@@ -94,7 +94,7 @@ impl ReadingReader {
             }
         });
         let after = |number| block.lines.clone().filter(move |line| line.number > number);
-        self.strikes_out = self.strikes_out && left_at == 0
+        self.has_removed_nodes = self.has_removed_nodes && left_at == 0
             || after(left_at).any(|line| line.bytes.starts_with(b"not-alive: "));
         let Some(rejoining) = &mut self.rejoining else { return };
         if left_at == 0 {
@@ -112,7 +112,14 @@ impl ReadingReader {
         let known = rejoining.as_ref().unwrap_or(&state);
         let torn = decoder.torn();
         let last_line = torn.and_then(|torn| last_line::whole(torn.bytes, known, &report));
-        Reading { state, report, rejoining, strikes_out: self.strikes_out, last_line, itself }
+        Reading {
+            state,
+            report,
+            rejoining,
+            has_removed_nodes: self.has_removed_nodes,
+            last_line,
+            itself,
+        }
     }
 }
 

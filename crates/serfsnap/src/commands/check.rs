@@ -12,9 +12,9 @@ use std::time::Duration;
 
 pub(crate) use self::args::Args;
 use serfsnap_analysis::diagnosis::known::Known;
-use serfsnap_analysis::diagnosis::outlook::Outlook;
 use serfsnap_analysis::diagnosis::owner::{Shared, SharedByPool};
 use serfsnap_analysis::diagnosis::pool::Pool;
+use serfsnap_analysis::diagnosis::startup::Startup;
 use serfsnap_files::failure::{Failure, Outcome};
 use serfsnap_files::locate::{self, Located};
 use serfsnap_files::output::escape::shown_path;
@@ -109,10 +109,10 @@ impl Look<'_> {
         let mut input = Input::open(subject.path(), args.rules.reader)?;
         let reading = Reading::new(&mut input, args.rules)?;
         let Reading { state, report, .. } = &reading;
-        let outlook = Outlook::new(subject, shared, args.rules, &reading);
-        let held = known.map(|known| known.compare(state, &outlook));
+        let startup = Startup::new(subject, shared, args.rules, &reading);
+        let held = known.map(|known| known.compare(state, &startup));
         if let (Some(known), Some(held)) = (known, &held)
-            && let Some(why) = known.other_pool(held, &outlook)
+            && let Some(why) = known.other_pool(held, &startup)
         {
             return Err(Failure::told(format!("{}: {why}", shown_path(subject.path()))));
         }
@@ -125,8 +125,8 @@ impl Look<'_> {
             bytes: report.bytes,
             clocks: state.clocks(),
             held,
-            reasons: reasons::reasons(self.subject, args, known, &reading, &outlook, held.as_ref()),
-            outlook,
+            reasons: reasons::reasons(self.subject, args, known, &reading, &startup, held.as_ref()),
+            startup,
         };
         Ok((checked, input.is_regular()))
     }

@@ -8,9 +8,9 @@ use std::path::PathBuf;
 
 use clap::ValueEnum;
 use serde::Serialize;
-use serfsnap_analysis::diagnosis::outlook::Outlook;
 use serfsnap_analysis::diagnosis::owner::Shared;
 use serfsnap_analysis::diagnosis::peers::Dialling;
+use serfsnap_analysis::diagnosis::startup::Startup;
 use serfsnap_analysis::state::content::sorted;
 use serfsnap_analysis::state::node_status::NodeStatus;
 use serfsnap_files::address::host_and_port;
@@ -86,18 +86,18 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let subject = Subject { path: &path, ..subject };
     let mut input = Input::open(subject.path(), args.rules.reader)?;
     let reading = Reading::new(&mut input, args.rules)?;
-    let outlook = Outlook::new(subject, &Shared::default(), args.rules, &reading);
+    let startup = Startup::new(subject, &Shared::default(), args.rules, &reading);
     if matches!(args.to, Form::RetryJoin) {
         check_memory_for_nodes(subject.path(), reading.state.len(), ROW_BYTES)?;
     }
-    let dialling = Dialling::new(args.rules.reader, &outlook.owner, &outlook.pool);
+    let dialling = Dialling::new(args.rules.reader, &startup.owner, &startup.pool);
     let state = &reading.state;
     destination.write(|mut out| match args.to {
         Form::Jsonl => nodes(state).try_for_each(|(name, status)| {
             json::line(&mut out, &Object::new(name, status, &dialling))
         }),
         Form::Csv => csv(out, state, &dialling),
-        Form::RetryJoin => join::write(out, subject, state, &outlook, dialling),
+        Form::RetryJoin => join::write(out, subject, state, &startup, dialling),
     })?;
     Ok(0)
 }

@@ -80,5 +80,5 @@ fn exit_code(fleet: &Fleet) -> u8 {
     if fleet.is_partial() {
         return CODE;
     }
-    u8::from(fleet.verdict() != Connectivity::Whole || fleet.troubles().next().is_some())
+    u8::from(fleet.verdict() != Connectivity::Whole || fleet.faults().next().is_some())
 }

@@ -11,12 +11,12 @@ use std::thread;
 use agent_client::gossip::Client;
 use serde::Serialize;
 use serde::ser::Serializer;
+use serfsnap_analysis::diagnosis::fault::{self, Fault};
 use serfsnap_analysis::diagnosis::json::{OwnerRow, PeersRow};
-use serfsnap_analysis::diagnosis::outlook::Outlook;
 use serfsnap_analysis::diagnosis::owner::Shared;
 use serfsnap_analysis::diagnosis::peers::Dialling;
 use serfsnap_analysis::diagnosis::probe::{self, Answer, Answers};
-use serfsnap_analysis::diagnosis::trouble::{self, Trouble};
+use serfsnap_analysis::diagnosis::startup::Startup;
 use serfsnap_analysis::state::content::{live_bytes, sorted};
 use serfsnap_files::failure::{Failure, Outcome};
 use serfsnap_files::limits::allows_threads;
@@ -91,10 +91,10 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let diagnose = || Diagnosis::new(subject, rules, &reading, client.as_ref());
     let mut out = Out::new();
     if let Some(other_mode) = &other_mode {
-        let Diagnosis { outlook, answers, troubles } = &diagnose();
+        let Diagnosis { startup, answers, faults } = &diagnose();
         let (reading, answers) = (&reading, answers.as_ref());
-        Page { subject, rules, reading, other_mode, answers, troubles }
-            .print(&mut out, outlook)
+        Page { subject, rules, reading, other_mode, answers, faults }
+            .print(&mut out, startup)
             .map_err(Failure::output)?;
     } else {
         thread::scope(|scope| {
@@ -117,25 +117,25 @@ pub(crate) fn run(args: &Args) -> Outcome {
 
 /// What a file means for its agent.
 struct Diagnosis {
-    outlook: Outlook,
+    startup: Startup,
     answers: Option<Answers>,
-    troubles: Vec<Trouble>,
+    faults: Vec<Fault>,
 }
 
 impl Diagnosis {
     fn new(subject: Subject<'_>, rules: Rules, reading: &Reading, client: Option<&Client>) -> Self {
-        let outlook = Outlook::new(subject, &Shared::default(), rules, reading);
-        let answers = client.map(|client| probe(client, &reading.state, &outlook, rules));
+        let startup = Startup::new(subject, &Shared::default(), rules, reading);
+        let answers = client.map(|client| probe(client, &reading.state, &startup, rules));
         let none = Answers::default();
         let known = answers.as_ref().unwrap_or(&none);
-        let troubles = trouble::of_probed_file(subject, rules, reading, &outlook, known);
-        Self { outlook, answers, troubles }
+        let faults = fault::of_probed_file(subject, rules, reading, &startup, known);
+        Self { startup, answers, faults }
     }
 }
 
 /// Asks at the address of each peer that the owner would contact.
-fn probe(client: &Client, state: &State, outlook: &Outlook, rules: Rules) -> Answers {
-    let dialling = Dialling::new(rules.reader, &outlook.owner, &outlook.pool);
+fn probe(client: &Client, state: &State, startup: &Startup, rules: Rules) -> Answers {
+    let dialling = Dialling::new(rules.reader, &startup.owner, &startup.pool);
     let nodes = state.alive().chain(state.failed().map(|(name, addr, _)| (name, addr)));
     let peers = nodes.filter(|(name, addr)| dialling.is_peer(*name, *addr));
     probe::probe(client, peers.map(|(_, addr)| addr))
@@ -194,7 +194,8 @@ struct Conclusion<'a> {
     owner: OwnerRow<'a>,
     pool: String,
     peers: PeersRow<'a>,
-    troubles: &'a [Trouble],
+    #[serde(rename = "troubles")]
+    faults: &'a [Fault],
 }
 
 fn inspection<'a>(
@@ -244,16 +245,16 @@ fn conclusion<'a, S: Serializer>(
     &(reading, diagnosis): &(&'a Reading, &'a dyn Fn() -> &'a Diagnosis),
     serializer: S,
 ) -> Result<S::Ok, S::Error> {
-    let (report, Diagnosis { outlook, troubles, .. }) = (&reading.report, diagnosis());
+    let (report, Diagnosis { startup, faults, .. }) = (&reading.report, diagnosis());
     let conclusion = Conclusion {
-        candidates: outlook.candidates(),
+        candidates: startup.candidates(),
         findings: &report.findings,
         findings_total: report.findings_total,
         last_line: reading.last_line.as_deref().map(quoted),
-        owner: OwnerRow::new(outlook),
-        pool: outlook.pool.as_json(),
-        peers: PeersRow::new(outlook),
-        troubles,
+        owner: OwnerRow::new(startup),
+        pool: startup.pool.as_json(),
+        peers: PeersRow::new(startup),
+        faults,
     };
     conclusion.serialize(serializer)
 }

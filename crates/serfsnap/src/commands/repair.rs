@@ -1,6 +1,6 @@
 //! `repair`: salvages the contents of a damaged file.
 
-use serfsnap_analysis::diagnosis::outlook::verdict;
+use serfsnap_analysis::diagnosis::startup::verdict;
 use serfsnap_files::failure::Outcome;
 use snapshot_engine::{Report, Verdict};
 

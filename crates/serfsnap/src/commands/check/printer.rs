@@ -94,9 +94,9 @@ impl Printer {
                 };
                 write!(self.out, "{word} {}: {verdict}; ", shown_path(subject.path()))?;
                 checked.reasons.iter().try_for_each(|why| write!(self.out, "{why}; "))?;
-                let outlook = &checked.outlook;
-                write!(self.out, "{}", outlook.sentence_with_peers())?;
-                write!(self.out, "; owner {}", outlook.whose(subject))?;
+                let startup = &checked.startup;
+                write!(self.out, "{}", startup.sentence_with_peers())?;
+                write!(self.out, "; owner {}", startup.whose(subject))?;
                 if let Some(doctor) = doctor(subject) {
                     write!(self.out, "; this judges gossip only, for Raft run `{doctor}`")?;
                 }
@@ -140,7 +140,8 @@ struct Row<'a> {
     failed: Option<u64>,
     candidates: Option<u64>,
     findings_total: Option<u64>,
-    outlook: Option<String>,
+    #[serde(rename = "outlook")]
+    startup: Option<String>,
     reasons: &'a [String],
     #[serde(skip_serializing_if = "Option::is_none")]
     members: Option<Members>,
@@ -174,18 +175,18 @@ fn row<'a>(subject: Subject<'a>, result: &'a Result<Checked, Failure>) -> Row<'a
         bytes: checked.map(|checked| checked.bytes),
         alive: checked.map(|checked| checked.alive),
         failed: checked.map(|checked| checked.failed),
-        candidates: checked.map(|checked| checked.outlook.candidates()),
+        candidates: checked.map(|checked| checked.startup.candidates()),
         findings_total: checked.map(|checked| checked.findings_total),
-        outlook: checked.map(|checked| checked.outlook.sentence()),
+        startup: checked.map(|checked| checked.startup.sentence()),
         reasons: checked.map_or(&[], |checked| &checked.reasons),
         members: checked.and_then(|checked| checked.held).map(|held| {
             let Overlap { known, held, elsewhere, unknown, .. } = held;
             Members { known, held, elsewhere, unknown }
         }),
         error: result.as_ref().err().map(ToString::to_string),
-        owner: checked.map(|checked| OwnerRow::new(&checked.outlook)),
-        pool: checked.map(|checked| checked.outlook.pool.as_json()),
-        peers: checked.map(|checked| PeersRow::new(&checked.outlook)),
+        owner: checked.map(|checked| OwnerRow::new(&checked.startup)),
+        pool: checked.map(|checked| checked.startup.pool.as_json()),
+        peers: checked.map(|checked| PeersRow::new(&checked.startup)),
         doctor: doctor(subject),
     }
 }

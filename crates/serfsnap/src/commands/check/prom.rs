@@ -45,7 +45,7 @@ impl Exposition {
             add("nodes", help, Some(("status", status)), nodes);
         }
         let help = "Nodes that the agent would try to contact if it started now.";
-        add("candidates", help, None, of.outlook.candidates());
+        add("candidates", help, None, of.startup.candidates());
         add("findings", "Damaged or unusual places in the snapshot.", None, of.findings_total);
         let help =
             "Whether the end of the snapshot is unfinished, as in a live file or after a crash.";

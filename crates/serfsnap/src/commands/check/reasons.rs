@@ -1,8 +1,8 @@
 //! Lists why an operator should act on a file, most urgent first.
 
+use serfsnap_analysis::diagnosis::fault::{self, Fault};
 use serfsnap_analysis::diagnosis::known::{Known, Overlap};
-use serfsnap_analysis::diagnosis::outlook::{Outlook, repair_command};
-use serfsnap_analysis::diagnosis::trouble::{self, Trouble};
+use serfsnap_analysis::diagnosis::startup::{Startup, repair_command};
 use serfsnap_files::address::is_mistyped_ip;
 use serfsnap_files::output::escape::{count, shown_name};
 use serfsnap_files::snapshot::reading::Reading;
@@ -16,22 +16,22 @@ pub(super) fn reasons(
     args: &Args,
     known: Option<&Known>,
     reading: &Reading,
-    outlook: &Outlook,
+    startup: &Startup,
     held: Option<&Overlap>,
 ) -> Vec<String> {
-    let troubles = trouble::of_file(subject, args.rules, reading, outlook);
+    let faults = fault::of_file(subject, args.rules, reading, startup);
     let replaced = known.map(|known| known.replaced(&reading.state)).unwrap_or_default();
-    let replaced = trouble::replaced(subject, &replaced);
-    let mut reasons: Vec<_> = troubles.iter().chain(&replaced).map(Trouble::sentence).collect();
+    let replaced = fault::replaced(subject, &replaced);
+    let mut reasons: Vec<_> = faults.iter().chain(&replaced).map(Fault::sentence).collect();
     let has_others = held.is_some_and(|held| held.known > 1);
-    let way_out = if !has_others && never_had_peer(reading, outlook) {
+    let way_out = if !has_others && never_had_peer(reading, startup) {
         "; the log never had a peer: for a cluster of one, use --min-peers 0"
     } else {
         ""
     };
-    reasons.extend(isolation(outlook, args.min_peers).map(|why| why + way_out));
+    reasons.extend(isolation(startup, args.min_peers).map(|why| why + way_out));
     reasons.extend(held.and_then(|held| held.reason(args.min_share)));
-    if outlook.peers.unreachable > 0
+    if startup.peers.unreachable > 0
         && let Some((name, addr)) =
             reading.state.alive().find(|(_, addr)| is_mistyped_ip(addr.as_bytes()))
     {
@@ -61,16 +61,19 @@ pub(super) fn reasons(
 }
 
 /// Returns whether the log is intact and has only the agent itself, under its current or an old name.
-fn never_had_peer(reading: &Reading, outlook: &Outlook) -> bool {
-    let Reading { report, strikes_out, .. } = reading;
+fn never_had_peer(reading: &Reading, startup: &Startup) -> bool {
+    let Reading { report, has_removed_nodes, .. } = reading;
     let is_alone =
-        outlook.owner.addr.is_some() && outlook.candidates() + outlook.peers.unreachable == 0;
-    is_alone && !strikes_out && report.left_at.is_none() && report.verdict() != Verdict::Damaged
+        startup.owner.addr.is_some() && startup.candidates() + startup.peers.unreachable == 0;
+    is_alone
+        && !has_removed_nodes
+        && report.left_at.is_none()
+        && report.verdict() != Verdict::Damaged
 }
 
 /// Reports too few peers, or possibly too few if the owner is unknown.
-fn isolation(outlook: &Outlook, min_peers: u64) -> Option<String> {
-    let (certain, candidates) = (outlook.certain(), outlook.candidates());
+fn isolation(startup: &Startup, min_peers: u64) -> Option<String> {
+    let (certain, candidates) = (startup.certain(), startup.candidates());
     if certain >= min_peers {
         return None;
     }

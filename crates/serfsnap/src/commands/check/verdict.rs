@@ -1,7 +1,7 @@
 //! The result of checking a file, and its exit code.
 
 use serfsnap_analysis::diagnosis::known::Overlap;
-use serfsnap_analysis::diagnosis::outlook::Outlook;
+use serfsnap_analysis::diagnosis::startup::Startup;
 use serfsnap_files::failure::{CODE, Failure};
 use snapshot_engine::{Clocks, Verdict};
 
@@ -10,7 +10,7 @@ pub(crate) struct Checked {
     pub(crate) verdict: Verdict,
     pub(crate) alive: u64,
     pub(crate) failed: u64,
-    pub(crate) outlook: Outlook,
+    pub(crate) startup: Startup,
     /// Whether the last line is incomplete. Complete lines without a seal do not count.
     pub(crate) torn: bool,
     pub(crate) findings_total: u64,

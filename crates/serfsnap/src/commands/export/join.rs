@@ -4,9 +4,9 @@ use std::collections::HashSet;
 use std::io::{self, Write};
 
 use serde_json::json;
-use serfsnap_analysis::diagnosis::outlook::Outlook;
 use serfsnap_analysis::diagnosis::peers::Dialling;
 use serfsnap_analysis::diagnosis::pool::Pool;
+use serfsnap_analysis::diagnosis::startup::Startup;
 use serfsnap_files::output::escape::count;
 use serfsnap_files::output::stdio::complain;
 use serfsnap_files::snapshot::subject::Subject;
@@ -21,7 +21,7 @@ pub(super) fn write(
     out: &mut dyn Write,
     subject: Subject<'_>,
     state: &State,
-    outlook: &Outlook,
+    startup: &Startup,
     dialling: Dialling<'_>,
 ) -> io::Result<()> {
     let mut seen = HashSet::new();
@@ -30,18 +30,18 @@ pub(super) fn write(
     if peers.is_empty() {
         complain(&"the list is empty: the file has no peer that can be dialled");
     }
-    let whose = outlook.whose(subject);
-    if outlook.knows_owner() {
+    let whose = startup.whose(subject);
+    if startup.knows_owner() {
         complain(&format_args!("owner {whose}; {}", count(peers.len() as u64, "peer")));
     } else {
         complain(&format_args!(
             "owner {whose}: its own address may be in this list, and an agent that joins itself stops trying"
         ));
     }
-    if outlook.pool == Pool::Nomad {
+    if startup.pool == Pool::Nomad {
         complain(&NOMAD_CONFLICT);
     }
-    let fragment = match outlook.pool {
+    let fragment = match startup.pool {
         Pool::Wan => json!({ "retry_join_wan": peers }),
         Pool::Nomad => json!({ "server": { "server_join": { "retry_join": peers } } }),
         _ => json!({ "retry_join": peers }),
@@ -78,10 +78,10 @@ mod tests {
         let mut input = Input::open(real.as_os_str(), rules.reader).unwrap();
         let reading = Reading::new(&mut input, rules).unwrap();
         let subject = Subject::new(OsStr::new(path));
-        let outlook = Outlook::new(subject, &Shared::default(), rules, &reading);
-        let dialling = Dialling::new(rules.reader, &outlook.owner, &outlook.pool);
+        let startup = Startup::new(subject, &Shared::default(), rules, &reading);
+        let dialling = Dialling::new(rules.reader, &startup.owner, &startup.pool);
         let mut out = Vec::new();
-        write(&mut out, subject, &reading.state, &outlook, dialling).unwrap();
+        write(&mut out, subject, &reading.state, &startup, dialling).unwrap();
         assert_eq!(serde_json::from_slice::<serde_json::Value>(&out).unwrap(), *expect, "{path}");
     }
 

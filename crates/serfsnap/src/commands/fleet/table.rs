@@ -22,7 +22,7 @@ const MAX_LISTED: usize = 20;
 
 pub(crate) fn print(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
     let verdict = fleet.verdict();
-    let is_troubled = fleet.troubles().next().is_some();
+    let is_troubled = fleet.faults().next().is_some();
     let tone = match verdict {
         Connectivity::Whole if is_troubled => Tone::Bad,
         Connectivity::Whole if !gaps(fleet).is_empty() => Tone::Notable,
@@ -31,14 +31,14 @@ pub(crate) fn print(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
         Connectivity::Split => Tone::Bad,
     };
     writeln!(out, "{}", out.paint(tone, &headline(fleet)))?;
-    for trouble in fleet.troubles().take(MAX_LISTED) {
+    for fault in fleet.faults().take(MAX_LISTED) {
         let heading = out.paint(Tone::Bad, "Act");
-        writeln!(out, "{heading}: {}", trouble.text)?;
-        if let Some(fix) = &trouble.fix {
+        writeln!(out, "{heading}: {}", fault.text)?;
+        if let Some(fix) = &fault.fix {
             writeln!(out, "  {fix}")?;
         }
     }
-    more(out, fleet.troubles().count(), ".troubles")?;
+    more(out, fleet.faults().count(), ".troubles")?;
     if let [comparison] = &fleet.pools[..] {
         single_pool(out, comparison)?;
     } else {

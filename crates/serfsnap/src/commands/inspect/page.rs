@@ -2,9 +2,9 @@
 
 use std::io::{self, Write};
 
-use serfsnap_analysis::diagnosis::outlook::{self, Outlook};
+use serfsnap_analysis::diagnosis::fault::Fault;
 use serfsnap_analysis::diagnosis::probe::{self, Answers};
-use serfsnap_analysis::diagnosis::trouble::Trouble;
+use serfsnap_analysis::diagnosis::startup::{self, Startup};
 use serfsnap_analysis::state::content::live_bytes;
 use serfsnap_analysis::state::difference::{ClockChange, Difference};
 use serfsnap_analysis::state::node_status::{Change, NodeStatus};
@@ -29,11 +29,11 @@ pub(crate) struct Page<'a> {
     pub(crate) other_mode: &'a State,
     /// What answers at the addresses, if requested.
     pub(crate) answers: Option<&'a Answers>,
-    pub(crate) troubles: &'a [Trouble],
+    pub(crate) faults: &'a [Fault],
 }
 
 impl Page<'_> {
-    pub(crate) fn print(&self, out: &mut Out, outlook: &Outlook) -> io::Result<()> {
+    pub(crate) fn print(&self, out: &mut Out, startup: &Startup) -> io::Result<()> {
         let Reading { state, report, .. } = self.reading;
         self.verdict(out)?;
         writeln!(out, "{}", rules_in_words(self.rules))?;
@@ -47,7 +47,7 @@ impl Page<'_> {
         clocks(out, state)?;
         findings(out, report)?;
         if let Some(line) = &self.reading.last_line {
-            let repair = outlook::repair_command(self.subject);
+            let repair = startup::repair_command(self.subject);
             let why = "it has no newline, so no agent reads it";
             section(
                 out,
@@ -57,13 +57,13 @@ impl Page<'_> {
         }
         size(out, state, report)?;
         differences(out, self.rules.reader.mode(), state, self.other_mode)?;
-        section(out, "Owner", &outlook.whose(self.subject))?;
+        section(out, "Owner", &startup.whose(self.subject))?;
         let heading = out.paint(Tone::Heading, "If this agent starts now");
-        writeln!(out, "{heading}: {}", outlook.sentence_with_peers())?;
-        let next = outlook.next(self.subject, report);
+        writeln!(out, "{heading}: {}", startup.sentence_with_peers())?;
+        let next = startup.next(self.subject, report);
         // An agent recovers nothing from UTF-16, but our reader does.
         let is_salvageable = !report.is_snapshot() && !self.other_mode.is_empty();
-        let repair = || outlook::repair(self.subject);
+        let repair = || startup::repair(self.subject);
         if let Some(next) = if is_salvageable { Some(repair()) } else { next } {
             writeln!(out, "{}: {next}", out.paint(Tone::Heading, "Next"))?;
         }
@@ -85,11 +85,11 @@ impl Page<'_> {
             Verdict::Torn => Tone::Notable,
             Verdict::Damaged => Tone::Bad,
         };
-        let verdict = out.paint(tone, &outlook::verdict(report));
+        let verdict = out.paint(tone, &startup::verdict(report));
         writeln!(out, "{}: {verdict}", shown_path(self.subject.path()))?;
-        for trouble in self.troubles {
+        for fault in self.faults {
             let heading = out.paint(Tone::Bad, "Act");
-            writeln!(out, "{heading}: {}", trouble.sentence())?;
+            writeln!(out, "{heading}: {}", fault.sentence())?;
         }
         Ok(())
     }

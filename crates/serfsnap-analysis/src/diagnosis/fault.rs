@@ -23,13 +23,13 @@ use snapshot_engine::State;
 use snapshot_format::{Addr, Name, Record};
 
 use crate::diagnosis::known::Replaced;
-use crate::diagnosis::outlook::{Outlook, repair_command};
 use crate::diagnosis::peers::MAX_ALIASES;
 use crate::diagnosis::probe::Answers;
+use crate::diagnosis::startup::{Startup, repair_command};
 
 /// A fault that needs action, and the command that fixes it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Trouble {
+pub struct Fault {
     pub kind: Kind,
     /// A sentence in which all text from files is escaped.
     pub text: String,
@@ -60,7 +60,7 @@ pub enum Kind {
     Misread,
 }
 
-impl Trouble {
+impl Fault {
     /// Returns the sentence with the command that fixes the fault.
     pub fn sentence(&self) -> String {
         match &self.fix {
@@ -75,9 +75,9 @@ pub fn of_file(
     subject: Subject<'_>,
     rules: Rules,
     reading: &Reading,
-    outlook: &Outlook,
-) -> Vec<Trouble> {
-    of_probed_file(subject, rules, reading, outlook, &Answers::default())
+    startup: &Startup,
+) -> Vec<Fault> {
+    of_probed_file(subject, rules, reading, startup, &Answers::default())
 }
 
 /// Finds the faults in one file, also those that the agents at the addresses of its nodes show.
@@ -85,24 +85,24 @@ pub fn of_probed_file(
     subject: Subject<'_>,
     rules: Rules,
     reading: &Reading,
-    outlook: &Outlook,
+    startup: &Startup,
     answers: &Answers,
-) -> Vec<Trouble> {
+) -> Vec<Fault> {
     let clocks = poisoned(subject, rules, reading);
-    let Outlook { owner, peers, .. } = outlook;
+    let Startup { owner, peers, .. } = startup;
     let itself = (owner.name.as_slice(), owner.own_addr().unwrap_or_default());
     let own = own_address(subject, itself, &peers.aliases, peers.aliases_total);
     let returns = peers.first_unreachable.as_ref().filter(|(_, addr)| addr.ends_with(b"\r"));
     let returns = returns.map(|(name, addr)| windows_line_ends(subject, name, addr));
     let replaced = replaced(subject, &answers.replaced(&reading.state));
-    let same = same_addresses(subject, &reading.state, outlook, answers);
+    let same = same_addresses(subject, &reading.state, startup, answers);
     clocks.into_iter().chain(own).chain(returns).chain(replaced).chain(same).collect()
 }
 
 /// Finds a clock above the highest valid time.
 ///
 /// By Serf's rules, the state has this clock. The hardened reader reports it and keeps the last valid one.
-pub(crate) fn poisoned(subject: Subject<'_>, rules: Rules, reading: &Reading) -> Option<Trouble> {
+pub(crate) fn poisoned(subject: Subject<'_>, rules: Rules, reading: &Reading) -> Option<Fault> {
     let highest = rules.policy().max_clock;
     let report = &reading.report;
     let (clock, kept, ignored) = Clock::ALL
@@ -118,7 +118,7 @@ pub(crate) fn poisoned(subject: Subject<'_>, rules: Rules, reading: &Reading) ->
         set_clock(subject, clock, (kept <= highest).then_some(kept.0))
     };
     let text = format!("{clock} {} is poisoned: this agent ignores new events", kept.max(ignored));
-    Some(Trouble { kind: Kind::PoisonedClock, text, fix })
+    Some(Fault { kind: Kind::PoisonedClock, text, fix })
 }
 
 /// Returns the command that lowers a clock. Without a valid time, it has `N` as a placeholder.
@@ -132,7 +132,7 @@ pub(crate) fn own_address(
     (own, addr): (&[u8], &[u8]),
     aliases: &[Vec<u8>],
     total: usize,
-) -> Option<Trouble> {
+) -> Option<Fault> {
     let first = shown_name(aliases.first()?);
     let (own, addr) = (shown_name(own), shown_name(addr));
     let others = match total {
@@ -144,7 +144,7 @@ pub(crate) fn own_address(
     } else {
         String::new()
     };
-    Some(Trouble {
+    Some(Fault {
         kind: Kind::OwnAddress,
         text: format!(
             "{others} the address of {own} itself, {addr}: this agent may join itself and contact no peers{rest}"
@@ -173,8 +173,8 @@ pub fn prune<'a>(subject: Subject<'_>, names: impl Iterator<Item = &'a [u8]>) ->
 }
 
 /// Reports a peer whose address ends in a carriage return.
-pub(crate) fn windows_line_ends(subject: Subject<'_>, name: &[u8], addr: &[u8]) -> Trouble {
-    Trouble {
+pub(crate) fn windows_line_ends(subject: Subject<'_>, name: &[u8], addr: &[u8]) -> Fault {
+    Fault {
         kind: Kind::CarriageReturn,
         text: format!(
             "the agent cannot dial {} at {}: the file was saved with Windows line ends",
@@ -186,7 +186,7 @@ pub(crate) fn windows_line_ends(subject: Subject<'_>, name: &[u8], addr: &[u8]) 
 }
 
 /// Reports nodes whose addresses now belong to members with other names, according to running agents.
-pub fn replaced(subject: Subject<'_>, replaced: &[Replaced]) -> Option<Trouble> {
+pub fn replaced(subject: Subject<'_>, replaced: &[Replaced]) -> Option<Fault> {
     let first = replaced.first()?;
     let (old, new, addr) =
         (shown_name(&first.old), shown_name(&first.new), shown_name(&first.addr));
@@ -194,7 +194,7 @@ pub fn replaced(subject: Subject<'_>, replaced: &[Replaced]) -> Option<Trouble> 
         0 => String::new(),
         more => format!(", and {}", count(more as u64, "more such node")),
     };
-    Some(Trouble {
+    Some(Fault {
         kind: Kind::ForeignAddress,
         text: format!("{old} is outdated: its address {addr} now belongs to {new}{more}"),
         fix: prune(subject, replaced.iter().map(|replaced| replaced.old.as_slice())),
@@ -205,14 +205,14 @@ pub fn replaced(subject: Subject<'_>, replaced: &[Replaced]) -> Option<Trouble> 
 fn same_addresses(
     subject: Subject<'_>,
     state: &State,
-    outlook: &Outlook,
+    startup: &Startup,
     answers: &Answers,
-) -> Vec<Trouble> {
+) -> Vec<Fault> {
     /// The maximum number of addresses that are reported.
     const MAX_LISTED: usize = 10;
     /// The maximum number of names in a command, which would otherwise grow with the file.
     const MAX_NAMES: usize = 1000;
-    let own = outlook.owner.own_addr();
+    let own = startup.owner.own_addr();
     let repeated = repeated_addresses(state);
     let mut by_addr: HashMap<&[u8], Vec<&[u8]>> = HashMap::new();
     for (name, addr) in repeated {
@@ -225,7 +225,7 @@ fn same_addresses(
     pairs.sort_unstable();
     pairs.truncate(MAX_LISTED);
     let last = last_at(subject, &pairs.iter().map(|(addr, _)| *addr).collect::<Vec<_>>());
-    let trouble = |(addr, mut names): (&[u8], Vec<&[u8]>)| {
+    let fault = |(addr, mut names): (&[u8], Vec<&[u8]>)| {
         names.sort_unstable();
         let (listed, all) =
             (in_sentence(names.iter().copied()), if names.len() == 2 { "both" } else { "all" });
@@ -234,13 +234,13 @@ fn same_addresses(
             .map(|last| last.get(addr).map(Vec::as_slice).filter(|last| names.contains(last)));
         let newest = recorded_last(last);
         let old = |last| names.iter().copied().filter(move |name| *name != last).take(MAX_NAMES);
-        Trouble {
+        Fault {
             kind: Kind::SameAddress,
             text: format!("{listed} are {all} at {}{newest}", shown_name(addr)),
             fix: last.ok().flatten().and_then(|last| prune(subject, old(last))),
         }
     };
-    pairs.into_iter().map(trouble).collect()
+    pairs.into_iter().map(fault).collect()
 }
 
 /// Returns the nodes that share an address, and a few others.

@@ -14,7 +14,7 @@ use crate::diagnosis::peers::{Dialling, Peers};
 use crate::diagnosis::pool::Pool;
 
 /// The owner of a file and its peers.
-pub struct Outlook {
+pub struct Startup {
     pub owner: Owner,
     pub pool: Pool,
     pub peers: Peers,
@@ -30,9 +30,9 @@ pub struct Outlook {
     is_empty: bool,
 }
 
-impl Outlook {
+impl Startup {
     pub fn new(subject: Subject<'_>, shared: &Shared, rules: Rules, reading: &Reading) -> Self {
-        let Reading { state, report, rejoining, strikes_out, .. } = reading;
+        let Reading { state, report, rejoining, has_removed_nodes, .. } = reading;
         let owner = owner(subject, shared, reading);
         let pool = pool(subject, reading).unwrap_or(Pool::Serf).or_of(rules.reader);
         let dialling = Dialling::new(rules.reader, &owner, &pool);
@@ -44,7 +44,7 @@ impl Outlook {
         Self {
             left_at,
             rejoining: then,
-            may_revive: *strikes_out && peers.total() == 0 && left_at.is_none(),
+            may_revive: *has_removed_nodes && peers.total() == 0 && left_at.is_none(),
             is_alone: nodes == 1 && owner.is_known() && holds(state, &owner.name),
             is_empty: report.bytes == 0,
             owner,
@@ -225,7 +225,7 @@ mod tests {
     }
 
     /// Reads a file as if it were at this path.
-    fn read(path: &str, file: &str, options: &str) -> (Outlook, Report) {
+    fn read(path: &str, file: &str, options: &str) -> (Startup, Report) {
         let directory = tempfile::tempdir().unwrap();
         let real = directory.path().join("file");
         fs::write(&real, file).unwrap();
@@ -233,13 +233,13 @@ mod tests {
         let mut input = Input::open(real.as_os_str(), rules.reader).unwrap();
         let reading = Reading::new(&mut input, rules).unwrap();
         let subject = Subject::new(OsStr::new(path));
-        (Outlook::new(subject, &Shared::default(), rules, &reading), reading.report)
+        (Startup::new(subject, &Shared::default(), rules, &reading), reading.report)
     }
 
     #[track_caller]
     fn check(path: &str, file: &str, options: &str, expect: (u64, &str)) {
-        let (outlook, _) = read(path, file, options);
-        assert_eq!((outlook.candidates(), &*outlook.sentence()), expect, "{path} {file:?}");
+        let (startup, _) = read(path, file, options);
+        assert_eq!((startup.candidates(), &*startup.sentence()), expect, "{path} {file:?}");
     }
 
     const AB: &str = "alive: a 10.0.0.1:1\nalive: b 10.0.0.2:1\n";
@@ -266,10 +266,10 @@ mod tests {
     #[test]
     fn the_next_step_is_named() {
         let check = |path: &str, file: &str, expect: Option<&str>| {
-            let (outlook, report) = read(path, file, "");
+            let (startup, report) = read(path, file, "");
             let subject = Subject::new(OsStr::new(path));
             let next =
-                outlook.next(subject, &report).map(|next| next.to_string().replace('"', "'"));
+                startup.next(subject, &report).map(|next| next.to_string().replace('"', "'"));
             assert_eq!(next.as_deref(), expect, "{file:?}");
         };
         let damaged = format!("{AB}odd\n");
