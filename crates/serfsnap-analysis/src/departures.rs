@@ -7,7 +7,7 @@ use serfsnap_files::failure::Failure;
 use serfsnap_files::hash_seed::random_seed;
 use serfsnap_files::snapshot::blocks::for_each_block;
 use serfsnap_files::snapshot::input::Input;
-use serfsnap_files::snapshot::rules::{Reader, policy};
+use serfsnap_files::snapshot::rules::{REJOIN_SETTINGS, Reader, policy};
 use serfsnap_files::snapshot::typos;
 use snapshot_engine::{Document, DocumentReader, Mode, Report, State};
 use snapshot_format::{Addr, Line, Name, Record, Trust};
@@ -91,7 +91,9 @@ impl Departures {
         }
         let is_sealed = matches!(trust, Trust::Sealed(_));
         let is_alive = |name: Name<'_>| {
-            [false, true].iter().any(|rejoins| reader.state(*rejoins).addr_of(name).is_some())
+            REJOIN_SETTINGS
+                .iter()
+                .any(|rejoin_after_leave| reader.state(*rejoin_after_leave).addr_of(name).is_some())
         };
         // A space in the name of a removed node is no typing mistake, unless the reader takes it for one.
         let knows = |name: Name<'_>| {
@@ -103,15 +105,18 @@ impl Departures {
         let meant = if is_sealed { None } else { typos::meant(&line, &record, knows) };
         let record = meant.as_deref().map_or(record, Record::parse);
         let places = match record {
-            Ok(Record::NotAlive { name }) => [false, true].map(|rejoins| {
-                reader.state(rejoins).addr_of(name).map(|addr| Box::from(addr.as_bytes()))
+            Ok(Record::NotAlive { name }) => REJOIN_SETTINGS.map(|rejoin_after_leave| {
+                reader
+                    .state(rejoin_after_leave)
+                    .addr_of(name)
+                    .map(|addr| Box::from(addr.as_bytes()))
             }),
             _ => [None, None],
         };
         reader.line(line, trust);
-        for (rejoins, place) in [false, true].into_iter().zip(places) {
-            let state = reader.state(rejoins);
-            let departed = if rejoins { &mut self.rejoining } else { &mut self.leaving };
+        for (rejoin_after_leave, place) in REJOIN_SETTINGS.into_iter().zip(places) {
+            let state = reader.state(rejoin_after_leave);
+            let departed = if rejoin_after_leave { &mut self.rejoining } else { &mut self.leaving };
             match record {
                 Ok(Record::Alive { name, .. }) => departed.forget(name.as_bytes()),
                 Ok(Record::NotAlive { name }) => {
@@ -120,7 +125,7 @@ impl Departures {
                 Ok(Record::Failed { name, addr, .. }) => {
                     departed.fail(name, addr, state, line.number);
                 }
-                Ok(Record::Leave) if !rejoins => departed.clear(),
+                Ok(Record::Leave) if !rejoin_after_leave => departed.clear(),
                 _ => {}
             }
         }
@@ -128,13 +133,13 @@ impl Departures {
 
     /// Returns the departures in order, without nodes that were removed after a failure.
     #[cfg(test)]
-    fn iter(&self, rejoins: bool) -> impl Iterator<Item = (Name<'_>, &Departure)> {
-        self.all(rejoins).filter(|(_, departure)| departure.how != How::Removed)
+    fn iter(&self, rejoin_after_leave: bool) -> impl Iterator<Item = (Name<'_>, &Departure)> {
+        self.all(rejoin_after_leave).filter(|(_, departure)| departure.how != How::Removed)
     }
 
     /// Returns all departures in order.
-    pub fn all(&self, rejoins: bool) -> impl Iterator<Item = (Name<'_>, &Departure)> {
-        let known = if rejoins { &self.rejoining } else { &self.leaving };
+    pub fn all(&self, rejoin_after_leave: bool) -> impl Iterator<Item = (Name<'_>, &Departure)> {
+        let known = if rejoin_after_leave { &self.rejoining } else { &self.leaving };
         known
             .by_line
             .values()
@@ -240,8 +245,14 @@ impl Revival {
     ) -> (Document, BTreeMap<Name<'a>, String>) {
         let mut document = before.clone();
         let mut omitted = BTreeMap::new();
-        for rejoins in [false, true] {
-            omitted.extend(self.restore(before, departures, owner, &mut document, rejoins));
+        for rejoin_after_leave in REJOIN_SETTINGS {
+            omitted.extend(self.restore(
+                before,
+                departures,
+                owner,
+                &mut document,
+                rejoin_after_leave,
+            ));
         }
         (document, omitted)
     }
@@ -253,9 +264,9 @@ impl Revival {
         departures: &'a Departures,
         owner: &Owner,
         document: &mut Document,
-        rejoins: bool,
+        rejoin_after_leave: bool,
     ) -> BTreeMap<Name<'a>, String> {
-        let state = before.state(rejoins);
+        let state = before.state(rejoin_after_leave);
         let failed: BTreeMap<_, _> = state.failed().map(|(name, addr, _)| (name, addr)).collect();
         let mut omitted = BTreeMap::new();
         let mut taken: HashMap<Box<[u8]>, String> = state
@@ -269,7 +280,7 @@ impl Revival {
                 .insert(addr.as_bytes().into(), format!("the agent itself has its address {addr}"));
         }
         // If several nodes had the same address, the latest one is restored.
-        let mut departures: Vec<_> = departures.all(rejoins).collect();
+        let mut departures: Vec<_> = departures.all(rejoin_after_leave).collect();
         departures.reverse();
         for (name, departure) in departures {
             if departure.line < self.since_line {
@@ -297,10 +308,10 @@ impl Revival {
             let addrs = [failed.get(&name).copied(), departure.addr()];
             let addrs = || addrs.into_iter().flatten();
             if let Some(addr) = addrs().find(|addr| !taken.contains_key(addr.as_bytes())) {
-                revive(document, rejoins, name, addr);
+                revive(document, rejoin_after_leave, name, addr);
             }
             // The other setting may have restored the node already, or know it at another address.
-            if let Some(addr) = document.state(rejoins).addr_of(name) {
+            if let Some(addr) = document.state(rejoin_after_leave).addr_of(name) {
                 taken
                     .entry(addr.as_bytes().into())
                     .or_insert_with(|| format!("{name} was at {addr} later"));
@@ -313,11 +324,11 @@ impl Revival {
 }
 
 /// Restores a node, either for all agents or only for those with `rejoin_after_leave`.
-fn revive(document: &mut Document, rejoins: bool, name: Name<'_>, addr: Addr<'_>) {
-    if document.state(rejoins).addr_of(name).is_some() || !addr.is_dialable() {
+fn revive(document: &mut Document, rejoin_after_leave: bool, name: Name<'_>, addr: Addr<'_>) {
+    if document.state(rejoin_after_leave).addr_of(name).is_some() || !addr.is_dialable() {
         return;
     }
-    if rejoins {
+    if rejoin_after_leave {
         document.apply_before_leave(&Record::Alive { name, addr });
     } else {
         // A file can have only one address for a node, so the one that the other agents see is kept.
@@ -344,14 +355,14 @@ mod tests {
 
     fn check(lines: &str, expect: [&[(&str, u64, How)]; 2]) {
         let departures = departures(lines.as_bytes());
-        for (rejoins, expect) in [false, true].into_iter().zip(expect) {
+        for (rejoin_after_leave, expect) in REJOIN_SETTINGS.into_iter().zip(expect) {
             let found: Vec<_> = departures
-                .iter(rejoins)
+                .iter(rejoin_after_leave)
                 .map(|(name, departure)| (name.to_string(), departure.line, departure.how))
                 .collect();
             let found: Vec<_> =
                 found.iter().map(|(name, line, how)| (name.as_str(), *line, *how)).collect();
-            assert_eq!(found, expect, "{lines:?} with rejoin {rejoins}");
+            assert_eq!(found, expect, "{lines:?} with rejoin {rejoin_after_leave}");
         }
     }
 

@@ -90,7 +90,7 @@ struct Reader {
     replay: Replay,
     /// The state for an agent that rejoins after a leave; it differs from the first leave on.
     rejoining: Option<Replay>,
-    rejoins: bool,
+    rejoin_after_leave: bool,
     samples: Samples,
     bytes: Bytes,
     nodes: HashMap<Box<[u8]>, NodeHistory>,
@@ -109,7 +109,7 @@ impl Reader {
         Self {
             replay: Replay::new(rules.reader.mode(), &rules.policy(), random_seed()),
             rejoining: None,
-            rejoins: rules.rejoins(),
+            rejoin_after_leave: rules.rejoins(),
             samples: Samples::new(),
             bytes,
             nodes: HashMap::new(),
@@ -124,7 +124,7 @@ impl Reader {
         };
         for line in block.lines {
             let leaves = matches!(line.bytes, b"leave" | b"leave\r");
-            if leaves && !self.rejoins && self.rejoining.is_none() {
+            if leaves && !self.rejoin_after_leave && self.rejoining.is_none() {
                 self.rejoining = Some(self.replay.clone());
             }
             if let Some(rejoining) = self.rejoining.as_mut().filter(|_| !leaves) {

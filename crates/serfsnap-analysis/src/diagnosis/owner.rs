@@ -7,17 +7,18 @@ mod words;
 use std::cell::LazyCell;
 use std::path::Path;
 
-pub(crate) use self::by::By;
-pub(crate) use self::members::Members;
-pub use self::members::States;
-pub(crate) use self::words::Words;
-pub use self::words::{Shared, SharedByPool, is_same_node};
-
+use serfsnap_files::snapshot::rules::REJOIN_SETTINGS;
 use serfsnap_files::snapshot::self_records::LogOwner;
 use serfsnap_files::snapshot::subject::Subject;
 use snapshot_engine::{Document, Report};
 
 use crate::diagnosis::owner::words::parts;
+
+pub(crate) use self::by::By;
+pub(crate) use self::members::Members;
+pub use self::members::States;
+pub(crate) use self::words::Words;
+pub use self::words::{Shared, SharedByPool, is_same_node};
 
 /// A name and an address.
 pub type Node = (Vec<u8>, Vec<u8>);
@@ -69,7 +70,7 @@ impl Owner {
     pub fn of_document(subject: Subject<'_>, document: &Document, report: &Report) -> Self {
         let shared = Shared::default();
         let clues = Clues { subject, shared: &shared, named: report.identity.node.as_deref() };
-        let members = States([false, true].map(|rejoins| document.state(rejoins)).into());
+        let members = States(REJOIN_SETTINGS.map(|rejoins| document.state(rejoins)).into());
         Self::new(&clues, &members, || LogOwner::read(subject))
     }
 

@@ -3,6 +3,12 @@
 use clap::ValueEnum;
 use snapshot_engine::{Mode, Policy};
 
+/// Both settings of an agent's `rejoin_after_leave`: without it, and with it.
+///
+/// A file does not show which one its agent has. After a `leave` line they recover different nodes, so whatever edits
+/// a file must consider both.
+pub const REJOIN_SETTINGS: [bool; 2] = [false, true];
+
 /// The rules by which a file is read.
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct Rules {

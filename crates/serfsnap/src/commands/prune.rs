@@ -12,6 +12,7 @@ use serfsnap_files::failure::{Failure, Outcome};
 use serfsnap_files::lists::list::List;
 use serfsnap_files::lists::names::{Nodes, Selection, refuse_doubts};
 use serfsnap_files::output::escape::{count, shown_name};
+use serfsnap_files::snapshot::rules::REJOIN_SETTINGS;
 use snapshot_engine::{Document, State};
 use snapshot_format::{Addr, Name, Record};
 
@@ -112,7 +113,7 @@ struct Choice<'a> {
 
 impl Prune<'_> {
     fn choose(&self, document: &Document) -> Result<Choice<'_>, String> {
-        let states = [false, true].map(|rejoins| document.state(rejoins));
+        let states = REJOIN_SETTINGS.map(|rejoins| document.state(rejoins));
         let failed =
             states.iter().flat_map(|state| state.failed().map(|(name, addr, _)| (name, addr)));
         let all: Vec<_> = states.iter().flat_map(|state| state.alive()).chain(failed).collect();
@@ -186,7 +187,7 @@ impl Choice<'_> {
 
     /// Reports requested names that no node has, because they may be misspelt.
     fn notes(&self, document: &Document) -> Vec<String> {
-        let states = [false, true].map(|rejoins| document.state(rejoins));
+        let states = REJOIN_SETTINGS.map(|rejoins| document.state(rejoins));
         let alive = || states.iter().flat_map(|state| state.alive().map(|(name, _)| name));
         let similar = |wanted: &[u8]| alive().find(|name| is_same_node(name.as_bytes(), wanted));
         let missing = |name: &Vec<u8>| match similar(name) {
@@ -217,7 +218,7 @@ impl Edit for Prune<'_> {
             return Err("no name of --keep-names is in the file; check the list, or remove every node with --allow-empty".to_owned());
         }
         let mut after = before.clone();
-        for rejoins in [false, true] {
+        for rejoins in REJOIN_SETTINGS {
             for name in choice.selected(before.state(rejoins)) {
                 if self.args.drop_failed {
                     after.forget_failed(name);

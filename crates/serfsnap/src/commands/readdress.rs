@@ -8,6 +8,7 @@ use std::ffi::OsString;
 use serfsnap_files::failure::Outcome;
 use serfsnap_files::lists::address_map::{Map, Moves, moves};
 use serfsnap_files::lists::members::MemberList;
+use serfsnap_files::snapshot::rules::REJOIN_SETTINGS;
 use snapshot_engine::Document;
 
 use crate::commands::readdress::listed::Listed;
@@ -93,7 +94,7 @@ impl Edit for Moves {
 
 /// Reports entries that match no node, because they may be misspelt.
 fn notes(moves: &Moves, document: &Document) -> Vec<String> {
-    let states = [false, true].map(|rejoins| document.state(rejoins));
+    let states = REJOIN_SETTINGS.map(|rejoins| document.state(rejoins));
     let addrs = states.iter().flat_map(|state| {
         state.alive().map(|(_, addr)| addr).chain(state.failed().map(|(_, addr, _)| addr))
     });

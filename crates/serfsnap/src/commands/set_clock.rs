@@ -2,7 +2,7 @@
 
 use serfsnap_files::failure::Outcome;
 use serfsnap_files::snapshot::clock::Clock;
-use serfsnap_files::snapshot::rules::policy;
+use serfsnap_files::snapshot::rules::{REJOIN_SETTINGS, policy};
 use snapshot_engine::{LamportTime, Report};
 
 use crate::edit;
@@ -74,7 +74,7 @@ impl Edit for Args {
                 ));
             }
             let [leaving, rejoining] =
-                [false, true].map(|rejoins| clock.time(original.serf_state(rejoins).clocks()));
+                REJOIN_SETTINGS.map(|rejoins| clock.time(original.serf_state(rejoins).clocks()));
             // Without `rejoin_after_leave`, a `leave` resets the clock to 0, so the other state has the real time.
             if rejoining < wanted {
                 return Err(raised(clock, rejoining, wanted));

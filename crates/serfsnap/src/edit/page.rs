@@ -10,6 +10,7 @@ use serfsnap_files::output::stdio::{Out, Tone};
 use serfsnap_files::output::table::{Column, Table};
 use serfsnap_files::output::time::utc;
 use serfsnap_files::shell::Command;
+use serfsnap_files::snapshot::rules::REJOIN_SETTINGS;
 use snapshot_engine::{State, Verdict};
 
 use crate::edit::change::{Changes, ClockEdit, NodeChange, Seen};
@@ -102,7 +103,7 @@ fn clocks_changed(out: &mut Out, clocks: &[ClockEdit]) -> io::Result<()> {
 /// Prints the number of nodes before and after the edit.
 fn nodes(out: &mut Out, plan: &Plan, changes: &Changes<'_>) -> io::Result<()> {
     let count = |rejoins| node_count(plan, rejoins, changes.nodes.is_empty());
-    let [leaving, rejoining] = [false, true].map(count);
+    let [leaving, rejoining] = REJOIN_SETTINGS.map(count);
     writeln!(out, "  nodes    {leaving}")?;
     if leaving != rejoining {
         writeln!(out, "           with rejoin_after_leave {rejoining}")?;

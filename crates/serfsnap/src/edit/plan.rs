@@ -4,6 +4,7 @@ use serfsnap_files::failure::Failure;
 use serfsnap_files::limits::{ROW_BYTES, check_memory_for_nodes};
 use serfsnap_files::output::escape::{quoted, shown_path};
 use serfsnap_files::output::time::now;
+use serfsnap_files::snapshot::rules::REJOIN_SETTINGS;
 use serfsnap_files::snapshot::subject::Subject;
 use snapshot_engine::{Document, Report};
 use snapshot_format::{Lines, Record};
@@ -105,7 +106,7 @@ impl Plan {
     /// Returns whether the edit removes the last alive node, either for our reader or for an unmodified agent.
     fn empties(&self) -> bool {
         let original = &self.original;
-        [false, true].into_iter().any(|rejoins| {
+        REJOIN_SETTINGS.into_iter().any(|rejoins| {
             let readings = [original.serf_state(rejoins), original.document.state(rejoins)];
             readings.iter().any(|state| !state.is_empty())
                 && self.document().state(rejoins).is_empty()

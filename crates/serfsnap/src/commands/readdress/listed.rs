@@ -6,6 +6,7 @@ use agent_client::members::Member;
 use serfsnap_files::address;
 use serfsnap_files::lists::members::MemberList;
 use serfsnap_files::output::escape::names;
+use serfsnap_files::snapshot::rules::REJOIN_SETTINGS;
 use snapshot_engine::Document;
 use snapshot_format::{Addr, Name};
 
@@ -162,7 +163,7 @@ impl Edit for Listed {
 
 /// Returns all nodes and their addresses, as agents with and without `rejoin_after_leave` know them.
 fn nodes(document: &Document) -> Vec<(Name<'_>, Addr<'_>)> {
-    let states = [false, true].map(|rejoins| document.state(rejoins));
+    let states = REJOIN_SETTINGS.map(|rejoins| document.state(rejoins));
     let nodes = states
         .into_iter()
         .flat_map(|state| state.alive().chain(state.failed().map(|(name, addr, _)| (name, addr))));

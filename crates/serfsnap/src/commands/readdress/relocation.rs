@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use serfsnap_files::snapshot::rules::REJOIN_SETTINGS;
 use snapshot_engine::{Document, State};
 use snapshot_format::{Addr, Name, Record, UnixMillis};
 
@@ -13,7 +14,7 @@ pub(super) fn relocate(
 ) -> Result<Document, String> {
     let mut after = before.clone();
     // First the nodes that all agents see, then those that only agents with `rejoin_after_leave` see.
-    for rejoins in [false, true] {
+    for rejoins in REJOIN_SETTINGS {
         for Moved { name, addr, failed_at } in moved_nodes(&new, before.state(rejoins)) {
             let Ok(addr) = Addr::new(addr.as_bytes()) else { continue };
             let record = failed_at.map_or(Record::Alive { name, addr }, |at| Record::Failed {
@@ -28,7 +29,7 @@ pub(super) fn relocate(
             }
         }
     }
-    for rejoins in [false, true] {
+    for rejoins in REJOIN_SETTINGS {
         refuse_shared_addresses(before.state(rejoins), after.state(rejoins))?;
     }
     Ok(after)
