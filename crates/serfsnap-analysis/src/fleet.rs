@@ -1,4 +1,28 @@
 //! Finds out whether agents would form one cluster if all of them started now.
+//!
+//! A [`Fleet`] is all agents whose files were given. It has a [`Comparison`] for each gossip pool. These are the steps:
+//!
+//! | module | step |
+//! |---|---|
+//! | `paths`, `read` | find the files, and read them in parallel; `nodes` numbers the nodes in them |
+//! | `agents` | decide who the agent of each file is |
+//! | `pools` | group the agents by pool |
+//! | `comparison` | run the next three steps for one pool |
+//! | `contacts`, `graph` | draw an edge from each agent to those that it would dial, and find the islands |
+//! | `hints` | find the addresses that would connect the islands, and a start order |
+//! | `faults`, `findings` | say what else is wrong |
+//! | `pools` | merge the start orders of all pools |
+//! | `sentences`, `json` | put the result into words |
+//!
+//! | word | meaning |
+//! |---|---|
+//! | node | a name with an address, as a file lists it; it may be outdated |
+//! | agent | the owner of one of the given files |
+//! | island | agents that all reach each other: a strongly connected component of the graph |
+//! | sink | an island that knows no other. It cannot join anything, so two sinks are a split in any start order |
+//! | hint | an address that an agent must learn, by `revive` or by a join |
+//! | fault | something that harms the cluster whatever the verdict is, such as a poisoned clock; it needs action |
+//! | finding | a remark about a given file, such as that it is unreadable or that its agent left |
 
 mod agents;
 pub mod comparison;
