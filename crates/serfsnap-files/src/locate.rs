@@ -13,8 +13,8 @@ use crate::failure::Failure;
 use crate::layout::{self, SnapshotKind};
 use crate::output::escape::{self, shown_path};
 use crate::output::stdio::complain;
+use crate::snapshot::file_argument::FileArgument;
 use crate::snapshot::file_type;
-use crate::snapshot::subject::Subject;
 use crate::tree;
 use crate::walk::Walk;
 
@@ -32,8 +32,8 @@ pub struct Located<'a> {
 }
 
 impl Located<'_> {
-    pub fn subject(&self) -> Subject<'_> {
-        Subject { node: self.node, path: &self.path }
+    pub fn argument(&self) -> FileArgument<'_> {
+        FileArgument { node: self.node, path: &self.path }
     }
 
     /// Fails if this is a directory or an archive that cannot be read.
@@ -44,7 +44,7 @@ impl Located<'_> {
 
 /// Returns all snapshots that `FILE` or `NODE=FILE` names. There is at least one item, if only for an error.
 pub fn all(argument: &OsStr) -> Vec<Located<'_>> {
-    let Subject { node, path } = Subject::new(argument);
+    let FileArgument { node, path } = FileArgument::new(argument);
     let found = if node.is_some() { Found::of_one_agent(path) } else { Found::in_folder(path) };
     let found = match found {
         Ok(Some(found)) => found,
@@ -86,7 +86,7 @@ pub fn of_node(path: &Path) -> Result<Vec<PathBuf>, Failure> {
 /// Returns the snapshot if the arguments are one file, or one folder with a single snapshot.
 pub fn single(arguments: &[OsString]) -> Result<Option<Located<'_>>, Failure> {
     let [argument] = arguments else { return Ok(None) };
-    let Subject { node, path } = Subject::new(argument);
+    let FileArgument { node, path } = FileArgument::new(argument);
     if !is_folder(path)? {
         return Ok(Some(Located { node, path: path.to_owned(), error: None }));
     }

@@ -2,6 +2,7 @@
 
 pub mod blocks;
 pub mod clock;
+pub mod file_argument;
 pub mod file_type;
 pub mod from_end;
 pub mod input;
@@ -10,5 +11,4 @@ pub mod reading;
 pub mod rules;
 pub mod self_records;
 pub mod serf_crate;
-pub mod subject;
 pub mod typos;

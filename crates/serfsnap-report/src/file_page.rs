@@ -10,8 +10,8 @@ use serfsnap_analysis::state::content::{live_bytes, sorted};
 use serfsnap_files::failure::Failure;
 use serfsnap_files::output::escape::{count, meaning, quoted, shown_path};
 use serfsnap_files::snapshot::clock::Clock;
+use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::rules::Rules;
-use serfsnap_files::snapshot::subject::Subject;
 use snapshot_engine::{UnixMillis, Verdict};
 use snapshot_format::Name;
 
@@ -25,9 +25,9 @@ use crate::timeline::{NodeHistory, Timeline};
 /// Maximum number of flapping nodes in the plot.
 const MAX_FLAPPING: usize = 12;
 
-pub fn report(subject: Subject<'_>, rules: Rules) -> Result<Report, Failure> {
-    let path = subject.path();
-    let file = Timeline::read(subject, rules)?;
+pub fn report(argument: FileArgument<'_>, rules: Rules) -> Result<Report, Failure> {
+    let path = argument.path();
+    let file = Timeline::read(argument, rules)?;
     let (word, tone) = match file.report.verdict() {
         Verdict::Clean => ("Clean", Tone::Good),
         Verdict::Torn => ("Torn at the end", Tone::Notable),
@@ -35,7 +35,7 @@ pub fn report(subject: Subject<'_>, rules: Rules) -> Result<Report, Failure> {
     };
     let verdict = startup::verdict(&file.report);
     let sentence = html! { "If this agent starts now, it " (file.startup.sentence()) "." };
-    let next = file.startup.next(subject, &file.report);
+    let next = file.startup.next(argument, &file.report);
     let next = next.map(|next| html! { (html::sentence(&next)) "." });
     let said = [about(&file), sentence].into_iter().chain(next);
     let sentences: Vec<_> = file.faults.iter().map(fault).chain(said).collect();

@@ -4,8 +4,8 @@ use std::fs;
 
 use clap::Parser;
 use serfsnap_analysis::fleet::{Behaviour, Fleet};
+use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::rules::Rules;
-use serfsnap_files::snapshot::subject::Subject;
 use serfsnap_files::write::{Generated, Output};
 
 use crate::page::Report;
@@ -32,7 +32,7 @@ fn page(files: &[(&str, &[u8])]) -> Report {
     let words = ["report"].map(OsString::from);
     let args = Line::parse_from(words.into_iter().chain(paths));
     match args.files.as_slice() {
-        [file] => file_page::report(Subject::new(file), args.rules).unwrap(),
+        [file] => file_page::report(FileArgument::new(file), args.rules).unwrap(),
         files => {
             fleet_page::report(&Fleet::read(files, args.behaviour.assumptions(args.rules)).unwrap())
         }

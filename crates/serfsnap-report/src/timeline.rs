@@ -9,10 +9,10 @@ use serfsnap_files::failure::Failure;
 use serfsnap_files::hash_seed::random_seed;
 use serfsnap_files::snapshot::blocks::for_each_block;
 use serfsnap_files::snapshot::clock::Clock;
+use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::reading::Reading;
 use serfsnap_files::snapshot::rules::Rules;
-use serfsnap_files::snapshot::subject::Subject;
 use snapshot_engine::{FindingKind, Replay, Report, State};
 use snapshot_format::{Block, Line, Record, Trust};
 
@@ -59,8 +59,8 @@ pub(crate) struct Bytes {
 
 impl Timeline {
     /// Reads a file to its end.
-    pub(crate) fn read(subject: Subject<'_>, rules: Rules) -> Result<Self, Failure> {
-        let mut input = Input::open(subject.path(), rules.reader)?;
+    pub(crate) fn read(argument: FileArgument<'_>, rules: Rules) -> Result<Self, Failure> {
+        let mut input = Input::open(argument.path(), rules.reader)?;
         let mut reader = Reader::new(rules);
         let decoder = for_each_block(&mut input, |block| {
             reader.block(block);
@@ -76,8 +76,8 @@ impl Timeline {
         let has_removed_nodes = reader.nodes.values().any(|history| history.losses > 0);
         let reading =
             Reading { state, report, rejoining, has_removed_nodes, last_line: None, itself: None };
-        let startup = Startup::new(subject, &Shared::default(), rules, &reading);
-        let faults = fault::of_file(subject, rules, &reading, &startup);
+        let startup = Startup::new(argument, &Shared::default(), rules, &reading);
+        let faults = fault::of_file(argument, rules, &reading, &startup);
         let Reading { state, report, .. } = reading;
         let mut bytes = reader.bytes;
         add_live(&mut bytes, &state, &reader.nodes, &reader.last);

@@ -18,7 +18,7 @@ use serfsnap_files::failure::{self, Outcome};
 use serfsnap_files::output::format::Format;
 use serfsnap_files::output::json;
 use serfsnap_files::output::stdio::Out;
-use serfsnap_files::snapshot::subject::Subject;
+use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::write::AgentFile;
 
 use crate::edit::plan::{Edit, Plan};
@@ -26,14 +26,14 @@ use crate::edit::target::Target;
 
 /// Shows the changes of an edit, and writes them with --yes.
 pub(crate) fn run(edit: &impl Edit, target: &Target) -> Outcome {
-    let subject = Subject::new(&target.file);
-    let path = subject.path();
-    AgentFile::check(subject.path)?;
-    let mut plan = Plan::new(edit, subject, target.allow_empty)?;
+    let argument = FileArgument::new(&target.file);
+    let path = argument.path();
+    AgentFile::check(argument.path)?;
+    let mut plan = Plan::new(edit, argument, target.allow_empty)?;
     let mut backup = None;
     if target.yes && edit.is_needed(&plan) {
-        let file = AgentFile::lock(subject.path, subject.path, target.assume_stopped)?;
-        plan = Plan::new(edit, subject, target.allow_empty)?;
+        let file = AgentFile::lock(argument.path, argument.path, target.assume_stopped)?;
+        plan = Plan::new(edit, argument, target.allow_empty)?;
         if edit.is_needed(&plan) {
             backup = file.replace(plan.document())?;
         }

@@ -13,11 +13,11 @@ use serfsnap_files::output::escape::{self, count, shown_name};
 use serfsnap_files::shell::Command;
 use serfsnap_files::snapshot::blocks::for_each_block;
 use serfsnap_files::snapshot::clock::Clock;
+use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::from_end;
 use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::reading::Reading;
 use serfsnap_files::snapshot::rules::{Reader, Rules};
-use serfsnap_files::snapshot::subject::Subject;
 use serfsnap_files::system::files;
 use snapshot_engine::State;
 use snapshot_format::{Addr, Name, Record};
@@ -72,37 +72,41 @@ impl Fault {
 
 /// Finds the faults in one file.
 pub fn of_file(
-    subject: Subject<'_>,
+    argument: FileArgument<'_>,
     rules: Rules,
     reading: &Reading,
     startup: &Startup,
 ) -> Vec<Fault> {
-    of_probed_file(subject, rules, reading, startup, &Answers::default())
+    of_probed_file(argument, rules, reading, startup, &Answers::default())
 }
 
 /// Finds the faults in one file, also those that the agents at the addresses of its nodes show.
 pub fn of_probed_file(
-    subject: Subject<'_>,
+    argument: FileArgument<'_>,
     rules: Rules,
     reading: &Reading,
     startup: &Startup,
     answers: &Answers,
 ) -> Vec<Fault> {
-    let clocks = poisoned(subject, rules, reading);
+    let clocks = poisoned(argument, rules, reading);
     let Startup { owner, peers, .. } = startup;
     let itself = (owner.name.as_slice(), owner.own_addr().unwrap_or_default());
-    let own = own_address(subject, itself, &peers.aliases, peers.aliases_total);
+    let own = own_address(argument, itself, &peers.aliases, peers.aliases_total);
     let returns = peers.first_unreachable.as_ref().filter(|(_, addr)| addr.ends_with(b"\r"));
-    let returns = returns.map(|(name, addr)| windows_line_ends(subject, name, addr));
-    let replaced = replaced(subject, &answers.replaced(&reading.state));
-    let same = same_addresses(subject, &reading.state, startup, answers);
+    let returns = returns.map(|(name, addr)| windows_line_ends(argument, name, addr));
+    let replaced = replaced(argument, &answers.replaced(&reading.state));
+    let same = same_addresses(argument, &reading.state, startup, answers);
     clocks.into_iter().chain(own).chain(returns).chain(replaced).chain(same).collect()
 }
 
 /// Finds a clock above the highest valid time.
 ///
 /// By Serf's rules, the state has this clock. The hardened reader reports it and keeps the last valid one.
-pub(crate) fn poisoned(subject: Subject<'_>, rules: Rules, reading: &Reading) -> Option<Fault> {
+pub(crate) fn poisoned(
+    argument: FileArgument<'_>,
+    rules: Rules,
+    reading: &Reading,
+) -> Option<Fault> {
     let highest = rules.policy().max_clock;
     let report = &reading.report;
     let (clock, kept, ignored) = Clock::ALL
@@ -113,22 +117,22 @@ pub(crate) fn poisoned(subject: Subject<'_>, rules: Rules, reading: &Reading) ->
         .find(|(_, kept, ignored)| *kept.max(ignored) > highest)?;
     // `set-clock` refuses other damage, and `repair` removes poisoned clocks, too.
     let fix = if report.has_damage_besides_poison() {
-        repair_command(subject).exact()
+        repair_command(argument).exact()
     } else {
-        set_clock(subject, clock, (kept <= highest).then_some(kept.0))
+        set_clock(argument, clock, (kept <= highest).then_some(kept.0))
     };
     let text = format!("{clock} {} is poisoned: this agent ignores new events", kept.max(ignored));
     Some(Fault { kind: Kind::PoisonedClock, text, fix })
 }
 
 /// Returns the command that lowers a clock. Without a valid time, it has `N` as a placeholder.
-pub fn set_clock(subject: Subject<'_>, clock: Clock, good: Option<u64>) -> Option<Command> {
-    Command::new("serfsnap set-clock").number(clock.as_str(), good).file(subject.path).exact()
+pub fn set_clock(argument: FileArgument<'_>, clock: Clock, good: Option<u64>) -> Option<Command> {
+    Command::new("serfsnap set-clock").number(clock.as_str(), good).file(argument.path).exact()
 }
 
 /// Reports other names at the agent's own address. `aliases` may be only the first of `total` names.
 pub(crate) fn own_address(
-    subject: Subject<'_>,
+    argument: FileArgument<'_>,
     (own, addr): (&[u8], &[u8]),
     aliases: &[Vec<u8>],
     total: usize,
@@ -149,7 +153,7 @@ pub(crate) fn own_address(
         text: format!(
             "{others} the address of {own} itself, {addr}: this agent may join itself and contact no peers{rest}"
         ),
-        fix: prune(subject, aliases.iter().take(MAX_ALIASES).map(Vec::as_slice)),
+        fix: prune(argument, aliases.iter().take(MAX_ALIASES).map(Vec::as_slice)),
     })
 }
 
@@ -166,14 +170,17 @@ pub fn in_sentence<'a>(names: impl ExactSizeIterator<Item = &'a [u8]>) -> String
 }
 
 /// Returns the command that removes nodes by name.
-pub fn prune<'a>(subject: Subject<'_>, names: impl Iterator<Item = &'a [u8]>) -> Option<Command> {
+pub fn prune<'a>(
+    argument: FileArgument<'_>,
+    names: impl Iterator<Item = &'a [u8]>,
+) -> Option<Command> {
     let prune =
         names.fold(Command::new("serfsnap prune"), |prune, name| prune.option("name", name));
-    prune.file(subject.path).exact()
+    prune.file(argument.path).exact()
 }
 
 /// Reports a peer whose address ends in a carriage return.
-pub(crate) fn windows_line_ends(subject: Subject<'_>, name: &[u8], addr: &[u8]) -> Fault {
+pub(crate) fn windows_line_ends(argument: FileArgument<'_>, name: &[u8], addr: &[u8]) -> Fault {
     Fault {
         kind: Kind::CarriageReturn,
         text: format!(
@@ -181,12 +188,12 @@ pub(crate) fn windows_line_ends(subject: Subject<'_>, name: &[u8], addr: &[u8]) 
             shown_name(name),
             shown_name(addr)
         ),
-        fix: repair_command(subject).exact(),
+        fix: repair_command(argument).exact(),
     }
 }
 
 /// Reports nodes whose addresses now belong to members with other names, according to running agents.
-pub fn replaced(subject: Subject<'_>, replaced: &[Replaced]) -> Option<Fault> {
+pub fn replaced(argument: FileArgument<'_>, replaced: &[Replaced]) -> Option<Fault> {
     let first = replaced.first()?;
     let (old, new, addr) =
         (shown_name(&first.old), shown_name(&first.new), shown_name(&first.addr));
@@ -197,13 +204,13 @@ pub fn replaced(subject: Subject<'_>, replaced: &[Replaced]) -> Option<Fault> {
     Some(Fault {
         kind: Kind::ForeignAddress,
         text: format!("{old} is outdated: its address {addr} now belongs to {new}{more}"),
-        fix: prune(subject, replaced.iter().map(|replaced| replaced.old.as_slice())),
+        fix: prune(argument, replaced.iter().map(|replaced| replaced.old.as_slice())),
     })
 }
 
 /// Finds names with the same address, unless an agent answers there. Only one of them can be current.
 fn same_addresses(
-    subject: Subject<'_>,
+    argument: FileArgument<'_>,
     state: &State,
     startup: &Startup,
     answers: &Answers,
@@ -224,7 +231,7 @@ fn same_addresses(
     let mut pairs: Vec<_> = by_addr.into_iter().filter(|(_, names)| names.len() > 1).collect();
     pairs.sort_unstable();
     pairs.truncate(MAX_LISTED);
-    let last = last_at(subject, &pairs.iter().map(|(addr, _)| *addr).collect::<Vec<_>>());
+    let last = last_at(argument, &pairs.iter().map(|(addr, _)| *addr).collect::<Vec<_>>());
     let fault = |(addr, mut names): (&[u8], Vec<&[u8]>)| {
         names.sort_unstable();
         let (listed, all) =
@@ -237,7 +244,7 @@ fn same_addresses(
         Fault {
             kind: Kind::SameAddress,
             text: format!("{listed} are {all} at {}{newest}", shown_name(addr)),
-            fix: last.ok().flatten().and_then(|last| prune(subject, old(last))),
+            fix: last.ok().flatten().and_then(|last| prune(argument, old(last))),
         }
     };
     pairs.into_iter().map(fault).collect()
@@ -283,14 +290,14 @@ pub(crate) fn recorded_last(last: Result<Option<&[u8]>, &Failure>) -> String {
 
 /// Returns the node that was recorded last at each address. It reads the log again, from its end, unless it is a pipe.
 pub(crate) fn last_at(
-    subject: Subject<'_>,
+    argument: FileArgument<'_>,
     addrs: &[&[u8]],
 ) -> Result<HashMap<Vec<u8>, Vec<u8>>, Failure> {
     let mut last = HashMap::new();
     if addrs.is_empty() {
         return Ok(last);
     }
-    let mut input = Input::open(subject.path(), Reader::Ours)?;
+    let mut input = Input::open(argument.path(), Reader::Ours)?;
     input.silence();
     if !input.is_regular() {
         return Ok(last);
@@ -310,7 +317,7 @@ pub(crate) fn last_at(
             _ => None,
         }
     };
-    if input.is_utf16() || archive::member(subject.path).is_some() {
+    if input.is_utf16() || archive::member(argument.path).is_some() {
         // Only the beginning of UTF-16 shows how to convert the rest, and the system cannot open a file in an archive.
         for_each_block(&mut input, |block| {
             last.extend(block.lines.filter_map(|line| node_at(line.bytes)));
@@ -329,9 +336,9 @@ pub(crate) fn last_at(
                 ControlFlow::Break(())
             }
         };
-        files::open(subject.path())
+        files::open(argument.path())
             .and_then(|mut file| from_end::lines(&mut file, each))
-            .map_err(|error| Failure::at(subject.path, error).context("cannot be read again"))?;
+            .map_err(|error| Failure::at(argument.path, error).context("cannot be read again"))?;
     }
     Ok(last)
 }
@@ -350,7 +357,7 @@ mod tests {
             let file = tempfile::NamedTempFile::new().unwrap();
             std::fs::write(file.path(), bytes).unwrap();
             let addrs: [&[u8]; 3] = [b"10.0.0.1:1", b"10.0.0.2:1", b"10.0.0.4:1"];
-            let mut last: Vec<_> = last_at(Subject::new(file.path().as_os_str()), &addrs)
+            let mut last: Vec<_> = last_at(FileArgument::new(file.path().as_os_str()), &addrs)
                 .unwrap()
                 .into_iter()
                 .map(|(addr, name)| String::from_utf8([addr, name].join(&b' ')).unwrap())

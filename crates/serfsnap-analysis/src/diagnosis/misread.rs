@@ -7,10 +7,10 @@ use std::collections::HashSet;
 
 use serfsnap_files::failure::Failure;
 use serfsnap_files::output::escape::shown_name;
+use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::reading::Reading;
 use serfsnap_files::snapshot::rules::{Reader, Rules};
-use serfsnap_files::snapshot::subject::Subject;
 use snapshot_engine::{Mode, State, Verdict};
 
 use crate::diagnosis::fault::{Fault, Kind, in_sentence, windows_line_ends};
@@ -34,7 +34,7 @@ pub(crate) struct Misread {
 /// If so, the reading is that of our reader, which every reader gets after `repair`.
 pub(crate) fn read(
     input: &mut Input,
-    subject: Subject<'_>,
+    argument: FileArgument<'_>,
     shared: &Shared,
     rules: Rules,
 ) -> Result<(Reading, Option<Misread>), Failure> {
@@ -43,25 +43,25 @@ pub(crate) fn read(
     // A pipe cannot be read again, so both readers get it at once.
     if !input.is_regular() && rules.reader == Reader::Ours {
         let (ours, serf) = Reading::with_other_mode(input, rules)?;
-        let is_suspect = may_be_misread(input, subject, rules, &ours, has_format);
-        let misread = is_suspect.then(|| Misread::new(subject, shared, &ours, &serf)).flatten();
+        let is_suspect = may_be_misread(input, argument, rules, &ours, has_format);
+        let misread = is_suspect.then(|| Misread::new(argument, shared, &ours, &serf)).flatten();
         return Ok((ours, misread));
     }
     let reading = Reading::new(input, rules)?;
-    if !input.is_regular() || !may_be_misread(input, subject, rules, &reading, has_format) {
+    if !input.is_regular() || !may_be_misread(input, argument, rules, &reading, has_format) {
         return Ok((reading, None));
     }
     // The type of the file has been checked. Only UTF-16 must be converted for our reader.
     let mut again = if input.is_utf16() || input.is_raw_utf16() {
-        Input::open(subject.path(), Reader::Ours)?
+        Input::open(argument.path(), Reader::Ours)?
     } else {
-        Input::of_any_kind(subject.path())?
+        Input::of_any_kind(argument.path())?
     };
     again.silence();
     let mut our_rules = rules;
     our_rules.reader = Reader::Ours;
     let (ours, serf) = Reading::with_other_mode(&mut again, our_rules)?;
-    Ok(match Misread::new(subject, shared, &ours, &serf) {
+    Ok(match Misread::new(argument, shared, &ours, &serf) {
         Some(misread) => (ours, Some(misread)),
         None => (reading, None),
     })
@@ -70,7 +70,7 @@ pub(crate) fn read(
 /// Returns whether an unmodified agent reads this file, and may read it differently from our reader.
 fn may_be_misread(
     input: &Input,
-    subject: Subject<'_>,
+    argument: FileArgument<'_>,
     rules: Rules,
     reading: &Reading,
     has_format: bool,
@@ -83,14 +83,19 @@ fn may_be_misread(
         return is_damaged || has_returns || input.is_utf16() || input.is_raw_utf16();
     }
     // Agents of this project write a format line. But so do the edits, also in the files of Consul and Nomad.
-    is_damaged && (!has_format || startup::pool(subject, reading).is_some())
+    is_damaged && (!has_format || startup::pool(argument, reading).is_some())
 }
 
 impl Misread {
     /// Compares the addresses that an unmodified agent dials after a repair with those that it dials now.
-    fn new(subject: Subject<'_>, shared: &Shared, ours: &Reading, serf: &State) -> Option<Self> {
-        let owner = startup::owner(subject, shared, ours);
-        let pool = startup::pool(subject, ours).unwrap_or(Pool::Serf);
+    fn new(
+        argument: FileArgument<'_>,
+        shared: &Shared,
+        ours: &Reading,
+        serf: &State,
+    ) -> Option<Self> {
+        let owner = startup::owner(argument, shared, ours);
+        let pool = startup::pool(argument, ours).unwrap_or(Pool::Serf);
         let dialling = Dialling::new(Reader::Serf, &owner, &pool);
         // Names do not count: a line that was glued to a torn one has a wrong name, but leads to the right agent.
         let dialled: HashSet<_> = dialling.peers(serf).map(|(_, addr)| addr).collect();
@@ -111,7 +116,7 @@ impl Misread {
             })
             .min();
         let mut fault = match with_return {
-            Some((name, addr)) => windows_line_ends(subject, name.as_bytes(), addr.as_bytes()),
+            Some((name, addr)) => windows_line_ends(argument, name.as_bytes(), addr.as_bytes()),
             None if lost.is_empty() => return None,
             None => Fault {
                 kind: Kind::Misread,
@@ -119,7 +124,7 @@ impl Misread {
                     "the agent cannot dial {}: Serf, Consul and Nomad cannot read these lines of the damaged file",
                     in_sentence(lost.iter().copied())
                 ),
-                fix: repair_command(subject).exact(),
+                fix: repair_command(argument).exact(),
             },
         };
         if owner.is_known() {

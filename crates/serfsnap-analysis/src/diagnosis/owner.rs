@@ -7,9 +7,9 @@ mod words;
 use std::cell::LazyCell;
 use std::path::Path;
 
+use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::rules::REJOIN_SETTINGS;
 use serfsnap_files::snapshot::self_records::LogOwner;
-use serfsnap_files::snapshot::subject::Subject;
 use snapshot_engine::{Document, Report};
 
 use crate::diagnosis::owner::words::parts;
@@ -40,7 +40,7 @@ pub struct Owner {
 /// Information about the owner besides the nodes and the log.
 #[derive(Clone, Copy, Debug)]
 pub struct Clues<'a> {
-    pub subject: Subject<'a>,
+    pub argument: FileArgument<'a>,
     /// Components of the path that do not identify an agent, because all files of the pool have them.
     pub shared: &'a Shared,
     /// The content of the `#@node` line.
@@ -67,11 +67,11 @@ impl Owner {
     }
 
     /// Finds the owner of a single file that is read for an edit.
-    pub fn of_document(subject: Subject<'_>, document: &Document, report: &Report) -> Self {
+    pub fn of_document(argument: FileArgument<'_>, document: &Document, report: &Report) -> Self {
         let shared = Shared::default();
-        let clues = Clues { subject, shared: &shared, named: report.identity.node.as_deref() };
+        let clues = Clues { argument, shared: &shared, named: report.identity.node.as_deref() };
         let members = States(REJOIN_SETTINGS.map(|rejoins| document.state(rejoins)).into());
-        Self::new(&clues, &members, || LogOwner::read(subject))
+        Self::new(&clues, &members, || LogOwner::read(argument))
     }
 
     /// Returns the address of the agent, if the file shows it. A renamed agent has probably kept its address.
@@ -85,24 +85,24 @@ impl Owner {
         log: &LazyCell<Option<LogOwner>, impl FnOnce() -> Option<LogOwner>>,
     ) -> (Vec<u8>, By) {
         let itself = || log.as_ref().map(|itself| itself.name.as_slice());
-        let Clues { subject, shared, named } = *clues;
-        if let Some(node) = subject.node {
+        let Clues { argument, shared, named } = *clues;
+        if let Some(node) = argument.node {
             let found = Words::of_name(node).find_in(members, itself);
             return (found.map_or_else(|| node.to_vec(), |(name, _)| name), By::Argument);
         }
         if let Some(name) = named {
             return (name.to_vec(), By::File);
         }
-        if let Some(found) = Words::of_path(subject.path, shared).find_in(members, itself) {
+        if let Some(found) = Words::of_path(argument.path, shared).find_in(members, itself) {
             return found;
         }
-        let weak = Self::weak(subject.path, shared, members);
+        let weak = Self::weak(argument.path, shared, members);
         match (itself(), weak) {
             // If both agree, the path is the explanation that people can see.
             (Some(name), Some(weak)) if weak.0 == name => weak,
             (Some(name), _) => (name.to_vec(), By::Log),
             (None, Some(weak)) => weak,
-            (None, None) => (file_name(subject.path), By::FileName),
+            (None, None) => (file_name(argument.path), By::FileName),
         }
     }
 

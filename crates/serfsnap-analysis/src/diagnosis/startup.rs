@@ -2,10 +2,10 @@
 
 use serfsnap_files::output::escape::{count, cut, listed, shown_name};
 use serfsnap_files::shell::{Command, Sentence};
+use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::reading::Reading;
 use serfsnap_files::snapshot::rules::Rules;
 use serfsnap_files::snapshot::self_records::LogOwner;
-use serfsnap_files::snapshot::subject::Subject;
 use snapshot_engine::{Report, State, Verdict};
 use snapshot_format::Name;
 
@@ -31,10 +31,15 @@ pub struct Startup {
 }
 
 impl Startup {
-    pub fn new(subject: Subject<'_>, shared: &Shared, rules: Rules, reading: &Reading) -> Self {
+    pub fn new(
+        argument: FileArgument<'_>,
+        shared: &Shared,
+        rules: Rules,
+        reading: &Reading,
+    ) -> Self {
         let Reading { state, report, rejoining, has_removed_nodes, .. } = reading;
-        let owner = owner(subject, shared, reading);
-        let pool = pool(subject, reading).unwrap_or(Pool::Serf).or_of(rules.reader);
+        let owner = owner(argument, shared, reading);
+        let pool = pool(argument, reading).unwrap_or(Pool::Serf).or_of(rules.reader);
         let dialling = Dialling::new(rules.reader, &owner, &pool);
         let peers = dialling.count(state);
         let then =
@@ -74,13 +79,13 @@ impl Startup {
     }
 
     /// Returns the next step, if the file needs one.
-    pub fn next(&self, subject: Subject<'_>, report: &Report) -> Option<Sentence> {
+    pub fn next(&self, argument: FileArgument<'_>, report: &Report) -> Option<Sentence> {
         if !report.is_snapshot() {
             Some("name another file; this one has no records".to_owned().into())
         } else if report.verdict() == Verdict::Damaged {
-            Some(repair(subject))
+            Some(repair(argument))
         } else if self.may_revive {
-            let revive = Command::new("serfsnap revive").file(subject.path);
+            let revive = Command::new("serfsnap revive").file(argument.path);
             Some(Sentence::new("", revive, " shows which peers can be restored from the log"))
         } else {
             None
@@ -142,26 +147,26 @@ impl Startup {
     }
 
     /// Describes the owner and how it is known.
-    pub fn whose(&self, subject: Subject<'_>) -> String {
+    pub fn whose(&self, argument: FileArgument<'_>) -> String {
         if !self.knows_owner() {
-            return format!("unknown; name it with {}", Command::naming_owner(subject.path));
+            return format!("unknown; name it with {}", Command::naming_owner(argument.path));
         }
         format!("{}, {}", shown_name(&self.owner.name), self.owner.by.reason())
     }
 }
 
 /// Finds the owner of a file that was read.
-pub fn owner(subject: Subject<'_>, shared: &Shared, reading: &Reading) -> Owner {
+pub fn owner(argument: FileArgument<'_>, shared: &Shared, reading: &Reading) -> Owner {
     let Reading { state, report, rejoining, itself, .. } = reading;
-    let clues = Clues { subject, shared, named: report.identity.node.as_deref() };
+    let clues = Clues { argument, shared, named: report.identity.node.as_deref() };
     let members = States([Some(state), rejoining.as_ref()].into_iter().flatten().collect());
-    Owner::new(&clues, &members, || itself.clone().or_else(|| LogOwner::read(subject)))
+    Owner::new(&clues, &members, || itself.clone().or_else(|| LogOwner::read(argument)))
 }
 
 /// Finds the pool of a file that was read, if its name or its ports show it.
-pub(crate) fn pool(subject: Subject<'_>, reading: &Reading) -> Option<Pool> {
+pub(crate) fn pool(argument: FileArgument<'_>, reading: &Reading) -> Option<Pool> {
     let before_leave = reading.rejoining.as_ref().unwrap_or(&reading.state);
-    Pool::of_path(subject.path)
+    Pool::of_path(argument.path)
         .or_else(|| Pool::of_addrs(before_leave.alive().map(|(_, addr)| addr.as_bytes())))
 }
 
@@ -177,12 +182,12 @@ fn holds(state: &State, name: &[u8]) -> bool {
 }
 
 /// Returns the next step for a damaged file.
-pub fn repair(subject: Subject<'_>) -> Sentence {
-    Sentence::new("", repair_command(subject), " shows what can be recovered")
+pub fn repair(argument: FileArgument<'_>) -> Sentence {
+    Sentence::new("", repair_command(argument), " shows what can be recovered")
 }
 
-pub fn repair_command(subject: Subject<'_>) -> Command {
-    Command::new("serfsnap repair").file(subject.path)
+pub fn repair_command(argument: FileArgument<'_>) -> Command {
+    Command::new("serfsnap repair").file(argument.path)
 }
 
 /// Returns the verdict with its reason.
@@ -232,8 +237,8 @@ mod tests {
         let rules = Line::parse_from(["check"].into_iter().chain(options.split_whitespace())).rules;
         let mut input = Input::open(real.as_os_str(), rules.reader).unwrap();
         let reading = Reading::new(&mut input, rules).unwrap();
-        let subject = Subject::new(OsStr::new(path));
-        (Startup::new(subject, &Shared::default(), rules, &reading), reading.report)
+        let argument = FileArgument::new(OsStr::new(path));
+        (Startup::new(argument, &Shared::default(), rules, &reading), reading.report)
     }
 
     #[track_caller]
@@ -267,9 +272,9 @@ mod tests {
     fn the_next_step_is_named() {
         let check = |path: &str, file: &str, expect: Option<&str>| {
             let (startup, report) = read(path, file, "");
-            let subject = Subject::new(OsStr::new(path));
+            let argument = FileArgument::new(OsStr::new(path));
             let next =
-                startup.next(subject, &report).map(|next| next.to_string().replace('"', "'"));
+                startup.next(argument, &report).map(|next| next.to_string().replace('"', "'"));
             assert_eq!(next.as_deref(), expect, "{file:?}");
         };
         let damaged = format!("{AB}odd\n");

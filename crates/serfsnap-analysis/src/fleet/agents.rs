@@ -19,7 +19,7 @@ use serfsnap_files::failure::Failure;
 use serfsnap_files::output::escape::{count, shown_name};
 use serfsnap_files::shell::{Command, Sentence};
 use serfsnap_files::snapshot::clock::Clock;
-use serfsnap_files::snapshot::subject::Subject;
+use serfsnap_files::snapshot::file_argument::FileArgument;
 use snapshot_engine::{Clocks, Report, Verdict};
 use snapshot_format::{Lines, Record};
 
@@ -71,8 +71,8 @@ pub struct Agent {
 }
 
 impl Agent {
-    pub fn subject(&self) -> Subject<'_> {
-        Subject { node: None, path: &self.path }
+    pub fn argument(&self) -> FileArgument<'_> {
+        FileArgument { node: None, path: &self.path }
     }
 }
 

@@ -144,7 +144,12 @@ impl Evidence<'_> {
                 numbers.filter(|node| agent.alive.has(*node) && !self.is_advertised(*node));
             let mut names: Vec<_> = numbers.map(|node| self.nodes.name(node).to_vec()).collect();
             names.sort_unstable();
-            own_address(agent.subject(), (&agent.name, agent.addr.as_deref()?), &names, names.len())
+            own_address(
+                agent.argument(),
+                (&agent.name, agent.addr.as_deref()?),
+                &names,
+                names.len(),
+            )
         })
     }
 
@@ -156,7 +161,7 @@ impl Evidence<'_> {
             text: format!(
                 "{name}: {clock} {time} is far ahead of the median {median}, so this agent ignores new events"
             ),
-            fix: set_clock(agent.subject(), clock, Some(median)),
+            fix: set_clock(agent.argument(), clock, Some(median)),
         }
     }
 
@@ -202,7 +207,7 @@ impl Evidence<'_> {
         let foreign =
             if is_foreign { ", possibly of another cluster: do not join them" } else { "" };
         let commands =
-            known_by.iter().map(|at| prune(self.agents[*at].subject(), [old].into_iter()));
+            known_by.iter().map(|at| prune(self.agents[*at].argument(), [old].into_iter()));
         Fault {
             kind: Kind::ForeignAddress,
             text: format!(
@@ -245,7 +250,7 @@ impl Evidence<'_> {
             .agents
             .iter()
             .find(holds_all)
-            .map(|agent| last_at(agent.subject(), &[addr]))
+            .map(|agent| last_at(agent.argument(), &[addr]))
             .transpose();
         let last = last.as_ref().map(|last| last.as_ref()?.get(addr).map(Vec::as_slice));
         let who = recorded_last(last);
@@ -267,7 +272,7 @@ impl Evidence<'_> {
             let mut old =
                 there.map(|number| self.nodes.name(number)).filter(|name| *name != kept).peekable();
             old.peek()?;
-            Some(prune(agent.subject(), old))
+            Some(prune(agent.argument(), old))
         }))
     }
 }

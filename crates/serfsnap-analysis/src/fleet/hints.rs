@@ -308,9 +308,9 @@ impl Search<'_> {
         if !self.agents[agent].is_regular {
             return Ok(Vec::new());
         }
-        let subject = self.agents[agent].subject();
-        let (departures, document, report) = Departures::read(subject.path())?;
-        let owner = LazyCell::new(|| Owner::of_document(subject, &document, &report));
+        let argument = self.agents[agent].argument();
+        let (departures, document, report) = Departures::read(argument.path())?;
+        let owner = LazyCell::new(|| Owner::of_document(argument, &document, &report));
         let rejoins = self.rules.rejoins();
         let mut revivable = Vec::new();
         for (revive, how) in [

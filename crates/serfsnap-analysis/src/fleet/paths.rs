@@ -6,7 +6,7 @@ use std::mem;
 use std::path::PathBuf;
 
 use serfsnap_files::failure::Failure;
-use serfsnap_files::snapshot::subject::Subject;
+use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::walk::{Walk, real};
 use serfsnap_files::{layout, locate, tree};
 
@@ -41,7 +41,7 @@ impl Sources {
     pub(crate) fn new(arguments: &[OsString]) -> Self {
         let (mut sources, mut walk) = (Self::default(), Walk::default());
         for argument in arguments {
-            let argument = Subject::new(argument);
+            let argument = FileArgument::new(argument);
             if let Err(failure) = sources.add_argument(argument, &mut walk) {
                 sources.unreadable.push((argument.path.to_owned(), failure.to_string()));
             }
@@ -53,8 +53,8 @@ impl Sources {
         sources
     }
 
-    fn add_argument(&mut self, argument: Subject<'_>, walk: &mut Walk) -> Result<(), Failure> {
-        let Subject { node, path } = argument;
+    fn add_argument(&mut self, argument: FileArgument<'_>, walk: &mut Walk) -> Result<(), Failure> {
+        let FileArgument { node, path } = argument;
         if node.is_some() {
             for file in locate::of_node(path)? {
                 self.add(file, node, false);

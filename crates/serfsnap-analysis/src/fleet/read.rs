@@ -13,10 +13,10 @@ use serfsnap_files::layout;
 use serfsnap_files::limits::{ROW_BYTES, bytes_to_limit, check_memory_for_nodes};
 use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::progress::Progress;
+use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::reading::Reading;
 use serfsnap_files::snapshot::rules::{Reader, Rules};
-use serfsnap_files::snapshot::subject::Subject;
 use snapshot_engine::{Clocks, Report};
 
 use crate::diagnosis::fault::{self, Fault};
@@ -133,8 +133,8 @@ fn read_one(
     };
     input.silence();
     let head: Vec<u8> = input.first(HEAD)?.into();
-    let subject = Subject { node: source.node.as_deref(), path: &source.path };
-    let (reading, misread) = misread::read(&mut input, subject, shared, rules)?;
+    let argument = FileArgument { node: source.node.as_deref(), path: &source.path };
+    let (reading, misread) = misread::read(&mut input, argument, shared, rules)?;
     let Reading { state, report, rejoining, .. } = &reading;
     if may_skip && !(report.is_snapshot() && may_be_meant(&source.path, report)) {
         return Ok(None);
@@ -147,7 +147,7 @@ fn read_one(
         )));
     }
 
-    let owner = startup::owner(subject, shared, &reading);
+    let owner = startup::owner(argument, shared, &reading);
     check_memory_for_nodes(source.path.as_os_str(), state.len(), ROW_BYTES)?;
     // An unmodified agent knows no failed nodes.
     let has_failed = with_failed && misread.is_none();
@@ -158,12 +158,12 @@ fn read_one(
     let left_at = report.left_at.filter(|_| report.left && !rules.rejoins());
     Ok(Some(Facts {
         image: Image::new(&head, &owner),
-        faults: fault::poisoned(subject, rules, &reading)
+        faults: fault::poisoned(argument, rules, &reading)
             .into_iter()
             .chain(misread.map(|misread| misread.fault))
             .collect(),
         owner,
-        pool: startup::pool(subject, &reading),
+        pool: startup::pool(argument, &reading),
         alive: interner.alive(state),
         dialled,
         failed: if has_failed { interner.failed(state) } else { Ids::new(Vec::new()) },

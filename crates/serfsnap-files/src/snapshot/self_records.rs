@@ -14,9 +14,9 @@ use snapshot_format::{Lines, Name, Record};
 
 use crate::hash_seed::random_seed;
 use crate::snapshot::clock::Clock;
+use crate::snapshot::file_argument::FileArgument;
 use crate::snapshot::input::Input;
 use crate::snapshot::rules::Reader;
-use crate::snapshot::subject::Subject;
 use crate::snapshot::typos;
 
 /// The name and address with which the owner of a log recorded itself last.
@@ -32,10 +32,10 @@ pub struct LogOwner {
 
 impl LogOwner {
     /// Reads the beginning of the file again; returns `None` for a pipe.
-    pub fn read(subject: Subject<'_>) -> Option<Self> {
+    pub fn read(argument: FileArgument<'_>) -> Option<Self> {
         /// A contradiction in this many bytes saves reading the rest.
         const FIRST_BYTES: usize = 128 * 1024;
-        let mut input = Input::open(subject.path(), Reader::Ours).ok()?;
+        let mut input = Input::open(argument.path(), Reader::Ours).ok()?;
         input.silence();
         if input.size()? > MAX_BYTES as u64 {
             let mut first = SelfRecords::new();

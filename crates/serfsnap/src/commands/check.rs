@@ -18,9 +18,9 @@ use serfsnap_analysis::diagnosis::startup::Startup;
 use serfsnap_files::failure::{Failure, Outcome};
 use serfsnap_files::locate::{self, Located};
 use serfsnap_files::output::escape::shown_path;
+use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::reading::Reading;
-use serfsnap_files::snapshot::subject::Subject;
 
 use crate::commands::check::printer::Printer;
 use crate::commands::check::verdict::{Checked, exit_code};
@@ -31,14 +31,14 @@ const SECOND_LOOK: Duration = Duration::from_millis(50);
 pub(crate) fn run(args: &Args) -> Outcome {
     let known = known(args)?;
     let groups: Vec<_> = args.files.iter().map(|file| locate::all(file)).collect();
-    let shared = SharedByPool::new(groups.iter().flatten().map(|file| file.subject().path));
+    let shared = SharedByPool::new(groups.iter().flatten().map(|file| file.argument().path));
     let mut printer = Printer::new(args.format);
     let mut worst = 0;
     printer.begin()?;
     for files in &groups {
         for (file, result) in files.iter().zip(check_all(files, &shared, args, known.as_ref())) {
             worst = worst.max(exit_code(&result));
-            printer.file(file.subject(), &result)?;
+            printer.file(file.argument(), &result)?;
         }
     }
     printer.end(worst)?;
@@ -55,11 +55,11 @@ fn check_all(
     known: Option<&Known>,
 ) -> Vec<Result<Checked, Failure>> {
     let check = |file: &Located<'_>, known| {
-        let subject = file.subject();
-        let look = Look { subject, shared: shared.of(subject.path), args, known };
+        let argument = file.argument();
+        let look = Look { argument, shared: shared.of(argument.path), args, known };
         file.readable().and_then(|()| look.check(|| thread::sleep(SECOND_LOOK)))
     };
-    let pool = |file: &Located<'_>| Pool::of_path(file.subject().path);
+    let pool = |file: &Located<'_>| Pool::of_path(file.argument().path);
     let mut results: Vec<_> = files.iter().map(|file| check(file, known)).collect();
     let listed = files.iter().zip(&results).filter_map(|(file, result)| {
         let overlap = result.as_ref().ok()?.held?;
@@ -86,7 +86,7 @@ fn known(args: &Args) -> Result<Option<Known>, Failure> {
 
 /// A file and the options for checking it.
 struct Look<'a> {
-    subject: Subject<'a>,
+    argument: FileArgument<'a>,
     shared: &'a Shared,
     args: &'a Args,
     known: Option<&'a Known>,
@@ -105,16 +105,16 @@ impl Look<'_> {
 
     /// Checks the file as it is now; also returns whether it can be read again.
     fn read(&self) -> Result<(Checked, bool), Failure> {
-        let Self { subject, shared, args, known } = *self;
-        let mut input = Input::open(subject.path(), args.rules.reader)?;
+        let Self { argument, shared, args, known } = *self;
+        let mut input = Input::open(argument.path(), args.rules.reader)?;
         let reading = Reading::new(&mut input, args.rules)?;
         let Reading { state, report, .. } = &reading;
-        let startup = Startup::new(subject, shared, args.rules, &reading);
+        let startup = Startup::new(argument, shared, args.rules, &reading);
         let held = known.map(|known| known.compare(state, &startup));
         if let (Some(known), Some(held)) = (known, &held)
             && let Some(why) = known.other_pool(held, &startup)
         {
-            return Err(Failure::told(format!("{}: {why}", shown_path(subject.path()))));
+            return Err(Failure::told(format!("{}: {why}", shown_path(argument.path()))));
         }
         let checked = Checked {
             verdict: report.verdict(),
@@ -125,7 +125,14 @@ impl Look<'_> {
             bytes: report.bytes,
             clocks: state.clocks(),
             held,
-            reasons: reasons::reasons(self.subject, args, known, &reading, &startup, held.as_ref()),
+            reasons: reasons::reasons(
+                self.argument,
+                args,
+                known,
+                &reading,
+                &startup,
+                held.as_ref(),
+            ),
             startup,
         };
         Ok((checked, input.is_regular()))
@@ -153,8 +160,8 @@ mod tests {
         let path = directory.path().join("live.snap");
         fs::write(&path, before).unwrap();
         let line = Line::parse_from(["check".as_ref(), "--strict".as_ref(), path.as_os_str()]);
-        let subject = Subject::new(path.as_os_str());
-        let look = Look { subject, shared: &Shared::default(), args: &line.args, known: None };
+        let argument = FileArgument::new(path.as_os_str());
+        let look = Look { argument, shared: &Shared::default(), args: &line.args, known: None };
         let checked = look.check(|| fs::write(&path, meanwhile).unwrap());
         checked.unwrap().reasons
     }

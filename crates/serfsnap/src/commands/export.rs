@@ -19,10 +19,10 @@ use serfsnap_files::limits::{ROW_BYTES, check_memory_for_nodes};
 use serfsnap_files::locate;
 use serfsnap_files::output::cell::{cell, without_formula};
 use serfsnap_files::output::json;
+use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::reading::Reading;
 use serfsnap_files::snapshot::rules::Rules;
-use serfsnap_files::snapshot::subject::Subject;
 use serfsnap_files::write::{Generated, Output};
 use snapshot_engine::State;
 use snapshot_format::Name;
@@ -78,17 +78,17 @@ Examples:
 Exit codes: 0 written, 2 if FILE cannot be read or OUT cannot be written.";
 
 pub(crate) fn run(args: &Args) -> Outcome {
-    let subject = Subject::new(&args.file);
+    let argument = FileArgument::new(&args.file);
     let destination = Output::new(&args.output, Generated::Export)?;
-    destination.refuse_input(subject.path)?;
-    let path = locate::of_agent(subject.path)?;
+    destination.refuse_input(argument.path)?;
+    let path = locate::of_agent(argument.path)?;
     destination.refuse_input(&path)?;
-    let subject = Subject { path: &path, ..subject };
-    let mut input = Input::open(subject.path(), args.rules.reader)?;
+    let argument = FileArgument { path: &path, ..argument };
+    let mut input = Input::open(argument.path(), args.rules.reader)?;
     let reading = Reading::new(&mut input, args.rules)?;
-    let startup = Startup::new(subject, &Shared::default(), args.rules, &reading);
+    let startup = Startup::new(argument, &Shared::default(), args.rules, &reading);
     if matches!(args.to, Form::RetryJoin) {
-        check_memory_for_nodes(subject.path(), reading.state.len(), ROW_BYTES)?;
+        check_memory_for_nodes(argument.path(), reading.state.len(), ROW_BYTES)?;
     }
     let dialling = Dialling::new(args.rules.reader, &startup.owner, &startup.pool);
     let state = &reading.state;
@@ -97,7 +97,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
             json::line(&mut out, &Object::new(name, status, &dialling))
         }),
         Form::Csv => csv(out, state, &dialling),
-        Form::RetryJoin => join::write(out, subject, state, &startup, dialling),
+        Form::RetryJoin => join::write(out, argument, state, &startup, dialling),
     })?;
     Ok(0)
 }

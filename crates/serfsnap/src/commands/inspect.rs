@@ -25,10 +25,10 @@ use serfsnap_files::output::escape::quoted;
 use serfsnap_files::output::format::Format;
 use serfsnap_files::output::json::{self, Found, Node, Place};
 use serfsnap_files::output::stdio::Out;
+use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::reading::Reading;
 use serfsnap_files::snapshot::rules::Rules;
-use serfsnap_files::snapshot::subject::Subject;
 use snapshot_engine::{Finding, State};
 use snapshot_format::{Addr, UnixMillis};
 
@@ -74,11 +74,11 @@ Exit codes: 0 for any readable file (use `check` for a verdict), 2 if the file c
 const MANY_NODES: usize = 1000;
 
 pub(crate) fn run(args: &Args) -> Outcome {
-    let subject = Subject::new(&args.file);
-    let client = args.probe.client(subject.path() == "-")?;
-    let path = locate::of_agent(subject.path)?;
-    let subject = Subject { path: &path, ..subject };
-    let mut input = Input::open(subject.path(), args.rules.reader)?;
+    let argument = FileArgument::new(&args.file);
+    let client = args.probe.client(argument.path() == "-")?;
+    let path = locate::of_agent(argument.path)?;
+    let argument = FileArgument { path: &path, ..argument };
+    let mut input = Input::open(argument.path(), args.rules.reader)?;
     let is_table = matches!(args.format, Format::Table);
     let rules = if is_table { args.rules } else { args.rules.with_promised_default() };
     // Only the table shows what the other rules would recover.
@@ -88,12 +88,12 @@ pub(crate) fn run(args: &Args) -> Outcome {
         Format::Json | Format::Jsonl => (Reading::new(&mut input, rules)?, None),
     };
     drop(input);
-    let diagnose = || Diagnosis::new(subject, rules, &reading, client.as_ref());
+    let diagnose = || Diagnosis::new(argument, rules, &reading, client.as_ref());
     let mut out = Out::new();
     if let Some(other_mode) = &other_mode {
         let Diagnosis { startup, answers, faults } = &diagnose();
         let (reading, answers) = (&reading, answers.as_ref());
-        Page { subject, rules, reading, other_mode, answers, faults }
+        Page { argument, rules, reading, other_mode, answers, faults }
             .print(&mut out, startup)
             .map_err(Failure::output)?;
     } else {
@@ -107,7 +107,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
                 None => diagnose(),
             });
             let answers = client.as_ref().and_then(|_| diagnosis.answers.as_ref());
-            json::line(&mut out, &inspection(subject, rules, &reading, answers, &|| &diagnosis))
+            json::line(&mut out, &inspection(argument, rules, &reading, answers, &|| &diagnosis))
         })
         .map_err(Failure::output)?;
     }
@@ -123,12 +123,17 @@ struct Diagnosis {
 }
 
 impl Diagnosis {
-    fn new(subject: Subject<'_>, rules: Rules, reading: &Reading, client: Option<&Client>) -> Self {
-        let startup = Startup::new(subject, &Shared::default(), rules, reading);
+    fn new(
+        argument: FileArgument<'_>,
+        rules: Rules,
+        reading: &Reading,
+        client: Option<&Client>,
+    ) -> Self {
+        let startup = Startup::new(argument, &Shared::default(), rules, reading);
         let answers = client.map(|client| probe(client, &reading.state, &startup, rules));
         let none = Answers::default();
         let known = answers.as_ref().unwrap_or(&none);
-        let faults = fault::of_probed_file(subject, rules, reading, &startup, known);
+        let faults = fault::of_probed_file(argument, rules, reading, &startup, known);
         Self { startup, answers, faults }
     }
 }
@@ -199,7 +204,7 @@ struct Conclusion<'a> {
 }
 
 fn inspection<'a>(
-    subject: Subject<'_>,
+    argument: FileArgument<'_>,
     rules: Rules,
     reading: &'a Reading,
     answers: Option<&'a Answers>,
@@ -211,7 +216,7 @@ fn inspection<'a>(
         let (text, hex) = json::text(bytes);
         (text.into_owned(), hex)
     };
-    let (path, path_hex) = owned(subject.path().as_encoded_bytes());
+    let (path, path_hex) = owned(argument.path().as_encoded_bytes());
     let (cluster, cluster_hex) = report.identity.cluster.as_deref().map(owned).unzip();
     let (node, node_hex) = report.identity.node.as_deref().map(owned).unzip();
     let clocks = state.clocks();

@@ -10,8 +10,8 @@ use serfsnap_files::failure::{Outcome, printed};
 use serfsnap_files::locate;
 use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::stdio::Out;
+use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::rules::Rules;
-use serfsnap_files::snapshot::subject::Subject;
 use serfsnap_files::write::{Generated, Output};
 use serfsnap_report::{file_page, fleet_page, service};
 
@@ -52,10 +52,10 @@ Exit codes: 0 the page was written, 2 it was not. To test for problems in the fi
 pub(crate) fn run(args: &Args) -> Outcome {
     // Checked first, because reading many files can take long.
     let output = Output::new(Path::new(&args.output), Generated::Report)?;
-    args.files.iter().try_for_each(|file| output.refuse_input(Subject::new(file).path))?;
-    let given = args.files.iter().map(|file| Subject::new(file).path);
+    args.files.iter().try_for_each(|file| output.refuse_input(FileArgument::new(file).path))?;
+    let given = args.files.iter().map(|file| FileArgument::new(file).path);
     let (mut report, case) = if let Some(file) = locate::single(&args.files)? {
-        let file = file.subject();
+        let file = file.argument();
         (file_page::report(file, args.rules)?, Case::around(given.chain([file.path])))
     } else {
         let fleet = Fleet::read(&args.files, args.behaviour.assumptions(args.rules))?;

@@ -8,10 +8,10 @@ use serfsnap_files::failure::{self, Failure};
 use serfsnap_files::hash_seed::random_seed;
 use serfsnap_files::output::escape::{count, shown_path};
 use serfsnap_files::snapshot::blocks::for_each_block;
+use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::last_line;
 use serfsnap_files::snapshot::rules::{Reader, policy};
-use serfsnap_files::snapshot::subject::Subject;
 use snapshot_engine::{Document, DocumentReader, Mode, Report, State, Verdict};
 
 /// What an edit needs besides the state that our reader recovers.
@@ -40,11 +40,11 @@ pub(crate) struct Original {
 
 impl Original {
     pub(crate) fn read(
-        subject: Subject<'_>,
+        argument: FileArgument<'_>,
         needs: Needs,
         takes_damage: impl Fn(&Report) -> bool,
     ) -> Result<Self, Failure> {
-        let path = subject.path();
+        let path = argument.path();
         let mut input = Input::open(path, Reader::Ours)?;
         let reader = |mode| DocumentReader::new(mode, &policy(false), random_seed());
         let mut hardened = reader(Mode::Hardened);
@@ -70,7 +70,7 @@ impl Original {
         refuse(path, &report, takes_damage)?;
         let is_damaged = report.verdict() == Verdict::Damaged;
         let serf = serf.filter(|_| is_damaged).map(|serf| serf.finish(decoder.torn()).0);
-        let owner = Owner::of_document(subject, &document, &report);
+        let owner = Owner::of_document(argument, &document, &report);
         let torn = decoder.torn();
         let last_line =
             torn.and_then(|torn| last_line::whole(torn.bytes, document.state(true), &report));

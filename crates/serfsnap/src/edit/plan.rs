@@ -4,8 +4,8 @@ use serfsnap_files::failure::Failure;
 use serfsnap_files::limits::{ROW_BYTES, check_memory_for_nodes};
 use serfsnap_files::output::escape::{quoted, shown_path};
 use serfsnap_files::output::time::now;
+use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::rules::REJOIN_SETTINGS;
-use serfsnap_files::snapshot::subject::Subject;
 use snapshot_engine::{Document, Report};
 use snapshot_format::{Lines, Record};
 
@@ -67,23 +67,23 @@ impl Plan {
     /// Reads the file and makes the change in memory.
     pub(crate) fn new<E: Edit>(
         edit: &E,
-        subject: Subject<'_>,
+        argument: FileArgument<'_>,
         allow_empty: bool,
     ) -> Result<Self, Failure> {
         let takes_damage = |report: &Report| edit.takes_damage(report);
-        let original = Original::read(subject, E::NEEDS, takes_damage)?;
+        let original = Original::read(argument, E::NEEDS, takes_damage)?;
         let mut edited = edit
             .edit(&original)
-            .map_err(|why| Failure::told(format!("{}: {why}", shown_path(subject.path()))))?;
+            .map_err(|why| Failure::told(format!("{}: {why}", shown_path(argument.path()))))?;
         take_last_line::<E>(&original, &mut edited);
         if let Some(document) = &edited.document {
             let nodes = document.state(true).len().max(original.document.state(true).len());
             // Changes are listed for both settings of `rejoin_after_leave`.
-            check_memory_for_nodes(subject.path(), nodes, 2 * ROW_BYTES)?;
+            check_memory_for_nodes(argument.path(), nodes, 2 * ROW_BYTES)?;
         }
         let mut plan = Self { original, edited, new_bytes: 0, new_lines: 0 };
         if !allow_empty && edit.is_needed(&plan) && plan.empties() {
-            let path = shown_path(subject.path());
+            let path = shown_path(argument.path());
             return Err(Failure::told(format!(
                 "{path}: this would remove every node, and the agent would find no peer; --allow-empty writes it anyway"
             )));

@@ -26,9 +26,9 @@ fn check(file: &str, nodes: &str, log: &str, expect: (&str, By)) {
         .collect();
     let itself = || LogOwner { name: log.into(), addr: b"10.0.0.8:1".to_vec(), newcomer: None };
     let log = || (!log.is_empty()).then(itself);
-    let subject = Subject::new(OsStr::new(file));
+    let argument = FileArgument::new(OsStr::new(file));
     let owner =
-        Owner::new(&Clues { subject, shared: &Shared::default(), named: None }, &members, log);
+        Owner::new(&Clues { argument, shared: &Shared::default(), named: None }, &members, log);
     assert_eq!((&*String::from_utf8_lossy(&owner.name), owner.by), expect, "{file} with {nodes}");
 }
 
@@ -99,21 +99,22 @@ fn a_part_of_a_component_is_the_last_resort() {
 fn components_of_all_paths_are_ignored() {
     let paths = ["/srv1/a/local.snapshot", "/srv1/b/local.snapshot"].map(PathBuf::from);
     let shared = Shared::new(paths.iter().map(PathBuf::as_path));
-    let owner = |subject| {
+    let owner = |argument| {
         let all = vec![(&b"srv1"[..], &b"10.0.0.1:1"[..]), (b"a", b"10.0.0.1:1")];
-        Owner::new(&Clues { subject, shared: &shared, named: None }, &all, || None)
+        Owner::new(&Clues { argument, shared: &shared, named: None }, &all, || None)
     };
-    assert_eq!(owner(Subject::new(paths[0].as_os_str())).name, b"a");
+    assert_eq!(owner(FileArgument::new(paths[0].as_os_str())).name, b"a");
     let alone = Shared::new([&*paths[0]].into_iter());
-    let clues = Clues { subject: Subject::new(paths[0].as_os_str()), shared: &alone, named: None };
+    let clues =
+        Clues { argument: FileArgument::new(paths[0].as_os_str()), shared: &alone, named: None };
     let all = vec![(&b"srv1"[..], &b"10.0.0.1:1"[..]), (b"x", b"10.0.0.2:1")];
     assert_eq!(Owner::new(&clues, &all, || None).name, b"srv1", "a single path shares nothing");
 }
 
 #[test]
 fn a_renamed_agent_keeps_its_address() {
-    let subject = Subject::new(OsStr::new("c9=local.snapshot"));
-    let clues = Clues { subject, shared: &Shared::default(), named: None };
+    let argument = FileArgument::new(OsStr::new("c9=local.snapshot"));
+    let clues = Clues { argument, shared: &Shared::default(), named: None };
     let all = vec![(&b"c1"[..], &b"10.0.0.1:1"[..]), (b"x", b"10.0.0.2:1")];
     let itself =
         || Some(LogOwner { name: b"c1".to_vec(), addr: b"10.0.0.1:1".to_vec(), newcomer: None });

@@ -13,7 +13,7 @@ use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::json;
 use serfsnap_files::output::stdio::{Out, Tone};
 use serfsnap_files::shell::Command;
-use serfsnap_files::snapshot::subject::Subject;
+use serfsnap_files::snapshot::file_argument::FileArgument;
 use snapshot_engine::Verdict;
 
 use crate::commands::check::prom::Exposition;
@@ -57,7 +57,7 @@ impl Printer {
 
     pub(crate) fn file(
         &mut self,
-        subject: Subject<'_>,
+        argument: FileArgument<'_>,
         result: &Result<Checked, Failure>,
     ) -> Result<(), Failure> {
         if self.closed {
@@ -65,23 +65,27 @@ impl Printer {
         }
         self.files += 1;
         let written = match self.format {
-            Shape::Table => self.line(subject, result),
+            Shape::Table => self.line(argument, result),
             Shape::Prom => {
-                self.exposition.file(subject.path(), result);
+                self.exposition.file(argument.path(), result);
                 Ok(())
             }
-            Shape::Jsonl => json::line(&mut self.out, &row(subject, result)),
+            Shape::Jsonl => json::line(&mut self.out, &row(argument, result)),
             Shape::Json => {
                 let comma = if self.files > 1 { "," } else { "" };
                 write!(self.out, "{comma}")
-                    .and_then(|()| json::piece(&mut self.out, &row(subject, result)))
+                    .and_then(|()| json::piece(&mut self.out, &row(argument, result)))
             }
         };
         let written = written.and_then(|()| self.out.flush());
         self.written(written)
     }
 
-    fn line(&mut self, subject: Subject<'_>, result: &Result<Checked, Failure>) -> io::Result<()> {
+    fn line(
+        &mut self,
+        argument: FileArgument<'_>,
+        result: &Result<Checked, Failure>,
+    ) -> io::Result<()> {
         let (tone, word) = (tone(result), word(result));
         let word = self.out.paint(tone, &format!("{word:<7}"));
         match result {
@@ -92,12 +96,12 @@ impl Printer {
                     Verdict::Torn if !checked.torn => "clean, with unsealed lines at the end",
                     verdict => verdict.as_str(),
                 };
-                write!(self.out, "{word} {}: {verdict}; ", shown_path(subject.path()))?;
+                write!(self.out, "{word} {}: {verdict}; ", shown_path(argument.path()))?;
                 checked.reasons.iter().try_for_each(|why| write!(self.out, "{why}; "))?;
                 let startup = &checked.startup;
                 write!(self.out, "{}", startup.sentence_with_peers())?;
-                write!(self.out, "; owner {}", startup.whose(subject))?;
-                if let Some(doctor) = doctor(subject) {
+                write!(self.out, "; owner {}", startup.whose(argument))?;
+                if let Some(doctor) = doctor(argument) {
                     write!(self.out, "; this judges gossip only, for Raft run `{doctor}`")?;
                 }
                 writeln!(self.out)
@@ -163,9 +167,9 @@ struct Members {
     unknown: u64,
 }
 
-fn row<'a>(subject: Subject<'a>, result: &'a Result<Checked, Failure>) -> Row<'a> {
+fn row<'a>(argument: FileArgument<'a>, result: &'a Result<Checked, Failure>) -> Row<'a> {
     let checked = result.as_ref().ok();
-    let (text, path_hex) = json::text(subject.path().as_encoded_bytes());
+    let (text, path_hex) = json::text(argument.path().as_encoded_bytes());
     Row {
         path: text,
         path_hex,
@@ -187,12 +191,12 @@ fn row<'a>(subject: Subject<'a>, result: &'a Result<Checked, Failure>) -> Row<'a
         owner: checked.map(|checked| OwnerRow::new(&checked.startup)),
         pool: checked.map(|checked| checked.startup.pool.as_json()),
         peers: checked.map(|checked| PeersRow::new(&checked.startup)),
-        doctor: doctor(subject),
+        doctor: doctor(argument),
     }
 }
 
-fn doctor(subject: Subject<'_>) -> Option<Command> {
-    doctor_command([subject.path].into_iter())
+fn doctor(argument: FileArgument<'_>) -> Option<Command> {
+    doctor_command([argument.path].into_iter())
 }
 
 fn word(result: &Result<Checked, Failure>) -> &'static str {

@@ -5,23 +5,23 @@ use serfsnap_analysis::diagnosis::known::{Known, Overlap};
 use serfsnap_analysis::diagnosis::startup::{Startup, repair_command};
 use serfsnap_files::address::is_mistyped_ip;
 use serfsnap_files::output::escape::{count, shown_name};
+use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::reading::Reading;
-use serfsnap_files::snapshot::subject::Subject;
 use snapshot_engine::Verdict;
 
 use crate::commands::check::args::Args;
 
 pub(super) fn reasons(
-    subject: Subject<'_>,
+    argument: FileArgument<'_>,
     args: &Args,
     known: Option<&Known>,
     reading: &Reading,
     startup: &Startup,
     held: Option<&Overlap>,
 ) -> Vec<String> {
-    let faults = fault::of_file(subject, args.rules, reading, startup);
+    let faults = fault::of_file(argument, args.rules, reading, startup);
     let replaced = known.map(|known| known.replaced(&reading.state)).unwrap_or_default();
-    let replaced = fault::replaced(subject, &replaced);
+    let replaced = fault::replaced(argument, &replaced);
     let mut reasons: Vec<_> = faults.iter().chain(&replaced).map(Fault::sentence).collect();
     let has_others = held.is_some_and(|held| held.known > 1);
     let way_out = if !has_others && never_had_peer(reading, startup) {
@@ -42,7 +42,7 @@ pub(super) fn reasons(
     }
     let report = &reading.report;
     if report.ends_in_zeros {
-        let repair = repair_command(subject);
+        let repair = repair_command(argument);
         reasons.push(format!(
             "zeros at the end: the agent appends its next record to them, and it is lost; fix: {repair}"
         ));

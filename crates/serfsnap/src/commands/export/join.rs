@@ -9,7 +9,7 @@ use serfsnap_analysis::diagnosis::pool::Pool;
 use serfsnap_analysis::diagnosis::startup::Startup;
 use serfsnap_files::output::escape::count;
 use serfsnap_files::output::stdio::complain;
-use serfsnap_files::snapshot::subject::Subject;
+use serfsnap_files::snapshot::file_argument::FileArgument;
 use snapshot_engine::State;
 
 /// `nomad config validate` accepts these combinations, so an operator would only notice them at the start.
@@ -19,7 +19,7 @@ const NOMAD_CONFLICT: &str = "Nomad does not start if `server` also has retry_jo
 /// Writes the address of each peer once.
 pub(super) fn write(
     out: &mut dyn Write,
-    subject: Subject<'_>,
+    argument: FileArgument<'_>,
     state: &State,
     startup: &Startup,
     dialling: Dialling<'_>,
@@ -30,7 +30,7 @@ pub(super) fn write(
     if peers.is_empty() {
         complain(&"the list is empty: the file has no peer that can be dialled");
     }
-    let whose = startup.whose(subject);
+    let whose = startup.whose(argument);
     if startup.knows_owner() {
         complain(&format_args!("owner {whose}; {}", count(peers.len() as u64, "peer")));
     } else {
@@ -77,11 +77,11 @@ mod tests {
         let rules = Line::parse_from(["export", "--as", reader]).rules;
         let mut input = Input::open(real.as_os_str(), rules.reader).unwrap();
         let reading = Reading::new(&mut input, rules).unwrap();
-        let subject = Subject::new(OsStr::new(path));
-        let startup = Startup::new(subject, &Shared::default(), rules, &reading);
+        let argument = FileArgument::new(OsStr::new(path));
+        let startup = Startup::new(argument, &Shared::default(), rules, &reading);
         let dialling = Dialling::new(rules.reader, &startup.owner, &startup.pool);
         let mut out = Vec::new();
-        write(&mut out, subject, &reading.state, &startup, dialling).unwrap();
+        write(&mut out, argument, &reading.state, &startup, dialling).unwrap();
         assert_eq!(serde_json::from_slice::<serde_json::Value>(&out).unwrap(), *expect, "{path}");
     }
 

@@ -11,9 +11,9 @@ use serfsnap_analysis::state::node_status::{Change, NodeStatus};
 use serfsnap_files::output::escape::{count, quoted, shown, shown_path};
 use serfsnap_files::output::stdio::{Out, Tone};
 use serfsnap_files::output::time::utc;
+use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::reading::Reading;
 use serfsnap_files::snapshot::rules::{Reader, Rules};
-use serfsnap_files::snapshot::subject::Subject;
 use snapshot_engine::{Mode, Report, State, Verdict};
 
 use crate::sections::{clocks, findings, nodes, section};
@@ -22,7 +22,7 @@ use crate::sections::{clocks, findings, nodes, section};
 const MAX_LISTED: usize = 20;
 
 pub(crate) struct Page<'a> {
-    pub(crate) subject: Subject<'a>,
+    pub(crate) argument: FileArgument<'a>,
     pub(crate) rules: Rules,
     pub(crate) reading: &'a Reading,
     /// The state by the other rules: Serf's if ours are chosen, and ours if Serf's are.
@@ -47,7 +47,7 @@ impl Page<'_> {
         clocks(out, state)?;
         findings(out, report)?;
         if let Some(line) = &self.reading.last_line {
-            let repair = startup::repair_command(self.subject);
+            let repair = startup::repair_command(self.argument);
             let why = "it has no newline, so no agent reads it";
             section(
                 out,
@@ -57,13 +57,13 @@ impl Page<'_> {
         }
         size(out, state, report)?;
         differences(out, self.rules.reader.mode(), state, self.other_mode)?;
-        section(out, "Owner", &startup.whose(self.subject))?;
+        section(out, "Owner", &startup.whose(self.argument))?;
         let heading = out.paint(Tone::Heading, "If this agent starts now");
         writeln!(out, "{heading}: {}", startup.sentence_with_peers())?;
-        let next = startup.next(self.subject, report);
+        let next = startup.next(self.argument, report);
         // An agent recovers nothing from UTF-16, but our reader does.
         let is_salvageable = !report.is_snapshot() && !self.other_mode.is_empty();
-        let repair = || startup::repair(self.subject);
+        let repair = || startup::repair(self.argument);
         if let Some(next) = if is_salvageable { Some(repair()) } else { next } {
             writeln!(out, "{}: {next}", out.paint(Tone::Heading, "Next"))?;
         }
@@ -86,7 +86,7 @@ impl Page<'_> {
             Verdict::Damaged => Tone::Bad,
         };
         let verdict = out.paint(tone, &startup::verdict(report));
-        writeln!(out, "{}: {verdict}", shown_path(self.subject.path()))?;
+        writeln!(out, "{}: {verdict}", shown_path(self.argument.path()))?;
         for fault in self.faults {
             let heading = out.paint(Tone::Bad, "Act");
             writeln!(out, "{heading}: {}", fault.sentence())?;

@@ -7,12 +7,12 @@ use crate::system::arguments::split_at_equals;
 
 /// A path, and its owner if the command line names it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Subject<'a> {
+pub struct FileArgument<'a> {
     pub node: Option<&'a [u8]>,
     pub path: &'a Path,
 }
 
-impl<'a> Subject<'a> {
+impl<'a> FileArgument<'a> {
     /// Splits `NODE=PATH`, unless a file has exactly this name.
     pub fn new(argument: &'a OsStr) -> Self {
         let whole = Path::new(argument);
@@ -40,8 +40,8 @@ mod tests {
     #[test]
     fn a_path_can_begin_with_the_name_of_its_owner() {
         let check = |argument: &str, node: Option<&str>, path: &str| {
-            let expect = Subject { node: node.map(str::as_bytes), path: Path::new(path) };
-            assert_eq!(Subject::new(OsStr::new(argument)), expect, "{argument}");
+            let expect = FileArgument { node: node.map(str::as_bytes), path: Path::new(path) };
+            assert_eq!(FileArgument::new(OsStr::new(argument)), expect, "{argument}");
         };
         check("a.snap", None, "a.snap");
         check("-", None, "-");
