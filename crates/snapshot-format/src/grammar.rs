@@ -203,11 +203,15 @@ fn until_last_space(input: &[u8]) -> Parsed<'_, &[u8]> {
 }
 
 /// Works like `tag`, with one comparison instead of one per byte.
+///
+/// It does not use `take`, which calls a function of nom that is inlined only with LTO.
 #[inline]
 fn keyword<'a, const N: usize>(
     word: &'static [u8; N],
 ) -> impl Parser<&'a [u8], Output = &'a [u8], Error = Fault> {
-    verify(take(N), move |first: &[u8]| first == word.as_slice())
+    let first =
+        |input: &'a [u8]| -> Parsed<'a, &'a [u8]> { Ok(input.take_split(N.min(input.len()))) };
+    verify(first, move |first: &[u8]| first == word.as_slice())
 }
 
 /// Reports this problem if the parser does not match.

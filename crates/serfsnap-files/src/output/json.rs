@@ -80,6 +80,7 @@ pub fn nodes<'a, S: serde::Serializer>(
 }
 
 /// Returns whether text is printable ASCII that needs no escapes.
+#[inline]
 fn is_plain(text: &[u8]) -> bool {
     let byte = |byte: u8| (b' '..=b'~').contains(&byte) && byte != b'"' && byte != b'\\';
     // Without a branch for each byte, the compiler checks a part at once.

@@ -120,6 +120,7 @@ impl Write for Out {
     }
 
     /// Passes JSON, which is written in pieces of a few bytes, to the fast path of the buffer.
+    #[inline]
     fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
         if let Some(screen) = &mut self.screen {
             screen.print(bytes);
