@@ -37,6 +37,7 @@ const RULES: &[fn(&Tree) -> Vec<Finding>] = &[
     tool::small_crates,
     links::links_have_targets,
     text::no_local_paths,
+    text::licences_are_copies,
     invariants::tests_exist,
 ];
 

@@ -1,6 +1,6 @@
 //! Rules for all text files.
 
-use super::{Finding, Tree};
+use super::{File, Finding, Tree};
 
 /// Directories of files that other programs wrote, which must not change.
 const DATA: &[&str] = &["corpus/", "/tests/data/"];
@@ -38,6 +38,16 @@ pub(super) fn no_local_paths(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
+/// Finds licence files of crates that differ from the project's. A link becomes a line of text in some checkouts.
+pub(super) fn licences_are_copies(tree: &Tree) -> Vec<Finding> {
+    let differs = |file: &&File| {
+        let name = file.path.rsplit('/').next().unwrap_or_default();
+        name.starts_with("LICENSE-") && tree.file(name).is_none_or(|first| first.text != file.text)
+    };
+    let message = "a package would ship this as its licence: copy the file from the root";
+    tree.files.iter().filter(differs).map(|file| file.finding(0, message)).collect()
+}
+
 /// Returns whether the text after `before` starts a path or name and is not the end of a longer one.
 fn is_start_of_path(before: &str) -> bool {
     !before.ends_with(|c: char| c.is_alphanumeric() || "_-.})~*".contains(c))
@@ -46,7 +56,17 @@ fn is_start_of_path(before: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::super::tests::check;
-    use super::{LOCAL_PATHS, no_local_paths};
+    use super::{LOCAL_PATHS, licences_are_copies, no_local_paths};
+
+    #[test]
+    fn licences_that_are_no_copies_are_found() {
+        let files = [
+            ("LICENSE-MIT", "terms"),
+            ("a/LICENSE-MIT", "terms"),
+            ("b/LICENSE-MIT", "../LICENSE-MIT"),
+        ];
+        check(licences_are_copies, &files, &[("b/LICENSE-MIT", "copy the file")]);
+    }
 
     #[test]
     fn local_paths_are_found() {
