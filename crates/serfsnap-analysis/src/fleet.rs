@@ -167,15 +167,15 @@ impl Fleet {
 fn no_agents(findings: &[Finding], others: u64) -> Failure {
     match findings.first() {
         Some(finding) if finding.kind == Kind::UnknownOwner => {
-            let path = serfsnap_files::output::escape::shown_path(finding.path.as_os_str());
-            Failure::told(format!("{path}: {}", finding.text))
+            let path = serfsnap_files::output::escape::shown_path(&finding.path);
+            Failure::new(format!("{path}: {}", finding.text))
         }
-        Some(finding) => Failure::told(finding.text.to_string()),
-        None if others > 0 => Failure::told(format!(
+        Some(finding) => Failure::new(finding.text.to_string()),
+        None if others > 0 => Failure::new(format!(
             "no snapshots found in {}; backups, locks and temporary files are not read",
             count(others, "file")
         )),
-        None => Failure::told("no files found; name snapshots, or directories with snapshots"),
+        None => Failure::new("no files found; name snapshots, or directories with snapshots"),
     }
 }
 

@@ -165,8 +165,7 @@ fn load_files(path: &Path, wanted: Wanted) -> Result<bool, Failure> {
     }
     let unpacked =
         if is_pipe { unpack_pipe(archive, wanted) } else { unpack_file(archive, wanted) };
-    let shown = shown_path(archive.as_os_str());
-    let unpacked = unpacked.map_err(|why| Failure::told(format!("{shown}: {why}")))?;
+    let unpacked = unpacked.map_err(|why| Failure::at(archive, why))?;
     let Some(Unpacked { members, repeated }) = unpacked else { return Ok(false) };
     if earlier.is_none() {
         warn_of_unread(archive, &members);
@@ -212,10 +211,10 @@ fn warn_of_unread(archive: &Path, members: &Members) {
         _ => None,
     });
     let Some((path, what)) = unread.next() else { return };
-    complain(&format_args!("{}: skipped, because this is {what}", shown_path(path.as_os_str())));
+    complain(&format_args!("{}: skipped, because this is {what}", shown_path(path)));
     let more = unread.count();
     if more > 0 {
-        let archive = shown_path(archive.as_os_str());
+        let archive = shown_path(archive);
         complain(&format_args!("{archive}: skipped {more} more of its links and archives"));
     }
 }

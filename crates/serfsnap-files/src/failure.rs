@@ -25,6 +25,8 @@ pub struct Failure {
     path: Option<Box<OsStr>>,
     context: Option<String>,
     cause: Cause,
+    /// Printed in place of the cause.
+    words: Option<String>,
     advice: Option<String>,
     is_closed_pipe: bool,
 }
@@ -34,11 +36,14 @@ pub type Outcome = Result<u8, Failure>;
 
 impl Failure {
     pub fn new(cause: impl Into<Cause>) -> Self {
-        Self { path: None, context: None, cause: cause.into(), advice: None, is_closed_pipe: false }
-    }
-
-    pub fn told(sentence: impl Into<String>) -> Self {
-        Self::new(sentence.into())
+        Self {
+            path: None,
+            context: None,
+            cause: cause.into(),
+            words: None,
+            advice: None,
+            is_closed_pipe: false,
+        }
     }
 
     /// Returns a failure that concerns one file.
@@ -55,6 +60,11 @@ impl Failure {
     /// Says what failed, such as "cannot be replaced".
     pub fn context(self, context: impl Into<String>) -> Self {
         Self { context: Some(context.into()), ..self }
+    }
+
+    /// Replaces the message of the cause by a clearer one, and keeps the cause.
+    pub fn in_other_words(self, words: String) -> Self {
+        Self { words: Some(words), ..self }
     }
 
     /// Says what to do next.
@@ -76,7 +86,10 @@ impl fmt::Display for Failure {
         if let Some(context) = &self.context {
             write!(f, "{context}: ")?;
         }
-        write!(f, "{}", self.cause)?;
+        match &self.words {
+            Some(words) => f.write_str(words)?,
+            None => write!(f, "{}", self.cause)?,
+        }
         self.advice.iter().try_for_each(|advice| write!(f, "; {advice}"))
     }
 }
@@ -100,8 +113,8 @@ pub(crate) fn of_open(path: &Path, error: &OpenError) -> Failure {
     if matches!(error, OpenError::NotASnapshot { .. }) {
         return no_snapshot(path.as_os_str());
     }
-    let path = shown_path(path.as_os_str());
-    Failure::told(match error {
+    let path = shown_path(path);
+    Failure::new(match error {
         OpenError::Locked { .. } => {
             format!("{path}: another recorder holds its lock, {path}.lock; stop it first")
         }
@@ -112,7 +125,7 @@ pub(crate) fn of_open(path: &Path, error: &OpenError) -> Failure {
 /// Refuses to overwrite a file without records, which may be a document of the user.
 pub fn no_snapshot(path: &OsStr) -> Failure {
     let path = shown_path(path);
-    Failure::told(format!(
+    Failure::new(format!(
         "{path}: not a snapshot: no line is a record; the file was not changed; name another one"
     ))
 }

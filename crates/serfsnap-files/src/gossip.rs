@@ -13,7 +13,7 @@ use agent_client::gossip::{Client, Keyring};
 
 use crate::failure::Failure;
 use crate::output::escape::shown_path;
-use crate::snapshot::input::why_not_open;
+use crate::snapshot::input::not_open;
 
 /// The maximum number of host names that are looked up at the same time.
 const MAX_LOOKUPS: usize = 128;
@@ -52,7 +52,7 @@ impl Access {
 pub fn labelled(label: &str) -> Result<Client, Failure> {
     // The length of a label is sent as one byte.
     if label.len() > usize::from(u8::MAX) {
-        return Err(Failure::told("--label has more than 255 bytes"));
+        return Err(Failure::new("--label has more than 255 bytes"));
     }
     Ok(Client::new().label(label))
 }
@@ -62,10 +62,10 @@ fn keyring(path: &OsStr) -> Result<Keyring, Failure> {
         (Keyring::read(io::stdin()), "standard input".to_owned())
     } else {
         let file = File::open(path);
-        let file = file.map_err(|error| Failure::told(why_not_open(path, &error)))?;
+        let file = file.map_err(|error| not_open(path, error))?;
         (Keyring::read(file), shown_path(path))
     };
-    read.map_err(|error| Failure::told(format!("{place}: {error}")))
+    read.map_err(|error| Failure::new(error).context(place))
 }
 
 /// Returns the IP addresses of a host, each with the port.

@@ -10,7 +10,6 @@ use std::thread;
 use memchr::{memchr_iter, memchr2_iter};
 
 use crate::failure::Failure;
-use crate::output::escape::shown_path;
 
 pub const MIB: usize = 1024 * 1024;
 
@@ -172,7 +171,7 @@ pub(crate) fn check_memory(bytes: usize) -> io::Result<()> {
 /// Refuses a file if the limit of the process does not leave this much memory for each of these nodes.
 pub fn check_memory_for_nodes(path: &OsStr, nodes: usize, bytes: usize) -> Result<(), Failure> {
     if bytes_to_limit().is_some_and(|free| free / bytes < nodes) {
-        return Err(Failure::told(format!("{}: {}", shown_path(path), out_of_memory())));
+        return Err(Failure::at(path, format!("{}", out_of_memory())));
     }
     Ok(())
 }

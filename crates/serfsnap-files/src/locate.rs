@@ -38,7 +38,7 @@ impl Located<'_> {
 
     /// Fails if this is a directory or an archive that cannot be read.
     pub fn readable(&self) -> Result<(), Failure> {
-        self.error.as_ref().map_or(Ok(()), |why| Err(Failure::told(why.to_string())))
+        self.error.as_ref().map_or(Ok(()), |why| Err(Failure::new(why.to_string())))
     }
 }
 

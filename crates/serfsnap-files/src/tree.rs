@@ -9,7 +9,7 @@ use cluster_recovery::read::{Content, Disk, FileKind, Files};
 use crate::archive::{self, Member, Stored};
 use crate::failure::Failure;
 use crate::layout;
-use crate::snapshot::input::why_not_open;
+use crate::snapshot::input::not_open;
 
 /// The files of the archives that have been loaded.
 struct Packed;
@@ -83,11 +83,7 @@ pub fn size_bytes(path: &Path) -> u64 {
 
 /// Explains why a path cannot be read.
 pub fn failure(path: &Path, error: io::Error) -> Failure {
-    if archive::contains(path) {
-        Failure::at(path, error)
-    } else {
-        Failure::told(why_not_open(path.as_os_str(), &error))
-    }
+    if archive::contains(path) { Failure::at(path, error) } else { not_open(path, error) }
 }
 
 impl Files for Packed {

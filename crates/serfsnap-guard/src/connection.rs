@@ -243,7 +243,7 @@ impl Source {
         let own = self.own.clone();
         match self.config.as_ref().filter(|_| !self.has_address) {
             Some(config) => {
-                config.address(own.is_https()).map(|addr| own.addr(addr)).map_err(Failure::told)
+                config.address(own.is_https()).map(|addr| own.addr(addr)).map_err(Failure::new)
             }
             None => Ok(own),
         }

@@ -15,7 +15,7 @@ use serfsnap_files::limits::{Bounded, PIPED_SNAPSHOT};
 use serfsnap_files::output::escape::{count, names, shown_path};
 use serfsnap_files::output::stdio::complain;
 use serfsnap_files::output::time::{modified, now};
-use serfsnap_files::snapshot::input::why_not_open;
+use serfsnap_files::snapshot::input::not_open;
 use snapshot_format::UnixMillis;
 
 use self::evidence::Evidence;
@@ -33,7 +33,7 @@ pub(crate) fn read(
 ) -> Result<Option<(Record, bool)>, Failure> {
     let path = given.or(info.snapshot.as_deref());
     let snapshot = match path.map(|path| snapshot(path, info)).transpose() {
-        Err(why) if given.is_some() => return Err(Failure::told(why)),
+        Err(why) if given.is_some() => return Err(Failure::new(why)),
         read => read.unwrap_or_else(|why| without_snapshot(&why)),
     };
     let source = path.filter(|_| snapshot.is_some()).map(shown_path);
@@ -140,7 +140,7 @@ fn snapshot(path: &Path, info: &AgentInfo) -> Result<(History, UnixMillis), Stri
         let seen = modified(&file.metadata()?).unwrap_or_else(now);
         io::Result::Ok((History::read(Bounded::new(file, PIPED_SNAPSHOT), &info.name)?, seen))
     };
-    read().map_err(|error| why_not_open(path.as_os_str(), &error))
+    read().map_err(|error| not_open(path, error).to_string())
 }
 
 fn without_snapshot<T>(why: &str) -> Option<T> {

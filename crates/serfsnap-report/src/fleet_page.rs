@@ -214,7 +214,7 @@ fn findings(page: &mut Page, fleet: &Fleet) {
     let rows = findings.iter().take(MAX_LISTED).map(|finding| {
         [
             html! { span.keep { (finding.kind.as_str()) } },
-            html! { span.name { (shown_path(finding.path.as_os_str())) } },
+            html! { span.name { (shown_path(&finding.path)) } },
             html::sentence(&finding.text),
         ]
     });

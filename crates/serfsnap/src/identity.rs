@@ -11,15 +11,15 @@ pub(crate) fn identity(
     node: Option<&OsString>,
 ) -> Result<Identity, Failure> {
     let identity = Identity::new(given("--cluster", cluster)?, given("--node", node)?);
-    identity.map_err(|error| Failure::told(format!("--cluster or --node: {error}")))
+    identity.map_err(|error| Failure::new(error).context("--cluster or --node"))
 }
 
 /// Checks the bytes of an identity: the engine would cut a long one and ignore an empty one.
 fn given<'a>(option: &str, value: Option<&'a OsString>) -> Result<Option<&'a [u8]>, Failure> {
     let Some(value) = value else { return Ok(None) };
     match value.len() {
-        0 => Err(Failure::told(format!("{option} is empty; leave it out, or set it"))),
-        len if len > Identity::MAX_LEN => Err(Failure::told(format!(
+        0 => Err(Failure::new(format!("{option} is empty; leave it out, or set it"))),
+        len if len > Identity::MAX_LEN => Err(Failure::new(format!(
             "{option} has {len} bytes; the maximum is {}",
             Identity::MAX_LEN
         ))),

@@ -5,7 +5,7 @@
 //! These are inlined into its loops: after a change, compare the counts of `cargo xtask instructions`.
 
 use nom::branch::alt;
-use nom::bytes::complete::{tag, take, take_while_m_n};
+use nom::bytes::complete::{tag, take_while_m_n};
 use nom::character::complete::{digit1, u64};
 use nom::combinator::{all_consuming, cut, eof, map_opt, rest, verify};
 use nom::error::ErrorKind;

@@ -58,7 +58,7 @@ impl Known {
     }
 
     fn from(list: &MemberList, place: &str) -> Result<Self, Failure> {
-        Self::new(list).ok_or_else(|| Failure::told(format!("{place}: {NO_MEMBER}")))
+        Self::new(list).ok_or_else(|| Failure::new(format!("{place}: {NO_MEMBER}")))
     }
 
     /// Keeps the alive members. Returns `None` if there are none, because an agent always lists itself.

@@ -68,7 +68,7 @@ impl Options {
     /// Returns the client for the questions, or `None` without `--probe`.
     pub fn client(&self, reads_stdin: bool) -> Result<Option<Client>, Failure> {
         if reads_stdin && self.access.reads_stdin() {
-            return Err(Failure::told(
+            return Err(Failure::new(
                 "the snapshot and the keyring are both `-`, but there is one standard input; name the keyring",
             ));
         }

@@ -11,7 +11,6 @@ use std::thread;
 use serfsnap_files::failure::Failure;
 use serfsnap_files::layout;
 use serfsnap_files::limits::{ROW_BYTES, bytes_to_limit, check_memory_for_nodes};
-use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::progress::Progress;
 use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::input::Input;
@@ -140,11 +139,11 @@ fn read_one(
         return Ok(None);
     }
     if source.found && !report.is_snapshot() {
-        return Err(Failure::told(format!(
-            "{}: this file has no records, so it was probably overwritten and its agent knows no peers; restore a \
-             backup, or remove the file and join the agent to a member by hand",
-            shown_path(source.path.as_os_str())
-        )));
+        return Err(Failure::at(
+            &source.path,
+            "this file has no records, so it was probably overwritten and its agent knows no peers; restore \
+                 a backup, or remove the file and join the agent to a member by hand",
+        ));
     }
 
     let owner = startup::owner(argument, shared, &reading);

@@ -85,7 +85,7 @@ impl Arguments {
         let moves = moves(&maps, self.map_file.as_deref(), true)?;
         // A leader removes a server whose address in Raft differs from the one in gossip.
         if let Some(name) = moves.first_new_name() {
-            return Err(Failure::told(format!(
+            return Err(Failure::new(format!(
                 "the new address `{name}` is no IP address, which Raft needs; correct the map"
             )));
         }
@@ -163,7 +163,7 @@ impl Arguments {
             format!(
                 "an earlier recovery was interrupted; run it again with the same arguments and version, or undo it \
                  with undo.sh in {}",
-                shown_path(journal.folder.as_os_str())
+                shown_path(&journal.folder)
             )
         });
         if let Some(why) =

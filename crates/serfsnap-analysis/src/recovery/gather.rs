@@ -21,7 +21,7 @@ use serfsnap_files::locate::{self, Agents};
 use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::progress::Progress;
 use serfsnap_files::output::time::now;
-use serfsnap_files::snapshot::input::why_not_open;
+use serfsnap_files::snapshot::input::not_open;
 use serfsnap_files::system::files::canonicalize;
 use serfsnap_files::{archive, layout, tree};
 
@@ -229,7 +229,7 @@ impl LocalDirectory {
         let Some(&stale) = self.candidates.last() else {
             return Ok((None, directory(&self.path, settings, None)?));
         };
-        Err(Failure::told(format!(
+        Err(Failure::new(format!(
             "{}: these facts no longer match {}; run `serfsnap facts` again on every machine",
             from_files[stale].label,
             shown_path(&self.path)
@@ -283,9 +283,9 @@ pub fn directory(
     settings: Option<&Settings>,
     earlier: Option<&Facts>,
 ) -> Result<NamedAgent, Failure> {
-    let label = shown_path(path.as_os_str());
+    let label = shown_path(path);
     let mut facts = read::directory_in(tree::of(path), path, settings).map_err(|error| {
-        Failure::told(match error {
+        Failure::new(match error {
             DirectoryError::Io { path, source } => return tree::failure(&path, source),
             DirectoryError::NoAgent => {
                 format!("{label}: not a data directory: {error}; name the agent's data_dir")
@@ -399,13 +399,13 @@ fn read_unchanged_documents(path: &Path) -> Option<Vec<FactsDocument>> {
 }
 
 fn host() -> Result<String, Failure> {
-    let name = hostname::get()
-        .map_err(|error| Failure::told(format!("this machine has no name: {error}")))?;
+    let name =
+        hostname::get().map_err(|error| Failure::new(error).context("this machine has no name"))?;
     Ok(name.to_string_lossy().into_owned())
 }
 
 fn absolute(path: &Path) -> Result<String, Failure> {
     let path = if archive::contains(path) { std::path::absolute(path) } else { canonicalize(path) }
-        .map_err(|error| Failure::told(why_not_open(path.as_os_str(), &error)))?;
+        .map_err(|error| not_open(path, error))?;
     Ok(path.to_string_lossy().into_owned())
 }

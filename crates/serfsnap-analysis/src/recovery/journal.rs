@@ -5,9 +5,8 @@ use std::path::{Path, PathBuf};
 
 use cluster_recovery::{Facts, Log, PeersFile, Raft, Server};
 use serde::{Deserialize, Serialize};
-use serfsnap_files::failure::Failure;
+use serfsnap_files::failure::{Cause, Failure};
 use serfsnap_files::layout::{JOURNAL, UNDO_FOLDER};
-use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::tree;
 
 /// The newest recovery of a directory.
@@ -32,21 +31,18 @@ impl Journal {
     /// Reads the newest journal. A folder without one is from a recovery that was undone, or that changed nothing.
     pub fn newest(directory: &Path) -> Result<Option<Self>, Failure> {
         let all = directory.join(UNDO_FOLDER);
-        let failed = |path: &Path, error: &dyn std::fmt::Display| {
-            let shown = shown_path(path.as_os_str());
-            Failure::told(format!(
-                "{shown}: cannot read the record of an earlier recovery: {error}"
-            ))
+        let failed = |path: &Path, error: Cause| {
+            Failure::at(path, error).context("cannot read the record of an earlier recovery")
         };
         let folders = match tree::entries(&all) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            entries => entries.map_err(|error| failed(&all, &error))?,
+            entries => entries.map_err(|error| failed(&all, error.into()))?,
         };
         let journals = folders.iter().map(|folder| folder.join(JOURNAL));
         let Some(path) = journals.filter(|path| tree::is_file(path)).max() else { return Ok(None) };
-        let file = tree::open(&path).map_err(|error| failed(&path, &error))?;
+        let file = tree::open(&path).map_err(|error| failed(&path, error.into()))?;
         let journal: Self = serde_json::from_reader(io::BufReader::new(file))
-            .map_err(|error| failed(&path, &error))?;
+            .map_err(|error| failed(&path, error.into()))?;
         Ok(Some(Self { folder: path.with_file_name(""), ..journal }))
     }
 

@@ -37,11 +37,13 @@ impl Configs {
         for (directory, paths) in groups {
             let directory = directory.map_or_else(|| last_own_directory(&paths), Ok)?;
             if !given.is_empty() && !given.iter().any(|given| is_same(given, &directory)) {
-                return Err(Failure::told(format!(
-                    "{}: it is for {}, which is none of the given directories; write --config DIR=PATH",
-                    shown_path(paths[0].as_os_str()),
-                    shown_path(directory.as_os_str())
-                )));
+                return Err(Failure::at(
+                    paths[0].as_os_str(),
+                    format!(
+                        "it is for {}, which is none of the given directories; write --config DIR=PATH",
+                        shown_path(directory)
+                    ),
+                ));
             }
             configs.push((directory, read(&paths)?));
         }
@@ -61,10 +63,10 @@ impl Configs {
     pub(super) fn require_used(&self, read: &[&Path]) -> Result<(), Failure> {
         let is_used = |own: &Path| read.iter().any(|directory| is_for(own, directory));
         let Some((unused, _)) = self.0.iter().find(|(own, _)| !is_used(own)) else { return Ok(()) };
-        Err(Failure::told(format!(
+        Err(Failure::new(format!(
             "--config is for {}, which is none of the data directories here; for facts, run `serfsnap facts --config \
              PATH` on their machine",
-            shown_path(unused.as_os_str())
+            shown_path(unused)
         )))
     }
 
@@ -84,7 +86,7 @@ impl Configs {
             }
         }
         if found.is_empty() {
-            return Err(Failure::told(
+            return Err(Failure::new(
                 "found no data directory of Consul or Nomad in the usual places, such as /etc/consul.d and \
                  /opt/nomad; run this as root, or name the directory",
             ));
@@ -102,7 +104,7 @@ fn usual(path: &Path) -> Option<(PathBuf, Settings)> {
 }
 
 fn read(paths: &[PathBuf]) -> Result<Settings, Failure> {
-    Settings::read(paths).map_err(|error| Failure::told(error.to_string()))
+    Settings::read(paths).map_err(|error| Failure::new(error.to_string()))
 }
 
 fn own_directory(path: &Path) -> Result<PathBuf, Failure> {
@@ -111,10 +113,10 @@ fn own_directory(path: &Path) -> Result<PathBuf, Failure> {
 
 fn last_own_directory(paths: &[PathBuf]) -> Result<PathBuf, Failure> {
     read(paths)?.data_dir().map(PathBuf::from).ok_or_else(|| {
-        let shown = shown_path(paths[0].as_os_str());
-        Failure::told(format!(
-            "{shown}: it has no data_dir; name the directory, and write --config DIR=PATH"
-        ))
+        Failure::at(
+            paths[0].as_os_str(),
+            "it has no data_dir; name the directory, and write --config DIR=PATH",
+        )
     })
 }
 

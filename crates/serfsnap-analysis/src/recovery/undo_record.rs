@@ -8,7 +8,6 @@ use cluster_recovery::Action;
 use serde::{Deserialize, Serialize};
 use serfsnap_files::failure::Failure;
 use serfsnap_files::layout;
-use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::write::{DataDirectory, Kept};
 
 use super::case::Case;
@@ -81,10 +80,10 @@ impl Record {
 /// Fails if an undo has stopped halfway. Such a directory is a mix of two states, which may well look healthy.
 pub(super) fn refuse_if_interrupted(journal: &Journal) -> Result<(), Failure> {
     if journal.undo.as_ref().is_some_and(|record| record.is_begun) {
-        return Err(Failure::told(format!(
-            "{}: an undo was interrupted; start no agent, and run undo.sh in this folder again",
-            shown_path(journal.folder.as_os_str())
-        )));
+        return Err(Failure::at(
+            &journal.folder,
+            "an undo was interrupted; start no agent, and run undo.sh in this folder again",
+        ));
     }
     Ok(())
 }

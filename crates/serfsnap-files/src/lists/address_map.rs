@@ -16,7 +16,7 @@ use snapshot_format::Addr;
 use crate::address::{self, Host};
 use crate::failure::Failure;
 use crate::lists::list::List;
-use crate::output::escape::{quoted, shown_path};
+use crate::output::escape::quoted;
 
 /// What people and programs write for an address that they do not have.
 const PLACEHOLDERS: &str = "tbd tba tbc todo fixme changeme pending unknown unassigned undefined missing none null nil \
@@ -279,15 +279,14 @@ fn can_exist(host: &Host) -> bool {
 /// Combines the entries of `--map` and `--map-file`.
 pub fn moves(maps: &[Map], file: Option<&OsStr>, trust_list: bool) -> Result<Moves, Failure> {
     if !trust_list {
-        maps.iter().try_for_each(Map::refuse_placeholder).map_err(Failure::told)?;
+        maps.iter().try_for_each(Map::refuse_placeholder).map_err(Failure::new)?;
     }
     let mut maps = maps.to_vec();
     if let Some(path) = file {
-        let shown = shown_path(path);
         let read = map_file::parse(&List::read_file(path)?, trust_list);
-        maps.extend(read.map_err(|why| Failure::told(format!("{shown}: {why}")))?);
+        maps.extend(read.map_err(|why| Failure::at(path, why))?);
     }
-    Moves::new(maps).map_err(Failure::told)
+    Moves::new(maps).map_err(Failure::new)
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::{self, Read};
 
 use crate::failure::Failure;
-use crate::snapshot::input::why_not_open;
+use crate::snapshot::input::not_open;
 
 /// Opens a file, a pipe, or standard input if `path` is `-`.
 pub(super) fn open(path: &OsStr) -> Result<Box<dyn Read>, Failure> {
@@ -13,5 +13,5 @@ pub(super) fn open(path: &OsStr) -> Result<Box<dyn Read>, Failure> {
         return Ok(Box::new(io::stdin()));
     }
     let file = File::open(path);
-    Ok(Box::new(file.map_err(|error| Failure::told(why_not_open(path, &error)))?))
+    Ok(Box::new(file.map_err(|error| not_open(path, error))?))
 }

@@ -10,7 +10,7 @@ use super::file;
 use super::source::Whole;
 use super::stream::{Piece, Stream};
 use super::unique_keys::UniqueKeys;
-use crate::failure::Failure;
+use crate::failure::{Cause, Failure};
 use crate::limits::{self, Bounded, DOCUMENT_BYTES, LINE_BYTES, MIB};
 use crate::output::escape::shown_path;
 use crate::snapshot::file_type;
@@ -31,15 +31,15 @@ impl List {
 
     /// Reads a text to its end; `place` begins an error.
     pub fn read(text: impl Read, place: &str) -> Result<Self, Failure> {
-        let told = |why: &str| Failure::told(format!("{place}: {why}"));
+        let refused = |why: Cause| Failure::new(why).context(place);
         let source = Whole(Bounded::new(text, limits::LIST));
         let mut stream = Stream::new(source, DOCUMENT_BYTES).without_skipping();
         let mut list = Self::default();
         loop {
-            let fits = match stream.line().map_err(|error| told(&error.to_string()))? {
+            let fits = match stream.line().map_err(|error| refused(error.into()))? {
                 Piece::Line(line) => {
                     let reserved = list.0.try_reserve(line.len() + 1);
-                    reserved.map_err(|_| told(&limits::out_of_memory().to_string()))?;
+                    reserved.map_err(|_| refused(limits::out_of_memory().into()))?;
                     list.0.extend_from_slice(line);
                     list.0.push(b'\n');
                     line.len() <= LINE_BYTES || list.is_json()
@@ -50,13 +50,16 @@ impl List {
             if !fits {
                 let (line, text, json) =
                     (stream.first_line(), LINE_BYTES / MIB, DOCUMENT_BYTES / MIB);
-                return Err(told(&format!(
-                    "not a list: line {line} is longer than {text} MiB, or {json} MiB of JSON"
-                )));
+                return Err(refused(
+                    format!(
+                        "not a list: line {line} is longer than {text} MiB, or {json} MiB of JSON"
+                    )
+                    .into(),
+                ));
             }
         }
         if file_type::is_html(&list.0[..list.0.len().min(file_type::HEAD)]) {
-            return Err(told(&format!("this is {}", file_type::HTML)));
+            return Err(refused(format!("this is {}", file_type::HTML).into()));
         }
         Ok(list)
     }

@@ -6,7 +6,6 @@ mod sequence;
 pub mod table;
 
 use std::ffi::OsStr;
-use std::fmt;
 use std::io::{self, Read};
 
 pub use self::list::MemberList;
@@ -34,8 +33,9 @@ impl MemberList {
 
     /// Reads a text to its end and returns its last list, which is the newest. `place` begins an error.
     pub fn read(text: impl Read, place: &str) -> Result<Self, Failure> {
-        let told = |why: &dyn fmt::Display| Failure::told(format!("{place}: {why}"));
-        let unreadable = |error: io::Error| told(&format_args!("cannot be read: {error}"));
+        let refused = |why: String| Failure::new(why).context(place);
+        let unreadable =
+            |error: io::Error| Failure::new(error).context(format!("{place}: cannot be read"));
         let mut lists =
             MemberLists::new(Whole(Bounded::new(text, limits::LIST))).without_skipping();
         let (mut newest, mut count) = (None, 0);
@@ -43,13 +43,13 @@ impl MemberList {
             match next {
                 // Lists in JSON need no line ends between them.
                 Next::List(..) if count == limits::LIST.lines => {
-                    return Err(told(&format_args!("it has more than {count} lists; {USE}")));
+                    return Err(refused(format!("it has more than {count} lists; {USE}")));
                 }
                 Next::List(_, list) => (newest, count) = (Some(list), count + 1),
-                Next::Bad(problem) => return Err(told(&problem)),
+                Next::Bad(problem) => return Err(refused(problem.to_string())),
                 Next::Nothing => {}
             }
         }
-        newest.ok_or_else(|| told(&format_args!("it is empty; {USE}")))
+        newest.ok_or_else(|| refused(format!("it is empty; {USE}")))
     }
 }

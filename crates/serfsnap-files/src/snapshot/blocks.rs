@@ -29,7 +29,7 @@ pub fn for_each_block(
     loop {
         let read = match input.read(decoder.space()) {
             Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
-            read => read.map_err(|error| input.failure(&error))?,
+            read => read.map_err(|error| input.failure(error))?,
         };
         decoder.filled(read);
         while let Some(block) = decoder.next_block() {

@@ -127,22 +127,21 @@ impl Input {
     pub fn first(&mut self, bytes: usize) -> Result<&[u8], Failure> {
         let missing = bytes.saturating_sub(self.head.len()) as u64;
         let read = self.source.by_ref().take(missing).read_to_end(&mut self.head);
-        read.map_err(|error| self.failure(&error))?;
+        read.map_err(|error| self.failure(error))?;
         Ok(&self.head[..bytes.min(self.head.len())])
     }
 
     /// Describes a read error with the file and the place.
-    pub fn failure(&self, error: &io::Error) -> Failure {
-        let (path, at) = (shown_path(&self.path), self.progress.done());
-        Failure::told(format!(
-            "{path}: cannot be read at byte {at}: {error}; no results, because the file was not read to its end"
-        ))
+    pub fn failure(&self, error: io::Error) -> Failure {
+        Failure::at(&self.path, error)
+            .context(format!("cannot be read at byte {}", self.progress.done()))
+            .advice("no results, because the file was not read to its end")
     }
 
     fn read_head(&mut self) -> Result<(), Failure> {
         let mut head = Vec::with_capacity(file_type::HEAD);
         let read = self.source.by_ref().take(file_type::HEAD as u64).read_to_end(&mut head);
-        read.map_err(|error| self.failure(&error))?;
+        read.map_err(|error| self.failure(error))?;
         self.head = head;
         Ok(())
     }
@@ -151,7 +150,7 @@ impl Input {
         let Some(what) = file_type::recognise(&self.head) else { return Ok(()) };
         let sentence = format!("{}: this is {what}", shown_path(&self.path));
         if reader != Reader::Serf && !self.is_raw_utf16() {
-            return Err(Failure::told(sentence));
+            return Err(Failure::new(sentence));
         }
         crate::output::stdio::complain(&format_args!(
             "{sentence}. Reading it anyway, as Serf would"
@@ -173,7 +172,7 @@ impl Read for Input {
 
 /// Opens FILE, and returns its size unless it is a pipe or a device.
 fn open(path: &OsStr) -> Result<(Box<dyn Read>, Option<u64>), Failure> {
-    let refused = |what| Err(Failure::told(format!("{}: this is {what}", shown_path(path))));
+    let refused = |what| Err(Failure::at(path, format!("this is {what}")));
     match archive::member(Path::new(path)) {
         Some(Member::Snapshot(stored)) => {
             let total = stored.len();
@@ -192,7 +191,7 @@ fn open(path: &OsStr) -> Result<(Box<dyn Read>, Option<u64>), Failure> {
         return Ok((Box::new(io::stdin()), None));
     }
     refuse_empty(path)?;
-    let file = files::open(path).map_err(|error| Failure::told(why_not_open(path, &error)))?;
+    let file = files::open(path).map_err(|error| not_open(path, error))?;
     // On Windows, a device such as NUL has no metadata. It is then read like a pipe.
     let metadata = file.metadata().ok();
     metadata.as_ref().map_or(Ok(()), |metadata| refuse_directory(path, metadata))?;
@@ -204,23 +203,23 @@ pub(crate) fn refuse_to_write(path: &Path) -> Result<(), Failure> {
     let path = path.as_os_str();
     refuse_empty(path)?;
     if path == "-" {
-        return Err(Failure::told(
+        return Err(Failure::new(
             "FILE cannot be standard input, because it is written; for a file named `-`, write ./-",
         ));
     }
-    if let Some(why) = inside_archive(path) {
-        return Err(Failure::told(why));
+    if let Some(archive) = archive::around(Path::new(path)) {
+        return Err(Failure::at(path, inside_archive(&archive)));
     }
     let metadata = match fs::metadata(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             return refuse_missing_parent(path);
         }
-        metadata => metadata.map_err(|error| Failure::told(why_not_open(path, &error)))?,
+        metadata => metadata.map_err(|error| not_open(path, error))?,
     };
     refuse_directory(path, &metadata)?;
     if !metadata.is_file() {
         let path = shown_path(path);
-        return Err(Failure::told(format!(
+        return Err(Failure::new(format!(
             "{path}: this is a pipe or a device; name a regular file"
         )));
     }
@@ -231,15 +230,15 @@ pub(crate) fn refuse_to_write(path: &Path) -> Result<(), Failure> {
 pub(crate) fn refuse_missing_parent(path: &OsStr) -> Result<(), Failure> {
     let parent = Path::new(path).parent().filter(|parent| !parent.as_os_str().is_empty());
     let Some(parent) = parent.filter(|parent| !parent.exists()) else { return Ok(()) };
-    let (path, parent) = (shown_path(path), shown_path(parent.as_os_str()));
-    Err(Failure::told(format!("{path}: there is no directory {parent}; create it first")))
+    let (path, parent) = (shown_path(path), shown_path(parent));
+    Err(Failure::new(format!("{path}: there is no directory {parent}; create it first")))
 }
 
 fn refuse_empty(path: &OsStr) -> Result<(), Failure> {
     if !path.is_empty() {
         return Ok(());
     }
-    Err(Failure::told(
+    Err(Failure::new(
         "the path of FILE is empty; if it comes from a variable in a script, set the variable",
     ))
 }
@@ -250,45 +249,43 @@ fn refuse_directory(path: &OsStr, metadata: &Metadata) -> Result<(), Failure> {
     }
     let usual = layout::SNAPSHOTS.iter().chain(&layout::SNAPSHOT_NAMES);
     let found = usual.map(|usual| Path::new(path).join(usual)).filter(|path| path.is_file());
-    let found: Vec<_> = found.map(|path| shown_path(path.as_os_str())).collect();
+    let found: Vec<_> = found.map(|path| shown_path(path)).collect();
     let next = if found.is_empty() {
         "name the snapshot in it".to_owned()
     } else {
         format!("use {}", found.join(" or "))
     };
-    Err(Failure::told(format!("{}: this is a directory; {next}", shown_path(path))))
+    Err(Failure::at(path, format!("this is a directory; {next}")))
 }
 
 /// Explains why FILE cannot be opened, and what to do next.
-pub fn why_not_open(path: &OsStr, error: &io::Error) -> String {
-    let shown = shown_path(path);
-    let mut orphan = path.to_owned();
+pub fn not_open(path: impl AsRef<OsStr>, error: io::Error) -> Failure {
+    let path = Path::new(&path);
+    let mut orphan = path.as_os_str().to_owned();
     orphan.push(".compact");
-    let is_missing = files::is_missing(error) || error.kind() == io::ErrorKind::NotADirectory;
-    if is_missing && crate::tree::is_file(Path::new(&orphan)) {
-        let orphan = shown_path(&orphan);
-        return format!(
-            "{shown}: there is no such file, but an interrupted compaction of Serf has left {orphan}; look at that file \
-             with `serfsnap inspect`"
-        );
-    }
-    if let Some(why) = inside_archive(path) {
-        return why;
-    }
-    match error.kind() {
-        _ if files::is_missing(error) => format!("{shown}: there is no such file"),
-        io::ErrorKind::PermissionDenied => {
-            format!("{shown}: permission denied{}", files::why_denied(Path::new(path)))
-        }
-        _ => format!("{shown}: cannot be opened: {error}"),
-    }
+    let is_missing = files::is_missing(&error) || error.kind() == io::ErrorKind::NotADirectory;
+    let words = if is_missing && crate::tree::is_file(Path::new(&orphan)) {
+        format!(
+            "there is no such file, but an interrupted compaction of Serf has left {}; look at that file with \
+             `serfsnap inspect`",
+            shown_path(&orphan)
+        )
+    } else if let Some(archive) = archive::around(path) {
+        inside_archive(&archive)
+    } else if files::is_missing(&error) {
+        "there is no such file".to_owned()
+    } else if error.kind() == io::ErrorKind::PermissionDenied {
+        format!("permission denied{}", files::why_denied(path))
+    } else {
+        return Failure::at(path, error).context("cannot be opened");
+    };
+    Failure::at(path, error).in_other_words(words)
 }
 
-/// Explains that a path leads into an archive, which this command or option does not open.
-fn inside_archive(path: &OsStr) -> Option<String> {
-    let archive = shown_path(archive::around(Path::new(path))?.as_os_str());
-    let path = shown_path(path);
-    Some(format!(
-        "{path}: this is inside the archive {archive}, whose snapshots can only be read; unpack it first"
-    ))
+/// Explains that a path leads into this archive, which the command or option does not open.
+fn inside_archive(archive: &Path) -> String {
+    let archive = shown_path(archive);
+    format!(
+        "this is inside the archive {archive}, whose snapshots can only be read; unpack it first"
+    )
 }

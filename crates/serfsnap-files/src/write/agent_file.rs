@@ -38,7 +38,7 @@ impl AgentFile {
         let mut input = Input::open(path.as_os_str(), Reader::Ours)?;
         let replay = Replay::new(Mode::Hardened, &Policy::default(), random_seed());
         let read = snapshot_io::replay(&mut input, replay);
-        let (state, report) = read.map_err(|error| input.failure(&error))?;
+        let (state, report) = read.map_err(|error| input.failure(error))?;
         if !report.is_snapshot() {
             return Err(failure::no_snapshot(path.as_os_str()));
         }
@@ -87,12 +87,14 @@ impl AgentFile {
         if let Some(backup) = backup.as_ref().filter(|_| !self.assume_stopped)
             && let Ok(Some(holders)) = holders::appending(backup)
         {
-            return Err(Failure::told(format!(
-                "{}: replaced, but {holders} opened the old file meanwhile and can undo the change; stop the agent, \
+            return Err(Failure::at(
+                &self.path,
+                format!(
+                    "replaced, but {holders} opened the old file meanwhile and can undo the change; stop the agent, \
                  and look at the file with `serfsnap inspect`; the old file is {}",
-                shown_path(self.path.as_os_str()),
-                shown_path(backup.as_os_str())
-            )));
+                    shown_path(backup)
+                ),
+            ));
         }
         Ok(backup)
     }
@@ -153,7 +155,7 @@ pub(super) fn look_at(path: &Path) -> Result<Existing, Failure> {
 }
 
 fn warn_unlocked(path: &Path) {
-    let path = shown_path(path.as_os_str());
+    let path = shown_path(path);
     complain(&format_args!(
         "{path}: the path cannot be locked, so a second recorder would not be noticed; check whether this user may \
          create and read {path}.lock"

@@ -53,20 +53,19 @@ pub(super) fn with_backup(
     replace: impl FnOnce() -> io::Result<()>,
 ) -> Result<Option<PathBuf>, Failure> {
     if !path.try_exists().unwrap_or(true) {
-        return replace().map(|()| None).map_err(|error| not_written(given, &error));
+        return replace().map(|()| None).map_err(|error| not_written(given, error));
     }
-    let shown = shown_path(given.as_os_str());
     let backup = back_up(path).map_err(|error| {
-        Failure::told(format!("{shown}: cannot keep a backup: {error}; the file is unchanged"))
+        Failure::at(given, error).context("cannot keep a backup").advice("the file is unchanged")
     })?;
     let Err(error) = watching_rights(path, replace) else { return Ok(Some(backup)) };
     // If the file was not replaced, the backup is only a second link to it.
     let state = if is_same(path, &backup) && fs::remove_file(&backup).is_ok() {
         "the file is unchanged".to_owned()
     } else {
-        format!("its old contents are in {}", shown_path(backup.as_os_str()))
+        format!("its old contents are in {}", shown_path(backup))
     };
-    Err(Failure::told(format!("{shown}: cannot be replaced: {error}; {state}")))
+    Err(Failure::at(given, error).context("cannot be replaced").advice(state))
 }
 
 /// Calls `replace`, and warns if this user could not give the new file all the rights of the old one.
@@ -81,15 +80,15 @@ pub(super) fn watching_rights(
     if !lost.is_empty() {
         complain(&format_args!(
             "{}: written, but this user could not keep {}; restore that as root if another program needs it",
-            shown_path(path.as_os_str()),
+            shown_path(path),
             lost.join(" and ")
         ));
     }
     Ok(())
 }
 
-pub(super) fn not_written(path: &Path, error: &io::Error) -> Failure {
-    Failure::told(format!("{}: cannot be written: {error}", shown_path(path.as_os_str())))
+pub(super) fn not_written(path: &Path, error: io::Error) -> Failure {
+    Failure::at(path, error).context("cannot be written")
 }
 
 /// Makes a hard link, which works on a full disk, or a copy if links are refused.

@@ -52,11 +52,11 @@ impl DataDirectory {
                 && (tree::is_elsewhere(&path.join(file), path)
                     || tree::is_elsewhere(&folder, path));
             if !is_plain(file) || is_stuck {
-                return Err(Failure::told(format!(
-                    "{}: it has an unusual name, is a link, or is on another disk, so move or copy its content \
-                     by hand and run this again; nothing was changed",
-                    shown_path(path.join(file).as_os_str())
-                )));
+                return Err(Failure::at(
+                    path.join(file).as_os_str(),
+                    "it has an unusual name, is a link, or is on another disk, so move or copy its content by hand \
+                 and run this again; nothing was changed",
+                ));
             }
         }
         let all = path.join(UNDO_FOLDER);
@@ -76,11 +76,10 @@ impl DataDirectory {
             Ok(file)
         });
         let lock = lock.map_err(|error| match error.kind() {
-            io::ErrorKind::WouldBlock => Failure::told(format!(
-                "{}: another recovery runs here; wait for it",
-                shown_path(path.as_os_str())
-            )),
-            _ => not_written(&all, &error),
+            io::ErrorKind::WouldBlock => {
+                Failure::at(path, "another recovery runs here; wait for it")
+            }
+            _ => not_written(&all, error),
         })?;
         Ok(Self { path: path.to_owned(), model, _lock: lock, undo: PathBuf::new() })
     }
@@ -105,7 +104,7 @@ impl DataDirectory {
             let mut kept = Kept { file: file.to_owned(), existed: true };
             for end in file.match_indices('/').map(|(at, _)| at).chain([file.len()]) {
                 let path = self.path.join(&file[..end]);
-                if !path.try_exists().map_err(|error| self.not_kept(&error))? {
+                if !path.try_exists().map_err(|error| self.not_kept(error))? {
                     kept = Kept { file: file[..end].to_owned(), existed: false };
                     break;
                 }
@@ -128,7 +127,7 @@ impl DataDirectory {
         let moved: Vec<_> = leaving.filter_map(Action::file).collect();
         let copied = files.iter().filter(|kept| kept.existed && !moved.contains(&&*kept.file));
         self.undo = self.path.join(UNDO_FOLDER).join(PARTIAL);
-        self.back_up(copied, journal).map_err(|error| self.abandon(self.not_kept(&error)))
+        self.back_up(copied, journal).map_err(|error| self.abandon(self.not_kept(error)))
     }
 
     /// Removes the folder of a recovery that `cause` has stopped before its first step, and returns what to report.
@@ -137,8 +136,8 @@ impl DataDirectory {
         match tree::remove(&self.undo.join(JOURNAL)).and_then(|()| tree::remove(&self.undo)) {
             Ok(()) => cause,
             Err(error) => {
-                let shown = shown_path(self.undo.as_os_str());
-                Failure::told(format!("{cause}; {shown} cannot be removed: {error}"))
+                let shown = shown_path(&self.undo);
+                Failure::new(error).context(format!("{cause}; {shown} cannot be removed"))
             }
         }
     }
@@ -166,7 +165,7 @@ impl DataDirectory {
     /// Replaces the journal, and returns the folder of this recovery.
     pub fn write_journal(&self, journal: &[u8]) -> Result<PathBuf, Failure> {
         let path = self.undo.join(JOURNAL);
-        self.replace(&path, journal).map_err(|error| not_written(&path, &error))?;
+        self.replace(&path, journal).map_err(|error| not_written(&path, error))?;
         Ok(self.undo.clone())
     }
 
@@ -231,12 +230,12 @@ impl DataDirectory {
         self.replace(&self.undo.join(JOURNAL), journal)
     }
 
-    fn not_kept(&self, error: &io::Error) -> Failure {
-        Failure::told(format!(
-            "{}: cannot keep copies for an undo: {error}; no file of an agent was changed; remove the cause, and run \
-             the same command again",
-            shown_path(self.path.join(UNDO_FOLDER).as_os_str())
-        ))
+    fn not_kept(&self, error: io::Error) -> Failure {
+        Failure::at(self.path.join(UNDO_FOLDER).as_os_str(), error)
+            .context("cannot keep copies for an undo")
+            .advice(
+                "no file of an agent was changed; remove the cause, and run the same command again",
+            )
     }
 
     fn make_folders_above(&self, file: &str) -> io::Result<()> {

@@ -12,8 +12,7 @@ use snapshot_io::{FromUtf16, OsStorage, Storage};
 
 use super::atomic::not_written;
 use crate::failure::Failure;
-use crate::output::escape::shown_path;
-use crate::snapshot::input::why_not_open;
+use crate::snapshot::input::not_open;
 use crate::snapshot::{file_type, serf_crate};
 use crate::system::files::Identity;
 use crate::{layout, tree};
@@ -44,14 +43,14 @@ pub(super) enum Role {
 impl Existing {
     /// Examines a regular or missing file. A file that cannot be read is refused, because it could be anything.
     pub(super) fn at(given: &Path) -> Result<Self, Failure> {
-        let path = OsStorage.resolve(given).map_err(|error| not_written(given, &error))?;
+        let path = OsStorage.resolve(given).map_err(|error| not_written(given, error))?;
         let mut head = Vec::new();
         let read = File::open(&path)
             .and_then(|file| FromUtf16::new(file).take(HEAD_BYTES).read_to_end(&mut head));
         if let Err(error) = read
             && error.kind() != io::ErrorKind::NotFound
         {
-            return Err(Failure::told(why_not_open(given.as_os_str(), &error)));
+            return Err(not_open(given, error));
         }
         // A link can lead into a data directory, or out of it to another disk.
         let by_place = by_place(&path).or_else(|| by_place(&path::absolute(given).ok()?));
@@ -72,10 +71,12 @@ impl Role {
             Self::Raft => "Raft data",
             Self::Data => "part of a data directory",
         };
-        Failure::told(format!(
-            "{}: not written, because it is {what}, which an agent may need; name another file",
-            shown_path(path.as_os_str())
-        ))
+        Failure::at(
+            path,
+            format!(
+                "not written, because it is {what}, which an agent may need; name another file"
+            ),
+        )
     }
 }
 

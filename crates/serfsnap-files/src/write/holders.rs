@@ -41,12 +41,15 @@ pub fn refuse_if_open(path: &Path) -> Result<(), Failure> {
 ///
 /// Nothing else suggests an agent, so a failed check is only a warning, and none if this tool has written the file.
 pub(super) fn refuse_log(path: &Path, is_ours: bool) -> Result<(), Failure> {
-    let shown = shown_path(path.as_os_str());
+    let shown = shown_path(path);
     match appending(path) {
-        Ok(Some(holders)) => Err(Failure::told(format!(
-            "{shown}: not written, because it is open for writing in {holders}, which may be an agent; name another \
-             file"
-        ))),
+        Ok(Some(holders)) => Err(Failure::at(
+            path,
+            format!(
+                "not written, because it is open for writing in {holders}, which may be an agent; name another \
+                 file"
+            ),
+        )),
         Err(_) if !is_ours => {
             complain(&format_args!(
                 "{shown}: cannot check whether an agent has it open; it is used, because it has no data of an agent"

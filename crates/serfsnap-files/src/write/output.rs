@@ -37,13 +37,12 @@ impl Output {
             return Ok(output(Sink::Stdout));
         }
         if path.as_os_str().is_empty() {
-            return Err(Failure::told(
+            return Err(Failure::new(
                 "the path of OUT is empty; if it comes from a variable of a script, set the variable",
             ));
         }
         if path.is_dir() || path.to_string_lossy().ends_with(std::path::is_separator) {
-            let shown = shown_path(path.as_os_str());
-            return Err(Failure::told(format!("{shown}: this is a directory; name a file in it")));
+            return Err(Failure::at(path, "this is a directory; name a file in it"));
         }
         // Pipes are never read: that would wait for this process's own output.
         if is_device(path) || fs::metadata(path).is_ok_and(|found| !found.is_file()) {
@@ -64,7 +63,7 @@ impl Output {
 
     /// Does what [`new`](Self::new) does for a file in a directory that is created if it is missing.
     pub fn inside(directory: &Path, name: &str, kind: Generated) -> Result<Self, Failure> {
-        fs::create_dir_all(directory).map_err(|error| not_written(directory, &error))?;
+        fs::create_dir_all(directory).map_err(|error| not_written(directory, error))?;
         Self::new(&directory.join(name), kind)
     }
 
@@ -73,8 +72,7 @@ impl Output {
         if self.sink != Sink::File || input == Path::new("-") || !is_same(input, &self.path) {
             return Ok(());
         }
-        let shown = shown_path(self.path.as_os_str());
-        Err(Failure::told(format!("{shown}: this is FILE itself; name another file")))
+        Err(Failure::at(&self.path, "this is FILE itself; name another file"))
     }
 
     pub fn is_stdout(&self) -> bool {
@@ -95,7 +93,7 @@ impl Output {
                 let opened = File::options().write(true).append(cfg!(unix)).open(&self.path);
                 match opened.and_then(|file| fill(file, body)) {
                     Err(error) if is_closed_output(&error) => Ok(()),
-                    written => written.map_err(|error| not_written(&self.path, &error)),
+                    written => written.map_err(|error| not_written(&self.path, error)),
                 }
             }
             Sink::File => self.write_file(body),
@@ -122,14 +120,14 @@ impl Output {
             } else {
                 atomic::watching_rights(&path, || atomic::replace(&path, &path, body))
             };
-            return written.map_err(|error| not_written(&self.path, &error));
+            return written.map_err(|error| not_written(&self.path, error));
         }
         let replace = || atomic::replace(&path, &path, body);
         if let Some(backup) = atomic::with_backup(&self.path, &path, replace)? {
             complain(&format_args!(
                 "{}: replaced a file that was not output of this command; it is kept as {}",
-                shown_path(self.path.as_os_str()),
-                shown_path(backup.as_os_str())
+                shown_path(&self.path),
+                shown_path(backup)
             ));
         }
         Ok(())
@@ -147,10 +145,10 @@ impl Output {
             return Err(role.refusal(&self.path));
         }
         if self.kind == Generated::Report && !head.is_empty() && !is_html(head) {
-            return Err(Failure::told(format!(
-                "{}: not replaced, because it is not an HTML page; choose another OUT",
-                shown_path(self.path.as_os_str())
-            )));
+            return Err(Failure::at(
+                &self.path,
+                "not replaced, because it is not an HTML page; choose another OUT",
+            ));
         }
         Ok(existing)
     }

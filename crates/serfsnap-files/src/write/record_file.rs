@@ -23,8 +23,7 @@ use super::existing::Existing;
 use super::{atomic, holders};
 use crate::failure::{self, Failure};
 use crate::hash_seed::random_seed;
-use crate::output::escape::shown_path;
-use crate::snapshot::input::why_not_open;
+use crate::snapshot::input::not_open;
 use crate::snapshot::serf_crate;
 
 /// How every file of a guard begins.
@@ -53,8 +52,7 @@ impl Found {
     /// `had_lock` is what [`has_lock`](Self::has_lock) returned before this process took the lock.
     pub fn at(path: &Path, had_lock: bool) -> Result<Self, Failure> {
         let existing = look_at(path)?;
-        let read =
-            read(path).map_err(|error| Failure::told(why_not_open(path.as_os_str(), &error)))?;
+        let read = read(path).map_err(|error| not_open(path, error))?;
         // A running guard can create the file at any moment, so only this one look says whether it is missing.
         let kind =
             read.as_ref().map_or(Some(Kind::New), |contents| kind(&existing, contents, had_lock));
@@ -69,10 +67,9 @@ impl Found {
             None => "no guard has written this snapshot, so it may be that of an agent",
             Some(kind) => return Ok(Self { kind, contents }),
         };
-        Err(Failure::told(format!(
-            "{}: {why}; name a new file with --state, and this one with --seed-from to begin with its nodes",
-            shown_path(path.as_os_str())
-        )))
+        Err(Failure::at(path, why).advice(
+            "name a new file with --state, and this one with --seed-from to begin with its nodes",
+        ))
     }
 
     /// Returns whether one of our programs has ever locked this path. Their lock files are empty, unlike most others.

@@ -23,7 +23,7 @@ pub struct Request {
 impl Request {
     pub fn beside(record: &Path) -> Result<Self, Failure> {
         let record =
-            OsStorage.resolve(record).map_err(|error| atomic::not_written(record, &error))?;
+            OsStorage.resolve(record).map_err(|error| atomic::not_written(record, error))?;
         Ok(Self { path: atomic::beside(&record, ".forget"), record })
     }
 
@@ -31,7 +31,7 @@ impl Request {
     pub fn write(&self, names: &[String]) -> Result<(), Failure> {
         let written =
             atomic::replace(&self.path, &self.record, |out| Ok(serde_json::to_writer(out, names)?));
-        written.map_err(|error| atomic::not_written(&self.path, &error))
+        written.map_err(|error| atomic::not_written(&self.path, error))
     }
 
     pub fn exists(&self) -> bool {
@@ -54,6 +54,6 @@ impl Request {
 
 impl fmt::Display for Request {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", shown_path(self.path.as_os_str()))
+        write!(f, "{}", shown_path(&self.path))
     }
 }

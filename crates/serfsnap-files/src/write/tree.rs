@@ -111,7 +111,7 @@ pub(super) fn check_links(path: &Path, directory: &Path) -> io::Result<()> {
         if is_above || !may_follow(&fs::symlink_metadata(link)?, &fs::metadata(&target)?) {
             return Err(io::Error::other(format!(
                 "the link {} leads to files of another user, or above the data directory",
-                shown_path(link.as_os_str())
+                shown_path(link)
             )));
         }
     }

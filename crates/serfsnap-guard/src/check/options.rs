@@ -5,7 +5,7 @@ use std::env;
 use std::fs::{self, File};
 
 use cluster_guard::{Pool, Record};
-use serfsnap_files::snapshot::input::why_not_open;
+use serfsnap_files::snapshot::input::not_open;
 
 use crate::Args;
 use crate::health::{Finding, Health, Item};
@@ -38,7 +38,7 @@ fn refusal(args: &Args, pool: Pool, record: Option<&Record>) -> Option<String> {
     // Opening a pipe would wait for a writer.
     let path =
         args.seed_from.as_ref().filter(|path| is_new && (path.is_file() || !path.exists()))?;
-    File::open(path).err().map(|error| why_not_open(path.as_os_str(), &error))
+    File::open(path).err().map(|error| not_open(path, error).to_string())
 }
 
 /// During a reload of the service, says why this check does not speak for the guard that runs.

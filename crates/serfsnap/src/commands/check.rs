@@ -17,7 +17,6 @@ use serfsnap_analysis::diagnosis::pool::Pool;
 use serfsnap_analysis::diagnosis::startup::Startup;
 use serfsnap_files::failure::{Failure, Outcome};
 use serfsnap_files::locate::{self, Located};
-use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::reading::Reading;
@@ -77,7 +76,7 @@ fn check_all(
 fn known(args: &Args) -> Result<Option<Known>, Failure> {
     let Some(list) = &args.members else { return Ok(None) };
     if list == "-" && args.files.iter().any(|file| file == "-") {
-        return Err(Failure::told(
+        return Err(Failure::new(
             "FILE and the member list are both `-`, but there is one standard input; name the file",
         ));
     }
@@ -114,7 +113,7 @@ impl Look<'_> {
         if let (Some(known), Some(held)) = (known, &held)
             && let Some(why) = known.other_pool(held, &startup)
         {
-            return Err(Failure::told(format!("{}: {why}", shown_path(argument.path()))));
+            return Err(Failure::at(argument.path(), why));
         }
         let checked = Checked {
             verdict: report.verdict(),

@@ -45,7 +45,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
     };
     let [path] = found.as_slice() else {
         let found: Vec<_> = found.iter().map(shown_path).collect();
-        return Err(Failure::told(format!(
+        return Err(Failure::new(format!(
             "this machine has several agents; name {}",
             found.join(" or ")
         )));

@@ -65,7 +65,7 @@ Exit codes: 0 ended by a signal, a closed output or the end of a pipe; 2 if the 
 
 pub(crate) fn run(args: &Args) -> Outcome {
     let signals = Signals::receive()
-        .map_err(|error| Failure::told(format!("signals cannot be received: {error}")))?;
+        .map_err(|error| Failure::new(error).context("signals cannot be received"))?;
     let signals = signals.or_closed_output();
     // An archive does not grow, so it is not searched, and `open` refuses it.
     let is_directory = Path::new(&args.file).is_dir();

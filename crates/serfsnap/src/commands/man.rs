@@ -136,5 +136,5 @@ fn capitalised(text: &str) -> String {
 fn unknown(name: &str, main: &Command) -> Failure {
     let names: Vec<_> = main.get_subcommands().map(Command::get_name).collect();
     let name = shown(name.as_bytes());
-    Failure::told(format!("there is no command {name}; use one of {}", names.join(", ")))
+    Failure::new(format!("there is no command {name}; use one of {}", names.join(", ")))
 }

@@ -88,7 +88,7 @@ Exit codes: 0 pruned, or nothing to remove; 1 without --yes if there are changes
 pub(crate) fn run(args: &Args) -> Outcome {
     let keep_names = args.keep_names.as_deref().map(List::read_file).transpose()?;
     if keep_names.as_ref().is_some_and(List::is_empty) && !args.target.allow_empty {
-        return Err(Failure::told(
+        return Err(Failure::new(
             "the list of --keep-names is empty; --allow-empty removes every node",
         ));
     }

@@ -147,7 +147,7 @@ const AUTH_VARIABLE: &str = "SERF_RPC_AUTH";
 pub(crate) fn run(args: &Args) -> Outcome {
     let path = Path::new(&args.file);
     let signals = Signals::receive();
-    let signals = signals.map_err(|error| Failure::told(format!("signals: {error}")))?;
+    let signals = signals.map_err(|error| Failure::new(error).context("signals"))?;
     let mut session = Session::open(path, args.policy()?, args.assume_stopped)?;
     let recorded = args.record_input(signals, &mut session);
     session.close(recorded)
@@ -168,12 +168,11 @@ impl Args {
             None => Pipe::new(io::stdin(), &signals),
             Some(path) => {
                 let list = File::open(path);
-                let list =
-                    list.map_err(|error| Failure::told(input::why_not_open(path, &error)))?;
+                let list = list.map_err(|error| input::not_open(path, error))?;
                 Pipe::new(list, &signals)
             }
         };
-        let input = input.map_err(|error| session::unreadable(&error))?;
+        let input = input.map_err(|error| session::unreadable(error))?;
         let input = Stdin::new(input, signals);
         if self.members.is_some() {
             session.record_lists(input)

@@ -71,14 +71,14 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let [case] = cases.as_slice() else {
         let found: Vec<_> =
             cases.iter().flat_map(|case| &case.given).map(|given| given.label.as_str()).collect();
-        return Err(Failure::told(format!(
+        return Err(Failure::new(format!(
             "this machine has several agents; name {}",
             found.join(" or ")
         )));
     };
     let is_refused = case.plan.refusal.is_some();
     if args.yes && !is_refused && case.given.iter().all(|given| given.directory.is_none()) {
-        return Err(Failure::told(
+        return Err(Failure::new(
             "none of these facts is of this machine; run this on each server, or add the data directory",
         ));
     }

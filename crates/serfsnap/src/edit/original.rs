@@ -103,7 +103,7 @@ fn refuse(
     let place = report.findings.first().map_or_else(String::new, |first| {
         format!(", the first in line {} at byte {} ({})", first.line, first.offset, first.kind)
     });
-    Err(Failure::told(format!(
+    Err(Failure::new(format!(
         "{path}: the file is damaged: {findings}{place}; run `serfsnap repair` first, which shows and repairs the damage"
     )))
 }

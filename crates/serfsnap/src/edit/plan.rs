@@ -72,9 +72,7 @@ impl Plan {
     ) -> Result<Self, Failure> {
         let takes_damage = |report: &Report| edit.takes_damage(report);
         let original = Original::read(argument, E::NEEDS, takes_damage)?;
-        let mut edited = edit
-            .edit(&original)
-            .map_err(|why| Failure::told(format!("{}: {why}", shown_path(argument.path()))))?;
+        let mut edited = edit.edit(&original).map_err(|why| Failure::at(argument.path(), why))?;
         take_last_line::<E>(&original, &mut edited);
         if let Some(document) = &edited.document {
             let nodes = document.state(true).len().max(original.document.state(true).len());
@@ -84,7 +82,7 @@ impl Plan {
         let mut plan = Self { original, edited, new_bytes: 0, new_lines: 0 };
         if !allow_empty && edit.is_needed(&plan) && plan.empties() {
             let path = shown_path(argument.path());
-            return Err(Failure::told(format!(
+            return Err(Failure::new(format!(
                 "{path}: this would remove every node, and the agent would find no peer; --allow-empty writes it anyway"
             )));
         }

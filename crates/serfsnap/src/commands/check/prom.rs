@@ -74,7 +74,7 @@ mod tests {
     fn a_path_cannot_end_its_label() {
         let check = |path: &str, labels: &str| {
             let mut exposition = Exposition::new();
-            exposition.file(path.as_ref(), &Err(Failure::told(String::new())));
+            exposition.file(path.as_ref(), &Err(Failure::new(String::new())));
             let page = exposition.page.to_string();
             assert!(page.ends_with(&format!("\nserfsnap_check_result{{{labels}}} 2\n")), "{page}");
         };

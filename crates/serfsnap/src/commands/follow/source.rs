@@ -1,15 +1,13 @@
 //! The file that is followed.
 
 use std::ffi::{OsStr, OsString};
-use std::fmt::Display;
 use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 
-use serfsnap_files::failure::Failure;
+use serfsnap_files::failure::{Cause, Failure};
 use serfsnap_files::limits::MemoryWatch;
-use serfsnap_files::output::escape::shown_path;
-use serfsnap_files::snapshot::input::{Input, why_not_open};
+use serfsnap_files::snapshot::input::{Input, not_open};
 use serfsnap_files::snapshot::rules::Reader;
 use serfsnap_files::system::files::Identity;
 use serfsnap_files::system::growing::Growing;
@@ -50,22 +48,22 @@ pub(crate) enum Look {
 
 impl Source {
     pub(crate) fn open(path: &OsStr, reader: Reader, signals: &Signals) -> Result<Self, Failure> {
-        let failure = |error: &io::Error| Failure::told(why_not_open(path, error));
+        let failure = |error: io::Error| not_open(path, error);
         let from = if path == "-" {
-            From::Pipe(Pipe::new(io::stdin(), signals).map_err(|error| failure(&error))?)
+            From::Pipe(Pipe::new(io::stdin(), signals).map_err(failure)?)
         } else {
             // Refuses files that are not snapshots. The first bytes of a pipe cannot be read twice.
             if fs::metadata(path).map_or(true, |metadata| metadata.is_file() || metadata.is_dir()) {
                 drop(Input::open(path, reader)?);
             }
-            let file = File::open(path).map_err(|error| failure(&error))?;
-            let metadata = file.metadata().map_err(|error| failure(&error))?;
+            let file = File::open(path).map_err(failure)?;
+            let metadata = file.metadata().map_err(failure)?;
             let from = if metadata.is_file() {
                 Growing::new(file, &metadata, Path::new(path)).map(From::File)
             } else {
                 Pipe::new(file, signals).map(From::Pipe)
             };
-            from.map_err(|error| failure(&error))?
+            from.map_err(failure)?
         };
         Ok(Self::new(path.to_owned(), from))
     }
@@ -85,28 +83,27 @@ impl Source {
     /// Compares the file at the path with the open one.
     pub(crate) fn look(&self) -> Result<Look, Failure> {
         let From::File(open) = &self.from else { return Ok(Look::Same) };
-        let failure = |error: &io::Error| Failure::told(why_not_open(&self.path, error));
+        let failure = |error: io::Error| not_open(&self.path, error);
         let (id, len) = match Identity::at(&self.path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Look::Gone),
-            found => found.map_err(|error| failure(&error))?,
+            found => found.map_err(failure)?,
         };
         if id == open.id {
             if !self.changed && len >= self.position {
                 return Ok(Look::Same);
             }
-            return Ok(Look::Other(self.anew(open.try_clone().map_err(|error| failure(&error))?)));
+            return Ok(Look::Other(self.anew(open.try_clone().map_err(failure)?)));
         }
         let file = match File::open(&self.path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Look::Gone),
-            file => file.map_err(|error| failure(&error))?,
+            file => file.map_err(failure)?,
         };
-        let metadata = file.metadata().map_err(|error| failure(&error))?;
+        let metadata = file.metadata().map_err(failure)?;
         if !metadata.is_file() {
-            let path = shown_path(&self.path);
-            return Err(Failure::told(format!("{path}: this is no longer a regular file")));
+            return Err(Failure::at(&self.path, "this is no longer a regular file"));
         }
         let file = Growing::new(file, &metadata, Path::new(&self.path));
-        Ok(Look::Other(self.anew(file.map_err(|error| failure(&error))?)))
+        Ok(Look::Other(self.anew(file.map_err(failure)?)))
     }
 
     fn anew(&self, file: Growing) -> Self {
@@ -150,16 +147,15 @@ impl Source {
                 read => break read,
             }
         };
-        let read = read.map_err(|error| self.failure(&error))?;
-        self.memory.advance(read).map_err(|error| self.failure(&error))?;
+        let read = read.map_err(|error| self.failure(error))?;
+        self.memory.advance(read).map_err(|error| self.failure(error))?;
         self.position += read as u64;
         Ok(read)
     }
 
     /// Describes an error with the file and the position.
-    pub(crate) fn failure(&self, why: &dyn Display) -> Failure {
-        let (path, at) = (shown_path(&self.path), self.position);
-        Failure::told(format!("{path}: cannot be read at byte {at}: {why}"))
+    pub(crate) fn failure(&self, cause: impl Into<Cause>) -> Failure {
+        Failure::at(&self.path, cause).context(format!("cannot be read at byte {}", self.position))
     }
 
     /// Reads the last bytes again and the new ones after them, in one call. Returns nothing if the last bytes have

@@ -75,7 +75,7 @@ impl Tail {
                 && line.len > SKIPPED_BYTES as u64
             {
                 let (number, mib) = (line.number + self.lines, SKIPPED_BYTES / MIB);
-                return Err(source.failure(&format_args!(
+                return Err(source.failure(format!(
                     "line {number} has more than {mib} MiB; check that this is a snapshot"
                 )));
             }

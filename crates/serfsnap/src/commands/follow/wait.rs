@@ -31,8 +31,7 @@ impl Wait {
         let pipe = source.pipe().map(Input::Pipe);
         let forever = pipe.is_some() && !holds_lines;
         let ready = self.signals.wait(pipe, Some(self.interval).filter(|_| !forever));
-        let ready =
-            ready.map_err(|error| Failure::told(format!("cannot wait for input: {error}")))?;
+        let ready = ready.map_err(|error| Failure::new(error).context("cannot wait for input"))?;
         Ok(if ready.signal { Next::Stop } else { Next::Look })
     }
 

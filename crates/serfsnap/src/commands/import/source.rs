@@ -26,17 +26,17 @@ pub(super) struct Import {
 impl Import {
     pub(super) fn read(file: &OsStr) -> Result<Self, Failure> {
         if let Some(why) = interrupted_compaction(file) {
-            return Err(Failure::told(why));
+            return Err(Failure::new(why));
         }
         let mut input = Input::of_any_kind(file)?;
         if let Some(what) = other_file_type(input.head()) {
-            return Err(Failure::told(format!("{}: this is {what}", shown_path(file))));
+            return Err(Failure::at(file, format!("this is {what}")));
         }
         let mut members = Members::new();
         let end = serf_crate::for_each(&mut input, |offset, len, record| {
             members.record(offset, len, &record);
         });
-        let end = end.map_err(|error| input.failure(&error))?;
+        let end = end.map_err(|error| input.failure(error))?;
         if members.records == 0 && end.ending != Ending::Whole {
             return Err(no_record(file, end));
         }
@@ -91,7 +91,7 @@ fn interrupted_compaction(file: &OsStr) -> Option<String> {
     let orphan = path.with_extension("compact");
     let is_missing = file != "-" && !path.exists() && orphan.is_file();
     is_missing.then(|| {
-        let (file, orphan) = (shown_path(file), shown_path(orphan.as_os_str()));
+        let (file, orphan) = (shown_path(file), shown_path(orphan));
         format!(
             "{file}: there is no such file, but an interrupted compaction has left {orphan}; import that file"
         )
@@ -117,7 +117,7 @@ fn other_file_type(head: &[u8]) -> Option<String> {
 
 fn no_record(file: &OsStr, end: End) -> Failure {
     let file = shown_path(file);
-    Failure::told(match end.ending {
+    Failure::new(match end.ending {
         Ending::Damaged(fault) => {
             format!(
                 "{file}: not a snapshot of the serf crate: at byte 0 is {fault}; name another file"

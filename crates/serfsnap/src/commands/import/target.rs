@@ -24,13 +24,13 @@ pub(super) enum Written {
 pub(super) fn refuse(out: &Path, args: &Args) -> Result<(), Failure> {
     let file = args.file.as_os_str();
     if out == Path::new("-") {
-        return Err(Failure::told(
+        return Err(Failure::new(
             "OUT cannot be standard output, because it is synced to disk; for a file named `-`, write ./-",
         ));
     }
     if file != "-" && is_same(Path::new(file), out) {
-        let out = shown_path(out.as_os_str());
-        return Err(Failure::told(format!(
+        let out = shown_path(out);
+        return Err(Failure::new(format!(
             "{out}: this is FILE itself, which an import does not change; name another file"
         )));
     }

@@ -60,7 +60,7 @@ impl Agent {
     }
 
     fn failure(&self, fault: &Error) -> Failure {
-        Failure::told(format!("agent at {}: {}", self.addr, explain(fault)))
+        Failure::new(format!("agent at {}: {}", self.addr, explain(fault)))
     }
 
     fn connect(&self) -> Result<TcpStream, End> {

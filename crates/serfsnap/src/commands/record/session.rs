@@ -64,12 +64,12 @@ impl Session {
         let mut lines = Stream::new(stdin, EVENT_BYTES);
         let mut objects = Objects::new();
         loop {
-            let piece = lines.line().map_err(|error| unreadable(&error))?;
+            let piece = lines.line().map_err(|error| unreadable(error))?;
             let is_end = piece == Piece::End;
             match piece {
                 Piece::End => objects.end(|found| self.record_event(found)),
                 Piece::Line(line) => {
-                    self.memory.advance(line.len()).map_err(|error| self.stopped(&error))?;
+                    self.memory.advance(line.len()).map_err(|error| self.stopped(error))?;
                     // The line number is available only after the line is no longer borrowed, hence the copy.
                     let line = line.to_vec();
                     objects.line(lines.first_line(), &line, |found| self.record_event(found));
@@ -97,7 +97,7 @@ impl Session {
     /// Records the changes of each member list until the input ends.
     pub(crate) fn record_lists(&mut self, stdin: Stdin) -> Result<(), Failure> {
         let mut lists = MemberLists::new(stdin);
-        while let Some(next) = lists.next().map_err(|error| unreadable(&error))? {
+        while let Some(next) = lists.next().map_err(|error| unreadable(error))? {
             match next {
                 Next::List(line, list) => {
                     self.check_memory()?;
@@ -147,9 +147,8 @@ impl Session {
         failure::printed(acked, u8::from(self.bad > 0))
     }
 
-    fn stopped(&self, error: &io::Error) -> Failure {
-        let path = shown_path(self.path.as_os_str());
-        Failure::told(format!("{path}: closed, and the rest of the input is not recorded: {error}"))
+    fn stopped(&self, error: io::Error) -> Failure {
+        Failure::at(&self.path, error).context("closed, and the rest of the input is not recorded")
     }
 
     /// Reports an error. Messages about lists are reported only if they differ from the last one.
@@ -198,7 +197,7 @@ impl Log for Session {
     }
 
     fn check_memory(&mut self) -> Result<(), Failure> {
-        self.memory.check().map_err(|error| self.stopped(&error))
+        self.memory.check().map_err(|error| self.stopped(error))
     }
 
     fn begin_again(&mut self) -> Result<(), Failure> {
@@ -215,22 +214,22 @@ fn place(line: u64) -> String {
     format!("line {line} of the input")
 }
 
-pub(super) fn unreadable(error: &io::Error) -> Failure {
-    Failure::told(format!("cannot read standard input: {error}"))
+pub(super) fn unreadable(error: io::Error) -> Failure {
+    Failure::new(error).context("cannot read standard input")
 }
 
 /// Closes the log and waits until all records are durable.
 fn close(path: &Path, log: Snapshotter) -> Result<(), Failure> {
     log.close().wait(CLOSE_TIMEOUT).map_err(|error| {
-        let path = shown_path(path.as_os_str());
-        Failure::told(format!(
-            "{path}: the last records may be lost: {error}; repair the disk, and record them again"
-        ))
+        let path = shown_path(path);
+        Failure::new(error)
+            .context(format!("{path}: the last records may be lost"))
+            .advice("repair the disk, and record them again")
     })
 }
 
 fn open(path: &Path, policy: &Policy, assume_stopped: bool) -> Result<Snapshotter, Failure> {
-    let shown = shown_path(path.as_os_str());
+    let shown = shown_path(path);
     let had_problem = AtomicBool::new(false);
     let report_health = move |health: Health| {
         // Good health is reported only after a problem. A missing lock is reported at the start, and lasts.
@@ -243,7 +242,7 @@ fn open(path: &Path, policy: &Policy, assume_stopped: bool) -> Result<Snapshotte
     let options = Options::from(policy.clone()).on_health(report_health);
     let (log, recovery) = AgentFile::continue_log(path, options, assume_stopped)?;
     report_recovery(path, &recovery);
-    let shown = shown_path(path.as_os_str());
+    let shown = shown_path(path);
     for warning in log.health().warnings().filter(|warning| *warning != Warning::Unlocked) {
         complain(&format_args!("{shown}: {warning}"));
     }
@@ -252,14 +251,14 @@ fn open(path: &Path, policy: &Policy, assume_stopped: bool) -> Result<Snapshotte
 
 /// Reports what happened to the existing file.
 fn report_recovery(path: &Path, recovery: &Recovery) {
-    let path = shown_path(path.as_os_str());
+    let path = shown_path(path);
     if recovery.adopted_orphan {
         complain(&format_args!(
             "{path}: an interrupted compaction of Serf has left only {path}.compact; it is used instead"
         ));
     }
     if let Some(aside) = &recovery.kept_aside {
-        let aside = shown_path(aside.as_os_str());
+        let aside = shown_path(aside);
         let whose = recovery.report.identity.cluster.as_deref().map(shown).unwrap_or_default();
         complain(&format_args!(
             "{path}: the existing file belongs to cluster {whose:?}, and is kept as {aside}"

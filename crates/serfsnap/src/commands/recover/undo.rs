@@ -14,7 +14,6 @@
 //! The journal is marked before the first change, and renamed after the last.
 //! In between, no other command accepts the directory, and the undo can be repeated.
 
-use std::fmt::Display;
 use std::io::{self, Write};
 use std::path::Path;
 
@@ -22,7 +21,7 @@ use cluster_recovery::read::{self, DirectoryError};
 use cluster_recovery::{Facts, Log};
 use serfsnap_analysis::recovery::journal::Journal;
 use serfsnap_analysis::recovery::undo_record::Record;
-use serfsnap_files::failure::{Failure, Outcome, printed};
+use serfsnap_files::failure::{Cause, Failure, Outcome, printed};
 use serfsnap_files::layout::{JOURNAL, is_undo_data};
 use serfsnap_files::output::escape::{shown, shown_path};
 use serfsnap_files::output::stdio::Out;
@@ -32,34 +31,35 @@ use serfsnap_files::write::{DataDirectory, refuse_if_open};
 
 /// Undoes the recovery that has this folder. Without `writes`, it only makes the checks.
 pub(super) fn run(given: &Path, writes: bool, assume_stopped: bool) -> Outcome {
-    let label = shown_path(given.as_os_str());
-    let refused = |why: &dyn Display| Failure::told(format!("{label}: not undone: {why}"));
-    let folder = canonicalize(given).map_err(|error| refused(&error))?;
+    let label = shown_path(given);
+    let refused = |why: Cause| Failure::at(given, why).context("not undone");
+    let folder = canonicalize(given).map_err(|error| refused(error.into()))?;
     let all = folder.parent().filter(|all| is_undo_data(all) && folder.is_dir());
     let Some(path) = all.and_then(Path::parent) else {
-        return Err(refused(&"this is no recovery; name a folder in DIR/serfsnap-recover/"));
+        return Err(refused("this is no recovery; name a folder in DIR/serfsnap-recover/".into()));
     };
     let mut directory = DataDirectory::lock(path, [].iter())?;
     directory.resume(&folder);
-    if !folder.join(JOURNAL).try_exists().map_err(|error| refused(&error))? {
+    if !folder.join(JOURNAL).try_exists().map_err(|error| refused(error.into()))? {
         return say(&format!("Nothing to undo: {label} is already undone, or changed nothing"), 0);
     }
-    let mut journal = Journal::newest(path)?.ok_or_else(|| refused(&"its journal is no file"))?;
+    let mut journal =
+        Journal::newest(path)?.ok_or_else(|| refused("its journal is no file".into()))?;
     if journal.folder != folder {
         let newer = Command::new("sh").file(journal.folder.join("undo.sh"));
-        return Err(refused(&format_args!("a newer recovery must be undone first: {newer}")));
+        return Err(refused(format!("a newer recovery must be undone first: {newer}").into()));
     }
     let record = journal.undo.clone().map_or_else(|| Record::of_script(&folder), Ok);
-    let record = record.map_err(|error| refused(&error))?;
+    let record = record.map_err(|error| refused(error.into()))?;
 
-    let now = present_facts(path).map_err(|why| refused(&why))?;
+    let now = present_facts(path).map_err(|why| refused(why.into()))?;
     if now.is_running {
-        return Err(refused(&"an agent still runs here; stop it first"));
+        return Err(refused("an agent still runs here; stop it first".into()));
     }
     if let Some(product) = now.product.filter(|_| !assume_stopped) {
         refuse_if_open(&path.join(now.path(product, product.snapshot())))?;
     }
-    check(&journal, &record, &directory, path, &now).map_err(|why| refused(&why))?;
+    check(&journal, &record, &directory, path, &now).map_err(|why| refused(why.into()))?;
     if !writes {
         return say(&format!("{label} can be undone; add --yes to do it"), 1);
     }
@@ -68,10 +68,8 @@ pub(super) fn run(given: &Path, writes: bool, assume_stopped: bool) -> Outcome {
     journal.undo = Some(Record { is_begun: true, ..record.clone() });
     directory.write_journal(&journal.to_bytes()?)?;
     let stopped = |file: &Path, error: io::Error| {
-        Failure::told(format!(
-            "{}: {error}; start no agent yet: remove the cause, and run the undo again",
-            shown_path(file.as_os_str())
-        ))
+        Failure::at(file, error)
+            .advice("start no agent yet: remove the cause, and run the undo again")
     };
     for kept in &record.files {
         directory.put_back(kept).map_err(|error| stopped(&path.join(&kept.file), error))?;
@@ -122,7 +120,7 @@ fn check(
         if let Some(theirs) = theirs.filter(|theirs| theirs.plan == journal.plan)
             && has_run(&theirs, &present_facts(other)?)
         {
-            return Err(gone_on(&shown_path(other.as_os_str())));
+            return Err(gone_on(&shown_path(other)));
         }
     }
     Ok(())
