@@ -45,9 +45,9 @@ pub struct Client(http::Client);
 /// A gossip pool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pool {
-    /// All agents of a datacentre.
+    /// All agents of a datacenter.
     Lan,
-    /// The servers of all datacentres. Only servers are in it.
+    /// The servers of all datacenters. Only servers are in it.
     Wan,
 }
 
@@ -69,7 +69,7 @@ pub struct Agent {
     pub name: String,
     /// The id of the node, which stays the same if its name or address changes.
     pub id: String,
-    /// Its datacentre.
+    /// Its datacenter.
     pub datacenter: String,
     /// Whether it is a server.
     pub is_server: bool,
@@ -106,7 +106,7 @@ pub struct Node {
     pub name: String,
     /// Its address, without a port.
     pub address: String,
-    /// Its datacentre.
+    /// Its datacenter.
     #[serde(default)]
     pub datacenter: String,
 }

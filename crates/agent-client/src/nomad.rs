@@ -47,7 +47,7 @@ pub struct Agent {
     pub id: Option<String>,
     /// Its region.
     pub region: String,
-    /// Its datacentre.
+    /// Its datacenter.
     pub datacenter: String,
     /// Its data directory, if it has one. The keyring is always in its folder `server`.
     pub data_dir: Option<PathBuf>,

@@ -43,7 +43,7 @@ pub struct Client {
 /// The servers that elect one leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Group<'a> {
-    /// A datacentre of Consul.
+    /// A datacenter of Consul.
     Consul(&'a str),
     /// A region of Nomad.
     Nomad(&'a str),

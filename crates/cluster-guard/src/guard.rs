@@ -82,7 +82,7 @@ pub struct Counts {
     pub alive: usize,
     /// The nodes that the guard [looks for](Guard::missing).
     pub missing: usize,
-    /// The servers that the agent lists as alive, of all datacentres or regions of the pool.
+    /// The servers that the agent lists as alive, of all datacenters or regions of the pool.
     pub servers_alive: usize,
 }
 

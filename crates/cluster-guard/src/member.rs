@@ -16,7 +16,7 @@ pub struct Member {
     pub id: Option<String>,
     /// Whether it is a server of Consul or Nomad. Serf has none.
     pub is_server: bool,
-    /// The datacentre, with the segment and the partition if there are any, such as `dc1`. Members of one LAN pool have
+    /// The datacenter, with the segment and the partition if there are any, such as `dc1`. Members of one LAN pool have
     /// the same text. In Nomad it is the region, and in Serf it is empty.
     pub area: String,
     /// What the agent believes about it.

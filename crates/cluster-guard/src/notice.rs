@@ -96,7 +96,7 @@ pub enum Notice {
     },
     /// The agent left on purpose, and has `rejoin_after_leave`. It is joined again after its restart.
     AgentLeftUntilRestart,
-    /// The agent sees new datacentres or regions instead of those that it knew, which are no longer looked for.
+    /// The agent sees new datacenters or regions instead of those that it knew, which are no longer looked for.
     OtherFederation {
         /// The number of their servers.
         count: usize,
@@ -161,7 +161,7 @@ impl fmt::Display for Notice {
             ),
             Self::OtherFederation { count } => write!(
                 f,
-                "the agent sees other datacentres or regions than before; the servers of the old ones ({count}) are no longer looked for"
+                "the agent sees other datacenters or regions than before; the servers of the old ones ({count}) are no longer looked for"
             ),
             Self::Forgotten { name } => {
                 write!(f, "{} was removed by an operator; it is no longer looked for", Shown(name))

@@ -4,7 +4,7 @@
 //! both halves for one cluster. After a join, one leader adds the servers of the other. Raft compares only the index and
 //! the term of log entries, so the servers then keep different data at equal indexes, and nothing reports it.
 //!
-//! Two servers of one datacentre or region are *split* in these cases:
+//! Two servers of one datacenter or region are *split* in these cases:
 //!
 //! 1. They follow different leaders.
 //! 2. They have no peer in common.
@@ -51,7 +51,7 @@ pub struct View {
 
 /// Returns the gossip addresses of the servers whose reports [`check`] needs.
 ///
-/// A datacentre needs none if all its servers are together already, as when only a client is missing.
+/// A datacenter needs none if all its servers are together already, as when only a client is missing.
 #[must_use]
 pub fn servers_to_ask(record: &Record, here: &Members, there: &Members) -> Vec<SocketAddr> {
     Join::new(record, here, there).servers_to_ask()
@@ -189,7 +189,7 @@ impl Reports<'_> {
         voters: impl Iterator<Item = &'a String>,
     ) -> bool {
         let would_vote = |voter: &&String| {
-            // Datacentres can use the same private addresses.
+            // Datacenters can use the same private addresses.
             let reports = self.0.iter().filter(|report| report.server.area == area);
             let mut views = reports.filter_map(|report| report.view.as_ref().ok());
             let view = views.find(|view| view.own == **voter);
@@ -222,7 +222,7 @@ impl Reports<'_> {
     }
 }
 
-/// Returns the pairs of servers of one datacentre of which at least one would learn of the other.
+/// Returns the pairs of servers of one datacenter of which at least one would learn of the other.
 fn new_pairs<'a>(
     here: &'a Members,
     there: &'a Members,

@@ -45,7 +45,7 @@ pub enum Reason {
     NotThere,
     /// A node with its name and another id answers.
     OtherId,
-    /// A member there belongs to another datacentre, segment or partition.
+    /// A member there belongs to another datacenter, segment or partition.
     OtherArea {
         /// The name of the member.
         member: Vec<u8>,
@@ -68,14 +68,14 @@ pub enum Reason {
     },
     /// The agent already lists the node as alive.
     AlreadyMember,
-    /// Two servers of one datacentre or region follow different leaders.
+    /// Two servers of one datacenter or region follow different leaders.
     TwoLeaders {
         /// The names of the servers.
         servers: [Vec<u8>; 2],
         /// The Raft address of the leader of each.
         leaders: [String; 2],
     },
-    /// Two servers of one datacentre or region could each elect a leader.
+    /// Two servers of one datacenter or region could each elect a leader.
     TwoQuorums {
         /// The names of the servers.
         servers: [Vec<u8>; 2],

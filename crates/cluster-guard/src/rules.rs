@@ -28,9 +28,9 @@ pub enum Verdict {
 /// 1. The agent lists itself. A list that is cut by missing rights looks as if the agent were alone.
 /// 2. The agent has not [moved](has_moved) to another cluster.
 /// 3. The node lists itself as alive, with the name, address and id of the record.
-/// 4. Every member alive there has our datacentre, segment and partition.
+/// 4. Every member alive there has our datacenter, segment and partition.
 /// 5. Every server alive there was a member here. In Serf, and without a server there, that holds for every member.
-///    New servers are accepted if a known one of their datacentre or region runs there, and the answer has the ids of
+///    New servers are accepted if a known one of their datacenter or region runs there, and the answer has the ids of
 ///    most known ones, at least two, or the id of the agent if that is a client.
 /// 6. No member is alive both here and there with different ids or addresses. This includes the agent itself, which
 ///    stops clones.
@@ -71,7 +71,7 @@ pub fn check(
 ///
 /// New servers alone do not show it, because clusters grow. But if the agent sees new servers and at most half of the
 /// servers that it knew, then it may have moved to a cluster that only a few others moved to before.
-/// New servers of other datacentres or regions show no move.
+/// New servers of other datacenters or regions show no move.
 /// Call this before the list updates the record.
 #[must_use]
 pub fn has_moved(pool: Pool, list: &OwnList, record: &Record) -> bool {
@@ -159,7 +159,7 @@ impl<'a> Sides<'a> {
     }
 
     fn check_area(self) -> Result<(), Reason> {
-        // The members of the other pools are servers of many datacentres, which must all be known anyway.
+        // The members of the other pools are servers of many datacenters, which must all be known anyway.
         let Some(own) = self.list.own().filter(|_| self.pool == Pool::Consul) else {
             return Ok(());
         };

@@ -46,9 +46,9 @@ impl AgentConfig {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[expect(clippy::exhaustive_enums, reason = "the host must be able to talk to the agent")]
 pub enum Pool {
-    /// The agents of a Consul datacentre.
+    /// The agents of a Consul datacenter.
     Consul,
-    /// The Consul servers of all datacentres.
+    /// The Consul servers of all datacenters.
     ConsulWan,
     /// The Nomad servers of all regions.
     Nomad,

@@ -25,7 +25,7 @@ use crate::failure::Failure;
 use crate::layout;
 use crate::limits::ARCHIVE;
 use crate::output::escape::{count, shown_path};
-use crate::output::stdio::complain;
+use crate::output::stdio::print_error;
 use crate::snapshot::file_type;
 use crate::system::files;
 
@@ -211,18 +211,18 @@ fn warn_of_unread(archive: &Path, members: &Members) {
         _ => None,
     });
     let Some((path, what)) = unread.next() else { return };
-    complain(&format_args!("{}: skipped, because this is {what}", shown_path(path)));
+    print_error(&format_args!("{}: skipped, because this is {what}", shown_path(path)));
     let more = unread.count();
     if more > 0 {
         let archive = shown_path(archive);
-        complain(&format_args!("{archive}: skipped {more} more of its links and archives"));
+        print_error(&format_args!("{archive}: skipped {more} more of its links and archives"));
     }
 }
 
 /// Names paths that several files have. `tar -C s1 . -C s2 .` mixes the files of two agents in this way.
 fn warn_of_repeated(archive: &Path, repeated: &BTreeSet<PathBuf>) {
     let Some(first) = repeated.first() else { return };
-    complain(&format_args!(
+    print_error(&format_args!(
         "{}: it has {} more than once, such as {}; only the last file of each is read, so pack each agent in a folder \
          of its own",
         shown_path(archive),

@@ -12,7 +12,7 @@ use crate::archive::{self, Member};
 use crate::failure::Failure;
 use crate::layout::{self, SnapshotKind};
 use crate::output::escape::{self, shown_path};
-use crate::output::stdio::complain;
+use crate::output::stdio::print_error;
 use crate::snapshot::file_argument::FileArgument;
 use crate::snapshot::file_type;
 use crate::tree;
@@ -73,7 +73,7 @@ pub fn of_agent(path: impl AsRef<Path>) -> Result<PathBuf, Failure> {
     } else {
         format!("{reason}; to see another one, name it: {}", listed(&snapshots))
     };
-    complain(&format_args!("reading {}, {rest}", shown_path(&choice)));
+    print_error(&format_args!("reading {}, {rest}", shown_path(&choice)));
     Ok(choice)
 }
 
@@ -126,7 +126,7 @@ impl Found {
         }
         let Walk { files, unreadable, broken_links, .. } = Walk::of(folder);
         for (_, why) in &broken_links {
-            complain(why);
+            print_error(why);
         }
         let all = files.iter().filter_map(|file| snapshot_in_use(file));
         let (others, snapshots): (Vec<_>, Vec<_>) = all.partition(|path| is_copy(path));

@@ -10,7 +10,7 @@ use cluster_guard::{OwnList, Pool};
 use serfsnap_files::failure::Failure;
 use serfsnap_files::layout;
 use serfsnap_files::output::escape::shown_path;
-use serfsnap_files::output::stdio::complain;
+use serfsnap_files::output::stdio::print_error;
 use serfsnap_files::output::time::now;
 
 use super::agent_info::AgentInfo;
@@ -82,7 +82,7 @@ impl Agent {
         let mut last = lock(&self.renewal);
         let why = self.try_follow_config().err().map(|failure| failure.to_string());
         if let Some(why) = why.as_ref().filter(|_| why != *last) {
-            complain(&format_args!("{why}; the guard keeps the previous configuration"));
+            print_error(&format_args!("{why}; the guard keeps the previous configuration"));
         }
         *last = why;
     }
@@ -157,7 +157,7 @@ impl Agent {
         if let Some(mut old) = self.watch() {
             *old = watch;
         }
-        complain(&"follows the new configuration of the agent");
+        print_error(&"follows the new configuration of the agent");
         Ok(())
     }
 

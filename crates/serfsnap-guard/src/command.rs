@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use cluster_guard::{Handle, Record, Run, Runner, Settings};
 use serfsnap_files::failure::{self, Failure, Outcome};
-use serfsnap_files::output::stdio::complain;
+use serfsnap_files::output::stdio::print_error;
 use serfsnap_files::system::signals::{Signals, announce_start};
 
 use crate::agent::Agent;
@@ -156,7 +156,7 @@ pub fn run(args: &Args) -> Outcome {
     let agent = Arc::new(args.agent(clients, Some(metrics), Some(store.record()))?);
     // A boot must not wait until the agent answers.
     if let Err(error) = announce_start() {
-        complain(&format_args!("cannot report the start to systemd at NOTIFY_SOCKET: {error}"));
+        print_error(&format_args!("cannot report the start to systemd at NOTIFY_SOCKET: {error}"));
     }
     let Some(info) = args.wait_for(&agent, &mut store, &signals) else {
         // The reason has been printed.
@@ -263,7 +263,7 @@ fn stop_at_signal(signals: Signals, guard: Handle) {
     thread::spawn(move || {
         // An error ends the guard, too, because it could not be stopped any more.
         if let Err(error) = signals.wait(None, None) {
-            complain(&format_args!("cannot wait for signals, so the guard ends: {error}"));
+            print_error(&format_args!("cannot wait for signals, so the guard ends: {error}"));
         }
         guard.stop();
     });

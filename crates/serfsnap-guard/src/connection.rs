@@ -11,7 +11,7 @@ use cluster_recovery::Product;
 use cluster_recovery::read::Settings;
 use serfsnap_files::failure::Failure;
 use serfsnap_files::layout::SERF_RPC_ADDRESS;
-use serfsnap_files::output::stdio::complain;
+use serfsnap_files::output::stdio::print_error;
 
 use super::api::Api;
 use super::config::Config;
@@ -148,14 +148,14 @@ impl Connection {
             config: None,
         };
         match source.read() {
-            Err(why) if self.config.is_empty() => complain(&format_args!(
+            Err(why) if self.config.is_empty() => print_error(&format_args!(
                 "{why}; the configuration is not used, so the address and the certificates of the agent must be in \
                  options or variables"
             )),
             config => source.config = config?.map(Arc::new),
         }
         source.clients(|why| {
-            complain(&format_args!("{why}; until then, the default address is used"));
+            print_error(&format_args!("{why}; until then, the default address is used"));
         })
     }
 

@@ -13,7 +13,7 @@ use cluster_guard::{Node, Pool, Record, Status};
 use serfsnap_files::failure::Failure;
 use serfsnap_files::limits::{Bounded, PIPED_SNAPSHOT};
 use serfsnap_files::output::escape::{count, names, shown_path};
-use serfsnap_files::output::stdio::complain;
+use serfsnap_files::output::stdio::print_error;
 use serfsnap_files::output::time::{modified, now};
 use serfsnap_files::snapshot::input::not_open;
 use snapshot_format::UnixMillis;
@@ -51,10 +51,10 @@ pub(crate) fn read(
         None => "Raft".to_owned(),
     };
     let nodes = count(record.kept().count() as u64, "node");
-    complain(&format_args!("begins with {nodes} of {source}"));
+    print_error(&format_args!("begins with {nodes} of {source}"));
     if left_out > 0 {
         let nodes = count(left_out as u64, "node");
-        complain(&format_args!("leaves out {nodes} that the cluster no longer knows"));
+        print_error(&format_args!("leaves out {nodes} that the cluster no longer knows"));
     }
     report_unknown_ids(&record, &evidence);
     Ok(Some((record, history.has_left)))
@@ -86,7 +86,7 @@ pub(crate) fn complete(
     if let Some(completed) = &completed {
         let with_id = |record: &Record| record.nodes().filter(|node| node.id.is_some()).count();
         let nodes = count(with_id(completed).saturating_sub(with_id(record)) as u64, "node");
-        complain(&format_args!("has learned the id of {nodes}"));
+        print_error(&format_args!("has learned the id of {nodes}"));
     }
     report_unknown_ids(completed.as_ref().unwrap_or(record), &evidence);
     completed
@@ -144,7 +144,7 @@ fn snapshot(path: &Path, info: &AgentInfo) -> Result<(History, UnixMillis), Stri
 }
 
 fn without_snapshot<T>(why: &str) -> Option<T> {
-    complain(&format_args!(
+    print_error(&format_args!(
         "{why}; nodes that only this snapshot names stay unknown; run the guard as the user of the agent, or use --seed-from"
     ));
     None
@@ -157,14 +157,17 @@ fn report_unknown_ids(record: &Record, evidence: &Evidence) {
     if unknown.is_empty() || evidence.pool == Pool::Serf {
         return;
     }
-    evidence.problems.iter().for_each(|problem| complain(problem));
+    evidence.problems.iter().for_each(|problem| print_error(problem));
     let is_client = evidence.listed.named(&evidence.own).is_some_and(|own| !own.is_server);
     let advice = if is_client {
         "a client learns ids only from a server; give it `retry_join`, or join it by hand once"
     } else {
         "a guard beside such a node can join this agent; otherwise join it by hand once"
     };
-    complain(&format_args!("no id is known for {}, so no join is safe: {advice}", names(&unknown)));
+    print_error(&format_args!(
+        "no id is known for {}, so no join is safe: {advice}",
+        names(&unknown)
+    ));
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use cluster_guard::{Record, Status};
 use serfsnap_files::failure::{Failure, Outcome};
-use serfsnap_files::output::stdio::complain;
+use serfsnap_files::output::stdio::print_error;
 use serfsnap_files::system::signals::Signals;
 use serfsnap_files::write::Request;
 
@@ -44,7 +44,10 @@ pub(crate) fn run(state: &Path, names: &[String], signals: &Signals) -> Outcome 
     };
     let (gone, members): (Vec<_>, Vec<_>) = names.iter().partition(is_gone);
     for name in gone {
-        complain(&format_args!("{} is forgotten until it is a member again", name.escape_debug()));
+        print_error(&format_args!(
+            "{} is forgotten until it is a member again",
+            name.escape_debug()
+        ));
     }
     if members.is_empty() {
         return Ok(0);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
 
-use serfsnap_files::output::stdio::complain;
+use serfsnap_files::output::stdio::print_error;
 
 use super::metrics::{Metrics, Values};
 use super::sync::lock;
@@ -65,7 +65,7 @@ impl Health {
         if let Some(news) = state.replace(item, finding, cause)
             && state.metrics.is_some()
         {
-            complain(&news);
+            print_error(&news);
         }
         state.update(|_| {});
     }

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 use agent_client::gossip;
 use cluster_guard::raft::Report;
 use cluster_guard::{AgentConfig, Agents, Files, Handle, Members, OwnList, State};
-use serfsnap_files::output::stdio::complain;
+use serfsnap_files::output::stdio::print_error;
 
 use super::agent::{Agent, Listing};
 use super::agent_info::AgentInfo;
@@ -91,7 +91,7 @@ impl Host {
             Err(why) => why,
         };
         if last.as_ref() != Some(&why) {
-            complain(&why);
+            print_error(&why);
         }
         if complaints.len() >= MAX_COMPLAINTS {
             complaints.clear();
@@ -164,7 +164,7 @@ impl Agents for Host {
     fn join(&self, addr: SocketAddr) -> bool {
         let joined = self.agent.api.join(addr);
         if let Err(why) = &joined {
-            complain(why);
+            print_error(why);
             // The token may have lost its right.
             let _ = self.check.send(());
         }

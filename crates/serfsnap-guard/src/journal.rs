@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use cluster_guard::{Guard, Notice, OwnList, Pool, Record, State};
 use serfsnap_files::failure;
-use serfsnap_files::output::stdio::complain;
+use serfsnap_files::output::stdio::print_error;
 
 use super::agent::Agent;
 use super::check::{self, Trusts};
@@ -77,7 +77,7 @@ impl cluster_guard::Journal for Journal {
         }
         // The host has said why.
         if !matches!(notice, Notice::AgentSilent) {
-            complain(notice);
+            print_error(notice);
         }
     }
 

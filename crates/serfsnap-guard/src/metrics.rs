@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use cluster_guard::Pool;
 use serfsnap_files::failure::Failure;
-use serfsnap_files::output::stdio::complain;
+use serfsnap_files::output::stdio::print_error;
 use serfsnap_files::write::{Generated, Output};
 use snapshot_io::MetricsPage;
 
@@ -68,7 +68,7 @@ impl Metrics {
         if let Err(failure) = &written
             && !self.has_failed
         {
-            complain(failure);
+            print_error(failure);
         }
         self.has_failed = written.is_err();
         self.written = Some((Instant::now(), timeless));

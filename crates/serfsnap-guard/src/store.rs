@@ -11,7 +11,7 @@ use cluster_guard::{Pool, Record};
 use serfsnap_files::failure::Failure;
 use serfsnap_files::hash_seed::random_seed;
 use serfsnap_files::output::escape::shown_path;
-use serfsnap_files::output::stdio::complain;
+use serfsnap_files::output::stdio::print_error;
 use serfsnap_files::write::{AgentFile, Found, Kind, Request};
 use snapshot_engine::{Document, Identity};
 use snapshot_io::{OsStorage, Storage};
@@ -66,7 +66,7 @@ impl Store {
         let Found { kind, contents } = found;
         if kind != Kind::Ruined && contents.report.findings_total > 0 {
             let shown = shown_path(path);
-            complain(&format_args!("{shown}: damaged; continues with what can be recovered"));
+            print_error(&format_args!("{shown}: damaged; continues with what can be recovered"));
         }
         Ok(Self {
             file,
@@ -108,7 +108,7 @@ impl Store {
         self.pool = Some(pool);
         if self.kind == Kind::Ruined {
             let path = shown_path(&self.path);
-            complain(&format_args!("{path}: ruined; begins a new record"));
+            print_error(&format_args!("{path}: ruined; begins a new record"));
             self.begin_again(".ruined");
             // An empty record, so that the next start does not set the file aside again.
             self.write(&Record::default());
@@ -185,8 +185,7 @@ impl Store {
         if self.file.is_none() || !self.request.exists() {
             return Vec::new();
         }
-        let names =
-            self.request.read().map_err(|error| self.complain_about_request("read", &error));
+        let names = self.request.read().map_err(|error| self.print_request_error("read", &error));
         self.has_request = names.is_ok();
         names.into_iter().flatten().map(String::into_bytes).collect()
     }
@@ -220,7 +219,7 @@ impl Store {
     fn write(&mut self, record: &Record) {
         let why = self.try_write(record).err().map(|failure| failure.to_string());
         if let Some(why) = why.as_ref().filter(|_| why != self.complaint) {
-            complain(&format_args!("{why}; will try again"));
+            print_error(&format_args!("{why}; will try again"));
         }
         self.complaint = why;
     }
@@ -234,7 +233,7 @@ impl Store {
             let kept = file.keep_as(suffix);
             let kept = kept
                 .map_err(|error| Failure::at(&self.path, error).context("cannot be set aside"))?;
-            complain(&format_args!("{path}: kept as {}", shown_path(kept)));
+            print_error(&format_args!("{path}: kept as {}", shown_path(kept)));
         }
         self.keep_as = None;
         if let Some((saved, changes)) = self.saved.take().and_then(|saved| saved.update(record)) {
@@ -245,7 +244,9 @@ impl Store {
                 }
                 Ok(false) => {}
                 Err(error) => {
-                    complain(&format_args!("{path}: cannot be appended to: {error}; replaces it"));
+                    print_error(&format_args!(
+                        "{path}: cannot be appended to: {error}; replaces it"
+                    ));
                 }
             }
         }
@@ -262,14 +263,14 @@ impl Store {
             && self.complaint.is_none()
             && let Err(error) = self.request.remove()
         {
-            self.complain_about_request("removed", &error);
+            self.print_request_error("removed", &error);
         }
     }
 
-    fn complain_about_request(&mut self, verb: &str, error: &io::Error) {
+    fn print_request_error(&mut self, verb: &str, error: &io::Error) {
         let why = format!("{}: cannot be {verb}: {error}; remove it by hand", self.request);
         if why != self.request_complaint {
-            complain(&why);
+            print_error(&why);
             self.request_complaint = why;
         }
     }

@@ -8,7 +8,7 @@ use serfsnap_analysis::diagnosis::startup;
 use serfsnap_analysis::diagnosis::startup::verdict_reason;
 use serfsnap_analysis::state::content::{live_bytes, sorted};
 use serfsnap_files::failure::Failure;
-use serfsnap_files::output::escape::{count, meaning, quoted, shown_path};
+use serfsnap_files::output::escape::{count, meaning, shown_path, shown_start};
 use serfsnap_files::snapshot::clock::Clock;
 use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::rules::Rules;
@@ -174,7 +174,7 @@ fn findings(page: &mut Page, file: &Timeline) {
             finding.offset.render(),
             html! { span.keep { (finding.kind.as_str()) } },
             html! { span.say { (meaning(finding)) } },
-            html! { code { (quoted(&finding.excerpt)) } },
+            html! { code { (shown_start(&finding.excerpt)) } },
         ]
     });
     let listed = rows.len() as u64;

@@ -63,7 +63,7 @@ fn main() -> ExitCode {
         // The reader has closed the pipe, as `head` does.
         Err(failure) if failure.is_closed_pipe() => ExitCode::SUCCESS,
         Err(failure) => {
-            stdio::complain(&failure);
+            stdio::print_error(&failure);
             ExitCode::from(failure::CODE)
         }
     }
@@ -78,7 +78,7 @@ fn usage_error(error: &clap::Error) -> ExitCode {
         // The exit code reports the error even if it cannot be printed.
         let _ = error.print();
     } else {
-        error.to_string().lines().for_each(|line| stdio::complain(&line));
+        error.to_string().lines().for_each(|line| stdio::print_error(&line));
     }
     ExitCode::from(if error.use_stderr() { failure::CODE } else { 0 })
 }

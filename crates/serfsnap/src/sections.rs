@@ -5,7 +5,7 @@ use std::io::{self, Write};
 
 use serfsnap_analysis::diagnosis::probe::Answers;
 use serfsnap_analysis::state::content::sorted;
-use serfsnap_files::output::escape::{meaning, quoted};
+use serfsnap_files::output::escape::{meaning, shown_start};
 use serfsnap_files::output::stdio::{Out, Tone};
 use serfsnap_files::output::table::{Column, Table};
 use serfsnap_files::output::time::utc;
@@ -103,7 +103,7 @@ pub(crate) fn findings(out: &mut Out, report: &Report) -> io::Result<()> {
             finding.len.to_string(),
             finding.kind.to_string(),
             meaning(finding).into_owned(),
-            quoted(&finding.excerpt),
+            shown_start(&finding.excerpt),
         ]);
     }
     table.print(out)

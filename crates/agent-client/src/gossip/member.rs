@@ -14,7 +14,7 @@ const MAX_META_BYTES: usize = 512;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Member {
-    /// The name, which can be any bytes. Servers add their datacentre in Consul's WAN pool, and their region in Nomad.
+    /// The name, which can be any bytes. Servers add their datacenter in Consul's WAN pool, and their region in Nomad.
     pub name: Vec<u8>,
     /// The address at which other members contact it.
     pub addr: IpAddr,

@@ -86,7 +86,7 @@ fn infer(record: &Record, pool: Pool, agent: Option<&[u8]>) -> Option<&'static s
     })
 }
 
-/// Returns whether the names in a pool end with a dot and a datacentre or region.
+/// Returns whether the names in a pool end with a dot and a datacenter or region.
 const fn has_suffix(pool: Pool) -> bool {
     matches!(pool, Pool::ConsulWan | Pool::Nomad)
 }

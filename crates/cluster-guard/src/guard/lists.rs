@@ -205,7 +205,7 @@ impl Guard {
         self.notices.push_back(why);
     }
 
-    /// Forgets the servers of other datacentres or regions that the list does not contain.
+    /// Forgets the servers of other datacenters or regions that the list does not contain.
     fn forget_other_areas(&mut self, list: &OwnList) {
         let Some(own) = list.own() else { return };
         let is_left_behind = |node: &&Node| {

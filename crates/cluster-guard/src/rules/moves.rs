@@ -10,7 +10,7 @@ use crate::{Member, OwnList, Pool, Record};
 pub(crate) enum Move {
     /// Its cluster, or its own identity.
     Cluster,
-    /// The other datacentres or regions. A join of the old ones would connect them with the new ones.
+    /// The other datacenters or regions. A join of the old ones would connect them with the new ones.
     Federation,
 }
 

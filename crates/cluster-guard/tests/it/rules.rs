@@ -196,7 +196,7 @@ fn plain_serf_needs_a_key_or_trust() {
 }
 
 #[test]
-fn a_wan_pool_has_many_datacentres() {
+fn a_wan_pool_has_many_datacenters() {
     let lists = ["s1 s2/dc2 s3/dc3", "s1"];
     for pool in [Pool::ConsulWan, Pool::Nomad] {
         let (settings, record) = (Settings { pool, ..CONSUL }, record(pool, &lists));

@@ -7,7 +7,7 @@ use cluster_recovery::Product;
 use cluster_recovery::read::Settings;
 use serfsnap_files::failure::Failure;
 use serfsnap_files::output::escape::shown_path;
-use serfsnap_files::output::stdio::complain;
+use serfsnap_files::output::stdio::print_error;
 use serfsnap_files::system::arguments::split_at_equals;
 use serfsnap_files::{archive, layout, tree, write};
 
@@ -98,7 +98,7 @@ impl Configs {
 /// Reads a configuration that the command line does not name. If it cannot be read, the verdict goes without it.
 fn usual(path: &Path) -> Option<(PathBuf, Settings)> {
     let settings =
-        read(&[path.into()]).inspect_err(|why| complain(&format_args!("{why}; it is not used")));
+        read(&[path.into()]).inspect_err(|why| print_error(&format_args!("{why}; it is not used")));
     let settings = settings.ok()?;
     Some((settings.data_dir()?.into(), settings))
 }

@@ -16,7 +16,7 @@ use snapshot_format::Addr;
 use crate::address::{self, Host};
 use crate::failure::Failure;
 use crate::lists::list::List;
-use crate::output::escape::quoted;
+use crate::output::escape::shown_start;
 
 /// What people and programs write for an address that they do not have.
 const PLACEHOLDERS: &str = "tbd tba tbc todo fixme changeme pending unknown unassigned undefined missing none null nil \
@@ -126,7 +126,7 @@ impl FromStr for Side {
 
     fn from_str(text: &str) -> Result<Self, String> {
         if text.len() > MAX_ADDRESS_BYTES {
-            return Err(format!("`{}` is too long for an address", quoted(text.as_bytes())));
+            return Err(format!("`{}` is too long for an address", shown_start(text.as_bytes())));
         }
         if text.contains('/') {
             return address::network(text).map(Self::Net).map_err(|why| format!("{text:?}: {why}"));

@@ -18,8 +18,8 @@ use super::stream::{Piece, Stream};
 use super::unique_keys::UniqueKeys;
 use crate::failure::Failure;
 use crate::limits::{self, Bounded, DOCUMENT_BYTES, MIB};
-use crate::output::escape::{count, quoted, shown_path};
-use crate::output::stdio::complain;
+use crate::output::escape::{count, shown_path, shown_start};
+use crate::output::stdio::print_error;
 use crate::snapshot::file_type;
 use crate::{archive, tree};
 
@@ -60,7 +60,7 @@ pub fn read<T>(
             ));
         }
         Some(_) if found.is_empty() => return Err(Failure::at(path, NEITHER)),
-        Some((line, text)) => complain(&format_args!(
+        Some((line, text)) => print_error(&format_args!(
             "{}: skipped {} without facts, such as line {line}: {text}",
             shown_path(path),
             count(skipped, "line")
@@ -221,7 +221,7 @@ impl<T, F: Fn(Value) -> Result<T, Failure>> Reader<'_, T, F> {
         }
         self.skipped += 1;
         if self.last_skipped.as_ref().is_none_or(|(last, _)| *last < line) {
-            self.last_skipped = Some((line, quoted(&text[..text.len().min(file_type::HEAD)])));
+            self.last_skipped = Some((line, shown_start(&text[..text.len().min(file_type::HEAD)])));
         }
     }
 

@@ -17,7 +17,7 @@ pub use self::nodes::Nodes;
 use self::similar::Similar;
 use super::list::List;
 use super::pasted::visible;
-use crate::output::escape::{quoted, shown_name};
+use crate::output::escape::{shown_name, shown_start};
 
 /// The nodes that a list names.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -88,7 +88,7 @@ pub fn refuse_doubts(
                     .and_then(|ip| addresses.get(&ip).copied())
                     .or_else(|| similar.resembled(&name));
                 if meant.is_none() && ip.is_none() && !is_plain(text) {
-                    let (text, node) = (quoted(text), shown_name(first));
+                    let (text, node) = (shown_start(text), shown_name(first));
                     return Err(format!(
                         "`{text}` is not a plain name, and {node} would be removed"
                     ));
@@ -97,7 +97,11 @@ pub fn refuse_doubts(
             }
         };
         meant.map_or(Ok(()), |node| {
-            Err(format!("`{}` may mean {}, which would be removed", quoted(text), shown_name(node)))
+            Err(format!(
+                "`{}` may mean {}, which would be removed",
+                shown_start(text),
+                shown_name(node)
+            ))
         })
     })
 }

@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 
-use crate::output::escape::quoted;
+use crate::output::escape::shown_start;
 
 /// Any JSON value in which no object has a key twice.
 pub(super) struct UniqueKeys;
@@ -27,7 +27,10 @@ impl<'de> Visitor<'de> for UniqueKeys {
         let mut keys = HashSet::new();
         while let Some((key, Self)) = map.next_entry::<String, Self>()? {
             if let Some(key) = keys.replace(key) {
-                return Err(Error::custom(format!("`{}` is repeated", quoted(key.as_bytes()))));
+                return Err(Error::custom(format!(
+                    "`{}` is repeated",
+                    shown_start(key.as_bytes())
+                )));
             }
         }
         Ok(self)

@@ -7,7 +7,7 @@ use super::{is_backup, listed};
 use crate::archive::{self, Member};
 use crate::failure::Failure;
 use crate::lists::facts;
-use crate::output::stdio::complain;
+use crate::output::stdio::print_error;
 use crate::walk::Walk;
 use crate::{layout, tree};
 
@@ -138,7 +138,7 @@ fn add_wiped(directories: &mut BTreeSet<PathBuf>, folders: &[PathBuf]) {
 
 fn warn_of_skipped(paths: &[impl AsRef<Path>], why: &str) {
     if !paths.is_empty() {
-        complain(&format_args!("skipped {}: {why}", listed(paths)));
+        print_error(&format_args!("skipped {}: {why}", listed(paths)));
     }
 }
 

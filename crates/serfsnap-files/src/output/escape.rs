@@ -49,12 +49,12 @@ pub fn shown_path(path: impl AsRef<std::ffi::OsStr>) -> String {
 }
 
 /// Escapes the beginning of a line, for the `text` fields in JSON.
-pub fn quoted(bytes: &[u8]) -> String {
-    let mut quoted = shown(bytes);
-    if let Some((end, _)) = quoted.char_indices().nth(MAX_QUOTE) {
-        quoted.truncate(end);
+pub fn shown_start(bytes: &[u8]) -> String {
+    let mut shown_start = shown(bytes);
+    if let Some((end, _)) = shown_start.char_indices().nth(MAX_QUOTE) {
+        shown_start.truncate(end);
     }
-    quoted
+    shown_start
 }
 
 /// Shortens text to a maximum width in columns, with an ellipsis.
@@ -85,7 +85,7 @@ pub fn count(number: u64, one: &str) -> String {
 
 /// Lists the first names and the number of the others.
 pub fn names(names: &[impl AsRef<[u8]>]) -> String {
-    listed(names.iter().take(MAX_NAMES).map(|name| quoted(name.as_ref())), names.len())
+    listed(names.iter().take(MAX_NAMES).map(|name| shown_start(name.as_ref())), names.len())
 }
 
 /// Joins the first of `total` items, which are escaped already, and counts the others: `a, b` or `a, b and 3 more`.
@@ -104,7 +104,7 @@ pub fn meaning(finding: &Finding) -> Cow<'static, str> {
         && is_whole
         && let Some(meant) = intended(&finding.excerpt)
     {
-        return format!("read as `{}`", quoted(&meant)).into();
+        return format!("read as `{}`", shown_start(&meant)).into();
     }
     kind_meaning(finding.kind).into()
 }
@@ -137,8 +137,8 @@ fn kind_meaning(kind: FindingKind) -> &'static str {
     }
 }
 
-/// Shortens text from a member or an operator. The caller must escape it when it prints the message.
-pub fn quote(text: &str) -> impl Display {
+/// Shortens text from a member or an operator, but does not escape it: `print_error` does that.
+pub fn shortened(text: &str) -> impl Display {
     cut(text, MAX_QUOTE).into_owned()
 }
 
@@ -154,8 +154,8 @@ mod tests {
 
     #[test]
     fn quotes_are_limited_to_120_characters_not_bytes() {
-        assert_eq!(quoted("\u{e4}".repeat(121).as_bytes()), "\u{e4}".repeat(120));
-        assert_eq!(quoted(&[0x1b; 40]).chars().count(), 120);
+        assert_eq!(shown_start("\u{e4}".repeat(121).as_bytes()), "\u{e4}".repeat(120));
+        assert_eq!(shown_start(&[0x1b; 40]).chars().count(), 120);
     }
 
     #[test]

@@ -9,7 +9,7 @@ use serde_json::ser::{Formatter, Serializer};
 use snapshot_engine::{Coordinate, Finding, UnixMillis};
 use snapshot_format::{Addr, Name};
 
-use crate::output::escape::quoted;
+use crate::output::escape::shown_start;
 
 /// The version of all JSON objects, in their field `schema`.
 pub const SCHEMA: u32 = 1;
@@ -158,7 +158,7 @@ impl From<&Finding> for Found {
             offset: finding.offset,
             len: finding.len,
             kind: finding.kind.as_str(),
-            text: quoted(&finding.excerpt),
+            text: shown_start(&finding.excerpt),
         }
     }
 }

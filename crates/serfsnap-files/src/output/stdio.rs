@@ -134,7 +134,7 @@ impl Write for Out {
 }
 
 /// Prints a message to standard error. It is escaped, because it may quote a file or a member.
-pub fn complain(what: &dyn fmt::Display) {
+pub fn print_error(what: &dyn fmt::Display) {
     let mut line = String::from("serfsnap: ");
     // Writing to a string cannot fail, and if standard error is closed, there is nowhere to report it.
     let _ = write!(line, "{what}");

@@ -152,7 +152,7 @@ impl Input {
         if reader != Reader::Serf && !self.is_raw_utf16() {
             return Err(Failure::new(sentence));
         }
-        crate::output::stdio::complain(&format_args!(
+        crate::output::stdio::print_error(&format_args!(
             "{sentence}. Reading it anyway, as Serf would"
         ));
         Ok(())

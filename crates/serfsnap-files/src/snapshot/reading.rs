@@ -64,7 +64,7 @@ impl Reading {
 
 struct ReadingReader {
     replay: Replay,
-    rejoins: bool,
+    rejoin_after_leave: bool,
     /// A copy from before the first `leave`, which skips every leave.
     rejoining: Option<Replay>,
     has_removed_nodes: bool,
@@ -76,7 +76,13 @@ impl ReadingReader {
     fn new(rules: Rules, input: &Input) -> Self {
         let replay = Replay::new(rules.reader.mode(), &rules.policy(), random_seed());
         let head = (!input.is_regular()).then(Vec::new);
-        Self { replay, rejoins: rules.rejoins(), rejoining: None, has_removed_nodes: false, head }
+        Self {
+            replay,
+            rejoin_after_leave: rules.rejoins(),
+            rejoining: None,
+            has_removed_nodes: false,
+            head,
+        }
     }
 
     fn block(&mut self, block: Block<'_>) {
@@ -88,7 +94,7 @@ impl ReadingReader {
         self.replay.watch_block(block.clone(), &mut |replay, line| {
             if leaves(line) {
                 left_at = line.number;
-                if !self.rejoins && self.rejoining.is_none() {
+                if !self.rejoin_after_leave && self.rejoining.is_none() {
                     (self.rejoining, copied_at) = (Some(replay.clone()), line.number);
                 }
             }

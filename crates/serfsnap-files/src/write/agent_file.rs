@@ -12,7 +12,7 @@ use super::{atomic, holders};
 use crate::failure::{self, Failure};
 use crate::hash_seed::random_seed;
 use crate::output::escape::shown_path;
-use crate::output::stdio::complain;
+use crate::output::stdio::print_error;
 use crate::snapshot::input::{self, Input};
 use crate::snapshot::rules::Reader;
 
@@ -156,7 +156,7 @@ pub(super) fn look_at(path: &Path) -> Result<Existing, Failure> {
 
 fn warn_unlocked(path: &Path) {
     let path = shown_path(path);
-    complain(&format_args!(
+    print_error(&format_args!(
         "{path}: the path cannot be locked, so a second recorder would not be noticed; check whether this user may \
          create and read {path}.lock"
     ));

@@ -10,7 +10,7 @@ use super::is_same;
 use crate::failure::Failure;
 use crate::hash_seed::random_seed;
 use crate::output::escape::shown_path;
-use crate::output::stdio::complain;
+use crate::output::stdio::print_error;
 use crate::output::time;
 use crate::system::files;
 
@@ -78,7 +78,7 @@ pub(super) fn watching_rights(
     let kept = files::rights(path);
     lost.retain(|right| !kept.contains(right));
     if !lost.is_empty() {
-        complain(&format_args!(
+        print_error(&format_args!(
             "{}: written, but this user could not keep {}; restore that as root if another program needs it",
             shown_path(path),
             lost.join(" and ")

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use crate::failure::Failure;
 use crate::output::escape::shown_path;
-use crate::output::stdio::complain;
+use crate::output::stdio::print_error;
 use crate::system::holders::find;
 
 /// How long to wait for other processes to close FILE.
@@ -51,7 +51,7 @@ pub(super) fn refuse_log(path: &Path, is_ours: bool) -> Result<(), Failure> {
             ),
         )),
         Err(_) if !is_ours => {
-            complain(&format_args!(
+            print_error(&format_args!(
                 "{shown}: cannot check whether an agent has it open; it is used, because it has no data of an agent"
             ));
             Ok(())

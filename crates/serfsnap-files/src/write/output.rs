@@ -9,7 +9,7 @@ use super::existing::Existing;
 use super::{Generated, holders, is_same};
 use crate::failure::Failure;
 use crate::output::escape::shown_path;
-use crate::output::stdio::{Out, complain};
+use crate::output::stdio::{Out, print_error};
 use crate::snapshot::file_type::is_html;
 use crate::snapshot::input::refuse_missing_parent;
 use crate::system::files::{self, is_closed_output, is_device};
@@ -124,7 +124,7 @@ impl Output {
         }
         let replace = || atomic::replace(&path, &path, body);
         if let Some(backup) = atomic::with_backup(&self.path, &path, replace)? {
-            complain(&format_args!(
+            print_error(&format_args!(
                 "{}: replaced a file that was not output of this command; it is kept as {}",
                 shown_path(&self.path),
                 shown_path(backup)

@@ -11,7 +11,7 @@ use cluster_guard::{Members, Pool, State};
 use cluster_recovery::Log;
 use cluster_recovery::read::{self, RaftError};
 use serfsnap_files::layout;
-use serfsnap_files::output::stdio::complain;
+use serfsnap_files::output::stdio::print_error;
 
 use super::history::History;
 use crate::agent_info::AgentInfo;
@@ -181,7 +181,7 @@ fn read_log(raft_dir: &Path) -> Option<Log> {
             RaftError::Io { .. } => "run the guard as the user of the agent",
             _ => "check the directory with `serfsnap doctor` while the agent is stopped",
         };
-        complain(&format_args!("{error}; servers that Raft has removed stay unknown; {advice}"));
+        print_error(&format_args!("{error}; servers that Raft has removed stay unknown; {advice}"));
         None
     })
 }

@@ -26,7 +26,7 @@ pub(super) fn corrected(mut arguments: Vec<OsString>, command_line: &Command) ->
             *argument = [OsStr::new("-"), argument].into_iter().collect();
         } else if command.get_arguments().any(|option| option.get_long() == Some(name)) {
             let (short, typed) = (&name[..1], shown_path(&*argument));
-            stdio::complain(&format_args!(
+            stdio::print_error(&format_args!(
                 "{typed} means -{short} {}; for the long option, write --{name}",
                 &typed[2..]
             ));

@@ -66,7 +66,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let assumptions = args.behaviour.assumptions(args.rules);
     let fleet = Fleet::read_and_probe(&args.paths, assumptions, client.as_ref())?;
     for finding in fleet.findings.iter().filter(|finding| finding.kind == Kind::Unreadable) {
-        stdio::complain(&finding.text);
+        stdio::print_error(&finding.text);
     }
     let mut out = Out::new();
     let written = match args.format {

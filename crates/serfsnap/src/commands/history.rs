@@ -16,7 +16,7 @@ use serfsnap_files::failure::{Failure, Outcome};
 use serfsnap_files::locate;
 use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::format::Format;
-use serfsnap_files::output::stdio::complain;
+use serfsnap_files::output::stdio::print_error;
 use serfsnap_files::snapshot::blocks::for_each_block;
 use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::rules::Rules;
@@ -92,7 +92,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
     })?;
     let missing_names = history.end().map_err(Failure::output)?;
     for sentence in missing_names.sentences() {
-        complain(&format_args!("{}: {sentence}", shown_path(&file)));
+        print_error(&format_args!("{}: {sentence}", shown_path(&file)));
     }
     Ok(0)
 }

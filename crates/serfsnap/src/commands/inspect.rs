@@ -21,7 +21,7 @@ use serfsnap_analysis::state::content::{live_bytes, sorted};
 use serfsnap_files::failure::{Failure, Outcome};
 use serfsnap_files::limits::allows_threads;
 use serfsnap_files::locate;
-use serfsnap_files::output::escape::quoted;
+use serfsnap_files::output::escape::shown_start;
 use serfsnap_files::output::format::Format;
 use serfsnap_files::output::json::{self, Found, Node, Place};
 use serfsnap_files::output::stdio::Out;
@@ -255,7 +255,7 @@ fn conclusion<'a, S: Serializer>(
         candidates: startup.candidates(),
         findings: &report.findings,
         findings_total: report.findings_total,
-        last_line: reading.last_line.as_deref().map(quoted),
+        last_line: reading.last_line.as_deref().map(shown_start),
         owner: OwnerRow::new(startup),
         pool: startup.pool.as_json(),
         peers: PeersRow::new(startup),

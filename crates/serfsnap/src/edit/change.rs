@@ -48,11 +48,12 @@ pub(crate) enum Seen {
 
 impl<'a> Changes<'a> {
     pub(crate) fn new(original: &'a Original, after: &'a Document) -> Self {
-        let of = |rejoins| {
-            let ours = original.document.state(rejoins);
+        let of = |rejoin_after_leave| {
+            let ours = original.document.state(rejoin_after_leave);
             // Serf's reader ignores failed nodes, so they come from ours.
-            let before = View { alive: original.serf_state(rejoins), failed: ours };
-            let Difference { nodes, clocks } = Difference::between(before, after.state(rejoins));
+            let before = View { alive: original.serf_state(rejoin_after_leave), failed: ours };
+            let Difference { nodes, clocks } =
+                Difference::between(before, after.state(rejoin_after_leave));
             let nodes = nodes.into_iter().map(|Change { name, before: was, after: becomes }| {
                 let mended = NodeStatus::of(ours, name) == becomes;
                 (name, NodeChange { seen: Seen::Both, name, was, becomes, mended })

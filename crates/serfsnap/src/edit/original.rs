@@ -78,8 +78,8 @@ impl Original {
     }
 
     /// Returns the state that an unmodified agent recovers. All readers agree on undamaged files.
-    pub(crate) fn serf_state(&self, rejoins: bool) -> &State {
-        self.serf.as_ref().unwrap_or(&self.document).state(rejoins)
+    pub(crate) fn serf_state(&self, rejoin_after_leave: bool) -> &State {
+        self.serf.as_ref().unwrap_or(&self.document).state(rejoin_after_leave)
     }
 
     pub(crate) fn is_damaged(&self) -> bool {

@@ -102,7 +102,7 @@ fn clocks_changed(out: &mut Out, clocks: &[ClockEdit]) -> io::Result<()> {
 
 /// Prints the number of nodes before and after the edit.
 fn nodes(out: &mut Out, plan: &Plan, changes: &Changes<'_>) -> io::Result<()> {
-    let count = |rejoins| node_count(plan, rejoins, changes.nodes.is_empty());
+    let count = |rejoin_after_leave| node_count(plan, rejoin_after_leave, changes.nodes.is_empty());
     let [leaving, rejoining] = REJOIN_SETTINGS.map(count);
     writeln!(out, "  nodes    {leaving}")?;
     if leaving != rejoining {
@@ -111,9 +111,12 @@ fn nodes(out: &mut Out, plan: &Plan, changes: &Changes<'_>) -> io::Result<()> {
     Ok(())
 }
 
-fn node_count(plan: &Plan, rejoins: bool, none_differs: bool) -> String {
-    let (serf, ours) = (plan.original.serf_state(rejoins), plan.original.document.state(rejoins));
-    let after = plan.document().state(rejoins);
+fn node_count(plan: &Plan, rejoin_after_leave: bool, none_differs: bool) -> String {
+    let (serf, ours) = (
+        plan.original.serf_state(rejoin_after_leave),
+        plan.original.document.state(rejoin_after_leave),
+    );
+    let after = plan.document().state(rejoin_after_leave);
     let words = |alive: &State, failed: &State| {
         format!("{} alive, {} failed", alive.len(), failed.failed_len())
     };
@@ -121,7 +124,7 @@ fn node_count(plan: &Plan, rejoins: bool, none_differs: bool) -> String {
     if none_differs {
         return format!("{now}; unchanged");
     }
-    let kept = plan.kept(rejoins);
+    let kept = plan.kept(rejoin_after_leave);
     format!("{now}; before {before}; {kept} unchanged")
 }
 

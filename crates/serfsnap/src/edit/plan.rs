@@ -2,7 +2,7 @@
 
 use serfsnap_files::failure::Failure;
 use serfsnap_files::limits::{ROW_BYTES, check_memory_for_nodes};
-use serfsnap_files::output::escape::{quoted, shown_path};
+use serfsnap_files::output::escape::{shown_path, shown_start};
 use serfsnap_files::output::time::now;
 use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::rules::REJOIN_SETTINGS;
@@ -104,10 +104,13 @@ impl Plan {
     /// Returns whether the edit removes the last alive node, either for our reader or for an unmodified agent.
     fn empties(&self) -> bool {
         let original = &self.original;
-        REJOIN_SETTINGS.into_iter().any(|rejoins| {
-            let readings = [original.serf_state(rejoins), original.document.state(rejoins)];
+        REJOIN_SETTINGS.into_iter().any(|rejoin_after_leave| {
+            let readings = [
+                original.serf_state(rejoin_after_leave),
+                original.document.state(rejoin_after_leave),
+            ];
             readings.iter().any(|state| !state.is_empty())
-                && self.document().state(rejoins).is_empty()
+                && self.document().state(rejoin_after_leave).is_empty()
         })
     }
 
@@ -131,8 +134,11 @@ impl Plan {
     }
 
     /// Returns the number of nodes that stay alive at the same address, as Serf reads both files.
-    pub(crate) fn kept(&self, rejoins: bool) -> usize {
-        let (before, after) = (self.original.serf_state(rejoins), self.document().state(rejoins));
+    pub(crate) fn kept(&self, rejoin_after_leave: bool) -> usize {
+        let (before, after) = (
+            self.original.serf_state(rejoin_after_leave),
+            self.document().state(rejoin_after_leave),
+        );
         before.alive().filter(|(name, addr)| after.addr_of(*name) == Some(*addr)).count()
     }
 }
@@ -140,7 +146,7 @@ impl Plan {
 /// Keeps a complete last line without a newline, or reports that it is dropped, as agents and other commands do.
 fn take_last_line<E: Edit>(original: &Original, edited: &mut Edited) {
     let Some(line) = &original.last_line else { return };
-    let shown = quoted(line);
+    let shown = shown_start(line);
     if !E::KEEPS_LAST_LINE {
         edited.notes.push(format!(
             "the last line has no newline and is dropped: `{shown}`; to keep it, run `serfsnap repair` first"

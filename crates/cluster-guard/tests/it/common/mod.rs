@@ -13,8 +13,8 @@ pub(crate) const CONSUL: Settings =
 /// Parses members separated by spaces, such as `s1 c2:failed s3#7 s4@9 s5/dc2`.
 ///
 /// `s1` is a server and `c2` a client. Their number is also that of their id and their address, unless `#` gives another
-/// id or `@` another address. `/` gives another datacentre, and `:` a state other than alive. `#` alone means no id.
-/// `s4.eu` is a server of the WAN pool or of Nomad, with its datacentre or region in its name.
+/// id or `@` another address. `/` gives another datacenter, and `:` a state other than alive. `#` alone means no id.
+/// `s4.eu` is a server of the WAN pool or of Nomad, with its datacenter or region in its name.
 pub(crate) fn members(text: &str) -> Members {
     text.split_whitespace().map(member).collect()
 }

@@ -3,7 +3,7 @@
 use std::net::Ipv6Addr;
 
 use crate::lists::address_map::WANTED;
-use crate::output::escape::quoted;
+use crate::output::escape::shown_start;
 
 /// The words in the titles of old addresses, and of new ones.
 const SIDES: [&[&str]; 2] = [
@@ -119,8 +119,10 @@ pub(super) fn is_wording(cell: &str) -> bool {
 pub(super) fn ambiguous<'a>(titles: impl Iterator<Item = &'a String>) -> String {
     /// More titles do not fit into a message.
     const MAX_LISTED: usize = 20;
-    let titles: Vec<_> =
-        titles.take(MAX_LISTED).map(|title| format!("`{}`", quoted(title.as_bytes()))).collect();
+    let titles: Vec<_> = titles
+        .take(MAX_LISTED)
+        .map(|title| format!("`{}`", shown_start(title.as_bytes())))
+        .collect();
     format!(
         "the columns {} are ambiguous; call one `old` and one `new`, and rename the others",
         titles.join(", ")

@@ -10,7 +10,7 @@ use crate::lists::address_map::{Map, WANTED, doubt};
 use crate::lists::cells::{Cells, Separator, is_layout};
 use crate::lists::list::{List, without_comment};
 use crate::lists::pasted::{unquoted, visible};
-use crate::output::escape::quoted;
+use crate::output::escape::shown_start;
 
 /// The memory for an entry: in the list, in the index of all moves, and in a note.
 const ENTRY_BYTES: usize = 1024;
@@ -122,7 +122,10 @@ impl Reader {
             } else {
                 ambiguous(titles.iter())
             };
-            return Err(format!("`{}` is a third address; {advice}", quoted(third.as_bytes())));
+            return Err(format!(
+                "`{}` is a third address; {advice}",
+                shown_start(third.as_bytes())
+            ));
         }
         let map = Map::new(&old, &new)?;
         if let Some(name) = map.new_name().filter(|name| !self.is_trusted && !name.contains('.')) {
@@ -175,7 +178,7 @@ impl Reader {
                 self.entry(&fields.values().map(cell).collect::<Vec<_>>())
             }
             Value::Object(pairs) => pairs.iter().try_for_each(|(old, new)| {
-                self.place = format!("entry `{}`", quoted(old.as_bytes()));
+                self.place = format!("entry `{}`", shown_start(old.as_bytes()));
                 self.entry(&[old.clone(), cell(new)])
             }),
             _ => Err(WANTED.to_owned()),

@@ -3,7 +3,7 @@
 use agent_client::members::{ParseError, parse_json};
 
 use super::list::{MemberList, USE};
-use crate::output::escape::quote;
+use crate::output::escape::shortened;
 
 /// Parses a document. An error has the line in the document, from 0, and what is wrong.
 pub(super) fn list(json: &[u8]) -> Result<MemberList, (u64, String)> {
@@ -32,7 +32,7 @@ fn explain(error: &ParseError) -> (u64, String) {
             (0, why.to_owned())
         }
         ParseError::Incomplete { number, name, field } => {
-            (0, format!("member {number} ({}) has no {field}; {USE}", quote(name)))
+            (0, format!("member {number} ({}) has no {field}; {USE}", shortened(name)))
         }
         _ => (0, format!("this JSON is not a member list; {USE}")),
     }

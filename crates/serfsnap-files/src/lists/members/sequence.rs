@@ -13,7 +13,7 @@ use crate::limits::{self, DOCUMENT_BYTES, LINE_BYTES, MIB};
 use crate::lists::pasted::{has_colours, is_prompt, visible};
 use crate::lists::source::Source;
 use crate::lists::stream::{Piece, Stream};
-use crate::output::escape::quoted;
+use crate::output::escape::shown_start;
 
 /// How long to wait for the next row of a table.
 ///
@@ -274,7 +274,7 @@ fn why_no_member(line: &[u8]) -> String {
             itself, not from a proxy or its user interface"
             .to_owned();
     }
-    format!("not a member with address and status: {}; {USE}", quoted(line))
+    format!("not a member with address and status: {}; {USE}", shown_start(line))
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use crate::lists::list::{List, without_comment};
 use crate::lists::members::table::{self, Titles};
 use crate::lists::pasted::{is_prompt, unquoted, visible};
 use crate::output::cell::restored;
-use crate::output::escape::quoted;
+use crate::output::escape::shown_start;
 
 /// The titles of a column of names, in lower case and without spaces or other marks.
 const TITLES: [&str; 4] = ["name", "node", "nodename", "hostname"];
@@ -140,7 +140,7 @@ impl<F: FnMut(Entry<'_>) -> Outcome> Reader<'_, F> {
         for (other_title, other) in others {
             let node = self.nodes.find(other)?;
             if node.is_some() && node != self.nodes.find(name)? {
-                let [one, other] = [title, other_title].map(|title| quoted(title.as_bytes()));
+                let [one, other] = [title, other_title].map(|title| shown_start(title.as_bytes()));
                 return Err(format!(
                     "both `{one}` and `{other}` may have the names; rename or remove one of these columns"
                 ));

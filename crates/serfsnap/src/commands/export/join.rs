@@ -8,7 +8,7 @@ use serfsnap_analysis::diagnosis::peers::Dialling;
 use serfsnap_analysis::diagnosis::pool::Pool;
 use serfsnap_analysis::diagnosis::startup::Startup;
 use serfsnap_files::output::escape::count;
-use serfsnap_files::output::stdio::complain;
+use serfsnap_files::output::stdio::print_error;
 use serfsnap_files::snapshot::file_argument::FileArgument;
 use snapshot_engine::State;
 
@@ -28,18 +28,18 @@ pub(super) fn write(
     let peers = dialling.peers(state).filter_map(|(_, addr)| String::from_utf8(addr.into()).ok());
     let peers: Vec<_> = peers.filter(|addr| seen.insert(addr.clone())).collect();
     if peers.is_empty() {
-        complain(&"the list is empty: the file has no peer that can be dialled");
+        print_error(&"the list is empty: the file has no peer that can be dialled");
     }
     let whose = startup.whose(argument);
     if startup.knows_owner() {
-        complain(&format_args!("owner {whose}; {}", count(peers.len() as u64, "peer")));
+        print_error(&format_args!("owner {whose}; {}", count(peers.len() as u64, "peer")));
     } else {
-        complain(&format_args!(
+        print_error(&format_args!(
             "owner {whose}: its own address may be in this list, and an agent that joins itself stops trying"
         ));
     }
     if startup.pool == Pool::Nomad {
-        complain(&NOMAD_CONFLICT);
+        print_error(&NOMAD_CONFLICT);
     }
     let fragment = match startup.pool {
         Pool::Wan => json!({ "retry_join_wan": peers }),

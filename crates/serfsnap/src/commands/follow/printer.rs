@@ -9,9 +9,9 @@ use serde::Serialize;
 use serfsnap_analysis::state::difference::ClockChange;
 use serfsnap_analysis::state::node_status::{Change, ChangeKind};
 use serfsnap_analysis::state::tracker::{Event, Step};
-use serfsnap_files::output::escape::{count, quoted, shown_path};
+use serfsnap_files::output::escape::{count, shown_path, shown_start};
 use serfsnap_files::output::json;
-use serfsnap_files::output::stdio::{Out, Tone, complain};
+use serfsnap_files::output::stdio::{Out, Tone, print_error};
 use serfsnap_files::output::table::{self, Column};
 use serfsnap_files::output::time::utc;
 use snapshot_engine::{Clocks, State, UnixMillis};
@@ -123,7 +123,7 @@ impl Printer {
     /// Prints the result of a line.
     pub(crate) fn step(&mut self, step: &Step<'_>, at: Option<UnixMillis>) -> io::Result<()> {
         if let Some(finding) = &step.finding {
-            let text = quoted(&finding.excerpt);
+            let text = shown_start(&finding.excerpt);
             let (line, kind) = (finding.line, finding.kind.as_str());
             let what = format!("line {line}: {kind}: {text}");
             let row = Row { at, node: String::new(), what };
@@ -202,7 +202,7 @@ impl Printer {
     /// Reports on standard error that there is no file.
     pub(crate) fn gone(&self) {
         let path = shown_path(&self.path);
-        complain(&format_args!("{path}: the file was removed; waiting for a new one"));
+        print_error(&format_args!("{path}: the file was removed; waiting for a new one"));
     }
 
     pub(crate) fn flush(&mut self) -> io::Result<()> {

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use serfsnap_files::output::escape::{count, names, quoted};
+use serfsnap_files::output::escape::{count, names, shown_start};
 
 /// The maximum number of similar names for each missing one.
 const LISTED: usize = 3;
@@ -68,7 +68,7 @@ impl<'a> MissingNames<'a> {
             1 => format!("; there is {}", names(&similar)),
             _ => format!("; there are {}", names(&similar)),
         };
-        format!("no node is called {}{similar}", quoted(name))
+        format!("no node is called {}{similar}", shown_start(name))
     }
 
     /// Returns the most similar names of the file, best first.

@@ -8,7 +8,7 @@ use serfsnap_analysis::diagnosis::startup::{self, Startup};
 use serfsnap_analysis::state::content::live_bytes;
 use serfsnap_analysis::state::difference::{ClockChange, Difference};
 use serfsnap_analysis::state::node_status::{Change, NodeStatus};
-use serfsnap_files::output::escape::{count, quoted, shown, shown_path};
+use serfsnap_files::output::escape::{count, shown, shown_path, shown_start};
 use serfsnap_files::output::stdio::{Out, Tone};
 use serfsnap_files::output::time::utc;
 use serfsnap_files::snapshot::file_argument::FileArgument;
@@ -52,7 +52,7 @@ impl Page<'_> {
             section(
                 out,
                 "Last line",
-                &format_args!("`{}`: {why}; `{repair}` keeps it", quoted(line)),
+                &format_args!("`{}`: {why}; `{repair}` keeps it", shown_start(line)),
             )?;
         }
         size(out, state, report)?;

@@ -9,7 +9,7 @@ use serde::Serialize;
 use serfsnap_files::output::escape::{count, shown};
 use serfsnap_files::output::format::Format;
 use serfsnap_files::output::json;
-use serfsnap_files::output::stdio::{Out, Tone, complain};
+use serfsnap_files::output::stdio::{Out, Tone, print_error};
 use serfsnap_files::output::table::{Column, Table};
 
 use super::request::Answer;
@@ -37,7 +37,7 @@ fn tables(out: &mut Out, answers: &[Answer<'_>]) -> io::Result<()> {
             Err(why) => {
                 // Keeps the order of messages and tables on a terminal.
                 out.flush()?;
-                complain(why);
+                print_error(why);
                 continue;
             }
         };

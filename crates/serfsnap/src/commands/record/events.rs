@@ -7,7 +7,7 @@ use agent_client::rpc::Change;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 use serfsnap_files::limits::check_memory_to_parse;
-use serfsnap_files::output::escape::quote;
+use serfsnap_files::output::escape::shortened;
 use snapshot_engine::{Coordinate, Event, LamportTime};
 use snapshot_format::Addr;
 
@@ -36,7 +36,7 @@ pub(crate) fn record_object(line: &[u8], recorder: &mut impl Recorder) -> Result
         }
         event => match Change::parse(event.as_bytes()) {
             Some(change) => return members(change, &line, recorder),
-            None => return Err(format!("no such event: {}", quote(event))),
+            None => return Err(format!("no such event: {}", shortened(event))),
         },
     };
     recorder.record(event).map_err(|error| error.to_string())
@@ -117,7 +117,7 @@ fn unhex(hex: &str) -> Option<Vec<u8>> {
 }
 
 fn needs(line: &Line, key: &str) -> String {
-    format!("a {} event needs `{key}`", quote(&line.event))
+    format!("a {} event needs `{key}`", shortened(&line.event))
 }
 
 /// Returns the error of the parser and its byte. The line number of the parser is always 1.

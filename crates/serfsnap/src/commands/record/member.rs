@@ -1,7 +1,7 @@
 //! Records changes of a member, from a line of events, a member list or a live agent.
 
 use agent_client::rpc::Change;
-use serfsnap_files::output::escape::{quote, shown};
+use serfsnap_files::output::escape::{shortened, shown};
 use snapshot_engine::{Event, InvalidEvent, Member, Name};
 
 /// Used for members that left, failed or were reaped without an address: the log needs one, but ignores it.
@@ -32,7 +32,7 @@ pub(crate) fn record_change(
     }
     let member = Member::new(name, addr.unwrap_or(UNKNOWN_ADDR));
     let member = member.map_err(|error| match addr {
-        Some(addr) => format!("{error} (at {})", quote(&shown(addr))),
+        Some(addr) => format!("{error} (at {})", shortened(&shown(addr))),
         None => error.to_string(),
     })?;
     let event = match change {
@@ -55,7 +55,7 @@ impl Refused {
     /// Adds the result for the member at this index.
     pub(crate) fn note(&mut self, index: usize, name: &str, outcome: Result<(), String>) {
         if let Err(why) = outcome {
-            self.0.push(format!("member {} ({}): {why}", index + 1, quote(name)));
+            self.0.push(format!("member {} ({}): {why}", index + 1, shortened(name)));
         }
     }
 

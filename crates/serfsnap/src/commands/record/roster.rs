@@ -7,7 +7,7 @@ use std::collections::hash_map::{Entry, HashMap};
 
 use agent_client::members::{Member, Status};
 use agent_client::rpc::Change;
-use serfsnap_files::output::escape::{quote, shown};
+use serfsnap_files::output::escape::{shortened, shown};
 use snapshot_engine::Name;
 
 use crate::commands::record::member::{Recorder, Refused, record_change};
@@ -101,7 +101,7 @@ fn record_listed(listed: &Member, recorder: &mut impl Recorder) -> Result<(), St
         Status::Alive | Status::Leaving => Change::Join,
         Status::Left => Change::Leave,
         Status::Failed => Change::Failed,
-        Status::Other(word) => return Err(format!("unknown status: {}", quote(word))),
+        Status::Other(word) => return Err(format!("unknown status: {}", shortened(word))),
     };
     record_change(change, &listed.name, listed.addr.as_deref(), recorder)
 }

@@ -13,7 +13,7 @@ use std::time::Instant;
 
 use agent_client::rpc::Error;
 use serfsnap_files::failure::Failure;
-use serfsnap_files::output::stdio::complain;
+use serfsnap_files::output::stdio::print_error;
 use serfsnap_files::system::signals::Signals;
 
 pub(crate) use self::agent::{Agent, Log, addr};
@@ -45,7 +45,7 @@ impl Agent {
             if !is_reported {
                 is_reported = true;
                 let why = explain(&fault);
-                complain(&format_args!("agent at {}: {why}; trying again", self.addr));
+                print_error(&format_args!("agent at {}: {why}; trying again", self.addr));
             }
             // A connection that lasted resets the back-off.
             if begun.elapsed() > self.timing.longest_wait {

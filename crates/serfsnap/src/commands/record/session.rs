@@ -13,7 +13,7 @@ use serfsnap_files::lists::members::{MemberList, MemberLists, Next};
 use serfsnap_files::lists::stdin::Stdin;
 use serfsnap_files::lists::stream::{Piece, Stream};
 use serfsnap_files::output::escape::{count, names, shown, shown_path};
-use serfsnap_files::output::stdio::complain;
+use serfsnap_files::output::stdio::print_error;
 use serfsnap_files::write::AgentFile;
 use snapshot_engine::{Event, InvalidEvent, Name, Policy, Position, Warning};
 use snapshot_io::{Health, Options, Recovery, Snapshotter};
@@ -119,7 +119,7 @@ impl Session {
                 Some(Product::Consul) => "Consul hides members that a token may not read; ",
                 _ => "",
             };
-            complain(&format_args!(
+            print_error(&format_args!(
                 "{place}: missing from the list, and kept as failed: {}; {why}only members that are listed as `left` are removed",
                 names(&recorded.missing),
             ));
@@ -157,7 +157,7 @@ impl Session {
         if !why.is_empty() {
             self.bad += 1;
             if !repeats || why != self.complaint {
-                complain(&format_args!("{place}: {why}"));
+                print_error(&format_args!("{place}: {why}"));
             }
         }
         if repeats {
@@ -236,7 +236,7 @@ fn open(path: &Path, policy: &Policy, assume_stopped: bool) -> Result<Snapshotte
         let is_good =
             health.stale.is_none() && health.warnings().all(|warning| warning == Warning::Unlocked);
         if had_problem.swap(!is_good, Ordering::Relaxed) || !is_good {
-            complain(&format_args!("{shown}: {health}"));
+            print_error(&format_args!("{shown}: {health}"));
         }
     };
     let options = Options::from(policy.clone()).on_health(report_health);
@@ -244,7 +244,7 @@ fn open(path: &Path, policy: &Policy, assume_stopped: bool) -> Result<Snapshotte
     report_recovery(path, &recovery);
     let shown = shown_path(path);
     for warning in log.health().warnings().filter(|warning| *warning != Warning::Unlocked) {
-        complain(&format_args!("{shown}: {warning}"));
+        print_error(&format_args!("{shown}: {warning}"));
     }
     Ok(log)
 }
@@ -253,20 +253,20 @@ fn open(path: &Path, policy: &Policy, assume_stopped: bool) -> Result<Snapshotte
 fn report_recovery(path: &Path, recovery: &Recovery) {
     let path = shown_path(path);
     if recovery.adopted_orphan {
-        complain(&format_args!(
+        print_error(&format_args!(
             "{path}: an interrupted compaction of Serf has left only {path}.compact; it is used instead"
         ));
     }
     if let Some(aside) = &recovery.kept_aside {
         let aside = shown_path(aside);
         let whose = recovery.report.identity.cluster.as_deref().map(shown).unwrap_or_default();
-        complain(&format_args!(
+        print_error(&format_args!(
             "{path}: the existing file belongs to cluster {whose:?}, and is kept as {aside}"
         ));
     }
     if let Some(first) = recovery.report.findings.first() {
         let total = count(recovery.report.findings_total, "finding");
-        complain(&format_args!(
+        print_error(&format_args!(
             "{path}: {total} in the existing file, the first in line {} at byte {}: {}; it is rewritten with the recovered state, {} nodes alive",
             first.line, first.offset, first.kind, recovery.alive
         ));

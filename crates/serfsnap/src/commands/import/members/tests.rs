@@ -26,10 +26,10 @@ fn recovered(state: &State) -> Recovered {
 
 /// Returns what both readers recover from the imported file.
 #[track_caller]
-fn written(members: &Members, rejoins: bool) -> Recovered {
+fn written(members: &Members, rejoin_after_leave: bool) -> Recovered {
     let document = members.document().unwrap();
     let file: Vec<u8> = document.batches(UnixMillis(1)).flatten().collect();
-    let policy = policy(rejoins);
+    let policy = policy(rejoin_after_leave);
     let [ours, serfs] = [Mode::Hardened, Mode::Serf].map(|mode| {
         let read = snapshot_io::replay(&*file, Replay::new(mode, &policy, 1));
         let (state, report) = read.unwrap();
@@ -42,7 +42,7 @@ fn written(members: &Members, rejoins: bool) -> Recovered {
 }
 
 /// Returns what an agent must recover according to the format; of a node with several addresses, the last one.
-fn expected(records: &[(u8, u8, u8, u64)], rejoins: bool) -> Recovered {
+fn expected(records: &[(u8, u8, u8, u64)], rejoin_after_leave: bool) -> Recovered {
     let (mut nodes, mut clocks) = (Vec::new(), [0; 3]);
     for &(tag, name, place, time) in records {
         let node = (vec![b'a' + name], format!("10.0.0.{place}:1"));
@@ -52,7 +52,7 @@ fn expected(records: &[(u8, u8, u8, u64)], rejoins: bool) -> Recovered {
                 nodes.extend((tag == 0).then_some(node));
             }
             2..=4 => clocks[usize::from(tag) - 2] = time,
-            6 if !rejoins => (nodes, clocks) = (Vec::new(), [0; 3]),
+            6 if !rejoin_after_leave => (nodes, clocks) = (Vec::new(), [0; 3]),
             _ => {}
         }
     }
@@ -77,8 +77,8 @@ proptest! {
         let bytes: Vec<u8> = records.iter().flat_map(bytes_of).collect();
         let members = imported(&bytes);
         prop_assert_eq!(members.records, records.len() as u64);
-        for rejoins in [false, true] {
-            prop_assert_eq!(written(&members, rejoins), expected(&records, rejoins));
+        for rejoin_after_leave in [false, true] {
+            prop_assert_eq!(written(&members, rejoin_after_leave), expected(&records, rejoin_after_leave));
         }
     }
 }
@@ -90,8 +90,8 @@ fn the_crate_recovers_the_same_clocks() {
     let mut compared = 0;
     for (path, bytes) in real_files() {
         let members = imported(&bytes);
-        for rejoins in [false, true] {
-            let (_, clocks) = written(&members, rejoins);
+        for rejoin_after_leave in [false, true] {
+            let (_, clocks) = written(&members, rejoin_after_leave);
             let [clock, event, query] = clocks.map(|time| time + 1);
             let name = path.rsplit('/').next().unwrap();
             let begin = format!("{name} rejoin {rejoins}: ");

@@ -5,7 +5,7 @@ use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use agent_client::rpc::{Error, Incoming, Protocol};
-use serfsnap_files::output::stdio::complain;
+use serfsnap_files::output::stdio::print_error;
 use serfsnap_files::system::signals::{Input, Signals};
 
 use super::agent::{Agent, Log};
@@ -80,7 +80,7 @@ impl<'a> Connection<'a> {
             let awaits_list = self.protocol.awaits_members();
             let Some(incoming) = self.protocol.poll()? else { return Ok(()) };
             if incoming == Incoming::Subscribed && std::mem::take(is_reported) {
-                complain(&format_args!("{place}: connected"));
+                print_error(&format_args!("{place}: connected"));
             }
             if self.follower.is_back(&incoming) {
                 log.begin_again().map_err(End::Failure)?;
