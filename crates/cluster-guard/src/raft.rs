@@ -195,7 +195,7 @@ impl Reports<'_> {
             let view = views.find(|view| view.own == **voter);
             view.is_none_or(|view| {
                 view.peers.is_empty()
-                    || view.peers.is_superset(&candidate.peers) && view.peers != rival.peers
+                    || (view.peers.is_superset(&candidate.peers) && view.peers != rival.peers)
             })
         };
         2 * voters.filter(would_vote).count() > candidate.peers.len()

@@ -349,7 +349,7 @@ impl Record {
             self.agent_is_down();
             return false;
         }
-        self.has_left() && (self.is_leaving() || !has_company && !self.rejoins_after_leave)
+        self.has_left() && (self.is_leaving() || (!has_company && !self.rejoins_after_leave))
     }
 
     /// Removes the nodes that are listed under a new name. Under the old one, they would be missing.

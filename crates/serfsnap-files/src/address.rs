@@ -116,7 +116,7 @@ pub fn is_mistyped_ip(addr: &[u8]) -> bool {
         is_too_large |= number > 255;
     }
     // Some resolvers accept shorter forms, such as `10.9.256`.
-    dots > 3 || dots == 3 && is_too_large
+    dots > 3 || (dots == 3 && is_too_large)
 }
 
 /// A set of networks. The time of a search does not depend on their number.

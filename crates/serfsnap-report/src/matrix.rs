@@ -107,7 +107,7 @@ impl<'a> Matrix<'a> {
 
     fn contacts(&self) -> Markup {
         let retrying = self.comparison.assumptions.retrying;
-        let finds = |row, column| retrying || column < row || self.step > 1 && column == row;
+        let finds = |row, column| retrying || column < row || (self.step > 1 && column == row);
         html! {
             @for (shade, opacity) in SHADES.iter().enumerate() {
                 @for (found, colour) in [(true, "var(--alive)"), (false, "var(--dead)")] {

@@ -67,7 +67,7 @@ fn infer(record: &Record, pool: Pool, agent: Option<&[u8]>) -> Option<&'static s
         let has_fitting_id = node.id.is_some() == (*found != Pool::Serf);
         // An agent has another name in a pool with suffixes than in one without.
         let has_fitting_name = agent != Some(owner) || has_suffix(*found) == has_suffix(pool);
-        let fits = *found == pool || has_fitting_id && has_fitting_name;
+        let fits = *found == pool || (has_fitting_id && has_fitting_name);
         (fits && is_possible(*found)).then_some(*found)
     });
     if let Some(found) = by_port {

@@ -127,8 +127,8 @@ impl Targets {
         // These must not wait behind thousands of silent clients.
         let has_answered = purpose == Purpose::Confirm
             || !servers_to_ask.is_empty()
-            || !was_asked && outcome == Outcome::Fit
-            || entry.target.runs_since.is_some() && outcome == Outcome::Open;
+            || (!was_asked && outcome == Outcome::Fit)
+            || (entry.target.runs_since.is_some() && outcome == Outcome::Open);
         let lane = if lane == Lane::Others && has_answered { Lane::Answered } else { lane };
         let old = entry.place.replace((lane, due));
         self.queues.remove(key.clone(), old);

@@ -73,7 +73,7 @@ impl Join<'_> {
             || self.is_dead_there(absent)
             || reports.running(absent).is_some();
         if here.is_empty() == there.is_empty()
-            || is_explained && !self.may_have_gone_with(absent, here.is_empty())
+            || (is_explained && !self.may_have_gone_with(absent, here.is_empty()))
         {
             return None;
         }

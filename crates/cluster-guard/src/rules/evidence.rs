@@ -116,7 +116,7 @@ impl<'a> Sides<'a> {
     /// Returns whether the answer has the id of a node, in any state.
     fn has_id_of(self, node: &Node) -> bool {
         self.there.named(&node.name).is_some_and(|member| is_same(member, node))
-            || node.is_server && self.runs_there(node)
+            || (node.is_server && self.runs_there(node))
     }
 
     /// Returns the servers of an area. One that left or was removed is free to join any cluster, so it proves nothing.

@@ -172,7 +172,7 @@ impl Overlap {
     /// Returns why the file needs attention, if it has less than this percentage of the other members.
     pub fn reason(&self, min_share: u64) -> Option<String> {
         let Self { known, held, others: (others, certain), .. } = *self;
-        if others == 0 || certain * 100 >= others * min_share && certain > 0 {
+        if others == 0 || (certain * 100 >= others * min_share && certain > 0) {
             return None;
         }
         let numbers = format!("agent knows {known} members, file has {held}");

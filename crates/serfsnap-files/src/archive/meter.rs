@@ -68,7 +68,7 @@ impl<R: Read> Read for Counted<'_, R> {
     fn read(&mut self, space: &mut [u8]) -> io::Result<usize> {
         let Self(source, meter) = self;
         let read = source.read(space)?;
-        meter.has_ended.set(meter.has_ended.get() || read == 0 && !space.is_empty());
+        meter.has_ended.set(meter.has_ended.get() || (read == 0 && !space.is_empty()));
         meter.add(read as u64).map(|()| read)
     }
 }

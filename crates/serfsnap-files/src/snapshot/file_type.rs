@@ -47,7 +47,7 @@ pub(crate) fn may_be_snapshot(path: &Path, head: &[u8]) -> bool {
     };
     name.ends_with(b"snap")
         || name.ends_with(b"snapshot")
-        || is_text && text.split(|&byte| byte == b'\n').any(is_record)
+        || (is_text && text.split(|&byte| byte == b'\n').any(is_record))
 }
 
 /// Returns whether these bytes begin a tar archive, even if its first header is cut off or damaged.
@@ -55,7 +55,7 @@ pub(crate) fn begins_like_tar(head: &[u8]) -> bool {
     let Some((name, mode)) = head.get(..100).zip(head.get(100..108)) else { return false };
     let is_name = name[0] != 0 && !name.contains(&b'\n');
     let is_mode = mode[..6].iter().all(|byte| (b'0'..=b'7').contains(byte)) && mode[7] == 0;
-    is_name && is_mode || is_tar(head)
+    (is_name && is_mode) || is_tar(head)
 }
 
 /// Refuses a file whose first bytes show that it is not text, such as a compressed one.

@@ -79,7 +79,7 @@ impl Replay {
     #[inline]
     pub(crate) fn believes(&self, time: LamportTime, trust: Trust) -> bool {
         self.mode == Mode::Serf
-            || time <= self.policy.max_clock && !matches!(trust, Trust::Damaged(_))
+            || (time <= self.policy.max_clock && !matches!(trust, Trust::Damaged(_)))
     }
 
     /// Returns whether the line ends with a carriage return that makes it invalid.

@@ -131,7 +131,7 @@ fn has_run(journal: &Journal, now: &Facts) -> bool {
     let is_undoing = journal.undo.as_ref().is_some_and(|record| record.is_begun);
     if let Some(after) = journal.after.as_ref().filter(|_| !is_undoing) {
         // A server without entries may still have voted. It creates `peers.info` at its first start.
-        return now.raft != after.raft || now.has_peers_info && !after.has_peers_info;
+        return now.raft != after.raft || (now.has_peers_info && !after.has_peers_info);
     }
     // Halfway, the log can be missing or lack a part. Only one that has advanced shows a run.
     let progress = |facts: &Facts| facts.log().map(|log| (log.current_term, log.last));
