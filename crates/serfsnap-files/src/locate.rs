@@ -156,9 +156,9 @@ impl Found {
         let is_beside = |pair: &[&PathBuf]| pair[0].parent() == pair[1].parent();
         let named: Vec<_> = found.snapshots.iter().filter(|path| has_agents_name(path)).collect();
         let is_of_one = named.len() == 1
-            || !named.is_empty()
+            || (!named.is_empty()
                 && named.iter().all(|path| layout::is_usual(path))
-                && named.windows(2).all(is_beside);
+                && named.windows(2).all(is_beside));
         if is_of_one {
             found.others.extend(found.snapshots.extract_if(.., |path| !has_agents_name(path)));
         } else if found.snapshots.len() > 1 {
@@ -215,7 +215,7 @@ fn is_copy(path: &Path) -> bool {
     let Some(folder) = path.parent().filter(|_| !has_agents_name(path)) else { return false };
     let has = tree::has(folder);
     layout::has_state(&has)
-        || folder.ends_with(layout::SERF) && layout::SNAPSHOT_NAMES.into_iter().any(&has)
+        || (folder.ends_with(layout::SERF) && layout::SNAPSHOT_NAMES.into_iter().any(&has))
 }
 
 fn ambiguous(place: &Path, snapshots: &[PathBuf]) -> Failure {

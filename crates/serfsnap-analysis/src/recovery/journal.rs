@@ -62,7 +62,7 @@ impl Journal {
     /// Returns whether nothing but this recovery has changed the directory since `before`.
     pub(super) fn explains(&self, now: &Facts) -> bool {
         let is_untouched =
-            || (!now.is_running && (self.has_same_log(now) || now.raft == Raft::Empty));
+            || !now.is_running && (self.has_same_log(now) || now.raft == Raft::Empty);
         self.after.as_ref().map_or_else(is_untouched, |after| after.matches(now))
     }
 

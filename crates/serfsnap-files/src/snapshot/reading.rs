@@ -100,7 +100,7 @@ impl ReadingReader {
             }
         });
         let after = |number| block.lines.clone().filter(move |line| line.number > number);
-        self.has_removed_nodes = self.has_removed_nodes && left_at == 0
+        self.has_removed_nodes = (self.has_removed_nodes && left_at == 0)
             || after(left_at).any(|line| line.bytes.starts_with(b"not-alive: "));
         let Some(rejoining) = &mut self.rejoining else { return };
         if left_at == 0 {

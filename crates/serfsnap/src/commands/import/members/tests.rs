@@ -36,8 +36,12 @@ fn written(members: &Members, rejoin_after_leave: bool) -> Recovered {
         assert_eq!(report.verdict(), Verdict::Clean);
         recovered(&state)
     });
-    assert_eq!(ours, serfs, "with rejoin {rejoins}");
-    assert_eq!(ours, recovered(document.state(rejoins)), "with rejoin {rejoins}");
+    assert_eq!(ours, serfs, "with rejoin {rejoin_after_leave}");
+    assert_eq!(
+        ours,
+        recovered(document.state(rejoin_after_leave)),
+        "with rejoin {rejoin_after_leave}"
+    );
     ours
 }
 
@@ -94,7 +98,7 @@ fn the_crate_recovers_the_same_clocks() {
             let (_, clocks) = written(&members, rejoin_after_leave);
             let [clock, event, query] = clocks.map(|time| time + 1);
             let name = path.rsplit('/').next().unwrap();
-            let begin = format!("{name} rejoin {rejoins}: ");
+            let begin = format!("{name} rejoin {rejoin_after_leave}: ");
             let line = said.lines().find_map(|line| line.strip_prefix(&begin)).unwrap();
             if line.starts_with("refused") {
                 assert!(name.contains("disk-full"), "{name}");
