@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use serde::Serialize;
-use serfsnap_files::output::json;
+use serfsnap_files::output::json::Text;
 
 use crate::diagnosis::owner::Node;
 use crate::diagnosis::startup::Startup;
@@ -11,9 +11,8 @@ use crate::diagnosis::startup::Startup;
 /// The owner of a file. An unknown owner has no name.
 #[derive(Serialize)]
 pub struct OwnerRow<'a> {
-    name: Option<Cow<'a, str>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    name_hex: Option<String>,
+    #[serde(flatten)]
+    name: Text<'a>,
     /// The source of the name.
     named_by: &'static str,
     addr: Option<Cow<'a, str>>,
@@ -22,10 +21,9 @@ pub struct OwnerRow<'a> {
 impl<'a> OwnerRow<'a> {
     pub fn new(startup: &'a Startup) -> Self {
         let owner = &startup.owner;
-        let known = startup.knows_owner().then(|| json::text(&owner.name));
-        let (name, name_hex) = known.unzip();
+        let name = Text::or_null("name", startup.knows_owner().then_some(&owner.name));
         let addr = owner.own_addr().map(String::from_utf8_lossy);
-        Self { name, name_hex: name_hex.flatten(), named_by: owner.by.as_str(), addr }
+        Self { name, named_by: owner.by.as_str(), addr }
     }
 }
 

@@ -14,7 +14,7 @@ use serfsnap_files::address::host_and_port;
 use serfsnap_files::failure::Failure;
 use serfsnap_files::gossip::{self, Access};
 use serfsnap_files::output::escape::shown_name;
-use serfsnap_files::output::json::{self, AnswerRow};
+use serfsnap_files::output::json::{AnswerRow, Text};
 use snapshot_engine::State;
 use snapshot_format::Addr;
 
@@ -193,11 +193,10 @@ impl Answer {
                     Reply::Agent { name, id } => (Some(name), id.as_ref()),
                     _ => (None, None),
                 };
-                let (agent, agent_hex) = agent.map(|name| json::text(name)).unzip();
-                let (id, id_hex) = id.map(|id| json::text(id)).unzip();
-                let (agent_hex, id_hex) = (agent_hex.flatten(), id_hex.flatten());
+                let agent = agent.map(|name| Text::new("agent", name));
+                let id = id.map(|id| Text::new("id", id));
                 let (ms, reply) = (u64::try_from(after.as_millis()).ok(), Some(reply.as_str()));
-                AnswerRow { ms, reply, agent, agent_hex, id, id_hex, ..row }
+                AnswerRow { ms, reply, agent, id, ..row }
             }
             Self::Failed(error) => AnswerRow { error: Some(error), ..row },
             _ => row,

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::io::{self, Write};
 
 use serde::Serialize;
-use serfsnap_files::output::json;
+use serfsnap_files::output::json::{self, Text};
 use serfsnap_files::shell::Command;
 use serfsnap_files::snapshot::clock::Clock;
 use snapshot_format::{Addr, Name};
@@ -84,9 +84,8 @@ struct Hint<'a> {
 
 #[derive(Serialize)]
 struct Stale<'a> {
-    name: Cow<'a, str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    name_hex: Option<String>,
+    #[serde(flatten)]
+    name: Text<'a>,
     addrs: Vec<Cow<'a, str>>,
     current: Option<Cow<'a, str>>,
 }
@@ -113,16 +112,13 @@ struct Finding<'a> {
 
 #[derive(Serialize)]
 struct Owner<'a> {
-    node: Cow<'a, str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    node_hex: Option<String>,
+    #[serde(flatten)]
+    node: Text<'a>,
     named_by: &'static str,
-    addr: Option<Cow<'a, str>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    addr_hex: Option<String>,
-    path: Cow<'a, str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    path_hex: Option<String>,
+    #[serde(flatten)]
+    addr: Text<'a>,
+    #[serde(flatten)]
+    path: Text<'a>,
     verdict: &'static str,
     alive: usize,
     /// Number of other agents in this output that it would contact.
@@ -243,10 +239,9 @@ fn hints(comparison: &Comparison) -> Vec<Hint<'_>> {
 
 fn stale(comparison: &Comparison) -> Vec<Stale<'_>> {
     let stale = comparison.stale.iter().map(|stale| {
-        let (name, name_hex) = json::text(&stale.name);
         let addrs = stale.addrs.iter().map(|addr| String::from_utf8_lossy(addr)).collect();
         let current = stale.current.as_deref().map(String::from_utf8_lossy);
-        Stale { name, name_hex, addrs, current }
+        Stale { name: Text::new("name", &stale.name), addrs, current }
     });
     stale.collect()
 }
@@ -274,17 +269,11 @@ fn findings<'a>(findings: impl Iterator<Item = &'a findings::Finding>) -> Vec<Fi
 
 fn owner(comparison: &Comparison, agent: usize) -> Owner<'_> {
     let owner = &comparison.agents[agent];
-    let (node, node_hex) = json::text(&owner.name);
-    let (addr, addr_hex) = owner.addr.as_deref().map(json::text).unzip();
-    let (path, path_hex) = json::text(owner.path.as_os_str().as_encoded_bytes());
     Owner {
-        node,
-        node_hex,
+        node: Text::new("node", &owner.name),
         named_by: owner.by.as_str(),
-        addr,
-        addr_hex: addr_hex.flatten(),
-        path,
-        path_hex,
+        addr: Text::or_null("addr", owner.addr.as_deref()),
+        path: Text::new("path", owner.path.as_os_str().as_encoded_bytes()),
         verdict: owner.verdict.as_str(),
         alive: owner.alive.len(),
         tries: comparison.graph.successors(agent).count(),

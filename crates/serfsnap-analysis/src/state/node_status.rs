@@ -3,7 +3,7 @@
 use std::fmt;
 
 use serde::Serialize;
-use serfsnap_files::output::json;
+use serfsnap_files::output::json::Text;
 use snapshot_engine::State;
 use snapshot_format::{Addr, Name, UnixMillis};
 
@@ -101,20 +101,18 @@ impl<'a> Change<'a> {
 
 /// A status in JSON.
 #[derive(Serialize)]
-pub struct NodeStatusRow {
+pub struct NodeStatusRow<'a> {
     status: &'static str,
-    addr: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    addr_hex: Option<String>,
+    #[serde(flatten)]
+    addr: Text<'a>,
     #[serde(skip_serializing_if = "Option::is_none")]
     failed_at_ms: Option<u64>,
 }
 
-impl From<NodeStatus<'_>> for NodeStatusRow {
-    fn from(status: NodeStatus<'_>) -> Self {
-        let addr = status.addr();
-        let (addr, addr_hex) = json::text(addr.as_bytes());
+impl<'a> From<NodeStatus<'a>> for NodeStatusRow<'a> {
+    fn from(status: NodeStatus<'a>) -> Self {
+        let addr = Text::new("addr", status.addr().as_bytes());
         let failed_at_ms = status.failed_at().map(|at| at.0);
-        Self { status: status.word(), addr: addr.into_owned(), addr_hex, failed_at_ms }
+        Self { status: status.word(), addr, failed_at_ms }
     }
 }

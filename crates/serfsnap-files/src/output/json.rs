@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::io::{self, Write};
 
 use serde::Serialize;
-use serde::ser::SerializeSeq;
+use serde::ser::{SerializeMap, SerializeSeq};
 use serde_json::ser::{Formatter, Serializer};
 use snapshot_engine::{Coordinate, Finding, UnixMillis};
 use snapshot_format::{Addr, Name};
@@ -26,15 +26,42 @@ pub fn piece(out: &mut impl Write, value: &impl Serialize) -> io::Result<()> {
     value.serialize(&mut Serializer::with_formatter(out, TerminalSafe)).map_err(io::Error::from)
 }
 
+/// Bytes in an object that flattens them: as text under a key, and also in hexadecimal under `KEY_hex` if they are not UTF-8.
+pub struct Text<'a> {
+    key: &'static str,
+    bytes: Option<&'a [u8]>,
+}
+
+impl<'a> Text<'a> {
+    pub const fn new(key: &'static str, bytes: &'a [u8]) -> Self {
+        Self { key, bytes: Some(bytes) }
+    }
+
+    /// Without bytes, the key has the value `null`.
+    pub const fn or_null(key: &'static str, bytes: Option<&'a [u8]>) -> Self {
+        Self { key, bytes }
+    }
+}
+
+impl Serialize for Text<'_> {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let (text, hex) = self.bytes.map(text).unzip();
+        let mut object = serializer.serialize_map(None)?;
+        object.serialize_entry(self.key, &text)?;
+        if let Some(hex) = hex.flatten() {
+            object.serialize_entry(&format!("{}_hex", self.key), &hex)?;
+        }
+        object.end()
+    }
+}
+
 /// A node, alive or failed.
 #[derive(Serialize)]
 pub struct Node<'a> {
-    name: Cow<'a, str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    name_hex: Option<String>,
-    addr: Cow<'a, str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    addr_hex: Option<String>,
+    #[serde(flatten)]
+    name: Text<'a>,
+    #[serde(flatten)]
+    addr: Text<'a>,
     #[serde(skip_serializing_if = "Option::is_none")]
     failed_at_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -43,10 +70,8 @@ pub struct Node<'a> {
 
 impl<'a> Node<'a> {
     pub fn new(name: Name<'a>, addr: Addr<'a>, failed_at: Option<UnixMillis>) -> Self {
-        let (name, name_hex) = text(name.as_bytes());
-        let (addr, addr_hex) = text(addr.as_bytes());
-        let failed_at_ms = failed_at.map(|at| at.0);
-        Self { name, name_hex, addr, addr_hex, failed_at_ms, probe: None }
+        let (name, addr) = (Text::new("name", name.as_bytes()), Text::new("addr", addr.as_bytes()));
+        Self { name, addr, failed_at_ms: failed_at.map(|at| at.0), probe: None }
     }
 
     /// Adds what answers at the address.
@@ -110,14 +135,10 @@ pub struct AnswerRow<'a> {
     pub error: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reply: Option<&'static str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub agent: Option<Cow<'a, str>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub agent_hex: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub id: Option<Cow<'a, str>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub id_hex: Option<String>,
+    #[serde(flatten)]
+    pub agent: Option<Text<'a>>,
+    #[serde(flatten)]
+    pub id: Option<Text<'a>>,
 }
 
 /// A coordinate with Serf's keys.

@@ -11,7 +11,7 @@ use serfsnap_files::limits::{CHANGE_BYTES, ROW_BYTES, check_memory_for_nodes};
 use serfsnap_files::locate;
 use serfsnap_files::output::escape::{count, shown_path};
 use serfsnap_files::output::format::Format;
-use serfsnap_files::output::json;
+use serfsnap_files::output::json::{self, Text};
 use serfsnap_files::output::stdio::{Out, Tone};
 use serfsnap_files::output::table::{Column, Table};
 use serfsnap_files::snapshot::input::Input;
@@ -80,30 +80,27 @@ struct Report<'a> {
 
 /// The differences as a JSON object.
 #[derive(Serialize)]
-struct Object {
+struct Object<'a> {
     schema: u32,
-    a: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    a_hex: Option<String>,
-    b: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    b_hex: Option<String>,
+    #[serde(flatten)]
+    a: Text<'a>,
+    #[serde(flatten)]
+    b: Text<'a>,
     r#as: &'static str,
     rejoin_after_leave: bool,
     same: bool,
-    nodes: Vec<NodeRow>,
+    nodes: Vec<NodeRow<'a>>,
     clocks: Vec<ClockRow>,
 }
 
 /// A node in JSON; its status is null if a file does not have the node.
 #[derive(Serialize)]
-struct NodeRow {
-    name: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    name_hex: Option<String>,
+struct NodeRow<'a> {
+    #[serde(flatten)]
+    name: Text<'a>,
     change: &'static str,
-    a: Option<NodeStatusRow>,
-    b: Option<NodeStatusRow>,
+    a: Option<NodeStatusRow<'a>>,
+    b: Option<NodeStatusRow<'a>>,
 }
 
 #[derive(Serialize)]
@@ -163,18 +160,11 @@ impl Report<'_> {
         Ok(())
     }
 
-    fn object(&self) -> Object {
-        let path = |path: &OsString| {
-            let (text, hex) = json::text(path.as_encoded_bytes());
-            (text.into_owned(), hex)
-        };
-        let ((a, a_hex), (b, b_hex)) = (path(&self.paths[0]), path(&self.paths[1]));
+    fn object(&self) -> Object<'_> {
         Object {
             schema: json::SCHEMA,
-            a,
-            a_hex,
-            b,
-            b_hex,
+            a: Text::new("a", self.paths[0].as_encoded_bytes()),
+            b: Text::new("b", self.paths[1].as_encoded_bytes()),
             r#as: self.args.rules.reader.as_str(),
             rejoin_after_leave: self.args.rules.rejoins(),
             same: self.difference.is_empty(),
@@ -199,11 +189,9 @@ fn word(change: &Change<'_>) -> &'static str {
     }
 }
 
-fn node_row(change: &Change<'_>) -> NodeRow {
-    let (name, name_hex) = json::text(change.name.as_bytes());
+fn node_row<'a>(change: &Change<'a>) -> NodeRow<'a> {
     NodeRow {
-        name: name.into_owned(),
-        name_hex,
+        name: Text::new("name", change.name.as_bytes()),
         change: match word(change) {
             "only in A" => "only-in-a",
             "only in B" => "only-in-b",

@@ -110,13 +110,9 @@ fn nodes(state: &State) -> impl Iterator<Item = (Name<'_>, NodeStatus<'_>)> {
 
 /// A node in JSON. Except for the hexadecimal ones, every line has the same keys.
 #[derive(Serialize)]
-struct Object {
-    name: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    name_hex: Option<String>,
-    addr: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    addr_hex: Option<String>,
+struct Object<'a> {
+    #[serde(flatten)]
+    node: json::Node<'a>,
     host: Option<String>,
     port: Option<u16>,
     status: &'static str,
@@ -125,18 +121,13 @@ struct Object {
     peer: bool,
 }
 
-impl Object {
-    fn new(name: Name<'_>, status: NodeStatus<'_>, dialling: &Dialling<'_>) -> Self {
+impl<'a> Object<'a> {
+    fn new(name: Name<'a>, status: NodeStatus<'a>, dialling: &Dialling<'_>) -> Self {
         let addr = status.addr();
         let peer = dialling.is_peer(name, addr);
         let (host, port) = host_and_port(addr).unzip();
-        let (name, name_hex) = json::text(name.as_bytes());
-        let (addr, addr_hex) = json::text(addr.as_bytes());
         Self {
-            name: name.into_owned(),
-            name_hex,
-            addr: addr.into_owned(),
-            addr_hex,
+            node: json::Node::new(name, addr, None),
             host: host.map(str::to_owned),
             port,
             status: status.word(),

@@ -23,7 +23,7 @@ use serfsnap_files::limits::allows_threads;
 use serfsnap_files::locate;
 use serfsnap_files::output::escape::shown_start;
 use serfsnap_files::output::format::Format;
-use serfsnap_files::output::json::{self, Found, Node, Place};
+use serfsnap_files::output::json::{self, Found, Node, Place, Text};
 use serfsnap_files::output::stdio::Out;
 use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::input::Input;
@@ -157,9 +157,8 @@ struct Nodes<'a> {
 #[derive(Serialize)]
 struct Inspection<'a> {
     schema: u32,
-    path: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    path_hex: Option<String>,
+    #[serde(flatten)]
+    path: Text<'a>,
     bytes: u64,
     records: u64,
     sealed: bool,
@@ -175,12 +174,10 @@ struct Inspection<'a> {
     #[serde(serialize_with = "failed")]
     failed: Nodes<'a>,
     coordinate: Option<Place>,
-    cluster: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    cluster_hex: Option<String>,
-    node: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    node_hex: Option<String>,
+    #[serde(flatten)]
+    cluster: Text<'a>,
+    #[serde(flatten)]
+    node: Text<'a>,
     live_bytes: u64,
     #[serde(flatten, serialize_with = "conclusion")]
     conclusion: (&'a Reading, &'a dyn Fn() -> &'a Diagnosis),
@@ -204,7 +201,7 @@ struct Conclusion<'a> {
 }
 
 fn inspection<'a>(
-    argument: FileArgument<'_>,
+    argument: FileArgument<'a>,
     rules: Rules,
     reading: &'a Reading,
     answers: Option<&'a Answers>,
@@ -212,18 +209,10 @@ fn inspection<'a>(
 ) -> Inspection<'a> {
     let nodes = Nodes { state: &reading.state, answers };
     let Reading { state, report, .. } = reading;
-    let owned = |bytes: &[u8]| {
-        let (text, hex) = json::text(bytes);
-        (text.into_owned(), hex)
-    };
-    let (path, path_hex) = owned(argument.path().as_encoded_bytes());
-    let (cluster, cluster_hex) = report.identity.cluster.as_deref().map(owned).unzip();
-    let (node, node_hex) = report.identity.node.as_deref().map(owned).unzip();
     let clocks = state.clocks();
     Inspection {
         schema: json::SCHEMA,
-        path,
-        path_hex,
+        path: Text::new("path", argument.path().as_encoded_bytes()),
         bytes: report.bytes,
         records: report.records,
         sealed: report.is_sealed(),
@@ -237,10 +226,8 @@ fn inspection<'a>(
         alive: nodes,
         failed: nodes,
         coordinate: state.coordinate().map(Place::from),
-        cluster,
-        cluster_hex: cluster_hex.flatten(),
-        node,
-        node_hex: node_hex.flatten(),
+        cluster: Text::or_null("cluster", report.identity.cluster.as_deref()),
+        node: Text::or_null("node", report.identity.node.as_deref()),
         live_bytes: live_bytes(state),
         conclusion: (reading, diagnosis),
     }

@@ -1,11 +1,10 @@
 //! A plan as JSON.
 
-use std::borrow::Cow;
 use std::ffi::OsStr;
 
 use serde::Serialize;
 use serfsnap_analysis::state::node_status::NodeStatus;
-use serfsnap_files::output::json::{self, Found};
+use serfsnap_files::output::json::{self, Found, Text};
 
 use crate::edit::change::{ClockEdit, NodeChange};
 use crate::edit::plan::{Edit, Plan};
@@ -14,9 +13,8 @@ use crate::edit::plan::{Edit, Plan};
 #[derive(Serialize)]
 pub(crate) struct Row<'a> {
     schema: u32,
-    path: Cow<'a, str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    path_hex: Option<String>,
+    #[serde(flatten)]
+    path: Text<'a>,
     changes: bool,
     written: bool,
     old_bytes: u64,
@@ -32,16 +30,14 @@ pub(crate) struct Row<'a> {
     notes: &'a [String],
     findings: Vec<Found>,
     findings_total: u64,
-    backup: Option<Cow<'a, str>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    backup_hex: Option<String>,
+    #[serde(flatten)]
+    backup: Text<'a>,
 }
 
 #[derive(Serialize)]
 struct Node<'a> {
-    name: Cow<'a, str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    name_hex: Option<String>,
+    #[serde(flatten)]
+    name: Text<'a>,
     change: &'static str,
     reading: &'static str,
     was: Option<Place<'a>>,
@@ -51,9 +47,8 @@ struct Node<'a> {
 #[derive(Serialize)]
 struct Place<'a> {
     state: &'static str,
-    addr: Cow<'a, str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    addr_hex: Option<String>,
+    #[serde(flatten)]
+    addr: Text<'a>,
     #[serde(skip_serializing_if = "Option::is_none")]
     failed_at_ms: Option<u64>,
 }
@@ -76,14 +71,10 @@ impl<'a> Row<'a> {
     ) -> Self {
         let report = plan.report();
         let is_needed = edit.is_needed(plan);
-        let (path, path_hex) = json::text(path.as_encoded_bytes());
-        let backup = backup.map(|backup| json::text(backup.as_encoded_bytes()));
-        let (backup, backup_hex) = backup.unzip();
         let changes = plan.changes();
         Self {
             schema: json::SCHEMA,
-            path,
-            path_hex,
+            path: Text::new("path", path.as_encoded_bytes()),
             changes: is_needed,
             written: backup.is_some(),
             old_bytes: report.bytes,
@@ -98,29 +89,24 @@ impl<'a> Row<'a> {
             notes: plan.notes(),
             findings: report.findings.iter().map(Found::from).collect(),
             findings_total: report.findings_total,
-            backup,
-            backup_hex: backup_hex.flatten(),
+            backup: Text::or_null("backup", backup.map(OsStr::as_encoded_bytes)),
         }
     }
 }
 
 impl<'a> From<&NodeChange<'a>> for Node<'a> {
     fn from(change: &NodeChange<'a>) -> Self {
-        let (name, name_hex) = json::text(change.name.as_bytes());
+        let name = Text::new("name", change.name.as_bytes());
         let [was, becomes] = [change.was, change.becomes].map(|status| status.map(Place::from));
         let (reading, word) = (change.seen.as_str(), change.word());
-        Self { name, name_hex, change: word, reading, was, becomes }
+        Self { name, change: word, reading, was, becomes }
     }
 }
 
 impl<'a> From<NodeStatus<'a>> for Place<'a> {
     fn from(status: NodeStatus<'a>) -> Self {
-        let (state, addr, at) = match status {
-            NodeStatus::Alive(addr) => ("alive", addr, None),
-            NodeStatus::Failed(addr, at) => ("failed", addr, Some(at.0)),
-        };
-        let (addr, addr_hex) = json::text(addr.as_bytes());
-        Self { state, addr, addr_hex, failed_at_ms: at }
+        let addr = Text::new("addr", status.addr().as_bytes());
+        Self { state: status.word(), addr, failed_at_ms: status.failed_at().map(|at| at.0) }
     }
 }
 

@@ -1,6 +1,5 @@
 //! Prints the results of `check`.
 
-use std::borrow::Cow;
 use std::io::{self, Write};
 
 use clap::ValueEnum;
@@ -10,7 +9,7 @@ use serfsnap_analysis::diagnosis::known::Overlap;
 use serfsnap_analysis::diagnosis::raft_data::doctor_command;
 use serfsnap_files::failure::Failure;
 use serfsnap_files::output::escape::shown_path;
-use serfsnap_files::output::json;
+use serfsnap_files::output::json::{self, Text};
 use serfsnap_files::output::stdio::{Out, Tone};
 use serfsnap_files::shell::Command;
 use serfsnap_files::snapshot::file_argument::FileArgument;
@@ -133,9 +132,8 @@ impl Printer {
 /// A file in JSON. If the file could not be read, unknown values are null.
 #[derive(Serialize)]
 struct Row<'a> {
-    path: Cow<'a, str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    path_hex: Option<String>,
+    #[serde(flatten)]
+    path: Text<'a>,
     result: &'static str,
     exit_code: u8,
     verdict: Option<&'static str>,
@@ -169,10 +167,8 @@ struct Members {
 
 fn row<'a>(argument: FileArgument<'a>, result: &'a Result<Checked, Failure>) -> Row<'a> {
     let checked = result.as_ref().ok();
-    let (text, path_hex) = json::text(argument.path().as_encoded_bytes());
     Row {
-        path: text,
-        path_hex,
+        path: Text::new("path", argument.path().as_encoded_bytes()),
         result: word(result),
         exit_code: exit_code(result),
         verdict: checked.map(|checked| checked.verdict.as_str()),

@@ -1,10 +1,8 @@
 //! Splits a line into its parts.
 
-use std::borrow::Cow;
-
 use serde::Serialize;
 use serfsnap_files::output::escape::{MAX_SHOWN, cut, shown};
-use serfsnap_files::output::json::{Node, Place, text};
+use serfsnap_files::output::json::{Node, Place, Text};
 use snapshot_engine::{LamportTime, UnixMillis};
 use snapshot_format::{ParseError, Record};
 
@@ -20,31 +18,21 @@ pub(crate) struct Parts<'a> {
 pub(crate) enum Fields<'a> {
     Nothing {},
     Node(Node<'a>),
-    Name {
-        name: Cow<'a, str>,
-        #[serde(skip_serializing_if = "Option::is_none")]
-        name_hex: Option<String>,
-    },
     Number {
         value: u64,
     },
     Coordinate {
         coordinate: Place,
     },
-    Text {
-        text: Cow<'a, str>,
-        #[serde(skip_serializing_if = "Option::is_none")]
-        text_hex: Option<String>,
-    },
+    Text(Text<'a>),
     Seal {
         covered_bytes: u64,
         sealed_at_ms: u64,
         crc: String,
     },
     Invalid {
-        text: Cow<'a, str>,
-        #[serde(skip_serializing_if = "Option::is_none")]
-        text_hex: Option<String>,
+        #[serde(flatten)]
+        text: Text<'a>,
         problem: String,
     },
 }
@@ -81,8 +69,8 @@ impl<'a> Parts<'a> {
             // A record of a later version of the format.
             Ok(_) => ("extension", Fields::text(bytes)),
             Err(error) => {
-                let (text, text_hex) = text(bytes);
-                ("invalid", Fields::Invalid { text, text_hex, problem: error.to_string() })
+                let text = Text::new("text", bytes);
+                ("invalid", Fields::Invalid { text, problem: error.to_string() })
             }
         };
         Self { kind, fields }
@@ -96,13 +84,11 @@ impl<'a> Parts<'a> {
 
 impl<'a> Fields<'a> {
     fn name(bytes: &'a [u8]) -> Self {
-        let (name, name_hex) = text(bytes);
-        Self::Name { name, name_hex }
+        Self::Text(Text::new("name", bytes))
     }
 
     fn text(bytes: &'a [u8]) -> Self {
-        let (text, text_hex) = text(bytes);
-        Self::Text { text, text_hex }
+        Self::Text(Text::new("text", bytes))
     }
 }
 

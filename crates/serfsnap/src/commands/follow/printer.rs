@@ -1,6 +1,5 @@
 //! Prints the changes that `follow` finds.
 
-use std::borrow::Cow;
 use std::ffi::OsString;
 use std::io::{self, Write};
 
@@ -10,7 +9,7 @@ use serfsnap_analysis::state::difference::ClockChange;
 use serfsnap_analysis::state::node_status::{Change, ChangeKind};
 use serfsnap_analysis::state::tracker::{Event, Step};
 use serfsnap_files::output::escape::{count, shown_path, shown_start};
-use serfsnap_files::output::json;
+use serfsnap_files::output::json::{self, Text};
 use serfsnap_files::output::stdio::{Out, Tone, print_error};
 use serfsnap_files::output::table::{self, Column};
 use serfsnap_files::output::time::utc;
@@ -57,18 +56,12 @@ struct Object<'a> {
     event: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     at_ms: Option<u64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    name: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    name_hex: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    addr: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    addr_hex: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    from: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    from_hex: Option<String>,
+    #[serde(flatten)]
+    name: Option<Text<'a>>,
+    #[serde(flatten)]
+    addr: Option<Text<'a>>,
+    #[serde(flatten)]
+    from: Option<Text<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     clock: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -151,19 +144,13 @@ impl Printer {
 
     pub(crate) fn change(&mut self, change: &Change<'_>, at: Option<UnixMillis>) -> io::Result<()> {
         let at = change.after.and_then(|after| after.failed_at()).or(at);
-        let (name, name_hex) = json::text(change.name.as_bytes());
-        let (addr, addr_hex) = change.addr().map(|addr| json::text(addr.as_bytes())).unzip();
         let from = change.moved_from();
-        let (from_text, from_hex) = from.map(|from| json::text(from.as_bytes())).unzip();
         let event = Object {
             event: change.kind().as_str(),
             at_ms: at.map(|at| at.0),
-            name: Some(name.into_owned()),
-            name_hex,
-            addr: addr.map(Cow::into_owned),
-            addr_hex: addr_hex.flatten(),
-            from: from_text.map(Cow::into_owned),
-            from_hex: from_hex.flatten(),
+            name: Some(Text::new("name", change.name.as_bytes())),
+            addr: change.addr().map(|addr| Text::new("addr", addr.as_bytes())),
+            from: from.map(|from| Text::new("from", from.as_bytes())),
             ..Object::default()
         };
         let what = match (change.kind(), change.addr(), from) {

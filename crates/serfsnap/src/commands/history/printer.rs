@@ -6,7 +6,7 @@ use std::io::{self, Write};
 use serde::Serialize;
 use serfsnap_files::output::escape::{count, shown};
 use serfsnap_files::output::format::Format;
-use serfsnap_files::output::json;
+use serfsnap_files::output::json::{self, Text};
 use serfsnap_files::output::stdio::{Out, Tone};
 use serfsnap_files::output::table::{self, Column, Table};
 use serfsnap_files::output::time::utc;
@@ -38,17 +38,17 @@ impl Row<'_> {
 
 /// A row in JSON.
 #[derive(Serialize)]
-struct Object {
+struct Object<'a> {
     line: u64,
     offset: u64,
     at_ms: Option<u64>,
     event: &'static str,
     #[serde(flatten)]
-    node: Option<Node>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    from: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    from_hex: Option<String>,
+    name: Option<Text<'a>>,
+    #[serde(flatten)]
+    addr: Option<Text<'a>>,
+    #[serde(flatten)]
+    from: Option<Text<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     back: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -56,20 +56,9 @@ struct Object {
 }
 
 #[derive(Serialize)]
-struct Node {
-    name: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    name_hex: Option<String>,
-    addr: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    addr_hex: Option<String>,
-}
-
-#[derive(Serialize)]
 struct Flaps<'a> {
-    name: std::borrow::Cow<'a, str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    name_hex: Option<String>,
+    #[serde(flatten)]
+    name: Text<'a>,
     back: u64,
 }
 
@@ -173,10 +162,7 @@ impl Printer {
             Format::Json => {
                 let rows: Vec<_> = flapping
                     .iter()
-                    .map(|(name, back)| {
-                        let (name, name_hex) = json::text(name);
-                        Flaps { name, name_hex, back: *back }
-                    })
+                    .map(|&(name, back)| Flaps { name: Text::new("name", name), back })
                     .collect();
                 write!(self.out, "],\"flapping\":")?;
                 json::piece(&mut self.out, &rows)?;
@@ -213,21 +199,16 @@ impl Printer {
     }
 }
 
-fn event(row: &Row<'_>) -> Object {
-    let node = row.name.map(|name| {
-        let (name, name_hex) = json::text(name.as_bytes());
-        let (addr, addr_hex) = json::text(row.addr.map_or(b"", |addr| addr.as_bytes()));
-        Node { name: name.into_owned(), name_hex, addr: addr.into_owned(), addr_hex }
-    });
-    let from = row.from.map(|from| json::text(from.as_bytes()));
+fn event<'a>(row: &Row<'a>) -> Object<'a> {
+    let addr = row.addr.map_or(&b""[..], |addr| addr.as_bytes());
     Object {
         line: row.line,
         offset: row.offset,
         at_ms: row.at.map(|at| at.0),
         event: row.event,
-        node,
-        from_hex: from.as_ref().and_then(|(_, hex)| hex.clone()),
-        from: from.map(|(text, _)| text.into_owned()),
+        name: row.name.map(|name| Text::new("name", name.as_bytes())),
+        addr: row.name.map(|_| Text::new("addr", addr)),
+        from: row.from.map(|from| Text::new("from", from.as_bytes())),
         back: row.back,
         forgotten: row.forgotten,
     }

@@ -1,12 +1,11 @@
 //! The output of an import, as text and as JSON.
 
-use std::borrow::Cow;
 use std::io::{self, Write};
 
 use serde::Serialize;
 use serfsnap_analysis::state::content::sorted;
 use serfsnap_files::output::escape::{count, shown_path};
-use serfsnap_files::output::json;
+use serfsnap_files::output::json::{self, Text};
 use serfsnap_files::output::stdio::{Out, Tone};
 use serfsnap_files::output::table::{Column, Table};
 use snapshot_engine::{State, Verdict};
@@ -94,18 +93,14 @@ pub(super) fn json(
     written: Option<&Written>,
 ) -> io::Result<()> {
     let Import { members, end, document, notes } = import;
-    let (path, path_hex) = json::text(args.file.as_encoded_bytes());
-    let output = args.output.as_ref().map(|path| json::text(path.as_os_str().as_encoded_bytes()));
-    let (output, output_hex) = output.unzip();
+    let output = args.output.as_ref().map(|path| path.as_os_str().as_encoded_bytes());
     let backup = match written {
-        Some(Written::Replaced(backup)) => Some(json::text(backup.as_encoded_bytes())),
+        Some(Written::Replaced(backup)) => Some(backup.as_encoded_bytes()),
         _ => None,
     };
-    let (backup, backup_hex) = backup.unzip();
     let row = Row {
         schema: json::SCHEMA,
-        path,
-        path_hex,
+        path: Text::new("path", args.file.as_encoded_bytes()),
         bytes: end.offset + end.rest,
         records: members.records,
         verdict: import.verdict().as_str(),
@@ -115,11 +110,9 @@ pub(super) fn json(
         notes,
         findings: members.findings.iter().map(Found::from).collect(),
         findings_total: members.findings_total,
-        output,
-        output_hex: output_hex.flatten(),
+        output: Text::or_null("output", output),
         written: matches!(written, Some(Written::Created | Written::Replaced(_))),
-        backup,
-        backup_hex: backup_hex.flatten(),
+        backup: Text::or_null("backup", backup),
     };
     json::line(out, &row)
 }
@@ -127,9 +120,8 @@ pub(super) fn json(
 #[derive(Serialize)]
 struct Row<'a> {
     schema: u32,
-    path: Cow<'a, str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    path_hex: Option<String>,
+    #[serde(flatten)]
+    path: Text<'a>,
     bytes: u64,
     records: u64,
     verdict: &'static str,
@@ -140,13 +132,11 @@ struct Row<'a> {
     notes: &'a [String],
     findings: Vec<Found<'a>>,
     findings_total: u64,
-    output: Option<Cow<'a, str>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    output_hex: Option<String>,
+    #[serde(flatten)]
+    output: Text<'a>,
     written: bool,
-    backup: Option<Cow<'a, str>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    backup_hex: Option<String>,
+    #[serde(flatten)]
+    backup: Text<'a>,
 }
 
 /// What an agent recovers with one setting of `rejoin_after_leave`.

@@ -1,6 +1,5 @@
 //! Prints member lists, as tables that the tool can read again, or as JSON.
 
-use std::borrow::Cow;
 use std::io::{self, Write};
 use std::net::SocketAddr;
 
@@ -8,7 +7,7 @@ use agent_client::gossip::{Member, State};
 use serde::Serialize;
 use serfsnap_files::output::escape::{count, shown};
 use serfsnap_files::output::format::Format;
-use serfsnap_files::output::json;
+use serfsnap_files::output::json::{self, Text};
 use serfsnap_files::output::stdio::{Out, Tone, print_error};
 use serfsnap_files::output::table::{Column, Table};
 
@@ -112,17 +111,14 @@ struct AgentRow<'a> {
 
 #[derive(Serialize)]
 struct MemberRow<'a> {
-    name: Cow<'a, str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    name_hex: Option<String>,
+    #[serde(flatten)]
+    name: Text<'a>,
     addr: SocketAddr,
     status: &'static str,
-    id: Option<Cow<'a, str>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    id_hex: Option<String>,
-    dc: Option<Cow<'a, str>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    dc_hex: Option<String>,
+    #[serde(flatten)]
+    id: Text<'a>,
+    #[serde(flatten)]
+    dc: Text<'a>,
 }
 
 impl<'a> AgentRow<'a> {
@@ -136,11 +132,9 @@ impl<'a> AgentRow<'a> {
 
 impl<'a> MemberRow<'a> {
     fn new(member: &'a Member) -> Self {
-        let tag = |tag| member.tag(tag).map(json::text).unzip();
-        let (name, name_hex) = json::text(&member.name);
-        let ((id, id_hex), (dc, dc_hex)) = (tag("id"), tag("dc"));
-        let (id_hex, dc_hex) = (id_hex.flatten(), dc_hex.flatten());
+        let name = Text::new("name", &member.name);
+        let [id, dc] = ["id", "dc"].map(|tag| Text::or_null(tag, member.tag(tag)));
         let (addr, status) = (address(member), status(member.state));
-        Self { name, name_hex, addr, status, id, id_hex, dc, dc_hex }
+        Self { name, addr, status, id, dc }
     }
 }
