@@ -4,6 +4,7 @@ pub mod cell;
 pub mod escape;
 pub mod format;
 pub mod json;
+pub mod listing;
 pub mod progress;
 pub mod stdio;
 pub mod table;

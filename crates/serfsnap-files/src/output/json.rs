@@ -185,7 +185,7 @@ impl From<&Finding> for Found {
 }
 
 /// Returns bytes as text, and also in hexadecimal if they are not UTF-8.
-pub fn text(bytes: &[u8]) -> (Cow<'_, str>, Option<String>) {
+pub(super) fn text(bytes: &[u8]) -> (Cow<'_, str>, Option<String>) {
     match str::from_utf8(bytes) {
         Ok(text) => (Cow::Borrowed(text), None),
         Err(_) => (String::from_utf8_lossy(bytes), Some(hex(bytes))),

@@ -87,7 +87,7 @@ impl<const N: usize> Table<N> {
 ///
 /// On a terminal, no row is wider than the terminal, and the elastic column gets the spare width.
 /// In a pipe, only cells beyond `MAX_SHOWN` are cut.
-pub fn fit<const N: usize>(
+pub(super) fn fit<const N: usize>(
     mut columns: [Column; N],
     mut widths: [usize; N],
     terminal: Option<usize>,
@@ -123,7 +123,7 @@ fn squeeze<const N: usize>(columns: &mut [Column; N], widths: &mut [usize; N], t
 ///
 /// A cell that is too wide is cut if its column shrinks; otherwise it moves the rest of the row to the right.
 /// No cell is wider than `MAX_SHOWN`.
-pub fn line<const N: usize>(
+pub(super) fn line<const N: usize>(
     columns: &[Column; N],
     widths: &[usize; N],
     cells: &[String; N],

@@ -2,7 +2,7 @@
 
 pub(crate) mod fields;
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::io::{self, Write};
 
 use serde::Serialize;
@@ -10,9 +10,8 @@ use serfsnap_files::failure::{Failure, Outcome};
 use serfsnap_files::hash_seed::random_seed;
 use serfsnap_files::locate;
 use serfsnap_files::output::format::Format;
-use serfsnap_files::output::json;
-use serfsnap_files::output::stdio::{Out, Tone};
-use serfsnap_files::output::table::{self, Column};
+use serfsnap_files::output::listing::Listing;
+use serfsnap_files::output::table::Column;
 use serfsnap_files::snapshot::blocks::for_each_block;
 use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::rules::Rules;
@@ -53,27 +52,25 @@ Exit codes: 0 for any readable file, 2 if the file cannot be read.";
 pub(crate) fn run(args: &Args) -> Outcome {
     let file = locate::of_agent(&args.file)?.into_os_string();
     let mut input = Input::open(&file, args.rules.reader)?;
-    let mut printer = Printer::new(args.format);
-    if printer.out.width.is_some() {
-        // The rows already show the progress.
+    let mut listing = Listing::new(args.format, COLUMNS, WIDTHS);
+    if listing.shows_progress() {
         input.silence();
     }
-    printer.begin(&file).map_err(Failure::output)?;
+    listing.begin(&file, "lines").map_err(Failure::output)?;
     let mut replay = Replay::new(args.rules.reader.mode(), &args.rules.policy(), random_seed());
     let decoder = for_each_block(&mut input, |block| {
         let trust = block.trust;
         block.lines.into_iter().try_for_each(|line| {
             let finding = replay.line(&line, trust);
             let parts = Parts::new(line.bytes, line.record());
-            printer.row(&line, parts, seal_state(trust), finding.as_ref())
+            print_row(&mut listing, &line, parts, seal_state(trust), finding.as_ref())
         })
     })?;
     if let Some(line) = decoder.torn() {
-        printer
-            .row(&line, Parts::torn(line.bytes), seal_state(Trust::Unsealed), None)
+        print_row(&mut listing, &line, Parts::torn(line.bytes), seal_state(Trust::Unsealed), None)
             .map_err(Failure::output)?;
     }
-    printer.end().map_err(Failure::output)?;
+    end(&mut listing).map_err(Failure::output)?;
     Ok(0)
 }
 
@@ -101,77 +98,30 @@ const COLUMNS: [Column; 6] = [
 /// Rows are printed while the file is read, so the widths cannot depend on all rows. These fit most of them.
 const WIDTHS: [usize; 6] = [6, 8, 11, 36, 8, "unknown-extension".len()];
 
-/// Prints rows while the file is read, in constant memory.
-struct Printer {
-    out: Out,
-    format: Format,
-    columns: [Column; 6],
-    widths: [usize; 6],
-    rows: u64,
+fn print_row(
+    listing: &mut Listing<6>,
+    line: &Line<'_>,
+    parts: Parts<'_>,
+    seal: &'static str,
+    finding: Option<&Finding>,
+) -> io::Result<()> {
+    let Line { number, offset, len, bytes } = *line;
+    let Parts { kind, fields } = parts;
+    let finding = finding.map(|finding| finding.kind.as_str());
+    if listing.format == Format::Table {
+        let (number, offset) = (number.to_string(), offset.to_string());
+        let finding = finding.unwrap_or_default().to_owned();
+        let cells = [number, offset, kind.to_owned(), body(kind, bytes), seal.to_owned(), finding];
+        return listing.cells(&cells);
+    }
+    listing.object(&Row { line: number, offset, len, kind, fields, seal, finding })
 }
 
-impl Printer {
-    fn new(format: Format) -> Self {
-        let out = Out::new();
-        let (columns, widths) = table::fit(COLUMNS, WIDTHS, out.width);
-        Self { out, format, columns, widths, rows: 0 }
+fn end(listing: &mut Listing<6>) -> io::Result<()> {
+    if listing.format == Format::Json {
+        writeln!(listing.out, "]}}")?;
     }
-
-    fn begin(&mut self, path: &OsStr) -> io::Result<()> {
-        match self.format {
-            Format::Jsonl => Ok(()),
-            Format::Table => {
-                let titles = self.columns.map(|column| column.title().to_owned());
-                let heading = table::line(&self.columns, &self.widths, &titles);
-                let heading = self.out.paint(Tone::Heading, &heading);
-                writeln!(self.out, "{heading}")
-            }
-            Format::Json => {
-                let (path, hex) = json::text(path.as_encoded_bytes());
-                write!(self.out, "{{\"schema\":{},\"path\":", json::SCHEMA)?;
-                json::piece(&mut self.out, &path)?;
-                if let Some(hex) = hex {
-                    write!(self.out, ",\"path_hex\":\"{hex}\"")?;
-                }
-                write!(self.out, ",\"lines\":[")
-            }
-        }
-    }
-
-    fn row(
-        &mut self,
-        line: &Line<'_>,
-        parts: Parts<'_>,
-        seal: &'static str,
-        finding: Option<&Finding>,
-    ) -> io::Result<()> {
-        let Line { number, offset, len, bytes } = *line;
-        let Parts { kind, fields } = parts;
-        let finding = finding.map(|finding| finding.kind.as_str());
-        self.rows += 1;
-        if self.format == Format::Table {
-            let (number, offset) = (number.to_string(), offset.to_string());
-            let finding = finding.unwrap_or_default().to_owned();
-            let cells =
-                [number, offset, kind.to_owned(), body(kind, bytes), seal.to_owned(), finding];
-            return writeln!(self.out, "{}", table::line(&self.columns, &self.widths, &cells));
-        }
-        let row = Row { line: number, offset, len, kind, fields, seal, finding };
-        if self.format == Format::Jsonl {
-            return json::line(&mut self.out, &row);
-        }
-        if self.rows > 1 {
-            write!(self.out, ",")?;
-        }
-        json::piece(&mut self.out, &row)
-    }
-
-    fn end(&mut self) -> io::Result<()> {
-        if self.format == Format::Json {
-            writeln!(self.out, "]}}")?;
-        }
-        self.out.flush()
-    }
+    listing.out.flush()
 }
 
 const fn seal_state(trust: Trust) -> &'static str {

@@ -70,11 +70,11 @@ Exit codes: 0 for any readable file, 2 if the file cannot be read.";
 pub(crate) fn run(args: &Args) -> Outcome {
     let file = locate::of_agent(&args.file)?.into_os_string();
     let mut input = Input::open(&file, args.rules.reader)?;
-    let mut printer = Printer::new(&file, args.format);
-    if printer.shows_progress() {
+    let mut printer = Printer::new(args.format);
+    if printer.listing.shows_progress() {
         input.silence();
     }
-    printer.begin().map_err(Failure::output)?;
+    printer.listing.begin(&file, "events").map_err(Failure::output)?;
     let names = || args.node.iter().map(|name| name.as_encoded_bytes());
     let mut history = History {
         names: names().collect(),

@@ -9,9 +9,11 @@ use serfsnap_analysis::state::difference::ClockChange;
 use serfsnap_analysis::state::node_status::{Change, ChangeKind};
 use serfsnap_analysis::state::tracker::{Event, Step};
 use serfsnap_files::output::escape::{count, shown_path, shown_start};
-use serfsnap_files::output::json::{self, Text};
-use serfsnap_files::output::stdio::{Out, Tone, print_error};
-use serfsnap_files::output::table::{self, Column};
+use serfsnap_files::output::format::Format;
+use serfsnap_files::output::json::Text;
+use serfsnap_files::output::listing::Listing;
+use serfsnap_files::output::stdio::print_error;
+use serfsnap_files::output::table::Column;
 use serfsnap_files::output::time::utc;
 use snapshot_engine::{Clocks, State, UnixMillis};
 
@@ -32,11 +34,8 @@ const WIDTHS: [usize; 4] = ["seen YYYY-MM-DDThh:mm:ssZ".len(), 11, 16, 21];
 
 /// Prints rows while the file is read.
 pub(crate) struct Printer {
-    out: Out,
-    shape: Shape,
+    listing: Listing<4>,
     path: OsString,
-    columns: [Column; 4],
-    widths: [usize; 4],
     /// When the file was polled; `None` during the first read, because its changes are older.
     pub(crate) seen: Option<UnixMillis>,
 }
@@ -93,21 +92,20 @@ struct Row {
 
 impl Printer {
     pub(crate) fn new(shape: Shape, path: OsString) -> Self {
-        let out = Out::new();
-        let (columns, widths) = table::fit(COLUMNS, WIDTHS, out.width);
-        Self { out, shape, path, columns, widths, seen: None }
+        let format = if shape == Shape::Table { Format::Table } else { Format::Jsonl };
+        Self { listing: Listing::new(format, COLUMNS, WIDTHS), path, seen: None }
     }
 
     /// Prints the number of nodes at the start.
     pub(crate) fn following(&mut self, state: &State) -> io::Result<()> {
         let (alive, failed) = (state.len() as u64, state.failed_len() as u64);
-        if self.shape == Shape::Table {
+        if self.listing.format == Format::Table {
             let path = shown_path(&self.path);
-            writeln!(self.out, "{path}: {alive} alive, {failed} failed; waiting for changes")?;
-            let titles = self.columns.map(|column| column.title().to_owned());
-            let heading = table::line(&self.columns, &self.widths, &titles);
-            let heading = self.out.paint(Tone::Heading, &heading);
-            return writeln!(self.out, "{heading}");
+            writeln!(
+                self.listing.out,
+                "{path}: {alive} alive, {failed} failed; waiting for changes"
+            )?;
+            return self.listing.titles();
         }
         let (alive, failed) = (Some(alive), Some(failed));
         self.event(&Object { event: "following", alive, failed, ..Object::default() })
@@ -171,7 +169,7 @@ impl Printer {
         let (clock, before, value) = (change.clock.as_str(), change.before, change.after);
         let what = format!("{value}, was {before}");
         let row = Row { at: None, node: String::new(), what };
-        if self.shape == Shape::Table {
+        if self.listing.format == Format::Table {
             return self.print(clock, &row);
         }
         let (clock, value, before) = (Some(clock), Some(value), Some(before));
@@ -193,11 +191,11 @@ impl Printer {
     }
 
     pub(crate) fn flush(&mut self) -> io::Result<()> {
-        self.out.flush()
+        self.listing.out.flush()
     }
 
     fn row(&mut self, event: &Object<'_>, row: &Row) -> io::Result<()> {
-        if self.shape == Shape::Table {
+        if self.listing.format == Format::Table {
             return self.print(event.event, row);
         }
         self.event(event)
@@ -207,11 +205,11 @@ impl Printer {
         let seen = || self.seen.map(|seen| format!("seen {}", utc(seen)));
         let at = row.at.map(utc).or_else(seen).unwrap_or_default();
         let cells = [at, event.to_owned(), row.node.clone(), row.what.clone()];
-        writeln!(self.out, "{}", table::line(&self.columns, &self.widths, &cells))
+        self.listing.cells(&cells)
     }
 
     fn event(&mut self, event: &Object<'_>) -> io::Result<()> {
         let seen_at_ms = self.seen.map(|seen| seen.0);
-        json::line(&mut self.out, &Seen { event, seen_at_ms })
+        self.listing.object(&Seen { event, seen_at_ms })
     }
 }

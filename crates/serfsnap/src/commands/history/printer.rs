@@ -1,14 +1,14 @@
 //! Prints the rows of a history.
 
-use std::ffi::{OsStr, OsString};
 use std::io::{self, Write};
 
 use serde::Serialize;
 use serfsnap_files::output::escape::{count, shown};
 use serfsnap_files::output::format::Format;
 use serfsnap_files::output::json::{self, Text};
-use serfsnap_files::output::stdio::{Out, Tone};
-use serfsnap_files::output::table::{self, Column, Table};
+use serfsnap_files::output::listing::Listing;
+use serfsnap_files::output::stdio::Tone;
+use serfsnap_files::output::table::{Column, Table};
 use serfsnap_files::output::time::utc;
 use snapshot_format::{Addr, Name, UnixMillis};
 
@@ -74,58 +74,18 @@ const WIDTHS: [usize; 5] = [6, 20, 10, 12, 21];
 
 /// Prints rows while the file is read, in constant memory.
 pub(crate) struct Printer {
-    out: Out,
-    path: OsString,
-    format: Format,
-    columns: [Column; 5],
-    widths: [usize; 5],
-    rows: u64,
+    pub(crate) listing: Listing<5>,
 }
 
 impl Printer {
-    pub(crate) fn new(path: &OsStr, format: Format) -> Self {
-        let out = Out::new();
-        let (columns, widths) = table::fit(COLUMNS, WIDTHS, out.width);
-        Self { out, path: path.to_owned(), format, columns, widths, rows: 0 }
-    }
-
-    /// Returns whether the output is a terminal, which shows the progress by its rows.
-    pub(crate) const fn shows_progress(&self) -> bool {
-        self.out.width.is_some()
-    }
-
-    pub(crate) fn begin(&mut self) -> io::Result<()> {
-        match self.format {
-            Format::Jsonl => Ok(()),
-            Format::Table => {
-                let titles = self.columns.map(|column| column.title().to_owned());
-                let heading = table::line(&self.columns, &self.widths, &titles);
-                let heading = self.out.paint(Tone::Heading, &heading);
-                writeln!(self.out, "{heading}")
-            }
-            Format::Json => {
-                let (path, hex) = json::text(self.path.as_encoded_bytes());
-                write!(self.out, "{{\"schema\":{},\"path\":", json::SCHEMA)?;
-                json::piece(&mut self.out, &path)?;
-                if let Some(hex) = hex {
-                    write!(self.out, ",\"path_hex\":\"{hex}\"")?;
-                }
-                write!(self.out, ",\"events\":[")
-            }
-        }
+    pub(crate) fn new(format: Format) -> Self {
+        Self { listing: Listing::new(format, COLUMNS, WIDTHS) }
     }
 
     pub(crate) fn row(&mut self, row: &Row<'_>) -> io::Result<()> {
-        self.rows += 1;
-        match self.format {
+        match self.listing.format {
             Format::Table => self.print(row),
-            Format::Jsonl => json::line(&mut self.out, &event(row)),
-            Format::Json => {
-                if self.rows > 1 {
-                    write!(self.out, ",")?;
-                }
-                json::piece(&mut self.out, &event(row))
-            }
+            Format::Json | Format::Jsonl => self.listing.object(&event(row)),
         }
     }
 
@@ -147,7 +107,7 @@ impl Printer {
             row.name.map_or_else(|| "the owner".to_owned(), |name| name.to_string()),
             addr,
         ];
-        writeln!(self.out, "{}", table::line(&self.columns, &self.widths, &cells))
+        self.listing.cells(&cells)
     }
 
     pub(crate) fn end(
@@ -156,7 +116,7 @@ impl Printer {
         complete: bool,
         times: bool,
     ) -> io::Result<()> {
-        match self.format {
+        match self.listing.format {
             Format::Jsonl => {}
             Format::Table => self.summary(flapping, complete, times)?,
             Format::Json => {
@@ -164,12 +124,12 @@ impl Printer {
                     .iter()
                     .map(|&(name, back)| Flaps { name: Text::new("name", name), back })
                     .collect();
-                write!(self.out, "],\"flapping\":")?;
-                json::piece(&mut self.out, &rows)?;
-                writeln!(self.out, ",\"flapping_complete\":{complete}}}")?;
+                write!(self.listing.out, "],\"flapping\":")?;
+                json::piece(&mut self.listing.out, &rows)?;
+                writeln!(self.listing.out, ",\"flapping_complete\":{complete}}}")?;
             }
         }
-        self.out.flush()
+        self.listing.out.flush()
     }
 
     fn summary(
@@ -178,22 +138,23 @@ impl Printer {
         complete: bool,
         times: bool,
     ) -> io::Result<()> {
-        if self.rows > 0 && !times {
-            writeln!(self.out, "\nNo times: files of Serf, Consul and Nomad have none")?;
+        let Listing { out, rows, .. } = &mut self.listing;
+        if *rows > 0 && !times {
+            writeln!(out, "\nNo times: files of Serf, Consul and Nomad have none")?;
         }
-        let heading = self.out.paint(Tone::Heading, "Flapping");
+        let heading = out.paint(Tone::Heading, "Flapping");
         if flapping.is_empty() {
-            writeln!(self.out, "\n{heading}: no node has returned")?;
+            writeln!(out, "\n{heading}: no node has returned")?;
         } else {
-            writeln!(self.out, "\n{heading}: nodes that returned most often")?;
+            writeln!(out, "\n{heading}: nodes that returned most often")?;
             let mut table = Table::new([Column::elastic("NODE"), Column::right("BACK")]);
             for (name, back) in flapping {
                 table.row([shown(name), back.to_string()]);
             }
-            table.print(&mut self.out)?;
+            table.print(out)?;
         }
         if !complete {
-            writeln!(self.out, "  incomplete: there are too many removed nodes to count all")?;
+            writeln!(out, "  incomplete: there are too many removed nodes to count all")?;
         }
         Ok(())
     }
