@@ -34,6 +34,8 @@ pub mod serf;
 pub mod serf_crate;
 mod settings;
 mod skip;
+#[cfg(feature = "ledger")]
+pub mod snapshots;
 #[cfg(unix)]
 pub mod transcript;
 mod turn;

@@ -6,6 +6,7 @@ use proptest::prelude::*;
 use snapshot_engine::{Document, DocumentReader, LamportTime, Mode, Policy, UnixMillis, Verdict};
 use snapshot_format::{Addr, Name, Record};
 use snapshot_model::Model;
+use test_support::snapshots::comments;
 
 const NOW: UnixMillis = UnixMillis(1_763_867_000_000);
 
@@ -321,14 +322,6 @@ fn odd_file() -> impl Strategy<Value = Vec<u8>> {
     ]);
     let part = prop_oneof![file(), odd.prop_map(<[u8]>::to_vec)];
     prop::collection::vec(part, 0..6).prop_map(|parts| parts.concat())
-}
-
-fn comments(file: &[u8]) -> Vec<&[u8]> {
-    let whole = &file[..file.iter().rposition(|byte| *byte == b'\n').map_or(0, |at| at + 1)];
-    // A byte order mark is not part of the first line.
-    let whole = whole.strip_prefix(b"\xef\xbb\xbf").unwrap_or(whole);
-    let lines = whole.split(|byte| *byte == b'\n');
-    lines.filter(|line| line.starts_with(b"#") && !line.starts_with(b"#@")).collect()
 }
 
 fn check_document(file: &[u8], mode: Mode, policy: &Policy) -> Result<(), TestCaseError> {

@@ -12,23 +12,14 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use snapshot_io::sim::{SimStorage, Stepper};
-use snapshot_io::{Event, Health, Member, Options, Policy, Recovery, State, UnixMillis};
+use snapshot_io::{Event, Health, Member, Options, Recovery};
 use snapshot_model::{Model, Rules};
+pub use test_support::snapshots::{START, model_of, policy};
 
 /// Only a hanging test reaches this.
 pub const DEADLINE: Duration = test_support::TIMEOUT;
 
-/// The wall clock time at which every simulated process starts.
-pub const START: UnixMillis = UnixMillis(1_763_867_000_000);
-
 pub const ADDR: &str = "10.0.0.1:7946";
-
-/// Returns the default policy with changes.
-pub fn policy(change: impl FnOnce(&mut Policy)) -> Policy {
-    let mut policy = Policy::default();
-    change(&mut policy);
-    policy
-}
 
 pub fn member<'a>(name: &'a str, addr: &'a str) -> Member<'a> {
     Member::new(name.as_bytes(), addr.as_bytes()).unwrap()
@@ -41,24 +32,6 @@ pub fn join(name: &str) -> Event<'_> {
 /// Opens the snapshot at `path` without its thread.
 pub fn stepper(storage: &SimStorage, path: &str, options: Options) -> (Stepper, Recovery) {
     Stepper::open(&options.storage(storage.clone()), path, START).unwrap()
-}
-
-pub fn model_of(state: &State) -> Model {
-    let clocks = state.clocks();
-    let bytes = |text: &[u8]| text.to_vec();
-    Model {
-        alive: state
-            .alive()
-            .map(|(name, addr)| (bytes(name.as_bytes()), bytes(addr.as_bytes())))
-            .collect(),
-        failed: state
-            .failed()
-            .map(|(name, addr, at)| (bytes(name.as_bytes()), (bytes(addr.as_bytes()), at.0)))
-            .collect(),
-        clock: clocks.clock.0,
-        event_clock: clocks.event_clock.0,
-        query_clock: clocks.query_clock.0,
-    }
 }
 
 /// Returns what the oracle reads from these bytes.

@@ -8,7 +8,7 @@
 #![expect(clippy::print_stdout, reason = "the figures are what the proof is read by")]
 
 #[path = "../common/mod.rs"]
-#[expect(dead_code, reason = "other programs use the rest")]
+#[expect(dead_code, unused_imports, reason = "other programs use the rest")]
 mod common;
 mod lines;
 mod plan;

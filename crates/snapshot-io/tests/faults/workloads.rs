@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use snapshot_format::{Record, Sealer, UnixMillis};
+use snapshot_format::UnixMillis;
 use snapshot_io::sim::SimStorage;
 use snapshot_io::{Durability, Identity, Policy};
+use test_support::snapshots::sealed_at;
 
 use crate::run::{PATH, Run};
 
@@ -111,11 +112,7 @@ const LINES: &str = "#@format: 1\nclock: 4\nevent-clock: 2\nquery-clock: 3\n\
     alive: old-0 10.0.0.1:7946\nalive: old-1 10.0.0.1:7946\nalive: old-2 10.0.0.1:7946\n";
 
 fn bytes() -> Vec<u8> {
-    let mut sealer = Sealer::new();
-    sealer.update(LINES.as_bytes());
-    let mut file = LINES.as_bytes().to_vec();
-    Record::Seal(sealer.seal(UnixMillis(1_763_866_999_999))).encode(&mut file);
-    file
+    sealed_at(LINES.as_bytes(), UnixMillis(1_763_866_999_999))
 }
 
 fn sealed(storage: &SimStorage) {

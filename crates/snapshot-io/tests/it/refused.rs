@@ -3,9 +3,9 @@
 use std::fs;
 use std::path::Path;
 
-use snapshot_io::format::{Record, Sealer};
 use snapshot_io::sim::{At, Call, Fault, SimStorage};
 use snapshot_io::{Identity, OnForeignCluster, OpenError, Options, UnixMillis};
+use test_support::snapshots::sealed_at;
 
 fn names(dir: &Path) -> Vec<String> {
     let entries = fs::read_dir(dir).unwrap();
@@ -67,11 +67,7 @@ fn open_newer(disk: &SimStorage, node: usize) -> String {
 }
 
 fn newer(node: usize) -> Vec<u8> {
-    let mut file = format!("#@format: 2\nalive: {node} 10.0.0.1:7946\n").into_bytes();
-    let mut sealer = Sealer::new();
-    sealer.update(&file);
-    Record::Seal(sealer.seal(UnixMillis(1))).encode(&mut file);
-    file
+    sealed_at(format!("#@format: 2\nalive: {node} 10.0.0.1:7946\n").as_bytes(), UnixMillis(1))
 }
 
 #[test]

@@ -6,12 +6,13 @@ use std::time::Duration;
 use proptest::prelude::*;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use snapshot_io::format::{Lines, Seal, SealFault, Sealer};
+use snapshot_io::format::{Lines, Seal, SealFault};
 use snapshot_io::{
     Addr, Cause, Coordinate, Durability, Event, Health, Identity, Member, Membership, Mode, Name,
     OnForeignCluster, OwnedCandidate, Policy, Record, Recovery, Replay, Report, Snapshotter, State,
     Text, Trust, UnixMillis, Warning, replay,
 };
+use test_support::snapshots::sealed_at;
 
 const COORDINATE: &str =
     r#"{"Vec":[0.5,0.0,0.0,0.0,0.0,0.0,0.0,0.0],"Error":1.5,"Adjustment":0.0,"Height":0.25}"#;
@@ -168,9 +169,7 @@ proptest! {
         file.extend(starts.map(|start| [start.as_bytes(), &name, b"\n"].concat()).concat());
         file.extend([b"alive: ", &name[..], b" h:1\n#@failed: f", &name, b" h:2 5\n"].concat());
         file.extend(format!("coordinate: {COORDINATE}\nquery-clock: 3\n").bytes());
-        let mut sealer = Sealer::new();
-        sealer.update(&file);
-        Record::Seal(sealer.seal(UnixMillis(9))).encode(&mut file);
+        let mut file = sealed_at(&file, UnixMillis(9));
         file.extend(b"torn");
 
         let (state, report) = read(&file);

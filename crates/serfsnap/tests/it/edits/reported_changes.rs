@@ -10,8 +10,8 @@ use crate::common::{contents, serfsnap, stderr, temporary};
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseResult;
 use serde_json::Value;
-use snapshot_format::{Record, Sealer, UnixMillis};
 use snapshot_model::{Model, Rules, replay, warnings};
+use test_support::snapshots::{comments, sealed};
 
 type Nodes = BTreeMap<Vec<u8>, Vec<u8>>;
 
@@ -38,19 +38,11 @@ fn line() -> impl Strategy<Value = String> {
     ]
 }
 
-fn seal(lines: &[u8]) -> Vec<u8> {
-    let mut sealer = Sealer::new();
-    sealer.update(lines);
-    let mut batch = lines.to_vec();
-    Record::Seal(sealer.seal(UnixMillis(1_763_867_000_000))).encode(&mut batch);
-    batch
-}
-
 /// Generates snapshots as agents and our recorder write them, with comments and sometimes a torn tail.
 fn file() -> impl Strategy<Value = Vec<u8>> {
     let lines = prop::collection::vec(line(), 0..12).prop_map(|lines| lines.concat().into_bytes());
-    let batch = (lines, any::<bool>())
-        .prop_map(|(lines, sealed)| if sealed { seal(&lines) } else { lines });
+    let batch =
+        (lines, any::<bool>()).prop_map(|(lines, seal)| if seal { sealed(&lines) } else { lines });
     let torn = prop::sample::select(vec![&b""[..], b"", b"alive: x 10.0.0"]);
     (prop::collection::vec(batch, 0..4), torn)
         .prop_map(|(batches, torn)| [&batches.concat()[..], torn].concat())
@@ -116,13 +108,6 @@ fn run(command: &[String], options: &[&str], path: &Path) -> Output {
     let mut line = serfsnap();
     line.args(command).args(options).args(["--format", "json"]).arg(path);
     line.stdin(Stdio::null()).output().unwrap()
-}
-
-fn comments(file: &[u8]) -> Vec<&[u8]> {
-    let whole = &file[..file.iter().rposition(|byte| *byte == b'\n').map_or(0, |at| at + 1)];
-    let whole = whole.strip_prefix(b"\xef\xbb\xbf").unwrap_or(whole);
-    let lines = whole.split(|byte| *byte == b'\n');
-    lines.filter(|line| line.starts_with(b"#") && !line.starts_with(b"#@")).collect()
 }
 
 /// Checks the purpose of a command with a simple independent rule.

@@ -8,13 +8,11 @@ use snapshot_engine::{
 };
 use snapshot_format::{Decoder, Trust};
 use snapshot_model::Model;
+pub(crate) use test_support::snapshots::START;
 
 use super::disk::{Call, Disk, Fault};
 use super::ledger::Ledger;
 use super::{decode, decode_with, model_of, rules_of};
-
-/// Wall clock time at the start of every test.
-pub(crate) const START: UnixMillis = UnixMillis(1_763_867_000_000);
 
 /// A point in the history of a driver.
 #[derive(Clone, Copy, Default)]

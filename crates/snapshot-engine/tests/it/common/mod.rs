@@ -3,17 +3,10 @@
 pub(crate) mod disk;
 pub(crate) mod driver;
 
-use snapshot_engine::{Document, DocumentReader, Mode, Policy, Replay, Report, State, UnixMillis};
-use snapshot_format::{Block, Decoder, Record, Sealer};
-use snapshot_model::Model;
+use snapshot_engine::{Document, DocumentReader, Mode, Policy, Replay, Report, State};
+use snapshot_format::{Block, Decoder};
 pub(crate) use test_support::ledger::{self, rules_of};
-
-/// Returns the default policy with some changes.
-pub(crate) fn policy(change: impl FnOnce(&mut Policy)) -> Policy {
-    let mut policy = Policy::default();
-    change(&mut policy);
-    policy
-}
+pub(crate) use test_support::snapshots::{model_of, policy, sealed};
 
 pub(crate) fn corpus(name: &str) -> Vec<u8> {
     std::fs::read(format!("{}/../../corpus/{name}", env!("CARGO_MANIFEST_DIR"))).unwrap()
@@ -61,30 +54,5 @@ pub(crate) fn blocks(mut file: &[u8], mut each: impl FnMut(Block<'_>)) -> Decode
         if n == 0 {
             return decoder;
         }
-    }
-}
-
-pub(crate) fn sealed(lines: &[u8]) -> Vec<u8> {
-    let mut sealer = Sealer::new();
-    sealer.update(lines);
-    let mut batch = lines.to_vec();
-    Record::Seal(sealer.seal(UnixMillis(1_763_867_000_000))).encode(&mut batch);
-    batch
-}
-
-pub(crate) fn model_of(state: &State) -> Model {
-    let clocks = state.clocks();
-    let failed = state
-        .failed()
-        .map(|(name, addr, at)| (name.as_bytes().to_vec(), (addr.as_bytes().to_vec(), at.0)));
-    Model {
-        alive: state
-            .alive()
-            .map(|(name, addr)| (name.as_bytes().to_vec(), addr.as_bytes().to_vec()))
-            .collect(),
-        failed: failed.collect(),
-        clock: clocks.clock.0,
-        event_clock: clocks.event_clock.0,
-        query_clock: clocks.query_clock.0,
     }
 }
