@@ -50,7 +50,7 @@ impl File {
     }
 }
 
-fn read(file: &[u8]) -> Contents {
+pub(crate) fn read(file: &[u8]) -> Contents {
     let (mut reader, mut blocks) = (Reader::new(7), Blocks::new(file));
     blocks.by_ref().for_each(|block| reader.block(block));
     reader.finish(blocks.torn())

@@ -2,7 +2,7 @@
 
 use cluster_guard::{Changes, Node, Pool, Record, Status};
 use snapshot_engine::{Document, DocumentReader, Mode, Policy, UnixMillis};
-use snapshot_format::{Decoder, Name, Record as Line};
+use snapshot_format::{Blocks, Name, Record as Line};
 
 use crate::common::{addr, at, own_list, record};
 
@@ -79,17 +79,9 @@ fn new_ids_and_new_names_are_noticed() {
 /// Reads a file, and returns its document.
 fn document(text: &[u8]) -> Document {
     let mut reader = DocumentReader::new(Mode::Hardened, &Policy::default(), 7);
-    let mut decoder = Decoder::new();
-    decoder.space()[..text.len()].copy_from_slice(text);
-    decoder.filled(text.len());
-    while let Some(block) = decoder.next_block() {
-        reader.block(block);
-    }
-    decoder.filled(0);
-    while let Some(block) = decoder.next_block() {
-        reader.block(block);
-    }
-    reader.finish(decoder.torn()).0
+    let mut blocks = Blocks::new(text);
+    blocks.by_ref().for_each(|block| reader.block(block));
+    reader.finish(blocks.torn()).0
 }
 
 #[test]

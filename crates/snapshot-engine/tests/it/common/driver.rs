@@ -6,7 +6,7 @@ use snapshot_engine::{
     Effect, Engine, Event, Instant, LogFile, LogStart, Member, Mode, Now, Outcome, Policy,
     Position, Progress, State, UnixMillis,
 };
-use snapshot_format::{Decoder, Trust};
+use snapshot_format::Trust;
 use snapshot_model::Model;
 pub(crate) use test_support::snapshots::START;
 
@@ -371,22 +371,9 @@ fn read(file: Option<&[u8]>, policy: &Policy) -> Model {
     found
 }
 
-fn assert_one_batch(mut bytes: &[u8]) {
-    let (mut decoder, len) = (Decoder::new(), bytes.len());
-    let mut blocks = Vec::new();
-    loop {
-        let space = decoder.space();
-        let n = bytes.len().min(space.len());
-        space[..n].copy_from_slice(&bytes[..n]);
-        bytes = &bytes[n..];
-        decoder.filled(n);
-        while let Some(block) = decoder.next_block() {
-            blocks.push(block.trust);
-        }
-        if n == 0 {
-            break;
-        }
-    }
+fn assert_one_batch(bytes: &[u8]) {
+    let (mut blocks, len) = (Vec::new(), bytes.len());
+    let decoder = super::blocks(bytes, |block| blocks.push(block.trust));
     assert!(matches!(blocks[..], [Trust::Sealed(_)]), "{blocks:?} in a write of {len} bytes");
     assert!(decoder.torn().is_none());
 }

@@ -3,9 +3,9 @@
 use cluster_guard::file::{Reader, Saved};
 use cluster_guard::{AgentConfig, Encryption, Files, Record, Run};
 use snapshot_engine::{Instant, UnixMillis};
-use snapshot_format::Decoder;
 
 use crate::common::{CONSUL, at, own_list, record};
+use crate::file::read;
 use crate::guard::Bench;
 
 const KEPT: Files = Files::Kept { since: UnixMillis(0) };
@@ -16,15 +16,7 @@ impl Bench {
         let old = self.guard.record();
         let mut file = [b"#@node: ", old.own().unwrap(), b"\n"].concat();
         file.extend(old.lines().flatten());
-        let (mut decoder, mut reader) = (Decoder::new(), Reader::new(7));
-        decoder.space()[..file.len()].copy_from_slice(&file);
-        for filled in [file.len(), 0] {
-            decoder.filled(filled);
-            while let Some(block) = decoder.next_block() {
-                reader.block(block);
-            }
-        }
-        let contents = reader.finish(None);
+        let contents = read(&file);
         let rewritten = contents.record.write_to(contents.head);
         let record = Record::read_from(old.own(), &rewritten, UnixMillis(0));
         self.guard = Self::new(CONSUL, Run::default(), record).guard.with_raft_rule();
