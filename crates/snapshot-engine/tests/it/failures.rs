@@ -7,21 +7,13 @@ use crate::common::disk::Call::{
 };
 use crate::common::disk::Fault;
 use crate::common::driver::Driver;
-use crate::common::{policy, sealed};
+use crate::common::{quiet, sealed};
 use snapshot_engine::Outcome::{self, Busy, Failed, NoSpace};
 use snapshot_engine::{Cause, Durability, Event, LamportTime, LogFile, Policy, Warning};
 
 const MS: Duration = Duration::from_millis(1);
 const SECOND: Duration = Duration::from_secs(1);
 const NEVER: [u64; 0] = [];
-
-/// Returns a policy with only the necessary syncs and checks.
-fn quiet() -> Policy {
-    policy(|policy| {
-        policy.durability = Durability::Os;
-        policy.check_interval = Duration::ZERO;
-    })
-}
 
 const LOG: &[u8] =
     b"#@format: 1\nclock: 4\n#@failed: f 1.1.1.1:1 1763866999999\nalive: a 1.1.1.1:1\n";

@@ -8,21 +8,13 @@ use crate::common::disk::Call::{
 use crate::common::driver::{Driver, Mark, START, lines, member};
 use test_support::Rng;
 
-use crate::common::{decode, model_of, policy, sealed};
+use crate::common::{decode, model_of, quiet, sealed};
 use snapshot_engine::{
     Cause, Coordinate, Durability, Event, Identity, LamportTime, LogFile, Mode, Outcome, Policy,
 };
 
 const MS: Duration = Duration::from_millis(1);
 const KIB: usize = 1024;
-
-/// Returns a policy with only the necessary syncs and checks.
-fn quiet() -> Policy {
-    policy(|policy| {
-        policy.durability = Durability::Os;
-        policy.check_interval = Duration::ZERO;
-    })
-}
 
 /// Returns a name of this length that sorts by its number.
 fn name(number: usize, len: usize) -> String {

@@ -6,8 +6,8 @@ use crate::common::disk::Call::Create;
 use crate::common::driver::{Driver, Mark, member};
 use test_support::Rng;
 
-use crate::common::policy;
-use snapshot_engine::{Durability, Event, Identity, LamportTime, LogFile, Policy, State};
+use crate::common::quiet;
+use snapshot_engine::{Event, Identity, LamportTime, LogFile, Policy, State};
 use snapshot_format::Record;
 
 const MS: Duration = Duration::from_millis(1);
@@ -16,11 +16,9 @@ const MS: Duration = Duration::from_millis(1);
 const MIN: u64 = 4096;
 
 fn small() -> Policy {
-    policy(|policy| {
-        policy.durability = Durability::Os;
-        policy.check_interval = Duration::ZERO;
-        policy.min_compact_size = MIN;
-    })
+    let mut policy = quiet();
+    policy.min_compact_size = MIN;
+    policy
 }
 
 /// Returns the length of a new file with this state, without seals.

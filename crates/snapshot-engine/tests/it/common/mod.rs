@@ -3,10 +3,20 @@
 pub(crate) mod disk;
 pub(crate) mod driver;
 
-use snapshot_engine::{Document, DocumentReader, Mode, Policy, Replay, Report, State};
+use std::time::Duration;
+
+use snapshot_engine::{Document, DocumentReader, Durability, Mode, Policy, Replay, Report, State};
 use snapshot_format::{Block, Decoder};
 pub(crate) use test_support::ledger::{self, rules_of};
 pub(crate) use test_support::snapshots::{model_of, policy, sealed};
+
+/// Returns a policy with only the necessary syncs and checks.
+pub(crate) fn quiet() -> Policy {
+    policy(|policy| {
+        policy.durability = Durability::Os;
+        policy.check_interval = Duration::ZERO;
+    })
+}
 
 pub(crate) fn corpus(name: &str) -> Vec<u8> {
     std::fs::read(format!("{}/../../corpus/{name}", env!("CARGO_MANIFEST_DIR"))).unwrap()
