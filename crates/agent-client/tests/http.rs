@@ -13,6 +13,7 @@ use agent_client::http::{Cause, Error, Options, OptionsError};
 use agent_client::members::Status;
 use agent_client::nomad;
 use agent_client::raft::{self, Group};
+use test_support::temporary;
 
 /// The time limit where an answer is expected.
 const LONG: Duration = Duration::from_secs(30);
@@ -222,8 +223,7 @@ fn tokens_sent(with: impl FnOnce(Options) -> Options) -> impl Fn() -> String {
 
 #[test]
 fn token_files_are_followed() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("token");
+    let (_directory, path) = temporary("token");
     let optional = tokens_sent(|options| options.or_token_file(&path));
     let unused = tokens_sent(|options| options.token("given").or_token_file(&path));
     assert_eq!(optional(), "none");
@@ -374,8 +374,7 @@ fn unix_sockets_are_used_like_ports() {
     use std::os::unix::net::UnixListener;
 
     test_support::watch();
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("consul.sock");
+    let (_directory, path) = temporary("consul.sock");
     let ask = |timeout| {
         let options = options(&format!("unix://{}", path.display())).timeout(timeout);
         consul::Client::new(&options).unwrap().members(Pool::Lan)
@@ -403,8 +402,7 @@ fn unix_sockets_are_refused_with_a_hint() {
 
 #[test]
 fn unusable_options_are_reported_before_a_request() {
-    let directory = tempfile::tempdir().unwrap();
-    let empty = directory.path().join("empty.pem");
+    let (directory, empty) = temporary("empty.pem");
     std::fs::write(&empty, "").unwrap();
     let check = |options: Options, expect: &str| {
         let error: OptionsError = consul::Client::new(&options).unwrap_err();

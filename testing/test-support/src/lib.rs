@@ -14,6 +14,7 @@ mod cluster;
 mod contained;
 #[cfg(unix)]
 mod daemon;
+mod files;
 pub mod fleet;
 #[cfg(target_os = "linux")]
 mod halves;
@@ -43,6 +44,7 @@ mod wait;
 mod watchdog;
 
 pub use contained::contained;
+pub use files::{names_in, paths_in, paths_with, temporary, unhex, write_file};
 pub use loopback::{listen, unused_host};
 pub use parallel::in_parallel;
 pub use process::{KillOnDrop, command, wait_for_exit, wait_with_output};

@@ -122,8 +122,7 @@ impl Machine {
     /// Writes a file and creates its directories, also while the machine is off.
     pub fn write(&self, path: &str, content: impl AsRef<[u8]>) {
         let path = self.path(path);
-        fs::create_dir_all(path.parent().unwrap()).unwrap();
-        fs::write(path, content).unwrap();
+        crate::write_file(path, content);
     }
 
     /// Returns the text of a file, which is empty if the file is missing.

@@ -30,8 +30,7 @@ pub fn encoded(tag: u8, name: &[u8], addr: SocketAddr) -> Vec<u8> {
 /// Returns the files that the crate has written, with their paths.
 pub fn real_files() -> Vec<(String, Vec<u8>)> {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../corpus/serf-crate");
-    let paths = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
-    let files = paths.filter(|path| path.extension().is_some_and(|extension| extension == "bin"));
+    let files = crate::paths_with(directory, "bin").into_iter();
     let files: Vec<_> =
         files.map(|path| (path.display().to_string(), fs::read(path).unwrap())).collect();
     assert!(files.len() >= 9);

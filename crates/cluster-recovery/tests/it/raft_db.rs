@@ -1,6 +1,5 @@
 //! Made-up directories with a `raft.db` and snapshots.
 
-use std::fs;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
@@ -196,8 +195,7 @@ fn try_read(files: &[Files]) -> Result<Option<Log>, RaftError> {
 
 pub(crate) fn write(dir: &Path, files: &[Files]) {
     for (path, bytes) in files.iter().flatten() {
-        fs::create_dir_all(dir.join(path).parent().unwrap()).unwrap();
-        fs::write(dir.join(path), bytes).unwrap();
+        test_support::write_file(dir.join(path), bytes);
     }
 }
 

@@ -316,8 +316,7 @@ impl Servers {
     }
 
     fn write(&self, path: &str, content: impl AsRef<[u8]>) {
-        fs::create_dir_all(self.path(path).parent().unwrap()).unwrap();
-        fs::write(self.path(path), content).unwrap();
+        test_support::write_file(self.path(path), content);
     }
 
     fn key(&self, server: &str, name: &str, content: &str) {

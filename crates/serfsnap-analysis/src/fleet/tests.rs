@@ -7,7 +7,7 @@ use std::io::Write as _;
 use clap::Parser;
 use tempfile::TempDir;
 
-use test_support::Rng;
+use test_support::{Rng, write_file};
 
 use super::hints::{Hint, Revive};
 use super::*;
@@ -30,9 +30,7 @@ impl Files {
     fn new(files: &[(&str, &str)]) -> Self {
         let directory = tempfile::tempdir().unwrap();
         for (path, text) in files {
-            let path = directory.path().join(path);
-            fs::create_dir_all(path.parent().unwrap()).unwrap();
-            fs::write(path, text).unwrap();
+            write_file(directory.path().join(path), text);
         }
         Self { directory }
     }

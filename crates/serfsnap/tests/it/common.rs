@@ -18,8 +18,9 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 
-use tempfile::TempDir;
-pub(crate) use test_support::{pause, spin_until, wait_until};
+use test_support::paths_in;
+
+pub(crate) use test_support::{pause, spin_until, temporary, wait_until};
 
 pub(crate) use self::tool::*;
 
@@ -56,11 +57,7 @@ pub(crate) fn run_with_input(command: &mut Command, input: &[u8]) -> Output {
 
 /// Returns all files of a directory with their contents, sorted by name.
 pub(crate) fn contents(directory: &Path) -> Vec<(PathBuf, Vec<u8>)> {
-    let entries = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
-    let mut contents: Vec<_> =
-        entries.map(|path| (path.clone(), fs::read(path).unwrap())).collect();
-    contents.sort();
-    contents
+    paths_in(directory).into_iter().map(|path| (path.clone(), fs::read(path).unwrap())).collect()
 }
 
 /// Returns the tool in a directory, with arguments that spaces separate.
@@ -90,13 +87,6 @@ pub(crate) fn check_in(
         assert!(text.contains(piece), "{line}: no {piece:?} in {text}");
     }
     text
-}
-
-/// Returns a new directory, and the path of a file in it that does not exist yet.
-pub(crate) fn temporary(name: &str) -> (TempDir, PathBuf) {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join(name);
-    (directory, path)
 }
 
 pub(crate) fn append(path: &Path, text: &str) {

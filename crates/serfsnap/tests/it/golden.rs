@@ -10,7 +10,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
-use test_support::{in_parallel, transcript};
+use test_support::{in_parallel, paths_with, transcript};
 
 use crate::common::{gossip_agent, program, serfsnap};
 
@@ -21,12 +21,7 @@ const WORKERS: usize = 4;
 fn the_sessions_print_the_expected_output() {
     let package = Path::new(env!("CARGO_MANIFEST_DIR"));
     let update = std::env::var_os("UPDATE_GOLDEN").is_some();
-    let mut sessions: Vec<_> = fs::read_dir(package.join("tests/cmd"))
-        .unwrap()
-        .map(|entry| entry.unwrap().path())
-        .filter(|path| path.extension().is_some_and(|extension| extension == "txt"))
-        .collect();
-    sessions.sort();
+    let sessions = paths_with(package.join("tests/cmd"), "txt");
     assert!(!sessions.is_empty());
     let agents = gossip_agents();
     let programs = program::directory();
@@ -133,11 +128,8 @@ fn corpus_of(package: &Path) -> PathBuf {
 
 fn copy_of_corpus(package: &Path) -> TempDir {
     let copy = tempfile::tempdir().unwrap();
-    for entry in fs::read_dir(corpus_of(package)).unwrap() {
-        let path = entry.unwrap().path();
-        if path.extension().is_some_and(|extension| extension == "snap") {
-            fs::copy(&path, copy.path().join(path.file_name().unwrap())).unwrap();
-        }
+    for path in paths_with(corpus_of(package), "snap") {
+        fs::copy(&path, copy.path().join(path.file_name().unwrap())).unwrap();
     }
     copy
 }

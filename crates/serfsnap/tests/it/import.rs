@@ -10,6 +10,7 @@ use crate::common::{
     wait_until,
 };
 use serde_json::Value;
+use test_support::paths_with;
 
 fn import(file: &Path, out: &Path, options: &[&str]) -> Output {
     let mut command = serfsnap();
@@ -31,11 +32,7 @@ fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
 fn every_reader_recovers_the_reported_state() {
     let directory = tempfile::tempdir().unwrap();
     let (mut files, mut nodes) = (0, 0);
-    for entry in fs::read_dir(corpus("serf-crate")).unwrap() {
-        let file = entry.unwrap().path();
-        if file.extension().is_none_or(|extension| extension != "bin") {
-            continue;
-        }
+    for file in paths_with(corpus("serf-crate"), "bin") {
         let out = directory.path().join(file.with_extension("snap").file_name().unwrap());
         let before = fs::read(&file).unwrap();
         let output = import(&file, &out, &["--format", "json"]);

@@ -7,6 +7,7 @@ use serf::net::{NetTransportOptions, TokioNetTransport};
 use serf::tokio::{TokioSocketAddrResolver, TokioTcp};
 use serf::types::{MaybeResolvedAddress, SmolStr};
 use serf::{MemberlistOptions, Options, Serf};
+use test_support::temporary;
 
 use crate::agent::Agent;
 
@@ -26,8 +27,7 @@ async fn join_as(name: &str, addr: &str) -> Engine {
 async fn the_name_of_a_member_writes_no_line_of_its_own() {
     const GHOST: &str = "evil\nalive: ghost 10.0.0.9:7946";
     const BELL: &str = "bell \u{7}\u{1b}[31m";
-    let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("a");
+    let (_dir, file) = temporary("a");
     let a = Agent::start("a", &[&"--snapshot", &file]);
     let _evil = join_as(GHOST, &a.addr).await;
     let _good = join_as(BELL, &a.addr).await;

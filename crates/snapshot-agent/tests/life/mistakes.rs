@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use test_support::temporary;
+
 use crate::agent::{Agent, program, refused};
 
 #[test]
@@ -17,16 +19,14 @@ fn no_log_filter_hides_a_fatal_error() {
 
 #[test]
 fn a_filter_for_one_module_keeps_the_errors_of_the_others() {
-    let dir = tempfile::tempdir().unwrap();
-    let snapshot = dir.path().join("no/such/directory");
+    let (_dir, snapshot) = temporary("no/such/directory");
     let agent = Agent::start("a", &[&"--log", &"serf_core=warning", &"--snapshot", &snapshot]);
     agent.log_line("the snapshot is kept in memory only");
 }
 
 #[test]
 fn errors_do_not_show_the_token() {
-    let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("agent.toml");
+    let (_dir, file) = temporary("agent.toml");
     for text in [
         "http-token = hidden",
         "http-token = \"hidden",

@@ -4,13 +4,13 @@ use std::fs;
 
 use rustix::process::Signal;
 use serde_json::json;
+use test_support::temporary;
 
 use crate::agent::{Agent, program_after};
 
 #[test]
 fn the_engine_starts_with_the_clocks_of_the_snapshot() {
-    let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("snapshot");
+    let (_dir, file) = temporary("snapshot");
     fs::write(&file, "clock: 41\nevent-clock: 1000\nquery-clock: 7\n").unwrap();
     let a = Agent::start("a", &[&"--snapshot", &file]);
     // Each clock is one after the last time seen. Starting the agent has not advanced the first one further.
@@ -28,8 +28,7 @@ fn the_engine_starts_with_the_clocks_of_the_snapshot() {
 
 #[test]
 fn a_killed_agent_is_back_without_seeds_and_hears_each_event_once() {
-    let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("b");
+    let (_dir, file) = temporary("b");
     let a = Agent::start("a", &[]);
     let b = Agent::start("b", &[&"--snapshot", &file, &"--join", &a.addr]);
     a.wait_for_join("b");
@@ -65,8 +64,7 @@ fn a_running_agent_looks_for_the_members_that_it_loses() {
 
 #[test]
 fn an_agent_that_has_left_stays_away_unless_it_is_told_to_come_back() {
-    let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("b");
+    let (_dir, file) = temporary("b");
     let a = Agent::start("a", &[]);
     let b = Agent::start("b", &[&"--snapshot", &file, &"--join", &a.addr]);
     b.wait_for_join("a");
@@ -106,8 +104,7 @@ const PLACES: u64 = 16 * 1024;
 
 /// Advances the clock of user events of `a` by joining an agent that has seen this number of further events.
 fn advance(a: &Agent, after: u64) -> Agent {
-    let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("c");
+    let (_dir, file) = temporary("c");
     fs::write(&file, format!("event-clock: {}\n", after + PLACES - 1)).unwrap();
     let c = Agent::start("c", &[&"--snapshot", &file, &"--join", &a.addr]);
     c.wait_for_join("a");
@@ -136,8 +133,7 @@ fn a_repeated_event_is_delivered_again() {
 
 #[test]
 fn an_agent_gets_all_missed_events_however_many_there_were_before() {
-    let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("b");
+    let (_dir, file) = temporary("b");
     let a = Agent::start("a", &[]);
     let b = Agent::start("b", &[&"--snapshot", &file, &"--join", &a.addr]);
     a.wait_for_join("b");

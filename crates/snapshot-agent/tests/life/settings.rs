@@ -2,12 +2,13 @@
 
 use std::fs;
 
+use test_support::temporary;
+
 use crate::agent::{Agent, program, refused};
 
 #[test]
 fn flags_win_over_variables_and_variables_over_the_file() {
-    let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("agent.toml");
+    let (_dir, file) = temporary("agent.toml");
     fs::write(&file, "name = \"of-the-file\"\ncluster = \"c\"\nhttp = \"off\"\n").unwrap();
     let name = |variable: Option<&str>, flag: Option<&str>| {
         let mut command = program();
@@ -23,8 +24,7 @@ fn flags_win_over_variables_and_variables_over_the_file() {
 
 #[test]
 fn invalid_settings_are_reported_with_their_position() {
-    let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("agent.toml");
+    let (_dir, file) = temporary("agent.toml");
     let config = ["--config", file.to_str().unwrap()];
     let check = |text: &str, args: &[&str], code: i32, expect: &str| {
         fs::write(&file, text).unwrap();
@@ -51,8 +51,7 @@ fn invalid_settings_are_reported_with_their_position() {
 
 #[test]
 fn a_snapshot_has_one_agent_and_a_broken_disk_stops_none() {
-    let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("snapshot");
+    let (dir, file) = temporary("snapshot");
     let a = Agent::start("a", &[&"--snapshot", &file]);
     assert_eq!(a.get("/v1/health").0, 200);
     let (code, message) = refused(program().arg("--snapshot").arg(&file));

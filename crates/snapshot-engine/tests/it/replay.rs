@@ -7,8 +7,7 @@ use snapshot_format::Coordinate;
 use snapshot_model::{Model, Rules};
 
 fn unhex(value: &serde_json::Value) -> Vec<u8> {
-    let hex = value.as_str().unwrap();
-    (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap()).collect()
+    test_support::unhex(value.as_str().unwrap())
 }
 
 #[test]

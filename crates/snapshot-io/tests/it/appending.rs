@@ -3,6 +3,7 @@
 use std::fs;
 
 use snapshot_io::{DocumentReader, Exclusive, Mode, Policy, Verdict};
+use test_support::temporary;
 
 fn reader() -> DocumentReader {
     DocumentReader::new(Mode::Hardened, &Policy::default(), 7)
@@ -14,8 +15,7 @@ fn alive(numbers: std::ops::Range<u32>) -> impl Iterator<Item = Vec<u8>> {
 
 #[test]
 fn lines_are_appended_only_to_the_file_as_it_was_left() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("snapshot");
+    let (_directory, path) = temporary("snapshot");
     let mut file = Exclusive::lock(&path).unwrap();
     assert!(!file.append(alive(0..1)).unwrap());
     let edits: [fn(&mut Vec<u8>); 3] =

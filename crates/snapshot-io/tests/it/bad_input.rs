@@ -11,6 +11,7 @@ use snapshot_io::{
     Event, Identity, LamportTime, OnForeignCluster, OpenError, Options, Policy, Verdict, replay,
 };
 use snapshot_model::{Model, Rules};
+use test_support::{names_in, paths_with, temporary, unhex};
 
 use crate::common::{ADDR, DEADLINE, START, alive, child, join, model_of, read, read_at};
 
@@ -19,17 +20,7 @@ use crate::common::{ADDR, DEADLINE, START, alive, child, join, model_of, read, r
 mod unix;
 
 fn place() -> (tempfile::TempDir, PathBuf) {
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("serf.snapshot");
-    (dir, path)
-}
-
-/// Returns the names in a directory, sorted.
-fn names_in(dir: &Path) -> Vec<String> {
-    let names = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().file_name());
-    let mut names: Vec<_> = names.map(|name| name.into_string().unwrap()).collect();
-    names.sort();
-    names
+    temporary("serf.snapshot")
 }
 
 #[test]
@@ -147,9 +138,7 @@ fn damaged_files_are_read_as_far_as_possible() {
 #[test]
 fn every_file_of_the_corpus_can_be_continued() {
     let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../corpus");
-    let mut files: Vec<_> =
-        fs::read_dir(&corpus).unwrap().map(|entry| entry.unwrap().path()).collect();
-    files.retain(|path| path.extension().is_some_and(|extension| extension == "snap"));
+    let files = paths_with(corpus, "snap");
     assert_eq!(files.len(), 44, "files were lost");
     for (file, rejoin) in files.iter().flat_map(|file| [(file, false), (file, true)]) {
         let (_dir, path) = place();
@@ -189,9 +178,7 @@ fn every_judged_input_can_be_continued_or_is_refused() {
     let (mut opened, mut refused) = (0, 0);
     for row in rows.lines() {
         let field = |name: &str| row.split(&format!("\"{name}\": ")).nth(1).unwrap();
-        let hex = field("input_hex").split('"').nth(1).unwrap();
-        let byte = |at: usize| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
-        let input: Vec<u8> = (0..hex.len()).step_by(2).map(byte).collect();
+        let input = unhex(field("input_hex").split('"').nth(1).unwrap());
         let rejoin = field("rejoin_after_leave").starts_with("true");
         let storage = SimStorage::new();
         storage.plant("/snapshot", input.clone());

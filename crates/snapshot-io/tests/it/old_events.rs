@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use snapshot_io::{Event, Identity, Options, Snapshotter};
+use test_support::temporary;
 
 fn open(path: &Path) -> Snapshotter {
     Options::new().open(path).unwrap().0
@@ -10,8 +11,7 @@ fn open(path: &Path) -> Snapshotter {
 
 #[test]
 fn late_and_concurrent_events_are_new() {
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("serf.snapshot");
+    let (_dir, path) = temporary("serf.snapshot");
     let log = open(&path);
     assert!(!log.is_old_event(0) && !log.is_old_event(1), "an empty snapshot has no old events");
     log.record(Event::User(41.into()));
@@ -41,8 +41,7 @@ fn late_and_concurrent_events_are_new() {
 
 #[test]
 fn events_of_another_cluster_make_none_old() {
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("serf.snapshot");
+    let (_dir, path) = temporary("serf.snapshot");
     let of = |cluster: &str| {
         let identity = Identity::of_node("web-1").unwrap().in_cluster(cluster).unwrap();
         Options::new().identity(identity).open(&path).unwrap().0

@@ -1,19 +1,11 @@
 //! Files that cannot be used: `open` leaves nothing beside them, and keeps a limited number of copies.
 
 use std::fs;
-use std::path::Path;
 
 use snapshot_io::sim::{At, Call, Fault, SimStorage};
 use snapshot_io::{Identity, OnForeignCluster, OpenError, Options, UnixMillis};
+use test_support::names_in;
 use test_support::snapshots::sealed_at;
-
-fn names(dir: &Path) -> Vec<String> {
-    let entries = fs::read_dir(dir).unwrap();
-    let mut names: Vec<_> =
-        entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
-    names.sort();
-    names
-}
 
 fn of_cluster(cluster: &str) -> Options {
     let identity = Identity::of_node("web-1").unwrap().in_cluster(cluster).unwrap();
@@ -27,11 +19,11 @@ fn a_refused_path_gets_no_lock_file() {
     fs::write(dir.path().join("text"), "Dear reader,\n").unwrap();
     drop(of_cluster("east").open(dir.path().join("east")).unwrap());
     fs::remove_file(dir.path().join("east.lock")).unwrap();
-    let before = names(dir.path());
+    let before = names_in(dir.path());
     for name in ["folder", "text", "east"] {
         let result = of_cluster("west").open(dir.path().join(name));
         assert!(result.is_err(), "{name}");
-        assert_eq!(names(dir.path()), before, "{name}");
+        assert_eq!(names_in(dir.path()), before, "{name}");
     }
 }
 
@@ -43,7 +35,7 @@ fn a_refused_path_keeps_a_lock_file_that_was_there() {
     fs::write(dir.path().join("text.lock"), "").unwrap();
     let result = Options::new().open(dir.path().join("text"));
     assert!(matches!(result, Err(OpenError::NotASnapshot { .. })), "{result:?}");
-    assert_eq!(names(dir.path()), ["text", "text.lock"]);
+    assert_eq!(names_in(dir.path()), ["text", "text.lock"]);
 }
 
 #[test]

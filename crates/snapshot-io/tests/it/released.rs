@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use snapshot_engine::{Mode, Replay};
 use snapshot_io::{Coordinate, Identity, Options, Policy, Report, State, Verdict, replay};
+use test_support::{paths_in, paths_with, temporary};
 
 /// Only a hanging test reaches this.
 const DEADLINE: Duration = Duration::from_secs(60);
@@ -36,8 +37,7 @@ fn files_of_released_versions_keep_their_meaning() {
 /// Failed nodes never expire here: only an agent that has seen another node alive checks their age. An agent that runs
 /// again has not left any more, so the rewritten file has no leave.
 fn opens_and_rewrites(file: &Path, rejoins: bool, expected: &Content, what: &str) {
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("serf.snapshot");
+    let (_dir, path) = temporary("serf.snapshot");
     fs::copy(file, &path).unwrap();
     let mut expected = expected.clone();
     for round in ["as it was written", "rewritten"] {
@@ -65,12 +65,8 @@ fn read(path: &Path, rejoins: bool) -> Content {
 /// The snapshots of every release.
 fn released() -> Vec<PathBuf> {
     let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../corpus/released");
-    let entries = |path: &Path| fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path());
-    let releases = entries(&corpus).filter(|path| path.is_dir());
-    let mut files: Vec<_> = releases.flat_map(|release| entries(&release)).collect();
-    files.retain(|path| path.extension().is_some_and(|extension| extension == "snap"));
-    files.sort();
-    files
+    let releases = paths_in(corpus).into_iter().filter(|path| path.is_dir());
+    releases.flat_map(|release| paths_with(release, "snap")).collect()
 }
 
 impl Content {

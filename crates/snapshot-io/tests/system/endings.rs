@@ -206,10 +206,7 @@ fn reopening_right_after_the_close_works() {
             drop(log);
         }
     }
-    let leftovers: Vec<_> = fs::read_dir(path.parent().unwrap())
-        .unwrap()
-        .map(|entry| entry.unwrap().file_name())
-        .collect();
+    let leftovers = test_support::names_in(path.parent().unwrap());
     assert_eq!(leftovers.len(), 2, "{leftovers:?}");
 }
 

@@ -36,9 +36,7 @@ const LEVELS: [Durability; 3] =
 /// Returns an empty directory, and the path of the snapshot in it.
 fn place() -> (TempDir, PathBuf) {
     test_support::watch();
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("serf.snapshot");
-    (dir, path)
+    test_support::temporary("serf.snapshot")
 }
 
 fn open(path: &Path) -> (Snapshotter, Recovery) {

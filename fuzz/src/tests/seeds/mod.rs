@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 use snapshot_format::{Coordinate, Lines, Record};
 use snapshot_model::crc32c;
+use test_support::{paths_with, unhex};
 
 use crate::{SEAL_MARK, TARGETS};
 
@@ -92,11 +93,7 @@ fn files() -> Seeds {
             files.insert(format!("edge-{}", row["id"].as_str().unwrap()), input);
         }
     }
-    for entry in fs::read_dir(dir).unwrap() {
-        let path = entry.unwrap().path();
-        if path.extension().is_none_or(|extension| extension != "snap") {
-            continue;
-        }
+    for path in paths_with(dir, "snap") {
         // The first two parts of a file name are unique: `05-c-events-queries` becomes `05-c`.
         let stem = path.file_stem().unwrap().to_str().unwrap();
         let name = stem.split('-').take(2).collect::<Vec<_>>().join("-");
@@ -166,10 +163,6 @@ fn number(value: u64) -> Vec<u8> {
 fn numbers(coordinate: &Coordinate) -> Vec<Vec<u8>> {
     let terms = [coordinate.error(), coordinate.adjustment(), coordinate.height()];
     coordinate.vec().iter().chain(&terms).map(|value| number(value.to_bits())).collect()
-}
-
-fn unhex(hex: &str) -> Vec<u8> {
-    (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap()).collect()
 }
 
 fn write(dir: &Path, seeds: &Seeds) {

@@ -6,10 +6,7 @@ use snapshot_model::{Model, Rules, replay};
 /// Returns the bytes of a field, which is in hex if it is not text.
 pub(crate) fn bytes(object: &Value, key: &str) -> Vec<u8> {
     match object[format!("{key}_hex")].as_str() {
-        Some(hex) => (0..hex.len())
-            .step_by(2)
-            .map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap())
-            .collect(),
+        Some(hex) => test_support::unhex(hex),
         None => object[key].as_str().unwrap().as_bytes().to_vec(),
     }
 }

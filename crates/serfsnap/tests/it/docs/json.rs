@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use test_support::paths_in;
+
 #[test]
 fn every_json_field_is_on_the_page() {
     let package = Path::new(env!("CARGO_MANIFEST_DIR"));
@@ -26,9 +28,8 @@ fn every_json_field_is_on_the_page() {
 ///
 /// In a session, lines that begin with `$ ` are commands, and the others are their output.
 fn sessions(tests: &Path) -> Vec<PathBuf> {
-    let entries = |path: &Path| fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path());
-    let releases = entries(&tests.join("contract")).filter(|path| path.is_dir());
-    releases.chain([tests.join("cmd")]).flat_map(|directory| entries(&directory)).collect()
+    let releases = paths_in(tests.join("contract")).into_iter().filter(|path| path.is_dir());
+    releases.chain([tests.join("cmd")]).flat_map(paths_in).collect()
 }
 
 /// Returns the fields that a session prints, each with its command.

@@ -5,6 +5,8 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 
+use test_support::names_in;
+
 use crate::common::kernel::{Case, Mount, fill};
 use crate::common::nobody::{NOBODY, Nobody};
 use crate::common::recorder::{Recorder, command};
@@ -26,16 +28,11 @@ fn edit(edit: &[&str], path: &Path) -> Output {
     serfsnap().args(edit).arg("--yes").arg(path).stdin(Stdio::null()).output().unwrap()
 }
 
-fn names(dir: &Path) -> Vec<String> {
-    let names = contents(dir).into_iter().map(|(path, _)| path);
-    names.map(|path| path.file_name().unwrap().to_str().unwrap().to_owned()).collect()
-}
-
 fn backup(path: &Path) -> PathBuf {
     let dir = path.parent().unwrap();
     let name = path.file_name().unwrap().to_str().unwrap();
     let of_it = |other: &String| other.starts_with(&format!("{name}.bak-"));
-    dir.join(names(dir).into_iter().find(of_it).unwrap())
+    dir.join(names_in(dir).into_iter().find(of_it).unwrap())
 }
 
 #[test]
@@ -57,7 +54,7 @@ fn an_edit_on_a_full_disk_keeps_the_old_file() {
             assert_eq!(fs::metadata(&path).unwrap().ino(), inode);
             assert!(fs::read(&path).unwrap() == FILE);
             // No partial file and no second name of the old file may remain.
-            assert_eq!(names(&disk.at), ["full.snap", "full.snap.lock", "hog"], "{what:?}");
+            assert_eq!(names_in(&disk.at), ["full.snap", "full.snap.lock", "hog"], "{what:?}");
             fs::remove_file(&hog).unwrap();
             assert_code(&edit(what, &path), 0);
             assert!(fs::read(backup(&path)).unwrap() == FILE);
@@ -89,7 +86,7 @@ fn an_edit_by_root_keeps_the_owner_of_the_file() {
                 let found = (metadata.uid(), metadata.gid(), metadata.mode() & 0o777);
                 assert_eq!(found, (NOBODY, NOBODY, mode), "{what:?} {}", path.display());
             }
-            assert_eq!(names(&dir).len(), 3, "{what:?}: {:?}", names(&dir));
+            assert_eq!(names_in(&dir).len(), 3, "{what:?}: {:?}", names_in(&dir));
             // At its next start the agent takes the lock, appends, and replaces the file.
             let mut next = nobody.serfsnap();
             next.args(["record", "--ack", "--durability", "always"]).arg(&path);

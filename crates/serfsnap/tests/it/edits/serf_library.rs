@@ -14,7 +14,7 @@ use crate::common::{KillOnDrop, assert_code, corpus, serfsnap, temporary};
 use serde_json::{Value, json};
 use snapshot_model::Model;
 use tempfile::TempDir;
-use test_support::in_parallel;
+use test_support::{in_parallel, paths_with};
 
 /// Debian's directory for the sources of Go packages.
 const GOPATH: &str = "/usr/share/gocode";
@@ -156,11 +156,7 @@ fn recovered(object: &Value) -> Model {
 }
 
 fn files() -> Vec<Vec<u8>> {
-    let entries = fs::read_dir(corpus("")).unwrap().map(|entry| entry.unwrap().path());
-    let mut paths: Vec<_> = entries
-        .filter(|path| path.extension().is_some_and(|extension| extension == "snap"))
-        .collect();
-    paths.sort();
+    let paths = paths_with(corpus(""), "snap");
     let handmade = HANDMADE.iter().map(|file| file.to_vec());
     paths.iter().map(|path| fs::read(path).unwrap()).chain(handmade).collect()
 }
@@ -181,11 +177,7 @@ fn the_library_recovers_the_result_of_every_import() {
     let Ok(library) = SerfLibrary::start().map_err(test_support::skip_missing) else { return };
     let dir = tempfile::tempdir().unwrap();
     let mut readings = 0;
-    for entry in fs::read_dir(corpus("serf-crate")).unwrap() {
-        let file = entry.unwrap().path();
-        if file.extension().is_none_or(|extension| extension != "bin") {
-            continue;
-        }
+    for file in paths_with(corpus("serf-crate"), "bin") {
         let out = dir.path().join(file.file_name().unwrap());
         let mut command = serfsnap();
         command.arg("import").arg(&file).args(["--format", "json", "-o"]).arg(&out);

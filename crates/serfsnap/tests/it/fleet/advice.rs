@@ -6,6 +6,7 @@ use std::process::Output;
 
 use serde_json::Value;
 use tempfile::TempDir;
+use test_support::write_file;
 
 use crate::common::{assert_code, run_with_input, serfsnap, stdout};
 
@@ -16,9 +17,7 @@ impl Agents {
     fn new<Log: AsRef<[u8]>>(logs: impl IntoIterator<Item = Log>) -> Self {
         let agents = Self(tempfile::tempdir().unwrap());
         for (number, log) in (1..).zip(logs) {
-            let path = agents.file(number);
-            fs::create_dir_all(path.parent().unwrap()).unwrap();
-            fs::write(path, log).unwrap();
+            write_file(agents.file(number), log);
         }
         agents
     }

@@ -10,6 +10,7 @@ use std::process::Output;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use tempfile::TempDir;
+use test_support::write_file;
 use zip::write::SimpleFileOptions;
 
 use crate::common::{assert_code, contents, corpus, run_with_input, serfsnap, stderr, stdout};
@@ -63,9 +64,7 @@ fn packed(files: &Files) -> TempDir {
         zip.write_all(bytes).unwrap();
     }
     for (name, bytes) in files {
-        let path = directory.path().join("all").join(name);
-        fs::create_dir_all(path.parent().unwrap()).unwrap();
-        fs::write(path, bytes).unwrap();
+        write_file(directory.path().join("all").join(name), bytes);
     }
     let (tar, zip) = (tar.into_inner().unwrap(), zip.finish().unwrap().into_inner());
     for (name, bytes) in ARCHIVES.into_iter().zip([tar.clone(), gzip(&tar), zip]) {

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use tempfile::TempDir;
+use test_support::write_file;
 
 use crate::common::{
     KillOnDrop, assert_code, command_in, contents, corpus, run_in, stderr, stdout,
@@ -19,9 +20,7 @@ const ID: &[u8] = b"0f8fad5b-d9cb-469f-a165-70867728950e";
 fn directory(files: &[(&str, &[u8])]) -> TempDir {
     let directory = tempfile::tempdir().unwrap();
     for (name, bytes) in files.iter().chain([&("in", SNAPSHOT)]) {
-        let path = directory.path().join(name);
-        fs::create_dir_all(path.parent().unwrap()).unwrap();
-        fs::write(path, bytes).unwrap();
+        write_file(directory.path().join(name), bytes);
     }
     directory
 }

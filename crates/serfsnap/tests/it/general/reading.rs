@@ -19,8 +19,7 @@ const COMMANDS: [&str; 6] =
 fn reading_changes_nothing() {
     let directory = tempfile::tempdir().unwrap();
     let mut paths = Vec::new();
-    for entry in fs::read_dir(corpus("")).unwrap() {
-        let path = entry.unwrap().path();
+    for path in test_support::paths_in(corpus("")) {
         // JSON files are recognised and refused.
         if path.is_file() && path.extension().is_none_or(|extension| extension != "jsonl") {
             let copy = directory.path().join(path.file_name().unwrap());

@@ -5,6 +5,7 @@ use std::fs;
 use std::path::Path;
 
 use serde_json::Value;
+use test_support::write_file;
 
 use crate::common::{run_with_input, serfsnap, stderr, stdout};
 
@@ -28,9 +29,7 @@ const TEXTS: [&str; 12] = [
 fn output(command: &str, files: &[(&str, &str)]) -> String {
     let directory = tempfile::tempdir().unwrap();
     for (path, text) in files {
-        let path = directory.path().join(path);
-        fs::create_dir_all(path.parent().unwrap()).unwrap();
-        fs::write(path, text).unwrap();
+        write_file(directory.path().join(path), text);
     }
     let mut tool = serfsnap();
     tool.args(command.split(' ')).arg("--").args(files.iter().map(|(path, _)| path));

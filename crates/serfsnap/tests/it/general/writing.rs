@@ -5,6 +5,8 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 
+use test_support::paths_with;
+
 use crate::common::nobody::{NOBODY, Nobody};
 use crate::common::{
     assert_code, contents, corpus, hold_open, serfsnap, stderr, stdout, temporary,
@@ -161,11 +163,7 @@ fn assert_unchanged(path: &Path, before: &[serde_json::Value; 2]) {
 fn a_compaction_keeps_the_state_for_both_settings() {
     let directory = tempfile::tempdir().unwrap();
     let mut compacted = 0;
-    for entry in fs::read_dir(corpus("")).unwrap() {
-        let original = entry.unwrap().path();
-        if original.extension().is_none_or(|extension| extension != "snap") {
-            continue;
-        }
+    for original in paths_with(corpus(""), "snap") {
         let path = directory.path().join(original.file_name().unwrap());
         fs::copy(&original, &path).unwrap();
         let before = [false, true].map(|rejoins| inspect(&path, rejoins));

@@ -28,8 +28,7 @@ pub(crate) fn edge_case(id: &str) -> Vec<u8> {
         .lines()
         .map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap())
         .find(|row| row["id"] == id);
-    let hex = row.unwrap()["input_hex"].as_str().unwrap().to_owned();
-    (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap()).collect()
+    test_support::unhex(row.unwrap()["input_hex"].as_str().unwrap())
 }
 
 pub(crate) fn decode(file: &[u8], mode: Mode, rejoin_after_leave: bool) -> (State, Report) {

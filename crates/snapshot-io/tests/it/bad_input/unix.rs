@@ -47,7 +47,7 @@ fn an_invalid_path_is_named_in_the_error() {
         assert!(error.to_string().contains(&*path.to_string_lossy()), "{error}");
     }
     assert_eq!(fs::read(at("file")).unwrap(), b"alive: a 10.0.0.1:1\n");
-    assert_eq!(names_in(&at("directory")), [""; 0]);
+    assert_eq!(names_in(at("directory")), [""; 0]);
 }
 
 #[test]

@@ -30,6 +30,7 @@ use std::time::Duration;
 
 use snapshot_io::sim::SimStorage;
 use snapshot_io::{Durability, Options, Snapshotter};
+use test_support::temporary;
 
 use crate::common::child;
 
@@ -83,8 +84,7 @@ fn the_program_finds_its_cluster_again() {
     if let Some(path) = child::given() {
         return agent::main_with(&path).unwrap();
     }
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("serf.snapshot");
+    let (_dir, path) = temporary("serf.snapshot");
     let life = || {
         let child =
             child::command("guide::the_program_finds_its_cluster_again", path.to_str().unwrap());
@@ -105,8 +105,7 @@ fn the_program_finds_its_cluster_again() {
 
 #[test]
 fn the_program_names_a_path_that_it_cannot_use() {
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("missing/serf.snapshot");
+    let (dir, path) = temporary("missing/serf.snapshot");
     let error = agent::main_with(path.to_str().unwrap()).unwrap_err();
     assert!(error.contains("missing/serf.snapshot"), "{error}");
     let held = dir.path().join("held");
@@ -170,8 +169,7 @@ fn the_agent_continues_when_the_disk_is_full() {
 
 #[tokio::test]
 async fn the_asynchronous_agent_recovers_after_a_restart() {
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("serf.snapshot");
+    let (_dir, path) = temporary("serf.snapshot");
     for alive in [0, 1] {
         let (log, recovery) = Options::new().open(&path).unwrap();
         assert_eq!(recovery.alive, alive);
