@@ -47,25 +47,13 @@ enum Writer {
     Serf,
 }
 
-/// Runs the sessions of every file.
-pub(crate) fn compare(
+/// Runs the sessions of one file.
+pub(crate) fn alternate(
     judge: &mut Judge,
-    directory: &Path,
+    path: &Path,
     seed: u64,
-    files: u64,
-) -> Outcome<Figures> {
-    let mut figures = Figures::default();
-    for number in 0..files {
-        let seed = seed.wrapping_mul(1_000_000_007).wrapping_add(number);
-        let path = directory.join(format!("handover-{number}"));
-        alternate(judge, &path, seed, &mut figures)
-            .map_err(|error| format!("seed {seed}: {error}"))?;
-        fs::remove_file(&path)?;
-    }
-    Ok(figures)
-}
-
-fn alternate(judge: &mut Judge, path: &Path, seed: u64, figures: &mut Figures) -> Outcome {
+    figures: &mut Figures,
+) -> Outcome {
     let mut random = Random::new(seed);
     figures.files += 1;
     let mut last = None;

@@ -13,6 +13,7 @@
 #![forbid(unsafe_code)]
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "the output is for the user")]
 
+mod cases;
 mod corpus;
 mod damage;
 mod events;
@@ -36,6 +37,7 @@ use std::time::Instant;
 
 use tempfile::TempDir;
 
+use crate::cases::Cases;
 use crate::judge::Judge;
 
 /// The result of a comparison.
@@ -75,17 +77,17 @@ fn compare(judge: &str, files: &str, seed: &str) -> Outcome {
     let figures = reading::compare(judge, files, seed)?;
     print_part("reading", begin, &figures.to_string());
 
+    let mut cases = Cases { judge: &mut serf, directory: directory.path(), seed };
     let begin = Instant::now();
-    let figures = writing::compare(&mut serf, directory.path(), seed, writing::streams(files))?;
+    let figures = cases.run("stream", writing::streams(files), writing::record_stream)?;
     print_part("writing", begin, &figures.to_string());
 
     let begin = Instant::now();
-    let figures =
-        same_events::compare(&mut serf, directory.path(), seed, same_events::pairs(files))?;
+    let figures = cases.run("ours", same_events::pairs(files), same_events::record)?;
     print_part("same events", begin, &figures.to_string());
 
     let begin = Instant::now();
-    let figures = handover::compare(&mut serf, directory.path(), seed, handover::files(files))?;
+    let figures = cases.run("handover", handover::files(files), handover::alternate)?;
     print_part("hand-overs", begin, &figures.to_string());
     Ok(())
 }

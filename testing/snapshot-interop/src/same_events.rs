@@ -28,30 +28,9 @@ pub(crate) const fn pairs(files: u64) -> u64 {
     if pairs < 10 { 10 } else { pairs }
 }
 
-/// Records `pairs` event streams with both.
-pub(crate) fn compare(
-    judge: &mut Judge,
-    directory: &Path,
-    seed: u64,
-    pairs: u64,
-) -> Outcome<Figures> {
-    let mut figures = Figures::default();
-    for number in 0..pairs {
-        let seed = seed.wrapping_mul(1_000_000_007).wrapping_add(number);
-        let paths = ["ours", "serf"].map(|writer| directory.join(format!("{writer}-{number}")));
-        record(judge, [&paths[0], &paths[1]], seed, &mut figures)
-            .map_err(|error| format!("seed {seed}: {error}"))?;
-        paths.iter().try_for_each(fs::remove_file)?;
-    }
-    Ok(figures)
-}
-
-fn record(
-    judge: &mut Judge,
-    [ours, serf]: [&Path; 2],
-    seed: u64,
-    figures: &mut Figures,
-) -> Outcome {
+/// Records one event stream with both.
+pub(crate) fn record(judge: &mut Judge, ours: &Path, seed: u64, figures: &mut Figures) -> Outcome {
+    let serf = &ours.with_extension("serf");
     let mut random = Random::new(seed);
     let mut events: Vec<AgentEvent> =
         (0..random.below(40)).map(|_| events::shared(&mut random)).collect();
@@ -101,7 +80,7 @@ fn record(
     figures.pairs += 1;
     figures.events += events.len() as u64;
     figures.departures += u64::from(departs);
-    Ok(())
+    Ok(fs::remove_file(serf)?)
 }
 
 impl fmt::Display for Figures {

@@ -37,25 +37,13 @@ pub(crate) const fn streams(files: u64) -> u64 {
     if streams < 10 { 10 } else { streams }
 }
 
-/// Records `streams` random event streams.
-pub(crate) fn compare(
+/// Records one random event stream.
+pub(crate) fn record_stream(
     judge: &mut Judge,
-    directory: &Path,
+    path: &Path,
     seed: u64,
-    streams: u64,
-) -> Outcome<Figures> {
-    let mut figures = Figures::default();
-    for number in 0..streams {
-        let seed = seed.wrapping_mul(1_000_000_007).wrapping_add(number);
-        let path = directory.join(format!("stream-{number}"));
-        record_stream(judge, &path, seed, &mut figures)
-            .map_err(|error| format!("seed {seed}: {error}"))?;
-        fs::remove_file(&path)?;
-    }
-    Ok(figures)
-}
-
-fn record_stream(judge: &mut Judge, path: &Path, seed: u64, figures: &mut Figures) -> Outcome {
+    figures: &mut Figures,
+) -> Outcome {
     let mut random = Random::new(seed);
     let policy = policy_of(&mut random)?;
     let options = Options::from(policy.clone());
