@@ -11,7 +11,7 @@ use std::path::Path;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-use snapshot_io::sim::{SimStorage, Stepper};
+use snapshot_io::sim::{At, Call, Fault, SimStorage, Stepper};
 use snapshot_io::{Event, Health, Member, Options, Recovery};
 use snapshot_model::{Model, Rules};
 pub use test_support::snapshots::{START, model_of, policy};
@@ -32,6 +32,19 @@ pub fn join(name: &str) -> Event<'_> {
 /// Opens the snapshot at `path` without its thread.
 pub fn stepper(storage: &SimStorage, path: &str, options: Options) -> (Stepper, Recovery) {
     Stepper::open(&options.storage(storage.clone()), path, START).unwrap()
+}
+
+/// Opens a new snapshot at `/snapshot` of a new simulated disk, without its thread.
+pub fn simulated(options: Options) -> (SimStorage, Stepper) {
+    let storage = SimStorage::new();
+    let (stepper, _) = stepper(&storage, "/snapshot", options);
+    (storage, stepper)
+}
+
+/// Lets the next call of this kind fail.
+pub fn fail_next(storage: &SimStorage, call: Call, fault: Fault) {
+    let nth = storage.journal().count(call) as u64 + 1;
+    storage.fail(At::Nth(call, nth), fault);
 }
 
 /// Returns what the oracle reads from these bytes.

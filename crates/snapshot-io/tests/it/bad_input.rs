@@ -13,7 +13,9 @@ use snapshot_io::{
 use snapshot_model::{Model, Rules};
 use test_support::{names_in, paths_with, temporary, unhex};
 
-use crate::common::{ADDR, DEADLINE, START, alive, child, join, model_of, read, read_at};
+use crate::common::{
+    ADDR, DEADLINE, START, alive, child, fail_next, join, model_of, read, read_at,
+};
 
 #[cfg(unix)]
 #[path = "bad_input/unix.rs"]
@@ -421,8 +423,7 @@ fn without_links_a_copy_is_made_and_without_a_copy_nothing_changes() {
     // If no copy can be made, the file is not replaced.
     let (before, storage) = foreign();
     storage.fail(At::Nth(Call::Link, 1), Fault::error(errno::EPERM));
-    let nth = storage.journal().count(Call::Create) as u64 + 1;
-    storage.fail(At::Nth(Call::Create, nth), Fault::error(errno::EROFS));
+    fail_next(&storage, Call::Create, Fault::error(errno::EROFS));
     let options = of_cluster(b"green").storage(storage.clone());
     let error = Stepper::open(&options, "/snapshot", START).unwrap_err();
     assert!(error.to_string().starts_with("cannot keep a copy at /snapshot.foreign: "), "{error}");

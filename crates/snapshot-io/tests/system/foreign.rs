@@ -6,10 +6,12 @@ use std::path::Path;
 use std::sync::mpsc::{self, Receiver};
 use std::time::Duration;
 
-use snapshot_io::sim::{At, Call, Fault, SimStorage, errno};
+use snapshot_io::sim::{Call, Fault, SimStorage, errno};
 use snapshot_io::{Cause, Event, Health, LamportTime, Options, Snapshotter, Warning};
 
-use crate::common::{DEADLINE, alive, health_until, join, policy, read, read_at, stepper};
+use crate::common::{
+    DEADLINE, alive, fail_next, health_until, join, policy, read, read_at, simulated,
+};
 use crate::place;
 
 const GHOST: &str = "alive: ghost 6.6.6.6:6\n";
@@ -103,8 +105,7 @@ fn a_foreign_change_is_noticed_before_the_next_write() {
 
 #[test]
 fn a_check_while_idle_does_not_count_for_the_next_write() {
-    let storage = SimStorage::new();
-    let (mut stepper, _) = stepper(&storage, "/snapshot", Options::new());
+    let (storage, mut stepper) = simulated(Options::new());
     stepper.record(join("a"));
     // The path was checked many times, most recently just now.
     stepper.advance(Duration::from_secs(60));
@@ -114,8 +115,7 @@ fn a_check_while_idle_does_not_count_for_the_next_write() {
     assert_eq!(stepper.engine().stats().foreign_writes, 1);
     assert_eq!(alive(&read(&storage.contents("/snapshot").unwrap())), ["a", "b"]);
     // Nor does the check after a failed rewrite.
-    let nth = storage.journal().count(Call::Create) as u64 + 1;
-    storage.fail(At::Nth(Call::Create, nth), Fault::error(errno::EACCES));
+    fail_next(&storage, Call::Create, Fault::error(errno::EACCES));
     stepper.engine().request_rewrite();
     stepper.run();
     storage.edit("/snapshot", |bytes| bytes.extend(b"alive: torn 6.6"));
@@ -127,8 +127,7 @@ fn a_check_while_idle_does_not_count_for_the_next_write() {
 
 #[test]
 fn an_edit_that_keeps_the_length_is_noticed() {
-    let storage = SimStorage::new();
-    let (mut stepper, _) = stepper(&storage, "/snapshot", Options::new());
+    let (storage, mut stepper) = simulated(Options::new());
     stepper.record(join("a"));
     stepper.advance(Duration::from_secs(1));
     let before = storage.contents("/snapshot").unwrap();
@@ -195,8 +194,7 @@ fn no_wait_succeeds_without_the_file_however_often_it_is_changed() {
 
 #[test]
 fn a_removal_right_after_our_rename_is_noticed() {
-    let storage = SimStorage::new();
-    let (mut stepper, _) = stepper(&storage, "/snapshot", Options::new());
+    let (storage, mut stepper) = simulated(Options::new());
     stepper.record(join("a"));
     stepper.engine().request_rewrite();
     while stepper.step().unwrap().0 != "sync-dir" {}
@@ -208,8 +206,7 @@ fn a_removal_right_after_our_rename_is_noticed() {
 
 #[test]
 fn a_file_whose_inode_number_changes_is_recognised_by_its_length() {
-    let storage = SimStorage::new();
-    let (mut stepper, _) = stepper(&storage, "/snapshot", Options::new());
+    let (storage, mut stepper) = simulated(Options::new());
     stepper.record(join("a"));
     stepper.engine().request_rewrite();
     while stepper.step().unwrap().0 != "sync-dir" {}
@@ -240,8 +237,7 @@ fn events_removed_by_another_program_are_not_durable() {
     let (log, _) = options.open("/snapshot").unwrap();
     let position = log.record(join("a"));
     log.sync().wait(DEADLINE).unwrap();
-    let nth = storage.journal().count(Call::Create) as u64 + 1;
-    storage.fail(At::Nth(Call::Create, nth), Fault::error(errno::EROFS).lasting());
+    fail_next(&storage, Call::Create, Fault::error(errno::EROFS).lasting());
     storage.unplant("/snapshot");
     health_until(&changes, |health| health.stale.is_some());
     assert!(log.durable(position).wait(Duration::ZERO).is_err(), "the file is gone");

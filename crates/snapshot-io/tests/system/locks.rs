@@ -12,11 +12,10 @@ use std::time::Duration;
 
 #[cfg(unix)]
 use snapshot_io::Health;
-use snapshot_io::sim::SimStorage;
 use snapshot_io::{Durability, OpenError, Options, Storage as _, Warning};
 
-use crate::common::child;
-use crate::common::{DEADLINE, alive, join, read_at, stepper};
+use crate::common::{DEADLINE, alive, join, read_at};
+use crate::common::{child, simulated};
 #[cfg(unix)]
 use crate::common::{health_until, policy};
 use crate::{open, place};
@@ -127,8 +126,7 @@ fn the_lock_is_taken_again_in_a_new_directory() {
 
 #[test]
 fn a_lock_that_another_process_has_taken_is_a_warning() {
-    let storage = SimStorage::new();
-    let (mut stepper, _) = stepper(&storage, "/snapshot", Options::new());
+    let (storage, mut stepper) = simulated(Options::new());
     stepper.record(join("a"));
     stepper.advance(Duration::from_secs(1));
     let lock = Path::new("/snapshot.lock");

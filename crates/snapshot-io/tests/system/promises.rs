@@ -8,11 +8,11 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
-use snapshot_io::sim::{At, Call, Fault, SimStorage, errno};
+use snapshot_io::sim::{Call, Fault, SimStorage, errno};
 use snapshot_io::{Durability, Durable, Event, LamportTime, NotDurable, Options, Snapshotter};
 
 use crate::common::gate::Gate;
-use crate::common::{DEADLINE, join};
+use crate::common::{DEADLINE, fail_next, join};
 
 /// Unparks a thread and counts.
 struct Bell {
@@ -45,21 +45,20 @@ fn block_on(promise: Durable) -> Result<(), NotDurable> {
 }
 
 /// Returns a snapshot whose writer is blocked at a closed gate, with the position of an event that is not written.
-fn stuck(gate: &Gate) -> (SimStorage, Snapshotter) {
-    let storage = SimStorage::new();
+fn stuck() -> (Gate, SimStorage, Snapshotter) {
+    test_support::watch();
+    let (gate, storage) = (Gate::default(), SimStorage::new());
     let options = Options::new().storage(gate.before(storage.clone()));
     let (log, _) = options.durability(Durability::Always).open("/snapshot").unwrap();
     gate.shut();
     log.record(join("a"));
     gate.wait_for_caller();
-    (storage, log)
+    (gate, storage, log)
 }
 
 #[test]
 fn a_request_can_be_awaited_without_a_runtime() {
-    test_support::watch();
-    let gate = Gate::default();
-    let (_storage, log) = stuck(&gate);
+    let (gate, _storage, log) = stuck();
     let position = log.record(join("b"));
     let waiting = {
         let log = log.clone();
@@ -77,9 +76,7 @@ fn a_request_can_be_awaited_without_a_runtime() {
 
 #[test]
 fn the_last_waker_is_woken_once() {
-    test_support::watch();
-    let gate = Gate::default();
-    let (_storage, log) = stuck(&gate);
+    let (gate, _storage, log) = stuck();
     let mut promise = pin!(log.sync());
     let bells = [bell(), bell()];
     for bell in [&bells[0], &bells[1], &bells[1]] {
@@ -118,9 +115,7 @@ impl Wake for Host {
 
 #[test]
 fn a_waker_may_use_the_snapshot() {
-    test_support::watch();
-    let gate = Gate::default();
-    let (_storage, log) = stuck(&gate);
+    let (gate, _storage, log) = stuck();
     let (said, heard) = mpsc::sync_channel(2);
     let mut promise = pin!(log.sync());
     let waker = Waker::from(Arc::new(Host(log.clone(), said)));
@@ -133,9 +128,7 @@ fn a_waker_may_use_the_snapshot() {
 
 #[test]
 fn a_wait_can_be_repeated_after_a_timeout() {
-    test_support::watch();
-    let gate = Gate::default();
-    let (_storage, log) = stuck(&gate);
+    let (gate, _storage, log) = stuck();
     let promise = log.sync();
     for limit in [0, 1, 10] {
         let error = promise.wait(Duration::from_millis(limit)).unwrap_err();
@@ -150,9 +143,7 @@ fn a_wait_can_be_repeated_after_a_timeout() {
 #[test]
 fn dropped_requests_do_not_accumulate() {
     const KEPT: usize = 100;
-    test_support::watch();
-    let gate = Gate::default();
-    let (_storage, log) = stuck(&gate);
+    let (gate, _storage, log) = stuck();
     // Each open request holds a waker, so their number shows how many there are.
     let bell = bell();
     let waker = Waker::from(Arc::clone(&bell));
@@ -179,9 +170,7 @@ fn dropped_requests_do_not_accumulate() {
 
 #[test]
 fn many_requests_can_wait_together() {
-    test_support::watch();
-    let gate = Gate::default();
-    let (_storage, log) = stuck(&gate);
+    let (gate, _storage, log) = stuck();
     let promises: Vec<_> = (1..=20_000)
         .map(|time| {
             let position = log.record(Event::User(LamportTime(time)));
@@ -196,9 +185,7 @@ fn many_requests_can_wait_together() {
 
 #[test]
 fn waiting_threads_share_syncs() {
-    test_support::watch();
-    let gate = Gate::default();
-    let (storage, log) = stuck(&gate);
+    let (gate, storage, log) = stuck();
     let before = storage.journal().count(Call::Sync);
     let waiting: Vec<_> = (0..16)
         .map(|thread| {
@@ -224,13 +211,10 @@ fn waiting_threads_share_syncs() {
 
 #[test]
 fn a_failed_attempt_ends_every_request_and_the_next_one_counts() {
-    test_support::watch();
-    let gate = Gate::default();
-    let (storage, log) = stuck(&gate);
+    let (gate, storage, log) = stuck();
     let position = log.record(join("b"));
     let promises = [log.durable(position), log.sync(), log.compact()];
-    let nth = storage.journal().count(Call::Write) as u64 + 1;
-    storage.fail(At::Nth(Call::Write, nth), Fault::error(errno::EIO));
+    fail_next(&storage, Call::Write, Fault::error(errno::EIO));
     gate.open();
     for promise in promises {
         let error = promise.wait(DEADLINE).unwrap_err();

@@ -6,7 +6,7 @@ use snapshot_io::sim::SimStorage;
 use snapshot_io::{Clocks, Event, LamportTime, Options};
 
 use super::{PATH, record_durably};
-use crate::common::{join, read, stepper};
+use crate::common::{join, read, simulated, stepper};
 
 const MAX: u64 = 1 << 48;
 
@@ -57,8 +57,7 @@ fn clocks_above_the_limit_are_ignored() {
 
 #[test]
 fn events_above_the_limit_are_refused_and_counted() {
-    let storage = SimStorage::new();
-    let (mut stepper, _) = stepper(&storage, PATH, Options::new());
+    let (storage, mut stepper) = simulated(Options::new());
     let before = stepper.engine().progress().accepted;
     let events: [fn(LamportTime) -> Event<'static>; 3] = [Event::User, Event::Query, Event::Clock];
     for (count, event) in (1..).zip(events) {
@@ -81,8 +80,7 @@ fn events_above_the_limit_are_refused_and_counted() {
 
 #[test]
 fn a_clock_at_zero_does_not_wrap() {
-    let storage = SimStorage::new();
-    let (mut stepper, _) = stepper(&storage, PATH, Options::new());
+    let (storage, mut stepper) = simulated(Options::new());
     let before = stepper.engine().progress().accepted;
     for event in
         [Event::Clock(LamportTime(0)), Event::Clock(LamportTime(1)), Event::User(LamportTime(0))]
@@ -98,8 +96,7 @@ fn a_clock_at_zero_does_not_wrap() {
 
 #[test]
 fn an_old_clock_is_not_written_again() {
-    let storage = SimStorage::new();
-    let (mut stepper, _) = stepper(&storage, PATH, Options::new());
+    let (storage, mut stepper) = simulated(Options::new());
     let events: [fn(LamportTime) -> Event<'static>; 3] = [Event::User, Event::Query, Event::Clock];
     for event in events {
         let position = stepper.record(event(LamportTime(9)));

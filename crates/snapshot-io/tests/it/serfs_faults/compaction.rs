@@ -6,7 +6,7 @@ use snapshot_io::sim::{At, Call, Fault, SimStorage, errno};
 use snapshot_io::{Durability, Event, Options, Warning};
 
 use super::{NEXT, PATH, heal, names, record_durably, record_joins};
-use crate::common::{alive, join, member, policy, read, stepper};
+use crate::common::{alive, fail_next, join, member, policy, read, simulated, stepper};
 
 #[test]
 fn a_crash_anywhere_in_a_compaction_loses_nothing() {
@@ -52,8 +52,7 @@ fn a_failed_rename_leaves_the_old_handle_in_use() {
         (errno::EIO, true),
     ];
     for (error, done) in faults {
-        let storage = SimStorage::new();
-        let (mut stepper, _) = stepper(&storage, PATH, Options::new());
+        let (storage, mut stepper) = simulated(Options::new());
         record_durably(&mut stepper, &[join("a")]);
         let nth = storage.journal().count(Call::Rename) as u64 + 1;
         let fault = Fault::error(error);
@@ -86,12 +85,10 @@ fn a_failed_rename_leaves_the_old_handle_in_use() {
 
 #[test]
 fn a_leftover_that_cannot_be_unlinked_stops_only_the_compaction() {
-    let storage = SimStorage::new();
-    let (mut stepper, _) = stepper(&storage, PATH, Options::new());
+    let (storage, mut stepper) = simulated(Options::new());
     record_durably(&mut stepper, &[join("a")]);
     storage.plant(NEXT, "leftover");
-    let nth = storage.journal().count(Call::Remove) as u64 + 1;
-    storage.fail(At::Nth(Call::Remove, nth), Fault::error(errno::EACCES).lasting());
+    fail_next(&storage, Call::Remove, Fault::error(errno::EACCES).lasting());
     stepper.engine().request_rewrite();
     stepper.run();
     assert_eq!(stepper.engine().health().warnings().collect::<Vec<_>>(), [Warning::RewriteFailed]);
@@ -106,8 +103,7 @@ fn a_leftover_that_cannot_be_unlinked_stops_only_the_compaction() {
 #[test]
 fn long_names_do_not_compact_on_every_append() {
     for length in [4, 260, 1000] {
-        let storage = SimStorage::new();
-        let (mut stepper, _) = stepper(&storage, PATH, Options::new().durability(Durability::Os));
+        let (_storage, mut stepper) = simulated(Options::new().durability(Durability::Os));
         let names: Vec<_> = (0..1000).map(|number| format!("{number:x<length$}")).collect();
         record_joins(&mut stepper, &names);
         stepper.advance(Duration::from_secs(1));
@@ -141,8 +137,7 @@ fn long_names_do_not_compact_on_every_append() {
 
 #[test]
 fn a_small_file_is_not_compacted_at_all() {
-    let storage = SimStorage::new();
-    let (mut stepper, _) = stepper(&storage, PATH, Options::new());
+    let (_storage, mut stepper) = simulated(Options::new());
     let name = "n".repeat(300);
     while stepper.engine().stats().log_bytes < 120 * 1024 {
         for event in [join(&name), Event::MemberLeave(member(&name, crate::common::ADDR))] {

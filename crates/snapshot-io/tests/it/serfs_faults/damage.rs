@@ -7,7 +7,7 @@ use snapshot_io::{
 };
 
 use super::{NEXT, PATH, record_durably};
-use crate::common::{START, alive, join, member, model_of, read, stepper};
+use crate::common::{START, alive, join, member, model_of, read, simulated, stepper};
 
 const LOCK: &str = "/snapshot.lock";
 
@@ -47,8 +47,7 @@ fn a_log_is_kept_even_if_locking_is_impossible() {
 
 #[test]
 fn every_flipped_bit_is_noticed() {
-    let storage = SimStorage::new();
-    let (mut first, _) = stepper(&storage, PATH, Options::new());
+    let (storage, mut first) = simulated(Options::new());
     let failed = Event::MemberFailed(member("b", crate::common::ADDR));
     record_durably(&mut first, &[join("a"), join("b"), Event::User(LamportTime(12))]);
     record_durably(&mut first, &[failed, Event::Clock(LamportTime(7))]);
@@ -84,8 +83,7 @@ fn clusters_are_not_connected() {
     let own = |cluster: &str| {
         Options::new().identity(Identity::new(Some(cluster.as_bytes()), None).unwrap())
     };
-    let storage = SimStorage::new();
-    let (mut first, _) = stepper(&storage, PATH, own("blue"));
+    let (storage, mut first) = simulated(own("blue"));
     record_durably(&mut first, &[join("a"), Event::User(LamportTime(99))]);
     drop(first);
     let file = storage.contents(PATH).unwrap();
@@ -119,8 +117,7 @@ fn an_adopted_file_gets_our_identity() {
     let own = |cluster: &str| {
         Options::new().identity(Identity::new(Some(cluster.as_bytes()), None).unwrap())
     };
-    let storage = SimStorage::new();
-    let (mut first, _) = stepper(&storage, PATH, own("old"));
+    let (storage, mut first) = simulated(own("old"));
     record_durably(&mut first, &[join("a"), Event::User(LamportTime(99))]);
     drop(first);
     // The cluster was renamed: the host says so for one start.
@@ -142,8 +139,7 @@ fn a_new_identity_is_written_to_the_file() {
     for (cluster, node) in cases {
         let bytes = |text: Option<&str>| text.map(|text| text.as_bytes().to_vec());
         let before = Identity::new(bytes(cluster).as_deref(), bytes(node).as_deref()).unwrap();
-        let storage = SimStorage::new();
-        let (mut first, _) = stepper(&storage, PATH, Options::new().identity(before));
+        let (storage, mut first) = simulated(Options::new().identity(before));
         record_durably(&mut first, &[join("a")]);
         drop(first);
         let now = Identity::new(Some(b"blue"), Some(b"me")).unwrap();

@@ -7,7 +7,9 @@ use snapshot_io::sim::{At, Call, Fault, SimStorage, errno};
 use snapshot_io::{Cause, Durability, Event, Health, Options, Warning};
 
 use super::{PATH, heal, names, record_durably};
-use crate::common::{DEADLINE, alive, health_until, join, member, read, stepper};
+use crate::common::{
+    DEADLINE, alive, fail_next, health_until, join, member, read, simulated, stepper,
+};
 
 #[test]
 fn two_hundred_failing_appends_cause_one_change_of_health() {
@@ -18,8 +20,7 @@ fn two_hundred_failing_appends_cause_one_change_of_health() {
     let (log, _) = options.open(PATH).unwrap();
     log.record(join("first"));
     log.sync().wait(DEADLINE).unwrap();
-    let nth = storage.journal().count(Call::Write) as u64 + 1;
-    storage.fail(At::Nth(Call::Write, nth), Fault::error(errno::EIO).lasting());
+    fail_next(&storage, Call::Write, Fault::error(errno::EIO).lasting());
     let names = names(200);
     for name in &names {
         log.record(join(name));
@@ -44,8 +45,7 @@ fn two_hundred_failing_appends_cause_one_change_of_health() {
 
 #[test]
 fn a_broken_disk_is_retried_with_back_off() {
-    let storage = SimStorage::new();
-    let (mut stepper, _) = stepper(&storage, PATH, Options::new());
+    let (storage, mut stepper) = simulated(Options::new());
     record_durably(&mut stepper, &[join("a")]);
     storage.fail(At::Number(1), Fault::error(errno::EIO).lasting());
     stepper.record(join("b"));
@@ -72,8 +72,7 @@ fn a_broken_disk_is_retried_with_back_off() {
 
 #[test]
 fn a_broken_disk_uses_no_memory() {
-    let storage = SimStorage::new();
-    let (mut stepper, _) = stepper(&storage, PATH, Options::new().max_pending(10_000));
+    let (storage, mut stepper) = simulated(Options::new().max_pending(10_000));
     storage.fail(At::Number(1), Fault::error(errno::EIO).lasting());
     for round in 0..20_000_u32 {
         let addr = format!("10.0.0.1:{}", 1 + round);
@@ -108,8 +107,7 @@ fn a_rewrite_without_space_leaves_the_log_good() {
             }
             stepper.engine().request_rewrite();
             let created = storage.journal().count(Call::Create);
-            let nth = storage.journal().count(call) as u64 + 1;
-            storage.fail(At::Nth(call, nth), Fault::error(error));
+            fail_next(&storage, call, Fault::error(error));
             stepper.run();
             let what = format!("{error} {call}");
             let health = stepper.engine().health();
@@ -145,8 +143,7 @@ fn a_failed_rewrite_does_not_fail_waits_for_a_good_log() {
     let (log, _) = Options::new().storage(storage.clone()).open(PATH).unwrap();
     log.record(join("a"));
     log.sync().wait(DEADLINE).unwrap();
-    let nth = storage.journal().count(Call::Create) as u64 + 1;
-    storage.fail(At::Nth(Call::Create, nth), Fault::error(errno::EACCES).lasting());
+    fail_next(&storage, Call::Create, Fault::error(errno::EACCES).lasting());
     for name in names(20) {
         let compacted = log.compact();
         log.record(join(&name));

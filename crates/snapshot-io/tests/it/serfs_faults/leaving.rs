@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use snapshot_io::sim::{At, Call, Fault, SimStorage, errno};
+use snapshot_io::sim::{Call, Fault, SimStorage, errno};
 use snapshot_io::{Durability, Event, LamportTime, Options};
 use snapshot_model::{Rules, replay};
 
 use super::{PATH, names, record_joins};
-use crate::common::{ADDR, alive, join, member, stepper};
+use crate::common::{ADDR, alive, fail_next, join, member, simulated, stepper};
 
 #[test]
 fn a_leave_is_durable_after_all_earlier_events() {
@@ -54,12 +54,10 @@ fn a_leave_is_durable_after_all_earlier_events() {
 #[test]
 fn a_failed_attempt_to_leave_is_repeated_until_it_is_durable() {
     for call in [Call::Write, Call::Sync] {
-        let storage = SimStorage::new();
-        let (mut stepper, _) = stepper(&storage, PATH, Options::new());
+        let (storage, mut stepper) = simulated(Options::new());
         record_joins(&mut stepper, &names(3));
         stepper.run();
-        let nth = storage.journal().count(call) as u64 + 1;
-        storage.fail(At::Nth(call, nth), Fault::error(errno::EIO).lasting());
+        fail_next(&storage, call, Fault::error(errno::EIO).lasting());
         let position = stepper.record(Event::Leave);
         stepper.advance(Duration::from_secs(100));
         assert!(stepper.engine().progress().durable < position, "{call}");
@@ -75,8 +73,7 @@ fn a_failed_attempt_to_leave_is_repeated_until_it_is_durable() {
 #[test]
 fn after_the_leave_only_higher_clocks_are_recorded() {
     for rejoin in [false, true] {
-        let storage = SimStorage::new();
-        let (mut stepper, _) = stepper(&storage, PATH, Options::new().rejoin_after_leave(rejoin));
+        let (storage, mut stepper) = simulated(Options::new().rejoin_after_leave(rejoin));
         record_joins(&mut stepper, &names(2));
         stepper.record(Event::Clock(LamportTime(5)));
         stepper.record(Event::Leave);

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use snapshot_io::sim::{At, Call, Fault, SimStorage, Stepper, SyncFailure, errno};
+use snapshot_io::sim::{Call, Fault, SimStorage, Stepper, SyncFailure, errno};
 use snapshot_io::{Cause, Durability, Event, LamportTime, Options, Policy};
 use snapshot_model::Model;
 
 use super::{PATH, heal, names, record_durably, record_joins};
-use crate::common::{ADDR, alive, join, member, model_of, read, stepper};
+use crate::common::{ADDR, alive, fail_next, join, member, model_of, read, simulated, stepper};
 
 const LEVELS: [Durability; 3] =
     [Durability::Always, Durability::Interval(Duration::from_secs(5)), Durability::Os];
@@ -81,8 +81,7 @@ fn a_completely_sealed_file_is_appended_to() {
 #[test]
 fn a_kill_loses_nothing_in_an_idle_cluster() {
     for durability in LEVELS {
-        let storage = SimStorage::new();
-        let (mut stepper, _) = stepper(&storage, PATH, Options::new().durability(durability));
+        let (storage, mut stepper) = simulated(Options::new().durability(durability));
         let names = names(10);
         record_joins(&mut stepper, &names);
         // No further event arrives. Only time passes.
@@ -102,8 +101,7 @@ fn a_kill_loses_nothing_in_an_idle_cluster() {
 #[test]
 fn later_events_do_not_postpone_the_flush() {
     // A continuous stream of events must not postpone the flush.
-    let storage = SimStorage::new();
-    let (mut stepper, _) = stepper(&storage, PATH, Options::new());
+    let (storage, mut stepper) = simulated(Options::new());
     for name in names(50) {
         stepper.record(join(&name));
         stepper.advance(Duration::from_millis(100));
@@ -115,8 +113,7 @@ fn later_events_do_not_postpone_the_flush() {
 #[test]
 fn a_burst_of_a_million_joins_drops_nothing() {
     const BURST: usize = 1_000_000;
-    let storage = SimStorage::new();
-    let (mut stepper, _) = stepper(&storage, PATH, Options::new());
+    let (storage, mut stepper) = simulated(Options::new());
     let most = stepper.engine().policy().max_pending as u64;
     for number in 0..BURST {
         let name = format!("node-{number}");
@@ -188,8 +185,7 @@ fn a_power_failure_loses_no_more_than_promised() {
     for (durability, bound) in bounds {
         // Events arrive at any time, including just before and after a sync that others requested.
         for gap in [0, 1, 50, 99, 100, 101, 400, 499, 500, 501, 3000, 4499, 4501, 5001] {
-            let storage = SimStorage::new();
-            let (mut stepper, _) = stepper(&storage, PATH, Options::new().durability(durability));
+            let (storage, mut stepper) = simulated(Options::new().durability(durability));
             stepper.run();
             stepper.record(join("first"));
             stepper.advance(Duration::from_millis(gap));
@@ -236,11 +232,9 @@ fn a_failed_sync_is_neither_trusted_nor_repeated() {
         [SyncFailure::Retained, SyncFailure::Dropped, SyncFailure::Zeroed, SyncFailure::Reverted];
     for failure in failures {
         for durability in LEVELS {
-            let storage = SimStorage::new();
-            let (mut stepper, _) = stepper(&storage, PATH, Options::new().durability(durability));
+            let (storage, mut stepper) = simulated(Options::new().durability(durability));
             record_durably(&mut stepper, &[join("a"), Event::User(LamportTime(3))]);
-            let nth = storage.journal().count(Call::Sync) as u64 + 1;
-            storage.fail(At::Nth(Call::Sync, nth), Fault::error(errno::EIO).pages(failure));
+            fail_next(&storage, Call::Sync, Fault::error(errno::EIO).pages(failure));
             stepper.record(join("b"));
             let position = stepper.engine().request_sync();
             while stepper.engine().health().stale.is_none() {
@@ -276,11 +270,9 @@ fn a_failed_sync_is_neither_trusted_nor_repeated() {
 
 #[test]
 fn a_failed_sync_of_the_directory_counts_as_a_failed_sync() {
-    let storage = SimStorage::new();
-    let (mut stepper, _) = stepper(&storage, PATH, Options::new());
+    let (storage, mut stepper) = simulated(Options::new());
     record_durably(&mut stepper, &[join("a")]);
-    let nth = storage.journal().count(Call::SyncDir) as u64 + 1;
-    storage.fail(At::Nth(Call::SyncDir, nth), Fault::error(errno::EIO));
+    fail_next(&storage, Call::SyncDir, Fault::error(errno::EIO));
     stepper.record(join("b"));
     stepper.engine().request_rewrite();
     while stepper.engine().health().stale.is_none() {
@@ -304,11 +296,9 @@ fn a_failed_sync_of_the_directory_counts_as_a_failed_sync() {
 fn a_short_write_ends_the_log_there() {
     for bytes in [0, 1, 20, 60] {
         for fault in [Fault::short(bytes), Fault::error(errno::EIO).leaving(bytes)] {
-            let storage = SimStorage::new();
-            let (mut stepper, _) = stepper(&storage, PATH, Options::new());
+            let (storage, mut stepper) = simulated(Options::new());
             record_durably(&mut stepper, &[join("a")]);
-            let nth = storage.journal().count(Call::Write) as u64 + 1;
-            storage.fail(At::Nth(Call::Write, nth), fault);
+            fail_next(&storage, Call::Write, fault);
             stepper.record(Event::MemberLeave(member("a", ADDR)));
             stepper.advance(Duration::from_millis(500));
             stepper.record(join("b"));

@@ -6,7 +6,7 @@ use snapshot_io::sim::{SimStorage, Stepper};
 use snapshot_io::{Event, Identity, InvalidMember, Member, Options};
 
 use super::{PATH, record_durably};
-use crate::common::{ADDR, join, member, model_of, policy, read, stepper};
+use crate::common::{ADDR, join, member, model_of, policy, read, simulated, stepper};
 
 #[test]
 fn a_name_that_would_inject_lines_is_refused() {
@@ -59,8 +59,7 @@ fn accepted_names_are_recovered_unchanged() {
         b"\xef\xbb\xbf",
         longest.as_bytes(),
     ];
-    let storage = SimStorage::new();
-    let (mut first, _) = stepper(&storage, PATH, Options::new());
+    let (storage, mut first) = simulated(Options::new());
     for name in names {
         first.record(Event::MemberJoin(Member::new(name, ADDR.as_bytes()).unwrap()));
     }
