@@ -34,8 +34,7 @@ enum Reply {
 /// Starts a server for one request, which it passes on.
 fn server(reply: Reply) -> (SocketAddr, Receiver<String>) {
     test_support::watch();
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let addr = listener.local_addr().unwrap();
+    let (listener, addr) = test_support::listener();
     let (sender, receiver) = mpsc::channel();
     thread::spawn(move || {
         let (stream, _) = listener.accept().unwrap();

@@ -45,7 +45,7 @@ mod watchdog;
 
 pub use contained::contained;
 pub use files::{names_in, paths_in, paths_with, temporary, unhex, write_file};
-pub use loopback::{listen, unused_host};
+pub use loopback::{listen, listener, unused_host};
 pub use parallel::in_parallel;
 pub use process::{KillOnDrop, command, wait_for_exit, wait_with_output};
 pub use random::Rng;

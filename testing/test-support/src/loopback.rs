@@ -29,10 +29,16 @@ pub fn unused_host() -> Ipv4Addr {
     hosts.pop().unwrap()
 }
 
-/// Serves each connection to a new port on a thread of its own, until the test program ends.
-pub fn listen(serve: impl Fn(&TcpStream) + Send + Sync + 'static) -> SocketAddr {
+/// Listens at a new port, and returns its address.
+pub fn listener() -> (TcpListener, SocketAddr) {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let addr = listener.local_addr().unwrap();
+    (listener, addr)
+}
+
+/// Serves each connection to a new port on a thread of its own, until the test program ends.
+pub fn listen(serve: impl Fn(&TcpStream) + Send + Sync + 'static) -> SocketAddr {
+    let (listener, addr) = listener();
     thread::spawn(move || {
         thread::scope(|scope| {
             for stream in listener.incoming() {

@@ -111,8 +111,7 @@ fn an_agent_is_identified_by_its_own_address() {
     };
     // The member `a` has the address of the agent in the state `a`, and so on. The member `x` has another address.
     let check = |states: [u8; 2], expect: Option<&[u8]>| {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let addr = listener.local_addr().unwrap();
+        let (listener, addr) = test_support::listener();
         let [a, b] = states;
         let header = b"\x06\x83\xa5Nodes\x03\xa4Join\xc2\xacUserStateLen\0";
         let (port, other) = (addr.port(), addr.port() ^ 1);
@@ -239,8 +238,7 @@ fn a_slow_agent_meets_the_time_limit() {
     test_support::watch();
     // The second agent sends a byte each millisecond, so no single read takes long.
     for (begun, pause) in [(&b""[..], 60_000), (b"", 1), (&PLAIN[..100], 60_000)] {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let addr = listener.local_addr().unwrap();
+        let (listener, addr) = test_support::listener();
         let (done, is_done) = mpsc::channel::<()>();
         let agent = thread::spawn(move || {
             let (mut stream, _) = listener.accept().unwrap();
@@ -265,8 +263,7 @@ fn a_slow_agent_meets_the_time_limit() {
 #[test]
 fn another_protocol_is_noticed_at_its_first_byte() {
     test_support::watch();
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let addr = listener.local_addr().unwrap();
+    let (listener, addr) = test_support::listener();
     let server = thread::spawn(move || {
         let (mut stream, _) = listener.accept().unwrap();
         stream.write_all(b"220 mail.example.org ESMTP\r\n").unwrap();
@@ -281,8 +278,7 @@ fn another_protocol_is_noticed_at_its_first_byte() {
 #[test]
 fn an_endless_answer_is_an_error() {
     test_support::watch();
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let addr = listener.local_addr().unwrap();
+    let (listener, addr) = test_support::listener();
     let agent = thread::spawn(move || {
         let (mut stream, _) = listener.accept().unwrap();
         while stream.write_all(&[6; 1 << 10]).is_ok() {}
@@ -340,8 +336,7 @@ struct Agent {
 impl Agent {
     fn start(answers: &[&[u8]]) -> Self {
         test_support::watch();
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let addr = listener.local_addr().unwrap();
+        let (listener, addr) = test_support::listener();
         let answers: Vec<_> = answers.iter().map(|answer| answer.to_vec()).collect();
         let answer = move |bytes: &Vec<u8>| send(&listener, bytes);
         Self { addr, thread: thread::spawn(move || answers.iter().map(answer).collect()) }

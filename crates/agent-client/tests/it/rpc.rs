@@ -1,7 +1,7 @@
 //! Requests over the RPC to servers on loopback that answer as an agent of Serf, or in other ways.
 
 use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::thread;
 use std::time::Duration;
 
@@ -13,8 +13,7 @@ const LONG: Duration = Duration::from_secs(60);
 /// Starts a server that sends each answer after it has received something, and then waits for the end.
 fn server(answers: Vec<Vec<u8>>) -> SocketAddr {
     test_support::watch();
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let addr = listener.local_addr().unwrap();
+    let (listener, addr) = test_support::listener();
     thread::spawn(move || {
         let (mut stream, _) = listener.accept().unwrap();
         for answer in answers {

@@ -2,7 +2,6 @@
 #![cfg(target_os = "linux")]
 
 use std::fs;
-use std::net::TcpListener;
 use std::process::Command;
 
 use crate::common::{program, run_with_input, stderr};
@@ -85,8 +84,7 @@ fn record_closes_its_file_if_memory_is_short() {
 
 #[test]
 fn endless_tokens_keys_and_certificates_are_refused() {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let addr = listener.local_addr().unwrap();
+    let (_listener, addr) = test_support::listener();
     let guard = format!("guard --once --state state --consul https://{addr}");
     let (token, pem) =
         ("/dev/zero: it has more than 64 KiB", "/dev/zero: it has more than 4096 KiB");
