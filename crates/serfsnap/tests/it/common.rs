@@ -33,6 +33,11 @@ pub(crate) fn copy_program(to: &Path) {
     assert!(copied.unwrap().success());
 }
 
+/// Copies a directory with the owners, modes and times of its files.
+pub(crate) fn copy_directory(from: &Path, to: &Path) {
+    assert!(test_support::command("cp").arg("-a").arg(from).arg(to).status().unwrap().success());
+}
+
 /// Runs the tool without input and waits for it.
 pub(crate) fn run<const N: usize>(args: [&str; N]) -> Output {
     serfsnap().args(args).stdin(Stdio::null()).output().unwrap()

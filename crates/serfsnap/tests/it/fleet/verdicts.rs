@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
 
-use crate::common::check_in;
 use crate::common::operators::{FILES, check, check_text, serfsnap};
+use crate::common::{check_in, copy_directory};
 
 /// A copy of a stored fleet that a test may change.
 struct Copy(TempDir);
@@ -27,19 +27,6 @@ impl Copy {
     #[track_caller]
     fn check(&self, arguments: &str, exit_code: i32, pieces: &[&str]) -> String {
         check_in(&self.0, arguments, exit_code, pieces)
-    }
-}
-
-fn copy_directory(from: &Path, to: &Path) {
-    fs::create_dir(to).unwrap();
-    for entry in fs::read_dir(from).unwrap() {
-        let entry = entry.unwrap();
-        let to = to.join(entry.file_name());
-        if entry.path().is_dir() {
-            copy_directory(&entry.path(), &to);
-        } else {
-            fs::copy(entry.path(), to).unwrap();
-        }
     }
 }
 

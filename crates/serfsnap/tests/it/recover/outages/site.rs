@@ -17,7 +17,7 @@ use super::outage::{Feature, Outage, Round, SERVERS};
 use super::random::shuffled;
 use super::remains::Remains;
 use super::report::{Failed, Failure};
-use crate::common::append;
+use crate::common::{append, copy_directory};
 
 /// The directory in which the data directories are kept as the outage left them.
 const SAVED: &str = "outage";
@@ -288,7 +288,7 @@ impl<'a> Site<'a> {
         }
         fs::create_dir(self.path(SAVED)).unwrap();
         for name in &self.machines {
-            copy(&self.path(name), &self.path(SAVED));
+            copy_directory(&self.path(name), &self.path(SAVED));
         }
     }
 
@@ -296,7 +296,7 @@ impl<'a> Site<'a> {
     pub(super) fn restore(&self) {
         for name in &self.machines {
             fs::remove_dir_all(self.path(name)).unwrap();
-            copy(&self.path(SAVED).join(name), self.cluster.root());
+            copy_directory(&self.path(SAVED).join(name), self.cluster.root());
         }
     }
 
@@ -401,9 +401,4 @@ impl<'a> Site<'a> {
 
 fn are_equal(folder: &Path, other: &Path) -> bool {
     command("diff").arg("-rq").arg(folder).arg(other).status().unwrap().success()
-}
-
-/// Copies a directory with the owners, modes and times of its files.
-pub(super) fn copy(from: &Path, to: &Path) {
-    assert!(command("cp").arg("-a").arg(from).arg(to).status().unwrap().success());
 }

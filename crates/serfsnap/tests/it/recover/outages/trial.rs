@@ -12,8 +12,9 @@ use super::fault::Fault;
 use super::operator::{Operator, Plan};
 use super::outage::{Expect, Feature, Outage};
 use super::report::{Control, Failed, Failure, Report};
-use super::site::{Site, copy};
+use super::site::Site;
 use super::stored;
+use crate::common::copy_directory;
 
 /// Limits the waits for a recovered cluster. A leader compares its voters with gossip once a minute.
 const RECOVERY: Duration = Duration::from_secs(100);
@@ -244,6 +245,6 @@ fn keep(site: &Site<'_>) -> PathBuf {
     if kept.exists() {
         fs::remove_dir_all(&kept).unwrap();
     }
-    copy(site.cluster.root(), &kept);
+    copy_directory(site.cluster.root(), &kept);
     kept
 }
