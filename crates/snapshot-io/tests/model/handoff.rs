@@ -33,13 +33,26 @@ fn explore(name: &str, model: impl Fn() + Send + Sync + 'static) {
     println!("proof: model name={name} executions={executions} violations=0");
 }
 
-/// Opens a snapshot that writes only on request, because the model has no time.
-fn open(storage: &SimStorage) -> Snapshotter {
-    let mut policy = Policy::default();
-    policy.durability = Durability::Always;
-    policy.check_interval = Duration::ZERO;
-    let options = Options::from(policy).storage(storage.clone());
-    options.open("/snapshot").unwrap().0
+/// Explores a model on a new snapshot that writes only on request, because the model has no time.
+fn explore_snapshot(name: &str, model: impl Fn(SimStorage, Snapshotter) + Send + Sync + 'static) {
+    explore(name, move || {
+        let storage = SimStorage::new();
+        let mut policy = Policy::default();
+        policy.durability = Durability::Always;
+        policy.check_interval = Duration::ZERO;
+        let (log, _) = Options::from(policy).storage(storage.clone()).open("/snapshot").unwrap();
+        model(storage, log);
+    });
+}
+
+/// Starts a thread that has clones of the disk and the snapshot.
+fn beside(
+    storage: &SimStorage,
+    log: &Snapshotter,
+    act: impl FnOnce(SimStorage, Snapshotter) + Send + 'static,
+) -> thread::JoinHandle<()> {
+    let (storage, log) = (storage.clone(), log.clone());
+    thread::spawn(move || act(storage, log))
 }
 
 fn join(name: &str) -> Event<'_> {
@@ -57,19 +70,20 @@ fn is_there(storage: &SimStorage, name: &str) -> bool {
     after_power_cut(storage).alive.contains_key(name.as_bytes())
 }
 
+/// Returns whether a leave survives that power failure.
+fn has_left(storage: &SimStorage) -> bool {
+    let file = storage.crash_images(0, 2).next().unwrap().storage.contents("/snapshot");
+    file.unwrap().windows(7).any(|bytes| bytes == b"\nleave\n")
+}
+
 #[test]
 fn a_wait_for_a_position_ends_with_its_event_durable() {
-    explore("waiters", || {
-        let storage = SimStorage::new();
-        let log = open(&storage);
-        let other = {
-            let (log, storage) = (log.clone(), storage.clone());
-            thread::spawn(move || {
-                let position = log.record(join("a"));
-                log.durable(position).wait(Duration::MAX).unwrap();
-                assert!(is_there(&storage, "a"), "it was said to be durable");
-            })
-        };
+    explore_snapshot("waiters", |storage, log| {
+        let other = beside(&storage, &log, |storage, log| {
+            let position = log.record(join("a"));
+            log.durable(position).wait(Duration::MAX).unwrap();
+            assert!(is_there(&storage, "a"), "it was said to be durable");
+        });
         log.record(join("b"));
         log.sync().wait(Duration::MAX).unwrap();
         assert!(is_there(&storage, "b"), "it was said to be durable");
@@ -109,16 +123,11 @@ fn block_on(promise: Durable) -> Result<(), NotDurable> {
 
 #[test]
 fn a_future_is_woken() {
-    explore("futures", || {
-        let storage = SimStorage::new();
-        let log = open(&storage);
-        let other = {
-            let log = log.clone();
-            thread::spawn(move || {
-                log.record(join("a"));
-                drop(log.sync());
-            })
-        };
+    explore_snapshot("futures", |storage, log| {
+        let other = beside(&storage, &log, |_, log| {
+            log.record(join("a"));
+            drop(log.sync());
+        });
         let position = log.record(join("b"));
         block_on(log.durable(position)).unwrap();
         assert!(is_there(&storage, "b"));
@@ -130,19 +139,12 @@ fn a_future_is_woken() {
 
 #[test]
 fn a_leave_is_acknowledged_when_it_is_durable() {
-    explore("leave", || {
-        let storage = SimStorage::new();
-        let log = open(&storage);
-        let other = {
-            let (log, storage) = (log.clone(), storage.clone());
-            thread::spawn(move || {
-                log.leave().wait(Duration::MAX).unwrap();
-                let left = after_power_cut(&storage);
-                let file = storage.crash_images(0, 2).next().unwrap().storage.contents("/snapshot");
-                let has_left = file.unwrap().windows(7).any(|bytes| bytes == b"\nleave\n");
-                assert!(has_left, "acknowledged, and not there: {left:?}");
-            })
-        };
+    explore_snapshot("leave", |storage, log| {
+        let other = beside(&storage, &log, |storage, log| {
+            log.leave().wait(Duration::MAX).unwrap();
+            let left = after_power_cut(&storage);
+            assert!(has_left(&storage), "acknowledged, and not there: {left:?}");
+        });
         let before = log.record(join("a"));
         match log.durable(before).wait(Duration::MAX) {
             Ok(()) => assert!(is_there(&storage, "a"), "it was said to be durable"),
@@ -154,19 +156,14 @@ fn a_leave_is_acknowledged_when_it_is_durable() {
 
 #[test]
 fn a_close_ends_despite_concurrent_calls() {
-    explore("close", || {
-        let storage = SimStorage::new();
-        let log = open(&storage);
+    explore_snapshot("close", |storage, log| {
         let kept = log.record(join("a"));
-        let other = {
-            let log = log.clone();
-            thread::spawn(move || {
-                let position = log.record(join("b"));
-                // It must end, successfully or not.
-                let _ = log.durable(position).wait(Duration::MAX);
-                let _ = log.compact().wait(Duration::MAX);
-            })
-        };
+        let other = beside(&storage, &log, |_, log| {
+            let position = log.record(join("b"));
+            // It must end, successfully or not.
+            let _ = log.durable(position).wait(Duration::MAX);
+            let _ = log.compact().wait(Duration::MAX);
+        });
         let promise = log.durable(kept);
         log.close().wait(Duration::MAX).unwrap();
         assert_eq!(storage.open_files(), 0, "the lock is free when the close has ended");
@@ -178,15 +175,10 @@ fn a_close_ends_despite_concurrent_calls() {
 
 #[test]
 fn dropping_the_last_handle_ends_in_any_order() {
-    explore("drop", || {
-        let storage = SimStorage::new();
-        let log = open(&storage);
-        let other = {
-            let log = log.clone();
-            thread::spawn(move || {
-                log.record(join("a"));
-            })
-        };
+    explore_snapshot("drop", |storage, log| {
+        let other = beside(&storage, &log, |_, log| {
+            log.record(join("a"));
+        });
         log.record(join("b"));
         drop(log);
         other.join().unwrap();
@@ -209,10 +201,6 @@ enum Act {
 impl Act {
     /// Does it, and checks that a wait succeeds only for what is stored, and fails only for a cause that exists.
     fn run(self, log: Snapshotter, storage: &SimStorage, name: &str, other: Self) {
-        let has_left = || {
-            let file = storage.crash_images(0, 2).next().unwrap().storage.contents("/snapshot");
-            file.unwrap().windows(7).any(|bytes| bytes == b"\nleave\n")
-        };
         let wait = match self {
             Self::Record => log.durable(log.record(join(name))),
             Self::RecordAll => log.durable(log.record_all(&[join(name), Event::Clock(3.into())])),
@@ -229,10 +217,10 @@ impl Act {
             Self::Drop => return,
         };
         match (wait.wait(Duration::MAX).map_err(|error| error.dropped()), self, other) {
-            (Ok(()), Self::Leave, _) => assert!(has_left()),
+            (Ok(()), Self::Leave, _) => assert!(has_left(storage)),
             // A sync covers the accepted events, and the leave may have come first.
             (Ok(()), Self::RecordAndSync, Self::Leave) => {
-                assert!(is_there(storage, name) || has_left())
+                assert!(is_there(storage, name) || has_left(storage))
             }
             (Ok(()), ..) => assert!(is_there(storage, name), "{self:?} was said to be durable"),
             (Err(Some(Dropped::Closed)), _, Self::Close)
@@ -250,13 +238,9 @@ fn clones_record_wait_leave_close_and_drop_in_any_order() {
     let acts = [Record, RecordAll, RecordAndSync, Leave, Close, Drop];
     for (index, one) in acts.into_iter().enumerate() {
         for other in acts.into_iter().skip(index) {
-            explore(&format!("{one:?}-{other:?}"), move || {
-                let storage = SimStorage::new();
-                let log = open(&storage);
-                let thread = {
-                    let (log, storage) = (log.clone(), storage.clone());
-                    thread::spawn(move || other.run(log, &storage, "b", one))
-                };
+            explore_snapshot(&format!("{one:?}-{other:?}"), move |storage, log| {
+                let thread =
+                    beside(&storage, &log, move |storage, log| other.run(log, &storage, "b", one));
                 one.run(log, &storage, "a", other);
                 thread.join().unwrap();
                 assert_eq!(storage.open_files(), 0);
@@ -268,18 +252,13 @@ fn clones_record_wait_leave_close_and_drop_in_any_order() {
 #[test]
 fn a_failed_attempt_ends_all_waits() {
     for call in [Call::Write, Call::Sync] {
-        explore(&format!("failing-{call}"), move || {
-            let storage = SimStorage::new();
-            let log = open(&storage);
+        explore_snapshot(&format!("failing-{call}"), move |storage, log| {
             let nth = storage.journal().count(call) as u64 + 1;
             storage.fail(At::Nth(call, nth), Fault::error(errno::EIO).lasting());
-            let other = {
-                let log = log.clone();
-                thread::spawn(move || {
-                    let position = log.record(join("a"));
-                    let _ = log.durable(position).wait(Duration::MAX);
-                })
-            };
+            let other = beside(&storage, &log, |_, log| {
+                let position = log.record(join("a"));
+                let _ = log.durable(position).wait(Duration::MAX);
+            });
             log.record(join("b"));
             // A new request does not wait for the back-off.
             while log.sync().wait(Duration::MAX).is_err() {
