@@ -1,6 +1,5 @@
 //! The output of `fleet` for people: first the verdict, then what to do, then why.
 
-use std::fmt::Display;
 use std::io::{self, Write};
 
 use serfsnap_analysis::diagnosis::probe;
@@ -16,6 +15,8 @@ use serfsnap_analysis::fleet::sentences::{
 use serfsnap_files::output::escape::{count, listed, shown_name, shown_path};
 use serfsnap_files::output::stdio::{Out, Tone};
 use serfsnap_files::output::table::{Column, Table};
+
+use crate::sections::section;
 
 /// Maximum number of rows in each section; the JSON output has all.
 const MAX_LISTED: usize = 20;
@@ -299,9 +300,4 @@ fn more(out: &mut Out, total: usize, key: &str) -> io::Result<()> {
         return Ok(());
     }
     writeln!(out, "  … {} more; to list all: --format json | jq '{key}'", total - MAX_LISTED)
-}
-
-fn section(out: &mut Out, title: &str, text: &dyn Display) -> io::Result<()> {
-    let title = out.paint(Tone::Heading, title);
-    writeln!(out, "\n{title}: {text}")
 }
