@@ -8,11 +8,13 @@ pub mod hooks;
 
 use std::fs;
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
+use std::thread;
 use std::time::{Duration, Instant};
 
 use snapshot_io::sim::{At, Call, Fault, SimStorage, Stepper};
-use snapshot_io::{Event, Health, Member, Options, Recovery};
+use snapshot_io::{Event, Health, Member, Options, Recovery, Snapshotter};
 use snapshot_model::{Model, Rules};
 pub use test_support::snapshots::{START, model_of, policy};
 
@@ -75,4 +77,30 @@ pub fn health_until(changes: &Receiver<Health>, wanted: impl Fn(Health) -> bool)
             return seen;
         }
     }
+}
+
+/// Runs threads that record while another one compacts the file again and again, and returns their results.
+pub fn while_compacting<T: Send>(
+    log: &Snapshotter,
+    threads: u64,
+    record: impl Fn(&Snapshotter, u64) -> T + Sync,
+) -> Vec<T> {
+    let stop = AtomicBool::new(false);
+    thread::scope(|scope| {
+        let compactor = scope.spawn(|| {
+            while !stop.load(Ordering::SeqCst) {
+                log.compact().wait(DEADLINE).unwrap();
+            }
+        });
+        let start = |thread| {
+            // Each thread has its own handle and drops it while the others are running.
+            let (log, record) = (log.clone(), &record);
+            scope.spawn(move || record(&log, thread))
+        };
+        let recorders: Vec<_> = (0..threads).map(start).collect();
+        let results = recorders.into_iter().map(|recorder| recorder.join().unwrap()).collect();
+        stop.store(true, Ordering::SeqCst);
+        compactor.join().unwrap();
+        results
+    })
 }

@@ -3,7 +3,7 @@
 //! Whenever an event is reported as durable, a power failure is simulated at that moment, while the other threads
 //! continue.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use snapshot_io::sim::{At, Call, EXHAUSTIVE, Fault, SimStorage, errno};
 use snapshot_io::{Durability, Event, LamportTime, Options, Snapshotter};
 use snapshot_model::{Model, Rules};
 
-use crate::common::{ADDR, DEADLINE, join, member, model_of, read};
+use crate::common::{ADDR, DEADLINE, join, member, model_of, read, while_compacting};
 
 const PATH: &str = "/snapshot";
 const THREADS: u64 = 6;
@@ -39,25 +39,9 @@ fn acknowledged_events_survive() {
         let storage = SimStorage::new();
         let options = Options::new().storage(storage.clone()).durability(durability);
         let (log, _) = options.min_compact_size(4096).max_pending(20_000).open(PATH).unwrap();
-        let (stop, told) = (AtomicBool::new(false), AtomicU64::new(0));
-        thread::scope(|scope| {
-            let compactor = scope.spawn(|| {
-                while !stop.load(Ordering::SeqCst) {
-                    log.compact().wait(DEADLINE).unwrap();
-                }
-            });
-            let recorders: Vec<_> = (0..THREADS)
-                .map(|thread| {
-                    // Each thread has its own handle and drops it while the others are running.
-                    let (log, storage, told) = (log.clone(), &storage, &told);
-                    scope.spawn(move || record_and_wait(&log, storage, durability, thread, told))
-                })
-                .collect();
-            for recorder in recorders {
-                recorder.join().unwrap();
-            }
-            stop.store(true, Ordering::SeqCst);
-            compactor.join().unwrap();
+        let told = AtomicU64::new(0);
+        while_compacting(&log, THREADS, |log, thread| {
+            record_and_wait(log, &storage, durability, thread, &told);
         });
         let expected = Model {
             alive: (0..THREADS).map(|thread| node(thread, ROUNDS)).collect(),

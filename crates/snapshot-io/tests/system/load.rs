@@ -1,6 +1,5 @@
 //! Many threads, many events, and a slow disk.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
@@ -9,7 +8,7 @@ use snapshot_io::{Cause, Event, LamportTime, Options, OsStorage, Snapshotter};
 use snapshot_model::Model;
 
 use crate::common::gate::Gate;
-use crate::common::{ADDR, DEADLINE, child, join, member, model_of, read_at};
+use crate::common::{ADDR, DEADLINE, child, join, member, model_of, read_at, while_compacting};
 use crate::{LEVELS, place};
 
 #[test]
@@ -20,30 +19,9 @@ fn threads_record_while_the_file_is_rewritten() {
         let (_dir, path) = place();
         let options = Options::new().durability(durability).min_compact_size(16 * 1024);
         let (log, _) = options.open(&path).unwrap();
-        let stop = AtomicBool::new(false);
-        let expected = thread::scope(|scope| {
-            let compactor = scope.spawn(|| {
-                while !stop.load(Ordering::SeqCst) {
-                    log.compact().wait(DEADLINE).unwrap();
-                }
-            });
-            let recorders: Vec<_> = (0..THREADS)
-                .map(|thread| {
-                    scope.spawn({
-                        let log = log.clone();
-                        move || record_many(&log, thread, EVENTS)
-                    })
-                })
-                .collect();
-            let mut expected = Model::default();
-            for recorder in recorders {
-                expected.alive.extend(recorder.join().unwrap());
-            }
-            stop.store(true, Ordering::SeqCst);
-            compactor.join().unwrap();
-            expected
-        });
-        let expected = Model { event_clock: THREADS * EVENTS, ..expected };
+        let nodes = while_compacting(&log, THREADS, |log, thread| record_many(log, thread, EVENTS));
+        let alive = nodes.into_iter().flatten().collect();
+        let expected = Model { alive, event_clock: THREADS * EVENTS, ..Model::default() };
         assert_eq!(log.with_state(model_of), expected, "{durability:?}");
         assert!(log.stats().rewrites > 2);
         log.close().wait(DEADLINE).unwrap();

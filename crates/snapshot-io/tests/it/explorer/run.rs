@@ -209,6 +209,16 @@ impl Run {
         }
     }
 
+    /// Asks for a rewrite and stops before its call with this number. Moment 0 is the one without a rewrite.
+    pub(crate) fn rewrite_until(&mut self, moment: u8) {
+        if moment > 0 {
+            self.ask_rewrite();
+        }
+        for _ in 1..moment {
+            self.step();
+        }
+    }
+
     /// Starts the next call if one is due, and returns its kind. [`finish`](Self::finish) reports its result.
     pub(crate) fn begin(&mut self) -> Option<&'static str> {
         if !self.is_running() {

@@ -102,12 +102,7 @@ fn leave(run: &mut Run) {
         run.joins(0..3);
         run.burst(moment);
         run.advance(600);
-        if moment > 0 {
-            run.ask_rewrite();
-        }
-        for _ in 1..moment {
-            run.step();
-        }
+        run.rewrite_until(moment);
         run.begin();
         run.leave();
         run.finish();

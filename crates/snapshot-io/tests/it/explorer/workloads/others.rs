@@ -36,12 +36,7 @@ fn foreign(run: &mut Run) {
     run.sync();
     for moment in 0..5 {
         run.advance(70_000);
-        if moment > 0 {
-            run.ask_rewrite();
-        }
-        for _ in 1..moment {
-            run.step();
-        }
+        run.rewrite_until(moment);
         run.append_behind_its_back(SERFS.as_bytes());
         run.burst(moment);
         run.advance(6000);

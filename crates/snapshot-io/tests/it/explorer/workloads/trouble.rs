@@ -28,12 +28,7 @@ fn overflow(run: &mut Run) {
     run.lose(2);
     run.sync();
     for moment in 0..=CALLS {
-        if moment > 0 {
-            run.ask_rewrite();
-        }
-        for _ in 1..moment {
-            run.step();
-        }
+        run.rewrite_until(moment);
         run.begin();
         (0..8).for_each(|node| run.join(node, 10 + moment));
         run.finish();
