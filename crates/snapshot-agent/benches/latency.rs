@@ -9,6 +9,9 @@
 #[path = "../tests/life/agent.rs"]
 #[expect(dead_code, reason = "the tests use more of it")]
 mod agent;
+#[path = "../src/demo/agent.rs"]
+#[expect(dead_code, reason = "the events are read as plain JSON")]
+mod process;
 
 use std::ffi::OsStr;
 use std::time::{Duration, Instant};

@@ -208,7 +208,7 @@ pub(crate) fn refuse_to_write(path: &Path) -> Result<(), Failure> {
         ));
     }
     if let Some(archive) = archive::around(Path::new(path)) {
-        return Err(Failure::at(path, inside_archive(&archive)));
+        return Err(Failure::at(path, inside_archive(archive)));
     }
     let metadata = match fs::metadata(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
@@ -249,7 +249,7 @@ fn refuse_directory(path: &OsStr, metadata: &Metadata) -> Result<(), Failure> {
     }
     let usual = layout::SNAPSHOTS.iter().chain(&layout::SNAPSHOT_NAMES);
     let found = usual.map(|usual| Path::new(path).join(usual)).filter(|path| path.is_file());
-    let found: Vec<_> = found.map(|path| shown_path(path)).collect();
+    let found: Vec<_> = found.map(shown_path).collect();
     let next = if found.is_empty() {
         "name the snapshot in it".to_owned()
     } else {
@@ -271,7 +271,7 @@ pub fn not_open(path: impl AsRef<OsStr>, error: io::Error) -> Failure {
             shown_path(&orphan)
         )
     } else if let Some(archive) = archive::around(path) {
-        inside_archive(&archive)
+        inside_archive(archive)
     } else if files::is_missing(&error) {
         "there is no such file".to_owned()
     } else if error.kind() == io::ErrorKind::PermissionDenied {

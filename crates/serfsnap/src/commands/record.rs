@@ -172,7 +172,7 @@ impl Args {
                 Pipe::new(list, &signals)
             }
         };
-        let input = input.map_err(|error| session::unreadable(error))?;
+        let input = input.map_err(session::unreadable)?;
         let input = Stdin::new(input, signals);
         if self.members.is_some() {
             session.record_lists(input)

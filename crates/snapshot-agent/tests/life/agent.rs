@@ -44,7 +44,7 @@ pub(crate) fn refused(command: &mut Command) -> (Option<i32>, String) {
     let command = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().unwrap();
     // It ends without output, or reports that it is ready.
-    if let Ok(line) = lines(child.stdout.take()).recv_timeout(test_support::TIMEOUT) {
+    if let Ok(line) = lines(child.stdout.take()).recv_timeout(TIMEOUT) {
         child.kill().unwrap();
         panic!("it runs: {line}");
     }

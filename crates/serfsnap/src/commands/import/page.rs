@@ -51,7 +51,7 @@ pub(super) fn print(
     let Some(written) = written else {
         return writeln!(out, "Nothing was written; add -o OUT to write a snapshot");
     };
-    let path = args.output.as_deref().map(|path| shown_path(path)).unwrap_or_default();
+    let path = args.output.as_deref().map(shown_path).unwrap_or_default();
     match written {
         Written::Created => writeln!(out, "{path} was written"),
         Written::Replaced(backup) => {

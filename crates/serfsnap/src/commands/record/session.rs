@@ -64,7 +64,7 @@ impl Session {
         let mut lines = Stream::new(stdin, EVENT_BYTES);
         let mut objects = Objects::new();
         loop {
-            let piece = lines.line().map_err(|error| unreadable(error))?;
+            let piece = lines.line().map_err(unreadable)?;
             let is_end = piece == Piece::End;
             match piece {
                 Piece::End => objects.end(|found| self.record_event(found)),
@@ -97,7 +97,7 @@ impl Session {
     /// Records the changes of each member list until the input ends.
     pub(crate) fn record_lists(&mut self, stdin: Stdin) -> Result<(), Failure> {
         let mut lists = MemberLists::new(stdin);
-        while let Some(next) = lists.next().map_err(|error| unreadable(error))? {
+        while let Some(next) = lists.next().map_err(unreadable)? {
             match next {
                 Next::List(line, list) => {
                     self.check_memory()?;
