@@ -2,10 +2,14 @@
 
 mod spelling;
 
+use std::ffi::OsStr;
+use std::{env, slice};
+
 use clap::builder::styling::AnsiColor;
 use clap::builder::{ArgPredicate, Styles, UnknownArgumentValueParser};
 use clap::error::ErrorKind;
-use clap::{Arg, ArgAction, ArgGroup, CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::{Arg, ArgAction, ArgGroup, ArgMatches, CommandFactory, FromArgMatches, Parser};
+use serfsnap_files::failure::Outcome;
 use serfsnap_guard as guard;
 
 use crate::commands::{
@@ -21,42 +25,56 @@ use crate::commands::{
 /// directory, and a Nomad server to `server/serf/snapshot`.
 #[derive(Parser)]
 #[command(name = "serfsnap", version = env!("SERFSNAP_VERSION"), styles = STYLES, arg_required_else_help = true, after_help = EXAMPLES)]
-pub(crate) struct Cli {
-    #[command(subcommand)]
-    pub(crate) command: Command,
+pub(crate) struct Cli {}
+
+/// A command: its name, what adds its flags and help, and what runs it.
+struct Entry {
+    name: &'static str,
+    describe: fn(clap::Command) -> clap::Command,
+    run: fn(&ArgMatches) -> Result<Outcome, clap::Error>,
 }
 
-#[derive(Subcommand)]
-pub(crate) enum Command {
-    // Bring a cluster back.
-    Doctor(doctor::Args),
-    Recover(recover::Args),
-    Facts(facts::Args),
-    // Read.
-    Inspect(inspect::Args),
-    Check(check::Args),
-    Fleet(fleet::Args),
-    Report(report::Args),
-    History(history::Args),
-    Diff(diff::Args),
-    Dump(dump::Args),
-    Follow(follow::Args),
-    Export(export::Args),
-    Members(members::Args),
-    // Edit.
-    Revive(revive::Args),
-    Repair(repair::Args),
-    Prune(prune::Args),
-    Readdress(readdress::Args),
-    SetClock(set_clock::Args),
-    Compact(compact::Args),
-    // Write, and generate.
-    Record(record::Args),
-    Guard(Box<guard::Args>),
-    Import(import::Args),
-    Completions(completions::Args),
-    Man(man::Args),
+/// Makes the entry of a module that has the type `Args` and the function `run`, which may take one more argument.
+macro_rules! entry {
+    ($name:literal, $module:ident $(, $more:expr)?) => {
+        Entry {
+            name: $name,
+            describe: <$module::Args as clap::Args>::augment_args,
+            run: |flags| Ok($module::run(&$module::Args::from_arg_matches(flags)? $(, $more)?)),
+        }
+    };
 }
+
+const COMMANDS: &[Entry] = &[
+    // Bring a cluster back.
+    entry!("doctor", doctor),
+    entry!("recover", recover),
+    entry!("facts", facts),
+    // Read.
+    entry!("inspect", inspect),
+    entry!("check", check),
+    entry!("fleet", fleet),
+    entry!("report", report),
+    entry!("history", history),
+    entry!("diff", diff),
+    entry!("dump", dump),
+    entry!("follow", follow),
+    entry!("export", export),
+    entry!("members", members),
+    // Edit.
+    entry!("revive", revive),
+    entry!("repair", repair),
+    entry!("prune", prune),
+    entry!("readdress", readdress),
+    entry!("set-clock", set_clock),
+    entry!("compact", compact),
+    // Write, and generate.
+    entry!("record", record),
+    entry!("guard", guard),
+    entry!("import", import),
+    entry!("completions", completions, Cli::described()),
+    entry!("man", man, Cli::described()),
+];
 
 const STYLES: Styles = Styles::styled()
     .header(AnsiColor::Green.on_default().bold())
@@ -88,14 +106,21 @@ On Windows:
   A file that another process has open is not edited, but the message cannot name the process.";
 
 impl Cli {
-    /// Returns the command line with `--json` for every command that has `--format`.
+    /// Returns the command line with all commands.
     pub(crate) fn described() -> clap::Command {
-        Self::command().mut_subcommands(with_json)
+        Self::with(COMMANDS)
     }
 
-    /// Parses the arguments of this process.
-    pub(crate) fn read() -> Result<Self, clap::Error> {
-        let mut command = Self::described();
+    fn with(entries: &[Entry]) -> clap::Command {
+        let described = |entry: &Entry| with_json((entry.describe)(clap::Command::new(entry.name)));
+        Self::command().subcommand_required(true).subcommands(entries.iter().map(described))
+    }
+
+    /// Parses the arguments of this process, and runs their command.
+    pub(crate) fn run() -> Result<Outcome, clap::Error> {
+        // To describe all commands would take longer than most of them need for their work.
+        let named = env::args_os().nth(1).and_then(|name| find(&name));
+        let mut command = Self::with(named.map_or(COMMANDS, slice::from_ref));
         let arguments =
             spelling::corrected(serfsnap_files::system::arguments::all(&command), &command);
         let matches = command.try_get_matches_from_mut(&arguments).map_err(|error| {
@@ -103,8 +128,17 @@ impl Cli {
             let first = first.filter(|first| command.find_subcommand(first).is_none());
             first.and_then(|first| spelling::missing_command(first, &mut command)).unwrap_or(error)
         })?;
-        Self::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
+        let chosen =
+            matches.subcommand().and_then(|(name, flags)| Some((find(name.as_ref())?, flags)));
+        let Some((entry, flags)) = chosen else {
+            return Err(command.error(ErrorKind::MissingSubcommand, "a command is required"));
+        };
+        (entry.run)(flags).map_err(|error| error.format(&mut command))
     }
+}
+
+fn find(name: &OsStr) -> Option<&'static Entry> {
+    COMMANDS.iter().find(|entry| entry.name == name)
 }
 
 /// Adds `--json` as a short form of `--format`, or of `--to`. For commands without JSON it is an error with a hint.

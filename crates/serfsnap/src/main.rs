@@ -20,7 +20,7 @@ use std::process::ExitCode;
 use serfsnap_files::failure;
 use serfsnap_files::output::{escape, stdio};
 
-use crate::cli::{Cli, Command};
+use crate::cli::Cli;
 
 fn main() -> ExitCode {
     // The check for a running agent starts this program again.
@@ -28,35 +28,9 @@ fn main() -> ExitCode {
     if let Some(code) = serfsnap_files::system::answer_if_child() {
         return code;
     }
-    let command = match Cli::read() {
-        Ok(cli) => cli.command,
+    let outcome = match Cli::run() {
+        Ok(outcome) => outcome,
         Err(error) => return usage_error(&error),
-    };
-    let outcome = match command {
-        Command::Doctor(args) => commands::doctor::run(&args),
-        Command::Facts(args) => commands::facts::run(&args),
-        Command::Recover(args) => commands::recover::run(&args),
-        Command::Inspect(args) => commands::inspect::run(&args),
-        Command::Check(args) => commands::check::run(&args),
-        Command::Dump(args) => commands::dump::run(&args),
-        Command::Record(args) => commands::record::run(&args),
-        Command::Guard(args) => serfsnap_guard::run(&args),
-        Command::Compact(args) => commands::compact::run(&args),
-        Command::Repair(args) => commands::repair::run(&args),
-        Command::Prune(args) => commands::prune::run(&args),
-        Command::Readdress(args) => commands::readdress::run(&args),
-        Command::Revive(args) => commands::revive::run(&args),
-        Command::SetClock(args) => commands::set_clock::run(&args),
-        Command::Diff(args) => commands::diff::run(&args),
-        Command::History(args) => commands::history::run(&args),
-        Command::Follow(args) => commands::follow::run(&args),
-        Command::Export(args) => commands::export::run(&args),
-        Command::Members(args) => commands::members::run(&args),
-        Command::Import(args) => commands::import::run(&args),
-        Command::Completions(args) => commands::completions::run(&args, Cli::described()),
-        Command::Man(args) => commands::man::run(&args, Cli::described()),
-        Command::Fleet(args) => commands::fleet::run(&args),
-        Command::Report(args) => commands::report::run(&args),
     };
     match outcome {
         Ok(code) => ExitCode::from(code),

@@ -33,16 +33,16 @@ pub(super) fn only_write_changes_files(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// Finds code that names a command, except that command itself and the two files that list them all.
+/// Finds code that names a command, except that command itself and the file that lists them all.
 pub(super) fn commands_stand_alone(tree: &Tree) -> Vec<Finding> {
-    const LISTS: [&str; 2] = ["crates/serfsnap/src/cli.rs", "crates/serfsnap/src/main.rs"];
+    const LIST: &str = "crates/serfsnap/src/cli.rs";
     if !tree.files.iter().any(|file| file.path.starts_with(COMMANDS)) {
         return vec![Finding::gone(COMMANDS)];
     }
     let mut findings = Vec::new();
     let program =
         tree.with_extension("rs").filter(|file| file.path.starts_with("crates/serfsnap/src/"));
-    for file in program.filter(|file| !LISTS.contains(&file.path.as_str())) {
+    for file in program.filter(|file| file.path != LIST) {
         for (number, _) in file.code().filter(|(_, line)| names_other_command(&file.path, line)) {
             findings.push(file.finding(number, "it uses a command: move what is shared out of it"));
         }
