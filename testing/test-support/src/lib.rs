@@ -49,7 +49,7 @@ pub use loopback::{listen, listener, unused_host};
 pub use parallel::in_parallel;
 pub use process::{KillOnDrop, command, wait_for_exit, wait_with_output};
 pub use random::Rng;
-pub use settings::{number, rounds, seed, test_name};
+pub use settings::{is_tried, number, rounds, seed, test_name};
 pub use skip::{REQUIRE_PROGRAMS, find_program, has_programs, skip, skip_missing};
 pub use turn::Turn;
 pub use wait::{TIMEOUT, holds_within, pause, spin_until, wait_until};

@@ -15,11 +15,21 @@ pub fn number<N: std::str::FromStr>(variable: &str) -> Option<N> {
 }
 
 /// Returns how many random cases a test draws: `all` in the gate, and a tenth of them in plain `cargo test`.
-///
-/// The tasks set `SERFSNAP_ALL_ROUNDS=1`. Never use this for a list of cases, which would lose some.
 pub fn rounds<N: From<u16>>(all: u16) -> N {
-    let wants_all = number::<u8>("SERFSNAP_ALL_ROUNDS").is_some_and(|value| value > 0);
-    N::from(if wants_all { all } else { all.div_ceil(10) })
+    N::from(if wants_all() { all } else { all.div_ceil(10) })
+}
+
+/// Returns whether a test that enumerates the moments of a crash, or the errors of a call, tries the one with this
+/// number: each in the gate, and every fifth in plain `cargo test`.
+///
+/// Never use this for cases that were written by hand, each of which has its own reason.
+pub fn is_tried(number: impl TryInto<u64>) -> bool {
+    wants_all() || number.try_into().is_ok_and(|number| number % 5 == 0)
+}
+
+/// The tasks set this variable.
+fn wants_all() -> bool {
+    number::<u8>("SERFSNAP_ALL_ROUNDS").is_some_and(|value| value > 0)
 }
 
 /// Returns and prints a new seed, or the one in an environment variable, which repeats a run.

@@ -80,7 +80,9 @@ pub(crate) fn each_call(workload: &Workload) -> Tally {
     tally.calls = journal.len() as u64;
     let skip = if workload.opens { 0 } else { opened_after };
     for (index, entry) in journal.iter().enumerate().filter(|(_, entry)| entry.number > skip) {
-        for plan in plans(entry, &journal[..=index]) {
+        // The call shifts the choice, so that each way to fail has its turn.
+        let numbered = (index..).zip(plans(entry, &journal[..=index]));
+        for (_, plan) in numbered.filter(|(number, _)| all() || test_support::is_tried(*number)) {
             run(workload, Plan { told, ..plan }, &seen, &mut tally);
             tally.injected += 1;
         }
@@ -96,7 +98,9 @@ pub(crate) fn pairs(workload: &Workload) -> Tally {
     let (errors, window): (&[_], _) =
         if all() { (&PAIRS, PAIR_WINDOW) } else { (&PAIRS[..1], PAIR_WINDOW / 2) };
     for from in opened_after + 1..=tally.calls {
-        for second in from + 1..=from + window {
+        for second in
+            (from + 1..=from + window).filter(|second| all() || test_support::is_tried(*second))
+        {
             for errors in errors {
                 let faults = [from, second].map(At::Number).into_iter();
                 let faults = faults.zip(errors.map(Fault::error)).collect();

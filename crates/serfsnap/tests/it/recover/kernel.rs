@@ -114,15 +114,16 @@ fn a_recovery_continues_after_a_crash_or_an_error_at_any_change() {
     assert!(servers.files() == after, "a second run has changed files");
     // Each change becomes visible through one rename.
     let mut stops = 0;
-    loop {
+    for before_stop in (0..).filter(|number| test_support::is_tried(*number)) {
         servers.reset(OUTAGE);
-        let fault = if stops % 2 == 0 { "signal=KILL" } else { "error=ENOSPC" };
+        let fault = if before_stop % 2 == 0 { "signal=KILL" } else { "error=ENOSPC" };
         let calls = "?rename,?renameat,renameat2";
-        let inject = format!("-e 'trace={calls}' -e 'inject={calls}:{fault}:when={}'", stops + 1);
+        let inject =
+            format!("-e 'trace={calls}' -e 'inject={calls}:{fault}:when={}'", before_stop + 1);
         if servers.shell(&format!("strace -o trace {inject} {RECOVER}")).status.success() {
             break;
         }
-        stops += 1;
+        stops = before_stop + 1;
         if servers.files() != after {
             let verdict = servers.shell("./serfsnap doctor s1 s2 s3");
             assert_ne!(verdict.status.code(), Some(0), "stop {stops}: {}", stdout(&verdict));
@@ -178,7 +179,8 @@ fn interrupt_undo(servers: &Servers, layout: &str, end: &str) -> usize {
     const ONE: &str = "./serfsnap recover --yes --assume-stopped --undo s1/serfsnap-recover/0*";
     let mut stops = 0;
     for calls in ["?rename,?renameat,renameat2", "?unlink,unlinkat", "?mkdir,mkdirat"] {
-        for number in 1.. {
+        let earlier = stops;
+        for number in (1..).filter(|number| test_support::is_tried(number - 1)) {
             servers.reset(layout);
             let own = || {
                 servers.files().into_iter().filter(|(path, _)| path.starts_with(servers.path("s1")))
@@ -191,7 +193,7 @@ fn interrupt_undo(servers: &Servers, layout: &str, end: &str) -> usize {
             let is_done =
                 servers.shell(&format!("strace -o trace {inject} {ONE}")).status.success();
             if !is_done {
-                stops += 1;
+                stops = earlier + number;
                 if !own().eq(ran.iter().cloned()) {
                     let said =
                         servers.check("./serfsnap facts s1 || ./serfsnap doctor s1 s2 s3", 2);

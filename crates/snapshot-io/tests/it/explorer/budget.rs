@@ -18,6 +18,8 @@ pub(crate) struct Budget {
     /// Number of random disks if a crash has too many to try all; `None` divides the available time among the crashes.
     samples: Option<usize>,
     pub(crate) only: Option<State>,
+    /// Whether plain `cargo test` may leave out some of the crashes.
+    may_skip: bool,
 }
 
 /// One state of the exploration.
@@ -34,15 +36,23 @@ pub(crate) struct State {
 
 impl Budget {
     /// For all workloads.
-    pub(crate) const QUICK: Self = Self { samples: None, only: None };
+    pub(crate) const QUICK: Self = Self { samples: None, only: None, may_skip: false };
     /// For selected workloads, since it takes longer.
-    pub(crate) const LONGER: Self = Self { samples: Some(100), only: None };
+    pub(crate) const LONGER: Self = Self { samples: Some(100), only: None, may_skip: false };
 
     pub(crate) fn from_environment() -> Self {
         let read = |name| std::env::var(name).ok();
         let samples = read("EXPLORE_SAMPLES").map(|text| text.parse().expect("a number"));
         let only = read("EXPLORE_STATE").map(|text| text.parse().expect("four parts"));
-        Self { samples, only }
+        Self { may_skip: samples.is_none() && only.is_none(), samples, only }
+    }
+
+    /// Returns whether to try the crash after this number of calls.
+    pub(crate) fn includes(&self, call: u64) -> bool {
+        match &self.only {
+            Some(state) => state.call == call,
+            None => !self.may_skip || test_support::is_tried(call),
+        }
     }
 
     /// Returns the disks to try for one of `crashes` crashes. For a workload with long writes, these are at most the

@@ -69,9 +69,7 @@ pub(crate) fn explore(
             continue;
         }
         let mut walk = Walk { number, crashes: calls.iter().sum(), ..walk(settings) };
-        for call in
-            (0..=calls[number]).filter(|call| wanted.is_none_or(|state| state.call == *call))
-        {
+        for call in (0..=calls[number]).filter(|call| budget.includes(*call)) {
             walk.crash(call, figures)?;
         }
         figures.disks += walk.reopened.len() as u64;

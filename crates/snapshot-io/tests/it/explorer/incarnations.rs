@@ -159,7 +159,10 @@ fn no_incarnation_repeats_after_a_failed_call_and_a_crash() {
         let start = probe.disk.calls();
         assert!(probe.request(&log, 0));
         for call in 1..=probe.disk.calls() - start {
-            for fault in FAULTS {
+            // The call shifts the choice, so that each fault has its turn.
+            for (_, fault) in
+                (call..).zip(FAULTS).filter(|(number, _)| test_support::is_tried(*number))
+            {
                 explorer.crash(&node, Some((call, fault)));
                 faults += 1;
             }

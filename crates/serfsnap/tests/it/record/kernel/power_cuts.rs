@@ -67,7 +67,7 @@ fn cut_at_every_step(journal: Journal) {
         // The first run has no cut; it counts the steps.
         let whole = record(&disk, "whole", None, seed);
         assert_eq!(whole.acked, whole.workload.len());
-        for step in 0..whole.steps {
+        for step in (0..whole.steps).filter(|step| test_support::is_tried(*step)) {
             let outcome = record(&disk, &format!("{step}"), Some((step, journal)), seed);
             disk.mount.remount();
             let context = format!("seed {seed}, journal {journal:?}, cut before step {step}");
