@@ -19,7 +19,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "damaged-clock-accepted",
         about: "A clock is accepted although the checksum over it does not match.",
         test: "-p snapshot-engine --test it damage::",
-        old: "|| time <= self.policy.max_clock && !matches!(trust, Trust::Damaged(_))",
+        old: "|| (time <= self.policy.max_clock && !matches!(trust, Trust::Damaged(_)))",
         new: "|| time <= self.policy.max_clock",
     },
     Mutant {
