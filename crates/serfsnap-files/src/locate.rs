@@ -1,6 +1,6 @@
 //! Finds what an argument names: a file, a data directory, a folder above some, an archive, or a path in an archive.
 //!
-//! This file finds snapshots, and [`agents`] the inputs of `doctor` and `recover`. Both choose from the same
+//! This file finds snapshots, and [`agents()`] the inputs of `doctor` and `recover`. Both choose from the same
 //! [walk](crate::walk), so a folder and its archive give the same results. The edits take only files, and use neither.
 
 mod agents;
