@@ -23,6 +23,10 @@ const MAX_NAMES: usize = 5;
 
 /// Escapes all characters that are not printable.
 pub fn shown(bytes: &[u8]) -> String {
+    // Nearly all names and addresses are printable ASCII, and formatting each character takes long.
+    if bytes.iter().all(|byte| (b' '..=b'~').contains(byte)) {
+        return String::from_utf8_lossy(bytes).into_owned();
+    }
     let mut shown = String::with_capacity(bytes.len());
     for (index, part) in bytes.split(|&byte| byte == b'\n').enumerate() {
         if index > 0 {
@@ -150,6 +154,13 @@ mod tests {
     fn newlines_and_control_characters_are_escaped() {
         assert_eq!(shown(b"a\nb\x1b[2J\xff"), "a\\nb\\u{1b}[2J\\xff");
         assert_eq!(shown("\u{4e2d}".as_bytes()), "\u{4e2d}");
+    }
+
+    #[test]
+    fn each_byte_is_shown_as_the_library_shows_it() {
+        for byte in (0..=u8::MAX).filter(|byte| *byte != b'\n') {
+            assert_eq!(shown(&[byte]), Text::new(&[byte]).unwrap().to_string());
+        }
     }
 
     #[test]
