@@ -33,9 +33,6 @@ pub fn pad_with(
         }
     }
 
-    if f.width().is_none() && f.precision().is_none() {
-        return write(f);
-    }
     pad(f, format_args!("{}", Written(write)))
 }
 
