@@ -241,6 +241,12 @@ impl Case {
         }
     }
 
+    /// Returns whether an earlier run of this plan has finished the directory of this step.
+    pub fn was_finished(&self, step: &Step) -> bool {
+        let journal = self.given[step.agent].journal_of(&self.plan.id);
+        self.is_begun && journal.is_some_and(|journal| journal.after.is_some())
+    }
+
     /// Returns whether `recover` does a step on this machine.
     pub fn is_here(&self, step: &Step) -> bool {
         self.given[step.agent].directory.is_some() && !self.is_by_hand(step)

@@ -18,11 +18,14 @@ pub struct Section {
 
 /// Says what a recovery has done here.
 pub fn done(case: &Case) -> String {
-    let done = case.plan.steps.iter().filter(|step| case.is_here(step)).count() as u64;
-    let said = if done == 0 {
-        "Nothing to change here".to_owned()
-    } else {
-        format!("Done: {}", count(done, "step"))
+    let here = case.plan.steps.iter().filter(|step| case.is_here(step));
+    let (earlier, now): (Vec<_>, Vec<_>) = here.partition(|step| case.was_finished(step));
+    let said = match (now.len() as u64, earlier.len() as u64) {
+        (0, 0) => "Nothing to change here".to_owned(),
+        (0, earlier) => {
+            format!("Nothing to change here: an earlier run has done {}", count(earlier, "step"))
+        }
+        (now, _) => format!("Done: {}", count(now, "step")),
     };
     if case.plan.steps.is_empty() { said } else { format!("{said} (plan {})", case.plan.id) }
 }

@@ -97,12 +97,8 @@ pub(crate) fn run(args: &Args) -> Outcome {
         None if is_table => Ok(()),
         undo => json::print(&mut out, case, undo.as_deref()),
     });
-    let is_finished = |step: &Step| {
-        let journal = case.given[step.agent].journal_of(&case.plan.id);
-        journal.is_some_and(|journal| journal.after.is_some())
-    };
-    let has_work =
-        !writes && case.plan.steps.iter().any(|step| !case.is_by_hand(step) && !is_finished(step));
+    let has_work = !writes
+        && case.plan.steps.iter().any(|step| !case.is_by_hand(step) && !case.was_finished(step));
     printed(written.and_then(|()| out.flush()), if is_refused { CODE } else { u8::from(has_work) })
 }
 
