@@ -177,7 +177,7 @@ fn load_files(path: &Path, wanted: Wanted) -> Result<bool, Failure> {
     Ok(true)
 }
 
-fn unpack_file(path: &Path, wanted: Wanted) -> Result<Option<Unpacked>, String> {
+fn unpack_file(path: &Path, wanted: Wanted) -> Result<Option<Unpacked>, Failure> {
     let Ok(mut file) = File::open(path) else { return Ok(None) };
     let Some(format) = head(&mut file).ok().and_then(|head| Format::of(&head)) else {
         return Ok(None);
@@ -185,14 +185,14 @@ fn unpack_file(path: &Path, wanted: Wanted) -> Result<Option<Unpacked>, String> 
     Unpacker::new(path, wanted, ARCHIVE).file(format, file).map(Some)
 }
 
-fn unpack_pipe(path: &Path, wanted: Wanted) -> Result<Option<Unpacked>, String> {
+fn unpack_pipe(path: &Path, wanted: Wanted) -> Result<Option<Unpacked>, Failure> {
     let mut pipe: Pipe = if path == Path::new("-") {
         Box::new(io::stdin())
     } else {
         let Ok(file) = File::open(path) else { return Ok(None) };
         Box::new(file)
     };
-    let head = head(&mut pipe).map_err(|error| format!("cannot be read: {error}"))?;
+    let head = head(&mut pipe).map_err(|error| Failure::new(error).context("cannot be read"))?;
     let format = Format::of(&head);
     // A terminal would wait for a second end of its input.
     let rest = if head.len() < file_type::HEAD { Box::new(io::empty()) } else { pipe };

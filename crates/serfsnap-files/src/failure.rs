@@ -14,6 +14,9 @@ use crate::system::files::is_closed_output;
 /// The exit code of every failed command.
 pub const CODE: u8 = 2;
 
+const NO_SNAPSHOT: &str =
+    "not a snapshot: no line is a record; the file was not changed; name another one";
+
 /// An error of any type, or a sentence for people.
 pub type Cause = Box<dyn Error + Send + Sync>;
 
@@ -109,23 +112,34 @@ pub fn printed(written: io::Result<()>, code: u8) -> Outcome {
 }
 
 /// Explains why a snapshot cannot be opened for writing, and what to do next.
-pub(crate) fn of_open(path: &Path, error: &OpenError) -> Failure {
-    if matches!(error, OpenError::NotASnapshot { .. }) {
-        return no_snapshot(path.as_os_str());
-    }
-    let path = shown_path(path);
-    Failure::new(match error {
+pub(crate) fn of_open(path: &Path, error: OpenError) -> Failure {
+    let words = match error {
+        OpenError::NotASnapshot { .. } => NO_SNAPSHOT.to_owned(),
         OpenError::Locked { .. } => {
-            format!("{path}: another recorder holds its lock, {path}.lock; stop it first")
+            format!("another recorder holds its lock, {}.lock; stop it first", shown_path(path))
         }
-        error => format!("{path}: {error}"),
-    })
+        _ => return Failure::at(path, error),
+    };
+    Failure::at(path, error).in_other_words(words)
 }
 
 /// Refuses to overwrite a file without records, which may be a document of the user.
 pub fn no_snapshot(path: &OsStr) -> Failure {
-    let path = shown_path(path);
-    Failure::new(format!(
-        "{path}: not a snapshot: no line is a record; the file was not changed; name another one"
-    ))
+    Failure::at(path, NO_SNAPSHOT)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn clearer_words_keep_the_cause() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("local.snapshot");
+        let _first = snapshot_io::Exclusive::lock(&path).unwrap();
+        let failure = of_open(&path, snapshot_io::Exclusive::lock(&path).unwrap_err());
+        assert!(failure.to_string().ends_with("local.snapshot.lock; stop it first"), "{failure}");
+        let cause = failure.source().unwrap().downcast_ref();
+        assert!(matches!(cause, Some(OpenError::Locked { .. })), "{failure:?}");
+    }
 }

@@ -7,6 +7,7 @@ mod agents;
 
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use crate::archive::{self, Member};
 use crate::failure::Failure;
@@ -28,7 +29,7 @@ pub struct Located<'a> {
     node: Option<&'a [u8]>,
     path: PathBuf,
     /// Why the path, which may be that of a directory or an archive, cannot be read.
-    error: Option<Failure>,
+    error: Option<Arc<Failure>>,
 }
 
 impl Located<'_> {
@@ -38,7 +39,7 @@ impl Located<'_> {
 
     /// Fails if this is a directory or an archive that cannot be read.
     pub fn readable(&self) -> Result<(), Failure> {
-        self.error.as_ref().map_or(Ok(()), |why| Err(Failure::new(why.to_string())))
+        self.error.as_ref().map_or(Ok(()), |why| Err(Failure::new(Arc::clone(why))))
     }
 }
 
@@ -48,10 +49,13 @@ pub fn all(argument: &OsStr) -> Vec<Located<'_>> {
     let found = if node.is_some() { Found::of_one_agent(path) } else { Found::in_folder(path) };
     let found = match found {
         Ok(Some(found)) => found,
-        other => return vec![Located { node, path: path.to_owned(), error: other.err() }],
+        other => {
+            return vec![Located { node, path: path.to_owned(), error: other.err().map(Arc::new) }];
+        }
     };
     let snapshots = found.snapshots.into_iter().map(|path| (path, None));
-    let all = snapshots.chain(found.unreadable.into_iter().map(|(path, why)| (path, Some(why))));
+    let all = snapshots
+        .chain(found.unreadable.into_iter().map(|(path, why)| (path, Some(Arc::new(why)))));
     all.map(|(path, error)| Located { node, path, error }).collect()
 }
 

@@ -119,7 +119,7 @@ impl Agent {
     }
 
     /// Returns a client for gossip ports, with the keys that the agent has now.
-    pub(crate) fn gossip(&self) -> Result<gossip::Client, String> {
+    pub(crate) fn gossip(&self) -> Result<gossip::Client, Failure> {
         self.keys.client(&self.seen().info.unwrap_or_default())
     }
 

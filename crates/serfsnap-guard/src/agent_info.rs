@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use agent_client::http::{Gossip, RaftServer};
 use agent_client::members::Member;
 use agent_client::{consul, nomad};
+use serfsnap_files::failure::Cause;
 use serfsnap_files::layout;
 use serfsnap_files::system::files::canonicalize;
 
@@ -35,13 +36,15 @@ pub(crate) struct AgentInfo {
 }
 
 impl AgentInfo {
-    pub(crate) fn of_consul(agent: consul::Agent, pool: consul::Pool) -> Result<Self, String> {
+    pub(crate) fn of_consul(agent: consul::Agent, pool: consul::Pool) -> Result<Self, Cause> {
         let (name, [snapshot, keyring], gossip) = match pool {
             consul::Pool::Lan => {
                 (agent.name, [layout::LAN_SNAPSHOT, layout::LAN_KEYRING], agent.lan)
             }
             consul::Pool::Wan if !agent.is_server => {
-                return Err(format!("{} is no server, so it is not in the WAN pool", agent.name));
+                return Err(
+                    format!("{} is no server, so it is not in the WAN pool", agent.name).into()
+                );
             }
             consul::Pool::Wan => (
                 format!("{}.{}", agent.name, agent.datacenter),
@@ -67,7 +70,7 @@ impl AgentInfo {
         })
     }
 
-    pub(crate) fn of_nomad(agent: nomad::Agent) -> Result<Self, String> {
+    pub(crate) fn of_nomad(agent: nomad::Agent) -> Result<Self, Cause> {
         let name = agent.name.ok_or("this Nomad agent is no server, and only servers gossip")?;
         Ok(Self {
             name: name.into_bytes(),

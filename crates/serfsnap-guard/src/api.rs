@@ -8,6 +8,7 @@ use agent_client::http::{self, Cause};
 use agent_client::members::{Member, Status, Tags};
 use agent_client::{consul, gossip, nomad, raft};
 use cluster_guard::{Pool, State};
+use serfsnap_files::failure;
 
 use super::agent_info::AgentInfo;
 use super::serf::Serf;
@@ -25,10 +26,10 @@ pub(crate) enum Api {
 pub(crate) enum Fault {
     /// A request to Consul or Nomad has failed.
     Http(http::Error),
-    /// Nomad has no leader and refuses every token. The sentence says why its gossip port was no help.
-    Leaderless(String),
+    /// Nomad has no leader and refuses every token. The cause says why its gossip port was no help.
+    Leaderless(failure::Cause),
     /// A request to Serf has failed, or the agent is not in the pool of the guard.
-    Other(String),
+    Other(failure::Cause),
 }
 
 impl Api {
@@ -84,7 +85,7 @@ impl Api {
         match self {
             Self::Consul(client, _) => Ok(client.current().raft_status()?),
             Self::Nomad(client) => Ok(client.current().raft_status()?),
-            Self::Serf(_) => Err(Fault::Other("Serf has no Raft".to_owned())),
+            Self::Serf(_) => Err(Fault::Other("Serf has no Raft".into())),
         }
     }
 
@@ -142,7 +143,7 @@ impl fmt::Display for Fault {
             Self::Leaderless(why) => {
                 write!(f, "Nomad has no leader, so it refuses every token; {why}")
             }
-            Self::Other(text) => f.write_str(text),
+            Self::Other(cause) => cause.fmt(f),
         }
     }
 }
@@ -152,7 +153,7 @@ impl Error for Fault {
         match self {
             // The message of the error is already that of the fault.
             Self::Http(error) => error.source(),
-            Self::Leaderless(_) | Self::Other(_) => None,
+            Self::Leaderless(cause) | Self::Other(cause) => cause.source(),
         }
     }
 }
@@ -163,9 +164,9 @@ impl From<http::Error> for Fault {
     }
 }
 
-impl From<String> for Fault {
-    fn from(text: String) -> Self {
-        Self::Other(text)
+impl From<failure::Cause> for Fault {
+    fn from(cause: failure::Cause) -> Self {
+        Self::Other(cause)
     }
 }
 

@@ -179,7 +179,7 @@ fn gossip(agent: &Agent, info: &AgentInfo, seen: &Seen) -> Finding {
     }
     let client = match agent.keys.client(info) {
         Ok(client) => client,
-        Err(why) => return Finding::Failed(why),
+        Err(why) => return Finding::Failed(why.to_string()),
     };
     // Serf does not say to which address it is bound.
     let listed = seen.own.as_ref().filter(|_| agent.api.pool() == Pool::Serf);

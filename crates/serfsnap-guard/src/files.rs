@@ -8,6 +8,7 @@ use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 
 use cluster_guard::Files;
+use serfsnap_files::failure::Failure;
 use serfsnap_files::layout;
 use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::time::{modified, unix_millis};
@@ -30,12 +31,12 @@ pub(crate) struct Found {
 }
 
 /// Reads the files of an agent that has this snapshot.
-pub(crate) fn read(snapshot: &Path, info: &AgentInfo) -> Result<Found, String> {
+pub(crate) fn read(snapshot: &Path, info: &AgentInfo) -> Result<Found, Failure> {
     let failed = |path: &Path, error: io::Error| {
-        format!(
-            "{} cannot be read, so a leave of the agent may be missed, and some joins are refused: {error}",
+        Failure::new(error).context(format!(
+            "{} cannot be read, so a leave of the agent may be missed, and some joins are refused",
             shown_path(path)
-        )
+        ))
     };
     let lines = open_snapshot(snapshot).and_then(|file| scan(BufReader::new(file), &info.name));
     // A running agent always has a snapshot, so a missing one is on a volume that the guard lacks.

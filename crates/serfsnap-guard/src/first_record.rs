@@ -33,7 +33,7 @@ pub(crate) fn read(
 ) -> Result<Option<(Record, bool)>, Failure> {
     let path = given.or(info.snapshot.as_deref());
     let snapshot = match path.map(|path| snapshot(path, info)).transpose() {
-        Err(why) if given.is_some() => return Err(Failure::new(why)),
+        Err(why) if given.is_some() => return Err(why),
         read => read.unwrap_or_else(|why| without_snapshot(&why)),
     };
     let source = path.filter(|_| snapshot.is_some()).map(shown_path);
@@ -134,16 +134,16 @@ fn completed(
 }
 
 /// Reads a snapshot, and when it was written last.
-fn snapshot(path: &Path, info: &AgentInfo) -> Result<(History, UnixMillis), String> {
+fn snapshot(path: &Path, info: &AgentInfo) -> Result<(History, UnixMillis), Failure> {
     let read = || {
         let file = File::open(path)?;
         let seen = modified(&file.metadata()?).unwrap_or_else(now);
         io::Result::Ok((History::read(Bounded::new(file, PIPED_SNAPSHOT), &info.name)?, seen))
     };
-    read().map_err(|error| not_open(path, error).to_string())
+    read().map_err(|error| not_open(path, error))
 }
 
-fn without_snapshot<T>(why: &str) -> Option<T> {
+fn without_snapshot<T>(why: &Failure) -> Option<T> {
     print_error(&format_args!(
         "{why}; nodes that only this snapshot names stay unknown; run the guard as the user of the agent, or use --seed-from"
     ));

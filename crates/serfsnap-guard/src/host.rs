@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex};
 use agent_client::gossip;
 use cluster_guard::raft::Report;
 use cluster_guard::{AgentConfig, Agents, Files, Handle, Members, OwnList, State};
+use serfsnap_files::failure::Failure;
 use serfsnap_files::output::stdio::print_error;
 
 use super::agent::{Agent, Listing};
@@ -78,17 +79,22 @@ impl Host {
         addr: SocketAddr,
         request: impl FnOnce(gossip::Client) -> Result<T, gossip::Error>,
     ) -> Option<T> {
-        let request = |client| request(client).map_err(|error| format!("no list from {error}"));
+        let request = |client| {
+            request(client).map_err(|error| {
+                let words = format!("no list from {error}");
+                Failure::new(error).in_other_words(words)
+            })
+        };
         self.unless_failed(addr.to_string(), self.agent.gossip().and_then(request))
     }
 
     /// Prints an error, unless it was the last result for this subject.
-    fn unless_failed<T>(&self, subject: String, result: Result<T, String>) -> Option<T> {
+    fn unless_failed<T>(&self, subject: String, result: Result<T, Failure>) -> Option<T> {
         let mut complaints = lock(&self.complaints);
         let last = complaints.remove(&subject);
         let why = match result {
             Ok(value) => return Some(value),
-            Err(why) => why,
+            Err(failure) => failure.to_string(),
         };
         if last.as_ref() != Some(&why) {
             print_error(&why);

@@ -53,7 +53,7 @@ impl Keys {
     }
 
     /// Returns a client that encrypts as the agent does.
-    pub(crate) fn client(&self, info: &AgentInfo) -> Result<Client, String> {
+    pub(crate) fn client(&self, info: &AgentInfo) -> Result<Client, Failure> {
         let gossip = &info.gossip;
         let client = self.labelled.clone().keyring(self.read(info)?.unwrap_or_default());
         // An agent that sends without encryption also answers so.
@@ -62,7 +62,7 @@ impl Keys {
     }
 
     /// Returns the keys, or `None` if gossip is not encrypted.
-    fn read(&self, info: &AgentInfo) -> Result<Option<Keyring>, String> {
+    fn read(&self, info: &AgentInfo) -> Result<Option<Keyring>, Failure> {
         if self.given.is_none() && info.is_encrypted == Some(false) {
             return Ok(None);
         }
@@ -74,9 +74,12 @@ impl Keys {
             (None, Some(key), _) => Keyring::new([key]),
             _ if info.is_encrypted.is_none() => return Ok(None),
             (None, None, Some(path)) => Keyring::read_file(path),
-            (None, None, None) => return Err(missing("")),
+            (None, None, None) => return Err(Failure::new(missing(""))),
         };
-        read.map(Some).map_err(|error| missing(&format!("{error}; ")))
+        read.map(Some).map_err(|error| {
+            let words = missing(&format!("{error}; "));
+            Failure::new(error).in_other_words(words)
+        })
     }
 }
 

@@ -11,8 +11,8 @@ use std::path::{Path, PathBuf};
 use agent_client::gossip::{self, State};
 use agent_client::members::{Member, Status};
 use cluster_recovery::read::Settings;
+use serfsnap_files::failure::{Cause, Failure};
 use serfsnap_files::layout;
-use serfsnap_files::output::escape::shown_path;
 
 use super::agent_info::AgentInfo;
 use super::api::tags;
@@ -29,7 +29,7 @@ pub(crate) fn info(
     config: Option<&Settings>,
     recorded: Option<SocketAddr>,
     keys: &Keys,
-) -> Result<AgentInfo, String> {
+) -> Result<AgentInfo, Cause> {
     let known = last.cloned().or_else(|| config.map(configured)).ok_or(
         "give its configuration with --config, so that the guard can ask its gossip port instead",
     )?;
@@ -63,7 +63,7 @@ pub(crate) fn info(
         }
         why = format!("{addr} is the gossip port of another agent");
     }
-    Err(format!("its gossip port cannot be asked instead: {why}"))
+    Err(format!("its gossip port cannot be asked instead: {why}").into())
 }
 
 /// Returns what the configuration says about the server.
@@ -84,12 +84,12 @@ fn bound(config: &Settings) -> Option<SocketAddr> {
     Some(SocketAddr::new(if ip.is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { ip }, port))
 }
 
-fn node_id(data_dir: Option<&Path>) -> Result<String, String> {
+fn node_id(data_dir: Option<&Path>) -> Result<String, Cause> {
     let path = data_dir.ok_or("its configuration has no `data_dir`")?.join(layout::NODE_ID);
     let mut id = String::new();
     match File::open(&path).and_then(|file| file.take(MAX_ID_BYTES).read_to_string(&mut id)) {
         Ok(_) => Ok(id.trim().to_ascii_lowercase()),
-        Err(error) => Err(format!("{} cannot be read: {error}", shown_path(path))),
+        Err(error) => Err(Failure::at(path, error).context("cannot be read").into()),
     }
 }
 

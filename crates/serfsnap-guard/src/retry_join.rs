@@ -3,6 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use serfsnap_files::address;
+use serfsnap_files::failure::Failure;
 use serfsnap_files::gossip::resolve;
 use serfsnap_files::layout::LAN_PORT;
 
@@ -14,10 +15,10 @@ pub(crate) fn parse(entry: &str) -> Result<String, String> {
 }
 
 /// Returns the addresses that an entry has now.
-pub(crate) fn addresses(entry: &str) -> Result<Vec<SocketAddr>, String> {
-    let (host, port) = split(entry)?;
+pub(crate) fn addresses(entry: &str) -> Result<Vec<SocketAddr>, Failure> {
+    let (host, port) = split(entry).map_err(Failure::new)?;
     resolve(host, port, ANSWER_TIMEOUT)
-        .map_err(|error| format!("{host} cannot be resolved: {error}"))
+        .map_err(|error| Failure::new(error).context(format!("{host} cannot be resolved")))
 }
 
 /// Splits an entry into its host and port. An error does not repeat the entry, which may have the secret of a cloud.

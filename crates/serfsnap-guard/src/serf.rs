@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use agent_client::members::{Member, Status};
 use agent_client::rpc::{Change, Client, Error};
 use cluster_guard::Handle;
+use serfsnap_files::failure::{Cause, Failure};
 
 use super::agent_info::AgentInfo;
 use super::sync::lock;
@@ -31,26 +32,27 @@ pub(crate) struct Serf {
 }
 
 /// `None` until the agent has reported them, or why it could not.
-type Reported = Option<Result<Vec<Member>, String>>;
+type Reported = Option<Result<Vec<Member>, Arc<Failure>>>;
 
 impl Serf {
     pub(crate) fn new(addr: String, key: Option<String>) -> Self {
         Self { addr, key, members: Arc::default(), pruned: Arc::default() }
     }
 
-    pub(crate) fn info(&self) -> Result<AgentInfo, String> {
+    pub(crate) fn info(&self) -> Result<AgentInfo, Cause> {
         let stats = self.connect().and_then(|mut client| client.stats());
-        let stats = stats.map_err(|error| explain(&self.addr, &error))?;
+        let stats = stats.map_err(|error| explain(&self.addr, error))?;
         let is_encrypted = Some(stats.is_encrypted);
         Ok(AgentInfo { name: stats.node, is_encrypted, ..AgentInfo::default() })
     }
 
-    pub(crate) fn members(&self) -> Result<Vec<Member>, String> {
+    pub(crate) fn members(&self) -> Result<Vec<Member>, Cause> {
         let reported = lock(&self.members).clone();
-        reported.unwrap_or_else(|| {
-            let members = self.connect().and_then(|mut client| client.members());
-            members.map_err(|error| explain(&self.addr, &error))
-        })
+        if let Some(members) = reported {
+            return Ok(members?);
+        }
+        let members = self.connect().and_then(|mut client| client.members());
+        Ok(members.map_err(|error| explain(&self.addr, error))?)
     }
 
     /// Returns the nodes that an operator has pruned since the last call. Later lists no longer have them.
@@ -58,9 +60,9 @@ impl Serf {
         std::mem::take(&mut lock(&self.pruned))
     }
 
-    pub(crate) fn join(&self, addr: &str) -> Result<(), String> {
+    pub(crate) fn join(&self, addr: &str) -> Result<(), Cause> {
         let joined = self.connect().and_then(|mut client| client.join(&[addr]));
-        joined.map(drop).map_err(|error| explain(&self.addr, &error))
+        joined.map(drop).map_err(|error| explain(&self.addr, error).into())
     }
 
     fn connect(&self) -> Result<Client, Error> {
@@ -78,7 +80,7 @@ impl Serf {
                 let begun = Instant::now();
                 let connected = Client::connect(&addr, key.clone(), TIMEOUT);
                 if let Err(error) = connected.and_then(|client| follower.follow(client)) {
-                    follower.set(Err(explain(&addr, &error)));
+                    follower.set(Err(Arc::new(explain(&addr, error))));
                 }
                 if begun.elapsed() > RETRY.1 {
                     wait = RETRY.0;
@@ -132,17 +134,19 @@ impl Follower {
         Ok(has_changed)
     }
 
-    fn set(&mut self, members: Result<Vec<Member>, String>) {
+    fn set(&mut self, members: Result<Vec<Member>, Arc<Failure>>) {
         *lock(&self.members) = Some(members);
         lock(&self.pruned).append(&mut self.reaped);
         self.guard.members_changed();
     }
 }
 
-fn explain(addr: &str, error: &Error) -> String {
-    let key = match error {
-        Error::Refused { .. } => "; if the agent has an RPC key, set SERF_RPC_AUTH",
-        _ => "",
-    };
-    format!("agent at {addr}: {error}{key}")
+fn explain(addr: &str, error: Error) -> Failure {
+    let is_refused = matches!(error, Error::Refused { .. });
+    let failure = Failure::new(error).context(format!("agent at {addr}"));
+    if is_refused {
+        failure.advice("if the agent has an RPC key, set SERF_RPC_AUTH")
+    } else {
+        failure
+    }
 }

@@ -369,7 +369,7 @@ fn read_documents(path: &Path) -> Result<Vec<FactsDocument>, Failure> {
     }
     facts::read(path, |value| match value.get("serfsnap_facts").and_then(Value::as_u64) {
         Some(VERSION) => serde_json::from_value(value).map(FactsDocument::packed).map_err(|why| {
-            Failure::at(path, format!("damaged facts: {why}; run `serfsnap facts` again"))
+            Failure::at(path, why).context("damaged facts").advice("run `serfsnap facts` again")
         }),
         Some(_) => Err(Failure::at(
             path,

@@ -104,7 +104,7 @@ fn usual(path: &Path) -> Option<(PathBuf, Settings)> {
 }
 
 fn read(paths: &[PathBuf]) -> Result<Settings, Failure> {
-    Settings::read(paths).map_err(|error| Failure::new(error.to_string()))
+    Settings::read(paths).map_err(Failure::new)
 }
 
 fn own_directory(path: &Path) -> Result<PathBuf, Failure> {

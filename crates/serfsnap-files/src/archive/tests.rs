@@ -61,7 +61,10 @@ fn unpack(bytes: &[u8], limit: ArchiveLimit) -> Result<Vec<String>, String> {
     };
     let list = |all: Unpacked| all.members.into_iter().map(describe).collect::<Vec<_>>();
     let unpacker = || Unpacker::new(Path::new("x"), Wanted::Snapshots, limit);
-    let from_file = unpacker().file(format, Cursor::new(bytes)).map(list);
+    let from_file = unpacker()
+        .file(format, Cursor::new(bytes))
+        .map(list)
+        .map_err(|failure| failure.to_string());
     assert_eq!(unpacker().pipe(format, bytes).map(list).ok(), from_file.clone().ok());
     from_file
 }

@@ -13,6 +13,7 @@ use super::gzip::{Gzip, skip_zeros};
 use super::meter::{Meter, exceeds};
 use super::sparse::Sparse;
 use super::{Member, Members, Stored, Wanted, head, is_packed};
+use crate::failure::Failure;
 use crate::layout;
 use crate::limits::{ArchiveLimit, Bounded, MIB, MemoryWatch, PACKED_SNAPSHOT};
 use crate::lists::facts;
@@ -80,23 +81,23 @@ impl<'a> Unpacker<'a> {
         }
     }
 
-    /// Reads a file from its beginning. The error is a sentence without the path.
+    /// Reads a file from its beginning. The failure has no path.
     pub(super) fn file(
         mut self,
         format: Format,
         mut file: impl Read + Seek,
-    ) -> Result<Unpacked, String> {
+    ) -> Result<Unpacked, Failure> {
         let read = file.rewind().and_then(|()| match format {
             Format::Zip => self.zip(file),
             Format::Gzip | Format::Tar => self.stream(format, file),
         });
-        read.map(|()| self.finish()).map_err(|error| explain(format, &error))
+        read.map(|()| self.finish()).map_err(|error| explain(format, error))
     }
 
-    /// Reads a pipe. The error is a sentence without the path.
-    pub(super) fn pipe(mut self, format: Format, pipe: impl Read) -> Result<Unpacked, String> {
+    /// Reads a pipe. The failure has no path.
+    pub(super) fn pipe(mut self, format: Format, pipe: impl Read) -> Result<Unpacked, Failure> {
         let read = self.stream(format, pipe);
-        read.map(|()| self.finish()).map_err(|error| explain(format, &error))
+        read.map(|()| self.finish()).map_err(|error| explain(format, error))
     }
 
     fn finish(self) -> Unpacked {
@@ -340,7 +341,7 @@ fn from_zip(error: ZipError) -> io::Error {
 }
 
 /// Explains why an archive cannot be read, and what to do next.
-fn explain(format: Format, error: &io::Error) -> String {
+fn explain(format: Format, error: io::Error) -> Failure {
     let what = match format {
         Format::Gzip => "gzip file",
         Format::Tar => "tar archive",
@@ -349,7 +350,7 @@ fn explain(format: Format, error: &io::Error) -> String {
     let next = "no file in it was used; copy or create it again";
     // The messages of the libraries may quote the archive.
     let why = shown_name(error.to_string().as_bytes());
-    match error.kind() {
+    let words = match error.kind() {
         _ if error.raw_os_error().is_some() => format!("cannot be read: {why}"),
         ErrorKind::UnexpectedEof => format!("this {what} is cut off, so {next}"),
         ErrorKind::FileTooLarge | ErrorKind::OutOfMemory => {
@@ -360,5 +361,6 @@ fn explain(format: Format, error: &io::Error) -> String {
         ),
         ErrorKind::Unsupported => format!("this is {why}"),
         _ => format!("this {what} is corrupt ({why}), so {next}"),
-    }
+    };
+    Failure::new(error).in_other_words(words)
 }

@@ -52,7 +52,7 @@ impl AgentFile {
             holders::refuse_if_open(path)?;
         }
         let lock = Exclusive::lock_like(path, model);
-        let lock = lock.map_err(|error| failure::of_open(path, &error))?;
+        let lock = lock.map_err(|error| failure::of_open(path, error))?;
         if !lock.is_locked() {
             warn_unlocked(path);
         }
@@ -71,7 +71,7 @@ impl AgentFile {
         if !assume_stopped {
             holders::refuse_if_open(path)?;
         }
-        let (log, recovery) = options.open(path).map_err(|error| failure::of_open(path, &error))?;
+        let (log, recovery) = options.open(path).map_err(|error| failure::of_open(path, error))?;
         if log.health().warnings().any(|warning| warning == Warning::Unlocked) {
             warn_unlocked(path);
         }

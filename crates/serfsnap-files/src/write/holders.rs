@@ -7,7 +7,7 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::failure::Failure;
+use crate::failure::{Cause, Failure};
 use crate::output::escape::shown_path;
 use crate::output::stdio::print_error;
 use crate::system::holders::find;
@@ -31,8 +31,9 @@ pub fn refuse_if_open(path: &Path) -> Result<(), Failure> {
                 .advice(advice))
         }
         Err(why) => {
-            let why = format!("{why}, or add --assume-stopped if the agent is stopped");
-            Err(Failure::at(path, why).context("cannot check whether an agent has it open"))
+            let words = format!("{why}, or add --assume-stopped if the agent is stopped");
+            let failure = Failure::at(path, why).in_other_words(words);
+            Err(failure.context("cannot check whether an agent has it open"))
         }
     }
 }
@@ -61,14 +62,14 @@ pub(super) fn refuse_log(path: &Path, is_ours: bool) -> Result<(), Failure> {
 }
 
 /// Describes the processes that may be appending to the file, or says why they cannot be found.
-pub(super) fn appending(path: &Path) -> Result<Option<String>, String> {
+pub(super) fn appending(path: &Path) -> Result<Option<String>, Cause> {
     lasting(path, true).map(|holders| (!holders.is_empty()).then(|| holders.join(" and ")))
 }
 
 /// Returns the processes that still have the file open after the grace period.
 ///
 /// With `only_logs`, these are only the ones that may append to it.
-fn lasting(path: &Path, only_logs: bool) -> Result<Vec<String>, String> {
+fn lasting(path: &Path, only_logs: bool) -> Result<Vec<String>, Cause> {
     let start = Instant::now();
     // Opening a pipe would disturb its writer.
     while path.is_file() {
@@ -85,5 +86,5 @@ fn lasting(path: &Path, only_logs: bool) -> Result<Vec<String>, String> {
         }
         thread::sleep(POLL_INTERVAL);
     }
-    path.try_exists().map(|_| Vec::new()).map_err(|error| error.to_string())
+    path.try_exists().map(|_| Vec::new()).map_err(Cause::from)
 }

@@ -5,6 +5,7 @@ use std::env;
 use std::fs::{self, File};
 
 use cluster_guard::{Pool, Record};
+use serfsnap_files::failure::Failure;
 use serfsnap_files::snapshot::input::not_open;
 
 use crate::Args;
@@ -58,15 +59,15 @@ fn stale_service() -> Option<String> {
 }
 
 /// Returns the names of the variables in which a process differs from this one. The values may be secrets.
-fn differences(process: &str) -> Result<BTreeSet<String>, String> {
-    let variables = |process| -> Result<BTreeSet<_>, String> {
+fn differences(process: &str) -> Result<BTreeSet<String>, Failure> {
+    let variables = |process| -> Result<BTreeSet<_>, Failure> {
         let is_read = |entry: &String| VARIABLES.iter().any(|start| entry.starts_with(start));
         Ok(entries(process, "environ")?.into_iter().filter(is_read).collect())
     };
     let (theirs, ours) = (variables(process)?, variables("self")?);
     let names = theirs.symmetric_difference(&ours).filter_map(|entry| entry.split('=').next());
     let mut names: BTreeSet<_> = names.map(str::to_owned).collect();
-    let arguments = |process| -> Result<Vec<_>, String> {
+    let arguments = |process| -> Result<Vec<_>, Failure> {
         let words = entries(process, "cmdline")?.into_iter().skip(1);
         Ok(words.filter(|word| word != "--check").collect())
     };
@@ -79,8 +80,8 @@ fn differences(process: &str) -> Result<BTreeSet<String>, String> {
 }
 
 /// Reads a list of a process. The kernel limits its length.
-fn entries(process: &str, file: &str) -> Result<Vec<String>, String> {
+fn entries(process: &str, file: &str) -> Result<Vec<String>, Failure> {
     let path = format!("/proc/{process}/{file}");
-    let bytes = fs::read(&path).map_err(|error| format!("{path}: {error}"))?;
+    let bytes = fs::read(&path).map_err(|error| Failure::at(&path, error))?;
     Ok(String::from_utf8_lossy(&bytes).split_terminator('\0').map(str::to_owned).collect())
 }

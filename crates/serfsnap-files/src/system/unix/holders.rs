@@ -16,6 +16,7 @@ use rustix::fs::OFlags;
 #[cfg(target_os = "linux")]
 pub use self::lease::answer_if_child;
 use super::files::Identity;
+use crate::failure::{Cause, Failure};
 use crate::output::escape::shown;
 
 const PROC: &str = "/proc";
@@ -25,9 +26,9 @@ const HOST_NAMESPACE: &str = "pid:[4026531836]";
 /// Describes the other processes that have the file open, or says why they cannot be found.
 ///
 /// With `only_logs`, processes are left out that are known not to append to it, as agents do.
-pub(crate) fn find(path: &Path, only_logs: bool) -> Result<Vec<String>, String> {
-    let file = File::open(path).map_err(|error| error.to_string())?;
-    let metadata = file.metadata().map_err(|error| error.to_string())?;
+pub(crate) fn find(path: &Path, only_logs: bool) -> Result<Vec<String>, Cause> {
+    let file = File::open(path)?;
+    let metadata = file.metadata()?;
     let mut holders = Vec::new();
     let searched = search(Path::new(PROC), &metadata, &mut holders);
     let sees_writer =
@@ -37,19 +38,25 @@ pub(crate) fn find(path: &Path, only_logs: bool) -> Result<Vec<String>, String> 
         return Ok(holders.into_iter().map(|held| held.name).collect());
     }
     if lease::is_remote(&file) {
-        return Err("other machines share its file system; use a local copy".to_owned());
+        return Err("other machines share its file system; use a local copy".into());
     }
     let Err(gap) = searched else { return Ok(Vec::new()) };
     let (user, owner) = (rustix::process::geteuid().as_raw(), metadata.uid());
     match lease::has_writer(&file) {
         Ok(true) if !sees_writer => Ok(vec!["a process of another container or user".to_owned()]),
         Ok(_) => Ok(Vec::new()),
-        Err(_) if user != 0 && user != owner => Err(format!(
-            "this user is neither root nor the owner of the file; run this as root or as user {owner}"
-        )),
-        Err(error) => Err(format!(
-            "{gap}, and the file cannot be leased ({error}); run this as root on a Linux host"
-        )),
+        Err(error) => {
+            let words = if user != 0 && user != owner {
+                format!(
+                    "this user is neither root nor the owner of the file; run this as root or as user {owner}"
+                )
+            } else {
+                format!(
+                    "{gap}, and the file cannot be leased ({error}); run this as root on a Linux host"
+                )
+            };
+            Err(Failure::new(error).in_other_words(words).into())
+        }
     }
 }
 

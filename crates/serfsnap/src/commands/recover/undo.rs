@@ -52,14 +52,14 @@ pub(super) fn run(given: &Path, writes: bool, assume_stopped: bool) -> Outcome {
     let record = journal.undo.clone().map_or_else(|| Record::of_script(&folder), Ok);
     let record = record.map_err(|error| refused(error.into()))?;
 
-    let now = present_facts(path).map_err(|why| refused(why.into()))?;
+    let now = present_facts(path).map_err(refused)?;
     if now.is_running {
         return Err(refused("an agent still runs here; stop it first".into()));
     }
     if let Some(product) = now.product.filter(|_| !assume_stopped) {
         refuse_if_open(&path.join(now.path(product, product.snapshot())))?;
     }
-    check(&journal, &record, &directory, path, &now).map_err(|why| refused(why.into()))?;
+    check(&journal, &record, &directory, path, &now).map_err(refused)?;
     if !writes {
         return say(&format!("{label} can be undone; add --yes to do it"), 1);
     }
@@ -85,15 +85,16 @@ fn check(
     directory: &DataDirectory,
     path: &Path,
     now: &Facts,
-) -> Result<(), String> {
+) -> Result<(), Cause> {
     let mut is_complete = true;
     for kept in &record.files {
         let file = shown(kept.file.as_bytes());
-        let has_backup = directory.has_backup(kept).map_err(|error| format!("{file}: {error}"))?;
+        let has_backup =
+            directory.has_backup(kept).map_err(|error| Failure::at(&kept.file, error))?;
         // An undo uses up the backups, and an interrupted recovery has not moved every file yet.
         if kept.existed && !has_backup && !record.is_begun {
             if journal.after.is_some() {
-                return Err(format!("the copy of {file} is missing"));
+                return Err(format!("the copy of {file} is missing").into());
             }
             is_complete = false;
         }
@@ -109,18 +110,18 @@ fn check(
     };
     if has_run(journal, now) {
         let way_out = if record.is_begun { ", after you have moved this folder away" } else { "" };
-        return Err(gone_on("this server") + way_out);
+        return Err((gone_on("this server") + way_out).into());
     }
     // A copy of a directory does not belong to the neighbours of the original, and a begun undo must end.
     if record.is_begun || record.keeps_logs || Path::new(&journal.before.directory) != path {
         return Ok(());
     }
     for other in record.neighbours.iter().map(Path::new) {
-        let theirs = Journal::newest(other).map_err(|failure| failure.to_string())?;
+        let theirs = Journal::newest(other)?;
         if let Some(theirs) = theirs.filter(|theirs| theirs.plan == journal.plan)
             && has_run(&theirs, &present_facts(other)?)
         {
-            return Err(gone_on(&shown_path(other)));
+            return Err(gone_on(&shown_path(other)).into());
         }
     }
     Ok(())
@@ -139,11 +140,14 @@ fn has_run(journal: &Journal, now: &Facts) -> bool {
     progress(now).is_some() && known.into_iter().flatten().all(|old| progress(old) != progress(now))
 }
 
-fn present_facts(path: &Path) -> Result<Facts, String> {
+fn present_facts(path: &Path) -> Result<Facts, Cause> {
     match read::directory(path, None) {
         // An interrupted undo may have moved all files of the agent.
         Err(DirectoryError::NoAgent) => Ok(Facts::default()),
-        facts => facts.map_err(|error| shown(error.to_string().as_bytes())),
+        facts => facts.map_err(|error| {
+            let words = shown(error.to_string().as_bytes());
+            Failure::new(error).in_other_words(words).into()
+        }),
     }
 }
 
