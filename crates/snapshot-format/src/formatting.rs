@@ -60,14 +60,15 @@ impl fmt::Debug for Escaped<'_> {
 /// Writes printable characters unchanged and all others as `\xNN` or `\u{…}`.
 fn escaped(bytes: &[u8], f: &mut fmt::Formatter<'_>) -> fmt::Result {
     for chunk in bytes.utf8_chunks() {
-        for character in chunk.valid().chars() {
-            // Escapes characters that could hide, reorder or colour the text around them.
-            if character.is_control() || is_invisible(character) {
-                write!(f, "{}", character.escape_default())?;
-            } else {
-                write!(f, "{character}")?;
-            }
+        // These could hide, reorder or colour the text around them.
+        let is_hidden = |character: char| character.is_control() || is_invisible(character);
+        // The text between them is written in one piece, because each write takes long.
+        let (text, mut start) = (chunk.valid(), 0);
+        for (at, hidden) in text.match_indices(is_hidden) {
+            write!(f, "{}{}", &text[start..at], hidden.escape_default())?;
+            start = at + hidden.len();
         }
+        f.write_str(&text[start..])?;
         for byte in chunk.invalid() {
             write!(f, "\\x{byte:02x}")?;
         }
