@@ -1,6 +1,7 @@
 //! Tables with aligned columns.
 
 use std::io::{self, Write};
+use std::iter;
 
 use unicode_width::UnicodeWidthStr;
 
@@ -128,18 +129,15 @@ pub(super) fn line<const N: usize>(
     widths: &[usize; N],
     cells: &[String; N],
 ) -> String {
-    let mut line = String::new();
+    // `history` and `dump` print millions of rows, so each takes one allocation.
+    let mut line = String::with_capacity(widths.iter().map(|width| GAP + width).sum());
     for ((column, &width), cell) in columns.iter().zip(widths).zip(cells) {
-        line.push_str(&" ".repeat(GAP));
         let cell = cut(cell, if column.shrinks { width } else { MAX_SHOWN });
-        let pad = " ".repeat(width.saturating_sub(cell.width()));
-        if column.right {
-            line.push_str(&pad);
-        }
+        let pad = width.saturating_sub(cell.width());
+        let (before, after) = if column.right { (pad, 0) } else { (0, pad) };
+        line.extend(iter::repeat_n(' ', GAP + before));
         line.push_str(&cell);
-        if !column.right {
-            line.push_str(&pad);
-        }
+        line.extend(iter::repeat_n(' ', after));
     }
     line.truncate(line.trim_end_matches(' ').len());
     line
