@@ -241,10 +241,14 @@ impl Case {
         }
     }
 
+    /// Returns the journal that an earlier run of this plan has left in the directory of an agent.
+    pub fn earlier_journal(&self, agent: usize) -> Option<&Journal> {
+        self.given[agent].journal_of(&self.plan.id).filter(|_| self.is_begun)
+    }
+
     /// Returns whether an earlier run of this plan has finished the directory of this step.
     pub fn was_finished(&self, step: &Step) -> bool {
-        let journal = self.given[step.agent].journal_of(&self.plan.id);
-        self.is_begun && journal.is_some_and(|journal| journal.after.is_some())
+        self.earlier_journal(step.agent).is_some_and(|journal| journal.after.is_some())
     }
 
     /// Returns whether `recover` does a step on this machine.

@@ -143,7 +143,7 @@ fn lock_all(case: &Case, assume_stopped: bool) -> Result<Vec<Locked<'_>>, Failur
             refuse_if_open(&path.join(given.facts.path(product, product.snapshot())))?;
         }
         let has_steps = actions(case, agent).next().is_some();
-        let has_work = match earlier_journal(case, agent) {
+        let has_work = match case.earlier_journal(agent) {
             Some(journal) => journal.after.is_none(),
             // A server without a step will run with the recovered cluster, so it must take part in an undo.
             None => has_steps || (changes_files && given.facts.is_server),
@@ -163,7 +163,7 @@ fn lock_all(case: &Case, assume_stopped: bool) -> Result<Vec<Locked<'_>>, Failur
 fn begin_all<'a>(case: &Case, all: Vec<Locked<'a>>) -> Result<Vec<Begun<'a>>, Failure> {
     let mut begun = Vec::new();
     for mut locked in all {
-        if let Some(journal) = earlier_journal(case, locked.agent) {
+        if let Some(journal) = case.earlier_journal(locked.agent) {
             locked.directory.resume(&journal.folder);
             begun.push(Begun { locked, journal: journal.clone(), is_new: false });
             continue;
@@ -211,14 +211,9 @@ fn finish(begun: Begun<'_>) -> Result<PathBuf, Failure> {
 /// Returns the folders of the directories of this machine in which an earlier run has finished this plan.
 fn finished_folders(case: &Case) -> Vec<PathBuf> {
     let here = (0..case.given.len()).filter(|agent| case.given[*agent].directory.is_some());
-    let journals = here.filter_map(|agent| earlier_journal(case, agent));
+    let journals = here.filter_map(|agent| case.earlier_journal(agent));
     let finished = journals.filter(|journal| journal.after.is_some());
     finished.map(|journal| journal.folder.clone()).collect()
-}
-
-/// Returns the journal that an earlier run of this plan has left in the directory of an agent.
-fn earlier_journal(case: &Case, agent: usize) -> Option<&Journal> {
-    case.given[agent].journal_of(&case.plan.id).filter(|_| case.is_begun)
 }
 
 /// Keeps the old files of an agent, and writes its journal.
