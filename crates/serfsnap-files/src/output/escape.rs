@@ -23,10 +23,6 @@ const MAX_NAMES: usize = 5;
 
 /// Escapes all characters that are not printable.
 pub fn shown(bytes: &[u8]) -> String {
-    // Nearly all names and addresses are printable ASCII, and formatting each character takes long.
-    if bytes.iter().all(|byte| (b' '..=b'~').contains(byte)) {
-        return String::from_utf8_lossy(bytes).into_owned();
-    }
     let mut shown = String::with_capacity(bytes.len());
     for (index, part) in bytes.split(|&byte| byte == b'\n').enumerate() {
         if index > 0 {
