@@ -9,3 +9,4 @@ pub mod progress;
 pub mod stdio;
 pub mod table;
 pub mod time;
+pub mod wrap;

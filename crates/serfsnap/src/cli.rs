@@ -1,9 +1,10 @@
 //! The command line: the list of commands, and what the flags of all of them share.
 
+pub(crate) mod help;
 mod spelling;
 
+use std::env;
 use std::ffi::OsStr;
-use std::{env, slice};
 
 use clap::builder::styling::AnsiColor;
 use clap::builder::{ArgPredicate, Styles, UnknownArgumentValueParser};
@@ -17,9 +18,9 @@ use crate::commands::{
     inspect, man, members, prune, readdress, record, recover, repair, report, revive, set_clock,
 };
 
-/// Read, check, record and edit the snapshot files of Serf, Consul and Nomad agents, one or a whole fleet of them.
+/// Bring Consul and Nomad back after an outage, and check or edit the gossip snapshots of Serf, Consul and Nomad.
 ///
-/// A snapshot is a log of the alive nodes and the Lamport clocks, with which an agent finds its cluster again after a
+/// A gossip snapshot is a log of the alive nodes and the Lamport clocks, with which an agent finds its cluster again after a
 /// restart.
 /// Serf writes it to the path of `-snapshot`, Consul to `serf/local.snapshot` and `serf/remote.snapshot` in its data
 /// directory, and a Nomad server to `server/serf/snapshot`.
@@ -45,35 +46,48 @@ macro_rules! entry {
     };
 }
 
-const COMMANDS: &[Entry] = &[
-    // Bring a cluster back.
-    entry!("doctor", doctor),
-    entry!("recover", recover),
-    entry!("facts", facts),
-    // Read.
-    entry!("inspect", inspect),
-    entry!("check", check),
-    entry!("fleet", fleet),
-    entry!("report", report),
-    entry!("history", history),
-    entry!("diff", diff),
-    entry!("dump", dump),
-    entry!("follow", follow),
-    entry!("export", export),
-    entry!("members", members),
-    // Edit.
-    entry!("revive", revive),
-    entry!("repair", repair),
-    entry!("prune", prune),
-    entry!("readdress", readdress),
-    entry!("set-clock", set_clock),
-    entry!("compact", compact),
-    // Write, and generate.
-    entry!("record", record),
-    entry!("guard", guard),
-    entry!("import", import),
-    entry!("completions", completions, Cli::described()),
-    entry!("man", man, Cli::described()),
+/// The commands, by what a user wants to do.
+const GROUPS: &[(&str, &[Entry])] = &[
+    (
+        "Bring back Consul or Nomad",
+        &[entry!("doctor", doctor), entry!("recover", recover), entry!("facts", facts)],
+    ),
+    (
+        "Find a start order, prevent a split, be alerted",
+        &[entry!("fleet", fleet), entry!("guard", guard), entry!("check", check)],
+    ),
+    (
+        "Look into a file",
+        &[
+            entry!("inspect", inspect),
+            entry!("history", history),
+            entry!("diff", diff),
+            entry!("dump", dump),
+            entry!("follow", follow),
+            entry!("report", report),
+            entry!("export", export),
+        ],
+    ),
+    (
+        "Change one file",
+        &[
+            entry!("revive", revive),
+            entry!("repair", repair),
+            entry!("prune", prune),
+            entry!("readdress", readdress),
+            entry!("set-clock", set_clock),
+            entry!("compact", compact),
+        ],
+    ),
+    ("Ask a running agent", &[entry!("members", members)]),
+    ("Write a file", &[entry!("record", record), entry!("import", import)]),
+    (
+        "Set up a shell",
+        &[
+            entry!("completions", completions, Cli::described()),
+            entry!("man", man, Cli::described()),
+        ],
+    ),
 ];
 
 const STYLES: Styles = Styles::styled()
@@ -108,22 +122,27 @@ On Windows:
 impl Cli {
     /// Returns the command line with all commands.
     pub(crate) fn described() -> clap::Command {
-        Self::with(COMMANDS)
+        Self::with(entries())
     }
 
-    fn with(entries: &[Entry]) -> clap::Command {
+    fn with(entries: impl Iterator<Item = &'static Entry>) -> clap::Command {
         let described = |entry: &Entry| with_json((entry.describe)(clap::Command::new(entry.name)));
-        Self::command().subcommand_required(true).subcommands(entries.iter().map(described))
+        Self::command().subcommand_required(true).subcommands(entries.map(described))
     }
 
     /// Parses the arguments of this process, and runs their command.
     pub(crate) fn run() -> Result<Outcome, clap::Error> {
         // To describe all commands would take longer than most of them need for their work.
         let named = env::args_os().nth(1).and_then(|name| find(&name));
-        let mut command = Self::with(named.map_or(COMMANDS, slice::from_ref));
+        let described =
+            || named.map_or_else(Self::described, |entry| Self::with([entry].into_iter()));
+        let mut command = described();
         let arguments =
             spelling::corrected(serfsnap_files::system::arguments::all(&command), &command);
         let matches = command.try_get_matches_from_mut(&arguments).map_err(|error| {
+            if help::is_help(&error) {
+                return help::laid_out(described(), &arguments, error);
+            }
             let first = arguments.get(1).filter(|_| error.kind() == ErrorKind::InvalidSubcommand);
             let first = first.filter(|first| command.find_subcommand(first).is_none());
             first.and_then(|first| spelling::missing_command(first, &mut command)).unwrap_or(error)
@@ -137,8 +156,12 @@ impl Cli {
     }
 }
 
+fn entries() -> impl Iterator<Item = &'static Entry> {
+    GROUPS.iter().flat_map(|(_, entries)| *entries)
+}
+
 fn find(name: &OsStr) -> Option<&'static Entry> {
-    COMMANDS.iter().find(|entry| entry.name == name)
+    entries().find(|entry| entry.name == name)
 }
 
 /// Adds `--json` as a short form of `--format`, or of `--to`. For commands without JSON it is an error with a hint.

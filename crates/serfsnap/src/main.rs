@@ -48,8 +48,10 @@ fn main() -> ExitCode {
 /// The message quotes the arguments, and a file name among them may hold escape sequences.
 fn usage_error(error: &clap::Error) -> ExitCode {
     let is_plain = |argument: OsString| *argument == *escape::shown_path(&argument);
-    if env::args_os().all(is_plain) {
-        // The exit code reports the error even if it cannot be printed.
+    // The exit code reports the error even if it cannot be printed.
+    if cli::help::is_help(error) {
+        let _ = cli::help::print(error);
+    } else if env::args_os().all(is_plain) {
         let _ = error.print();
     } else {
         error.to_string().lines().for_each(|line| stdio::print_error(&line));

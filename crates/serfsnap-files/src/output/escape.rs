@@ -45,7 +45,9 @@ pub fn shown_name(bytes: &[u8]) -> String {
 
 /// Escapes a path.
 pub fn shown_path(path: impl AsRef<std::ffi::OsStr>) -> String {
-    shown(path.as_ref().as_encoded_bytes())
+    let path = shown(path.as_ref().as_encoded_bytes());
+    super::wrap::keep_together(&path);
+    path
 }
 
 /// Escapes the beginning of a line, for the `text` fields in JSON.

@@ -5,11 +5,16 @@
 use std::borrow::Cow;
 use std::fmt::{self, Write as _};
 use std::io::{self, BufWriter, IsTerminal, StdoutLock, Write};
+#[cfg(unix)]
+use std::os::fd::AsFd as Stream;
+#[cfg(windows)]
+use std::os::windows::io::AsHandle as Stream;
 
 use anstream::{AutoStream, ColorChoice};
 use clap::builder::styling::{AnsiColor, Style};
 
-use crate::output::escape::{MAX_SHOWN, cut};
+use crate::output::escape::{MAX_SHOWN, cut, shown};
+use crate::output::wrap::wrapped;
 
 /// What a pipe of Linux holds.
 const BUFFER_BYTES: usize = 64 * 1024;
@@ -71,6 +76,14 @@ impl Out {
     pub fn has_scrolled(&self) -> bool {
         // The prompt needs one row.
         self.screen.is_some_and(|screen| screen.printed + 1 >= screen.rows)
+    }
+
+    /// Prints a line for people, which wraps on a terminal. A command on a line of its own must use `writeln!`.
+    pub fn say(&mut self, text: &str) -> io::Result<()> {
+        match self.width {
+            Some(width) => writeln!(self, "{}", wrapped(text, width)),
+            None => writeln!(self, "{text}"),
+        }
     }
 
     /// Shortens text to the width of the terminal, or in a pipe to `MAX_SHOWN`.
@@ -138,8 +151,16 @@ pub fn print_error(what: &dyn fmt::Display) {
     let mut line = String::from("serfsnap: ");
     // Writing to a string cannot fail, and if standard error is closed, there is nowhere to report it.
     let _ = write!(line, "{what}");
-    let line = crate::output::escape::shown(line.as_bytes());
+    let mut line = shown(line.as_bytes());
+    if let Some(width) = width_of(io::stderr()) {
+        line = wrapped(&line, width);
+    }
     let _ = writeln!(io::stderr(), "{line}");
+}
+
+/// Returns the width of a terminal in columns, and `None` for any other stream.
+pub fn width_of(stream: impl Stream) -> Option<usize> {
+    terminal_size::terminal_size_of(stream).map(|(width, _)| usize::from(width.0))
 }
 
 #[cfg(test)]

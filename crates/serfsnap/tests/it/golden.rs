@@ -54,13 +54,12 @@ fn the_sessions_use_every_command_and_flag() {
         String::from_utf8(output.stdout).unwrap()
     };
     let all = help(&["-h"]);
-    let commands = all.split_once("Commands:\n").unwrap().1.split_once("\n\n").unwrap().0;
-    // Wrapped lines are indented further.
+    let commands = all.split_once("<COMMAND>\n").unwrap().1.split_once("Options:\n").unwrap().0;
     let commands = commands.lines().filter_map(|line| line.strip_prefix("  "));
     let commands =
         commands.filter_map(|line| line.split(' ').next().filter(|name| !name.is_empty()));
     let mut missing = Vec::new();
-    for command in commands.filter(|command| *command != "help") {
+    for command in commands {
         let help = help(&[command, "-h"]);
         let flags = help.split_once("Options:\n").unwrap().1.split_once("\n\n").unwrap().0;
         let flags = flags.lines().filter(|line| line.trim_start().starts_with('-'));
