@@ -55,7 +55,7 @@ pub(crate) fn run(agent: &Agent, stored: Result<Record, Failure>, trusts: Trusts
     }
     let (findings, mut out) = (agent.health.findings(), Out::new());
     let written = findings.iter().try_for_each(|(item, finding)| {
-        writeln!(out, "{:<8} {:<7} {}", finding.word(), item.word(), finding.text())
+        out.say(&format!("{:<8} {:<7} {}", finding.word(), item.word(), finding.text()))
     });
     failure::printed(written.and_then(|()| out.flush()), agent.health.has_failures().into())
 }

@@ -1,7 +1,7 @@
 //! The sections that several commands print about a snapshot: its nodes, clocks and findings.
 
 use std::fmt::Display;
-use std::io::{self, Write};
+use std::io;
 
 use serfsnap_analysis::diagnosis::probe::Answers;
 use serfsnap_analysis::state::content::sorted;
@@ -57,7 +57,7 @@ fn more(out: &mut Out, rows: usize) -> io::Result<()> {
     if rows == 0 {
         return Ok(());
     }
-    writeln!(out, "  {rows} more; a pipe gets all of them, as in `| less`")
+    out.say(&format!("  {rows} more; a pipe gets all of them, as in `| less`"))
 }
 
 pub(crate) fn clocks(out: &mut Out, state: &State) -> io::Result<()> {
@@ -69,12 +69,11 @@ pub(crate) fn clocks(out: &mut Out, state: &State) -> io::Result<()> {
         &format_args!("clock {clock}, event-clock {event}, query-clock {query}"),
     )?;
     let Some(coordinate) = state.coordinate() else { return Ok(()) };
-    writeln!(
-        out,
+    out.say(&format!(
         "  coordinate with error {} and height {} s",
         coordinate.error(),
         coordinate.height()
-    )
+    ))
 }
 
 pub(crate) fn findings(out: &mut Out, report: &Report) -> io::Result<()> {
@@ -111,5 +110,5 @@ pub(crate) fn findings(out: &mut Out, report: &Report) -> io::Result<()> {
 
 pub(crate) fn section(out: &mut Out, title: &str, text: &dyn Display) -> io::Result<()> {
     let title = out.paint(Tone::Heading, title);
-    writeln!(out, "\n{title}: {text}")
+    out.say(&format!("\n{title}: {text}"))
 }

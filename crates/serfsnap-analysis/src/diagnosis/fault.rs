@@ -64,7 +64,7 @@ impl Fault {
     /// Returns the sentence with the command that fixes the fault.
     pub fn sentence(&self) -> String {
         match &self.fix {
-            Some(fix) => format!("{}; fix: {fix}", self.text),
+            Some(fix) => format!("{}; fix: `{fix}`", self.text),
             None => self.text.clone(),
         }
     }

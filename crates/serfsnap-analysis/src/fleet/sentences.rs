@@ -24,13 +24,13 @@ pub fn headline(fleet: &Fleet) -> String {
     format!("{verdict}{faults} ({files}, {nodes}{pools})")
 }
 
-/// Returns the first words of the headline.
+/// Returns the first words of the headline. They name gossip, because only `doctor` judges the cluster.
 pub fn verdict(fleet: &Fleet) -> &'static str {
     match fleet.verdict() {
-        Connectivity::Whole if gaps(fleet).is_empty() => "Whole",
-        Connectivity::Whole => "Partly checked",
-        Connectivity::Order => "Start order matters",
-        Connectivity::Split => "Split",
+        Connectivity::Whole if gaps(fleet).is_empty() => "Gossip is connected",
+        Connectivity::Whole => "Gossip is partly checked",
+        Connectivity::Order => "Gossip needs a start order",
+        Connectivity::Split => "Gossip is split",
     }
 }
 

@@ -115,7 +115,7 @@ impl Report<'_> {
         let paths = format!("{} and {}", shown_path(&self.paths[0]), shown_path(&self.paths[1]));
         if self.difference.is_empty() {
             let same = out.paint(Tone::Good, "the same");
-            return writeln!(out, "{paths}: {same}");
+            return out.say(&format!("{paths}: {same}"));
         }
         let (nodes, clocks) =
             (self.difference.nodes.len() as u64, self.difference.clocks.len() as u64);
@@ -124,7 +124,7 @@ impl Report<'_> {
         let parts: Vec<_> = parts.map(|(number, of)| count(number, of)).collect();
         let verb = if nodes + clocks == 1 { "differs" } else { "differ" };
         let differ = format!("{} {verb}", parts.join(" and "));
-        writeln!(out, "{paths}: {}", out.paint(Tone::Notable, &differ))?;
+        out.say(&format!("{paths}: {}", out.paint(Tone::Notable, &differ)))?;
         if nodes > 0 {
             let columns = [
                 Column::elastic("NODE"),

@@ -66,7 +66,7 @@ const EXAMPLES: &str = "\
 Examples:
   serfsnap readdress /var/lib/serf/snapshot --map 10.1.0.0/16=10.9.0.0/16
       Show the changes without writing them.
-  serfsnap readdress --yes /var/lib/serf/snapshot --map 10.1.0.7=10.9.0.8 --map [fd00::1]:7946=[fd00::2]:8946
+  serfsnap readdress --yes /var/lib/serf/snapshot --map 10.1.0.7=10.9.0.8 --map '[fd00::1]:7946=[fd00::2]:8946'
   awk '{print $1 \"=\" $2}' moved.txt | serfsnap readdress --map-file - /var/lib/consul/serf/local.snapshot
   ssh web-1 consul members | serfsnap readdress --members - /var/lib/consul/serf/local.snapshot
       For servers that have new addresses and the same names.

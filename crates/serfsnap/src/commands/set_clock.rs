@@ -44,9 +44,8 @@ const EXAMPLES: &str = "\
 Examples:
   serfsnap set-clock --event-clock 1204 /var/lib/serf/snapshot
       Show the changes; `serfsnap fleet` shows the median of the other nodes.
-  systemctl stop serf       # on every node of the cluster
-  serfsnap set-clock --yes --event-clock 1204 /var/lib/serf/snapshot
-                            # on every node; then start the agents again
+  systemctl stop serf && serfsnap set-clock --yes --event-clock 1204 /var/lib/serf/snapshot
+      On every node of the cluster; only then start the agents again.
 
 Exit codes: 0 lowered, or nothing to do; 1 without --yes if there are changes; 2 failed.";
 

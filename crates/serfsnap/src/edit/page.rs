@@ -28,12 +28,12 @@ pub(crate) fn print(
     let dump = Command::new("serfsnap dump").file(path);
     let path = shown_path(path);
     if !edit.is_needed(plan) {
-        writeln!(out, "{path}: {}", edit.nothing(plan))?;
+        out.say(&format!("{path}: {}", edit.nothing(plan)))?;
         return notes(out, plan);
     }
     let heading = edit.heading(plan, backup.is_some());
     let heading = out.paint(Tone::Heading, &format!("{path}: {heading}"));
-    writeln!(out, "{heading}")?;
+    out.say(&heading)?;
     let changes = plan.changes();
     nodes_changed(out, &changes)?;
     clocks_changed(out, &changes.clocks)?;
@@ -43,13 +43,13 @@ pub(crate) fn print(
     if plan.report().verdict() == Verdict::Damaged {
         findings(out, plan.report())?;
         if plan.report().findings_total > plan.report().findings.len() as u64 {
-            writeln!(out, "  `{dump}` shows all of them, line by line")?;
+            out.say(&format!("  `{dump}` shows all of them, line by line"))?;
         }
         writeln!(out)?;
     }
     match backup {
-        Some(backup) => writeln!(out, "The old file is kept as {}", shown_path(backup)),
-        None => writeln!(out, "Nothing was written; use --yes to write the changes"),
+        Some(backup) => out.say(&format!("The old file is kept as {}", shown_path(backup))),
+        None => out.say("Nothing was written; use --yes to write the changes"),
     }
 }
 
@@ -95,7 +95,7 @@ fn clocks_changed(out: &mut Out, clocks: &[ClockEdit]) -> io::Result<()> {
             Seen::Both => String::new(),
             seen => format!(", {}", seen.words()),
         };
-        writeln!(out, "  {clock}  {before} becomes {after}{when}")?;
+        out.say(&format!("  {clock}  {before} becomes {after}{when}"))?;
     }
     Ok(())
 }
@@ -104,9 +104,9 @@ fn clocks_changed(out: &mut Out, clocks: &[ClockEdit]) -> io::Result<()> {
 fn nodes(out: &mut Out, plan: &Plan, changes: &Changes<'_>) -> io::Result<()> {
     let count = |rejoin_after_leave| node_count(plan, rejoin_after_leave, changes.nodes.is_empty());
     let [leaving, rejoining] = REJOIN_SETTINGS.map(count);
-    writeln!(out, "  nodes    {leaving}")?;
+    out.say(&format!("  nodes    {leaving}"))?;
     if leaving != rejoining {
-        writeln!(out, "           with rejoin_after_leave {rejoining}")?;
+        out.say(&format!("           with rejoin_after_leave {rejoining}"))?;
     }
     Ok(())
 }
@@ -135,22 +135,22 @@ fn lines(out: &mut Out, plan: &Plan, changes: &Changes<'_>) -> io::Result<()> {
     if gone > 0 {
         let only = changes.is_empty() && report.verdict() != Verdict::Damaged;
         let why = if only { ": replaced records" } else { ", including replaced records" };
-        writeln!(out, "  lines    {gone} fewer{why}")?;
+        out.say(&format!("  lines    {gone} fewer{why}"))?;
     }
     let torn = plan.torn_bytes();
     if torn > 0 {
-        writeln!(out, "  torn end {} of an unfinished line", count(torn, "byte"))?;
+        out.say(&format!("  torn end {} of an unfinished line", count(torn, "byte")))?;
     }
     let comments = plan.document().dropped_comments();
     if comments > 0 {
-        writeln!(out, "  comments {comments} removed because of their length")?;
+        out.say(&format!("  comments {comments} removed because of their length"))?;
     }
     if !report.is_wholly_sealed() {
-        writeln!(out, "  seals    checksums added")?;
+        out.say("  seals    checksums added")?;
     }
     Ok(())
 }
 
 fn notes(out: &mut Out, plan: &Plan) -> io::Result<()> {
-    plan.notes().iter().try_for_each(|note| writeln!(out, "  note     {note}"))
+    plan.notes().iter().try_for_each(|note| out.say(&format!("  note     {note}")))
 }

@@ -18,6 +18,9 @@ use snapshot_engine::Verdict;
 use crate::commands::check::prom::Exposition;
 use crate::commands::check::verdict::{Checked, exit_code};
 
+const ONLY_GOSSIP: &str = "\nThis judges gossip files only. To judge the cluster, give `serfsnap doctor` the data \
+    directories or the facts of all servers.";
+
 /// Output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Shape {
@@ -39,11 +42,20 @@ pub(crate) struct Printer {
     exposition: Exposition,
     /// Whether the output was closed. The other files are still checked, for the exit code.
     closed: bool,
+    /// Whether a line was about a file with Raft data beside it.
+    has_raft: bool,
 }
 
 impl Printer {
     pub(crate) fn new(format: Shape) -> Self {
-        Self { out: Out::new(), format, files: 0, exposition: Exposition::new(), closed: false }
+        Self {
+            out: Out::new(),
+            format,
+            files: 0,
+            exposition: Exposition::new(),
+            closed: false,
+            has_raft: false,
+        }
     }
 
     pub(crate) fn begin(&mut self) -> Result<(), Failure> {
@@ -89,21 +101,21 @@ impl Printer {
         let word = self.out.paint(tone, &format!("{word:<7}"));
         match result {
             // The message contains the path.
-            Err(failure) => writeln!(self.out, "{word} {failure}"),
+            Err(failure) => self.out.say(&format!("{word} {failure}")),
             Ok(checked) => {
                 let verdict = match checked.verdict {
                     Verdict::Torn if !checked.torn => "clean, with unsealed lines at the end",
                     verdict => verdict.as_str(),
                 };
-                write!(self.out, "{word} {}: {verdict}; ", shown_path(argument.path()))?;
-                checked.reasons.iter().try_for_each(|why| write!(self.out, "{why}; "))?;
-                let startup = &checked.startup;
-                write!(self.out, "{}", startup.sentence_with_peers())?;
-                write!(self.out, "; owner {}", startup.whose(argument))?;
-                if let Some(doctor) = doctor(argument) {
-                    write!(self.out, "; this judges gossip only, for Raft run `{doctor}`")?;
+                let mut parts = vec![format!("{word} {}: {verdict}", shown_path(argument.path()))];
+                parts.extend(checked.reasons.iter().cloned());
+                parts.push(checked.startup.sentence_with_peers());
+                parts.push(format!("owner {}", checked.startup.whose(argument)));
+                if doctor(argument).is_some() {
+                    parts.push("Raft is not checked".to_owned());
+                    self.has_raft = true;
                 }
-                writeln!(self.out)
+                self.out.say(&parts.join("; "))
             }
         }
     }
@@ -113,6 +125,11 @@ impl Printer {
             let printed = self.exposition.print(&mut self.out);
             let printed = printed.and_then(|()| self.out.flush());
             return self.written(printed);
+        }
+        // In a pipe, scripts expect one line for each file.
+        if self.has_raft && self.out.width.is_some() {
+            let said = self.out.say(ONLY_GOSSIP).and_then(|()| self.out.flush());
+            return self.written(said);
         }
         if self.format == Shape::Json && !self.closed {
             let ended = writeln!(self.out, "],\"exit_code\":{exit_code}}}");

@@ -44,7 +44,7 @@ pub(super) fn reasons(
     if report.ends_in_zeros {
         let repair = repair_command(argument);
         reasons.push(format!(
-            "zeros at the end: the agent appends its next record to them, and it is lost; fix: {repair}"
+            "zeros at the end: the agent appends its next record to them, and it is lost; fix: `{repair}`"
         ));
     }
     if report.verdict() == Verdict::Damaged

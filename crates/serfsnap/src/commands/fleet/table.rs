@@ -31,10 +31,10 @@ pub(crate) fn print(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
         Connectivity::Order => Tone::Notable,
         Connectivity::Split => Tone::Bad,
     };
-    writeln!(out, "{}", out.paint(tone, &headline(fleet)))?;
+    out.say(&out.paint(tone, &headline(fleet)))?;
     for fault in fleet.faults().take(MAX_LISTED) {
         let heading = out.paint(Tone::Bad, "Act");
-        writeln!(out, "{heading}: {}", fault.text)?;
+        out.say(&format!("{heading}: {}", fault.text))?;
         if let Some(fix) = &fault.fix {
             writeln!(out, "  {fix}")?;
         }
@@ -52,9 +52,9 @@ pub(crate) fn print(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
 }
 
 fn single_pool(out: &mut Out, comparison: &Comparison) -> io::Result<()> {
-    writeln!(out, "{}", sentence(comparison))?;
+    out.say(&sentence(comparison))?;
     for line in advice(comparison) {
-        writeln!(out, "{line}")?;
+        out.say(&line.to_string())?;
     }
     if comparison.verdict() == Connectivity::Split {
         hints(out, comparison)?;
@@ -69,15 +69,15 @@ fn single_pool(out: &mut Out, comparison: &Comparison) -> io::Result<()> {
 /// Prints a line for each pool, one start order for all, and then the details of each pool.
 fn several_pools(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
     for comparison in &fleet.pools {
-        writeln!(out, "{}: {}", comparison.pool, sentence(comparison))?;
+        out.say(&format!("{}: {}", comparison.pool, sentence(comparison)))?;
         for line in advice(comparison) {
-            writeln!(out, "  {line}")?;
+            out.say(&format!("  {line}"))?;
         }
     }
     common_order(out, fleet)?;
     for comparison in &fleet.pools {
         if comparison.verdict() != Connectivity::Whole || !comparison.stale.is_empty() {
-            writeln!(out, "\n{}", out.paint(Tone::Heading, &comparison.pool.to_string()))?;
+            out.say(&format!("\n{}", out.paint(Tone::Heading, &comparison.pool.to_string())))?;
             hints(out, comparison)?;
             details(out, comparison)?;
         }
@@ -127,7 +127,7 @@ fn common_order(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
     more(out, fleet.start_order.steps.len(), ".order")?;
     for join in fleet.start_order.joins.iter().take(MAX_LISTED) {
         let node = shown_name(&fleet.pools[join.pool].agents[join.agent].name);
-        writeln!(out, "  then on {node}: {}", join_command(fleet, join))?;
+        out.say(&format!("  then on {node}: `{}`", join_command(fleet, join)))?;
     }
     more(out, fleet.start_order.joins.len(), ".joins")
 }
@@ -176,7 +176,7 @@ fn hints(out: &mut Out, comparison: &Comparison) -> io::Result<()> {
     let stop = if edits_a_file { "; stop an agent before you edit its file" } else { "" };
     section(out, "Fixes", &format_args!("{why}{stop}"))?;
     for hint in comparison.hints.iter().take(MAX_LISTED) {
-        writeln!(out, "  {}", hint_text(comparison, hint))?;
+        out.say(&format!("  {}", hint_text(comparison, hint)))?;
         if let Some(command) = revive_command(comparison, hint) {
             writeln!(out, "    {command}")?;
         }
@@ -273,9 +273,9 @@ fn findings(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
     for finding in findings.iter().take(MAX_LISTED) {
         // The text of a failure begins with its path.
         if finding.kind == Kind::Unreadable {
-            writeln!(out, "  {}", finding.text)?;
+            out.say(&format!("  {}", finding.text))?;
         } else {
-            writeln!(out, "  {}: {}", shown_path(&finding.path), finding.text)?;
+            out.say(&format!("  {}: {}", shown_path(&finding.path), finding.text))?;
         }
     }
     more(out, findings.len(), ".findings")
@@ -299,5 +299,5 @@ fn more(out: &mut Out, total: usize, key: &str) -> io::Result<()> {
     if total <= MAX_LISTED {
         return Ok(());
     }
-    writeln!(out, "  … {} more; to list all: --format json | jq '{key}'", total - MAX_LISTED)
+    out.say(&format!("  … {} more; to list all: `--format json | jq '{key}'`", total - MAX_LISTED))
 }

@@ -140,13 +140,13 @@ impl Printer {
     ) -> io::Result<()> {
         let Listing { out, rows, .. } = &mut self.listing;
         if *rows > 0 && !times {
-            writeln!(out, "\nNo times: files of Serf, Consul and Nomad have none")?;
+            out.say("\nNo times: files of Serf, Consul and Nomad have none")?;
         }
         let heading = out.paint(Tone::Heading, "Flapping");
         if flapping.is_empty() {
-            writeln!(out, "\n{heading}: no node has returned")?;
+            out.say(&format!("\n{heading}: no node has returned"))?;
         } else {
-            writeln!(out, "\n{heading}: nodes that returned most often")?;
+            out.say(&format!("\n{heading}: nodes that returned most often"))?;
             let mut table = Table::new([Column::elastic("NODE"), Column::right("BACK")]);
             for (name, back) in flapping {
                 table.row([shown(name), back.to_string()]);
@@ -154,7 +154,7 @@ impl Printer {
             table.print(out)?;
         }
         if !complete {
-            writeln!(out, "  incomplete: there are too many removed nodes to count all")?;
+            out.say("  incomplete: there are too many removed nodes to count all")?;
         }
         Ok(())
     }

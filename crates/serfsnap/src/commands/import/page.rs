@@ -32,8 +32,8 @@ pub(super) fn print(
     };
     let verdict = out.paint(tone, verdict.as_str());
     let (records, bytes) = (count(members.records, "record"), count(end.offset, "byte"));
-    writeln!(out, "{}: {verdict}, {records} in {bytes}", shown_path(&args.file))?;
-    writeln!(out, "a snapshot of the serf crate, read without rejoin_after_leave")?;
+    out.say(&format!("{}: {verdict}, {records} in {bytes}", shown_path(&args.file)))?;
+    out.say("a snapshot of the serf crate, read without rejoin_after_leave")?;
     let state = document.state(false);
     nodes(out, state, None)?;
     clocks(out, state)?;
@@ -43,25 +43,24 @@ pub(super) fn print(
         let times = then.clocks();
         section(out, "Left", &format_args!("at byte {at}; with rejoin_after_leave {alive} alive"))?;
         let (clock, event, query) = (times.clock, times.event_clock, times.query_clock);
-        writeln!(out, "  clock {clock}, event-clock {event}, query-clock {query} then")?;
+        out.say(&format!("  clock {clock}, event-clock {event}, query-clock {query} then"))?;
     }
     findings(out, import)?;
     writeln!(out)?;
-    import.notes.iter().try_for_each(|note| writeln!(out, "note: {note}"))?;
+    import.notes.iter().try_for_each(|note| out.say(&format!("note: {note}")))?;
     let Some(written) = written else {
-        return writeln!(out, "Nothing was written; add -o OUT to write a snapshot");
+        return out.say("Nothing was written; add -o OUT to write a snapshot");
     };
     let path = args.output.as_deref().map(shown_path).unwrap_or_default();
     match written {
-        Written::Created => writeln!(out, "{path} was written"),
+        Written::Created => out.say(&format!("{path} was written")),
         Written::Replaced(backup) => {
-            writeln!(out, "{path} was replaced; the old file is {}", shown_path(backup))
+            out.say(&format!("{path} was replaced; the old file is {}", shown_path(backup)))
         }
-        Written::Kept(alive) => writeln!(
-            out,
+        Written::Kept(alive) => out.say(&format!(
             "Nothing was written: {path} exists, with {}; add --yes to replace it",
             count(*alive as u64, "alive node")
-        ),
+        )),
     }
 }
 

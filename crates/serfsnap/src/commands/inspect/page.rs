@@ -36,11 +36,11 @@ impl Page<'_> {
     pub(crate) fn print(&self, out: &mut Out, startup: &Startup) -> io::Result<()> {
         let Reading { state, report, .. } = self.reading;
         self.verdict(out)?;
-        writeln!(out, "{}", rules_in_words(self.rules))?;
+        out.say(&rules_in_words(self.rules))?;
         let identity = &report.identity;
         for (what, text) in [("cluster", &identity.cluster), ("node", &identity.node)] {
             if let Some(text) = text {
-                writeln!(out, "{what} {}", shown(text))?;
+                out.say(&format!("{what} {}", shown(text)))?;
             }
         }
         nodes(out, state, self.answers)?;
@@ -59,13 +59,13 @@ impl Page<'_> {
         differences(out, self.rules.reader.mode(), state, self.other_mode)?;
         section(out, "Owner", &startup.whose(self.argument))?;
         let heading = out.paint(Tone::Heading, "If this agent starts now");
-        writeln!(out, "{heading}: {}", startup.sentence_with_peers())?;
+        out.say(&format!("{heading}: {}", startup.sentence_with_peers()))?;
         let next = startup.next(self.argument, report);
         // An agent recovers nothing from UTF-16, but our reader does.
         let is_salvageable = !report.is_snapshot() && !self.other_mode.is_empty();
         let repair = || startup::repair(self.argument);
         if let Some(next) = if is_salvageable { Some(repair()) } else { next } {
-            writeln!(out, "{}: {next}", out.paint(Tone::Heading, "Next"))?;
+            out.say(&format!("{}: {next}", out.paint(Tone::Heading, "Next")))?;
         }
         if let Some(answers) = self.answers {
             probed(out, state, answers)?;
@@ -86,10 +86,10 @@ impl Page<'_> {
             Verdict::Damaged => Tone::Bad,
         };
         let verdict = out.paint(tone, &startup::verdict(report));
-        writeln!(out, "{}: {verdict}", shown_path(self.argument.path()))?;
+        out.say(&format!("{}: {verdict}", shown_path(self.argument.path())))?;
         for fault in self.faults {
             let heading = out.paint(Tone::Bad, "Act");
-            writeln!(out, "{heading}: {}", fault.sentence())?;
+            out.say(&format!("{heading}: {}", fault.sentence()))?;
         }
         Ok(())
     }
@@ -116,7 +116,7 @@ fn probed(out: &mut Out, state: &State, answers: &Answers) -> io::Result<()> {
     let (sentence, is_good) = probe::summary(answers);
     let heading = out.paint(Tone::Heading, "Probe");
     let sentence = out.paint(if is_good { Tone::Good } else { Tone::Bad }, &sentence);
-    writeln!(out, "{heading}: {sentence}")
+    out.say(&format!("{heading}: {sentence}"))
 }
 
 fn size(out: &mut Out, state: &State, report: &Report) -> io::Result<()> {
@@ -124,11 +124,11 @@ fn size(out: &mut Out, state: &State, report: &Report) -> io::Result<()> {
     let live = live_bytes(state);
     section(out, "Size", &format_args!("{bytes} in {lines}, {live} bytes of it live"))?;
     let Some(last) = report.last_seal else {
-        return writeln!(out, "  not sealed, as Serf, Consul and Nomad write it");
+        return out.say("  not sealed, as Serf, Consul and Nomad write it");
     };
     let first = report.first_seal.unwrap_or(last);
     let (seals, until) = (count(report.seals, "seal"), report.sealed_until);
-    writeln!(out, "  {seals} up to byte {until}, from {} to {}", utc(first), utc(last))
+    out.say(&format!("  {seals} up to byte {until}, from {} to {}", utc(first), utc(last)))
 }
 
 fn differences(out: &mut Out, mode: Mode, here: &State, there: &State) -> io::Result<()> {
@@ -165,7 +165,7 @@ fn differences(out: &mut Out, mode: Mode, here: &State, there: &State) -> io::Re
     list(out, "clock", clocks.into_iter().map(clock))?;
     if unknown > 0 {
         let failed = count(unknown as u64, "failed node");
-        writeln!(out, "  ignored: {failed}")?;
+        out.say(&format!("  ignored: {failed}"))?;
     }
     Ok(())
 }
@@ -176,7 +176,7 @@ fn list(out: &mut Out, what: &str, items: impl ExactSizeIterator<Item = String>)
         writeln!(out, "{}", out.cut(&format!("  {what}: {item}")))?;
     }
     if total > MAX_LISTED {
-        writeln!(out, "  {what}: {} more", total - MAX_LISTED)?;
+        out.say(&format!("  {what}: {} more", total - MAX_LISTED))?;
     }
     Ok(())
 }

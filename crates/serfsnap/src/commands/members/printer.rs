@@ -44,7 +44,7 @@ fn tables(out: &mut Out, answers: &[Answer<'_>]) -> io::Result<()> {
             let space = if is_first { "" } else { "\n" };
             let knows =
                 format!("{} knows {}", shown(addr.as_bytes()), count(members.len() as u64, "node"));
-            writeln!(out, "{space}{}", out.paint(Tone::Heading, &knows))?;
+            out.say(&format!("{space}{}", out.paint(Tone::Heading, &knows)))?;
         }
         is_first = false;
         table(out, members)?;

@@ -47,7 +47,7 @@ pub(super) fn run(given: &Path, writes: bool, assume_stopped: bool) -> Outcome {
         Journal::newest(path)?.ok_or_else(|| refused("its journal is no file".into()))?;
     if journal.folder != folder {
         let newer = Command::new("sh").file(journal.folder.join("undo.sh"));
-        return Err(refused(format!("a newer recovery must be undone first: {newer}").into()));
+        return Err(refused(format!("a newer recovery must be undone first: `{newer}`").into()));
     }
     let record = journal.undo.clone().map_or_else(|| Record::of_script(&folder), Ok);
     let record = record.map_err(|error| refused(error.into()))?;
@@ -168,5 +168,5 @@ fn advice(journal: &Journal, now: &Facts) -> String {
 
 fn say(text: &str, code: u8) -> Outcome {
     let mut out = Out::new();
-    printed(writeln!(out, "{text}").and_then(|()| out.flush()), code)
+    printed(out.say(text).and_then(|()| out.flush()), code)
 }

@@ -83,7 +83,7 @@ impl Agents {
         for flags in [flags, "--as consul --rejoin-after-leave"] {
             let after = self.run(&format!("fleet {flags} all"), b"");
             assert_code(&after, 0);
-            assert!(stdout(&after).starts_with("Whole ("), "{}", stdout(&after));
+            assert!(stdout(&after).starts_with("Gossip is connected ("), "{}", stdout(&after));
         }
     }
 }
@@ -159,7 +159,7 @@ fn files_that_consul_misreads_are_split_until_they_are_repaired() {
                 "{fleet}"
             );
             let report = stdout(&agents.run(&format!("report {flags} all -o report.html"), b""));
-            assert!(report.starts_with("Split, 2 faults to fix"), "{report}");
+            assert!(report.starts_with("Gossip is split, 2 faults to fix"), "{report}");
             assert_code(&agents.run("check all", b""), 1);
             agents.check_advice(flags, &["repair", "repair"]);
             assert_code(&agents.run("check --as consul all", b""), 0);
@@ -178,7 +178,11 @@ fn an_agent_with_a_misread_file_is_still_found_by_its_peers() {
         let fleet = agents.json(flags);
         assert_eq!((&fleet["verdict"], &fleet["order"][0]), (&"order".into(), &"s2".into()));
         let piped = agents.run("fleet all/s1 s2=-", &crlf(&log("+2, +1")));
-        assert!(stdout(&piped).starts_with("Start order matters, 1 fault"), "{}", stdout(&piped));
+        assert!(
+            stdout(&piped).starts_with("Gossip needs a start order, 1 fault"),
+            "{}",
+            stdout(&piped)
+        );
         agents.check_advice(flags, &["repair"]);
     }
 }
@@ -228,5 +232,5 @@ fn the_file_of_a_replaced_machine_is_left_out() {
     assert!(advice.contains("only s2 has peers there: leave out the file"), "{advice}");
     fs::remove_file(agents.file(1)).unwrap();
     assert_code(&agents.run("fleet all", b""), 0);
-    assert!(agents.fleet("").starts_with("Whole ("));
+    assert!(agents.fleet("").starts_with("Gossip is connected ("));
 }

@@ -76,11 +76,11 @@ fn symbolic_links_to_data_directories_are_followed() {
 fn the_headline_says_what_was_not_compared() {
     let headline = |arguments: &str| serfsnap(arguments).1.lines().next().unwrap().to_owned();
     let s3 = "fleet fleet/real-consul/s3";
-    assert!(headline(s3).starts_with("Partly checked, 2 nodes have no file"));
+    assert!(headline(s3).starts_with("Gossip is partly checked, 2 nodes have no file"));
     assert!(headline(&format!("{s3}/serf/local.snapshot")).contains("former peers have no file"));
     assert!(headline("fleet fleet/nomad-data-dirs missing").contains("1 file left out"));
-    assert!(headline("fleet fleet/nomad-data-dirs").starts_with("Whole ("));
-    assert!(headline("fleet fleet/single-server").starts_with("Whole ("));
+    assert!(headline("fleet fleet/nomad-data-dirs").starts_with("Gossip is connected ("));
+    assert!(headline("fleet fleet/single-server").starts_with("Gossip is connected ("));
 }
 
 #[test]
@@ -92,7 +92,7 @@ fn doctor_is_named_if_raft_data_lies_beside_the_file() {
         let copy = Copy::of(fleet);
         let check = format!("check all/srv1/{file}");
         assert!(!copy.check("fleet all", 0, &["gossip only"]).contains("doctor"));
-        assert!(!copy.check(&check, 0, &[]).contains("doctor"));
+        assert!(!copy.check(&check, 0, &[]).contains("Raft"));
         for server in ["srv1", "srv3"] {
             fs::create_dir(copy.path(&format!("all/{server}/{raft}"))).unwrap();
         }
@@ -100,7 +100,7 @@ fn doctor_is_named_if_raft_data_lies_beside_the_file() {
         let text = copy.check("fleet all", 0, &["gossip only"]).replace('"', "");
         assert!(text.contains("`serfsnap doctor all/srv1 all/srv3`"), "{text}");
         copy.check("fleet --json all", 0, &["\"doctor\":\"serfsnap doctor "]);
-        let text = copy.check(&check, 0, &["gossip only", "`serfsnap doctor all/srv1`"]);
+        let text = copy.check(&check, 0, &["; Raft is not checked"]);
         assert_eq!(text.lines().count(), 1, "monitoring reads one line per file");
         copy.check(&format!("{check} --json"), 0, &["\"doctor\":\"serfsnap doctor all/srv1\""]);
     }
@@ -166,7 +166,11 @@ fn only_the_old_names_of_renamed_containers_are_pruned() {
         let owners = [("51e4beef0004", 1), ("a905beef0005", 2), ("0c66beef0006", 3)];
         let files =
             owners.map(|(name, volume)| format!("{name}=all/vol{volume}/serf/local.snapshot"));
-        copy.check(&format!("fleet {}", files.join(" ")), 0, &["Whole (3 files, 3 nodes)"]);
+        copy.check(
+            &format!("fleet {}", files.join(" ")),
+            0,
+            &["Gossip is connected (3 files, 3 nodes)"],
+        );
     }
 }
 

@@ -329,7 +329,7 @@ fn a_link_in_an_archive_is_not_taken_for_missing_data() {
 fn the_verdict_of_doctor_is_found_from_an_archive() {
     let directory = packed(&nomad_servers());
     check(&directory, "report all.zip -o -", 0, &["The Nomad cluster will serve"]);
-    check(&directory, "check all.zip/s1", 0, &["serfsnap doctor"]);
+    check(&directory, "check --json all.zip/s1", 0, &["serfsnap doctor"]);
     let moved = "doctor --map 10.0.1.0/24=10.0.2.0/24 all.zip";
     check(&directory, moved, 1, &["serfsnap recover --yes", " DIR..."]);
     fs::write(directory.path().join("s1.hcl"), "name = \"other\"\nserver { enabled = true }\n")

@@ -76,7 +76,7 @@ fn inspect_names_the_command_against_a_node_that_was_replaced() {
 
     let output = serfsnap().args(["inspect", "--probe"]).arg(&path).output().unwrap();
     let printed = stdout(&output);
-    assert!(printed.contains(&format!("\nAct: {text}; fix: {fix}\n")), "{printed}");
+    assert!(printed.contains(&format!("\nAct: {text}; fix: `{fix}`\n")), "{printed}");
     assert!(printed.contains("  OTHER NODE: db-1, ID id-of-db-1\n"), "{printed}");
     assert!(printed.ends_with("Probe: 4 of 4 answer, 2 of them under another name\n"), "{printed}");
 

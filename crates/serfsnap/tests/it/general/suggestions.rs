@@ -88,7 +88,7 @@ fn a_shell_passes_suggested_paths_unchanged() {
         let run = |command, end: &str| output(command, &[(path, &format!("{BOTH}{end}"))]);
         let (damage, repair) = ("odd\n".repeat(65), ["serfsnap", "repair", word]);
         check(between(&run("inspect", &damage), "Next: `", "` shows"), &repair);
-        check(between(&run("check", "\0\0\0\0\0\0\0\0"), "fix: ", "; 1 finding"), &repair);
+        check(between(&run("check", "\0\0\0\0\0\0\0\0"), "fix: `", "`; 1 finding"), &repair);
         check(&copied(&run("report -o -", &damage))[0], &repair);
         check(between(&run("repair", &damage), "\n  `", "` shows"), &["serfsnap", "dump", word]);
         let compacted = run("fleet", "clock: 1\nevent-clock: 1\nquery-clock: 1\n");
