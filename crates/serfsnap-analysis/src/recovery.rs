@@ -17,4 +17,3 @@ pub mod undo_record;
 mod view;
 
 pub use self::case::Case;
-pub use self::page::{headline, sections};

@@ -124,6 +124,16 @@ pub(crate) fn take_pipe(path: &Path) -> Option<Pipe> {
     loaded().pipes.remove(path)
 }
 
+/// Returns the beginning of a pipe that [`load`] has opened, and puts it back. Any other path gives `None`.
+pub(crate) fn peek_pipe(path: &Path, max_bytes: usize) -> Option<io::Result<Vec<u8>>> {
+    let (mut pipe, mut head) = (take_pipe(path)?, Vec::new());
+    let read = pipe.by_ref().take(max_bytes as u64).read_to_end(&mut head);
+    // A terminal would wait for a second end of its input.
+    let rest = if head.len() < max_bytes { Box::new(io::empty()) } else { pipe };
+    loaded().pipes.insert(path.to_owned(), Box::new(Cursor::new(head.clone()).chain(rest)));
+    Some(read.map(|_| head))
+}
+
 /// Returns the archive on the disk that a path names or leads into, without loading it.
 pub fn on(path: &Path) -> Option<&Path> {
     let archive = file_on(path)?;

@@ -19,7 +19,7 @@ use crate::snapshot::file_type;
 use crate::tree;
 use crate::walk::Walk;
 
-pub use self::agents::{Agents, agents};
+pub use self::agents::{Agents, Contents, agents, contents};
 
 /// The maximum number of paths that a message lists.
 const MAX_LISTED: usize = 10;

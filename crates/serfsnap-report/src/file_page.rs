@@ -18,14 +18,18 @@ use snapshot_format::Name;
 use crate::axis::Axis;
 use crate::html::{self, key, name, number, size, time};
 use crate::page::{Page, Report, Tone, changed, fault};
-use crate::plots;
 use crate::tables::{Cell, Rows, small};
 use crate::timeline::{NodeHistory, Timeline};
+use crate::{plots, verdict};
 
 /// Maximum number of flapping nodes in the plot.
 const MAX_FLAPPING: usize = 12;
 
-pub fn report(argument: FileArgument<'_>, rules: Rules) -> Result<Report, Failure> {
+pub fn report(
+    argument: FileArgument<'_>,
+    rules: Rules,
+    judged: Option<verdict::Verdict>,
+) -> Result<Report, Failure> {
     let path = argument.path();
     let file = Timeline::read(argument, rules)?;
     let (word, tone) = match file.report.verdict() {
@@ -40,7 +44,13 @@ pub fn report(argument: FileArgument<'_>, rules: Rules) -> Result<Report, Failur
     let said = [about(&file), sentence].into_iter().chain(next);
     let sentences: Vec<_> = file.faults.iter().map(fault).chain(said).collect();
     let changed: Vec<_> = changed(Path::new(path)).into_iter().collect();
-    let mut page = Page::new(&shown_path(path), tone, word, &sentences, &changed);
+    let mut page = match judged {
+        Some(judged) => {
+            let first = html! { span.name { (shown_path(path)) } ": " (verdict) "." };
+            Page::below(judged, &[vec![first], sentences].concat(), &changed)
+        }
+        None => Page::new(&shown_path(path), tone, word, &sentences, &changed),
+    };
     figures(&mut page, &file);
     curves(&mut page, &file);
     flapping(&mut page, &file);
@@ -52,7 +62,7 @@ pub fn report(argument: FileArgument<'_>, rules: Rules) -> Result<Report, Failur
         format!("{}: {verdict}; {alive} alive, {failed} failed", shown_path(path)),
         format!("if this agent starts now: {}", file.startup.sentence()),
     ];
-    Ok(Report { page: page.finish(), summary })
+    Ok(page.finish(summary))
 }
 
 fn about(file: &Timeline) -> Markup {

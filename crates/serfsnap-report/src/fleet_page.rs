@@ -14,9 +14,11 @@ use serfsnap_files::shell::Sentence;
 use crate::html::{self, key, name, names, number, time};
 use crate::page::{Page, Report, Tone, changed, fault};
 use crate::tables::{Cell, MAX_LISTED, Rows, more, small};
+use crate::verdict::Verdict;
 use crate::{graph, matrix, order};
 
-pub fn report(fleet: &Fleet) -> Report {
+/// Returns the page. Below the verdict of `doctor` it gives no start order and no fixes, which could contradict its steps.
+pub fn report(fleet: &Fleet, judged: Option<Verdict>) -> Report {
     let tone = match fleet.verdict() {
         Connectivity::Whole if fleet.faults().next().is_some() => Tone::Bad,
         Connectivity::Whole if gaps(fleet).is_empty() => Tone::Good,
@@ -35,34 +37,44 @@ pub fn report(fleet: &Fleet) -> Report {
     }
     let unchecked =
         |rest: Sentence| Sentence { before: format!("Not checked: {}", rest.before), ..rest };
-    // With Raft data beside the files, the page begins with the verdict of `doctor`.
-    said.extend(not_checked(fleet).filter(|rest| rest.command.is_none()).map(unchecked));
-    let sentences: Vec<_> = faults().map(fault).chain(said.iter().map(html::sentence)).collect();
+    said.extend(not_checked(fleet).map(unchecked));
     let agents = fleet.pools.iter().flat_map(|pool| &pool.agents);
     let dates: Vec<_> = agents.filter_map(|owner| changed(&owner.path)).collect();
-    let mut page = Page::new(&title, tone, word, &sentences, &dates);
-    if fleet.pools.len() > 1 {
+    let mut page = if let Some(judged) = judged {
+        let found: Vec<_> = faults().map(|fault| html! { (fault.text) "." }).collect();
+        Page::below(judged, &found, &dates)
+    } else {
+        let sentences: Vec<_> =
+            faults().map(fault).chain(said.iter().map(html::sentence)).collect();
+        Page::new(&title, tone, word, &sentences, &dates)
+    };
+    if fleet.pools.len() > 1 && !page.is_judged() {
         order::common(&mut page, fleet);
     }
     for comparison in &fleet.pools {
         if fleet.pools.len() > 1 {
-            page.section(&comparison.pool.to_string(), sentence(comparison), "");
+            let about = if page.is_judged() { String::new() } else { sentence(comparison) };
+            page.section(&comparison.pool.to_string(), about, "");
         }
         pool(&mut page, comparison);
     }
     findings(&mut page, fleet);
     let first = faults().next().map_or_else(|| said[0].to_string(), Fault::sentence);
-    Report { page: page.finish(), summary: vec![title, first] }
+    page.finish(vec![title, first])
 }
 
 fn pool(page: &mut Page, comparison: &Comparison) {
     figures(page, comparison);
-    if comparison.verdict() == Connectivity::Split {
-        hints(page, comparison);
-        order::of_pool(page, comparison);
-    } else {
-        order::of_pool(page, comparison);
-        hints(page, comparison);
+    match comparison.verdict() {
+        _ if page.is_judged() => {}
+        Connectivity::Split => {
+            hints(page, comparison);
+            order::of_pool(page, comparison);
+        }
+        _ => {
+            order::of_pool(page, comparison);
+            hints(page, comparison);
+        }
     }
     contacts(page, comparison);
     islands(page, comparison);

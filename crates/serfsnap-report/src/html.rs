@@ -23,6 +23,19 @@ pub(crate) fn sentence(sentence: &Sentence) -> Markup {
     html! { (sentence.before) @if let Some(held) = &sentence.command { (command(held)) } (sentence.after) }
 }
 
+/// Formats text in which backticks mark code. That gets no button, because a name may have backticks, too.
+pub(crate) fn prose(text: &str) -> Markup {
+    let parts: Vec<_> = text.split('`').collect();
+    html! {
+        @for pair in parts.chunks(2).enumerate() {
+            @match pair {
+                (at, [words, code]) if 2 * at + 2 < parts.len() => { (words) code { (code) } },
+                (_, rest) => (rest.join("`")),
+            }
+        }
+    }
+}
+
 /// Formats a name or an address from a file; unprintable bytes become escape sequences.
 pub(crate) fn name(name: &[u8]) -> Markup {
     html! { span.name { (shown_name(name)) } }
@@ -99,6 +112,12 @@ mod tests {
         let html = super::sentence(&sentence).0;
         assert_eq!(html.matches("<button").count(), 1);
         assert!(html.contains("<code>a &amp;&amp; b</code>"));
+    }
+
+    #[test]
+    fn only_pairs_of_backticks_mark_code() {
+        assert_eq!(prose("a `<b>` c").0, "a <code>&lt;b&gt;</code> c");
+        assert_eq!(prose("`a` b `c").0, "<code>a</code> b `c");
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! A part of `serfsnap`, without a stable API: the web page about a snapshot or a fleet.
 //!
-//! [`file_page`] and [`fleet_page`] each make a whole page, and [`service`] puts the verdict of `doctor` on top.
+//! [`file_page`] and [`fleet_page`] each make a whole page, which may begin with the [`verdict`] of `doctor`.
 #![forbid(unsafe_code)]
 // Only `serfsnap_files::write` changes files.
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
@@ -24,14 +24,17 @@ pub mod file_page;
 pub mod fleet_page;
 mod graph;
 mod html;
+mod logs;
 mod matrix;
 mod order;
 mod page;
 mod plots;
 mod samples;
-pub mod service;
 mod tables;
 mod timeline;
+pub mod verdict;
+
+pub use self::page::Report;
 
 #[cfg(test)]
 mod tests;

@@ -9,6 +9,7 @@ use serfsnap_files::output::time::{modified, now};
 use snapshot_engine::UnixMillis;
 
 use crate::html::{self, time};
+use crate::verdict::Verdict;
 
 const STYLE: &str = include_str!("page.css");
 const SCRIPT: &str = include_str!("page.js");
@@ -21,6 +22,8 @@ const POLICY: &str =
 pub(crate) struct Page {
     title: String,
     parts: Vec<Markup>,
+    /// Whether the page begins with the verdict of `doctor`, which is then its title.
+    is_judged: bool,
 }
 
 /// A finished page, and its summary for the terminal.
@@ -35,6 +38,16 @@ pub(crate) enum Tone {
     Good,
     Notable,
     Bad,
+}
+
+impl Tone {
+    pub(crate) const fn class(self) -> &'static str {
+        match self {
+            Self::Good => "good",
+            Self::Notable => "notable",
+            Self::Bad => "bad",
+        }
+    }
 }
 
 /// Formats a fault and the command that fixes it.
@@ -72,20 +85,32 @@ impl Page {
         sentences: &[Markup],
         changed: &[UnixMillis],
     ) -> Self {
-        let class = match tone {
-            Tone::Good => "good",
-            Tone::Notable => "notable",
-            Tone::Bad => "bad",
-        };
         let header = html! {
             header {
                 p.path { (title) }
-                h1 class=(class) { (word) }
+                h1 class=(tone.class()) { (word) }
                 @for sentence in sentences { p.lead { (sentence) } }
                 p.dates { (dates(changed)) }
             }
         };
-        Self { title: title.to_owned(), parts: vec![header] }
+        Self { title: title.to_owned(), parts: vec![header], is_judged: false }
+    }
+
+    /// Starts a page with the verdict of `doctor`. All that follows is the section on gossip, which judges nothing.
+    pub(crate) fn below(verdict: Verdict, sentences: &[Markup], changed: &[UnixMillis]) -> Self {
+        let gossip = html! {
+            section #gossip {
+                h2 { "Gossip" }
+                p.about { "The gossip snapshots as they are now, before any move or step." }
+                @for sentence in sentences { p.lead { (sentence) } }
+                p.dates { (dates(changed)) }
+            }
+        };
+        Self { title: verdict.headline, parts: vec![verdict.markup, gossip], is_judged: true }
+    }
+
+    pub(crate) const fn is_judged(&self) -> bool {
+        self.is_judged
     }
 
     /// Adds a row of figures: pairs of a value and its description.
@@ -102,14 +127,15 @@ impl Page {
         let about = about.render();
         self.parts.push(html! {
             section {
-                h2 { (title) }
+                @if self.is_judged { h3.part { (title) } } @else { h2 { (title) } }
                 @if !about.0.is_empty() { p.about { (about) } }
                 (content)
             }
         });
     }
 
-    pub(crate) fn finish(self) -> String {
+    /// Ends the page. The verdict of `doctor`, if there is one, replaces the summary.
+    pub(crate) fn finish(self, summary: Vec<String>) -> Report {
         let switch = "Switch light and dark";
         let page = html! {
             // Scripts recognise a report by this spelling; maud's constant has capitals.
@@ -139,6 +165,7 @@ impl Page {
             }
             "\n"
         };
-        page.into_string()
+        let summary = if self.is_judged { vec![self.title] } else { summary };
+        Report { page: page.into_string(), summary }
     }
 }

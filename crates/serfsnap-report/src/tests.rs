@@ -32,10 +32,11 @@ fn page(files: &[(&str, &[u8])]) -> Report {
     let words = ["report"].map(OsString::from);
     let args = Line::parse_from(words.into_iter().chain(paths));
     match args.files.as_slice() {
-        [file] => file_page::report(FileArgument::new(file), args.rules).unwrap(),
-        files => {
-            fleet_page::report(&Fleet::read(files, args.behaviour.assumptions(args.rules)).unwrap())
-        }
+        [file] => file_page::report(FileArgument::new(file), args.rules, None).unwrap(),
+        files => fleet_page::report(
+            &Fleet::read(files, args.behaviour.assumptions(args.rules)).unwrap(),
+            None,
+        ),
     }
 }
 

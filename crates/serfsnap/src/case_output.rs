@@ -5,29 +5,70 @@ pub(crate) mod json;
 use std::io::{self, Write};
 use std::path::PathBuf;
 
-use serfsnap_analysis::recovery::Case;
-use serfsnap_analysis::recovery::page::{Section, done, headline, rest, sections};
+use serfsnap_analysis::recovery::page::{self, Line, Section};
+use serfsnap_analysis::recovery::{Case, evidence};
 use serfsnap_files::output::stdio::{Out, Tone};
+use unicode_width::UnicodeWidthStr;
+
+/// The column of the ids, which gives way on a narrow terminal.
+const ID: usize = 2;
 
 /// Prints the verdict, the causes, the steps and the limits. `suggests` adds the command that does the steps.
 pub(crate) fn print(out: &mut Out, case: &Case, suggests: bool) -> io::Result<()> {
     let tone = if case.exit_code() == 0 { Tone::Good } else { Tone::Bad };
-    writeln!(out, "{}", out.paint(tone, &headline(case)))?;
-    print_sections(out, &sections(case, suggests))
+    out.say(&out.paint(tone, &page::headline(case)))?;
+    evidence::basis(case).iter().try_for_each(|line| out.say(&format!("  {line}")))?;
+    print_servers(out, case)?;
+    print_sections(out, &page::refusal(case))?;
+    print_sections(out, &page::findings(case))?;
+    print_sections(out, suggests.then(|| page::suggestion(case)).as_slice())?;
+    print_sections(out, &page::limits(case))
 }
 
 /// Prints what a recovery has done, and what remains.
 pub(crate) fn print_rest(out: &mut Out, case: &Case, undo: &[PathBuf]) -> io::Result<()> {
-    writeln!(out, "\n{}", out.paint(Tone::Good, &done(case)))?;
-    print_sections(out, &rest(case, undo))
+    out.say(&format!("\n{}", out.paint(Tone::Good, &page::done(case))))?;
+    print_sections(out, &page::rest(case, undo))
+}
+
+/// Prints the table of the servers. No cell is cut, because the operator compares and copies them.
+fn print_servers(out: &mut Out, case: &Case) -> io::Result<()> {
+    let mut rows: Vec<_> = evidence::servers(case).into_iter().map(|row| row.cells).collect();
+    if rows.is_empty() {
+        return Ok(());
+    }
+    let has_cells = |column: &usize| rows.iter().any(|row| !row[*column].is_empty());
+    let mut columns: Vec<_> = (0..evidence::TITLES.len()).filter(has_cells).collect();
+    rows.insert(0, evidence::TITLES.map(str::to_owned));
+    let width = |column: usize| rows.iter().map(|row| row[column].width()).max().unwrap_or(0);
+    let total: usize = columns.iter().map(|column| 2 + width(*column)).sum();
+    if out.width.is_some_and(|terminal| total > terminal) {
+        columns.retain(|column| *column != ID);
+    }
+    writeln!(out, "\n{}", out.paint(Tone::Heading, "Servers"))?;
+    rows.iter().try_for_each(|row| {
+        let padded =
+            |at: &usize| format!("{}{}", row[*at], " ".repeat(width(*at) - row[*at].width()));
+        let line = columns.iter().map(padded).collect::<Vec<_>>().join("  ");
+        out.say(&format!("  {}", line.trim_end()))
+    })
 }
 
 fn print_sections(out: &mut Out, sections: &[Section]) -> io::Result<()> {
     for section in sections.iter().filter(|section| !section.lines.is_empty()) {
-        if !section.title.is_empty() {
-            writeln!(out, "\n{}", out.paint(Tone::Heading, &section.title))?;
+        out.say(&format!("\n{}", out.paint(Tone::Heading, &section.title)))?;
+        let mut indent = "  ";
+        for line in &section.lines {
+            match line {
+                Line::Text(text) => out.say(&format!("  {text}"))?,
+                Line::Command(command) => writeln!(out, "  {command}")?,
+                Line::Place(place) => {
+                    out.say(&format!("  {place}"))?;
+                    indent = "    ";
+                }
+                Line::Step(number, step) => out.say(&format!("{indent}{number}. {step}"))?,
+            }
         }
-        section.lines.iter().try_for_each(|line| writeln!(out, "  {line}"))?;
     }
     Ok(())
 }

@@ -26,12 +26,22 @@ pub fn doctor_command<'a>(snapshots: impl Iterator<Item = &'a Path>) -> Option<C
 }
 
 /// Returns the data directory of a server, from `DIR/serf/local.snapshot` or `DIR/server/serf/snapshot`.
-pub(crate) fn data_directory(snapshot: &Path) -> Option<PathBuf> {
+pub fn data_directory(snapshot: &Path) -> Option<PathBuf> {
+    directory_with(snapshot, |beside| tree::is_folder(&beside.join(layout::RAFT)))
+}
+
+/// Returns the data directory of an agent that has a node id, such as a client.
+pub fn agent_directory(snapshot: &Path) -> Option<PathBuf> {
+    directory_with(snapshot, |beside| tree::is_file(&beside.join(layout::NODE_ID)))
+}
+
+/// Returns the data directory of a snapshot, if the folder above its `serf` passes a test.
+fn directory_with(snapshot: &Path, passes: fn(&Path) -> bool) -> Option<PathBuf> {
     if !layout::is_usual(snapshot) {
         return None;
     }
     let beside = leave(&above(snapshot), layout::SERF)?;
-    if !archive::can_be_named(snapshot) || !tree::is_folder(&beside.join(layout::RAFT)) {
+    if !archive::can_be_named(snapshot) || !passes(&beside) {
         return None;
     }
     if layout::is_consuls(snapshot) { Some(beside) } else { leave(&beside, layout::SERVER) }

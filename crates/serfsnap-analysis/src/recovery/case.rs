@@ -1,24 +1,22 @@
 //! The arguments that `doctor` and `recover` share, and the plan for them.
 
-use std::collections::BTreeSet;
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use cluster_recovery::{Action, Circumstances, Facts, Member, Plan, Step, Verdict};
+use serfsnap_files::archive;
 use serfsnap_files::failure::{CODE, Failure};
 use serfsnap_files::lists::address_map::{Map, moves};
 use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::format::Format;
 use serfsnap_files::output::time::now;
 use serfsnap_files::shell::Command;
-use serfsnap_files::{archive, layout, tree};
 
 use super::gather::{Inputs, NamedAgent, gather};
 use super::journal::Journal;
 use super::places::Configs;
 use super::slips::{self, Mapping};
 use super::view::{self, Unseen};
-use crate::diagnosis::raft_data::data_directory;
 use crate::fleet;
 
 const RECOVER: &str = "serfsnap recover --yes";
@@ -30,7 +28,18 @@ pub struct Arguments {
     #[arg(value_name = "DIR")]
     paths: Vec<OsString>,
 
-    /// Old and new address, host or network, as for `readdress`; may be repeated
+    #[command(flatten)]
+    flags: Flags,
+
+    /// Output format
+    #[arg(long, value_enum, default_value_t = Format::Table)]
+    pub format: Format,
+}
+
+/// What the operator knows beyond the files. `report` takes these flags, too.
+#[derive(clap::Args)]
+pub struct Flags {
+    /// Old and new address, host or network, such as 10.0.1.0/24=10.0.2.0/24; may be repeated
     #[arg(long, value_name = "OLD=NEW", value_parser = with_text)]
     map: Vec<(String, Map)>,
 
@@ -49,10 +58,6 @@ pub struct Arguments {
     /// An agent's configuration, a file or a folder; it belongs to DIR, or to its `data_dir`; may be repeated
     #[arg(long, value_name = "[DIR=]PATH")]
     config: Vec<OsString>,
-
-    /// Output format
-    #[arg(long, value_enum, default_value_t = Format::Table)]
-    pub format: Format,
 }
 
 /// The agents of one cluster, and the plan for them.
@@ -78,7 +83,19 @@ pub struct Case {
 impl Arguments {
     /// Makes a plan; without paths, one for each agent of this machine. `continues` is for `recover`.
     pub fn cases(&self, continues: bool) -> Result<Vec<Case>, Failure> {
-        let named = Inputs::find(&self.paths, continues)?;
+        self.flags.cases(&self.paths, continues)
+    }
+}
+
+impl Flags {
+    pub fn are_given(&self) -> bool {
+        let Self { map, map_file, lost, back_to, config } = self;
+        map.len() + lost.len() + config.len() > 0 || map_file.is_some() || back_to.is_some()
+    }
+
+    /// Makes the plans for these paths, as [`Arguments::cases`] does.
+    pub fn cases(&self, paths: &[OsString], continues: bool) -> Result<Vec<Case>, Failure> {
+        let named = Inputs::find(paths, continues)?;
         let directories: Vec<_> = named.directories.iter().map(PathBuf::as_path).collect();
         let configs = Configs::new(&self.config, &directories)?;
         let maps: Vec<_> = self.map.iter().map(|(_, map)| map.clone()).collect();
@@ -91,14 +108,14 @@ impl Arguments {
         }
         let mapping = Mapping { moves, flags: maps, has_file: self.map_file.is_some() };
         let has_map = mapping.is_given();
-        let groups = if self.paths.is_empty() {
+        let groups = if paths.is_empty() {
             let found = configs.directories(!self.config.is_empty())?;
             found
                 .into_iter()
                 .map(|path| (vec![path.clone().into()], Inputs::of_directory(path)))
                 .collect()
         } else {
-            vec![(self.paths.clone(), named)]
+            vec![(paths.to_vec(), named)]
         };
         let case = |(paths, inputs): &(Vec<OsString>, Inputs)| {
             let given = gather(inputs, &configs, continues)?;
@@ -199,28 +216,13 @@ impl Arguments {
 }
 
 impl Case {
-    /// Judges the servers whose snapshots or directories are among the paths; `None` if there is none.
-    pub fn around<'a>(paths: impl Iterator<Item = &'a Path>) -> Option<Result<Self, Failure>> {
-        let directory = |path: &Path| data_directory(path).unwrap_or_else(|| path.to_owned());
-        let has_raft = |path: &Path| {
-            archive::can_be_named(path)
-                && layout::RAFT_FOLDERS.iter().any(|raft| tree::is_folder(&path.join(raft)))
-        };
-        let found: BTreeSet<_> =
-            paths.map(directory).filter(|path| has_raft(path) || tree::is_wiped(path)).collect();
-        if !found.iter().any(|path| has_raft(path)) {
-            return None;
-        }
-        let arguments = Arguments {
-            paths: found.into_iter().map(OsString::from).collect(),
-            map: Vec::new(),
-            map_file: None,
-            lost: Vec::new(),
-            back_to: None,
-            config: Vec::new(),
-            format: Format::Table,
-        };
-        arguments.cases(false).map(|mut cases| cases.pop()).transpose()
+    /// Returns the only case. A machine with both Consul and Nomad has two.
+    pub fn only(cases: Vec<Self>) -> Result<Self, Failure> {
+        <[Self; 1]>::try_from(cases).map(|[case]| case).map_err(|cases| {
+            let given = cases.iter().flat_map(|case| &case.given);
+            let labels: Vec<_> = given.map(|given| given.label.as_str()).collect();
+            Failure::new(format!("this machine has several agents; name {}", labels.join(" or ")))
+        })
     }
 
     pub fn exit_code(&self) -> u8 {

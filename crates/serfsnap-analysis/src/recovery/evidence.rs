@@ -1,18 +1,27 @@
 //! What a verdict rests on: two sentences, and the table of the servers.
 
-use cluster_recovery::{Member, Missing, Raft, Role};
+use cluster_recovery::{Log, Member, Missing, Raft, Role};
 use serfsnap_files::output::escape::{count, shown};
 use serfsnap_files::output::time::utc;
 use snapshot_engine::UnixMillis;
-use unicode_width::UnicodeWidthStr;
 
 use super::case::Case;
 
 /// The number of characters of an id that are shown. `--lost` accepts as few.
 const ID_CHARS: usize = 8;
 
+/// The titles of the cells of a [`Server`].
+pub const TITLES: [&str; 7] = ["name", "address", "id", "role", "term", "last entry", "written"];
+
+/// A row of the table of the servers.
+pub struct Server<'a> {
+    pub cells: [String; 7],
+    /// Its log, if that is among the files and intact.
+    pub log: Option<&'a Log>,
+}
+
 /// Says which files were seen, and which addresses are assumed.
-pub(super) fn basis(case: &Case) -> Vec<String> {
+pub fn basis(case: &Case) -> Vec<String> {
     if case.plan.agents.is_empty() {
         return Vec::new();
     }
@@ -42,10 +51,12 @@ pub(super) fn basis(case: &Case) -> Vec<String> {
     ]
 }
 
-/// Returns the lines of a table of the servers. The column of times is left out if no log has one.
-pub(super) fn servers(case: &Case) -> Vec<String> {
+/// Returns the given servers, and then the voters whose files are missing.
+pub fn servers(case: &Case) -> Vec<Server<'_>> {
     let members = case.plan.agents.iter().filter(|member| member.role != Role::Client);
-    let mut rows: Vec<_> = members.map(|member| row(case, member)).collect();
+    let log = |member: &Member| case.given[member.agent].facts.log();
+    let mut rows: Vec<_> =
+        members.map(|member| Server { cells: cells(case, member), log: log(member) }).collect();
     // A wiped server has at most its name to show which voter it was.
     let is_given = |voter: &Missing| {
         let is_it = |it: &Member| {
@@ -56,24 +67,9 @@ pub(super) fn servers(case: &Case) -> Vec<String> {
     for voter in case.plan.missing.iter().filter(|voter| !is_given(voter)) {
         let name = voter.name.as_deref().unwrap_or("-");
         let cells = [name, &voter.address, &short(&voter.id), "voter", "-", "not here", ""];
-        rows.push(cells.map(|cell| shown(cell.as_bytes())));
+        rows.push(Server { cells: cells.map(|cell| shown(cell.as_bytes())), log: None });
     }
-    if rows.is_empty() {
-        return Vec::new();
-    }
-    let time = if rows.iter().any(|[.., time]| !time.is_empty()) { "written" } else { "" };
-    rows.insert(
-        0,
-        ["name", "address", "id", "role", "term", "last entry", time].map(str::to_owned),
-    );
-    let width = |column: usize| rows.iter().map(|row| row[column].width()).max().unwrap_or(0);
-    let line = |row: &[String; 7]| {
-        let pad = |(at, cell): (usize, &String)| {
-            format!("{cell}{}", " ".repeat(width(at) - cell.width()))
-        };
-        row.iter().enumerate().map(pad).collect::<Vec<_>>().join("  ").trim_end().to_owned()
-    };
-    rows.iter().map(line).collect()
+    rows
 }
 
 /// Formats a Unix time in seconds.
@@ -81,7 +77,7 @@ pub fn time_text(seconds: u64) -> String {
     utc(UnixMillis(seconds.saturating_mul(1000)))
 }
 
-fn row(case: &Case, member: &Member) -> [String; 7] {
+fn cells(case: &Case, member: &Member) -> [String; 7] {
     let facts = &case.given[member.agent].facts;
     let details = &facts.details.raft;
     let (term, entry, time) = match (&facts.raft, &details.snapshot) {

@@ -3,17 +3,40 @@
 use std::path::PathBuf;
 
 use cluster_recovery::{Action, Fallback, Kind, Member, Product, Side, Step, Store, Turn, Verdict};
-use serfsnap_files::output::escape::{count, shown};
-use serfsnap_files::shell::Command;
+use serfsnap_files::output::escape::{count, shown, shown_path};
+use serfsnap_files::shell::{Command, Sentence};
 
 use super::case::Case;
-use super::evidence::{self, time_text};
+use super::evidence::time_text;
 use crate::diagnosis::pool::Pool;
 
-/// A title, which may be empty, and its lines, in which all text from files is escaped.
+/// A title and its lines, in which all text from files is escaped.
 pub struct Section {
     pub title: String,
-    pub lines: Vec<String>,
+    pub lines: Vec<Line>,
+}
+
+/// A line of a section.
+pub enum Line {
+    Text(String),
+    /// A command to paste, which must stay on one line.
+    Command(Command),
+    /// Where or when the following steps are done.
+    Place(String),
+    /// A step and its number.
+    Step(usize, Sentence),
+}
+
+impl From<String> for Line {
+    fn from(text: String) -> Self {
+        Self::Text(text)
+    }
+}
+
+impl From<Command> for Line {
+    fn from(command: Command) -> Self {
+        Self::Command(command)
+    }
 }
 
 /// Says what a recovery has done here.
@@ -32,8 +55,7 @@ pub fn done(case: &Case) -> String {
 
 /// Says how to undo a recovery that has these folders, and what remains to do.
 pub fn rest(case: &Case, undo: &[PathBuf]) -> [Section; 3] {
-    let undo =
-        undo.iter().map(|folder| Command::new("sh").file(folder.join("undo.sh")).to_string());
+    let undo = undo.iter().map(|folder| Command::new("sh").file(folder.join("undo.sh")));
     let has_servers = case.plan.agents.iter().any(|member| member.turn != Turn::Client);
     let until = if has_servers { " until the cluster serves" } else { "" };
     let rest = steps(case, |step| !case.is_here(step));
@@ -52,7 +74,7 @@ fn on_other_machines(case: &Case) -> Section {
         "Copy the output of `serfsnap facts` of this machine to each other one, and run this there with that file added"
     };
     let command = with_back_to(case.recover_elsewhere.clone(), case.back_to);
-    section(title, is_elsewhere(case).then(|| command.to_string()))
+    section(title, is_elsewhere(case).then_some(command))
 }
 
 /// Returns the first line, which says whether the cluster will serve.
@@ -77,39 +99,42 @@ pub fn headline(case: &Case) -> String {
     }
 }
 
-/// Returns what follows the headline. Some sections have no lines.
-pub fn sections(case: &Case, suggests: bool) -> Vec<Section> {
-    let plan = &case.plan;
-    let escaped = |text: &String| shown(text.as_bytes());
-    let causes = plan.causes.iter().map(|cause| escaped(&cause.text));
-    let is_refused = plan.refusal.is_some();
-    let is_automatic = plan.steps.iter().any(|step| !case.is_by_hand(step));
+/// Says why there is no plan, and how to get one. Like all sections, these may have no lines.
+pub fn refusal(case: &Case) -> Vec<Section> {
+    let Some(why) = &case.plan.refusal else { return Vec::new() };
+    let why = section("Why", in_two_lines(why).map(|line| shown(line.as_bytes())));
+    [why].into_iter().chain(ways_on(case)).collect()
+}
+
+/// Returns the causes and the steps.
+pub fn findings(case: &Case) -> [Section; 2] {
+    let causes = case.plan.causes.iter().map(|cause| shown(cause.text.as_bytes()));
+    let is_refused = case.plan.refusal.is_some();
+    [
+        section(if is_refused { "Found so far" } else { "Cause" }, causes),
+        section("Steps", if is_refused { Vec::new() } else { steps(case, |_| true) }),
+    ]
+}
+
+/// Returns the command that does the steps.
+pub fn suggestion(case: &Case) -> Section {
+    let is_automatic = case.plan.steps.iter().any(|step| !case.is_by_hand(step));
     let place = if is_elsewhere(case) {
-        format!(" of plan {}, run on each machine", plan.id)
+        format!(" of plan {}, run on each machine", case.plan.id)
     } else {
         String::new()
     };
-    let why = plan.refusal.iter().flat_map(|text| in_two_lines(text));
-    let mut sections = vec![
-        section("", evidence::basis(case)),
-        section("Servers", evidence::servers(case)),
-        section("Why", why.map(|line| shown(line.as_bytes()))),
-    ];
-    if is_refused {
-        sections.extend(ways_on(case));
-    }
-    sections.extend([
-        section(if is_refused { "Found so far" } else { "Cause" }, causes),
-        section("Steps", if is_refused { Vec::new() } else { steps(case, |_| true) }),
-        section(
-            &format!("To make the changes{place}"),
-            (suggests && is_automatic)
-                .then(|| with_back_to(case.recover.clone(), case.back_to).to_string()),
-        ),
-        section("Warnings", plan.warnings.iter().map(escaped)),
-        section("Not checked", plan.not_checked.iter().map(escaped)),
-    ]);
-    sections
+    let command = is_automatic.then(|| with_back_to(case.recover.clone(), case.back_to));
+    section(&format!("To make the changes{place}"), command)
+}
+
+/// Returns the warnings, and what was not checked.
+pub fn limits(case: &Case) -> [Section; 2] {
+    let escaped = |text: &String| shown(text.as_bytes());
+    [
+        section("Warnings", case.plan.warnings.iter().map(escaped)),
+        section("Not checked", case.plan.not_checked.iter().map(escaped)),
+    ]
 }
 
 /// Returns the commands with the flags that would end a refusal, each under its condition.
@@ -121,18 +146,18 @@ fn ways_on(case: &Case) -> Vec<Section> {
             let title =
                 format!("To keep the data of {}", listed(members.map(|it| it.title.as_str())));
             let command = with_all(case.doctor.clone(), "lost", &side.lost);
-            section(&title, [with_back_to(command, side.back_to.or(case.back_to)).to_string()])
+            section(&title, [with_back_to(command, side.back_to.or(case.back_to))])
         };
         return plan.sides.iter().map(way).collect();
     }
     let doctor = with_back_to(case.doctor.clone(), case.back_to);
     if !plan.unconfirmed_moves.is_empty() {
         let moves = plan.unconfirmed_moves.iter().map(|(old, new)| format!("{old}={new}"));
-        return vec![section("If they have moved", [with_all(doctor, "map", moves).to_string()])];
+        return vec![section("If they have moved", [with_all(doctor, "map", moves)])];
     }
     if !plan.unconfirmed_losses.is_empty() {
         let command = with_all(doctor, "lost", &plan.unconfirmed_losses);
-        return vec![section("Only if that data is gone for good", [command.to_string()])];
+        return vec![section("Only if that data is gone for good", [command])];
     }
     plan.fallback.iter().map(|fallback| way_back(case, fallback)).collect()
 }
@@ -143,27 +168,30 @@ fn way_back(case: &Case, fallback: &Fallback) -> Section {
     let time = fallback.time.map(|time| format!(" of {}", time_text(time))).unwrap_or_default();
     let title = format!("To go back to entry {index}{time}, and lose all later writes");
     if fallback.store == Store::Bolt {
-        return section(&title, [with_back_to(case.recover.clone(), Some(index)).to_string()]);
+        return section(&title, [with_back_to(case.recover.clone(), Some(index))]);
     }
     let given = &case.given[fallback.agent];
     let folder =
         format!("{}/{}", given.facts.directory, case.path(fallback.agent, &fallback.folder));
-    let program =
-        if case.plan.product == Some(Product::Nomad) { "nomad operator" } else { "consul" };
+    let restore = if case.plan.product == Some(Product::Nomad) {
+        "nomad operator snapshot restore backup.snap"
+    } else {
+        "consul snapshot restore backup.snap"
+    };
+    let run = |before, words| Sentence::new(before, Command::new(words), "");
+    let copy = format!(
+        "Copy meta.json and state.bin from {} into an empty folder",
+        shown_path(format!("{}:{folder}", given.facts.host))
+    );
+    let new = "On every server, move the folder raft away, and start the servers as a new cluster";
     let steps = [
-        shown(
-            format!(
-                "1. Copy meta.json and state.bin from {}:{folder} into an empty folder",
-                given.facts.host
-            )
-            .as_bytes(),
-        ),
-        "2. There: sha256sum meta.json state.bin > SHA256SUMS".to_owned(),
-        "3. There: tar -b1 -czf backup.snap meta.json state.bin SHA256SUMS".to_owned(),
-        "4. On every server, move the folder raft away, and start the servers as a new cluster"
-            .to_owned(),
-        format!("5. {program} snapshot restore backup.snap"),
+        copy.into(),
+        run("There: ", "sha256sum meta.json state.bin > SHA256SUMS"),
+        run("There: ", "tar -b1 -czf backup.snap meta.json state.bin SHA256SUMS"),
+        new.to_owned().into(),
+        run("", restore),
     ];
+    let steps = (1..).zip(steps).map(|(number, step)| Line::Step(number, step));
     section(&format!("{title} (these steps were not run on a server with raft/wal)"), steps)
 }
 
@@ -187,14 +215,13 @@ fn is_elsewhere(case: &Case) -> bool {
 }
 
 /// Numbers the wanted steps by machine, then the start, then the joins.
-fn steps(case: &Case, is_wanted: impl Fn(&Step) -> bool) -> Vec<String> {
+fn steps(case: &Case, is_wanted: impl Fn(&Step) -> bool) -> Vec<Line> {
     let (mut lines, mut number) = (Vec::new(), 0);
-    let mut add = |heading: String, texts: Vec<String>| {
-        let indent = if heading.is_empty() { "" } else { "  " };
-        lines.extend((!texts.is_empty() && !heading.is_empty()).then_some(heading));
+    let mut add = |heading: String, texts: Vec<Sentence>| {
+        lines.extend((!texts.is_empty() && !heading.is_empty()).then_some(Line::Place(heading)));
         for text in texts {
             number += 1;
-            lines.push(format!("{indent}{number}. {text}"));
+            lines.push(Line::Step(number, text));
         }
     };
     let of = |member: &Member, joins: bool| {
@@ -207,23 +234,26 @@ fn steps(case: &Case, is_wanted: impl Fn(&Step) -> bool) -> Vec<String> {
         add(format!("On {}:", machine(case, member)), of(member, false));
     }
     let is_changed = case.plan.steps.iter().any(&is_wanted);
-    add(if is_changed { "Then:" } else { "" }.to_owned(), start(case));
+    add(
+        if is_changed { "Then:" } else { "" }.to_owned(),
+        start(case).into_iter().map(Sentence::from).collect(),
+    );
     for member in &case.plan.agents {
         add(format!("As soon as they run, on {}:", machine(case, member)), of(member, true));
     }
     lines
 }
 
-fn instruction(case: &Case, step: &Step) -> String {
+fn instruction(case: &Case, step: &Step) -> Sentence {
     let text = shown(step.text.as_bytes());
     match &step.action {
         Action::Join { address } => {
             let pool =
                 if case.plan.product == Some(Product::Nomad) { Pool::Nomad } else { Pool::Lan };
-            format!("{text}: {}", pool.join(address.as_bytes()))
+            Sentence::new(format!("{text}: "), pool.join(address.as_bytes()), "")
         }
-        _ if case.is_by_hand(step) => format!("{text} (by hand)"),
-        _ => text,
+        _ if case.is_by_hand(step) => format!("{text} (by hand)").into(),
+        _ => text.into(),
     }
 }
 
@@ -261,7 +291,7 @@ fn machine(case: &Case, member: &Member) -> String {
     let (title, given) = (shown(member.title.as_bytes()), &case.given[member.agent]);
     let place = match given.directory {
         Some(_) => given.label.clone(),
-        None => shown(format!("{}:{}", given.facts.host, given.facts.directory).as_bytes()),
+        None => shown_path(format!("{}:{}", given.facts.host, given.facts.directory)),
     };
     if title == place { title } else { format!("{title} ({place})") }
 }
@@ -273,6 +303,6 @@ fn in_two_lines(sentence: &str) -> impl Iterator<Item = &str> {
     sentence.splitn(2, "; ")
 }
 
-fn section(title: &str, lines: impl IntoIterator<Item = String>) -> Section {
-    Section { title: title.to_owned(), lines: lines.into_iter().collect() }
+fn section(title: &str, lines: impl IntoIterator<Item = impl Into<Line>>) -> Section {
+    Section { title: title.to_owned(), lines: lines.into_iter().map(Into::into).collect() }
 }

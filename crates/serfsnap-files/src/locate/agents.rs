@@ -61,6 +61,35 @@ pub fn agents(path: &Path) -> Result<Agents, Failure> {
     Ok(Agents::Facts(facts))
 }
 
+/// What a path has, for a command that takes the arguments of both `doctor` and `fleet`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Contents {
+    /// Data directories with more than snapshots.
+    Directories,
+    Facts,
+    /// Anything else, which is read as snapshots.
+    Other,
+}
+
+/// Looks at what a path has. It prints nothing, and leaves a pipe unread.
+pub fn contents(path: &Path) -> Result<Contents, Failure> {
+    archive::load_directories(path)?;
+    let has_facts = if let Some(head) = archive::peek_pipe(path, facts::HEAD_BYTES) {
+        facts::are_in(&head.map_err(|error| Failure::at(path, error))?)
+    } else if tree::is_folder(path) {
+        let walk = Walk::of(path);
+        let has_more =
+            |folder: &Path| [layout::NODE_ID, layout::RAFT].into_iter().any(tree::has(folder));
+        if has_more(path) || walk.folders.iter().any(|it| has_more(it)) {
+            return Ok(Contents::Directories);
+        }
+        !Files::sort(walk.files.into_iter()).facts.is_empty()
+    } else {
+        tree::is_file(path) && !Files::sort([path.to_owned()].into_iter()).facts.is_empty()
+    };
+    Ok(if has_facts { Contents::Facts } else { Contents::Other })
+}
+
 /// The files that are in no data directory.
 #[derive(Default)]
 struct Files {

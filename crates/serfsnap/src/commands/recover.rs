@@ -46,7 +46,7 @@ pub(crate) struct Args {
     assume_stopped: bool,
 
     /// Put back the files from before the recovery that has this folder in serfsnap-recover/, as its undo.sh does
-    #[arg(long, value_name = "FOLDER", conflicts_with_all = ["Arguments", "json"])]
+    #[arg(long, value_name = "FOLDER", conflicts_with_all = ["paths", "Flags", "format", "json"])]
     undo: Option<PathBuf>,
 }
 
@@ -67,15 +67,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
     if let Some(folder) = &args.undo {
         return undo::run(folder, args.yes, args.assume_stopped);
     }
-    let cases = args.shared.cases(true)?;
-    let [case] = cases.as_slice() else {
-        let found: Vec<_> =
-            cases.iter().flat_map(|case| &case.given).map(|given| given.label.as_str()).collect();
-        return Err(Failure::new(format!(
-            "this machine has several agents; name {}",
-            found.join(" or ")
-        )));
-    };
+    let case = &Case::only(args.shared.cases(true)?)?;
     let is_refused = case.plan.refusal.is_some();
     if args.yes && !is_refused && case.given.iter().all(|given| given.directory.is_none()) {
         return Err(Failure::new(

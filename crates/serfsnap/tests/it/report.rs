@@ -278,6 +278,17 @@ fn commands_are_visible_and_copied_on_a_phone() {
     );
 }
 
+#[test]
+fn the_command_of_doctor_is_copied_on_a_phone() {
+    let Some(directory) = directory_for_pages() else { return };
+    let moved = Path::new("--map=10.0.1.0/24=10.0.2.0/24");
+    let page = Loaded::framed(&report(&directory, &[moved, &corpus("nomad-servers")]));
+    let measured = ["commands", "hidden", "beyond"].map(|what| page.attribute(what));
+    assert_eq!(measured, ["1", "0", "0"]);
+    let copied = page.attribute("copied");
+    assert!(copied.starts_with("write serfsnap recover --yes --map="), "{copied}");
+}
+
 /// Checks the arrows between agents, of which `knows` says whether one knows another.
 #[track_caller]
 fn check_arrows(agents: usize, knows: impl Fn(usize, usize) -> bool, arrows: &str) {

@@ -217,9 +217,9 @@ fn the_verdict_comes_last_if_there_are_many_nodes() {
     fs::write(&path, nodes + "alive: twin 10.1.0.1:7946\nodd\n").unwrap();
     let printed = on_terminal(command("inspect FILE", &path).env("NO_COLOR", "1"), 100);
     let lines: Vec<_> = printed.lines().collect();
-    let end = &lines[lines.len() - 4..];
+    let end = &lines[lines.len() - 5..];
     assert!(end[1].is_empty() && end[2].ends_with("big.snap: damaged, 1 finding"), "{end:#?}");
-    assert!(end[3].starts_with("Act: ") && end[3].contains("fix: "), "{end:#?}");
+    assert!(end[3].starts_with("Act: ") && end[4].starts_with("  `serfsnap prune "), "{end:#?}");
     assert!(lines.contains(&"  13901 more; a pipe gets all of them, as in `| less`"), "{printed}");
     let piped = crate::common::run_with_input(&mut command("inspect FILE", &path), b"");
     let piped = String::from_utf8(piped.stdout).unwrap();
@@ -269,4 +269,73 @@ fn the_progress_of_a_pipe_has_its_speed() {
     let printed = on_terminal(&mut command, 80);
     test_support::wait_for_exit(&mut cat);
     assert!(printed.contains(" MiB read, ") && printed.contains("iB/s"), "{printed:?}");
+}
+
+/// Checks that a narrow terminal shows the words that a pipe gets, and that only lines with one part are too wide.
+#[track_caller]
+fn check_wrapped(directory: &Path, arguments: &[&str]) {
+    const COLUMNS: u16 = 76;
+    const IDS: [&str; 4] = ["id", "7832b7fc", "158300b2", "8a5a32cf"];
+    let command = || {
+        let mut command = serfsnap();
+        command.args(arguments).current_dir(directory).env("NO_COLOR", "1");
+        command
+    };
+    let piped = command().output().unwrap();
+    let piped = String::from_utf8([piped.stdout, piped.stderr].concat()).unwrap();
+    let printed = on_terminal(&mut command(), COLUMNS);
+    assert!(piped.lines().any(|line| line.width() > COLUMNS.into()), "a pipe gets whole lines");
+    let commands = piped.lines().filter(|line| line.trim_start().starts_with("serfsnap "));
+    let whole: Vec<_> = commands.chain(piped.split('`').skip(1).step_by(2)).collect();
+    assert!(whole.iter().all(|part| printed.contains(part)), "{whole:?}\n{printed}");
+    assert_eq!(printed.matches("old disks/").count(), piped.matches("old disks/").count());
+    for line in printed.lines().filter(|line| line.width() > COLUMNS.into()) {
+        let is_one_part = |part: &&str| line.contains(part) && part.len() + 8 >= line.len();
+        assert!(whole.iter().any(is_one_part), "{arguments:?}: {line}");
+    }
+    let has_word = |word: &str| printed.contains(word) || IDS.contains(&word);
+    assert!(piped.split_whitespace().all(has_word), "only the ids may be left out: {printed}");
+}
+
+#[test]
+fn sentences_wrap_but_no_address_path_or_command() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut copy = test_support::command("cp");
+    copy.arg("-R")
+        .arg(crate::common::corpus("nomad-servers"))
+        .arg(directory.path().join("old disks"));
+    assert!(copy.status().unwrap().success());
+    let check = |arguments: &[&str]| check_wrapped(directory.path(), arguments);
+    let servers = ["old disks/s1", "old disks/s2", "old disks/s3"];
+    check(&[&["doctor", "--map", "10.0.1.0/24=10.0.2.0/24"], &servers[..]].concat());
+    check(&["doctor", servers[0]]);
+    check(&["doctor", "old disks/s1/server/node-id"]);
+    check(&["check", "old disks"]);
+    check(&["fleet", "old disks"]);
+}
+
+#[test]
+fn the_examples_of_the_help_can_be_pasted() {
+    let help = |words: &[&str]| on_terminal(serfsnap().args(words).env("NO_COLOR", "1"), 50);
+    let main = String::from_utf8(serfsnap().arg("-h").output().unwrap().stdout).unwrap();
+    let listed =
+        main.split_once("Options:").unwrap().0.lines().filter(|line| line.starts_with("  "));
+    let names: Vec<_> = listed.map(|line| line.split_whitespace().next().unwrap()).collect();
+    assert_eq!(names.len(), 24);
+    for words in names.iter().map(|name| vec!["help", name]).chain([vec!["--help"]]) {
+        let piped = String::from_utf8(serfsnap().args(&words).output().unwrap().stdout).unwrap();
+        let (narrow, (_, examples)) = (help(&words), piped.split_once("Examples:\n").unwrap());
+        let lines = examples.lines().take_while(|line| !line.is_empty());
+        for line in
+            lines.filter(|line| !line.starts_with("   ") || line.trim().starts_with("serfsnap"))
+        {
+            assert!(narrow.lines().any(|shown| shown == line), "{line}\n{narrow}");
+            // The flags are parsed before `--help` ends the command.
+            let Some((_, own)) = line.split_once("serfsnap ") else { continue };
+            let own = own.split(['|', '>', ';', '&']).next().unwrap();
+            let own = own.split_whitespace().map(|word| word.trim_matches('\''));
+            let parsed = serfsnap().args(own).arg("--help").output().unwrap();
+            assert!(parsed.status.success(), "{line}");
+        }
+    }
 }

@@ -123,6 +123,23 @@ fn recreated_servers_get_their_present_names_on_every_machine() {
 }
 
 #[test]
+fn a_report_judges_the_clients_too() {
+    let mut site = Site::new(Fleet { servers: 3, directories: 5, nodes: 5 });
+    let check = |site: &Site, code| {
+        let (doctor, page) = (site.run("doctor"), stdout(&site.run("report -o -")));
+        assert_code(&doctor, code);
+        let headline = stdout(&doctor).lines().next().unwrap().to_owned();
+        assert!(page.contains(&format!(">{headline}</h1>")), "{headline}\n{page}");
+        assert_eq!(page.contains("On node-4"), code == 1);
+    };
+    check(&site, 0);
+    site.append(4, "leave\n");
+    check(&site, 1);
+    site.agents = vec![".".to_owned()];
+    check(&site, 1);
+}
+
+#[test]
 fn one_server_that_may_have_a_new_name_gets_a_join() {
     let site = Site::new(SERVERS);
     site.append(0, "alive: task 10.2.0.1:8301\n");

@@ -422,6 +422,9 @@ fn doctor_finds_the_agent_of_this_machine() {
     let output =
         alone("mkdir /opt/nomad && cp -R s1 /opt/nomad/data && ./serfsnap doctor --lost s2,s3");
     assert!(stdout(&output).contains("On s1.global (/opt/nomad/data):"), "{}", stdout(&output));
+    let report = "./serfsnap report --lost s2,s3 -o -";
+    let page = stdout(&alone(&format!("mkdir /opt/nomad && cp -R s1 /opt/nomad/data && {report}")));
+    assert!(page.contains("On s1.global (/opt/nomad/data):"), "{page}");
     let config =
         format!("data_dir = {:?}\nadvertise {{ serf = \"10.0.7.7\" }}\n", servers.path("s2"));
     fs::write(servers.path("nomad.hcl"), config).unwrap();

@@ -302,3 +302,53 @@ fn repeated_paths_and_other_compressions_are_named() {
         assert!((stdout(&output) + &stderr(&output)).contains("zstdcat FILE"), "{command}");
     }
 }
+
+/// Checks that a report has one verdict, which is that of `doctor`, and each command that `doctor` suggests.
+#[track_caller]
+fn check_report(directory: &TempDir, arguments: &str, input: &[u8], verdict: &str) {
+    let doctor = stdout(&run(directory, &format!("doctor {arguments}"), input));
+    let headline = doctor.lines().next().unwrap();
+    assert!(headline.contains(verdict), "{arguments}: {doctor}");
+    let report = run(directory, &format!("report {arguments} -o -"), input);
+    assert_code(&report, 0);
+    let page = stdout(&report);
+    let titles = page.split("<h1").skip(1).map(|rest| rest.split(['>', '<']).nth(1).unwrap());
+    assert_eq!(titles.collect::<Vec<_>>(), [headline], "{arguments}");
+    let suggested = doctor.lines().map(str::trim).filter(|line| line.starts_with("serfsnap "));
+    let copied = page.split("class=\"command\"><code>").skip(1);
+    let copied = copied.map(|rest| rest.split_once("</code>").unwrap().0.replace("&quot;", "\""));
+    assert_eq!(copied.collect::<Vec<_>>(), suggested.collect::<Vec<_>>(), "{arguments}");
+    let (_, gossip) = page.split_once("<h2>Gossip</h2>").expect(arguments);
+    for advice in ["Gossip is", "one cluster", "Start order"] {
+        assert!(!gossip.contains(advice), "{arguments}: {advice}");
+    }
+}
+
+#[test]
+fn a_report_has_the_verdict_of_doctor() {
+    let directory = packed(&nomad_servers());
+    let check = |arguments: &str, verdict| check_report(&directory, arguments, b"", verdict);
+    check("all", "will serve: just start");
+    check(&format!("{MOVE} all"), "will not serve");
+    check(&format!("{MOVE} all.zip"), "will not serve");
+    check("all/s1", "Cannot judge");
+    check("--lost 10.0.1.12,10.0.1.13 all/s1", "will not serve");
+
+    let facts = facts().map(|facts| format!("{facts}\n"));
+    fs::create_dir(directory.path().join("facts")).unwrap();
+    for (at, text) in facts.iter().enumerate() {
+        fs::write(directory.path().join(format!("facts/{at}.json")), text).unwrap();
+    }
+    check(&format!("{MOVE} facts"), "will not serve");
+    check("facts/0.json facts/1.json all/s3", "will serve: just start");
+    check_report(&directory, "-", facts.concat().as_bytes(), "will serve: just start");
+
+    let wiped = directory.path().join("all/s3");
+    fs::remove_dir_all(&wiped).and_then(|()| fs::create_dir(&wiped)).unwrap();
+    check("all", "is not ready");
+    check("all/s1 all/s2 all/s3", "is not ready");
+    for server in ["s1", "s2"] {
+        fs::write(directory.path().join(format!("all/{server}/server/raft/raft.db")), "x").unwrap();
+    }
+    check("all", "Cannot judge");
+}
