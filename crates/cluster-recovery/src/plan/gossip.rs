@@ -31,6 +31,7 @@ struct Need {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Fault {
     Utf16,
+    LineEnds,
     OldAddress,
     LacksServer,
     NoServer,
@@ -153,11 +154,14 @@ fn corrections(draft: &Draft<'_>, agent: &Agent<'_>, addresses: &BTreeMap<&str, 
         if Some(&address) == agent.gossip.as_ref() {
             need.remove.push(known.name.clone());
         } else if address != known.address {
+            let is_misread = known.address.ends_with('\r');
+            need.faults.push(if is_misread { Fault::LineEnds } else { Fault::OldAddress });
             need.set.push(Node { name: known.name.clone(), address });
         }
     }
+    need.faults.sort_unstable();
+    need.faults.dedup();
     need.faults.extend(agent.facts.details.gossip.is_utf16.then_some(Fault::Utf16));
-    need.faults.extend((!need.set.is_empty()).then_some(Fault::OldAddress));
     need
 }
 
@@ -318,6 +322,7 @@ impl Fault {
     fn text(self, titles: &str) -> String {
         match self {
             Self::Utf16 => format!("{titles} cannot read the gossip snapshot, which is in UTF-16"),
+            Self::LineEnds => format!("{titles} would misread addresses with Windows line ends"),
             Self::OldAddress => format!("{titles} would contact old addresses"),
             Self::LacksServer => {
                 format!("{titles} would not contact every server, so gossip can stay split")

@@ -527,6 +527,12 @@ fn each_fault_of_gossip_is_a_cause_of_its_own() {
         "s9 would contact none of the servers that start first",
     ];
     assert_eq!(causes.map(|cause| &cause.text).collect::<Vec<_>>(), expected);
+
+    let saved = cluster(Consul, 3).with(&[1], |facts| {
+        facts.gossip.alive.iter_mut().for_each(|node| node.address.push('\r'));
+    });
+    let causes: Vec<_> = saved.plan().causes.into_iter().map(|cause| cause.text).collect();
+    assert_eq!(causes, ["s1 would misread addresses with Windows line ends"]);
 }
 
 #[test]
