@@ -11,7 +11,7 @@ use serfsnap_files::failure::{Failure, Outcome, printed};
 use serfsnap_files::locate::{self, Agents};
 use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::json;
-use serfsnap_files::output::stdio::Out;
+use serfsnap_files::output::stdio::{Out, print_error};
 
 /// Print the facts of a data directory as JSON, for `doctor` and `recover` on other machines.
 ///
@@ -32,7 +32,8 @@ pub(crate) struct Args {
 const EXAMPLES: &str = "\
 Examples:
   ssh s1 sudo serfsnap facts > s1.json
-  kubectl exec consul-server-0 -- serfsnap facts /consul/data > consul-server-0.json
+  kubectl exec helper-0 -- serfsnap facts /agent > consul-server-0.json
+      In a pod that mounts the volume of a stopped server.
 
 Exit codes: 0 printed, also for damaged files; 2 the directory cannot be read.";
 
@@ -54,6 +55,12 @@ pub(crate) fn run(args: &Args) -> Outcome {
     // Until an interrupted recovery is finished, all machines must keep to its plan.
     let unfinished = given.journal.filter(|journal| journal.after.is_none());
     let facts = unfinished.map_or(given.facts, |journal| journal.before);
+    if facts.is_running {
+        let path = shown_path(path);
+        print_error(&format_args!(
+            "{path}: an agent runs here, so `doctor` will refuse these facts; stop it, and run this again"
+        ));
+    }
     let mut out = Out::new();
     printed(json::line(&mut out, &FactsDocument::new(&facts)).and_then(|()| out.flush()), 0)
 }
