@@ -39,7 +39,7 @@ use command::Outcome;
 enum Task {
     /// Show what the project does on real files.
     ///
-    /// Fails if the output differs from docs/TOUR.md or the README, apart from dates and times.
+    /// Fails if the output differs from xtask/tour.md or the README, apart from dates and times.
     Tour(Bless),
     Bench(bench::Flags),
     Ci(ci::Flags),

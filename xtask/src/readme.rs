@@ -1,4 +1,4 @@
-//! Reads the commands and outputs that README.md and docs/TOUR.md show, so that continuous integration can check them.
+//! Reads the commands and outputs that README.md and xtask/tour.md show, so that continuous integration can check them.
 
 use std::env;
 use std::fs;

@@ -1,4 +1,4 @@
-//! Shows what the project does on real files, in a few seconds, and compares the output with docs/TOUR.md and the README.
+//! Shows what the project does on real files, in a few seconds, and compares the output with xtask/tour.md and the README.
 
 use std::env;
 use std::fs;
@@ -13,7 +13,7 @@ use crate::process::{build_serfsnap, root};
 use crate::{Outcome, readme};
 
 /// The page with the whole output; the README shows only its beginning.
-const PAGE: &str = "docs/TOUR.md";
+const PAGE: &str = "xtask/tour.md";
 /// Data directories of three Nomad servers that were stopped together.
 const NOMAD: &str = "corpus/nomad-servers";
 /// The arguments of `doctor` and `recover` for the move of these servers.

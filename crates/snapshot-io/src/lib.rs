@@ -44,7 +44,7 @@
 //!
 //! # Scope
 //!
-//! In the repository, `docs/EMBEDDING.md` is the guide, and `docs/LIBRARY.md` covers errors, findings, metrics and tests.
+//! In the repository, `docs/EMBEDDING.md` is the guide; it also covers errors, findings, metrics and tests.
 //!
 //! This crate does no gossip, and runs on Unix and Windows. [snapshot-engine](snapshot_engine) decides what is written
 //! and what a file means, and [snapshot-format](snapshot_format) parses and encodes its lines. You need only this crate

@@ -66,7 +66,7 @@ fn check_documents(directory: &Path) -> Outcome {
     let licences = fs::read_to_string(directory.join("LICENSES-OF-DEPENDENCIES.txt"))?;
     let has_all =
         ["\nclap v", "\nring v", "Apache License"].iter().all(|part| licences.contains(part));
-    if has_all && directory.join("docs/OPERATIONS.md").is_file() {
+    if has_all && directory.join("docs/RUNBOOK.md").is_file() {
         return Ok(());
     }
     Err(format!("{} lacks the manual or a licence", directory.display()).into())

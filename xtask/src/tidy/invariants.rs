@@ -4,15 +4,23 @@ use super::{File, Finding, Tree};
 use crate::ci;
 
 const PAGE: &str = "docs/ARCHITECTURE.md";
-const INVARIANT: &str = "Architecture invariant:";
+const TITLES: &str = "| invariant | held by |";
 const HELD_BY: &str = "Held by ";
 
-/// Finds invariants without a `Held by` line, and `Held by` lines that name no existing test or step of CI.
+/// Finds rows in the table of invariants, and `Held by` lines, that name no existing test or step of CI.
 ///
 /// Other pages need no invariants, but the tests that they name must exist.
 pub(super) fn tests_exist(tree: &Tree) -> Vec<Finding> {
-    if !tree.files.iter().any(|file| file.path == PAGE) {
-        return vec![Finding { path: PAGE.to_owned(), line: 0, message: "missing".to_owned() }];
+    if !tree
+        .files
+        .iter()
+        .any(|file| file.path == PAGE && file.lines().any(|(_, line)| line == TITLES))
+    {
+        return vec![Finding {
+            path: PAGE.to_owned(),
+            line: 0,
+            message: "the table of invariants is missing".to_owned(),
+        }];
     }
     let tests = test_names(tree);
     tree.with_extension("md").flat_map(|page| missing_tests(page, &tests)).collect()
@@ -20,27 +28,20 @@ pub(super) fn tests_exist(tree: &Tree) -> Vec<Finding> {
 
 fn missing_tests(page: &File, tests: &[String]) -> Vec<Finding> {
     let mut findings = Vec::new();
-    let mut open_invariant = None;
-    // The blank line ends the last paragraph.
-    for (number, line) in page.lines().chain([(0, "")]) {
-        let ends_paragraph = line.trim().is_empty() || line.contains(INVARIANT);
-        if let Some(open) = open_invariant.take_if(|_| ends_paragraph) {
-            findings.push(page.finding(open, "this invariant names no test"));
+    let mut is_table = false;
+    for (number, line) in page.lines() {
+        let cell = line.strip_suffix(" |").and_then(|row| row.rsplit_once(" | "));
+        let cell = cell.filter(|_| is_table);
+        is_table = line == TITLES || (is_table && line.starts_with('|'));
+        let Some((_, named)) = cell.or_else(|| line.split_once(HELD_BY)) else { continue };
+        // Code after a semicolon is not the name of a test.
+        let named = named.split(';').next().unwrap_or(named);
+        let quoted: Vec<&str> = named.split('`').skip(1).step_by(2).collect();
+        if quoted.is_empty() {
+            findings.push(page.finding(number, "this names no test"));
         }
-        if line.contains(INVARIANT) {
-            open_invariant = Some(number);
-        }
-        if let Some((_, tests_named)) = line.split_once(HELD_BY) {
-            open_invariant = None;
-            // Code after a semicolon is not the name of a test.
-            let tests_named = tests_named.split(';').next().unwrap_or(tests_named);
-            let names: Vec<&str> = tests_named.split('`').skip(1).step_by(2).collect();
-            if names.is_empty() {
-                findings.push(page.finding(number, "`Held by` names no test"));
-            }
-            for name in names.iter().filter(|name| !exists(name, tests)) {
-                findings.push(page.finding(number, format!("the test `{name}` does not exist")));
-            }
+        for name in quoted.iter().filter(|name| !exists(name, tests)) {
+            findings.push(page.finding(number, format!("the test `{name}` does not exist")));
         }
     }
     findings
@@ -73,43 +74,37 @@ fn test_names(tree: &Tree) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::super::tests::check;
-    use super::{PAGE, tests_exist};
+    use super::{PAGE, TITLES, tests_exist};
 
     const CODE: (&str, &str) = (
         "a.rs",
         "#[test]\n// Why.\n#[cfg(unix)]\nfn that() {}\n\nfn other() {}\n\n#[tokio::test(flavor = \"multi_thread\")]\nasync fn those() {}\n",
     );
 
-    fn check_page(page: &str, expect: &[(&str, &str)]) {
-        check(tests_exist, &[(PAGE, page), CODE], expect);
+    fn check_rows(rows: &str, expect: &[(&str, &str)]) {
+        check(tests_exist, &[(PAGE, &format!("{TITLES}\n|---|---|\n{rows}")), CODE], expect);
     }
 
     #[test]
     fn invariants_with_tests_pass() {
-        check_page("**Architecture invariant:** so.\nHeld by `that` and `those`.\n", &[]);
-        check_page("Architecture invariant: so.\nMore.\nHeld by `cargo xtask ci deny`.", &[]);
+        check_rows("| So. | `that` and `those` |\n| So. | `cargo xtask ci deny` |\n", &[]);
+        check_rows("| So. | `that` |\n\n| another | table |\n", &[]);
     }
 
     #[test]
     fn invariants_without_tests_are_found() {
-        let at = |line: usize| format!("{PAGE}:{line}");
-        let alone = "Architecture invariant: so.\n";
-        check_page(alone, &[(&at(1), "names no test")]);
-        let late = format!("{alone}\nHeld by `that`.\n");
-        check_page(&late, &[(&at(1), "names no test")]);
-        let two = format!("{alone}{alone}Held by `that`.\n");
-        check_page(&two, &[(&at(1), "names no test")]);
-        let none = format!("{alone}Held by faith.\n");
-        check_page(&none, &[(&at(2), "names no test")]);
-        let unknown = format!("{alone}Held by `that`, `other` and `cargo xtask ci pray`.\n");
-        check_page(&unknown, &[(&at(2), "`other`"), (&at(2), "`cargo xtask ci pray`")]);
+        let at = format!("{PAGE}:3");
+        check_rows("| So `that`. | faith |\n", &[(&at, "names no test")]);
+        let unknown = "| So. | `that`, `other` and `cargo xtask ci pray` |\n";
+        check_rows(unknown, &[(&at, "`other`"), (&at, "`cargo xtask ci pray`")]);
+        check(tests_exist, &[(PAGE, "No table.")], &[(PAGE, "missing")]);
         check(tests_exist, &[], &[(PAGE, "missing")]);
     }
 
     #[test]
     fn tests_that_other_pages_name_must_exist() {
         let found = "docs/B.md:1";
-        let pages = [(PAGE, ""), ("docs/B.md", "Held by `other`; see `this`."), CODE];
+        let pages = [(PAGE, TITLES), ("docs/B.md", "Held by `other`; see `this`."), CODE];
         check(tests_exist, &pages, &[(found, "`other`")]);
     }
 }

@@ -8,7 +8,7 @@ use crate::details::{Owners, Unusable};
 use crate::facts::{Facts, Keyring, Product, Raft, host_of};
 use crate::log::Store;
 
-/// The files that Consul and Nomad load at their start. `docs/STARTUP.md` shows this table.
+/// The files that Consul and Nomad load at their start. `docs/DOCTOR.md` shows this table.
 #[rustfmt::skip]
 const LOADED: &[Loaded] = &[
     //  path                          Consul   Nomad    access     name, if the content is not checked
@@ -350,7 +350,7 @@ mod tests {
             let content = file.unchecked.map_or("checked", |_| "not checked");
             [file.path, who(file.consul), who(file.nomad), content, access].join(" | ")
         };
-        let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/STARTUP.md");
+        let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/DOCTOR.md");
         let page = std::fs::read_to_string(page).unwrap().replace('`', "");
         let rows = page.lines().skip_while(|line| !line.starts_with("| file |")).skip(2);
         let shown: Vec<_> =

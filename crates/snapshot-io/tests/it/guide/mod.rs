@@ -1,4 +1,4 @@
-//! Compiles and runs the code of docs/EMBEDDING.md and docs/LIBRARY.md: each file beside this one has exactly the text of
+//! Compiles and runs the code of docs/EMBEDDING.md: each file beside this one has exactly the text of
 //! a page, and one more block is in the tests of cluster-guard.
 #![expect(unreachable_pub, reason = "the page shows functions as a host's crate has them")]
 
@@ -46,7 +46,7 @@ const BLOCKS: [&str; 6] = [
 
 fn page() -> String {
     let read = |page| fs::read_to_string(root().join(page)).unwrap();
-    read("docs/EMBEDDING.md") + &read("docs/LIBRARY.md")
+    read("docs/EMBEDDING.md")
 }
 
 fn root() -> PathBuf {

@@ -242,15 +242,13 @@ fn every_transcript_has_a_test() {
 fn every_command_of_the_runbook_is_in_a_transcript() {
     let transcripts = read_whole();
     let tested: Vec<_> = transcripts.lines().filter_map(|line| line.split_once("$ ")).collect();
-    for name in ["OPERATIONS", "FILES", "SEPARATE"] {
-        let page = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../../docs/{name}.md"));
-        let page = fs::read_to_string(page).unwrap();
-        let blocks = page.split("```").skip(1).step_by(2);
-        let commands: Vec<_> = blocks.flat_map(|block| block.lines().skip(1)).collect();
-        assert!(!commands.is_empty(), "{name}");
-        for command in commands {
-            assert!(tested.iter().any(|(_, line)| contains(line, command)), "{name}: {command}");
-        }
+    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/RUNBOOK.md");
+    let page = fs::read_to_string(page).unwrap();
+    let blocks = page.split("```").skip(1).step_by(2);
+    let commands: Vec<_> = blocks.flat_map(|block| block.lines().skip(1)).collect();
+    assert!(!commands.is_empty());
+    for command in commands {
+        assert!(tested.iter().any(|(_, line)| contains(line, command)), "{command}");
     }
 }
 
