@@ -2,3 +2,5 @@
 
 mod json;
 pub(crate) mod runbook;
+#[cfg(target_os = "linux")]
+mod walk_through;

@@ -6,7 +6,7 @@ mod consul;
 mod nomad;
 mod package;
 mod sidecar;
-mod site;
+pub(crate) mod site;
 
 use std::fs;
 use std::path::Path;
@@ -16,7 +16,7 @@ use std::path::Path;
 pub(crate) fn block(name: &str) -> String {
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs");
     let read = |page| fs::read_to_string(docs.join(page)).unwrap();
-    let page = read("GUARD.md") + &read("CONTAINERS.md");
+    let page = read("GUARD.md") + &read("CONTAINERS.md") + &read("RECOVERY.md");
     let blocks = page.split("```").skip(1).step_by(2).filter_map(|block| block.split_once('\n'));
     let mut named = blocks.filter(|(head, _)| head.split(' ').nth(1) == Some(name));
     named.next().unwrap_or_else(|| panic!("no page has the code block {name}")).1.to_owned()

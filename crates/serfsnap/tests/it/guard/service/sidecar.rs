@@ -7,6 +7,7 @@ use std::process::Stdio;
 use rustix::process::{Pid, Signal, kill_process};
 use test_support::{Agent, Cluster, KillOnDrop, Pool, Product, wait_for_exit, wait_until};
 
+use super::block;
 use crate::recover::containers::{container, has_containers};
 
 const BOTH: [&str; 2] = ["s1", "s2"];
@@ -48,7 +49,7 @@ impl Sidecar {
             .append(true)
             .open(agent.dir.with_extension("log-sidecar"))
             .unwrap();
-        let mut container = container(&agent.dir, "ro", &volume, "sidecar");
+        let mut container = container(&agent.dir, "ro", &volume, &block("sidecar"));
         container.env("CONSUL_HTTP_ADDR", agent.url());
         container.stdin(Stdio::null()).stderr(log.try_clone().unwrap()).stdout(log);
         Self { process: KillOnDrop(container.spawn().unwrap()), volume }

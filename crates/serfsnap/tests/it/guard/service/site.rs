@@ -11,7 +11,7 @@ use test_support::{
 use super::block;
 use crate::common::guard::has_metrics;
 
-pub(super) const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
+pub(crate) const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
 const EXPORTER: &str = "prometheus-node-exporter";
 
 /// Servers with TLS, ACLs and gossip encryption, and without `retry_join`.
@@ -151,14 +151,20 @@ impl Site {
     }
 }
 
-/// Gives an agent the usual directories and a service that runs it as this user. Only the user can read its files.
-pub(super) fn install_agent(machine: &Machine, agent: &Agent, user: &str) {
+/// Writes the configuration of an agent, with the usual data directory.
+pub(crate) fn configure_agent(machine: &Machine, agent: &Agent) {
     let (product, name) = (agent.product, agent.product.program());
     let mut settings = agent.configuration();
     settings["data_dir"] = json!(product.choose("/opt/consul", "/opt/nomad/data"));
     // The API has its default address.
     settings.as_object_mut().unwrap().remove(product.choose("client_addr", "bind_addr"));
     machine.write(&format!("/etc/{name}.d/{name}.json"), settings.to_string());
+}
+
+/// Gives an agent the usual directories and a service that runs it as this user. Only the user can read its files.
+pub(crate) fn install_agent(machine: &Machine, agent: &Agent, user: &str) {
+    let (product, name) = (agent.product, agent.product.program());
+    configure_agent(machine, agent);
     let start =
         format!("/usr/bin/{name} agent {} /etc/{name}.d", product.choose("-config-dir", "-config"));
     let unit = format!(
