@@ -7,7 +7,6 @@ use cluster_recovery::{Action, Circumstances, Facts, Member, Plan, Step, Verdict
 use serfsnap_files::archive;
 use serfsnap_files::failure::{CODE, Failure};
 use serfsnap_files::lists::address_map::{Map, moves};
-use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::format::Format;
 use serfsnap_files::output::time::now;
 use serfsnap_files::shell::Command;
@@ -16,6 +15,7 @@ use super::gather::{Inputs, NamedAgent, gather};
 use super::journal::Journal;
 use super::places::Configs;
 use super::slips::{self, Mapping};
+use super::undo_record::undo_command;
 use super::view::{self, Unseen};
 use crate::fleet;
 
@@ -179,8 +179,8 @@ impl Flags {
         let interrupted = unfinished.filter(|_| !is_begun).map(|journal| {
             format!(
                 "an earlier recovery was interrupted; run it again with the same arguments and version, or undo it \
-                 with undo.sh in {}",
-                shown_path(&journal.folder)
+                 with `{}`",
+                undo_command(&journal.folder)
             )
         });
         if let Some(why) =

@@ -8,6 +8,7 @@ use serfsnap_files::shell::{Command, Sentence};
 
 use super::case::Case;
 use super::evidence::time_text;
+use super::undo_record::undo_command;
 use crate::diagnosis::pool::Pool;
 
 /// A title and its lines, in which all text from files is escaped.
@@ -55,7 +56,7 @@ pub fn done(case: &Case) -> String {
 
 /// Says how to undo a recovery that has these folders, and what remains to do.
 pub fn rest(case: &Case, undo: &[PathBuf]) -> [Section; 3] {
-    let undo = undo.iter().map(|folder| Command::new("sh").file(folder.join("undo.sh")));
+    let undo = undo.iter().map(|folder| undo_command(folder));
     let has_servers = case.plan.agents.iter().any(|member| member.turn != Turn::Client);
     let until = if has_servers { " until the cluster serves" } else { "" };
     let rest = steps(case, |step| !case.is_here(step));

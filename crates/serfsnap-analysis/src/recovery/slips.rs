@@ -6,13 +6,13 @@
 use cluster_recovery::{Action, Facts, Gossip, Log, Node, PeersFile, Plan, host_of};
 use serfsnap_files::lists::address_map::{Map, Moves};
 use serfsnap_files::output::escape::listed;
-use serfsnap_files::shell::Command;
 use snapshot_format::Addr;
 
 use super::evidence::time_text;
 use super::gather::NamedAgent;
 use super::journal::Journal;
 use super::long_lists::{packed_nodes, unpacked};
+use super::undo_record::undo_command;
 
 /// The maximum time between the facts of one plan. Those of an outage are gathered within minutes or hours.
 const MAX_SPREAD_SECONDS: u64 = 24 * 3600;
@@ -147,11 +147,11 @@ fn check_correction(
         if right != *wrong && written.binary_search(&&right).is_err() {
             return Err(format!(
                 "an earlier recovery has put {} at {}, but this map puts it at {}; undo that recovery on every \
-                 machine first, here with {}",
+                 machine first, here with `{}`",
                 wrong.name,
                 wrong.address,
                 right.address,
-                Command::new("sh").file(journal.folder.join("undo.sh"))
+                undo_command(&journal.folder)
             ));
         }
     }

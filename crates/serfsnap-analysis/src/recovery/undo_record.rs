@@ -8,6 +8,7 @@ use cluster_recovery::Action;
 use serde::{Deserialize, Serialize};
 use serfsnap_files::failure::Failure;
 use serfsnap_files::layout;
+use serfsnap_files::shell::Command;
 use serfsnap_files::write::{DataDirectory, Kept};
 
 use super::case::Case;
@@ -77,13 +78,19 @@ impl Record {
     }
 }
 
+/// Returns the command that undoes the recovery with this folder.
+///
+/// The folder's `undo.sh` does the same. But the agent's user can change that script, and the operator is often root.
+pub fn undo_command(folder: &Path) -> Command {
+    Command::new("serfsnap recover --yes --undo").file(folder)
+}
+
 /// Fails if an undo has stopped halfway. Such a directory is a mix of two states, which may well look healthy.
 pub(super) fn refuse_if_interrupted(journal: &Journal) -> Result<(), Failure> {
     if journal.undo.as_ref().is_some_and(|record| record.is_begun) {
-        return Err(Failure::at(
-            &journal.folder,
-            "an undo was interrupted; start no agent, and run undo.sh in this folder again",
-        ));
+        let undo = undo_command(&journal.folder);
+        let why = format!("an undo was interrupted; start no agent, and run `{undo}` again");
+        return Err(Failure::new(why));
     }
     Ok(())
 }

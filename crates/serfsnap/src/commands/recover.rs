@@ -27,7 +27,7 @@ use crate::case_output::{self, json};
 ///
 /// It mends gossip snapshots, node ids and keyrings, and writes a peers.json only if no start order is enough.
 /// It never writes into Raft's log and deletes nothing: old files go to serfsnap-recover/ in the data directory,
-/// with a script undo.sh. After an interruption, run the same command again.
+/// from where --undo restores them. After an interruption, run the same command again.
 /// For servers on several machines, copy the output of `serfsnap facts` of all of them to each, and run the same
 /// command on each before you start any. Facts that no longer match the directory are refused.
 /// Without --yes, the command only shows the plan, and exits 1 if it would change a file.

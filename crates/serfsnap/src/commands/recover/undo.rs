@@ -20,12 +20,11 @@ use std::path::Path;
 use cluster_recovery::read::{self, DirectoryError};
 use cluster_recovery::{Facts, Log};
 use serfsnap_analysis::recovery::journal::Journal;
-use serfsnap_analysis::recovery::undo_record::Record;
+use serfsnap_analysis::recovery::undo_record::{Record, undo_command};
 use serfsnap_files::failure::{Cause, Failure, Outcome, printed};
 use serfsnap_files::layout::{JOURNAL, is_undo_data};
 use serfsnap_files::output::escape::{shown, shown_path};
 use serfsnap_files::output::stdio::Out;
-use serfsnap_files::shell::Command;
 use serfsnap_files::system::files::canonicalize;
 use serfsnap_files::write::{DataDirectory, refuse_if_open};
 
@@ -46,7 +45,7 @@ pub(super) fn run(given: &Path, writes: bool, assume_stopped: bool) -> Outcome {
     let mut journal =
         Journal::newest(path)?.ok_or_else(|| refused("its journal is no file".into()))?;
     if journal.folder != folder {
-        let newer = Command::new("sh").file(journal.folder.join("undo.sh"));
+        let newer = undo_command(&journal.folder);
         return Err(refused(format!("a newer recovery must be undone first: `{newer}`").into()));
     }
     let record = journal.undo.clone().map_or_else(|| Record::of_script(&folder), Ok);
@@ -161,7 +160,7 @@ fn advice(journal: &Journal, now: &Facts) -> String {
         return general.to_owned();
     }
     format!(
-        "{general}\nThe recovered cluster also had {}; if one has no undo.sh of this recovery, move its raft folder away",
+        "{general}\nThe recovered cluster also had {}; if one has no folder of this recovery, move its raft folder away",
         others.join(", ")
     )
 }

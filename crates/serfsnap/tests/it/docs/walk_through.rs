@@ -181,7 +181,7 @@ fn lasting<'a>(lines: impl Iterator<Item = &'a str>) -> Vec<String> {
         let word = word.trim_matches(['(', ')', ',', '.']);
         let is_id =
             word.len() >= 8 && word.chars().all(|c| c.is_ascii_hexdigit() || "-:TZ".contains(c));
-        is_id || word.ends_with("Z/undo.sh") || ["leader", "follower"].contains(&word)
+        is_id || word.contains("/serfsnap-recover/001-") || ["leader", "follower"].contains(&word)
     };
     let line = |line: &str| {
         let has_index = line.contains(" voter ") || line.contains(" index ");

@@ -263,6 +263,18 @@ fn a_recovery_without_copies_of_the_logs_is_undone_only_before_a_run() {
 }
 
 #[test]
+fn the_printed_undo_runs_no_file_of_the_agent() {
+    let servers = Servers::new();
+    let (before, said) = (servers.files(), servers.check(MOVED, 0));
+    servers.check("for script in s?/serfsnap-recover/*/undo.sh; do echo false > $script; done", 0);
+    let commands = said.lines().skip_while(|line| !line.starts_with("To undo")).skip(1);
+    for command in commands.take_while(|line| !line.is_empty()) {
+        servers.check(&format!("PATH=$PWD:$PATH; {command} --assume-stopped"), 0);
+    }
+    assert!(servers.files() == before);
+}
+
+#[test]
 fn an_undo_is_refused_before_its_first_change() {
     const FIRST: &str = "sh s1/serfsnap-recover/001*/undo.sh";
     let servers = Servers::new();

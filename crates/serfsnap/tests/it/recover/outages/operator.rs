@@ -253,7 +253,7 @@ impl Plan {
     }
 
     fn asks_for_undo(&self) -> bool {
-        self.refusal().contains("undo.sh")
+        ["--undo", "undo.sh"].iter().any(|word| self.refusal().contains(word))
     }
 
     pub(super) fn has_action(&self, action: &str) -> bool {
