@@ -308,7 +308,7 @@ fn repair(file: &Unusable, user: u32) -> String {
     }
     let mode = if file.is_folder { "u+rwx" } else { "u+rw" };
     format!(
-        "Unless the agent runs as root, run in its directory: chown {user} {path} && chmod {mode} {path}"
+        "Unless the agent runs as root, run in its directory: `chown {user} {path} && chmod {mode} {path}`"
     )
 }
 

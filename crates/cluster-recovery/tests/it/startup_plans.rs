@@ -82,14 +82,14 @@ fn a_healthy_server_may_lack_an_old_key_but_not_the_newest() {
 fn a_file_that_the_agent_cannot_use_gets_a_step() {
     const AGENT: (u32, u32) = (100, 100);
     const ROOT: (u32, u32) = (0, 0);
-    let db = "chown 100 raft/raft.db && chmod u+rw raft/raft.db";
+    let db = "`chown 100 raft/raft.db && chmod u+rw raft/raft.db`";
     let cases: [(_, &[Change<'_>], &[&str]); 13] = [
         (AGENT, &[], &[]),
         (AGENT, &[("raft/raft.db", ROOT, 0o644)], &[db]),
         (AGENT, &[("raft/raft.db", AGENT, 0o400)], &[db]),
         (AGENT, &[(".", ROOT, 0o755), ("raft/raft.db", ROOT, 0o660)], &[db]),
-        (AGENT, &[(".", ROOT, 0o700)], &["chown 100 . && chmod u+rwx ."]),
-        (AGENT, &[("node-id", ROOT, 0o600), ("raft/raft.db", ROOT, 0o600)], &["u+rw node-id", db]),
+        (AGENT, &[(".", ROOT, 0o700)], &["`chown 100 . && chmod u+rwx .`"]),
+        (AGENT, &[("node-id", ROOT, 0o600), ("raft/raft.db", ROOT, 0o600)], &["u+rw node-id`", db]),
         (AGENT, &[("node-id", ROOT, 0o644)], &[]),
         // Mount points.
         (AGENT, &[(".", ROOT, 0o755), ("raft", ROOT, 0o755)], &[]),
@@ -117,7 +117,8 @@ fn a_folder_must_be_writable_if_its_files_change() {
     let files =
         Owned { top: servers.path("s1"), usual: (100, 100), changes: &[("raft", (0, 0), 0o755)] };
     assert!(
-        steps(&plan(&servers.facts_in(&files)))[1].ends_with("chown 100 raft && chmod u+rwx raft")
+        steps(&plan(&servers.facts_in(&files)))[1]
+            .ends_with("`chown 100 raft && chmod u+rwx raft`")
     );
 }
 
