@@ -74,8 +74,7 @@ pub fn report(case: &Case, unread: Option<&Failure>) -> Report {
 
 fn servers(servers: &[Server<'_>]) -> Markup {
     let logs = Logs::of(servers);
-    let has_cells = |at: &usize| servers.iter().any(|server| !server.cells[*at].is_empty());
-    let columns: Vec<_> = (0..evidence::TITLES.len()).filter(has_cells).collect();
+    let columns = evidence::columns(servers);
     html! {
         @if !servers.is_empty() {
             div.scroll { table.small.servers {

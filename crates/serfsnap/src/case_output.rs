@@ -33,12 +33,12 @@ pub(crate) fn print_rest(out: &mut Out, case: &Case, undo: &[PathBuf]) -> io::Re
 
 /// Prints the table of the servers. No cell is cut, because the operator compares and copies them.
 fn print_servers(out: &mut Out, case: &Case) -> io::Result<()> {
-    let mut rows: Vec<_> = evidence::servers(case).into_iter().map(|row| row.cells).collect();
-    if rows.is_empty() {
+    let servers = evidence::servers(case);
+    if servers.is_empty() {
         return Ok(());
     }
-    let has_cells = |column: &usize| rows.iter().any(|row| !row[*column].is_empty());
-    let mut columns: Vec<_> = (0..evidence::TITLES.len()).filter(has_cells).collect();
+    let mut columns = evidence::columns(&servers);
+    let mut rows: Vec<_> = servers.into_iter().map(|server| server.cells).collect();
     rows.insert(0, evidence::TITLES.map(str::to_owned));
     let width = |column: usize| rows.iter().map(|row| row[column].width()).max().unwrap_or(0);
     let total: usize = columns.iter().map(|column| 2 + width(*column)).sum();

@@ -72,6 +72,12 @@ pub fn servers(case: &Case) -> Vec<Server<'_>> {
     rows
 }
 
+/// Returns the numbers of the columns that are not empty for all servers.
+pub fn columns(servers: &[Server<'_>]) -> Vec<usize> {
+    let has_cells = |at: &usize| servers.iter().any(|server| !server.cells[*at].is_empty());
+    (0..TITLES.len()).filter(has_cells).collect()
+}
+
 /// Formats a Unix time in seconds.
 pub fn time_text(seconds: u64) -> String {
     utc(UnixMillis(seconds.saturating_mul(1000)))
