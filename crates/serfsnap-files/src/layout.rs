@@ -34,9 +34,7 @@ pub const NOMAD_KEYRING: &str = "serf.keyring";
 /// The snapshots in a data directory.
 pub const SNAPSHOTS: [&str; 4] = [LAN_SNAPSHOT, WAN_SNAPSHOT, NESTED_SNAPSHOT, NOMAD_SNAPSHOT];
 /// The folders of a data directory with files that an agent replaces while it runs, the likeliest first.
-pub(crate) const WRITTEN_FOLDERS: [&str; 5] = [RAFT, RAFT_FOLDERS[1], SERF, "server/serf", SERVER];
-/// The folders with Raft's data in a data directory of Consul or Nomad.
-pub const RAFT_FOLDERS: [&str; 2] = [RAFT, "server/raft"];
+pub(crate) const WRITTEN_FOLDERS: [&str; 5] = [RAFT, "server/raft", SERF, "server/serf", SERVER];
 /// The file of a Raft archive, as `consul snapshot save` writes it, that has the data.
 pub(crate) const RAFT_STATE: &str = "state.bin";
 
