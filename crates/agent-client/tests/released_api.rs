@@ -328,3 +328,16 @@ fn raft_answers(status: agent_client::raft::Status, addr: SocketAddr, error: htt
     gives::<[Error; 2]>([Error::Options(http::OptionsError::Token), Error::Http(error)]);
     gives::<[Error; 2]>([Error::Closed(addr), Error::Rpc(addr, io::ErrorKind::Other.into())]);
 }
+
+fn rights_to_join(consul: &consul::Client, nomad: &nomad::Client, pool: consul::Pool) {
+    use nomad::JoinRight;
+    fn is_plain<T: Copy + std::fmt::Debug + Eq>() {}
+    gives::<Result<(), http::Error>>(consul.check_join_right(pool));
+    gives::<Result<JoinRight, http::Error>>(nomad.join_right());
+    gives::<[JoinRight; 3]>([JoinRight::Anyone, JoinRight::Deprecated, JoinRight::Token]);
+    is_plain::<JoinRight>();
+}
+
+fn boxed_rpc_errors(error: rpc::Error) {
+    gives::<Box<dyn std::error::Error + Send + Sync>>(error.into());
+}

@@ -287,3 +287,37 @@ mod threads_with_raft {
         gives::<Vec<Vec<u8>>>(journal.nodes_to_forget());
     }
 }
+
+fn files_of_the_agent(guard: &mut Guard, record: &Record, nodes: Vec<Node>, time: UnixMillis) {
+    use cluster_guard::Files;
+    fn is_plain<T: Copy + std::fmt::Debug + Eq>() {}
+    for files in [Files::Kept { since: time }, Files::SnapshotLost, Files::Unreadable] {
+        guard.handle_files(files);
+    }
+    is_plain::<Files>();
+    gives::<Record>(record.with_inferred_nodes(&b"web-1"[..], nodes, time));
+    gives::<Notice>(Notice::NewLife);
+}
+
+fn trusted_seeds(guard: Guard) {
+    gives::<Guard>(guard.with_trusted_seeds());
+}
+
+fn reasons_against_a_return(name: fn() -> Vec<u8>) {
+    gives::<[Reason; 2]>([Reason::NoPeer { server: name() }, Reason::CannotReturn]);
+    gives::<Reason>(Reason::MayHaveGone { server: name() });
+    gives::<[Reason; 2]>([Reason::NewAddress, Reason::NewFiles]);
+    gives::<Reason>(Reason::Unproven { member: name() });
+}
+
+#[cfg(feature = "std")]
+mod threads_with_files {
+    use cluster_guard::{Files, Handle, Runner};
+
+    use super::gives;
+
+    fn runner(runner: Runner, handle: &Handle, files: Files) {
+        gives::<Runner>(runner.with_trusted_seeds());
+        handle.report_files(files);
+    }
+}

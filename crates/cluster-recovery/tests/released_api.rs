@@ -7,17 +7,21 @@
 #![allow(deprecated, reason = "deprecated functions have to work, too")]
 
 use std::error::Error;
+use std::fmt::Debug;
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use cluster_recovery::read::{
-    self, Content, DirectoryError, Disk, FileKind, Files, RaftError, Settings, SettingsError,
+    self, Content, DirectoryError, Disk, FileKind, Files, Ownership, RaftError, Settings,
+    SettingsError,
 };
 use cluster_recovery::{
-    Action, Block, Cause, Circumstances, Config, Configuration, Contacts, Facts, Gossip, Keyring,
-    Kind, Log, Member, Metadata, Missing, Node, PeersFile, Plan, Position, Product, Raft, Reach,
-    Server, Step, Store, Turn, Verdict, host_of,
+    Action, Block, Cause, Circumstances, Config, ConfigDetails, Configuration, Contacts, Details,
+    Facts, Fallback, Gossip, GossipDetails, Keyring, KeysInRaft, Keystore, Kind, Log, Member,
+    Metadata, Missing, Node, OutsideKeyring, Owners, PeersFile, Plan, Position, Product, Raft,
+    RaftDetails, Reach, Role, Server, Side, Snapshot, Step, Store, TermHead, Turn, Unusable,
+    Verdict, empty_log, host_of,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -207,4 +211,86 @@ fn serialization() {
     writes::<(Verdict, Cause, Kind, Action, Missing)>();
     writes_and_reads::<(Facts, Product, Raft, PeersFile, Keyring, Metadata, Config, Gossip)>();
     writes_and_reads::<(Node, Log, Store, Position, Configuration, Server, Block)>();
+}
+
+fn details(facts: Facts, other: &Facts, gossip: &Gossip) {
+    gives::<bool>(facts.matches(other));
+    gives::<Option<usize>>(gossip.alive_key);
+    let details: Details = facts.details;
+    gives::<(bool, Owners, Keystore)>((details.is_gathered, details.owners, details.keystore));
+    gives::<(RaftDetails, GossipDetails)>((details.raft, details.gossip));
+}
+
+fn details_of_a_config(config: Config, keyring: OutsideKeyring) {
+    let details: ConfigDetails = config.details;
+    gives::<[Option<String>; 3]>([details.datacenter, details.refused, details.state_file]);
+    gives::<[bool; 2]>([details.ignores_keyrings, details.has_no_wan]);
+    gives::<(Option<Store>, Option<OutsideKeyring>)>((details.store, details.outside_keyring));
+    gives::<(Option<String>, Option<Keyring>)>((keyring.path, keyring.content));
+}
+
+fn details_of_raft(raft: RaftDetails, snapshot: Snapshot, head: TermHead) {
+    gives::<(Option<Store>, Option<Snapshot>)>((raft.store, raft.snapshot));
+    gives::<(Vec<String>, Vec<TermHead>)>((raft.damaged_snapshots, raft.term_heads));
+    gives::<[Option<u64>; 3]>([raft.last_time, raft.last_chunk, snapshot.time]);
+    gives::<(String, Position)>((snapshot.folder, snapshot.at));
+    gives::<(Vec<Server>, u64)>((snapshot.servers, snapshot.servers_index));
+    gives::<(Position, Vec<u32>)>((head.first, head.sums));
+    gives::<[usize; 2]>([TermHead::MAX_ENTRIES, TermHead::MAX_TERMS]);
+}
+
+fn details_of_gossip(gossip: GossipDetails) {
+    gives::<(Option<Node>, Option<String>)>((gossip.newcomer, gossip.doubtful_name));
+    gives::<[bool; 2]>([gossip.is_utf16, gossip.is_wan_utf16]);
+}
+
+fn keystore(keystore: Keystore) {
+    gives::<(bool, KeysInRaft)>((keystore.has_folder, keystore.in_raft));
+    gives::<(Vec<String>, Option<String>)>((keystore.damaged, keystore.newest));
+    gives::<[KeysInRaft; 2]>([KeysInRaft::Unknown, KeysInRaft::Names]);
+    gives::<[KeysInRaft; 2]>([KeysInRaft::Variables, KeysInRaft::Keys]);
+}
+
+fn owners(user: u32, files: Vec<Unusable>, file: Unusable) {
+    gives::<[Owners; 3]>([Owners::Unknown, Owners::Usable, Owners::Unusable { user, files }]);
+    gives::<[bool; 3]>([file.is_folder, file.only_changes_fail, file.is_behind_link]);
+    gives::<String>(file.path);
+    gives::<Kind>(Kind::Permissions);
+}
+
+fn ownership(files: &dyn Files, path: &Path, ownership: Ownership) {
+    gives::<io::Result<Option<Ownership>>>(files.ownership(path));
+    gives::<bool>(files.is_same(path, path));
+    gives::<[u32; 3]>([ownership.user, ownership.group, ownership.mode]);
+    gives::<bool>(ownership.is_link);
+}
+
+fn going_back(number: u64, facts: &Facts, circumstances: Circumstances<'_>, fallback: Fallback) {
+    let plan: Plan = Plan::back_to(number, &[("s1", facts)], circumstances);
+    gives::<Option<Fallback>>(plan.fallback);
+    gives::<(usize, String, Position)>((fallback.agent, fallback.folder, fallback.at));
+    gives::<(Option<u64>, Store)>((fallback.time, fallback.store));
+    gives::<Vec<u8>>(empty_log(number));
+}
+
+fn further_parts_of_a_plan(plan: Plan, side: Side, step: &Step, member: Member) {
+    gives::<(bool, Vec<Side>)>((plan.missing_start_later, plan.sides));
+    gives::<(Vec<usize>, Vec<String>, Option<u64>)>((side.keep, side.lost, side.back_to));
+    gives::<Option<u64>>(step.empty_log_term);
+    gives::<(Option<String>, Role)>((member.id, member.role));
+    gives::<[Role; 4]>([Role::Voter, Role::NonVoter, Role::Unlisted, Role::Client]);
+}
+
+fn traits_of_details() {
+    fn is_value<T: Clone + Debug + Eq>() {}
+    fn is_stored<T: Clone + Debug + Eq + Default + Serialize + DeserializeOwned>() {}
+    fn is_ordered<T: Copy + Ord>() {}
+    fn is_word<T: Copy + Serialize>() {}
+    fn is_plain<T: Copy + Default>() {}
+    is_value::<(Side, Fallback, Role, Ownership)>();
+    is_stored::<(Details, ConfigDetails, OutsideKeyring, Owners, Unusable, Keystore)>();
+    is_stored::<(KeysInRaft, RaftDetails, GossipDetails, Snapshot, TermHead)>();
+    is_ordered::<KeysInRaft>();
+    is_word::<Role>();
+    is_plain::<Ownership>();
 }

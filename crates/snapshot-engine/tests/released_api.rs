@@ -6,15 +6,18 @@
 #![expect(dead_code, reason = "this code only has to compile")]
 #![allow(deprecated, reason = "deprecated functions have to work, too")]
 
+use std::error::Error;
+use std::fmt::{Debug, Display};
+use std::hash::Hash;
 use std::ops::Range;
 use std::time::Duration;
 
 use snapshot_engine::{
-    Attempt, Candidate, Cause, Clocks, Coordinate, Document, DocumentReader, Durability, Effect,
-    Engine, Event, Finding, FindingKind, FoundIdentity, Health, Identity, Instant, InvalidEvent,
-    InvalidMember, LamportTime, LogFile, LogStart, MAX_FINDINGS, Member, Membership, Mode, Name,
-    Next, Now, Outcome, Policy, Position, Progress, Rejoin, Replay, Report, Sample, Sampler, State,
-    Stats, UnixMillis, Verdict, Warning,
+    Attempt, Candidate, Cause, Clocks, Coordinate, Document, DocumentReader, Dropped, Durability,
+    Effect, Engine, Event, Finding, FindingKind, FoundIdentity, Health, Identity, Instant,
+    InvalidEvent, InvalidMember, LamportTime, LogFile, LogStart, MAX_FINDINGS, Member, Membership,
+    Mode, Name, Next, Now, Outcome, Policy, Position, Progress, Rejoin, Replay, Report, Sample,
+    Sampler, State, Stats, UnixMillis, Verdict, Warning,
 };
 use snapshot_format::{Addr, Block, InvalidText, Line, Record, Text, Trust};
 
@@ -285,4 +288,81 @@ fn watching(replay: &mut Replay, block: Block<'_>, state: &State) {
 fn poison_and_zeros(report: &Report) {
     gives::<[bool; 2]>([report.has_damage_besides_poison(), report.ends_in_zeros]);
     gives::<(u64, Clocks)>((report.poisoned_lines, report.poisoned_clocks));
+}
+
+fn modes(replay: &Replay, reader: &DocumentReader) {
+    gives::<[Mode; 2]>([replay.mode(), reader.mode()]);
+}
+
+fn checks_on_demand(engine: &mut Engine) {
+    gives::<[u64; 2]>([engine.request_check(), engine.checks()]);
+    engine.trust_checks();
+}
+
+fn dropped_events(position: Position, cause: Dropped) {
+    gives::<Option<Dropped>>(position.dropped());
+    gives::<[Dropped; 3]>([Dropped::Closed, Dropped::Left, Dropped::ClockTooHigh]);
+    gives::<Position>(cause.into());
+    gives::<Box<dyn Error + Send + Sync>>(cause.into());
+}
+
+fn further_health() {
+    gives::<[Cause; 2]>([Cause::Closed, Cause::WriterStopped]);
+    gives::<[Warning; 2]>([Warning::CallbackPanicked, Warning::Stalled]);
+}
+
+fn owner_and_seeds(mut rejoin: Rejoin, bytes: &[u8]) {
+    rejoin.add_seed(bytes);
+    gives::<bool>(rejoin.is_cancelled());
+    gives::<Rejoin>(rejoin.with_owner(bytes));
+}
+
+fn state_from_records(state: &mut State, records: Vec<Record<'_>>) {
+    state.extend(records);
+}
+
+fn common_traits(candidate: &Candidate<'_>, member: &Member<'_>, finding: &Finding) {
+    fn is_cloned<T: Clone>() {}
+    fn is_compared<T: Eq>() {}
+    fn is_hashed<T: Hash>() {}
+    fn is_plain<T: Copy + Debug + Eq + Hash>() {}
+    is_cloned::<(Engine, Effect)>();
+    is_compared::<(State, Event<'_>)>();
+    is_hashed::<(Candidate<'_>, Effect, InvalidMember, InvalidEvent, Finding, Now)>();
+    is_hashed::<(Durability, Policy, Identity, Report, FoundIdentity)>();
+    is_plain::<Dropped>();
+    gives::<[&dyn Display; 4]>([candidate, member, finding, &Verdict::Clean]);
+}
+
+#[cfg(feature = "std")]
+fn io_errors(member: InvalidMember, event: InvalidEvent, dropped: Dropped) {
+    gives::<[std::io::Error; 3]>([member.into(), event.into(), dropped.into()]);
+}
+
+/// A program needs no dependency on snapshot-format to name its types.
+mod reexports {
+    use snapshot_engine::{
+        Addr, Block, Decoder, InvalidCoordinate, InvalidText, Line, Lines, MAX_NAME, ParseError,
+        Problem, Record, Seal, SealFault, Text, Trust, Verbatim, format,
+    };
+
+    use super::gives;
+
+    fn types(sealer: format::Sealer) {
+        fn exists<T>() {}
+        exists::<(Addr<'_>, Block<'_>, Line<'_>, Lines<'_>, Record<'_>, Text<'_>, Verbatim<'_>)>();
+        exists::<(Decoder, InvalidCoordinate, InvalidText, ParseError, Problem)>();
+        exists::<(Seal, SealFault, Trust)>();
+        gives::<(snapshot_format::Sealer, usize)>((sealer, MAX_NAME));
+    }
+}
+
+#[cfg(feature = "serde")]
+fn serialization<'a>(_: &'a [u8]) {
+    fn writes_and_borrows<'de, T: serde::Serialize + serde::Deserialize<'de>>() {}
+    fn writes_and_reads<T: serde::Serialize + serde::de::DeserializeOwned>() {}
+    writes_and_borrows::<(Candidate<'a>, Event<'a>, Member<'a>, Record<'a>)>();
+    writes_and_reads::<(State, Clocks, Policy, Durability, Identity, Membership, Mode)>();
+    writes_and_reads::<(Report, Verdict, Finding, FindingKind, FoundIdentity)>();
+    writes_and_reads::<(Health, Cause, Warning, Dropped, Stats)>();
 }

@@ -6,6 +6,10 @@
 #![expect(dead_code, reason = "this code only has to compile")]
 #![allow(deprecated, reason = "deprecated functions have to work, too")]
 
+use std::fmt::{self, Display};
+use std::hash::Hash;
+use std::net::{AddrParseError, SocketAddr};
+use std::num::ParseIntError;
 use std::ops::Range;
 
 use snapshot_format::{
@@ -169,4 +173,80 @@ fn copies_of_blocks(copies: &mut snapshot_format::BlockCopies, block: &Block<'_>
     copies.push(block);
     gives::<(Option<Block<'_>>, usize)>((copies.blocks().next(), copies.bytes()));
     copies.clear();
+}
+
+fn texts_as_strings<'a>(name: Name<'a>, addr: Addr<'a>, text: Text<'a>, other: Verbatim<'a>) {
+    gives::<[Option<&'a str>; 4]>([name.to_str(), addr.to_str(), text.to_str(), other.to_str()]);
+    gives::<[&[u8]; 4]>([name.as_ref(), addr.as_ref(), text.as_ref(), other.as_ref()]);
+    gives::<Result<SocketAddr, AddrParseError>>(addr.try_into());
+}
+
+fn conversions<'a>(bytes: &'a [u8], text: &'a str, number: u64, time: UnixMillis) {
+    gives::<[Result<Name<'a>, InvalidText>; 2]>([bytes.try_into(), text.try_into()]);
+    gives::<[Result<Addr<'a>, InvalidText>; 2]>([bytes.try_into(), text.try_into()]);
+    gives::<[Result<Text<'a>, InvalidText>; 2]>([bytes.try_into(), text.try_into()]);
+    gives::<[Result<Record<'a>, ParseError>; 2]>([bytes.try_into(), text.try_into()]);
+    gives::<Result<Coordinate, InvalidCoordinate>>(text.parse());
+    gives::<Result<LamportTime, ParseIntError>>(text.parse());
+    gives::<Result<UnixMillis, ParseIntError>>(text.parse());
+    gives::<(UnixMillis, u64)>((number.into(), time.into()));
+}
+
+fn common_traits(record: &Record<'_>, coordinate: &Coordinate) {
+    fn is_cloned<T: Clone>() {}
+    fn is_compared<T: Eq>() {}
+    fn is_hashed<T: Hash>() {}
+    is_cloned::<(Blocks<'_>, Decoder)>();
+    is_compared::<(Coordinate, Record<'_>)>();
+    is_hashed::<(InvalidCoordinate, InvalidText, ParseError, Trust, Line<'_>)>();
+    gives::<[&dyn Display; 2]>([record, coordinate]);
+}
+
+fn newline_in_a_line() {
+    gives::<Problem>(Problem::Newline);
+}
+
+#[cfg(feature = "std")]
+fn io_errors(parse: ParseError, fault: SealFault, text: InvalidText, other: InvalidCoordinate) {
+    gives::<[std::io::Error; 2]>([parse.problem.into(), parse.into()]);
+    gives::<[std::io::Error; 3]>([fault.into(), text.into(), other.into()]);
+}
+
+/// The documentation hides these items, but the released versions of our other crates use them.
+fn hidden_items<'a>(bytes: &'a [u8], out: &mut Vec<u8>, f: &mut fmt::Formatter<'_>) {
+    use snapshot_format::formatting::{Escaped, pad, pad_with};
+    gives::<(Name<'a>, Addr<'a>)>((Name::unchecked(bytes), Addr::unchecked(bytes)));
+    Record::encode_alive_unchecked(bytes, out);
+    gives::<fmt::Result>(pad(f, format_args!("{0} {0:?}", Escaped(bytes))));
+    gives::<fmt::Result>(pad_with(f, |f: &mut fmt::Formatter<'_>| f.write_str("text")));
+}
+
+#[cfg(feature = "serde")]
+mod with_serde {
+    use std::borrow::Cow;
+
+    use serde::de::DeserializeOwned;
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+    use snapshot_format::serialization::{Bytes, deserialize, serialize};
+    use snapshot_format::{
+        Addr, Coordinate, LamportTime, Name, Record, Seal, SealFault, Text, Trust, UnixMillis,
+        Verbatim,
+    };
+
+    use super::gives;
+
+    fn types<'a>(_: &'a [u8]) {
+        fn writes<T: Serialize>() {}
+        fn writes_and_borrows<'de, T: Serialize + Deserialize<'de>>() {}
+        fn writes_and_reads<T: Serialize + DeserializeOwned>() {}
+        writes::<Verbatim<'a>>();
+        writes_and_borrows::<(Record<'a>, Name<'a>, Addr<'a>, Text<'a>, Bytes<'a>)>();
+        writes_and_reads::<(Coordinate, LamportTime, UnixMillis, Seal, SealFault, Trust)>();
+    }
+
+    fn hidden_items<'de, S: Serializer, D: Deserializer<'de>>(to: S, from: D, bytes: Bytes<'de>) {
+        gives::<Result<S::Ok, S::Error>>(serialize(&bytes.0, to));
+        gives::<Result<Box<[u8]>, D::Error>>(deserialize(from));
+        gives::<Cow<'de, [u8]>>(bytes.0);
+    }
 }

@@ -6,7 +6,10 @@
 #![expect(dead_code, reason = "this code only has to compile")]
 #![allow(deprecated, reason = "deprecated functions have to work, too")]
 
+use std::error::Error;
+use std::fmt::{Debug, Display};
 use std::future::Future;
+use std::hash::Hash;
 use std::io;
 use std::net::SocketAddr;
 use std::ops::ControlFlow;
@@ -21,11 +24,12 @@ use snapshot_io::sim::{
     SimStorage, Stepper, SyncFailure, errno,
 };
 use snapshot_io::{
-    Access, Address, Clocks, Comparison, Coordinate, Durability, Durable, Event, Exclusive,
-    FromUtf16, Health, Identity, InvalidMember, LamportClock, LamportTime, Membership, NotDurable,
-    OnForeignCluster, OpenError, Options, OsStorage, OwnedCandidate, Place, Policy, Position,
-    Progress, Recovery, Rejoiner, Report, Snapshotter, State, Stats, Storage, StorageFile,
-    UnixMillis, read_blocks, read_document, replay, tee,
+    Access, Address, Clocks, Comparison, Coordinate, Dropped, Durability, Durable, Event,
+    Exclusive, FromUtf16, Health, Identity, IncarnationError, InvalidMember, LamportClock,
+    LamportTime, Membership, NextIncarnation, NotDurable, OnForeignCluster, OpenError, Options,
+    OsStorage, OwnedCandidate, Place, Policy, Position, Progress, Recovery, Rejoiner, Report,
+    Snapshotter, State, Stats, Storage, StorageFile, UnixMillis, read_blocks, read_document,
+    replay, tee,
 };
 
 /// Fails to compile unless the value has the type `T`.
@@ -424,4 +428,111 @@ fn metrics(labels: &[(&str, &str)], count: u64, sum: f64) -> String {
 
 fn reader_below_utf16(reader: &mut FromUtf16<io::Empty>) {
     gives::<&mut io::Empty>(reader.get_mut());
+}
+
+fn further_options(policy: Policy, time: LamportTime, interval: Duration, nodes: usize) {
+    let options: Options = Options::from(policy)
+        .max_clock(time)
+        .max_clock(7_u64)
+        .failed_retention(interval)
+        .max_failed(nodes)
+        .check_interval(interval);
+    gives::<Options>(options.optional_coordinate_source(|| None::<Coordinate>));
+}
+
+fn incarnations(
+    log: &Snapshotter,
+    seen: u64,
+    limit: Duration,
+) -> impl Future<Output = Result<u64, IncarnationError>> + Send + Sync + Unpin + 'static {
+    let next: NextIncarnation = log.next_incarnation();
+    gives::<NextIncarnation>(log.next_incarnation_above(seen));
+    gives::<Result<u64, IncarnationError>>(next.wait(limit));
+    next
+}
+
+fn incarnation_errors(error: IncarnationError) {
+    gives::<Box<dyn Error + Send + Sync>>(error.clone().into());
+    match error {
+        IncarnationError::Damaged { path } | IncarnationError::Locked { path } => {
+            gives::<PathBuf>(path);
+        }
+        IncarnationError::Io { action, path, error } => {
+            gives::<(&'static str, PathBuf, Arc<io::Error>)>((action, path, error));
+        }
+        IncarnationError::Thread(error) => gives::<Arc<io::Error>>(error),
+        IncarnationError::Exhausted
+        | IncarnationError::Closed
+        | IncarnationError::InMemory
+        | IncarnationError::TimedOut
+        | _ => {}
+    }
+}
+
+fn io_errors(open: OpenError, durable: NotDurable, incarnation: IncarnationError) {
+    gives::<Option<Dropped>>(durable.dropped());
+    gives::<[io::Error; 3]>([open.into(), durable.into(), incarnation.into()]);
+}
+
+fn seeds(rejoiner: Rejoiner, texts: &[String], addr: SocketAddr) {
+    gives::<Rejoiner>(rejoiner.with_seeds(texts).with_seeds([addr]).with_seeds(["10.0.0.1:7946"]));
+}
+
+/// A runtime may move the task to another thread.
+fn rejoining_in_a_task(rejoiner: &Rejoiner) -> impl Future<Output = ()> + Send {
+    let join = |name: Vec<u8>, addr: String| std::future::ready(name == addr.into_bytes());
+    rejoiner.run_async(join, |time: Duration| std::future::ready(time))
+}
+
+fn conversions<'a>(candidate: snapshot_io::Candidate<'a>) {
+    gives::<Address<'a>>(candidate.addr.into());
+    gives::<OwnedCandidate>(candidate.into());
+}
+
+fn common_traits(candidate: &OwnedCandidate, addr: &Address<'_>, next: &NextIncarnation) {
+    fn is_cloned<T: Clone>() {}
+    fn is_compared<T: Eq>() {}
+    fn is_hashed<T: Hash>() {}
+    is_cloned::<FromUtf16<&[u8]>>();
+    is_compared::<Recovery>();
+    is_hashed::<(OwnedCandidate, Address<'_>, OnForeignCluster, Access, Comparison)>();
+    is_hashed::<(At, Fault, SyncFailure)>();
+    gives::<([&dyn Display; 2], &dyn Debug)>(([candidate, addr], next));
+}
+
+#[cfg(feature = "serde")]
+fn serialization() {
+    fn writes_and_reads<T: serde::Serialize + serde::de::DeserializeOwned>() {}
+    writes_and_reads::<(OwnedCandidate, Recovery, OnForeignCluster, Policy, State, Coordinate)>();
+}
+
+fn types_of_lines(line: snapshot_io::Line<'_>, record: snapshot_io::Record<'_>) {
+    gives::<(snapshot_format::Line<'_>, snapshot_format::Record<'_>)>((line, record));
+}
+
+mod reexports {
+    use std::io;
+
+    use snapshot_io::tools::{
+        Access, Block, Comparison, Decoder, Document, DocumentReader, Engine, Exclusive, FromUtf16,
+        Line, Mode, Now, OsStorage, Outcome, Place, Record, Replay, Storage, StorageFile, Trust,
+        read_blocks, read_document, replay,
+    };
+    use snapshot_io::{InvalidCoordinate, Report, State};
+
+    use super::gives;
+
+    fn types() {
+        fn exists<T>() {}
+        exists::<(Access, Comparison, Place, Exclusive, FromUtf16<io::Empty>, OsStorage)>();
+        exists::<(Engine, Mode, Now, Outcome, Trust, InvalidCoordinate)>();
+        exists::<(&dyn Storage, &dyn StorageFile)>();
+        exists::<(Line<'_>, Record<'_>)>();
+    }
+
+    fn functions(bytes: &[u8], reader: DocumentReader, lines: Replay) {
+        gives::<io::Result<Decoder>>(read_blocks(bytes, |block: Block<'_>| gives(block)));
+        gives::<io::Result<(Document, Report)>>(read_document(bytes, reader));
+        gives::<io::Result<(State, Report)>>(replay(bytes, lines));
+    }
 }
