@@ -2,21 +2,24 @@
 //!
 //! `corpus/released/README.md` says how they were written.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use cluster_guard::Status;
 use cluster_guard::file::{Condition, Reader};
+use cluster_recovery::Facts;
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use test_support::{command, contained, has_programs, skip};
+use test_support::{command, contained, has_programs, paths_in, skip};
 
 use crate::common::{assert_code, corpus, inspect, nodes, serfsnap, stderr};
 use crate::session::copy_tree;
 
 const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
-/// The move that the stored recovery had begun.
+const FACTS: [&str; 3] = ["s1.json", "s2.json", "s3.json"];
+/// The move of the stored recoveries.
 const MAP: &str = "--map=10.0.1.0/24=10.0.2.0/24";
 /// The voters after the move, sorted by id.
 const VOTERS: [(&str, &str); 3] = [
@@ -25,84 +28,189 @@ const VOTERS: [(&str, &str); 3] = [
     ("8a5a32cf-eac0-1557-9550-4e0f7aa53833", "10.0.2.13:4647"),
 ];
 
+const RELEASES: [Release; 2] = [
+    Release {
+        commit: "dc97166",
+        recovery: "interrupted",
+        guard: GuardRecord {
+            ids: [
+                "61df33b0-c2ea-561b-59a6-5b70a2efd767",
+                "247ff413-2431-43e3-5992-f71bf18a62e6",
+                "b91825f9-b36a-fa4a-00b3-b86a5c4d02f0",
+            ],
+            last_seal_ms: 1_798_297_679_150,
+            failed_seen_ms: 1_798_297_634_083,
+            life: None,
+        },
+    },
+    Release {
+        commit: "4342ba1",
+        recovery: "recovered",
+        guard: GuardRecord {
+            ids: [
+                "acd96037-1d09-693c-2eeb-8a03882dc06e",
+                "3b276a35-63ec-c946-6dbf-4fdb69d29a3a",
+                "cdef2102-0ff9-ed49-9491-4c65b38d0a39",
+            ],
+            last_seal_ms: 1_798_404_285_775,
+            failed_seen_ms: 1_798_404_235_740,
+            life: Some("# life: 1798404235719 0\n"),
+        },
+    },
+];
+
+/// A release with files in `corpus/released`.
+struct Release {
+    commit: &'static str,
+    /// The folder with the data directories on which its `recover` has run.
+    recovery: &'static str,
+    guard: GuardRecord,
+}
+
+/// The record of a guard for three servers, of which the third has failed.
+struct GuardRecord {
+    ids: [&'static str; 3],
+    /// A member counts as seen until the guard's last write.
+    last_seal_ms: u64,
+    /// When the third server was last seen.
+    failed_seen_ms: u64,
+    /// The line with the times since which the machine has its files and its address.
+    life: Option<&'static str>,
+}
+
 #[test]
 fn released_facts_give_the_plan() {
-    let files = SERVERS.map(|name| released(&format!("facts/{name}.json")));
-    let doctor = |options: &[&str], code| {
-        plan(
-            &serfsnap().args(["doctor", "--json"]).args(options).args(&files).output().unwrap(),
-            code,
-        )
-    };
-    let agent = |number| {
-        let (name, address) = (format!("s{number}.global"), format!("10.0.1.1{number}:4647"));
-        json!({ "name": name, "address": address, "last": { "term": 2, "index": 7 } })
-    };
-    let healthy = json!({ "verdict": "serves", "steps": [], "agents": ([1, 2, 3].map(agent)) });
-    contained(&healthy, &doctor(&[], 0)).unwrap();
+    for release in releases() {
+        let files = SERVERS.map(|name| release.path(&format!("facts/{name}.json")));
+        let doctor = |options: &[&str], code| {
+            plan(
+                &serfsnap().args(["doctor", "--json"]).args(options).args(&files).output().unwrap(),
+                code,
+            )
+        };
+        let agent = |number| {
+            let (name, address) = (format!("s{number}.global"), format!("10.0.1.1{number}:4647"));
+            json!({ "name": name, "address": address, "last": { "term": 2, "index": 7 } })
+        };
+        let healthy = json!({ "verdict": "serves", "steps": [], "agents": ([1, 2, 3].map(agent)) });
+        contained(&healthy, &doctor(&[], 0)).unwrap();
 
-    let moved = doctor(&[MAP], 1);
-    let voters = VOTERS.map(|(id, address)| json!({ "id": id, "address": address }));
-    let edit = json!({ "action": "edit-snapshot", "file": "server/serf/snapshot" });
-    let peers = json!({ "action": "write-peers", "servers": voters });
-    contained(&json!([edit, edit, edit, peers, peers, peers]), &moved["steps"]).unwrap();
+        let moved = doctor(&[MAP], 1);
+        let voters = VOTERS.map(|(id, address)| json!({ "id": id, "address": address }));
+        let edit = json!({ "action": "edit-snapshot", "file": "server/serf/snapshot" });
+        let peers = json!({ "action": "write-peers", "servers": voters });
+        contained(&json!([edit, edit, edit, peers, peers, peers]), &moved["steps"]).unwrap();
+    }
+}
+
+/// The fields of facts have defaults, so a renamed one would be dropped without an error.
+#[test]
+fn released_facts_keep_every_field() {
+    for release in releases() {
+        for name in SERVERS {
+            let mut stored = read_json(&release.path(&format!("facts/{name}.json")));
+            let facts: Facts = serde_json::from_value(stored.clone()).unwrap();
+            // The tool adds these fields to those of `Facts`.
+            stored
+                .as_object_mut()
+                .unwrap()
+                .retain(|key, _| key != "serfsnap_facts" && key != "time");
+            contained(&stored, &json!(facts)).unwrap();
+        }
+    }
 }
 
 #[test]
 fn released_facts_match_only_their_unchanged_directories() {
-    let Some(host) = Host::with(&corpus("nomad-servers")) else { return };
-    copy_tree(&released("facts"), host.0.path());
-    let files = ["s1.json", "s2.json", "s3.json"];
+    for release in releases() {
+        let Some(host) = Host::with(&corpus("nomad-servers")) else { return };
+        copy_tree(&release.path("facts"), host.0.path());
 
-    let id = host.0.path().join("s2/server/node-id");
-    let unchanged = fs::read(&id).unwrap();
-    fs::write(&id, "00000000-0000-4000-8000-000000000000").unwrap();
-    assert_code(&host.recover(files), 2);
-    fs::write(&id, unchanged).unwrap();
+        let id = host.0.path().join("s2/server/node-id");
+        let unchanged = fs::read(&id).unwrap();
+        fs::write(&id, "00000000-0000-4000-8000-000000000000").unwrap();
+        assert_code(&host.recover(FACTS), 2);
+        fs::write(&id, unchanged).unwrap();
 
-    host.assert_recovers(files);
+        host.assert_recovers(FACTS);
+    }
 }
 
 #[test]
 fn a_recovery_that_a_release_began_is_continued() {
-    let Some(host) = Host::with(&released("interrupted")) else { return };
-    host.assert_recovers(SERVERS);
-    // Users may repeat a command that has succeeded.
-    host.assert_recovers(SERVERS);
+    for release in releases() {
+        let Some(host) = Host::with(&release.path(release.recovery)) else { return };
+        host.assert_recovers(SERVERS);
+        // Users may repeat a command that has succeeded.
+        host.assert_recovers(SERVERS);
+    }
 }
 
 /// Servers on several machines get their facts as files, which must match those in the journals.
 #[test]
 fn a_recovery_that_a_release_began_is_continued_with_its_facts() {
-    let Some(host) = Host::with(&released("interrupted")) else { return };
-    copy_tree(&released("facts"), host.0.path());
-    host.assert_recovers(["s1.json", "s2.json", "s3.json"]);
+    for release in releases() {
+        let Some(host) = Host::with(&release.path(release.recovery)) else { return };
+        copy_tree(&release.path("facts"), host.0.path());
+        host.assert_recovers(FACTS);
+    }
+}
+
+#[test]
+fn a_recovery_of_a_release_is_undone() {
+    for release in releases() {
+        let Some(host) = Host::with(&release.path(release.recovery)) else { return };
+        for name in SERVERS {
+            let original = contents(&corpus("nomad-servers").join(name).join("server"));
+            let is_original = || contents(&host.0.path().join(name).join("server")) == original;
+            assert!(!is_original(), "the recovery has not changed {name}");
+            let folder = host.undo_folder(name);
+            // The mount may hide the path outside of the namespace.
+            let folder = folder.strip_prefix(&host.0).unwrap();
+            let mut undo = host.serfsnap();
+            assert_code(
+                &undo.args(["recover", "--yes", "--undo"]).arg(folder).output().unwrap(),
+                0,
+            );
+            assert!(is_original(), "{name} does not have its original files");
+        }
+    }
 }
 
 #[test]
 fn the_record_of_a_released_guard_is_read() {
-    /// A member counts as seen until the guard's last write.
-    const LAST_SEAL_MS: u64 = 1_798_297_679_150;
-    let mut reader = Reader::new(1);
-    let file = File::open(released("guard.snapshot")).unwrap();
-    let decoder = snapshot_io::read_blocks(file, |block| reader.block(block)).unwrap();
-    let contents = reader.finish(decoder.torn());
-    assert_eq!((contents.condition, contents.report.findings_total), (Condition::Usable, 0));
-    assert_eq!(contents.other_pool(cluster_guard::Pool::Nomad, Some(b"s1.global")), None);
-    assert!(contents.other_pool(cluster_guard::Pool::Consul, Some(b"s1.global")).is_some());
-    assert_eq!(contents.record.own(), Some(&b"s1.global"[..]));
+    for release in releases() {
+        let mut reader = Reader::new(1);
+        let file = File::open(release.path("guard.snapshot")).unwrap();
+        let decoder = snapshot_io::read_blocks(file, |block| reader.block(block)).unwrap();
+        let contents = reader.finish(decoder.torn());
+        assert_eq!((contents.condition, contents.report.findings_total), (Condition::Usable, 0));
+        assert_eq!(contents.other_pool(cluster_guard::Pool::Nomad, Some(b"s1.global")), None);
+        assert!(contents.other_pool(cluster_guard::Pool::Consul, Some(b"s1.global")).is_some());
+        assert_eq!(contents.record.own(), Some(&b"s1.global"[..]));
 
-    let expected = [
-        (1, "61df33b0-c2ea-561b-59a6-5b70a2efd767", Status::Member, LAST_SEAL_MS),
-        (2, "247ff413-2431-43e3-5992-f71bf18a62e6", Status::Member, LAST_SEAL_MS),
-        (3, "b91825f9-b36a-fa4a-00b3-b86a5c4d02f0", Status::Failed, 1_798_297_634_083),
-    ];
-    assert_eq!(contents.record.nodes().count(), expected.len());
-    for (number, id, status, last_seen_ms) in expected {
-        let node = contents.record.node(format!("s{number}.global").as_bytes()).unwrap();
-        assert_eq!(node.addr.to_string(), format!("127.0.1.1{number}:4648"));
-        assert_eq!((node.id.as_deref(), node.is_server), (Some(id), true));
-        assert_eq!((node.status, node.last_seen.0), (status, last_seen_ms));
+        let GuardRecord { ids, last_seal_ms, failed_seen_ms, life } = release.guard;
+        let expected = [
+            (1, ids[0], Status::Member, last_seal_ms),
+            (2, ids[1], Status::Member, last_seal_ms),
+            (3, ids[2], Status::Failed, failed_seen_ms),
+        ];
+        assert_eq!(contents.record.nodes().count(), expected.len());
+        for (number, id, status, last_seen_ms) in expected {
+            let node = contents.record.node(format!("s{number}.global").as_bytes()).unwrap();
+            assert_eq!(node.addr.to_string(), format!("127.0.1.1{number}:4648"));
+            assert_eq!((node.id.as_deref(), node.is_server), (Some(id), true));
+            assert_eq!((node.status, node.last_seen.0), (status, last_seen_ms));
+        }
+        // A record shows its life only in the lines that it writes.
+        let mut lines = contents.record.lines().map(|line| String::from_utf8(line).unwrap());
+        assert_eq!(lines.find(|line| line.starts_with("# life:")).as_deref(), life);
+    }
+}
+
+impl Release {
+    fn path(&self, name: &str) -> PathBuf {
+        corpus("released").join(self.commit).join(name)
     }
 }
 
@@ -142,6 +250,15 @@ impl Host {
         self.serfsnap().args(["recover", "--yes", "--json", MAP]).args(agents).output().unwrap()
     }
 
+    /// Returns the folder of the only recovery of a server.
+    #[track_caller]
+    fn undo_folder(&self, name: &str) -> PathBuf {
+        let mut folders = paths_in(self.0.path().join(name).join("serfsnap-recover"));
+        folders.retain(|path| path.is_dir());
+        assert_eq!(folders.len(), 1, "not one recovery: {folders:?}");
+        folders.remove(0)
+    }
+
     /// Asserts that `recover` succeeds, and leaves each server moved, with its log and with one undo folder.
     #[track_caller]
     fn assert_recovers(&self, agents: [&str; 3]) {
@@ -158,10 +275,7 @@ impl Host {
                 assert!(nodes(&snapshot, "alive").contains(&other), "{name} lacks {other}");
             }
 
-            let entries = fs::read_dir(now.join("serfsnap-recover")).unwrap();
-            let mut folders: Vec<_> = entries.map(|entry| entry.unwrap().path()).collect();
-            folders.retain(|path| path.is_dir());
-            let [undo] = folders.as_slice() else { panic!("not one recovery: {folders:?}") };
+            let undo = self.undo_folder(name);
             assert!(read_json(&undo.join("journal.json"))["after"].is_object(), "{name}");
             for (copy, original) in [
                 (now.join("server/raft/raft.db"), "server/raft/raft.db"),
@@ -175,8 +289,24 @@ impl Host {
     }
 }
 
-fn released(name: &str) -> PathBuf {
-    corpus("released/dc97166").join(name)
+/// Returns the releases, and prints each commit, so that the output of a failed test names it.
+#[expect(clippy::print_stdout, reason = "the test runner shows the output only after a failure")]
+fn releases() -> impl Iterator<Item = Release> {
+    RELEASES.into_iter().inspect(|release| println!("files of {}", release.commit))
+}
+
+/// Returns the bytes of each file below a folder, by its path from there.
+fn contents(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let mut files = BTreeMap::new();
+    let mut paths = paths_in(folder);
+    while let Some(path) = paths.pop() {
+        if path.is_dir() {
+            paths.extend(paths_in(path));
+        } else {
+            files.insert(path.strip_prefix(folder).unwrap().to_owned(), fs::read(path).unwrap());
+        }
+    }
+    files
 }
 
 #[track_caller]

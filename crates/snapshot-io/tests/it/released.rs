@@ -22,13 +22,31 @@ struct Content {
 
 #[test]
 fn files_of_released_versions_keep_their_meaning() {
-    let files = released();
-    assert!(files.len() >= 9, "files were lost: {files:?}");
+    let files = released("snap");
+    assert!(files.len() >= 10, "files were lost: {files:?}");
     for (file, rejoins) in files.iter().flat_map(|file| [(file, false), (file, true)]) {
         let what = format!("{} with rejoin_after_leave {rejoins}", file.display());
         let expected = Content::expected(file, rejoins);
         assert_eq!(read(file, rejoins), expected, "{what}");
         opens_and_rewrites(file, rejoins, &expected, &what);
+    }
+}
+
+#[test]
+fn incarnations_continue_above_those_of_released_versions() {
+    let files = released("incarnation");
+    assert!(!files.is_empty(), "files were lost");
+    for file in files {
+        let text = fs::read_to_string(&file).unwrap();
+        let stored: u64 = text.split(' ').nth(1).unwrap().parse().unwrap();
+        let snapshot = file.with_extension("");
+        let (dir, path) = temporary("serf.snapshot");
+        fs::copy(&snapshot, &path).unwrap();
+        fs::copy(&file, dir.path().join("serf.snapshot.incarnation")).unwrap();
+        let identity = Content::expected(&snapshot, false).identity();
+        let (log, _) = Options::new().identity(identity).open(&path).unwrap();
+        let next = log.next_incarnation().wait(DEADLINE).unwrap();
+        assert!(next > stored, "{}: {next} is not above {stored}", file.display());
     }
 }
 
@@ -62,11 +80,11 @@ fn read(path: &Path, rejoins: bool) -> Content {
     Content::found(&state, &report)
 }
 
-/// The snapshots of every release.
-fn released() -> Vec<PathBuf> {
+/// Returns the files of every release that have this extension.
+fn released(extension: &str) -> Vec<PathBuf> {
     let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../corpus/released");
     let releases = paths_in(corpus).into_iter().filter(|path| path.is_dir());
-    releases.flat_map(|release| paths_with(release, "snap")).collect()
+    releases.flat_map(|release| paths_with(release, extension)).collect()
 }
 
 impl Content {
