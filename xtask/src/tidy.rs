@@ -28,6 +28,7 @@ const RULES: &[fn(&Tree) -> Vec<Finding>] = &[
     sources::no_modules_of_other_crates,
     sources::storage_only,
     sources::small_oracle,
+    manifests::design_packages_are_used,
     manifests::reasons,
     manifests::shared_lints,
     manifests::direction,

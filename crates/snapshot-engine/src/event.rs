@@ -1,6 +1,5 @@
 //! The events of a cluster that the host reports.
 
-use core::error::Error;
 use core::fmt;
 
 use snapshot_format::formatting::pad;
@@ -62,31 +61,38 @@ pub struct Member<'a> {
 }
 
 /// Why a member cannot be recorded.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 #[non_exhaustive]
 pub enum InvalidMember {
     /// The name contains a newline, with which a hostile member could inject lines.
+    #[error("the member's name: {0}")]
     Name(InvalidText),
     /// The name is empty.
+    #[error("the member's name is empty")]
     EmptyName,
     /// The name is longer than 16 KiB.
+    #[error("the member's name has {len} bytes, more than the maximum of {MAX_NAME}")]
     LongName {
         /// Its length in bytes.
         len: usize,
     },
     /// The name contains `alive: `, which looks like the start of a record in a damaged file.
+    #[error("the member's name holds `alive: `, the begin of a record")]
     KeywordInName,
     /// The name contains 8 zero bytes in a row, which look like a lost disk block.
+    #[error("the member's name contains a run of zero bytes")]
     NulRun,
     /// The address is not `host:port`.
+    #[error("the member's address is not host:port")]
     Address,
 }
 
 /// Why an event cannot be recorded.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 #[non_exhaustive]
 pub enum InvalidEvent {
     /// The clock is higher than [`Policy::max_clock`]. After a restart, the node would ignore all later events.
+    #[error("Lamport time {0} is beyond the highest that is believed")]
     ClockTooHigh(LamportTime),
 }
 
@@ -149,37 +155,6 @@ impl fmt::Display for Member<'_> {
         pad(f, format_args!("{} at {}", self.name, self.addr))
     }
 }
-
-impl fmt::Display for InvalidMember {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Name(error) => pad(f, format_args!("the member's name: {error}")),
-            Self::EmptyName => f.pad("the member's name is empty"),
-            Self::LongName { len } => pad(
-                f,
-                format_args!(
-                    "the member's name has {len} bytes, more than the maximum of {MAX_NAME}"
-                ),
-            ),
-            Self::KeywordInName => {
-                f.pad("the member's name holds `alive: `, the begin of a record")
-            }
-            Self::NulRun => f.pad("the member's name contains a run of zero bytes"),
-            Self::Address => f.pad("the member's address is not host:port"),
-        }
-    }
-}
-
-impl Error for InvalidMember {}
-
-impl fmt::Display for InvalidEvent {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self::ClockTooHigh(time) = self;
-        pad(f, format_args!("Lamport time {time} is beyond the highest that is believed"))
-    }
-}
-
-impl Error for InvalidEvent {}
 
 /// Gives the kind `InvalidInput`, and keeps the error inside.
 #[cfg(feature = "std")]

@@ -1,7 +1,5 @@
 //! Positions in the log, and counters.
 
-use core::error::Error;
-use core::fmt;
 use core::time::Duration;
 
 /// A position in the sequence of accepted events. It covers this event and all earlier ones.
@@ -12,32 +10,21 @@ use core::time::Duration;
 pub struct Position(pub(crate) u64);
 
 /// Why an event was not recorded. It is in no file, so after a restart it is not recognised as old.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "serde", serde(rename_all = "kebab-case"))]
 #[non_exhaustive]
 pub enum Dropped {
     /// The snapshot was closed, or is being closed.
+    #[error("the event was dropped, because the snapshot is closed")]
     Closed,
     /// The owner has left the cluster.
+    #[error("the event was dropped, because this node has left the cluster")]
     Left,
     /// The Lamport time is higher than [`Policy::max_clock`](crate::Policy::max_clock).
+    #[error("the event was dropped, because its Lamport time is higher than max_clock")]
     ClockTooHigh,
 }
-
-impl fmt::Display for Dropped {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(match self {
-            Self::Closed => "the event was dropped, because the snapshot is closed",
-            Self::Left => "the event was dropped, because this node has left the cluster",
-            Self::ClockTooHigh => {
-                "the event was dropped, because its Lamport time is higher than max_clock"
-            }
-        })
-    }
-}
-
-impl Error for Dropped {}
 
 /// Keeps the cause inside. The kind is `InvalidInput` for a clock that is too high, and otherwise `BrokenPipe`.
 #[cfg(feature = "std")]

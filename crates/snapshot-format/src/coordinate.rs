@@ -1,11 +1,10 @@
 //! Network coordinates in Serf's form.
 
 use alloc::vec::Vec;
-use core::error::Error;
 use core::fmt;
 use core::str::FromStr;
 
-use crate::formatting::{Escaped, pad};
+use crate::formatting::Escaped;
 
 /// Number of dimensions of Serf's coordinate space.
 pub const DIMENSIONS: usize = 8;
@@ -26,17 +25,20 @@ pub struct Coordinate {
 }
 
 /// Why a coordinate is invalid.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 #[non_exhaustive]
 pub enum InvalidCoordinate {
     /// Not a JSON object with the members `Vec`, `Error`, `Adjustment` and `Height`, or longer than 4 KiB.
+    #[error("not a JSON object with Vec, Error, Adjustment and Height")]
     Json,
     /// The vector has a different number of dimensions.
+    #[error("{found} dimensions where Serf has {DIMENSIONS}")]
     Dimensions {
         /// Number of dimensions in the vector.
         found: usize,
     },
     /// A number is infinite or not a number.
+    #[error("a number is not finite")]
     NotFinite,
 }
 
@@ -146,20 +148,6 @@ impl FromStr for Coordinate {
         Self::from_json(json.as_bytes())
     }
 }
-
-impl fmt::Display for InvalidCoordinate {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Json => f.pad("not a JSON object with Vec, Error, Adjustment and Height"),
-            Self::Dimensions { found } => {
-                pad(f, format_args!("{found} dimensions where Serf has {DIMENSIONS}"))
-            }
-            Self::NotFinite => f.pad("a number is not finite"),
-        }
-    }
-}
-
-impl Error for InvalidCoordinate {}
 
 fn json_number(number: f64, out: &mut Vec<u8>) {
     // A finite f64 always has a JSON form.

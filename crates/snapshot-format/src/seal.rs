@@ -1,8 +1,6 @@
 //! Seals: the checksum and time of a batch of lines.
 
 use alloc::vec::Vec;
-use core::error::Error;
-use core::fmt;
 
 use crate::UnixMillis;
 use crate::checksum::Crc32c;
@@ -29,7 +27,7 @@ pub struct Seal {
 }
 
 /// Why a seal is invalid.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "serde", serde(rename_all = "kebab-case"))]
 #[expect(
@@ -39,21 +37,12 @@ pub struct Seal {
 pub enum SealFault {
     /// It does not start directly after the previous seal or at the start of the file, or covers more than a batch may
     /// have.
+    #[error("it does not start directly after the previous seal")]
     Length,
     /// The bytes differ from those that were sealed.
+    #[error("the checksum does not match")]
     Checksum,
 }
-
-impl fmt::Display for SealFault {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(match self {
-            Self::Length => "it does not start directly after the previous seal",
-            Self::Checksum => "the checksum does not match",
-        })
-    }
-}
-
-impl Error for SealFault {}
 
 impl Seal {
     /// Appends the line, including its newline.

@@ -1,29 +1,20 @@
 //! Names, addresses and free text: bytes that are valid at their place in a line.
 
-use core::error::Error;
 use core::fmt;
 use core::net::{AddrParseError, SocketAddr};
 
 use crate::common_lines::{are_same, holds};
-use crate::formatting::{Escaped, pad};
+use crate::formatting::Escaped;
 
 /// The text contains a separator of the format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
+#[error("byte {at} is {}, which is not allowed here", if *.byte == b'\n' { "a newline" } else { "a space" })]
 pub struct InvalidText {
     /// The position of the first such byte, starting at 0.
     pub at: usize,
     /// The byte: a newline, or a space in an address.
     pub byte: u8,
 }
-
-impl fmt::Display for InvalidText {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let what = if self.byte == b'\n' { "a newline" } else { "a space" };
-        pad(f, format_args!("byte {} is {what}, which is not allowed here", self.at))
-    }
-}
-
-impl Error for InvalidText {}
 
 /// The name of a node: any bytes except newlines. It may be empty and need not be UTF-8.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -57,6 +57,40 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("xtask", &[FORMAT, ENGINE, IO, MODEL, "serfsnap-fuzz"]),
 ];
 
+/// The packages that the design of the three libraries names, each with the libraries that must use it.
+const DESIGN_PACKAGES: &[(&str, &[&str])] = &[
+    ("nom", &[FORMAT]),
+    ("thiserror", &[FORMAT, ENGINE, IO]),
+    ("serde_json", &[FORMAT]),
+    ("parking_lot", &[IO]),
+    ("rand", &[ENGINE]),
+    ("proptest", &[FORMAT, ENGINE, IO]),
+    ("tempfile", &[IO]),
+];
+
+/// Finds libraries that lack one of their [`DESIGN_PACKAGES`], or name it only in their manifest.
+pub(super) fn design_packages_are_used(tree: &Tree) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (found, manifest) in manifests(tree) {
+        let required = DESIGN_PACKAGES.iter().filter(|(_, users)| users.contains(&&*found.name));
+        for (package, _) in required {
+            let dependency = found.dependencies.iter().find(|(name, _)| name == package);
+            // A test does not show that the library itself uses a package.
+            let is_used = dependency.is_some_and(|(_, only_for_tests)| {
+                let folder = found.folder().to_owned() + if *only_for_tests { "" } else { "src/" };
+                let path = format!("{package}::");
+                let files = tree.with_extension("rs").filter(|file| file.path.starts_with(&folder));
+                files.flat_map(File::code).any(|(_, line)| line.contains(&path))
+            });
+            if !is_used {
+                let message = format!("the design requires that this library uses `{package}`");
+                findings.push(manifest.finding(0, message));
+            }
+        }
+    }
+    findings
+}
+
 /// Finds external dependencies without a comment on why they are needed, on their line or directly above.
 pub(super) fn reasons(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
@@ -151,7 +185,7 @@ fn manifests(tree: &Tree) -> impl Iterator<Item = (&Crate, &File)> {
 #[cfg(test)]
 mod tests {
     use super::super::tests::check_crates;
-    use super::{LEASE, direction, reasons, shared_lints};
+    use super::{LEASE, design_packages_are_used, direction, reasons, shared_lints};
     use crate::workspace::tests::made_up;
 
     const PATH: &str = "a/Cargo.toml";
@@ -162,6 +196,22 @@ mod tests {
                     snapshot-format.workspace = true\nlibc.workspace = true\nrand = \"1\" # Why.\n";
         let found = made_up("snapshot-io", &["nom", "snapshot-format", "dev libc", "rand"]);
         check_crates(reasons, vec![found], &[(PATH, text)], &[("a/Cargo.toml:7", "`libc`")]);
+    }
+
+    #[test]
+    fn missing_and_unused_packages_of_the_design_are_found() {
+        let check = |dependencies: &[&str], source, test, expect| {
+            let files = [(PATH, ""), ("a/src/a.rs", source), ("a/tests/a.rs", test)];
+            let crates = vec![made_up("snapshot-engine", dependencies)];
+            check_crates(design_packages_are_used, crates, &files, expect);
+        };
+        let all = ["thiserror", "rand", "dev proptest"];
+        let (source, test) = ("use rand::Rng;\nuse thiserror::Error;", "use proptest::proptest;");
+        check(&all, source, test, &[]);
+        check(&all[1..], source, test, &[(PATH, "`thiserror`")]);
+        check(&all, "use rand::Rng;\n// thiserror::Error", test, &[(PATH, "`thiserror`")]);
+        check(&all, "use thiserror::Error;", "rand::a(); proptest::b();", &[(PATH, "`rand`")]);
+        check(&all, source, "", &[(PATH, "`proptest`")]);
     }
 
     #[test]

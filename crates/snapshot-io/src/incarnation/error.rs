@@ -1,37 +1,44 @@
 //! Errors of a request for an incarnation number.
 
-use std::fmt;
 use std::io::{self, ErrorKind};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use snapshot_format::formatting::pad;
-
 /// Why a request for an incarnation number has no result. Later numbers are still higher than all that were returned.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum IncarnationError {
     /// The file is empty, damaged or wrongly edited, so the last number is unknown. It was not changed, and the next
     /// request reads it again.
+    #[error(
+        "{path} is damaged: replace its content by the line `incarnation N N`, \
+         where N is at least the highest incarnation that this node has used"
+    )]
     Damaged {
         /// The file of the number.
         path: PathBuf,
     },
     /// The number would exceed [`u64::MAX`]. Nothing was stored for this request.
+    #[error("no incarnation is left: the next one would have more than 64 bits")]
     Exhausted,
     /// The lock file was removed, and another snapshotter has opened the snapshot. Nothing was changed.
+    #[error("cannot change {path}: another snapshotter holds the lock; stop one of the two")]
     Locked {
         /// The file of the number.
         path: PathBuf,
     },
     /// The snapshot was closed before the request was served. Nothing was changed.
+    #[error("no incarnation can be stored: the snapshot is closed")]
     Closed,
     /// The snapshot is [in memory](crate::Snapshotter::in_memory) or [disabled](crate::Snapshotter::disabled), so any
     /// number could repeat.
+    #[error("no incarnation can be stored: the snapshot is kept in memory only")]
     InMemory,
     /// The time limit of the wait was reached. The request continues.
+    #[error("the time limit was reached before the incarnation was durable")]
     TimedOut,
     /// A call to the operating system failed. The file has the old or the new number, and a new request may succeed.
+    #[error("cannot {action} {path}: {error}")]
     Io {
         /// The action, as a verb.
         action: &'static str,
@@ -42,6 +49,7 @@ pub enum IncarnationError {
     },
     /// The thread that stores the number could not start, or the [`Storage`](crate::Storage) has panicked. The file
     /// has the old or the new number, and a new request may succeed.
+    #[error("the thread that stores the incarnation has failed: {0}")]
     Thread(Arc<io::Error>),
 }
 
@@ -50,46 +58,6 @@ impl IncarnationError {
         Self::Thread(Arc::new(error))
     }
 }
-
-impl fmt::Display for IncarnationError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Damaged { path } => pad(
-                f,
-                format_args!(
-                    "{} is damaged: replace its content by the line `incarnation N N`, \
-                     where N is at least the highest incarnation that this node has used",
-                    path.display()
-                ),
-            ),
-            Self::Exhausted => {
-                f.pad("no incarnation is left: the next one would have more than 64 bits")
-            }
-            Self::Locked { path } => pad(
-                f,
-                format_args!(
-                    "cannot change {}: another snapshotter holds the lock; stop one of the two",
-                    path.display()
-                ),
-            ),
-            Self::Closed => f.pad("no incarnation can be stored: the snapshot is closed"),
-            Self::InMemory => {
-                f.pad("no incarnation can be stored: the snapshot is kept in memory only")
-            }
-            Self::TimedOut => {
-                f.pad("the time limit was reached before the incarnation was durable")
-            }
-            Self::Io { action, path, error } => {
-                pad(f, format_args!("cannot {action} {}: {error}", path.display()))
-            }
-            Self::Thread(error) => {
-                pad(f, format_args!("the thread that stores the incarnation has failed: {error}"))
-            }
-        }
-    }
-}
-
-impl std::error::Error for IncarnationError {}
 
 impl From<IncarnationError> for io::Error {
     fn from(error: IncarnationError) -> Self {

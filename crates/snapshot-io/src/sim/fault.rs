@@ -157,13 +157,6 @@ impl Faults {
 }
 
 /// The error of every call after the process was killed.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("the simulated process is dead")]
 pub(super) struct Killed;
-
-impl std::fmt::Display for Killed {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.pad("the simulated process is dead")
-    }
-}
-
-impl std::error::Error for Killed {}

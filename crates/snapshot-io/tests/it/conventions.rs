@@ -168,40 +168,56 @@ fn display_honours_width_fill_and_alignment() {
     check_display(&entry, &entry.to_string());
 }
 
-/// Checks that an error is padded, and converts to an `io::Error` of this kind that keeps it.
+/// Checks the text of an error, and that it converts to an `io::Error` of this kind that keeps it.
 #[track_caller]
-fn check_error<E: Error + Into<io::Error> + Send + Sync + 'static>(error: E, kind: ErrorKind) {
-    let (text, fields) = (error.to_string(), format!("{error:?}"));
-    check_display(&error, &text);
+fn check_error<E>(error: E, kind: ErrorKind, text: &str)
+where
+    E: Error + Into<io::Error> + Send + Sync + 'static,
+{
+    let fields = format!("{error:?}");
+    assert_eq!(error.to_string(), text);
+    assert!(error.source().is_none(), "the text has the cause already");
     let converted: io::Error = error.into();
-    assert_eq!((converted.kind(), converted.to_string()), (kind, text));
+    assert_eq!((converted.kind(), &*converted.to_string()), (kind, text));
     assert_eq!(format!("{:?}", converted.downcast::<E>().unwrap()), fields);
 }
 
 #[test]
-fn every_error_converts_to_an_io_error_and_keeps_its_cause() {
-    check_error(ParseError { problem: Problem::Newline, span: 1..2 }, ErrorKind::InvalidData);
-    check_error(Problem::TooLong, ErrorKind::InvalidData);
-    check_error(SealFault::Checksum, ErrorKind::InvalidData);
-    check_error(InvalidCoordinate::Dimensions { found: 2 }, ErrorKind::InvalidData);
-    check_error(Name::try_from("a\nb").unwrap_err(), ErrorKind::InvalidInput);
-    check_error(Member::of("a\nb", "h:1").unwrap_err(), ErrorKind::InvalidInput);
-    check_error(InvalidMember::EmptyName, ErrorKind::InvalidInput);
-    check_error(InvalidEvent::ClockTooHigh(LamportTime(9)), ErrorKind::InvalidInput);
+fn errors_of_invalid_input_convert_to_an_io_error() {
+    use ErrorKind::{InvalidData, InvalidInput};
+    let error = ParseError { problem: Problem::Newline, span: 1..2 };
+    check_error(error, InvalidData, "bytes 1 to 2 of the line: a newline is not part of a line");
+    check_error(Problem::TooLong, InvalidData, "longer than 1 MiB, the maximum for a line");
+    check_error(SealFault::Checksum, InvalidData, "the checksum does not match");
+    let error = InvalidCoordinate::Dimensions { found: 2 };
+    check_error(error, InvalidData, "2 dimensions where Serf has 8");
+    let text = "byte 1 is a space, which is not allowed here";
+    check_error(Addr::try_from("a b").unwrap_err(), InvalidInput, text);
+    let text = "the member's name: byte 1 is a newline, which is not allowed here";
+    check_error(Member::of("a\nb", "h:1").unwrap_err(), InvalidInput, text);
+    let text = "the member's name has 20000 bytes, more than the maximum of 16384";
+    check_error(InvalidMember::LongName { len: 20_000 }, InvalidInput, text);
+    let text = "Lamport time 9 is beyond the highest that is believed";
+    check_error(InvalidEvent::ClockTooHigh(LamportTime(9)), InvalidInput, text);
+}
 
-    let path = || "serf.snapshot".into();
-    check_error(OpenError::Locked { path: path() }, ErrorKind::ResourceBusy);
-    check_error(OpenError::NotASnapshot { path: path() }, ErrorKind::InvalidData);
-    let (found, expected) = ("a".to_owned(), "b".to_owned());
-    check_error(
-        OpenError::ForeignCluster { path: path(), found, expected },
-        ErrorKind::InvalidData,
-    );
+#[test]
+fn errors_of_the_disk_convert_to_an_io_error_and_keep_their_cause() {
+    use ErrorKind::{InvalidData, NotFound, ResourceBusy, TimedOut};
+    let path = || "f".into();
+    let text = "f is in use: another snapshotter holds its lock";
+    check_error(OpenError::Locked { path: path() }, ResourceBusy, text);
+    let text = "f is no snapshot: none of its lines is a record";
+    check_error(OpenError::NotASnapshot { path: path() }, InvalidData, text);
+    let error = OpenError::ForeignCluster { path: path(), found: "a".into(), expected: "b".into() };
+    check_error(error, InvalidData, r#"f belongs to cluster "a", not to "b""#);
     // A number of the operating system must survive, too.
     let os = || io::Error::from_raw_os_error(2);
-    check_error(OpenError::Io { action: "open", path: path(), source: os() }, ErrorKind::NotFound);
-    check_error(NotDurable { source: Arc::new(os()) }, ErrorKind::NotFound);
-    check_error(NotDurable { source: Arc::new(ErrorKind::TimedOut.into()) }, ErrorKind::TimedOut);
+    let error = OpenError::Io { action: "open", path: path(), source: os() };
+    check_error(error, NotFound, &format!("cannot open f: {}", os()));
+    check_error(NotDurable { source: Arc::new(os()) }, NotFound, &format!("not durable: {}", os()));
+    let error = NotDurable { source: Arc::new(TimedOut.into()) };
+    check_error(error, TimedOut, "not durable: timed out");
 }
 
 #[test]
