@@ -40,7 +40,7 @@ const SMALL: usize = 4 * 1024 * 1024;
 #[inline]
 fn lanes(bucket: &Bucket, hash: u32) -> u32 {
     let hashes = [0, 1, 2, 3, 4, 5, 6, 7].map(|lane| hash_at(bucket, lane));
-    u32x8::new(hashes).simd_eq(u32x8::splat(hash)).to_bitmask()
+    u32x8::from(hashes).simd_eq(u32x8::splat(hash)).to_bitmask()
 }
 
 #[inline]

@@ -24,7 +24,7 @@ fn is_host(host: &[u8]) -> bool {
     let mut both = [0; 16];
     both[..8].copy_from_slice(first);
     both[8..].copy_from_slice(last);
-    let both = u8x16::new(both);
+    let both = u8x16::from(both);
     let values = both - u8x16::splat(b'0');
     let digits = values.min(u8x16::splat(9)).simd_eq(values);
     host.len() <= 16 && (digits | both.simd_eq(u8x16::splat(b'.'))).all()

@@ -88,7 +88,7 @@ impl Newlines {
 fn newlines(chunk: &[u8; CHUNK]) -> u64 {
     let (parts, _) = chunk.as_chunks::<16>();
     parts.iter().rev().fold(0, |bits, part| {
-        let equal = u8x16::new(*part).simd_eq(u8x16::splat(b'\n'));
+        let equal = u8x16::from(*part).simd_eq(u8x16::splat(b'\n'));
         (bits << 16) | u64::from(equal.to_bitmask())
     })
 }

@@ -57,7 +57,7 @@ pub(crate) fn last_space(text: &[u8]) -> Option<usize> {
 /// Returns the 16 bytes from this position on.
 #[inline]
 fn part(text: &[u8], at: usize) -> u8x16 {
-    u8x16::new(*text[at..].first_chunk().expect("the text has at least 16 bytes"))
+    u8x16::from(*text[at..].first_chunk().expect("the text has at least 16 bytes"))
 }
 
 #[cfg(test)]
