@@ -163,6 +163,8 @@ impl<W: AsyncWrite + Unpin> Writer<W> {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Barrier;
+
     use super::*;
     use snapshot_io::{Event, LamportTime, Options};
     use tokio::io::{AsyncBufReadExt, BufReader, duplex};
@@ -171,17 +173,20 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn an_event_waits_for_the_snapshot_for_a_limited_time() {
         let dir = tempfile::tempdir().unwrap();
-        // The snapshot writes only on request.
-        let options = Options::new().durability(Durability::Os).flush_interval(TIMEOUT * 1000);
-        let (log, _) = options.open(dir.path().join("snapshot")).unwrap();
+        // The rewrite of this file changes the health, and the report of that blocks the writer.
+        let path = dir.path().join("snapshot");
+        std::fs::write(&path, "clock: 1\n").unwrap();
+        let barrier = Arc::new(Barrier::new(2));
+        let theirs = Arc::clone(&barrier);
+        let options = Options::new().on_health(move |_| (0..2).for_each(|_| _ = theirs.wait()));
+        let (log, _) = options.open(path).unwrap();
+        barrier.wait();
         let (out, lines) = duplex(1024);
         let delivery = Delivery::start(log.clone(), Durability::Os, out);
         let mut lines = BufReader::new(lines).lines();
         let start = Instant::now();
 
-        let after = log.record(Event::User(LamportTime(1)));
-        log.sync().wait(TIMEOUT * 60).unwrap();
-        delivery.send(&1, Some(after));
+        delivery.send(&1, Some(log.progress().written));
         assert_eq!(lines.next_line().await.unwrap().as_deref(), Some("1"));
         assert_eq!(
             (start.elapsed(), delivery.counts().at_risk.load(Ordering::Relaxed)),
@@ -193,6 +198,7 @@ mod tests {
         assert_eq!(lines.next_line().await.unwrap().as_deref(), Some("2"));
         assert!(start.elapsed() >= TIMEOUT, "the event did not wait for the disk");
         assert_eq!(delivery.counts().at_risk.load(Ordering::Relaxed), 1);
+        barrier.wait();
     }
 
     #[tokio::test]

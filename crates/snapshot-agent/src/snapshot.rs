@@ -27,7 +27,7 @@ pub(crate) fn open(
     let options = Options::new()
         .identity(identity.clone())
         .durability(config.durability())
-        // Events wait until they survive a kill, so they are written immediately.
+        // Nothing waits for the changes of members, but a kill should not lose them.
         .flush_interval(std::time::Duration::ZERO)
         .rejoin_after_leave(config.rejoin_after_leave)
         .on_foreign_cluster(config.on_foreign_cluster.into())

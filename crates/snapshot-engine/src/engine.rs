@@ -183,6 +183,14 @@ impl Engine {
         self.recorder.request_sync()
     }
 
+    /// Requests a write of everything accepted so far, without a sync, and returns the position that it will reach.
+    ///
+    /// A good log is written at once. A stale one is rewritten.
+    pub fn request_write(&mut self) -> Position {
+        self.catch_up();
+        self.recorder.request_write()
+    }
+
     /// Requests an [`Effect::Check`] that begins after this call, to learn whether the log is still at its path. It is
     /// done when [`checks`](Self::checks) reaches the returned number.
     ///

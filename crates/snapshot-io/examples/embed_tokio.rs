@@ -7,7 +7,7 @@ use std::io::{self, Write};
 use std::path::Path;
 use std::time::Duration;
 
-use snapshot_io::{Durability, Event, LamportTime, Options};
+use snapshot_io::{Event, LamportTime, Options};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
@@ -34,7 +34,7 @@ pub(crate) async fn run(path: &Path, out: &mut impl Write) -> Result<(), Box<dyn
 /// Runs the agent once, from the start of its process to the end.
 async fn live(path: &Path, heard: Vec<Heard>, out: &mut impl Write) -> Result<(), Box<dyn Error>> {
     // This reads the file and blocks, so call it before the runtime has other work.
-    let (log, _) = Options::new().durability(Durability::Always).open(path)?;
+    let (log, _) = Options::new().open(path)?;
     let addrs: Vec<_> = log.rejoin_candidates(16).into_iter().map(|node| node.addr).collect();
     writeln!(out, "starts and tries {addrs:?}")?;
     let (network, mut inbox) = mpsc::unbounded_channel();

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use snapshot_engine::{Effect, Health, LogFile, Outcome, Warning};
 
-use crate::storage::{Storage, StorageFile};
+use crate::storage::{Comparison, Storage, StorageFile};
 
 mod directory;
 mod lock;
@@ -125,12 +125,13 @@ impl Disk {
         Effect::COMMIT.iter().try_for_each(|effect| self.call(effect))
     }
 
-    /// Carries out an effect. The error is present unless the outcome is `Done`.
+    /// Carries out an effect. The error is present unless the outcome is `Done` or `Gone`.
     pub(crate) fn carry_out(&mut self, effect: &Effect) -> (Outcome, Option<io::Error>) {
         if *effect == Effect::Check {
             return self.check();
         }
         match self.call(effect) {
+            Ok(()) if self.is_gone_after(effect) => (Outcome::Gone, None),
             Ok(()) => (Outcome::Done, None),
             Err(error) => (outcome_of(effect, &error), Some(error)),
         }
@@ -232,6 +233,19 @@ impl Disk {
         if log.is_at(&self.storage, &self.path)? { Ok(()) } else { Err(not_ours()) }
     }
 
+    /// Returns whether this effect has synced a log that is no longer at its path. A failed comparison proves nothing.
+    fn is_gone_after(&mut self, effect: &Effect) -> bool {
+        let Some(log) = &mut self.log else { return false };
+        match effect {
+            Effect::Sync(LogFile::Log) => {
+                matches!(log.is_unchanged(&self.storage, &self.path), Ok(false))
+            }
+            // Right after our rename, another inode number may be the fault of the file system.
+            Effect::SyncDir => matches!(log.file.compare(&self.path, 0), Ok(Comparison::Missing)),
+            _ => false,
+        }
+    }
+
     fn check(&mut self) -> (Outcome, Option<io::Error>) {
         self.renew_lock();
         let Some(log) = &mut self.log else { return (Outcome::Gone, None) };
@@ -291,7 +305,7 @@ pub(crate) fn partial_write() -> io::Error {
     io::Error::new(io::ErrorKind::WriteZero, "the disk took only a part of the bytes")
 }
 
-pub(crate) fn not_ours() -> io::Error {
+fn not_ours() -> io::Error {
     io::Error::other("the file at the path is not ours any more")
 }
 

@@ -190,7 +190,7 @@ impl Shared {
         }
     }
 
-    /// Creates a request, which may already be complete.
+    /// Creates a request, and asks the engine for the write or sync that it still needs.
     pub(crate) fn request(&self, mut inner: MutexGuard<'_, Inner>, until: Until) -> Durable {
         let dropped = match until {
             Until::Written(position) | Until::Synced(position) => position.dropped(),
@@ -204,6 +204,12 @@ impl Shared {
         }
         if let Some(error) = inner.phase.why_nothing_is_written() {
             return Durable::ended(Err(error));
+        }
+        match until {
+            Until::Written(_) => _ = inner.engine.request_write(),
+            Until::Synced(_) => _ = inner.engine.request_sync(),
+            // These conditions are the results of requests to the engine.
+            Until::AtPath { .. } | Until::Rewritten(_) | Until::Closed => {}
         }
         let durable = inner.waiters.add(until);
         self.wake_writer(&inner);

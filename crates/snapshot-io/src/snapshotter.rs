@@ -181,27 +181,22 @@ impl Snapshotter {
         position.unwrap_or_else(|| self.progress().accepted)
     }
 
-    /// Resolves once everything up to `position` is as safe as [`Policy::durability`] promises: written to the
-    /// operating system under [`Durability::Os`], otherwise synced. Under [`Durability::Always`] this requests a sync;
-    /// otherwise it waits for the next scheduled one.
+    /// Requests a sync at once, and resolves when everything up to `position` survives a power failure.
+    ///
+    /// Callers that wait at the same time share a sync. Under [`Durability::Os`], which promises no syncs, this is
+    /// [`written`](Self::written).
     pub fn durable(&self, position: Position) -> Durable {
-        let shared = &self.0.shared;
-        let mut inner = shared.lock();
-        let durability = inner.engine.policy().durability;
-        let is_open = position.dropped().is_none() && inner.engine.progress().durable < position;
-        if durability == Durability::Always && is_open {
-            inner.engine.request_sync();
-        }
-        let until = if durability == Durability::Os {
-            Until::Written(position)
-        } else {
-            Until::Synced(position)
+        let inner = self.0.shared.lock();
+        let until = match inner.engine.policy().durability {
+            Durability::Os => Until::Written(position),
+            Durability::Always | Durability::Interval(_) => Until::Synced(position),
         };
-        shared.request(inner, until)
+        self.0.shared.request(inner, until)
     }
 
-    /// Resolves at the next scheduled write that covers `position`. The events then survive the end of the process, but
-    /// not a power failure.
+    /// Requests a write at once, and resolves when everything up to `position` survives the end of the process.
+    ///
+    /// Callers that wait at the same time share a write. There is no sync, so a power failure can still lose the events.
     pub fn written(&self, position: Position) -> Durable {
         let shared = &self.0.shared;
         shared.request(shared.lock(), Until::Written(position))

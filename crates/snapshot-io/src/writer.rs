@@ -7,7 +7,7 @@ use std::sync::Arc;
 use snapshot_engine::{Effect, Outcome};
 
 use crate::NotDurable;
-use crate::disk::{Disk, not_ours};
+use crate::disk::Disk;
 use crate::durable::Failed;
 use crate::health_reporter::HealthReporter;
 use crate::options::OnHealth;
@@ -131,10 +131,8 @@ impl Writer {
     fn carry_out(&mut self, disk: &mut Disk, effect: Effect) -> Option<NotDurable> {
         let (outcome, error) = disk.carry_out(&effect);
         // A failed comparison or clean-up does not count as an attempt.
-        let attempt =
-            outcome != Outcome::Done && !matches!(effect, Effect::Check | Effect::Discard);
-        let error = error.unwrap_or_else(not_ours);
-        let failure = attempt.then(|| NotDurable::because(error));
+        let is_attempt = !matches!(effect, Effect::Check | Effect::Discard);
+        let failure = error.filter(|_| is_attempt).map(NotDurable::because);
         let (health, ended) = {
             let mut inner = self.shared.lock();
             inner.engine.handle_outcome(self.shared.now(), effect, outcome);

@@ -47,6 +47,7 @@ pub(crate) const ROWS: &[Row] = &[
     Row { name: "databases", needs: Needs::Databases, run: record::databases },
     Row { name: "record-memory", needs: Needs::Nothing, run: record::memory },
     Row { name: "record-latency", needs: Needs::Nothing, run: record::latency },
+    Row { name: "waits", needs: Needs::Nothing, run: record::waits },
     Row { name: "commits", needs: Needs::Nothing, run: record::commits },
     Row { name: "rewrite", needs: Needs::Nothing, run: file::rewrite },
     Row { name: "doctor", needs: Needs::Nothing, run: doctor::doctor },

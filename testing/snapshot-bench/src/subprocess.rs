@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use snapshot_bench::{HOT_PATHS, churn, counted, parse_all};
 use snapshot_engine::{Mode, Replay};
-use snapshot_io::{Options, Policy};
+use snapshot_io::{Options, Policy, Snapshotter};
 
 use crate::Outcome;
 
@@ -69,7 +69,9 @@ pub(crate) fn handle(arguments: &[&str]) -> Outcome {
         ["store", kind, events, path] => stores::store(kind, events, path),
         ["names", names, log] => record::names(names.parse()?, log),
         ["latency", nodes, log] => record::latency(nodes.parse()?, log),
-        ["commits", threads, log] => record::commits(threads.parse()?, log),
+        ["commits", threads, log] => record::commits(threads.parse()?, Snapshotter::durable, log),
+        ["writes", log] => record::commits(1, Snapshotter::written, log),
+        ["appends", sync, file] => record::appends(sync == "fdatasync", file),
         ["guard-together", program, clients, limit] => {
             guard::together(program, clients.parse()?, seconds(limit)?)
         }

@@ -66,7 +66,7 @@ pub(crate) struct Args {
     #[arg(long, value_enum, default_value_t = Level::Interval, value_name = "LEVEL")]
     durability: Level,
 
-    /// How often the file is synced, with --durability interval
+    /// How often the file is synced, with --durability interval; --ack syncs at once
     #[arg(long, value_parser = units::duration, default_value = "5s", value_name = "TIME")]
     sync_interval: Duration,
 

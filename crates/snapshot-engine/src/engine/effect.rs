@@ -60,5 +60,8 @@ pub enum Outcome {
     /// The path cannot be replaced because it is a mount point (EBUSY, EXDEV).
     Busy,
     /// [`Effect::Check`] found another file, another length, or no file.
+    ///
+    /// A host should compare the path after a successful sync of the log or its directory, too, and then report this
+    /// instead of [`Done`](Self::Done). Otherwise records count as durable in a file that was deleted before the sync.
     Gone,
 }

@@ -25,7 +25,11 @@ impl Recorder {
     /// Handles the result of the call that is in progress.
     pub(super) fn handle_outcome(&mut self, now: Now, effect: Effect, outcome: Outcome) {
         let Some(flight) = self.flight.take() else { return };
-        let done = outcome == Outcome::Done;
+        // Such a sync has succeeded, but the host has not found the file at its path afterwards.
+        let is_lost = outcome == Outcome::Gone
+            && matches!(effect, Effect::Sync(LogFile::Log) | Effect::SyncDir);
+        let was_requested = self.has_open_request();
+        let done = outcome == Outcome::Done || is_lost;
         if !done && effect != Effect::Check {
             self.stats.failures += 1;
         }
@@ -58,6 +62,9 @@ impl Recorder {
             Effect::Sync(LogFile::Next) => self.rewrite.handle_sync(),
             // The new file becomes the log when the directory is synced.
             Effect::Replace => {}
+        }
+        if is_lost {
+            self.handle_foreign_change(now, was_requested);
         }
         self.skip_gap();
         if self.progress.accepted <= self.progress.durable {
@@ -105,6 +112,11 @@ impl Recorder {
             self.warn(Warning::CheckOff, true);
             return;
         }
+        self.handle_foreign_change(now, is_requested || self.has_open_request());
+    }
+
+    /// Gives the log up because another program has changed it. If a caller waits, the rewrite ignores the back-off.
+    fn handle_foreign_change(&mut self, now: Now, is_requested: bool) {
         self.stats.foreign_writes += 1;
         let foreign = &mut self.log.foreign;
         foreign.push_back(now.instant);
@@ -113,7 +125,7 @@ impl Recorder {
             foreign.pop_front();
             self.rewrite.retry.back_off(now.instant);
         }
-        if self.wanted > self.progress.durable || is_requested {
+        if is_requested {
             self.rewrite.request_unless_running();
         }
         // The written records are no longer at the path, so waiters must wait for the new file.

@@ -35,6 +35,8 @@ pub(super) struct Recorder {
     pub(super) wanted: Position,
     /// The earliest such position that is not durable.
     pub(super) first_wanted: Position,
+    /// The position up to which a write was requested.
+    pub(super) wanted_written: Position,
     /// When to write the buffered records.
     pub(super) flush_at: Option<Instant>,
     /// Whether the owner has left. Only higher clocks are recorded then.
@@ -70,6 +72,7 @@ impl Recorder {
             last_record: recovered,
             wanted: Position(0),
             first_wanted: Position(0),
+            wanted_written: Position(0),
             flush_at: None,
             left: false,
             lacks_identity: false,
@@ -123,6 +126,12 @@ impl Recorder {
     /// Requests a sync of everything accepted so far: of a good log at once, of a stale one with its rewrite.
     pub(super) fn request_sync(&mut self) -> Position {
         self.want_all();
+        self.request_write()
+    }
+
+    /// Requests a write of everything accepted so far: to a good log at once, to a stale one with its rewrite.
+    pub(super) fn request_write(&mut self) -> Position {
+        self.wanted_written = self.progress.accepted;
         if self.health.stale.is_some() {
             self.rewrite.request_unless_running();
         }

@@ -44,7 +44,7 @@ impl Recorder {
         if self.health.stale.is_some() {
             return rewrite.retry.stale_log_at().or(AT_ONCE);
         }
-        let is_requested = self.wanted > self.progress.durable || self.is_check_requested();
+        let is_requested = self.has_open_request() || self.is_check_requested();
         if self.pending.has_sealed() || is_requested || self.must_sync() {
             return AT_ONCE;
         }
@@ -122,6 +122,11 @@ impl Recorder {
         (Effect::Check, Some(self.progress.accepted))
     }
 
+    /// Returns whether a requested write or sync is not complete.
+    pub(super) fn has_open_request(&self) -> bool {
+        self.wanted > self.progress.durable || self.wanted_written > self.progress.written
+    }
+
     /// Returns whether a requested comparison has not begun.
     const fn is_check_requested(&self) -> bool {
         self.checks() && self.log.checks_wanted > self.log.checks_begun
@@ -131,7 +136,7 @@ impl Recorder {
     pub(super) fn is_flush_due(&self, now: Instant) -> bool {
         self.pending.has_sealed()
             || self.flush_at.is_some_and(|at| at <= now)
-            || self.wanted > self.progress.written
+            || self.wanted.max(self.wanted_written) > self.progress.written
     }
 
     /// Returns the next call of a scan: slices for the new file and, between them, what the log needs.

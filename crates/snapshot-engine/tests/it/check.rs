@@ -96,6 +96,33 @@ fn a_log_is_rewritten_after_a_foreign_change() {
 }
 
 #[test]
+fn a_sync_of_a_file_that_is_gone_makes_nothing_durable() {
+    for sync in [SyncLog, SyncDir] {
+        let mut driver = Driver::new(&quiet());
+        driver.foreign = true;
+        // From the third time on, only a request ends the back-off.
+        for round in 1..=5 {
+            let position = driver.join("a", &format!("h:{round}"));
+            driver.engine.request_sync();
+            if sync == SyncDir {
+                driver.engine.request_rewrite();
+            }
+            driver.run_to(sync);
+            driver.disk.plant(None);
+            driver.disk.fail(sync, Fault { outcome: Gone, done: 1, lasting: false });
+            driver.end();
+            assert!(driver.engine.progress().durable < position, "{sync:?}");
+            assert_eq!(driver.engine.health().stale, Some(Cause::ForeignWriter));
+            let stats = driver.engine.stats();
+            assert_eq!((stats.foreign_writes, stats.failures), (round, 0));
+            driver.run();
+            assert_eq!(driver.engine.progress().durable, position, "{sync:?}, round {round}");
+            assert_eq!(driver.reopened().len(), 1);
+        }
+    }
+}
+
+#[test]
 fn a_foreign_change_during_a_rewrite_is_noticed() {
     let mut driver = Driver::new(&quiet());
     driver.engine.request_rewrite();

@@ -356,13 +356,14 @@ fn a_stale_log_at_a_mount_point_is_retried_every_30_seconds() {
 
 #[test]
 fn requests_do_not_wait_for_the_back_off() {
-    for what in ["a rewrite", "a sync", "a leave"] {
+    for what in ["a rewrite", "a sync", "a write", "a leave"] {
         let mut driver = open(&quiet(), true);
         driver.fail_always(Create, Failed);
         assert_eq!(times(&mut driver, Create, 40 * SECOND), [0, 1, 3, 7, 15, 31]);
         match what {
             "a rewrite" => _ = driver.engine.request_rewrite(),
             "a sync" => _ = driver.engine.request_sync(),
+            "a write" => _ = driver.engine.request_write(),
             _ => _ = driver.record(Event::Leave),
         }
         assert_eq!(times(&mut driver, Create, 25 * SECOND), [0], "{what}: one try more");

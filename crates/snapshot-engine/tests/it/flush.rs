@@ -5,7 +5,9 @@ use std::time::Duration;
 use crate::common::disk::Call::{self, Check, SyncLog, WriteLog};
 use crate::common::driver::{Driver, Mark, lines};
 use crate::common::policy;
-use snapshot_engine::{Durability, Event, Identity, LamportTime, LogFile, Policy, Position};
+use snapshot_engine::{
+    Durability, Event, Identity, Instant, LamportTime, LogFile, Policy, Position,
+};
 
 const MS: Duration = Duration::from_millis(1);
 const PIECE: usize = 64 * 1024;
@@ -292,6 +294,26 @@ fn a_requested_sync_happens_at_once_and_only_once() {
         }
         driver.assert_settled();
     }
+}
+
+#[test]
+fn a_requested_write_happens_at_once_and_leaves_the_schedule_as_it_is() {
+    let mut driver = fresh(&Policy::default());
+    driver.engine.request_write();
+    assert_eq!(driver.run(), [], "all is written");
+    driver.join("a", "1.1.1.1:1");
+    driver.engine.request_write();
+    let position = driver.join("b", "1.1.1.1:1");
+    assert_eq!(driver.engine.request_write(), position);
+    assert_eq!(driver.engine.poll_timeout(), Some(Instant::default()));
+    assert_eq!(driver.run(), [Check, WriteLog], "both share it, and nothing is synced");
+    assert_eq!(driver.engine.progress().written, position);
+    // A record that no caller waits for has its interval, and so has the sync.
+    driver.join("c", "1.1.1.1:1");
+    assert_eq!(driver.advance(499 * MS), []);
+    assert_eq!(driver.advance(MS), [Check, WriteLog]);
+    assert_eq!(driver.advance(4499 * MS), []);
+    assert_eq!(driver.advance(MS), [SyncLog]);
 }
 
 #[test]

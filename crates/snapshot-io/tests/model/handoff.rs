@@ -93,6 +93,29 @@ fn a_wait_for_a_position_ends_with_its_event_durable() {
     });
 }
 
+#[test]
+fn a_wait_wakes_a_writer_that_sleeps_until_its_timers() {
+    explore("timers", || {
+        let storage = SimStorage::new();
+        // The model has no time, so the timers must not end during an execution either.
+        let never = Duration::from_secs(24 * 3600);
+        let options = Options::new().flush_interval(never).durability(Durability::Interval(never));
+        let options = options.check_interval(Duration::ZERO).storage(storage.clone());
+        let (log, _) = options.open("/snapshot").unwrap();
+        let other = beside(&storage, &log, |storage, log| {
+            log.written(log.record(join("a"))).wait(Duration::MAX).unwrap();
+            let file = storage.contents("/snapshot").unwrap();
+            assert!(
+                file.windows(9).any(|bytes| bytes == b"alive: a "),
+                "it was said to be written"
+            );
+        });
+        log.durable(log.record(join("b"))).wait(Duration::MAX).unwrap();
+        assert!(is_there(&storage, "b"), "it was said to be durable");
+        other.join().unwrap();
+    });
+}
+
 /// Wakes a waiting thread.
 struct Bell {
     rung: Mutex<bool>,

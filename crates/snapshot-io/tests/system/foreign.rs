@@ -193,6 +193,42 @@ fn no_wait_succeeds_without_the_file_however_often_it_is_changed() {
 }
 
 #[test]
+fn a_change_between_the_write_and_the_sync_is_repaired_before_the_event_is_durable() {
+    for (hand, act) in HANDS.iter().copied() {
+        let (_dir, path) = place();
+        let (log, _changes) = open(&path, Duration::from_secs(3600));
+        let position = log.record(join("c"));
+        log.written(position).wait(DEADLINE).unwrap();
+        act(&path);
+        log.durable(position).wait(DEADLINE).unwrap();
+        assert_eq!(log.stats().foreign_writes, 1, "{hand}");
+        assert_eq!(alive(&read_at(&path)), ["a", "b", "c"], "{hand}");
+    }
+}
+
+#[test]
+fn no_sync_counts_for_a_file_that_was_removed_before_it() {
+    // The sync of the timer, and that of the directory at the end of a rewrite.
+    for last_call in ["write", "replace"] {
+        let (storage, mut stepper) = simulated(Options::new());
+        let position = stepper.record(join("a"));
+        if last_call == "replace" {
+            stepper.engine().request_rewrite();
+        } else {
+            stepper.wait(Duration::from_secs(1));
+        }
+        while stepper.step().unwrap().0 != last_call {}
+        storage.unplant("/snapshot");
+        stepper.wait(Duration::from_secs(5));
+        while stepper.engine().progress().durable < position {
+            stepper.step().unwrap();
+        }
+        let file = storage.contents("/snapshot").expect("durable without a file");
+        assert_eq!(alive(&read(&file)), ["a"], "{last_call}");
+    }
+}
+
+#[test]
 fn a_removal_right_after_our_rename_is_noticed() {
     let (storage, mut stepper) = simulated(Options::new());
     stepper.record(join("a"));

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 #[cfg(unix)]
 use snapshot_io::Health;
-use snapshot_io::{Durability, OpenError, Options, Storage as _, Warning};
+use snapshot_io::{OpenError, Options, Storage as _, Warning};
 
 use crate::common::{DEADLINE, alive, join, read_at};
 use crate::common::{child, simulated};
@@ -92,13 +92,12 @@ fn a_killed_process_leaves_its_file_unlocked_and_complete() {
 
 /// Records ten nodes, which only the scheduled flush writes to the file, and waits to be killed.
 fn record_and_idle(path: &str) {
-    let (log, _) = Options::new().durability(Durability::Os).open(path).unwrap();
+    let (log, _) = Options::new().open(path).unwrap();
     let mut position = log.progress().accepted;
     for number in 0..10 {
         position = log.record(join(&format!("node-{number}")));
     }
-    // With this level the wait ends after the next scheduled write.
-    log.durable(position).wait(DEADLINE).unwrap();
+    test_support::wait_until("the scheduled write", || log.progress().written >= position);
     println!("idle");
     std::io::stdout().flush().unwrap();
     // The pipe stays open until the parent has finished.

@@ -49,9 +49,9 @@ fn stuck() -> (Gate, SimStorage, Snapshotter) {
     test_support::watch();
     let (gate, storage) = (Gate::default(), SimStorage::new());
     let options = Options::new().storage(gate.before(storage.clone()));
-    let (log, _) = options.durability(Durability::Always).open("/snapshot").unwrap();
+    let (log, _) = options.open("/snapshot").unwrap();
     gate.shut();
-    log.record(join("a"));
+    drop(log.durable(log.record(join("a"))));
     gate.wait_for_caller();
     (gate, storage, log)
 }
@@ -72,6 +72,42 @@ fn a_request_can_be_awaited_without_a_runtime() {
     waiting.join().unwrap();
     let position = log.progress().accepted;
     block_on(log.durable(position)).unwrap();
+}
+
+#[test]
+fn a_wait_needs_no_timer_and_requests_no_more_than_it_needs() {
+    type Wait = fn(Durable) -> Result<(), NotDurable>;
+    const NEVER: Duration = Duration::from_secs(24 * 3600);
+    let waits: [Wait; 2] = [|request| request.wait(DEADLINE), block_on];
+    for (wait, (durability, syncs)) in waits.into_iter().flat_map(|wait| {
+        [(Durability::Interval(NEVER), 1), (Durability::Os, 0)].map(|level| (wait, level))
+    }) {
+        let options = Options::new().storage(SimStorage::new()).durability(durability);
+        let options = options.flush_interval(NEVER).check_interval(NEVER);
+        let (log, _) = options.open("/snapshot").unwrap();
+        let calls = || (log.stats().writes, log.stats().syncs);
+        wait(log.written(log.record(join("a")))).unwrap();
+        assert_eq!(calls(), (1, 0), "{durability:?}");
+        let position = log.record(join("b"));
+        wait(log.durable(position)).unwrap();
+        assert_eq!(calls(), (2, syncs), "{durability:?}");
+        // Waits that are already over request nothing for later events.
+        log.record(join("c"));
+        wait(log.written(position)).and(wait(log.durable(position))).unwrap();
+        assert!(calls() == (2, syncs) && log.stats().pending_bytes > 0, "{durability:?}");
+    }
+}
+
+#[test]
+fn with_default_options_each_of_many_events_can_be_waited_for() {
+    // A timer of the options would need 100 s for the writes, and 1,000 s for the syncs.
+    let (log, _) = Options::new().storage(SimStorage::new()).open("/snapshot").unwrap();
+    let deadline = Instant::now() + DEADLINE;
+    for time in 1..=400 {
+        let position = log.record(Event::User(LamportTime(time)));
+        let request = if time % 2 == 0 { log.durable(position) } else { log.written(position) };
+        request.wait(deadline.saturating_duration_since(Instant::now())).unwrap();
+    }
 }
 
 #[test]

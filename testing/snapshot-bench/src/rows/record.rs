@@ -1,5 +1,6 @@
 //! Measures recording.
 
+use std::ffi::OsStr;
 use std::fs;
 
 use snapshot_bench::Names;
@@ -139,6 +140,43 @@ pub(super) fn latency(bench: &Bench) -> Outcome<Results> {
             ours: Unit::Seconds.of(longest),
             baseline: Some(("idle", Unit::Seconds.of(longest_idle))),
             goal: Goal::AtMost(5e-3),
+        },
+    ];
+    Ok(scores.into())
+}
+
+/// Measures one thread that waits for each of its events, beside plain appends to a file.
+pub(super) fn waits(bench: &Bench) -> Outcome<Results> {
+    let log = bench.path("log");
+    let measure = |work: &str, arguments: &[&dyn AsRef<OsStr>]| {
+        let rate = subprocess::run(work, arguments)?.value("per_second")?;
+        fs::remove_file(&log)?;
+        Ok([rate, 1.0 / rate])
+    };
+    let [[_, durable], [_, synced], [written, _], [appended, _]] = interleaved::measure(
+        bench.rounds(),
+        [
+            &mut || measure("commits", &[&"1", &log]),
+            &mut || measure("appends", &[&"fdatasync", &log]),
+            &mut || measure("writes", &[&log]),
+            &mut || measure("appends", &[&"no-sync", &log]),
+        ],
+    )?;
+    let scores = vec![
+        Score {
+            what: "an event, waited for with `durable`".to_owned(),
+            reached: Unit::Times.of(durable.over(&synced)),
+            ours: Unit::Seconds.of(durable),
+            baseline: Some(("an append and `fdatasync`", Unit::Seconds.of(synced))),
+            goal: Goal::AtMost(1.5),
+        },
+        Score {
+            what: "events, each waited for with `written`".to_owned(),
+            reached: Unit::PerSecond.of(written.clone()),
+            ours: Unit::PerSecond.of(written),
+            // A file system that is too slow for the goal lowers it.
+            goal: Goal::AtLeast(f64::min(10_000.0, appended.median() / 10.0)),
+            baseline: Some(("appends", Unit::PerSecond.of(appended))),
         },
     ];
     Ok(scores.into())

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::fs::{self, File};
+use std::io::Write;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -9,7 +10,7 @@ use std::time::{Duration, Instant};
 use snapshot_bench::{Names, member_event};
 use snapshot_engine::{Mode, Replay};
 use snapshot_format::{Lines, Record};
-use snapshot_io::{Durability, Event, Member, Options, Policy, Snapshotter};
+use snapshot_io::{Durability, Durable, Event, Member, Options, Policy, Position, Snapshotter};
 use test_support::Rng;
 
 use super::{SEED, TIME_LIMIT, peak_bytes};
@@ -17,6 +18,9 @@ use crate::Outcome;
 
 /// An address for nodes whose address does not matter.
 const ADDR: &[u8] = b"10.0.0.1:7946";
+
+/// How long a rate is measured: long enough for several compactions.
+const RATE_TIME: Duration = Duration::from_secs(1);
 
 /// Records events without a pause, `at_a_time` per call, and waits only for the close.
 pub(super) fn burst(events: &str, log: &str, at_a_time: usize) -> Outcome {
@@ -137,10 +141,13 @@ fn paced(
     Ok(times)
 }
 
-/// Measures the rate of durable events: each thread waits until its event is synced before it records the next.
-pub(super) fn commits(threads: u64, log: &str) -> Outcome {
-    const TIME: Duration = Duration::from_secs(1);
-    let (snapshotter, _) = Options::new().durability(Durability::Always).open(log)?;
+/// Measures the rate of events with default options: each thread waits for its event before it records the next.
+pub(super) fn commits(
+    threads: u64,
+    request: fn(&Snapshotter, Position) -> Durable,
+    log: &str,
+) -> Outcome {
+    let (snapshotter, _) = Options::new().open(log)?;
     snapshotter.sync().wait(TIME_LIMIT)?;
     let commits = AtomicU64::new(0);
     let start = Instant::now();
@@ -149,9 +156,9 @@ pub(super) fn commits(threads: u64, log: &str) -> Outcome {
         let member = Member::new(name.as_bytes(), ADDR).map_err(|error| error.to_string())?;
         for event in [Event::MemberJoin(member), Event::MemberLeave(member)].iter().cycle() {
             let position = snapshotter.record(*event);
-            snapshotter.durable(position).wait(TIME_LIMIT).map_err(|error| error.to_string())?;
+            request(&snapshotter, position).wait(TIME_LIMIT).map_err(|error| error.to_string())?;
             commits.fetch_add(1, Ordering::Relaxed);
-            if start.elapsed() > TIME {
+            if start.elapsed() > RATE_TIME {
                 break;
             }
         }
@@ -164,4 +171,20 @@ pub(super) fn commits(threads: u64, log: &str) -> Outcome {
     let rate = commits.into_inner() as f64 / start.elapsed().as_secs_f64();
     println!("per_second {rate}");
     Ok(snapshotter.close().wait(TIME_LIMIT)?)
+}
+
+/// Measures the rate of plain appends of a line, each followed by `fdatasync` if `syncs` is set.
+pub(super) fn appends(syncs: bool, path: &str) -> Outcome {
+    let mut file = File::options().append(true).create_new(true).open(path)?;
+    file.sync_all()?;
+    let (start, mut lines) = (Instant::now(), 0_u64);
+    while start.elapsed() <= RATE_TIME {
+        file.write_all(b"alive: node-0 10.0.0.1:7946\n")?;
+        if syncs {
+            file.sync_data()?;
+        }
+        lines += 1;
+    }
+    println!("per_second {}", lines as f64 / start.elapsed().as_secs_f64());
+    Ok(())
 }

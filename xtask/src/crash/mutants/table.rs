@@ -152,6 +152,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
         new: "Self::AtPath { synced: engine.request_sync(), checks: 0 }",
     },
     Mutant {
+        name: "durable-in-a-deleted-file",
+        about: "A sync makes records durable although their file was deleted after the write.",
+        test: "-p snapshot-io --test system foreign::",
+        old: "Ok(()) if self.is_gone_after(effect) => (Outcome::Gone, None),",
+        new: "Ok(()) if self.is_gone_after(effect) => (Outcome::Done, None),",
+    },
+    Mutant {
         name: "own-file-adopted",
         about: "A leftover file in our own format is adopted as a complete compaction of Serf.",
         test: "-p snapshot-io --test it serfs_faults::",
