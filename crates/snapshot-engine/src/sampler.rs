@@ -45,6 +45,13 @@ impl Sampler {
         }
     }
 
+    /// Makes every value due, as for a compaction.
+    pub fn request_all(&mut self, now: Instant) {
+        for at in self.clock_at.iter_mut().chain(&mut self.coordinate_at) {
+            *at = now;
+        }
+    }
+
     /// Returns whether member events have no effect on [`handle_event`](Self::handle_event).
     #[must_use]
     pub const fn ignores_members(&self) -> bool {

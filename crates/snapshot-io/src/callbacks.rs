@@ -36,6 +36,10 @@ impl Callbacks {
         result.ok()
     }
 
+    pub(crate) const fn has_sources(&self) -> bool {
+        self.sources.clock.is_some() || self.sources.coordinate.is_some()
+    }
+
     /// Reads a source, and returns its value if it has one.
     pub(crate) fn read(&self, sample: Sample) -> Option<Event<'static>> {
         let Sources { clock, coordinate } = &self.sources;

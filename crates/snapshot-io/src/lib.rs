@@ -74,6 +74,7 @@ mod shared;
 pub mod sim;
 mod slot;
 mod snapshotter;
+mod source_reader;
 mod storage;
 mod sync;
 mod tee;

@@ -172,9 +172,14 @@ impl Options {
 
     /// Sets the function that reads the Lamport clock of membership. It returns 0 while the host has no clock.
     ///
-    /// It is called after each member event, every 500 ms, and for a leave, a close and a compaction. It runs without
-    /// any lock, on threads that use the snapshot and on the writer thread, and must not block. If it panics, that value
-    /// is skipped, and the health gets [`Warning::CallbackPanicked`](crate::Warning::CallbackPanicked).
+    /// A thread of the snapshot calls it soon after each member event, every 500 ms, and for a compaction. That thread
+    /// does nothing else, so the function may take a lock that the host holds while it records and waits for events.
+    ///
+    /// [`leave`](Snapshotter::leave), [`compact`](Snapshotter::compact), [`close`](Snapshotter::close) and dropping the
+    /// last handle need the latest value, and call it on their own thread. Do not hold that lock then.
+    ///
+    /// If it panics, that value is skipped, and the health gets
+    /// [`Warning::CallbackPanicked`](crate::Warning::CallbackPanicked).
     #[must_use]
     #[doc(alias("updateClock", "clockUpdateInterval"))]
     pub fn clock_source(

@@ -1,4 +1,4 @@
-//! The data that the handles share with the writer thread, and its lock.
+//! The data that the handles share with the threads of a snapshot, and its lock.
 
 use std::io;
 use std::time::{Duration, Instant};
@@ -17,11 +17,13 @@ use crate::time::Clocks;
 /// A writer that one call keeps busy for this long has stalled. Even a sync of a busy disk takes far less.
 const STALLED_AFTER: Duration = Duration::from_secs(30);
 
-/// Shared by the handles and the writer thread.
+/// Shared by the handles, the writer thread and the thread that reads the sources.
 pub(crate) struct Shared {
     inner: YieldingMutex<Inner>,
     /// Notified if the writer must act before its planned wake-up.
     pub(crate) wake: Condvar,
+    /// Notified if a source must be read before its planned time, and when the sources are no longer needed.
+    pub(crate) source_due: Condvar,
     /// Notified when the writer has closed the files.
     pub(crate) files_closed: Condvar,
     pub(crate) callbacks: Callbacks,
@@ -82,11 +84,11 @@ impl Shared {
             has_dropped_at_close: false,
             sleep: Sleep::Awake(snapshot_engine::Instant::default()),
         };
-        let (wake, files_closed) = (Condvar::new(), Condvar::new());
         Self {
             inner: YieldingMutex::new(inner),
-            wake,
-            files_closed,
+            wake: Condvar::new(),
+            source_due: Condvar::new(),
+            files_closed: Condvar::new(),
             callbacks: Callbacks::new(sources),
             clocks: Clocks::new(),
         }
@@ -113,31 +115,38 @@ impl Shared {
         self.clocks.instant(at)
     }
 
-    /// Calls the sources of the host that are due, without the lock, and records their values.
-    pub(crate) fn sample<'a>(
-        &'a self,
-        mut inner: MutexGuard<'a, Inner>,
-        now: Now,
-    ) -> MutexGuard<'a, Inner> {
-        while let Some(sample) = inner.sampler.poll(now.instant) {
-            drop(inner);
-            let event = self.callbacks.read(sample);
-            inner = self.lock();
-            self.record_sample(&mut inner, event);
+    /// Tells the other threads of recorded events. It calls no code of the host.
+    #[inline]
+    pub(crate) fn announce(&self, inner: &mut Inner, now: Now, events: &[Event<'_>]) {
+        for event in events {
+            inner.sampler.handle_event(now.instant, event);
         }
-        self.wake_writer(&inner);
-        inner
+        if inner.sampler.poll_timeout().is_some_and(|due| due <= now.instant) {
+            self.wake_source_reader();
+        }
+        self.wake_writer(inner);
     }
 
     /// Calls both sources of the host, due or not, and then takes the lock and records their values.
     pub(crate) fn sample_all(&self) -> MutexGuard<'_, Inner> {
-        let events = [Sample::Clock, Sample::Coordinate].map(|sample| self.callbacks.read(sample));
+        self.sample([Sample::Clock, Sample::Coordinate])
+    }
+
+    /// Calls these sources of the host, and then takes the lock and records their values.
+    pub(crate) fn sample<const N: usize>(&self, samples: [Sample; N]) -> MutexGuard<'_, Inner> {
+        let events = samples.map(|sample| self.callbacks.read(sample));
         let mut inner = self.lock();
         for event in events {
             self.record_sample(&mut inner, event);
         }
         self.wake_writer(&inner);
         inner
+    }
+
+    pub(crate) fn wake_source_reader(&self) {
+        if self.callbacks.has_sources() {
+            self.source_due.notify_one();
+        }
     }
 
     fn record_sample(&self, inner: &mut Inner, event: Option<Event<'_>>) {
@@ -252,6 +261,7 @@ impl Shared {
         let waiters = inner.settle(Failed::All(&error));
         let closers = inner.closers.settle(|_| is_complete, Failed::All(&error));
         self.files_closed.notify_all();
+        self.wake_source_reader();
         drop(inner);
         waiters.notify(&self.callbacks);
         closers.notify(&self.callbacks);

@@ -12,12 +12,12 @@ use crate::callbacks::{Callbacks, Sources};
 use crate::disk::DiskWarnings;
 use crate::durable::{Durable, Until};
 use crate::incarnation::Incarnations;
-use crate::open::Opened;
+use crate::open::{Opened, failed};
 use crate::options::Options;
 use crate::rejoin::Rejoiners;
 use crate::shared::{Inner, Phase, Shared, no_disk};
 use crate::sync::MutexGuard;
-use crate::{OpenError, OwnedCandidate, Recovery, time, writer};
+use crate::{OpenError, OwnedCandidate, Recovery, source_reader, time, writer};
 
 /// Maximum time that dropping the last handle waits for the disk.
 const DROP_WAIT: Duration = Duration::from_secs(5);
@@ -80,14 +80,17 @@ impl Snapshotter {
         Self::new(Arc::new(shared), Clocks::default(), Incarnations::default())
     }
 
-    /// Starts the writer thread of an open snapshot.
+    /// Starts the threads of an open snapshot.
     pub(crate) fn start(options: Options, opened: Opened) -> Result<(Self, Recovery), OpenError> {
         let Opened { engine, disk, recovery } = opened;
         let shared = Arc::new(Shared::new(engine, options.sources, disk.warnings()));
         let incarnations = Incarnations::new(&disk);
         writer::spawn(Arc::clone(&shared), disk, options.on_health)
-            .map_err(crate::open::failed("start the writer thread of", &recovery.path))?;
-        Ok((Self::new(shared, recovery.clocks, incarnations), recovery))
+            .map_err(failed("start the writer thread of", &recovery.path))?;
+        let log = Self::new(shared, recovery.clocks, incarnations);
+        source_reader::spawn(&log.0.shared)
+            .map_err(failed("start the thread for the sources of", &recovery.path))?;
+        Ok((log, recovery))
     }
 
     fn new(shared: Arc<Shared>, recovered: Clocks, incarnations: Incarnations) -> Self {
@@ -99,14 +102,15 @@ impl Snapshotter {
     /// Never waits for the disk: the state includes the event when this returns. Nothing is written for an event that
     /// changes nothing; its position is that of the events before it.
     ///
+    /// It calls none of the functions in the [`Options`], so the caller may hold locks that these need. The same holds
+    /// for the other methods that record, and for [`written`](Self::written), [`durable`](Self::durable) and
+    /// [`sync`](Self::sync).
+    ///
     /// An event is [dropped](Position::dropped) after a close or a leave, and if its clock is higher than
     /// [`Policy::max_clock`]. Its position is never reached, and every wait for it fails with the cause.
     #[expect(clippy::must_use_candidate, reason = "most hosts need the position of few events")]
     #[doc(alias("processUserEvent", "processQuery", "tryAppend", "appendLine"))]
     pub fn record(&self, event: Event<'_>) -> Position {
-        if matches!(event, Event::Leave) {
-            return self.record_locked(self.prepare_leave(), event);
-        }
         self.0.rejoiners.handle_events(&[event], self.callbacks());
         self.record_only(event)
     }
@@ -130,16 +134,8 @@ impl Snapshotter {
         }
         let now = shared.now();
         let position = inner.engine.handle_event(now, event);
-        inner.sampler.handle_event(now.instant, &event);
-        drop(shared.sample(inner, now));
+        shared.announce(&mut inner, now, &[event]);
         position
-    }
-
-    /// Ends the rejoiners and reads the sources, as a leave requires. Returns the lock.
-    #[cold]
-    fn prepare_leave(&self) -> MutexGuard<'_, Inner> {
-        self.0.rejoiners.end(self.callbacks());
-        self.0.shared.sample_all()
     }
 
     /// Records that a node failed, with its last address.
@@ -166,17 +162,13 @@ impl Snapshotter {
         let shared = &self.0.shared;
         let mut position = None;
         for events in events.chunks(AT_A_TIME) {
-            let leaves = events.iter().any(|event| matches!(event, Event::Leave));
-            let mut inner = if leaves { self.prepare_leave() } else { shared.lock() };
+            let mut inner = shared.lock();
             if let Some(position) = inner.drop_if_closed() {
                 return position;
             }
             let now = shared.now();
             position = position.max(Some(inner.engine.handle_events(now, events)));
-            for event in events {
-                inner.sampler.handle_event(now.instant, event);
-            }
-            drop(shared.sample(inner, now));
+            shared.announce(&mut inner, now, events);
         }
         position.unwrap_or_else(|| self.progress().accepted)
     }
@@ -217,7 +209,8 @@ impl Snapshotter {
     /// dropped, apart from [`Event::Clock`].
     pub fn leave(&self) -> Durable {
         let shared = &self.0.shared;
-        let mut inner = self.prepare_leave();
+        self.0.rejoiners.end(self.callbacks());
+        let mut inner = shared.sample_all();
         if inner.drop_if_closed().is_none() {
             inner.engine.handle_event(shared.now(), Event::Leave);
         }

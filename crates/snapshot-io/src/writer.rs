@@ -78,7 +78,6 @@ impl Writer {
         loop {
             let now = shared.now();
             inner.sleep = Sleep::Awake(now.instant);
-            inner = shared.sample(inner, now);
             // A source or a waker may have panicked.
             let health = shared.health(&inner);
             if health_reporter.is_new(health) {
@@ -95,7 +94,6 @@ impl Writer {
             {
                 return Next::Close;
             }
-            let now = shared.now();
             let mut effect = inner.engine.poll_effect(now);
             // Pauses are frequent, and no other thread needs to know of them.
             while effect == Some(Effect::Pause) {
@@ -104,18 +102,14 @@ impl Writer {
                 effect = inner.engine.poll_effect(now);
             }
             // A rewrite right after the start must not replace the coordinate before the host has read it.
-            if effect == Some(Effect::Create)
-                && matches!(inner.phase, Phase::Open)
-                && inner.engine.stats().records > 0
-            {
-                drop(inner);
-                inner = shared.sample_all();
+            if effect == Some(Effect::Create) && inner.engine.stats().records > 0 {
+                inner.sampler.request_all(now.instant);
+                shared.wake_source_reader();
             }
             if let Some(effect) = effect {
                 return Next::CarryOut(effect);
             }
-            let due =
-                inner.engine.poll_timeout().into_iter().chain(inner.sampler.poll_timeout()).min();
+            let due = inner.engine.poll_timeout();
             if due.is_some_and(|due| due <= now.instant) {
                 continue;
             }

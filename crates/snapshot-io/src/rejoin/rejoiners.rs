@@ -40,9 +40,12 @@ impl Rejoiners {
         self.has_any.store(true, Ordering::Relaxed);
     }
 
-    /// Reports what events say about the host's membership.
+    /// Reports what events say about the host's membership. A leave ends all rejoiners.
     #[inline]
     pub(crate) fn handle_events(&self, events: &[Event<'_>], callbacks: &Callbacks) {
+        if events.iter().any(|event| matches!(event, Event::Leave)) {
+            return self.end(callbacks);
+        }
         if !self.has_any.load(Ordering::Relaxed) {
             return;
         }

@@ -8,7 +8,7 @@ use snapshot_engine::{LogStart, Policy, State};
 
 use super::*;
 
-/// Does what the thread does after a minute, without waiting.
+/// Starts the thread as if the snapshot had been open for a minute.
 #[test]
 fn both_sources_are_read_when_they_are_due() {
     let coordinate = Coordinate::new([0.5; 8], 1.5, 0.25, 1e-5).unwrap();
@@ -19,13 +19,16 @@ fn both_sources_are_read_when_they_are_due() {
     let policy = Policy::default();
     let engine = Engine::new(policy.clone(), State::new(&policy, 1), LogStart::Missing);
     let mut shared = Shared::new(engine, sources, DiskWarnings::default());
-    for (seconds, clock, expected) in [(0, 0, None), (59, 7, None), (2, 7, Some(coordinate))] {
-        shared.clocks.origin =
-            shared.clocks.origin.checked_sub(Duration::from_secs(seconds)).unwrap();
-        let mut inner = shared.sample(shared.lock(), shared.now());
+    shared.clocks.origin = shared.clocks.origin.checked_sub(Duration::from_secs(60)).unwrap();
+    let shared = Arc::new(shared);
+    crate::source_reader::spawn(&shared).unwrap();
+    test_support::wait_until("both values", || {
+        let mut inner = shared.lock();
         let state = inner.engine.state();
-        assert_eq!((state.clocks().clock.0, state.coordinate()), (clock, expected));
-    }
+        (state.clocks().clock.0, state.coordinate()) == (7, Some(coordinate))
+    });
+    shared.end(Phase::Stopped);
+    test_support::wait_until("the end of the thread", || Arc::strong_count(&shared) == 1);
 }
 
 #[test]

@@ -1,11 +1,13 @@
 //! The clock and the coordinate of the host: when they are read, and that they reach the file.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, mpsc};
-use std::time::Duration;
+use std::sync::{Arc, Mutex, mpsc};
+use std::thread;
+use std::time::{Duration, Instant};
 
-use snapshot_engine::{Instant, Sample, Sampler};
+use snapshot_engine::{Sample, Sampler};
 use snapshot_io::{Coordinate, Event, LamportClock, LamportTime, Options, Snapshotter, State};
+use test_support::{holds_within, wait_until};
 
 use crate::common::{ADDR, DEADLINE, join, member, read_at};
 use crate::place;
@@ -27,16 +29,21 @@ fn the_clock_is_read_after_each_member_event() {
         Event::MemberLeave(node),
         Event::MemberReap(node),
     ];
-    for event in events {
+    // The timer alone would need 100 s for these.
+    let deadline = Instant::now() + DEADLINE;
+    for event in events.into_iter().cycle().take(200) {
         let before = calls.load(Ordering::SeqCst);
         log.record(event);
-        assert!(calls.load(Ordering::SeqCst) > before, "{event:?}");
         // The clock has the time of the next message, so the last one seen is one less.
-        assert!(log.clocks().clock.0 >= 99 + before, "{event:?}: {:?}", log.clocks());
+        let is_read = || log.clocks().clock.0 >= 99 + before;
+        while !is_read() {
+            assert!(Instant::now() < deadline, "{event:?}: {:?}", log.clocks());
+            thread::yield_now();
+        }
     }
     log.close().wait(DEADLINE).unwrap();
     let last = calls.load(Ordering::SeqCst);
-    assert!((103..99 + last).contains(&read_at(&path).clock), "{last} calls");
+    assert!((298..99 + last).contains(&read_at(&path).clock), "{last} calls");
 }
 
 #[test]
@@ -66,6 +73,48 @@ fn the_clock_is_read_while_nothing_happens() {
 }
 
 #[test]
+fn the_host_may_record_and_wait_under_a_lock_that_its_sources_need() {
+    test_support::watch();
+    let (_dir, path) = place();
+    let host = Arc::new(Mutex::new(()));
+    let (entered, entries) = mpsc::channel();
+    let locking = || {
+        let (host, entered) = (Arc::clone(&host), entered.clone());
+        move || {
+            _ = entered.send(thread::current().id());
+            drop(host.lock().unwrap());
+        }
+    };
+    let (for_clock, for_coordinate) = (locking(), locking());
+    let options = Options::new().min_compact_size(1024).clock_source(move || {
+        for_clock();
+        LamportTime(556)
+    });
+    let options = options.coordinate_source(move || {
+        for_coordinate();
+        coordinate(0.5)
+    });
+    let (log, _) = options.open(&path).unwrap();
+
+    let held = host.lock().unwrap();
+    log.record_alive("a", ADDR).unwrap();
+    assert_ne!(entries.recv_timeout(DEADLINE).unwrap(), thread::current().id());
+    // The source is blocked from here on, also during the compactions that these events cause.
+    for time in 1..200 {
+        log.record_all(&[join("b"), Event::User(LamportTime(time))]);
+        log.written(log.record_failed("b").unwrap()).wait(DEADLINE).unwrap();
+    }
+    log.record_gone("a").unwrap();
+    log.durable(log.record(Event::Leave)).wait(DEADLINE).unwrap();
+    log.durable(log.record_all(&[Event::Leave])).wait(DEADLINE).unwrap();
+    log.sync().wait(DEADLINE).unwrap();
+    assert!(log.stats().rewrites > 1 && entries.try_recv().is_err());
+    drop(held);
+
+    wait_until("the clock, which is recorded even after a leave", || read_at(&path).clock == 555);
+}
+
+#[test]
 fn a_source_may_use_the_snapshot() {
     let (_dir, path) = place();
     let log = Arc::new(std::sync::OnceLock::<Snapshotter>::new());
@@ -77,26 +126,31 @@ fn a_source_may_use_the_snapshot() {
     let log = log.get_or_init(|| opened);
     let before = log.clocks().clock.0;
     log.record(join("a"));
-    assert!(log.clocks().clock.0 > before);
+    wait_until("the clock", || log.clocks().clock.0 > before);
     log.clone().close().wait(DEADLINE).unwrap();
 }
 
 #[test]
 fn a_clock_that_runs_back_or_away_is_not_believed() {
     let (_dir, path) = place();
-    let times = std::sync::Mutex::new(vec![7, u64::MAX, 3, 0, 9]);
-    let source = move || LamportTime(times.lock().unwrap().pop().unwrap_or(0));
+    let (times, left) = (Mutex::new(vec![7, u64::MAX, 3, 0, 9]), Arc::new(AtomicU64::new(6)));
+    let calls = Arc::clone(&left);
+    let source = move || {
+        calls.store(times.lock().unwrap().len() as u64, Ordering::SeqCst);
+        LamportTime(times.lock().unwrap().pop().unwrap_or(0))
+    };
     let (log, _) = Options::new().clock_source(source).open(&path).unwrap();
-    for port in 1..6 {
-        log.record(Event::MemberUpdate(member("a", &format!("10.0.0.1:{port}"))));
-    }
+    wait_until("a call after the last value", || {
+        log.record(join("a"));
+        left.load(Ordering::SeqCst) == 0
+    });
     assert_eq!(log.clocks().clock, LamportTime(8));
     assert_eq!(log.stats().refused, 1);
 }
 
 #[test]
 fn the_times_of_reading_are_those_of_serf() {
-    let at = |ms| Instant(Duration::from_millis(ms));
+    let at = |ms| snapshot_engine::Instant(Duration::from_millis(ms));
     let mut sampler = Sampler::new(true, true, at(0));
     let mut read = Vec::new();
     for ms in (0..=125_000).step_by(100) {
@@ -116,6 +170,9 @@ fn the_times_of_reading_are_those_of_serf() {
     let of = |wanted| read.iter().filter(move |(_, sample)| *sample == wanted).map(|(ms, _)| *ms);
     assert_eq!(of(Sample::Clock).take(5).collect::<Vec<_>>(), [500, 1000, 1300, 1800, 2300]);
     assert_eq!(of(Sample::Coordinate).collect::<Vec<_>>(), [60_000, 120_000]);
+    sampler.request_all(at(125_001));
+    let due = [(); 3].map(|()| sampler.poll(at(125_001)));
+    assert_eq!(due, [Some(Sample::Clock), Some(Sample::Coordinate), None]);
     // Events that are not about a member do not count, and neither does a source that the host has not set.
     let mut sampler = Sampler::new(true, false, at(0));
     sampler.handle_event(at(10), &Event::User(LamportTime(3)));
@@ -153,21 +210,19 @@ fn coordinate(height: f64) -> Coordinate {
 fn each_ending_and_a_compaction_read_both_sources() {
     /// Returns the handle if the process would be killed with it open.
     type Act = fn(Snapshotter) -> Option<Snapshotter>;
-    let acts: [(&str, Act); 6] = [
+    let acts: [(&str, Act); 5] = [
         ("close", |log| log.close().wait(DEADLINE).map(|()| None).unwrap()),
         ("drop", |_| None),
         ("leave", |log| log.leave().wait(DEADLINE).map(|()| Some(log)).unwrap()),
         ("compact", |log| log.compact().wait(DEADLINE).map(|()| Some(log)).unwrap()),
-        ("a leave event", |log| {
-            log.durable(log.record_all(&[Event::Leave])).wait(DEADLINE).map(|()| Some(log)).unwrap()
-        }),
         ("a compaction for the size", |log| {
-            let rewrites = log.stats().rewrites;
             for time in 1..500 {
                 log.record(Event::User(LamportTime(time)));
             }
-            test_support::wait_until("a compaction", || log.stats().rewrites > rewrites);
-            Some(log)
+            // Its timer would read the coordinate after a minute.
+            assert!(holds_within(DEADLINE / 2, || log.with_state(State::coordinate).is_some()));
+            wait_until("the clock", || log.clocks().clock == LamportTime(555));
+            log.sync().wait(DEADLINE).map(|()| Some(log)).unwrap()
         }),
     ];
     for (what, act) in acts {
