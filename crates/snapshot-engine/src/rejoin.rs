@@ -15,7 +15,7 @@ use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 
 use crate::acquaintance::Acquaintance;
-use crate::{Candidate, Instant};
+use crate::{Candidate, Event, Instant};
 
 /// Maximum number of attempts in progress: enough that a dead host costs no time, few enough for any network.
 const AT_ONCE: usize = 4;
@@ -69,6 +69,11 @@ pub enum Membership {
 /// Call [`poll`](Self::poll) after each `handle_*` and when the time that it returned is reached, until it returns
 /// [`Wait`](Next::Wait) or [`Done`](Next::Done).
 ///
+/// While both are due, nodes and seeds take turns, so that dead ones of either kind do not delay the other. With `s`
+/// seeds, fewer than `2s` other attempts begin between the time at which a seed is due and its own attempt, however
+/// many nodes there are. The same holds for `n` nodes and any number of seeds. A target is due again at most 30 s after
+/// its attempt has ended.
+///
 /// ```
 /// use snapshot_engine::{Instant, Membership, Next, Policy, Rejoin, State};
 /// use snapshot_format::Record;
@@ -91,8 +96,10 @@ pub struct Rejoin {
     /// The nodes in the order of the candidates, and then the seeds.
     targets: Vec<Target>,
     by_name: BTreeMap<Box<[u8]>, usize>,
-    /// When each waiting target is due. Of those due at the same time, the first by rank and index comes first.
-    queue: BTreeSet<(Instant, Rank, usize)>,
+    /// For each [`Kind`], when its waiting targets are due. Of those due at the same time, the lowest index is first.
+    queues: [BTreeSet<(Instant, usize)>; 2],
+    /// The kind that comes first if both are due.
+    turn: Kind,
     in_progress: usize,
     start: Instant,
     random: SmallRng,
@@ -101,12 +108,19 @@ pub struct Rejoin {
     cancelled: bool,
 }
 
-/// Seeds come after the first few nodes, so that a long list of dead nodes does not delay them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Rank {
-    FirstNodes,
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Kind {
+    Node,
     Seed,
-    OtherNodes,
+}
+
+impl Kind {
+    const fn other(self) -> Self {
+        match self {
+            Self::Node => Self::Seed,
+            Self::Seed => Self::Node,
+        }
+    }
 }
 
 /// What shows whether the host has reached its cluster.
@@ -123,7 +137,7 @@ enum Evidence {
 struct Target {
     name: Box<[u8]>,
     addr: Box<[u8]>,
-    rank: Rank,
+    kind: Kind,
     phase: Phase,
     /// The back-off after the next failure.
     wait: Duration,
@@ -155,7 +169,8 @@ impl Rejoin {
         let mut rejoin = Self {
             targets: Vec::new(),
             by_name: BTreeMap::new(),
-            queue: BTreeSet::new(),
+            queues: Default::default(),
+            turn: Kind::Node,
             in_progress: 0,
             start: now,
             random: SmallRng::seed_from_u64(seed),
@@ -165,8 +180,7 @@ impl Rejoin {
         };
         for (index, Candidate { name, addr, .. }) in candidates.enumerate() {
             rejoin.by_name.insert(name.as_bytes().into(), index);
-            let rank = if index < AT_ONCE { Rank::FirstNodes } else { Rank::OtherNodes };
-            rejoin.add(now, name.as_bytes(), addr.as_bytes(), rank);
+            rejoin.add(now, name.as_bytes(), addr.as_bytes(), Kind::Node);
         }
         rejoin
     }
@@ -188,25 +202,33 @@ impl Rejoin {
     /// A seed is tried until it has answered and the host has met another node, and again if the host ends up alone.
     pub fn add_seed(&mut self, addr: &[u8]) {
         if !self.seeds().any(|index| *self.targets[index].addr == *addr) {
-            self.add(self.start, b"", addr, Rank::Seed);
+            self.add(self.start, b"", addr, Kind::Seed);
         }
     }
 
     /// Returns what to do next.
     pub fn poll(&mut self, now: Instant) -> Next<'_> {
-        if self.cancelled || (self.queue.is_empty() && self.in_progress == 0) {
+        if self.cancelled || self.open_targets() == 0 {
             return Next::Done;
         }
-        match self.queue.first() {
-            Some(&(due, _, index)) if due <= now && self.in_progress < AT_ONCE => {
-                self.enter(index, Phase::InProgress);
-                let target = &self.targets[index];
-                Next::Try { attempt: Attempt(index), name: &target.name, addr: &target.addr }
-            }
-            // Wait for a result before the next attempt.
-            _ if self.in_progress == AT_ONCE => Next::Wait(None),
-            first => Next::Wait(first.map(|&(due, ..)| due)),
-        }
+        let first_due = |kind: Kind| {
+            let &(due, index) = self.queues[kind as usize].first()?;
+            (due <= now && self.in_progress < AT_ONCE).then_some(index)
+        };
+        let Some(index) = first_due(self.turn).or_else(|| first_due(self.turn.other())) else {
+            return Next::Wait(self.poll_timeout());
+        };
+        self.turn = self.targets[index].kind.other();
+        self.enter(index, Phase::InProgress);
+        let target = &self.targets[index];
+        Next::Try { attempt: Attempt(index), name: &target.name, addr: &target.addr }
+    }
+
+    /// Returns when [`poll`](Self::poll) has the next attempt, or `None` if that needs a result or an event first.
+    #[must_use]
+    pub fn poll_timeout(&self) -> Option<Instant> {
+        let firsts = self.queues.iter().filter_map(BTreeSet::first).map(|&(due, _)| due);
+        firsts.min().filter(|_| !self.cancelled && self.in_progress < AT_ONCE)
     }
 
     /// Handles the result of an attempt.
@@ -217,7 +239,7 @@ impl Rejoin {
         if self.targets.get(index).is_none_or(|target| target.phase != Phase::InProgress) {
             return;
         }
-        let is_seed = self.targets[index].rank == Rank::Seed;
+        let is_seed = self.targets[index].kind == Kind::Seed;
         if success && !is_seed && self.evidence == Evidence::None {
             self.evidence = Evidence::Answer;
         }
@@ -234,6 +256,32 @@ impl Rejoin {
         let in_vain = target.since.is_some_and(|since| since + GIVE_UP_AFTER <= now);
         let wait = wait.mul_f64(self.random.random_range(0.5..=1.0));
         self.enter(index, if in_vain { Phase::GivenUp } else { Phase::Due(now + wait) });
+    }
+
+    /// Handles an event that the host records: does what [`handle_member`](Self::handle_member) does, and follows a
+    /// node to its new address. A leave of the host [cancels](Self::cancel) the rejoin.
+    pub fn handle_event(&mut self, now: Instant, event: &Event<'_>) {
+        let (member, membership) = match *event {
+            Event::MemberJoin(member) | Event::MemberUpdate(member) => (member, Membership::Alive),
+            Event::MemberFailed(member) => (member, Membership::Failed),
+            Event::MemberLeave(member) | Event::MemberReap(member) => (member, Membership::Gone),
+            Event::Leave => return self.cancel(),
+            _ => return,
+        };
+        let (name, addr) = (member.name().as_bytes(), member.addr().as_bytes());
+        if let Some(&index) = self.by_name.get(name) {
+            let target = &mut self.targets[index];
+            let is_current = match membership {
+                Membership::Alive => true,
+                // As in the snapshot, a failed node keeps the address that has worked, unless it was forgotten.
+                Membership::Failed => target.phase == Phase::Gone,
+                Membership::Gone => false,
+            };
+            if is_current && *target.addr != *addr {
+                target.addr = addr.into();
+            }
+        }
+        self.handle_member(now, name, membership);
     }
 
     /// Handles a change of the host's membership. Nodes that are not in the snapshot count, too, but the host itself
@@ -283,7 +331,7 @@ impl Rejoin {
     pub fn remaining(&self) -> usize {
         let is_open =
             |index: &usize| matches!(self.targets[*index].phase, Phase::Due(_) | Phase::InProgress);
-        self.queue.len() + self.in_progress - self.seeds().filter(is_open).count()
+        self.open_targets() - self.seeds().filter(is_open).count()
     }
 
     /// The former name of [`remaining`](Self::remaining).
@@ -292,12 +340,17 @@ impl Rejoin {
         self.remaining()
     }
 
-    fn add(&mut self, due: Instant, name: &[u8], addr: &[u8], rank: Rank) {
-        self.queue.insert((due, rank, self.targets.len()));
+    /// Returns the number of targets that wait or are in progress.
+    fn open_targets(&self) -> usize {
+        self.queues.iter().map(BTreeSet::len).sum::<usize>() + self.in_progress
+    }
+
+    fn add(&mut self, due: Instant, name: &[u8], addr: &[u8], kind: Kind) {
+        self.queues[kind as usize].insert((due, self.targets.len()));
         self.targets.push(Target {
             name: name.into(),
             addr: addr.into(),
-            rank,
+            kind,
             phase: Phase::Due(due),
             wait: FIRST_WAIT,
             since: None,
@@ -307,7 +360,7 @@ impl Rejoin {
 
     /// Returns the indices of the seeds.
     fn seeds(&self) -> Range<usize> {
-        self.targets.partition_point(|target| target.rank != Rank::Seed)..self.targets.len()
+        self.targets.partition_point(|target| target.kind != Kind::Seed)..self.targets.len()
     }
 
     /// Returns whether the host has reached another node.
@@ -327,14 +380,14 @@ impl Rejoin {
     }
 
     fn enter(&mut self, index: usize, phase: Phase) {
-        let rank = self.targets[index].rank;
+        let queue = &mut self.queues[self.targets[index].kind as usize];
         match core::mem::replace(&mut self.targets[index].phase, phase) {
-            Phase::Due(at) => _ = self.queue.remove(&(at, rank, index)),
+            Phase::Due(at) => _ = queue.remove(&(at, index)),
             Phase::InProgress => self.in_progress -= 1,
             Phase::Found | Phase::Gone | Phase::GivenUp => {}
         }
         match phase {
-            Phase::Due(at) => _ = self.queue.insert((at, rank, index)),
+            Phase::Due(at) => _ = queue.insert((at, index)),
             Phase::InProgress => self.in_progress += 1,
             Phase::Found | Phase::Gone | Phase::GivenUp => {}
         }

@@ -40,8 +40,10 @@ impl Snapshotter {
         addr: impl Into<Address<'a>>,
     ) -> Result<Position, InvalidMember> {
         let (name, Address(addr)) = (name.as_ref(), addr.into());
-        self.rejoiners().member(name, Membership::Alive, self.callbacks());
-        Ok(self.record_only(Event::MemberJoin(Member::new(name, &addr)?)))
+        let member = Member::new(name, &addr).inspect_err(|_| {
+            self.rejoiners().member(name, Membership::Alive, self.callbacks());
+        })?;
+        Ok(self.record(Event::MemberJoin(member)))
     }
 
     /// Records that a node cannot be reached. Its last address is kept as a last resort.

@@ -1,10 +1,16 @@
 //! Simulates clusters that start in any order, and compares our rule for rejoining with Serf's.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::common::decode;
-use snapshot_engine::{Instant, Membership, Mode, Next, Policy, Rejoin, State};
+use proptest::bool::weighted;
+use proptest::collection::vec;
+use proptest::prelude::{ProptestConfig, prop_assert_eq, prop_oneof, proptest};
+use snapshot_engine::{
+    Candidate, Engine, Event, Instant, LogStart, Member, Membership, Mode, Next, Now, Policy,
+    Rejoin, State,
+};
 use snapshot_format::{Addr, Name, Record};
 use test_support::Rng;
 
@@ -414,5 +420,135 @@ fn a_seed_is_tried_until_it_has_answered_and_another_node_is_a_member() {
 fn many_dead_nodes_do_not_delay_a_seed() {
     let mut rejoin = rejoin(&(1..100).collect::<Vec<_>>(), 3, Instant::default());
     rejoin.add_seed(b"seed:1");
-    assert_eq!(tried_within(&mut rejoin, 0, "")[4], "seed:1");
+    assert_eq!(tried_within(&mut rejoin, 0, "")[1], "seed:1");
+}
+
+/// A target as the host sees it.
+#[derive(Default)]
+struct Seen {
+    /// When it is due at the latest, by the documented back-off; `None` during its attempt.
+    due: Option<Instant>,
+    /// The number of other attempts that have begun since then.
+    passed_by: usize,
+}
+
+/// Runs a host with this many threads for an hour, in which no attempt makes a member, and checks the documented bound
+/// at each attempt. Returns the longest time between two attempts of a seed.
+fn longest_pause_of_a_seed(
+    [nodes, seeds, threads]: [usize; 3],
+    mut attempt_takes: impl FnMut() -> (Duration, bool),
+) -> Duration {
+    let mut now = Instant::default();
+    let mut rejoin = rejoin(&(0..nodes).collect::<Vec<_>>(), 3, now);
+    let mut targets = BTreeMap::new();
+    for addr in (0..nodes).map(|node| format!("10.0.0.{node}:7946")) {
+        targets.insert(addr, Seen { due: Some(now), passed_by: 0 });
+    }
+    for addr in (0..seeds).map(|seed| format!("seed-{seed}:1")) {
+        rejoin.add_seed(addr.as_bytes());
+        targets.insert(addr, Seen { due: Some(now), passed_by: 0 });
+    }
+    let (mut running, mut last_tried) = (Vec::new(), BTreeMap::new());
+    let mut longest = Duration::ZERO;
+    while now.0 < HOUR {
+        let mut wake_at = None;
+        while running.len() < threads {
+            let timeout = rejoin.poll_timeout();
+            let (attempt, addr) = match rejoin.poll(now) {
+                Next::Try { attempt, addr, .. } => (attempt, str::from_utf8(addr).unwrap()),
+                Next::Wait(at) => {
+                    wake_at = at;
+                    break;
+                }
+                Next::Done => break,
+            };
+            assert!(timeout.is_some_and(|at| at <= now));
+            targets.insert(addr.to_owned(), Seen::default());
+            for (waiting, seen) in &mut targets {
+                seen.passed_by += usize::from(seen.due.is_some_and(|due| due <= now));
+                let of_its_kind = if waiting.starts_with("seed") { seeds } else { nodes };
+                assert!(seen.passed_by < 2 * of_its_kind, "{waiting} starves at {now:?}");
+            }
+            let last = last_tried.insert(addr.to_owned(), now).unwrap_or_default();
+            if addr.starts_with("seed") {
+                longest = longest.max(now.0.saturating_sub(last.0));
+            }
+            let (takes, answers) = attempt_takes();
+            // A seed that answers may be done.
+            running.push((
+                now + takes,
+                attempt,
+                addr.to_owned(),
+                answers && !addr.contains("seed"),
+            ));
+        }
+        let Some(next) = running.iter().map(|it| it.0).chain(wake_at).min() else { break };
+        now = next;
+        for (_, attempt, addr, answers) in running.extract_if(.., |it| it.0 <= now) {
+            rejoin.handle_result(now, attempt, answers);
+            targets.get_mut(&addr).unwrap().due = Some(now + Duration::from_secs(30));
+        }
+    }
+    longest
+}
+
+#[test]
+fn a_seed_among_200_dead_nodes_is_tried_every_50_seconds() {
+    for threads in [1, 4] {
+        let dead = || (Duration::from_secs(10), false);
+        let longest = longest_pause_of_a_seed([200, 1, threads], dead);
+        // Its own attempt, its back-off, and the attempt that is in progress when it is due.
+        assert!((20..=50).contains(&longest.as_secs()), "{threads} threads: {longest:?}");
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(test_support::rounds(200)))]
+
+    #[test]
+    fn seeds_and_nodes_never_starve_each_other(
+        nodes in prop_oneof![0..4_usize, 4..60_usize],
+        seeds in prop_oneof![0..4_usize, 4..60_usize],
+        threads in 1..6_usize,
+        attempts in vec((prop_oneof![0..100_u64, 100..40_000_u64], weighted(0.05)), 1..20),
+    ) {
+        // Without an attempt that takes a while, an hour would have too many.
+        let mut attempts = attempts.into_iter().chain([(20_000, false)]).cycle();
+        longest_pause_of_a_seed([nodes, seeds, threads], || {
+            let (ms, answers) = attempts.next().unwrap();
+            (Duration::from_millis(ms), answers)
+        });
+    }
+
+    #[test]
+    fn a_node_is_dialled_at_the_address_that_the_snapshot_has(
+        events in vec((0..5_usize, 0..3_usize, 1..4_u16), 0..12),
+    ) {
+        let (policy, now) = (Policy::default(), Now::default());
+        let mut engine = Engine::new(policy.clone(), State::new(&policy, 1), LogStart::Disabled);
+        for node in 0..3 {
+            engine.handle_event(now, Event::MemberJoin(Member::of(&name(node), "old:1").unwrap()));
+        }
+        let mut rejoin = Rejoin::new(engine.rejoin_candidates(1), 1, now.instant);
+        for (kind, node, port) in events {
+            let (name, addr) = (name(node), format!("new:{port}"));
+            let member = Member::of(&name, &addr).unwrap();
+            let kinds: [fn(_) -> _; 5] = [
+                Event::MemberJoin,
+                Event::MemberUpdate,
+                Event::MemberFailed,
+                Event::MemberLeave,
+                Event::MemberReap,
+            ];
+            engine.handle_event(now, kinds[kind](member));
+            rejoin.handle_event(now.instant, &kinds[kind](member));
+        }
+        rejoin.handle_alone(now.instant);
+        let mut dialled = BTreeSet::new();
+        while let Next::Try { name, addr, .. } = rejoin.poll(Instant(HOUR)) {
+            dialled.insert((name.to_vec(), addr.to_vec()));
+        }
+        let owned = |it: Candidate<'_>| (it.name.as_bytes().to_vec(), it.addr.as_bytes().to_vec());
+        prop_assert_eq!(dialled, engine.rejoin_candidates(1).map(owned).collect());
+    }
 }

@@ -46,21 +46,13 @@ impl Rejoiners {
         if events.iter().any(|event| matches!(event, Event::Leave)) {
             return self.end(callbacks);
         }
-        if !self.has_any.load(Ordering::Relaxed) {
-            return;
-        }
-        for event in events {
-            let (member, membership) = match event {
-                Event::MemberJoin(member) | Event::MemberUpdate(member) => {
-                    (member, Membership::Alive)
+        if self.has_any.load(Ordering::Relaxed) && events.iter().any(|it| it.member().is_some()) {
+            let handle = |rejoin: &mut Rejoin, now| {
+                for event in events {
+                    rejoin.handle_event(now, event);
                 }
-                Event::MemberFailed(member) => (member, Membership::Failed),
-                Event::MemberLeave(member) | Event::MemberReap(member) => {
-                    (member, Membership::Gone)
-                }
-                _ => continue,
             };
-            self.member(member.name().as_bytes(), membership, callbacks);
+            self.change(handle, callbacks);
         }
     }
 

@@ -69,6 +69,28 @@ fn a_member_event_ends_a_waiting_run() {
     assert_eq!(rejoiner.wanted(), 1, "a node that is alone starts again");
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_node_that_moves_and_then_fails_is_dialled_at_its_new_address() {
+    let moves: [fn(&Snapshotter); 3] = [
+        |log| _ = log.record_alive("a", "10.0.0.2:7946").unwrap(),
+        |log| _ = log.record(Event::MemberUpdate(Member::of("a", "10.0.0.2:7946").unwrap())),
+        |log| _ = log.record_all(&[Event::MemberJoin(Member::of("a", "10.0.0.2:7946").unwrap())]),
+    ];
+    for record_move in moves {
+        let log = restarted(&["a"]);
+        let rejoiner = log.rejoin();
+        record_move(&log);
+        log.record_failed("a").unwrap();
+        let mut dialled = Vec::new();
+        let join = |name, addr: String| {
+            dialled.push(addr.clone());
+            ready(log.record_alive(name, addr).is_ok())
+        };
+        rejoiner.run_async(join, sleep).await;
+        assert_eq!(dialled, ["10.0.0.2:7946"]);
+    }
+}
+
 /// Opens the file of `own`, which has these nodes.
 fn restarted(nodes: &[&str]) -> Snapshotter {
     let options = Options::new().identity(Identity::of_node("own").unwrap());
