@@ -1,5 +1,5 @@
-//! A snapshot for another gossip engine. `foca` implements SWIM without I/O, and this host does the I/O. Three nodes
-//! run on loopback; one is declared down and returns, and later restarts with only what its files have.
+//! A snapshot for another gossip engine. `foca` implements SWIM without I/O, and this event loop does the I/O. Three
+//! nodes run on loopback; one is declared down and returns, restarts with only what its files have, and gets a new id.
 //!
 //! `cargo run -p snapshot-io --example foca`
 
@@ -11,8 +11,7 @@ use foca::{AccumulatingRuntime, Config, Foca, NoCustomBroadcast, OwnedNotificati
 use foca::{PostcardCodec, Timer};
 use rand::{SeedableRng, rngs::StdRng};
 use serde::{Deserialize, Serialize};
-use snapshot_io::engine::{Instant as Since, Next, Rejoin};
-use snapshot_io::{Identity, Membership, Options, Snapshotter, State};
+use snapshot_io::{Identity, Options, Rejoiner, Snapshotter};
 
 type Outcome<T = ()> = Result<T, Box<dyn Error>>;
 
@@ -22,9 +21,15 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// 16 bits of its own, which begin at 0 for each identity and so need not be stored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Id {
-    name: String,
+    node: u128,
     addr: SocketAddr,
     life: u64,
+}
+
+/// Returns the name of a node in the snapshot. It is text, because raw bytes can contain a newline. It lacks the life,
+/// because no event would remove the name of an earlier one.
+fn name(node: u128) -> String {
+    format!("{node:032x}")
 }
 
 impl foca::Identity for Id {
@@ -42,33 +47,29 @@ impl foca::Identity for Id {
 
 struct Node {
     log: Snapshotter,
-    rejoin: Rejoin,
+    rejoiner: Rejoiner,
     foca: Foca<Id, PostcardCodec, StdRng, NoCustomBroadcast>,
     runtime: AccumulatingRuntime<Id>,
     timers: Vec<(Instant, Timer<Id>)>,
     socket: UdpSocket,
-    start: Instant,
 }
 
 impl Node {
-    fn start(name: &str, addr: SocketAddr, path: &Path) -> Outcome<Self> {
-        let (log, _) = Options::new().identity(Identity::of_node(name)?).open(path)?;
-        let id = Id { name: name.to_owned(), addr, life: log.next_incarnation().wait(TIMEOUT)? };
-        let (seed, begin) = (id.life, Since::default());
-        let new = |state: &State| Rejoin::new(state.rejoin_candidates(None, seed), seed, begin);
-        let rejoin = log.with_state(new).with_owner(name.as_bytes());
+    fn start(node: u128, addr: SocketAddr, path: &Path, seeds: &[SocketAddr]) -> Outcome<Self> {
+        let (log, _) = Options::new().identity(Identity::of_node(name(node))?).open(path)?;
+        let rejoiner = log.rejoin().with_seeds(seeds);
+        let life = log.next_incarnation().wait(TIMEOUT)?;
         let config = Config { notify_down_members: true, ..Config::simple() };
-        let foca = Foca::new(id, config, StdRng::seed_from_u64(seed), PostcardCodec);
-        let socket = UdpSocket::bind(addr)?;
+        let (id, random) = (Id { node, addr, life }, StdRng::seed_from_u64(life));
+        let (foca, socket) = (Foca::new(id, config, random, PostcardCodec), UdpSocket::bind(addr)?);
         socket.set_read_timeout(Some(Duration::from_millis(2)))?;
         let (runtime, timers) = (AccumulatingRuntime::new(), Vec::new());
-        Ok(Self { log, rejoin, foca, runtime, timers, socket, start: Instant::now() })
+        Ok(Self { log, rejoiner, foca, runtime, timers, socket })
     }
 
     /// Does everything that is due. It blocks only while waiting for a datagram or a new incarnation.
     fn step(&mut self) -> Outcome {
-        let (now, since) = (Instant::now(), Since(self.start.elapsed()));
-        let mut packet = [0; 1500];
+        let (now, mut packet) = (Instant::now(), [0; 1500]);
         if let Ok((len, _)) = self.socket.recv_from(&mut packet) {
             // A packet may come from any sender, so an invalid one is ignored.
             let _ = self.foca.handle_data(&packet[..len], &mut self.runtime);
@@ -78,10 +79,10 @@ impl Node {
         for (_, timer) in due {
             self.foca.handle_timer(timer, &mut self.runtime)?;
         }
-        while let Next::Try { attempt, addr, .. } = self.rejoin.poll(since) {
-            let addr = str::from_utf8(addr)?.parse()?;
-            self.rejoin.handle_result(since, attempt, false); // Only `MemberUp` shows a success.
-            self.announce(addr)?;
+        // Each contact is dropped, and so repeated until `MemberUp` is recorded.
+        while let Some(contact) = self.rejoiner.poll_contact() {
+            let unknown = Id { node: 0, addr: contact.addr().parse()?, life: 0 };
+            self.foca.announce(unknown, &mut self.runtime)?;
         }
         while let Some((to, packet)) = self.runtime.to_send() {
             let _ = self.socket.send_to(&packet, to.addr);
@@ -91,13 +92,14 @@ impl Node {
         }
         while let Some(heard) = self.runtime.to_notify() {
             match heard {
-                Heard::MemberUp(id) => {
-                    self.log.record_alive(&id.name, id.addr)?;
-                    self.rejoin.handle_member(since, id.name.as_bytes(), Membership::Alive);
-                }
-                Heard::MemberDown(id) => {
-                    self.log.record_failed(&id.name)?;
-                    self.rejoin.handle_member(since, id.name.as_bytes(), Membership::Failed);
+                Heard::MemberUp(id) => _ = self.log.record_alive(name(id.node), id.addr)?,
+                Heard::MemberDown(id) => _ = self.log.record_failed(name(id.node))?,
+                // Another node has taken the address. No `MemberDown` comes for the old one.
+                Heard::Rename(old, new) if old.node != new.node => {
+                    self.log.record_gone(name(old.node))?;
+                    if self.foca.iter_members().any(|member| *member.id() == new) {
+                        self.log.record_alive(name(new.node), new.addr)?;
+                    }
                 }
                 Heard::Defunct => {
                     let life = self.log.next_incarnation().wait(TIMEOUT)?;
@@ -109,10 +111,6 @@ impl Node {
         }
         Ok(())
     }
-
-    fn announce(&mut self, addr: SocketAddr) -> Outcome {
-        Ok(self.foca.announce(Id { name: String::new(), addr, life: 0 }, &mut self.runtime)?)
-    }
 }
 
 fn main() -> Outcome {
@@ -121,17 +119,19 @@ fn main() -> Outcome {
 
 pub(crate) fn run(dir: &Path, out: &mut impl Write) -> Outcome {
     let addr = |n| SocketAddr::from(([127, 0, 67, n], 7946));
-    let start = |n| Node::start(&format!("node-{n}"), addr(n), &dir.join(format!("node-{n}")));
-    let mut nodes = vec![start(1)?, start(2)?, start(3)?];
-    // Only the first start uses a configured address; later ones use the files.
-    nodes[1..].iter_mut().try_for_each(|node| node.announce(addr(1)))?;
+    let path = |n| dir.join(format!("node-{n}"));
+    let start = |n, seeds: &[_]| Node::start(0x0a00 + u128::from(n), addr(n), &path(n), seeds);
+    let mut nodes = vec![start(1, &[])?, start(2, &[addr(1)])?, start(3, &[addr(1)])?];
     writeln!(out, "three nodes have found each other: {:?}", settle(&mut nodes)?)?;
     writeln!(out, "node-3 hangs, and is declared down: {:?}", settle(&mut nodes[..2])?)?;
     writeln!(out, "node-3 continues: {:?}", settle(&mut nodes)?)?;
     drop(nodes.pop());
-    nodes.push(start(3)?);
-    writeln!(out, "node-3 restarts, and looks for {} nodes", nodes[2].rejoin.wanted())?;
-    Ok(writeln!(out, "all three are together: {:?}", settle(&mut nodes)?)?)
+    nodes.push(start(3, &[])?);
+    writeln!(out, "node-3 restarts, and looks for {} nodes", nodes[2].rejoiner.wanted())?;
+    writeln!(out, "all three are together: {:?}", settle(&mut nodes)?)?;
+    drop(nodes.pop());
+    nodes.push(Node::start(0x0a0a, addr(3), &path(3), &[])?);
+    Ok(writeln!(out, "node-3 restarts with a new id: {:?}", settle(&mut nodes)?)?)
 }
 
 /// Runs the nodes until each knows exactly the others in their current lives. Returns these lives.

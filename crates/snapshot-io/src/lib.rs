@@ -92,7 +92,7 @@ pub use members::Address;
 pub use metrics::MetricsPage;
 pub use open::Recovery;
 pub use options::{OnForeignCluster, Options};
-pub use rejoin::Rejoiner;
+pub use rejoin::{Contact, Rejoiner};
 pub use snapshot_engine::{
     Candidate, Cause, Clocks, Coordinate, Dropped, Durability, Event, Finding, FindingKind,
     FoundIdentity, Health, Identity, InvalidEvent, InvalidMember, LamportTime, Member, Membership,

@@ -19,6 +19,8 @@ pub struct Address<'a>(Cow<'a, [u8]>);
 impl Snapshotter {
     /// Records that a node joined, returned or changed its address.
     ///
+    /// The name must be the same after each restart of that node, so leave its incarnation out.
+    ///
     /// ```
     /// # use snapshot_io::Snapshotter;
     /// let log = Snapshotter::in_memory();
@@ -32,7 +34,7 @@ impl Snapshotter {
     ///
     /// # Errors
     /// [`InvalidMember`] if the name or the address cannot be recorded. The node is a member of the cluster all the
-    /// same: log the error and continue.
+    /// same, but is forgotten at a restart. So write a binary id in hexadecimal, which is never refused.
     #[doc(alias = "processMemberEvent")]
     pub fn record_alive<'a>(
         &self,

@@ -1,24 +1,29 @@
-//! Rejoining with a clock, on threads or in tasks of the host.
+//! Rejoining with a clock: on threads, in tasks or in the event loop of the host.
 
 use std::sync::Arc;
 use std::task::Waker;
 use std::time::{Duration, Instant};
 
-use snapshot_engine::{Attempt, Membership, Next, Rejoin};
+use snapshot_engine::{Membership, Next, Rejoin};
 
 use crate::sync::{Condvar, Mutex};
 use crate::{Address, Snapshotter, time};
 
+mod contact;
 mod rejoiners;
 mod task;
 
+pub use contact::Contact;
 pub(crate) use rejoiners::Rejoiners;
 
 /// Contacts the nodes of a snapshot, and the seeds of the host, until the cluster is complete.
 ///
 /// Create it before the first event is recorded, so that it has the nodes of the last run. It learns the members from
 /// the events that its [`Snapshotter`] records, and ends when that leaves or closes. Use [`run`](Self::run) on a
-/// thread, or [`run_async`](Self::run_async) in a task.
+/// thread, [`run_async`](Self::run_async) in a task, or [`poll_contact`](Self::poll_contact) in an event loop.
+///
+/// A contact is repeated at most 30 s after its end. Seeds and nodes take turns, so with `s` seeds, fewer than `2s`
+/// other contacts begin before a seed that is due, however many nodes are dead. The same holds for the nodes.
 ///
 /// ```
 /// use snapshot_io::Snapshotter;
@@ -55,19 +60,11 @@ struct Schedule {
 }
 
 /// What a run does next.
-enum Step<'a> {
-    Contact(Contact<'a>, Vec<u8>, String),
+enum Step {
+    Contact(Contact),
     /// Wait for a change, at most until this time.
     Wait(Option<snapshot_engine::Instant>),
     Done,
-}
-
-/// A contact in progress. Dropping it reports the result, so the node is tried again even after a panic, or if the task
-/// is dropped.
-struct Contact<'a> {
-    rejoiner: &'a Rejoiner,
-    attempt: Attempt,
-    success: bool,
 }
 
 impl Snapshotter {
@@ -119,10 +116,10 @@ impl Rejoiner {
         loop {
             match self.step(&mut schedule) {
                 Step::Done => return,
-                Step::Contact(mut contact, name, addr) => {
+                Step::Contact(contact) => {
                     drop(schedule);
-                    contact.success = join(&name, &addr);
-                    drop(contact);
+                    let success = join(contact.name(), contact.addr());
+                    contact.finish(success);
                     schedule = self.0.schedule.lock();
                 }
                 Step::Wait(at) => {
@@ -133,6 +130,40 @@ impl Rejoiner {
                 }
             }
         }
+    }
+
+    /// Returns a contact that is due, without blocking. At most four are in progress at a time.
+    ///
+    /// Call it until it returns `None`: after events were recorded, after a contact has ended, and when
+    /// [`poll_timeout`](Self::poll_timeout) is over. It may return contacts again later, if a member fails.
+    ///
+    /// ```
+    /// # let log = snapshot_io::Snapshotter::in_memory();
+    /// # let mut sent = Vec::new();
+    /// let rejoiner = log.rejoin().with_seeds(["10.0.0.9:7946"]);
+    /// // In each turn of the event loop:
+    /// while let Some(contact) = rejoiner.poll_contact() {
+    ///     // Send a datagram. The contact is dropped, and so repeated until its answer is recorded as a member.
+    ///     sent.push(contact.addr().to_owned());
+    /// }
+    /// let longest_sleep = rejoiner.poll_timeout();
+    /// # assert!(sent[0] == "10.0.0.9:7946" && longest_sleep.is_some());
+    /// ```
+    #[must_use]
+    pub fn poll_contact(&self) -> Option<Contact> {
+        let step = self.step(&mut self.0.schedule.lock());
+        match step {
+            Step::Contact(contact) => Some(contact),
+            Step::Wait(_) | Step::Done => None,
+        }
+    }
+
+    /// Returns the time until [`poll_contact`](Self::poll_contact) has the next contact, which may be zero. Returns
+    /// `None` if only an event or the end of a contact can lead to one.
+    #[must_use]
+    pub fn poll_timeout(&self) -> Option<Duration> {
+        let schedule = self.0.schedule.lock();
+        schedule.rejoin.poll_timeout().map(|at| schedule.time_until(at))
     }
 
     /// Reports the state of a node in the host's membership, if no event of it is recorded.
@@ -156,14 +187,13 @@ impl Rejoiner {
         self.0.schedule.lock().rejoin.remaining()
     }
 
-    fn step(&self, schedule: &mut Schedule) -> Step<'_> {
+    fn step(&self, schedule: &mut Schedule) -> Step {
         let now = schedule.now();
         match schedule.rejoin.poll(now) {
             Next::Done => Step::Done,
             Next::Wait(at) => Step::Wait(at),
             Next::Try { attempt, name, addr } => {
-                let contact = Contact { rejoiner: self, attempt, success: false };
-                Step::Contact(contact, name.to_vec(), String::from_utf8_lossy(addr).into_owned())
+                Step::Contact(Contact::new(self.clone(), attempt, name, addr))
             }
         }
     }
@@ -193,11 +223,5 @@ impl Schedule {
 
     fn time_until(&self, at: snapshot_engine::Instant) -> Duration {
         at.0.saturating_sub(self.now().0)
-    }
-}
-
-impl Drop for Contact<'_> {
-    fn drop(&mut self) {
-        self.rejoiner.change(|rejoin, now| rejoin.handle_result(now, self.attempt, self.success));
     }
 }

@@ -38,7 +38,7 @@ impl Rejoiner {
         Join: Future<Output = bool>,
         Sleep: Future,
     {
-        let mut contacts: Vec<(Contact<'_>, Pin<Box<Join>>)> = Vec::new();
+        let mut contacts: Vec<(Contact, Pin<Box<Join>>)> = Vec::new();
         let mut timer: Option<(Instant, Pin<Box<Sleep>>)> = None;
         poll_fn(move |context| {
             // First, so that no contact continues after a leave.
@@ -46,17 +46,19 @@ impl Rejoiner {
                 match self.step_or_register(context, !contacts.is_empty()) {
                     Step::Done => return Poll::Ready(()),
                     Step::Wait(at) => break at,
-                    Step::Contact(contact, name, addr) => {
-                        contacts.push((contact, Box::pin(join(name, addr))));
+                    Step::Contact(contact) => {
+                        let answer = join(contact.name().to_vec(), contact.addr().to_owned());
+                        contacts.push((contact, Box::pin(answer)));
                     }
                 }
             };
             // The end of a contact is a change, which wakes this task again.
-            contacts.retain_mut(|(contact, answer)| {
-                let Poll::Ready(success) = answer.as_mut().poll(context) else { return true };
-                contact.success = success;
-                false
-            });
+            for (contact, mut answer) in std::mem::take(&mut contacts) {
+                match answer.as_mut().poll(context) {
+                    Poll::Ready(success) => contact.finish(success),
+                    Poll::Pending => contacts.push((contact, answer)),
+                }
+            }
             if timer.as_ref().map(|(at, _)| *at) != wait_until {
                 timer = wait_until.map(|at| (at, Box::pin(sleep(self.time_until(at)))));
             }
@@ -72,7 +74,7 @@ impl Rejoiner {
     }
 
     /// Returns the next step. If that is to wait, the next change wakes the task.
-    fn step_or_register(&self, context: &Context<'_>, has_contacts: bool) -> Step<'_> {
+    fn step_or_register(&self, context: &Context<'_>, has_contacts: bool) -> Step {
         let mut schedule = self.0.schedule.lock();
         let step = match self.step(&mut schedule) {
             // An engine may report a member before its join is complete.

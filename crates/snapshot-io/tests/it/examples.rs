@@ -85,11 +85,16 @@ node-3 hangs, and is declared down: [1, 1]
 node-3 continues: [1, 1, 2]
 node-3 restarts, and looks for 2 nodes
 all three are together: [1, 1, 3]
+node-3 restarts with a new id: [1, 1, 4]
 ";
     assert_eq!(String::from_utf8(out).unwrap(), expect);
-    for file in ["node-1", "node-3"] {
-        let recovery = read_back(&dir.path().join(file));
+    // Each id contains the byte of a newline. No earlier life and no replaced id is left.
+    for (file, others) in [("node-1", [0x0a02, 0x0a0a]), ("node-3", [0x0a01, 0x0a02])] {
+        let (log, recovery) = Options::new().open(dir.path().join(file)).unwrap();
         assert_eq!((recovery.alive, recovery.clocks.clock), (2, LamportTime(0)), "{file}");
+        let mut names: Vec<_> = log.rejoin_candidates(9).into_iter().map(|it| it.name).collect();
+        names.sort();
+        assert_eq!(names, others.map(|id: u128| format!("{id:032x}").into_bytes()), "{file}");
     }
 }
 

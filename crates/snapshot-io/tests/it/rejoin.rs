@@ -1,6 +1,7 @@
-//! Tests rejoining on threads and in tasks of the host.
+//! Tests rejoining on threads, in tasks and in the event loop of the host.
 
 use std::future::{pending, ready};
+use std::iter;
 use std::sync::mpsc;
 use std::time::Duration;
 
@@ -89,6 +90,34 @@ async fn a_node_that_moves_and_then_fails_is_dialled_at_its_new_address() {
         rejoiner.run_async(join, sleep).await;
         assert_eq!(dialled, ["10.0.0.2:7946"]);
     }
+}
+
+#[test]
+fn an_event_loop_polls_contacts_and_their_time() {
+    let log = restarted(&["a", "b", "c", "d"]);
+    let rejoiner = log.rejoin().with_seeds(["seed:1"]);
+    assert_eq!(rejoiner.poll_timeout(), Some(Duration::ZERO));
+    let mut contacts: Vec<_> = iter::from_fn(|| rejoiner.poll_contact()).collect();
+    assert_eq!((contacts.len(), rejoiner.poll_timeout()), (4, None), "one must end first");
+    let seed = contacts.remove(1);
+    assert_eq!((seed.name(), seed.addr()), (&b""[..], "seed:1"));
+    seed.finish(true);
+    contacts.extend(rejoiner.poll_contact());
+
+    // Three nodes answer, and the last contact is dropped.
+    let silent = contacts.pop().unwrap().name().to_vec();
+    for contact in contacts {
+        log.record_alive(contact.name(), contact.addr()).unwrap();
+        contact.finish(true);
+    }
+    assert!(rejoiner.poll_timeout().is_some_and(|time| time <= Duration::from_secs(1)));
+    test_support::wait_until("the retry", || rejoiner.poll_timeout() == Some(Duration::ZERO));
+    let retry = rejoiner.poll_contact().unwrap();
+    assert_eq!(retry.name(), silent);
+    assert!(rejoiner.poll_contact().is_none(), "the seed has answered");
+
+    drop((retry, log));
+    assert_eq!(rejoiner.poll_timeout(), None, "the snapshot is closed");
 }
 
 /// Opens the file of `own`, which has these nodes.
