@@ -18,8 +18,8 @@ use core::fmt;
 
 use crate::nodes::GROUP;
 use crate::{
-    Candidate, Durability, Event, Health, Instant, Now, Policy, Position, Progress, Report, State,
-    Stats,
+    Candidate, Cause, Durability, Event, Health, Instant, Now, Policy, Position, Progress, Report,
+    State, Stats,
 };
 
 mod batches;
@@ -214,6 +214,13 @@ impl Engine {
     /// with [`Warning::CheckOff`](crate::Warning::CheckOff).
     pub const fn trust_checks(&mut self) {
         self.recorder.log.trusts_checks = true;
+    }
+
+    /// Handles that the disk has refused to open the log for writing. Call it before the first effect is polled.
+    ///
+    /// The log is stale with [`Cause::NotWritable`] until a rewrite succeeds.
+    pub fn handle_unwritable(&mut self) {
+        self.recorder.go_stale(Cause::NotWritable);
     }
 
     /// Requests a rewrite because the log lacks the identity of the policy.

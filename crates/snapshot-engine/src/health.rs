@@ -39,6 +39,9 @@ pub enum Cause {
     Closed,
     /// The writer has stopped after a panic in the storage or in the library. Only a new snapshot writes again.
     WriterStopped,
+    /// The disk was read-only or full when the snapshot was opened. The state is recovered, and is written once the
+    /// disk allows.
+    NotWritable,
 }
 
 /// A problem that does not make the log stale.
@@ -133,6 +136,7 @@ impl fmt::Display for Cause {
             Self::Disabled => "the snapshot is kept in memory only",
             Self::Closed => "the snapshot is closed",
             Self::WriterStopped => "the writer has stopped after a panic",
+            Self::NotWritable => "the disk was read-only or full when the snapshot was opened",
         })
     }
 }

@@ -176,12 +176,13 @@ impl Disk {
         match effect {
             Effect::Check | Effect::Pause => Ok(()),
             Effect::Create => {
-                self.renew_lock();
+                self.refuse_if_lock_is_taken()?;
                 // It may be left over from an interrupted rewrite. If it cannot be removed, the next call fails.
                 let _ = self.storage.remove(&self.next_path);
                 let file = self.storage.create(&self.next_path, &self.model, self.mode)?;
                 self.next = Some(OpenFile::new(file, 0));
-                Ok(())
+                // The disk may have been read-only until after the attempt to lock.
+                if self.is_locked() { Ok(()) } else { self.refuse_if_lock_is_taken() }
             }
             Effect::Write(file, bytes) => {
                 let open = self.file(*file)?;
@@ -215,6 +216,10 @@ impl Disk {
             }
             Effect::Discard => {
                 self.next = None;
+                if self.directory.is_taken() {
+                    // The file may be the rewrite of the other snapshotter.
+                    return Ok(());
+                }
                 match self.storage.remove(&self.next_path) {
                     Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
                     _ => Ok(()),
@@ -254,6 +259,16 @@ impl Disk {
             Ok(false) => (Outcome::Gone, None),
             Err(error) => (Outcome::Failed, Some(error)),
         }
+    }
+
+    /// Takes a missing lock, and fails if another snapshotter holds it: a new file would replace its log.
+    fn refuse_if_lock_is_taken(&mut self) -> io::Result<()> {
+        self.renew_lock();
+        if !self.directory.is_taken() {
+            return Ok(());
+        }
+        let why = "another snapshotter holds the lock; stop one of the two";
+        Err(io::Error::new(io::ErrorKind::ResourceBusy, why))
     }
 
     fn renew_lock(&mut self) {

@@ -39,7 +39,8 @@ pub struct Recovery {
     /// At most ten files are kept for each of these reasons: `NAME.foreign` or `NAME.newer`, which is the first one and
     /// never removed, and the last nine of the others, numbered from the oldest.
     pub kept_aside: Option<PathBuf>,
-    /// Whether there was no file but one of Serf's own interrupted compactions, which was adopted.
+    /// Whether there was no file but one of Serf's own interrupted compactions, which was adopted. On a read-only disk
+    /// it was only read.
     pub adopted_orphan: bool,
 }
 
@@ -136,21 +137,41 @@ fn read_locked(
     }
     let log = match start {
         LogStart::Sealed { bytes } => {
-            let file = storage.open(&path, Access::Append).map_err(failed("write", &path))?;
-            Some((file, bytes))
+            let file = open_if_writable(storage, &path).map_err(failed("write", &path))?;
+            file.map(|file| (file, bytes))
         }
         _ => None,
     };
+    let is_unwritable = matches!(start, LogStart::Sealed { .. }) && log.is_none();
     recovery.clocks = state.clocks();
     recovery.alive = state.len();
     let disk = Disk::new(Arc::clone(storage), path, options.file_mode, log, lock.take());
     let mut engine = Engine::new(policy.clone(), state, start);
+    if is_unwritable {
+        engine.handle_unwritable();
+    }
     if lacks_identity(policy, &report) {
         // An identity has no effect until the file contains it.
         engine.request_identity();
     }
     recovery.report = report;
     Ok(Found::Log(Opened { engine, disk, recovery }))
+}
+
+/// Opens a file for appending. Returns `None` if the disk is read-only or full, which may pass.
+///
+/// A missing permission is an error, because the path may be that of another user's agent.
+fn open_if_writable(
+    storage: &dyn Storage,
+    path: &Path,
+) -> io::Result<Option<Box<dyn StorageFile>>> {
+    use io::ErrorKind::{QuotaExceeded, ReadOnlyFilesystem, StorageFull};
+    match storage.open(path, Access::Append) {
+        Err(error) if matches!(error.kind(), ReadOnlyFilesystem | StorageFull | QuotaExceeded) => {
+            Ok(None)
+        }
+        opened => opened.map(Some),
+    }
 }
 
 /// Locks a snapshot. Returns `None` if locking is impossible. A new lock file gets the owner and mode of `like`.
@@ -175,7 +196,7 @@ fn read_or_adopt(
     recovery: &mut Recovery,
 ) -> Result<Option<(State, Report)>, OpenError> {
     let storage = &options.storage;
-    let read = || -> io::Result<Option<(State, Report)>> {
+    let read = |path: &Path| -> io::Result<Option<(State, Report)>> {
         match storage.open(path, Access::Read) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(error),
@@ -185,19 +206,22 @@ fn read_or_adopt(
             }
         }
     };
-    if let Some(found) = read().map_err(failed("read", path))? {
+    if let Some(found) = read(path).map_err(failed("read", path))? {
         return Ok(Some(found));
     }
     let orphan = beside(path, ".compact");
     if !is_complete_orphan(storage, &orphan).map_err(failed("read", &orphan))? {
         return Ok(None);
     }
+    recovery.adopted_orphan = true;
+    let Some(file) = open_if_writable(storage, &orphan).map_err(failed("adopt", &orphan))? else {
+        // It has no seals, so the first rewrite creates the file at the path.
+        return read(&orphan).map_err(failed("read", &orphan));
+    };
     // Serf syncs it before it removes the old file, but another program may have created it.
     let disk = Disk::new(Arc::clone(storage), path.to_owned(), options.file_mode, None, None);
-    let file = storage.open(&orphan, Access::Append).map_err(failed("adopt", &orphan))?;
     disk.next_at(orphan.clone()).adopt(file).map_err(failed("adopt", &orphan))?;
-    recovery.adopted_orphan = true;
-    read().map_err(failed("read", path))
+    read(path).map_err(failed("read", path))
 }
 
 /// Returns whether this is a complete compaction of Serf: no line of ours, and the three clocks at the end.

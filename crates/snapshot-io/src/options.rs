@@ -235,6 +235,9 @@ impl Options {
     /// When this returns, a file that was created or adopted is durable, including its name. The writer thread
     /// immediately rewrites a file that is not completely sealed.
     ///
+    /// On a read-only disk, an existing snapshot opens with its state and a bad [`Health`]. It is written once the disk
+    /// allows, unless another snapshotter holds the lock by then. A file that cannot be created is an error.
+    ///
     /// Open the snapshot after daemonising: a fork inherits the lock file but not the thread.
     ///
     /// # Errors

@@ -220,7 +220,7 @@ impl Recorder {
     }
 
     /// Stops all writes to the log. The state keeps the records that it lacks.
-    fn go_stale(&mut self, cause: Cause) {
+    pub(super) fn go_stale(&mut self, cause: Cause) {
         self.health.stale.get_or_insert(cause);
         self.log.sync_at = None;
         if !self.rewrite.takes_records() {

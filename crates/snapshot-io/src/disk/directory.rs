@@ -20,8 +20,9 @@ use crate::storage::{Access, Storage, StorageFile};
 #[derive(Debug)]
 pub(super) struct Directory {
     shared: Arc<Mutex<Shared>>,
-    /// A copy that can be read without waiting for a turn.
+    /// Copies of the state of the lock, which can be read without waiting for a turn.
     is_locked: bool,
+    is_taken: bool,
 }
 
 #[derive(Debug)]
@@ -61,7 +62,7 @@ impl Directory {
     pub(super) fn new(lock: Lock) -> Self {
         let is_locked = lock.is_held();
         let shared = Shared { lock: Some(lock), has_failed: false };
-        Self { shared: Arc::new(Mutex::new(shared)), is_locked }
+        Self { shared: Arc::new(Mutex::new(shared)), is_locked, is_taken: false }
     }
 
     /// From now on, a lost lock is taken again.
@@ -75,7 +76,7 @@ impl Directory {
     pub(super) fn renew_lock(&mut self, storage: &dyn Storage, path: &Path, mode: u32) {
         if let Some(lock) = &mut self.shared.lock().lock {
             lock.renew(storage, path, path, mode);
-            self.is_locked = lock.is_held();
+            (self.is_locked, self.is_taken) = (lock.is_held(), lock.is_taken());
         }
     }
 
@@ -95,6 +96,11 @@ impl Directory {
 
     pub(super) const fn is_locked(&self) -> bool {
         self.is_locked
+    }
+
+    /// Returns whether another snapshotter held the lock when it was last renewed.
+    pub(super) const fn is_taken(&self) -> bool {
+        self.is_taken
     }
 }
 

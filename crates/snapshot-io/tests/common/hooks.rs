@@ -17,6 +17,14 @@ pub trait Hooks: Debug + Send + Sync {
         file
     }
 
+    fn lock(&self, path: &Path, like: &Path, mode: u32) -> io::Result<Option<File>> {
+        self.disk().lock(path, like, mode)
+    }
+
+    fn open(&self, path: &Path, access: Access) -> io::Result<File> {
+        Ok(self.wrap(self.disk().open(path, access)?, false))
+    }
+
     fn create(&self, path: &Path, like: &Path, mode: u32) -> io::Result<File> {
         Ok(self.wrap(self.disk().create(path, like, mode)?, true))
     }
@@ -44,11 +52,11 @@ impl<H: Hooks> Storage for Hooked<H> {
     }
 
     fn lock(&self, path: &Path, like: &Path, mode: u32) -> io::Result<Option<File>> {
-        self.0.disk().lock(path, like, mode)
+        self.0.lock(path, like, mode)
     }
 
     fn open(&self, path: &Path, access: Access) -> io::Result<File> {
-        Ok(self.0.wrap(self.0.disk().open(path, access)?, false))
+        self.0.open(path, access)
     }
 
     fn create(&self, path: &Path, like: &Path, mode: u32) -> io::Result<File> {

@@ -18,6 +18,7 @@ mod panics;
 #[cfg(unix)]
 mod places;
 mod promises;
+mod read_only;
 mod relative;
 mod replacement;
 mod sources;

@@ -159,6 +159,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
         new: "Ok(()) if self.is_gone_after(effect) => (Outcome::Done, None),",
     },
     Mutant {
+        name: "rewrite-despite-another-lock",
+        about: "A snapshotter that could not lock replaces the log of one that has locked it since.",
+        test: "-p snapshot-io --test system read_only::",
+        old: "if !self.directory.is_taken() {",
+        new: "if true {",
+    },
+    Mutant {
         name: "own-file-adopted",
         about: "A leftover file in our own format is adopted as a complete compaction of Serf.",
         test: "-p snapshot-io --test it serfs_faults::",

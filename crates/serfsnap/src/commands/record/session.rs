@@ -15,7 +15,7 @@ use serfsnap_files::lists::stream::{Piece, Stream};
 use serfsnap_files::output::escape::{count, names, shown, shown_path};
 use serfsnap_files::output::stdio::print_error;
 use serfsnap_files::write::AgentFile;
-use snapshot_engine::{Event, InvalidEvent, Name, Policy, Position, Warning};
+use snapshot_engine::{Cause, Event, InvalidEvent, Name, Policy, Position, Warning};
 use snapshot_io::{Health, Options, Recovery, Snapshotter};
 
 use crate::commands::record::ack::Acks;
@@ -243,6 +243,11 @@ fn open(path: &Path, policy: &Policy, assume_stopped: bool) -> Result<Snapshotte
     let (log, recovery) = AgentFile::continue_log(path, options, assume_stopped)?;
     report_recovery(path, &recovery);
     let shown = shown_path(path);
+    // An agent starts without its disk for the sake of its peers, but this command would record nothing.
+    if log.health().stale == Some(Cause::NotWritable) {
+        let written = log.sync().wait(CLOSE_TIMEOUT);
+        written.map_err(|error| Failure::new(error).context(format!("cannot write {shown}")))?;
+    }
     for warning in log.health().warnings().filter(|warning| *warning != Warning::Unlocked) {
         print_error(&format_args!("{shown}: {warning}"));
     }

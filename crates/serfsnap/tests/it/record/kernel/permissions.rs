@@ -1,12 +1,15 @@
 //! Locks that root has created, read-only directories and file systems, and a working directory that is renamed.
 
 use std::fs::{self, Permissions};
+use std::io::ErrorKind;
 use std::os::unix::fs::{PermissionsExt, chown};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
 
+use snapshot_io::{Cause, OpenError, Options};
 use snapshot_model::Model;
+use test_support::TIMEOUT;
 
 use super::power_cuts::{Ext4, PROGRAMS};
 use crate::common::kernel::{Case, Mount, run, seed};
@@ -106,11 +109,38 @@ fn a_read_only_file_system_is_an_error() {
             recorder.send(&workload(&Model::default()).input);
             let ended = recorder.close();
             ended.assert_code(2);
+            assert!(ended.stderr.contains("cannot "), "{name}: it ends at its start");
             assert!(ended.stderr.contains("Read-only file system"), "{name}: {}", ended.stderr);
             assert_eq!(ended.acked, 0, "{name}");
         }
         assert!(fs::read(&path).unwrap() == before && !dir.path().join("new.snap").exists());
         case.proof("checks=2");
+    });
+}
+
+#[test]
+fn the_library_keeps_its_peers_on_a_read_only_file_system() {
+    let case = Case("read-only-start");
+    case.in_namespace(&["umount"], |case| {
+        let (dir, path) = temporary("old.snap");
+        Options::new().open(&path).unwrap().0.record_alive("a", "10.0.0.1:7946").unwrap();
+        let Some(mounted) = case.or_skip(Mount::new(&["--bind", dir.path().to_str().unwrap()]))
+        else {
+            return;
+        };
+        let remount = |mode| run("mount", &["-o", mode, mounted.at.to_str().unwrap()]).unwrap();
+        remount("remount,bind,ro");
+        let (log, recovery) = Options::new().open(mounted.at.join("old.snap")).unwrap();
+        assert_eq!((recovery.alive, log.health().stale), (1, Some(Cause::NotWritable)));
+        assert!(matches!(Options::new().open(&path), Err(OpenError::Locked { .. })));
+        log.record_alive("b", "10.0.0.2:7946").unwrap();
+        let error = log.sync().wait(TIMEOUT).unwrap_err();
+        assert_eq!(error.source.kind(), ErrorKind::ReadOnlyFilesystem);
+        remount("remount,bind,rw");
+        wait_until("the log is written again", || log.health().is_good());
+        assert_eq!(read_model(&path).alive.len(), 2);
+        log.close().wait(TIMEOUT).unwrap();
+        case.proof("checks=1");
     });
 }
 
