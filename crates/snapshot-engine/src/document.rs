@@ -156,16 +156,15 @@ impl Document {
             return self.apply(record);
         }
         let Self { leaving, .. } = self;
-        let clocks = leaving.clocks();
         let is_alive = |name| leaving.addr_of(name).is_some();
         let seen_by_both = match *record {
             Record::Alive { name, .. } => is_alive(name),
             Record::NotAlive { name } | Record::Failed { name, .. } => {
                 is_alive(name) || leaving.failed.contains(name)
             }
-            Record::Clock(_) => clocks.clock > LamportTime(0),
-            Record::EventClock(_) => clocks.event_clock > LamportTime(0),
-            Record::QueryClock(_) => clocks.query_clock > LamportTime(0),
+            Record::Clock(_) => leaving.clocks().clock > LamportTime(0),
+            Record::EventClock(_) => leaving.last_event().is_some(),
+            Record::QueryClock(_) => leaving.last_query().is_some(),
             _ => true,
         };
         !seen_by_both && self.rejoining.apply(record)

@@ -110,7 +110,7 @@ impl Replay {
         let mut from = lines.number();
         loop {
             if self.believes(CommonLine::MAX_TIME, trust) {
-                self.usual(&mut lines, &mut members);
+                self.usual(&mut lines, &mut members, trust);
             }
             let end = (lines.number(), lines.offset());
             let line = lines.next();
@@ -128,7 +128,7 @@ impl Replay {
     }
 
     /// Reads common lines up to the first other one. Changes of members may stay in the queue.
-    fn usual<'a>(&mut self, lines: &mut Lines<'a>, members: &mut Queue<'a>) {
+    fn usual<'a>(&mut self, lines: &mut Lines<'a>, members: &mut Queue<'a>, trust: Trust) {
         let Self { sorter, state, report, .. } = self;
         let usual = lines.take_common(sorter, |name, addr| {
             state.push(members, state.alive.to(name, addr));
@@ -137,6 +137,10 @@ impl Replay {
         let Clocks { clock, event_clock, query_clock } = &mut state.clocks;
         for (clock, last) in [clock, event_clock, query_clock].into_iter().zip(usual.clocks) {
             *clock = last.unwrap_or(*clock);
+        }
+        let [_, event, query] = usual.clocks;
+        for record in event.map(Record::EventClock).iter().chain(&query.map(Record::QueryClock)) {
+            state.zero_seen.handle(record, matches!(trust, Trust::Sealed(_)));
         }
     }
 
@@ -159,6 +163,7 @@ impl Replay {
             self.report.left &= !matches!(record, Record::Alive { .. });
             self.count_usual(1, line.offset + line.len + 1);
             self.state.apply(record);
+            self.state.zero_seen.handle(record, matches!(trust, Trust::Sealed(_)));
             return None;
         }
         self.take(line, parsed, trust)

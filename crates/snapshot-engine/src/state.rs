@@ -13,6 +13,7 @@ pub struct State {
     pub(crate) alive: Table,
     pub(crate) failed: Failed,
     pub(crate) clocks: Clocks,
+    pub(crate) zero_seen: ZeroSeen,
     coordinate: Option<Coordinate>,
 }
 
@@ -29,6 +30,25 @@ pub struct Clocks {
     pub query_clock: LamportTime,
 }
 
+/// Whether a user event and a query with the Lamport time 0 were recorded. A clock of 0 does not show that.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ZeroSeen {
+    pub(crate) event: bool,
+    pub(crate) query: bool,
+}
+
+impl ZeroSeen {
+    /// Handles a record that was applied. A clock of 0 counts only if this project has written it, because Serf writes
+    /// one in every compaction before the first event.
+    pub(crate) const fn handle(&mut self, record: &Record<'_>, is_ours: bool) {
+        match record {
+            Record::EventClock(time) => self.event = is_ours && time.0 == 0,
+            Record::QueryClock(time) => self.query = is_ours && time.0 == 0,
+            _ => {}
+        }
+    }
+}
+
 impl State {
     /// Creates an empty state that keeps at most [`Policy::max_failed`] failed nodes.
     ///
@@ -40,7 +60,8 @@ impl State {
 
     pub(crate) fn with_room(max_failed: usize, seed: u64) -> Self {
         let failed = Failed::new(max_failed);
-        Self { alive: Table::new(seed), failed, clocks: Clocks::default(), coordinate: None }
+        let (clocks, zero_seen) = Default::default();
+        Self { alive: Table::new(seed), failed, clocks, zero_seen, coordinate: None }
     }
 
     /// Applies a record whatever the settings are, and returns whether it changed anything.
@@ -66,7 +87,7 @@ impl State {
                     !self.is_empty() || self.failed.len() > 0 || self.clocks != Clocks::default();
                 self.alive.clear();
                 self.failed.clear();
-                self.clocks = Clocks::default();
+                (self.clocks, self.zero_seen) = Default::default();
                 changed
             }
             _ => false,
@@ -156,6 +177,20 @@ impl State {
         self.clocks
     }
 
+    /// Returns the highest time of a user event that was recorded. Unlike the clock, it tells time 0 from no event.
+    ///
+    /// Only the engine and its file keep that difference. Equality, [`apply`](Self::apply) and serde ignore it.
+    #[must_use]
+    pub fn last_event(&self) -> Option<LamportTime> {
+        Some(self.clocks.event_clock).filter(|time| time.0 > 0 || self.zero_seen.event)
+    }
+
+    /// Returns the highest time of a query that was recorded, as [`last_event`](Self::last_event) does.
+    #[must_use]
+    pub fn last_query(&self) -> Option<LamportTime> {
+        Some(self.clocks.query_clock).filter(|time| time.0 > 0 || self.zero_seen.query)
+    }
+
     /// Returns the owner's network coordinate.
     #[must_use]
     pub const fn coordinate(&self) -> Option<Coordinate> {
@@ -175,13 +210,11 @@ impl State {
             .chain(self.alive().map(|(name, addr)| Record::Alive { name, addr }))
     }
 
-    /// Returns the clocks that are not 0.
+    /// Returns the clocks that have seen a time.
     pub(crate) fn clock_records(&self) -> impl Iterator<Item = Record<'_>> {
-        let Clocks { clock, event_clock, query_clock } = self.clocks;
-        [Record::Clock(clock), Record::EventClock(event_clock), Record::QueryClock(query_clock)]
-            .into_iter()
-            .zip([clock, event_clock, query_clock])
-            .filter_map(|(record, time)| (time.0 > 0).then_some(record))
+        let clock = Some(self.clocks.clock).filter(|time| time.0 > 0).map(Record::Clock);
+        let (event, query) = (self.last_event(), self.last_query());
+        [clock, event.map(Record::EventClock), query.map(Record::QueryClock)].into_iter().flatten()
     }
 
     /// Returns the approximate length of the [`records`](Self::records), in bytes.

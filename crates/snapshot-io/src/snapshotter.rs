@@ -48,8 +48,9 @@ pub struct Snapshotter(Arc<Handle>);
 #[derive(Debug)]
 struct Handle {
     shared: Arc<Shared>,
-    /// The clocks of the file when it was opened.
-    recovered: Clocks,
+    /// The highest times of user events and of queries that the file had when it was opened.
+    old_event: Option<LamportTime>,
+    old_query: Option<LamportTime>,
     rejoiners: Rejoiners,
     incarnations: Incarnations,
 }
@@ -77,7 +78,7 @@ impl Snapshotter {
         let engine = Engine::new(policy, state, LogStart::Disabled);
         let shared = Shared::new(engine, Sources::default(), DiskWarnings::default());
         shared.lock().phase = phase;
-        Self::new(Arc::new(shared), Clocks::default(), Incarnations::default())
+        Self::new(Arc::new(shared), Incarnations::default())
     }
 
     /// Starts the threads of an open snapshot.
@@ -87,14 +88,19 @@ impl Snapshotter {
         let incarnations = Incarnations::new(&disk);
         writer::spawn(Arc::clone(&shared), disk, options.on_health)
             .map_err(failed("start the writer thread of", &recovery.path))?;
-        let log = Self::new(shared, recovery.clocks, incarnations);
+        let log = Self::new(shared, incarnations);
         source_reader::spawn(&log.0.shared)
             .map_err(failed("start the thread for the sources of", &recovery.path))?;
         Ok((log, recovery))
     }
 
-    fn new(shared: Arc<Shared>, recovered: Clocks, incarnations: Incarnations) -> Self {
-        Self(Arc::new(Handle { shared, recovered, rejoiners: Rejoiners::new(), incarnations }))
+    fn new(shared: Arc<Shared>, incarnations: Incarnations) -> Self {
+        let mut inner = shared.lock();
+        let state = inner.engine.state();
+        let (old_event, old_query) = (state.last_event(), state.last_query());
+        drop(inner);
+        let rejoiners = Rejoiners::new();
+        Self(Arc::new(Handle { shared, old_event, old_query, rejoiners, incarnations }))
     }
 
     /// Records an event and returns its position in the log.
@@ -251,7 +257,8 @@ impl Snapshotter {
     }
 
     /// Returns whether a user event is older than this run: the file had this Lamport time or a later one when it was
-    /// opened. The host may have handled it before the restart, and must drop it.
+    /// opened. The host may have handled it before the restart, and must drop it. Time 0 is a time like any other: it is
+    /// new until a run has recorded an event.
     ///
     /// All other events are new, in whatever order they arrive. If a gossip engine can deliver an event twice, it must
     /// recognise that itself: two events may have the same Lamport time.
@@ -272,13 +279,13 @@ impl Snapshotter {
     /// ```
     #[must_use]
     pub fn is_old_event(&self, time: impl Into<LamportTime>) -> bool {
-        is_old(time.into(), self.0.recovered.event_clock)
+        Some(time.into()) <= self.0.old_event
     }
 
     /// Returns whether a query is older than this run, by the rule of [`is_old_event`](Self::is_old_event).
     #[must_use]
     pub fn is_old_query(&self, time: impl Into<LamportTime>) -> bool {
-        is_old(time.into(), self.0.recovered.query_clock)
+        Some(time.into()) <= self.0.old_query
     }
 
     /// Returns the highest Lamport times seen.
@@ -356,9 +363,4 @@ impl Drop for Handle {
             }
         }
     }
-}
-
-/// Returns whether the file had seen this time. A clock of 0 has seen none.
-fn is_old(time: LamportTime, recovered: LamportTime) -> bool {
-    recovered.0 > 0 && time <= recovered
 }

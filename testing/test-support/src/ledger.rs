@@ -1,15 +1,20 @@
 //! The records that an engine must accept, derived from the events with the state of the oracle.
 
 use snapshot_engine::{
-    Coordinate, Dropped, Event, LamportTime, Member, Policy, Position, UnixMillis,
+    Coordinate, Dropped, Event, LamportTime, Member, Policy, Position, State, UnixMillis,
 };
 use snapshot_model::{Model, Rules};
+
+use crate::snapshots::model_of;
 
 /// Every accepted record, and the state after each. The retention of failed nodes is not modelled.
 #[derive(Debug)]
 pub struct Ledger {
     rules: Rules,
     coordinate: Option<Coordinate>,
+    /// The highest times of user events and of queries. The oracle cannot tell time 0 from none.
+    last_event: Option<LamportTime>,
+    last_query: Option<LamportTime>,
     left: bool,
     /// The state at the start and after each record, with the position of its event.
     folds: Vec<(Position, Model)>,
@@ -17,15 +22,15 @@ pub struct Ledger {
 
 impl Ledger {
     /// Begins with the state that the engine has recovered.
-    pub fn new(policy: &Policy, recovered: Model, position: Position) -> Self {
-        let folds = vec![(position, recovered)];
-        Self { rules: rules_of(policy), coordinate: None, left: false, folds }
-    }
-
-    /// Sets the recovered coordinate.
-    #[must_use]
-    pub fn at(self, coordinate: Option<Coordinate>) -> Self {
-        Self { coordinate, ..self }
+    pub fn new(policy: &Policy, recovered: &State, position: Position) -> Self {
+        Self {
+            rules: rules_of(policy),
+            coordinate: recovered.coordinate(),
+            last_event: recovered.last_event(),
+            last_query: recovered.last_query(),
+            left: false,
+            folds: vec![(position, model_of(recovered))],
+        }
     }
 
     /// Returns why this event must be dropped, if it must.
@@ -44,14 +49,13 @@ impl Ledger {
     /// Returns the lines that this event must add.
     pub fn lines_of(&self, event: &Event<'_>, wall: UnixMillis) -> Vec<Vec<u8>> {
         let model = self.model();
-        let clock = |keyword: &str, time: LamportTime, last: u64, seen: u64| {
-            let higher = seen > last && time.0 <= self.rules.max_clock;
+        let clock = |keyword: &str, seen: LamportTime, last: Option<LamportTime>| {
+            let higher = Some(seen) > last && seen.0 <= self.rules.max_clock;
             higher.then(|| format!("{keyword}{seen}").into_bytes()).into_iter().collect()
         };
         match *event {
             Event::Clock(time) => {
-                let seen = time.0.saturating_sub(1);
-                clock("clock: ", LamportTime(seen), model.clock, seen)
+                clock("clock: ", time.0.saturating_sub(1).into(), Some(model.clock.into()))
             }
             _ if self.left => vec![],
             Event::MemberJoin(member) | Event::MemberUpdate(member) => {
@@ -65,8 +69,8 @@ impl Ledger {
                 let known = model.alive.contains_key(name) || model.failed.contains_key(name);
                 if known { vec![[b"not-alive: ", name].concat()] } else { vec![] }
             }
-            Event::User(time) => clock("event-clock: ", time, model.event_clock, time.0),
-            Event::Query(time) => clock("query-clock: ", time, model.query_clock, time.0),
+            Event::User(time) => clock("event-clock: ", time, self.last_event),
+            Event::Query(time) => clock("query-clock: ", time, self.last_query),
             Event::Coordinate(coordinate) if self.coordinate == Some(coordinate) => vec![],
             // The oracle has no coordinates.
             Event::Coordinate(_) => vec![b"coordinate: ".to_vec()],
@@ -83,6 +87,8 @@ impl Ledger {
         if !lines.is_empty() {
             match *event {
                 Event::Leave => self.left = true,
+                Event::User(time) => self.last_event = Some(time),
+                Event::Query(time) => self.last_query = Some(time),
                 Event::Coordinate(coordinate) => self.coordinate = Some(coordinate),
                 _ => {}
             }

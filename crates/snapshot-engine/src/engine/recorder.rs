@@ -89,11 +89,10 @@ impl Recorder {
             self.stats.refused += 1;
             return Dropped::ClockTooHigh.into();
         }
-        let clocks = self.state.clocks();
         match event {
             Event::Clock(time) => {
                 let seen = LamportTime(time.0.saturating_sub(1));
-                if seen > clocks.clock {
+                if seen > self.state.clocks().clock {
                     self.record(now, &Record::Clock(seen));
                 }
             }
@@ -104,11 +103,11 @@ impl Recorder {
             Event::MemberLeave(member) | Event::MemberReap(member) => {
                 self.record(now, &Record::NotAlive { name: member.name() });
             }
-            Event::User(time) if time > clocks.event_clock => {
-                self.record(now, &Record::EventClock(time));
+            Event::User(time) if Some(time) > self.state.last_event() => {
+                self.record_clock(now, &Record::EventClock(time));
             }
-            Event::Query(time) if time > clocks.query_clock => {
-                self.record(now, &Record::QueryClock(time));
+            Event::Query(time) if Some(time) > self.state.last_query() => {
+                self.record_clock(now, &Record::QueryClock(time));
             }
             Event::User(_) | Event::Query(_) => {}
             Event::Coordinate(coordinate) => self.record(now, &Record::Coordinate(coordinate)),
@@ -240,6 +239,13 @@ impl Recorder {
         self.pending.seal(now.wall);
         self.left = true;
         self.request_sync();
+    }
+
+    /// Records the time of the newest user event or query. It is accepted even if it is 0, which changes no clock.
+    fn record_clock(&mut self, now: Now, record: &Record<'_>) {
+        self.state.apply(record);
+        self.state.zero_seen.handle(record, true);
+        self.accept(now, record);
     }
 
     /// Applies a record, and accepts it if it changed the state.

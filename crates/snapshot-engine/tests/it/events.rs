@@ -107,10 +107,11 @@ fn members() {
 fn clocks_are_raised_and_never_lowered() {
     check("", &[user(5)], "event-clock: 5");
     check("event-clock: 5\n", &[user(5), user(4), user(0), user(6)], "event-clock: 6");
-    check("", &[user(0)], "");
+    check("", &[user(0), user(0), user(1), user(0)], "event-clock: 0\nevent-clock: 1");
     check("", &[query(5)], "query-clock: 5");
     check("query-clock: 5\n", &[query(5), query(4), query(0), query(6)], "query-clock: 6");
-    check("", &[query(0)], "");
+    check("", &[query(0), query(0)], "query-clock: 0");
+    check("event-clock: 0\n", &[user(0), query(0)], "query-clock: 0");
     // The recorded time is one less than the clock. It never underflows, and 0 is not written.
     check("", &[clock(0), clock(1)], "");
     check("", &[clock(2), clock(2), clock(1), clock(0)], "clock: 1");
@@ -396,7 +397,7 @@ fn an_event_that_changes_nothing_has_the_position_of_the_last_one() {
     let mut driver = Driver::new(&Policy::default());
     let first = driver.join("a", "1.1.1.1:1");
     assert_eq!(driver.join("a", "1.1.1.1:1"), first);
-    assert_eq!(driver.record(user(0)), first);
+    assert_eq!(driver.record(clock(0)), first);
     let second = driver.fail_member("a");
     assert!(second > first);
     assert_eq!(driver.fail_member("a"), second);

@@ -114,7 +114,7 @@ impl Run {
         let before = self.storage.contents(PATH);
         let refused = match Stepper::open(&self.options, PATH, START) {
             Ok((stepper, _)) => {
-                self.begin(stepper, base);
+                self.begin(stepper, &base);
                 return false;
             }
             Err(error) => error,
@@ -132,7 +132,7 @@ impl Run {
         self.repair();
         let (stepper, _) = Stepper::open(&self.options, PATH, START)
             .unwrap_or_else(|error| panic!("the disk is well again, and yet {error}"));
-        self.begin(stepper, base);
+        self.begin(stepper, &base);
         true
     }
 
@@ -159,12 +159,11 @@ impl Run {
         assert_eq!(*self.recover(&self.storage.process_crash()), *base, "{what}");
     }
 
-    fn begin(&mut self, mut stepper: Stepper, base: Model) {
+    fn begin(&mut self, mut stepper: Stepper, base: &Model) {
         let found = model_of(stepper.engine().state());
-        assert_eq!(found, base, "what open finds");
-        let coordinate = stepper.engine().state().coordinate();
+        assert_eq!(found, *base, "what open finds");
         self.before = stepper.engine().progress();
-        let ledger = Ledger::new(&self.policy, base, self.before.accepted).at(coordinate);
+        let ledger = Ledger::new(&self.policy, stepper.engine().state(), self.before.accepted);
         self.was = vec![stepper.health()];
         self.opened_after = self.storage.calls();
         self.ledger = Some(ledger);

@@ -1,9 +1,14 @@
 //! Which events are old: those that the last run can have handled, and no others.
 
+use std::fs;
 use std::path::Path;
 
-use snapshot_io::{Event, Identity, Options, Snapshotter};
+use snapshot_io::sim::SimStorage;
+use snapshot_io::tools::{DocumentReader, Exclusive, Mode};
+use snapshot_io::{Event, Identity, LamportClock, Options, Policy, Snapshotter};
 use test_support::temporary;
+
+use crate::common::DEADLINE;
 
 fn open(path: &Path) -> Snapshotter {
     Options::new().open(path).unwrap().0
@@ -50,4 +55,53 @@ fn events_of_another_cluster_make_none_old() {
     assert!(of("east").is_old_event(41));
     assert!(!of("west").is_old_event(41));
     assert!(!Snapshotter::in_memory().is_old_event(1));
+}
+
+/// Returns whether the times 0 and 1 are old, for user events and for queries.
+fn old_times(log: &Snapshotter) -> [bool; 4] {
+    [log.is_old_event(0), log.is_old_event(1), log.is_old_query(0), log.is_old_query(1)]
+}
+
+#[test]
+fn time_0_is_new_once_and_makes_no_later_time_old() {
+    let time = LamportClock::default().time();
+    for (event, expect) in [
+        (Event::User(time), [true, false, false, false]),
+        (Event::Query(time), [false, false, true, false]),
+    ] {
+        let disk = SimStorage::new();
+        let open = |disk: &SimStorage| Options::new().storage(disk.clone()).open("/s").unwrap().0;
+        drop(open(&disk));
+        let log = open(&disk);
+        assert_eq!(old_times(&log), [false; 4], "a restart without events");
+        log.durable(log.record(event)).wait(DEADLINE).unwrap();
+        assert_eq!(old_times(&log), [false; 4], "another event with this time is concurrent");
+        for image in disk.crash_images(1, 16) {
+            assert_eq!(old_times(&open(&image.storage)), expect, "{image}");
+        }
+
+        log.compact().wait(DEADLINE).unwrap();
+        drop(log);
+        assert_eq!(old_times(&open(&disk)), expect, "after a compaction");
+        let file = Exclusive::lock_on(disk.clone(), "/s").unwrap();
+        let reader = DocumentReader::new(Mode::Hardened, &Policy::default(), 1);
+        file.replace(&file.read(reader).unwrap().0).unwrap();
+        drop(file);
+        assert_eq!(old_times(&open(&disk)), expect, "after an edit");
+        disk.edit("/s", |bytes| bytes.extend(b"alive: of-serf 10.0.0.1:7946\n"));
+        drop(open(&disk));
+        assert_eq!(old_times(&open(&disk)), expect, "after a Serf agent has appended");
+
+        open(&disk).leave().wait(DEADLINE).unwrap();
+        assert_eq!(old_times(&open(&disk)), [false; 4], "a leave resets the clocks");
+    }
+}
+
+#[test]
+fn the_zeros_of_a_compaction_by_serf_make_no_event_old() {
+    let (_dir, path) = temporary("serf.snapshot");
+    fs::write(&path, "alive: a 10.0.0.1:7946\nclock: 1\nevent-clock: 0\nquery-clock: 0\n").unwrap();
+    for run in ["as Serf wrote it", "rewritten"] {
+        assert_eq!(old_times(&open(&path)), [false; 4], "{run}");
+    }
 }

@@ -63,10 +63,10 @@ impl Driver {
     }
 
     pub(crate) fn with(policy: &Policy, state: State, start: LogStart, log: Option<&[u8]>) -> Self {
-        let (recovered, coordinate) = (model_of(&state), state.coordinate());
-        let engine = Engine::new(policy.clone(), state, start);
+        let mut engine = Engine::new(policy.clone(), state, start);
         let before = engine.progress();
         let base = if log.is_none() { Position::default() } else { before.accepted };
+        let ledger = Some(Ledger::new(policy, engine.state(), base));
         Self {
             engine,
             disk: Disk::new(log),
@@ -74,7 +74,7 @@ impl Driver {
             calls: Vec::new(),
             writes: Vec::new(),
             foreign: false,
-            ledger: Some(Ledger::new(policy, recovered, base).at(coordinate)),
+            ledger,
             flight: None,
             before,
             foreign_writes: 0,

@@ -12,6 +12,7 @@ use super::ops::{Op, Settings};
 use crate::common::{START, model_of};
 
 const PATH: &str = "/snapshot";
+const MESSAGE_CLOCKS: [&str; 2] = ["event-clock: ", "query-clock: "];
 
 /// What all histories have covered.
 #[derive(Clone, Copy, Debug, Default)]
@@ -41,6 +42,8 @@ pub(crate) struct History {
     lines: Vec<(Vec<u8>, Position)>,
     /// The state after all of them.
     model: Model,
+    /// The clocks of events and queries that have seen a time. The model cannot tell time 0 from none.
+    has_seen: [bool; 2],
     left: bool,
     /// Whether another program has changed the file and the change is not repaired yet.
     foreign: bool,
@@ -66,6 +69,7 @@ impl History {
             failed_before: BTreeMap::new(),
             lines: Vec::new(),
             model: Model::default(),
+            has_seen: [false; 2],
             left: false,
             foreign: false,
             noticed: 0,
@@ -86,21 +90,12 @@ impl History {
             Op::Fail(node) => self.fail(node),
             Op::Leave(node) => self.remove(node, false),
             Op::Reap(node) => self.remove(node, true),
-            Op::User(time) => self.clock(
-                b"event-clock: ",
-                time,
-                self.model.event_clock,
-                Event::User(LamportTime(time)),
-            ),
-            Op::Query(time) => self.clock(
-                b"query-clock: ",
-                time,
-                self.model.query_clock,
-                Event::Query(LamportTime(time)),
-            ),
+            Op::User(time) => self.message(0, time, Event::User(LamportTime(time))),
+            Op::Query(time) => self.message(1, time, Event::Query(LamportTime(time))),
             Op::Clock(time) => {
                 let seen = time.saturating_sub(1);
-                self.clock(b"clock: ", seen, self.model.clock, Event::Clock(LamportTime(time)))
+                let line = (seen > self.model.clock).then(|| format!("clock: {seen}"));
+                self.record(Event::Clock(LamportTime(time)), line.into_iter().collect())
             }
             Op::Depart => self.depart(),
             Op::Flood(seed) => {
@@ -216,9 +211,12 @@ impl History {
         self.record(event, lines)
     }
 
-    fn clock(&mut self, keyword: &[u8], seen: u64, last: u64, event: Event<'_>) -> Checked {
-        let line = format!("{}{seen}", String::from_utf8_lossy(keyword));
-        self.record(event, if seen > last { vec![line] } else { vec![] })
+    /// Records a user event or a query. `kind` is its index in [`MESSAGE_CLOCKS`].
+    fn message(&mut self, kind: usize, time: u64, event: Event<'_>) -> Checked {
+        let is_first = !std::mem::replace(&mut self.has_seen[kind], true);
+        let is_new = is_first || time > [self.model.event_clock, self.model.query_clock][kind];
+        let line = is_new.then(|| format!("{}{time}", MESSAGE_CLOCKS[kind]));
+        self.record(event, line.into_iter().collect())
     }
 
     fn depart(&mut self) -> Checked {
@@ -385,6 +383,13 @@ impl History {
             return check_hints(&base, &lines, &found, fill);
         }
         let sure = lines.iter().filter(|(_, position)| *position <= at_least).count();
+        for (keyword, has_seen) in MESSAGE_CLOCKS.into_iter().zip(self.has_seen) {
+            let is_sure =
+                lines[..sure].iter().any(|(line, _)| line.starts_with(keyword.as_bytes()));
+            if is_sure && !has_seen && lines.iter().all(|(line, _)| line != b"leave") {
+                return Err(format!("`{keyword}0` is forgotten"));
+            }
+        }
         let mut fold = base.clone();
         let rules = self.rules();
         lines[..sure].iter().for_each(|(line, _)| fold.apply_line(line, &rules));
@@ -433,6 +438,8 @@ impl History {
                 &found,
             )?;
         }
+        let state = stepper.engine().state();
+        self.has_seen = [state.last_event().is_some(), state.last_query().is_some()];
         self.stepper = Some(stepper);
         self.failed_before = found.failed.clone().into_iter().collect();
         self.base = found.clone();

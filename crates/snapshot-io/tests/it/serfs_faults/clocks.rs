@@ -82,9 +82,7 @@ fn events_above_the_limit_are_refused_and_counted() {
 fn a_clock_at_zero_does_not_wrap() {
     let (storage, mut stepper) = simulated(Options::new());
     let before = stepper.engine().progress().accepted;
-    for event in
-        [Event::Clock(LamportTime(0)), Event::Clock(LamportTime(1)), Event::User(LamportTime(0))]
-    {
+    for event in [Event::Clock(LamportTime(0)), Event::Clock(LamportTime(1))] {
         assert_eq!(stepper.record(event), before, "{event:?} changes nothing");
     }
     stepper.record(join("a"));
