@@ -67,7 +67,7 @@ pub enum FindingKind {
     SealLength,
     /// A clock in bytes with a wrong checksum was ignored.
     ClockInDamage,
-    /// This version does not know the extension, which was skipped.
+    /// This version does not know the extension, and no valid seal covers it. It was skipped.
     UnknownExtension,
     /// The file has a newer format and was read as far as this version knows it.
     NewerFormat,

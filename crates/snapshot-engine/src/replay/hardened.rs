@@ -177,7 +177,10 @@ impl Replay {
                 Trust::Damaged(SealFault::Checksum) => Some(FindingKind::SealMismatch),
                 Trust::Sealed(_) | Trust::Unsealed => None,
             },
-            Record::Extension(_) => Some(FindingKind::UnknownExtension),
+            // Under a valid seal it is a line of a later version. Elsewhere it may be one of ours, but damaged.
+            Record::Extension(_) if !matches!(trust, Trust::Sealed(_)) => {
+                Some(FindingKind::UnknownExtension)
+            }
             Record::Format(_) | Record::Cluster(_) | Record::Node(_)
                 if matches!(trust, Trust::Sealed(_)) =>
             {

@@ -155,6 +155,11 @@ fn verdicts() {
     check(&[&good[..], b"nonsense\n"].concat(), Verdict::Damaged, false);
     check(&[&good[..10], &good].concat(), Verdict::Damaged, false);
     check(&sealed(b"#@format: 2\n"), Verdict::Damaged, false);
+    // A later version may add a line, but only its seal shows that it is no damage.
+    let later = sealed(b"#@format: 1\n#@later: 1\n");
+    check(&later, Verdict::Clean, true);
+    check(&[&later[..], b"#@later: 2\n"].concat(), Verdict::Damaged, false);
+    check(&[b"#@formau", &later[8..]].concat(), Verdict::Damaged, false);
 }
 
 #[test]

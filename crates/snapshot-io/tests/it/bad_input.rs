@@ -384,7 +384,7 @@ fn a_file_of_a_newer_format_is_kept_byte_for_byte() {
         .iter()
         .map(|finding| (finding.line, finding.kind.as_str()))
         .collect();
-    assert_eq!(kinds, [(1, "newer-format"), (2, "unknown-extension")]);
+    assert_eq!(kinds, [(1, "newer-format")]);
     assert_eq!((recovery.alive, recovery.clocks.clock.0), (1, 4), "what is known of it is read");
     log.record(join("b"));
     log.close().wait(DEADLINE).unwrap();
@@ -428,6 +428,20 @@ fn without_links_a_copy_is_made_and_without_a_copy_nothing_changes() {
     let error = Stepper::open(&options, "/snapshot", START).unwrap_err();
     assert!(error.to_string().starts_with("cannot keep a copy at /snapshot.foreign: "), "{error}");
     assert_eq!(storage.contents("/snapshot").unwrap(), before);
+}
+
+#[test]
+fn a_sealed_line_of_a_later_version_is_no_damage() {
+    let (_dir, path) = place();
+    let later = test_support::snapshots::sealed(b"#@format: 1\n#@later: 1\nalive: a 10.0.0.1:1\n");
+    fs::write(&path, &later).unwrap();
+    let (log, recovery) = Options::new().open(&path).unwrap();
+    let (report, kept_aside) = (recovery.report, recovery.kept_aside);
+    assert_eq!((report.verdict(), report.findings_total, kept_aside), (Verdict::Clean, 0, None));
+    log.record(join("b"));
+    log.close().wait(DEADLINE).unwrap();
+    assert!(fs::read(&path).unwrap().starts_with(&later), "the file is continued");
+    assert_eq!(alive(&read_at(&path)), ["a", "b"]);
 }
 
 #[test]
