@@ -5,6 +5,9 @@ use cargo_metadata::{DependencyKind, MetadataCommand, Package};
 use crate::Outcome;
 use crate::process::root;
 
+/// The guide for authors of agents. It is in the folder of its crate, whose documentation includes it.
+pub(crate) const GUIDE: &str = "crates/snapshot-io/EMBEDDING.md";
+
 /// A crate of the workspace.
 #[derive(Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]

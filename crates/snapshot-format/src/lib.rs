@@ -37,8 +37,7 @@
 //! This crate needs `alloc` but not `std`, and does no I/O.
 //! [snapshot-engine](https://docs.rs/snapshot-engine) decides what the lines mean together, and
 //! [snapshot-io](https://docs.rs/snapshot-io) reads and writes the files.
-//! In the repository, `docs/EMBEDDING.md` shows how to embed them in an agent, and `docs/FORMAT.md` specifies the
-//! format.
+//! In the repository, `docs/FORMAT.md` specifies the format.
 #![no_std]
 #![forbid(unsafe_code)]
 

@@ -1,17 +1,33 @@
 //! Keeps a Serf snapshot on disk for a gossip agent: which nodes are alive, and how far its Lamport clocks are.
 //!
-//! After a crash the agent rejoins its cluster and does not handle old events again.
+//! After a crash the agent rejoins its cluster and does not handle old events again. The [`guide`] adds it to your
+//! agent step by step.
 //!
 //! ```
 //! use std::time::Duration;
-//! use snapshot_io::{Durability, Event, Options};
+//! use snapshot_io::{Event, Identity, Options};
 //!
 //! let dir = tempfile::tempdir()?;
-//! let (log, recovery) = Options::new().durability(Durability::Always).open(dir.path().join("serf.snapshot"))?;
-//! assert_eq!(recovery.alive, 0);
-//! log.record_alive("web-1", "10.0.0.1:7946")?;
-//! let position = log.record(Event::User(42.into()));
-//! log.durable(position).wait(Duration::from_secs(5))?;
+//! let path = dir.path().join("serf.snapshot");
+//! let limit = Duration::from_secs(5);
+//! let options = Options::new().identity(Identity::of_node("web-1")?.in_cluster("prod")?);
+//!
+//! // Open the snapshot, and record what your gossip engine reports.
+//! let (log, _) = options.clone().open(&path)?;
+//! log.record_alive("web-2", "10.0.0.2:7946")?;
+//! let position = log.record(Event::User(41.into()));
+//! log.durable(position).wait(limit)?; // From here on, no crash can forget event 41.
+//! log.close().wait(limit)?;
+//!
+//! // After a restart, the agent recognises old events and rejoins its cluster.
+//! let (log, _) = options.open(&path)?;
+//! assert!(log.is_old_event(41));
+//! log.rejoin().run(|name, addr| {
+//!     assert_eq!(addr, "10.0.0.2:7946");
+//!     // Your engine contacts the address, and then reports the member.
+//!     log.record_alive(name, addr).is_ok()
+//! });
+//! log.close().wait(limit)?;
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
@@ -44,8 +60,6 @@
 //!
 //! # Scope
 //!
-//! In the repository, `docs/EMBEDDING.md` is the guide; it also covers errors, findings, metrics and tests.
-//!
 //! This crate does no gossip, and runs on Unix and Windows. [snapshot-engine](snapshot_engine) decides what is written
 //! and what a file means, and [snapshot-format](snapshot_format) parses and encodes its lines. You need only this crate
 //! as a dependency: it has both as [`engine`] and [`format`](mod@format).
@@ -60,6 +74,12 @@ mod disk;
 mod durable;
 mod error;
 mod exclusive;
+/// The guide for authors of agents.
+///
+#[doc = include_str!("../EMBEDDING.md")]
+// Its blocks are parts of programs, which `tests/it/guide` runs.
+#[cfg(all(doc, not(doctest)))]
+pub mod guide {}
 mod health_reporter;
 mod incarnation;
 mod members;
@@ -101,12 +121,12 @@ pub use snapshot_engine::{
 pub use snapshot_format::{Addr, InvalidCoordinate, InvalidText, Text};
 pub use snapshotter::Snapshotter;
 pub use tee::tee;
-// The documentation shows these items in their module.
-#[doc(no_inline)]
+// Released programs import these from here. The documentation shows them in their module.
+#[doc(hidden)]
 pub use tools::{
     Access, Block, Comparison, Decoder, Document, DocumentReader, Engine, Exclusive, FromUtf16,
     Line, Mode, Now, OsStorage, Outcome, Place, Record, Replay, Storage, StorageFile, Trust,
     read_blocks, read_document, replay,
 };
-/// For agents with their own event loop, and for tools.
+#[doc(inline)]
 pub use {snapshot_engine as engine, snapshot_format as format};

@@ -32,7 +32,7 @@ fn show_all(directory: &Path) -> Outcome {
     log.close().wait(LIMIT)?;
     read_consuls_file()?;
     writeln!(stdout(), "\nThis program is examples/quickstart/src/main.rs.")?;
-    Ok(writeln!(stdout(), "docs/EMBEDDING.md shows how to add the snapshotter to your agent.")?)
+    Ok(writeln!(stdout(), "crates/snapshot-io/EMBEDDING.md is the guide for your own agent.")?)
 }
 
 /// Records what a gossip engine would report. This runs in the child process.

@@ -37,7 +37,7 @@ const REST: &str = "
    member clock 8, event clock 2, query clock 0
 
 This program is examples/quickstart/src/main.rs.
-docs/EMBEDDING.md shows how to add the snapshotter to your agent.
+crates/snapshot-io/EMBEDDING.md is the guide for your own agent.
 ";
 
 #[test]

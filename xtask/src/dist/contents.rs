@@ -10,6 +10,7 @@ use crate::Outcome;
 use crate::dist::pack::{Entry, gzip, tar};
 use crate::dist::{licences, linux_target, service};
 use crate::process::{output, root};
+use crate::workspace::GUIDE;
 
 /// The files of a release, without their paths in a package.
 pub(super) struct Contents {
@@ -124,7 +125,7 @@ impl Contents {
 
 /// Returns the manual, and the licences for the program of this target.
 pub(super) fn documents(target: &str) -> Outcome<Vec<Entry<'static>>> {
-    let patterns = ["README.md", "CHANGELOG.md", "SECURITY.md", "LICENSE-*", "docs"];
+    let patterns = ["README.md", "CHANGELOG.md", "SECURITY.md", "LICENSE-*", "docs", GUIDE];
     let paths = output(Command::new("git").arg("ls-files").args(patterns))?;
     let mut entries = vec![Entry::file(
         "LICENSES-OF-DEPENDENCIES.txt",

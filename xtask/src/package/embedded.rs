@@ -9,10 +9,8 @@ use super::code_blocks;
 use super::outside::{Outside, TARGET, output_in};
 use crate::Outcome;
 use crate::process::{cargo, root, run_in};
-use crate::workspace::Crate;
+use crate::workspace::{Crate, GUIDE};
 
-/// The guide for authors of agents.
-const GUIDE: &str = "docs/EMBEDDING.md";
 /// The first line of each code block that belongs to the guide's agent.
 const AGENT: &str = "```rust agent";
 
@@ -24,7 +22,15 @@ pub(super) fn agent(outside: &Outside) -> Outcome {
     fs::write(package.join("src/main.rs"), program)?;
     // Not quiet, cargo would warn of each package that the agent does not need.
     run_in(&package, outside.with_packages(&mut cargo(["build", "--quiet"])))?;
-    check_agent(&root().join(TARGET).join("debug/guide-agent"), &package)
+    check_agent(&root().join(TARGET).join("debug/guide-agent"), &package)?;
+    check_newest_dependencies(outside, &package)
+}
+
+/// Fails if the libraries have warnings with the newest dependencies, which a new project gets instead of ours.
+fn check_newest_dependencies(outside: &Outside, package: &Path) -> Outcome {
+    fs::remove_file(package.join("Cargo.lock"))?;
+    let mut check = cargo(["check", "--quiet"]);
+    run_in(package, outside.with_packages(check.env("RUSTFLAGS", "-D warnings")))
 }
 
 /// Checks that an agent keeps its snapshot in the file that it is given.

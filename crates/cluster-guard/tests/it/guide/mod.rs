@@ -1,4 +1,4 @@
-//! Compiles and runs the code of docs/EMBEDDING.md that keeps an agent in its cluster.
+//! Compiles and runs the code of crates/snapshot-io/EMBEDDING.md that keeps an agent in its cluster.
 //!
 //! The tests of snapshot-io check that the page shows this code.
 #![expect(unreachable_pub, reason = "the page shows functions as a host's crate has them")]

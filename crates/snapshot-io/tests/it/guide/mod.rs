@@ -1,4 +1,4 @@
-//! Compiles and runs the code of docs/EMBEDDING.md: each file beside this one has exactly the text of
+//! Compiles and runs the code of EMBEDDING.md: each file beside this one has exactly the text of
 //! a page, and one more block is in the tests of cluster-guard.
 #![expect(unreachable_pub, reason = "the page shows functions as a host's crate has them")]
 
@@ -19,11 +19,13 @@ mod asynchronous;
 #[cfg(rustfmt)]
 #[path = "agent.rs"]
 mod formatted;
+mod ids;
 mod leave;
 mod metrics;
 mod pass_on;
 mod power;
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -35,8 +37,9 @@ use test_support::temporary;
 use crate::common::child;
 
 /// The files with the blocks of the page.
-const BLOCKS: [&str; 6] = [
+const BLOCKS: [&str; 7] = [
     include_str!("asynchronous.rs"),
+    include_str!("ids.rs"),
     include_str!("leave.rs"),
     include_str!("metrics.rs"),
     include_str!("pass_on.rs"),
@@ -45,8 +48,7 @@ const BLOCKS: [&str; 6] = [
 ];
 
 fn page() -> String {
-    let read = |page| fs::read_to_string(root().join(page)).unwrap();
-    read("docs/EMBEDDING.md")
+    fs::read_to_string(root().join("crates/snapshot-io/EMBEDDING.md")).unwrap()
 }
 
 fn root() -> PathBuf {
@@ -77,6 +79,44 @@ fn the_page_shows_code_that_runs() {
         page.matches("```rust").count(),
         others.len() + page.matches("```rust agent\n").count()
     );
+}
+
+/// The page is also a part of the crate's documentation, where a relative link would lead nowhere.
+#[test]
+fn the_page_names_other_files_by_paths_that_exist() {
+    let page = page();
+    assert!(!page.contains("]("), "the page has a link");
+    let is_path = |text: &&str| text.starts_with("docs/") || text.starts_with("crates/");
+    let paths: Vec<_> = page.split('`').filter(is_path).collect();
+    assert!(paths.len() > 5, "{paths:?}");
+    for path in paths {
+        assert!(root().join(path).is_file(), "{path}");
+    }
+}
+
+#[test]
+fn an_engine_that_dials_by_id_finds_every_peer_and_seed_again() {
+    let (_dir, path) = temporary("serf.snapshot");
+    // Ids of newlines, spaces and zeros are among them.
+    let peers: BTreeSet<ids::Id> = (0..=255).map(|byte| [byte; 32]).collect();
+    let (log, _) = Options::new().open(&path).unwrap();
+    for id in &peers {
+        log.record_alive(ids::name_of(id), ids::address_of(id)).unwrap();
+    }
+    drop(log);
+
+    let (log, recovery) = Options::new().open(&path).unwrap();
+    assert_eq!((recovery.alive, recovery.report.findings_total), (256, 0));
+    let seed = std::array::from_fn(|at| u8::try_from(at * 7).unwrap());
+    let rejoiner = log.rejoin().with_seeds([ids::address_of(&seed)]);
+    let mut dialled = BTreeSet::new();
+    rejoiner.run(|_, address| {
+        let id = ids::id_at(address).unwrap();
+        dialled.insert(id);
+        log.record_alive(ids::name_of(&id), address).is_ok()
+    });
+    assert_eq!(dialled, peers.into_iter().chain([seed]).collect());
+    assert_eq!(["10.0.0.1:1", "0a.invalid:1", "ää.invalid:1"].map(ids::id_at), [None; 3]);
 }
 
 #[test]
