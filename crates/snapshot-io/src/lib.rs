@@ -124,9 +124,11 @@ pub use tee::tee;
 // Released programs import these from here. The documentation shows them in their module.
 #[doc(hidden)]
 pub use tools::{
-    Access, Block, Comparison, Decoder, Document, DocumentReader, Engine, Exclusive, FromUtf16,
-    Line, Mode, Now, OsStorage, Outcome, Place, Record, Replay, Storage, StorageFile, Trust,
-    read_blocks, read_document, replay,
+    Block, Comparison, Decoder, Document, DocumentReader, Engine, Exclusive, FromUtf16, Line, Mode,
+    Now, OsStorage, Outcome, Place, Record, Replay, Trust, read_blocks, read_document, replay,
 };
+// If a trait or an argument of it has a hidden path, cargo-semver-checks no longer protects its implementations.
+#[doc(inline)]
+pub use tools::{Access, Storage, StorageFile};
 #[doc(inline)]
 pub use {snapshot_engine as engine, snapshot_format as format};
