@@ -93,17 +93,22 @@ impl Client {
     ///
     /// Returns the error of the first attempt.
     pub fn ask_rpc(&self, addr: SocketAddr, group: Group<'_>) -> Result<Status, Error> {
-        let names = self.options.has_certificates().then(|| self.names(addr.ip(), group));
-        let names = names.into_iter().flatten().map(Some);
-        let deadline = Deadline::after(self.options.time_limit());
-        let mut first = None;
-        for name in names.chain([None]) {
-            match self.try_rpc(addr, group, name, &deadline) {
-                Ok(status) => return Ok(status),
-                Err(error) => first = first.or(Some(error)),
-            }
-        }
-        Err(first.unwrap_or(Error::Closed(addr)))
+        self.converse(addr, group, |stream| {
+            let leader = call(stream, "Status.Leader", group)?;
+            Ok(Status::new(leader, call(stream, "Status.Peers", group)?))
+        })
+    }
+
+    /// Asks the RPC port of a server for the index of the last entry in its log, as autopilot does.
+    ///
+    /// The index is 0 if the server has all its entries in a snapshot.
+    ///
+    /// # Errors
+    ///
+    /// Returns the error of the first attempt, as [`ask_rpc`](Self::ask_rpc) does.
+    pub fn ask_last_index(&self, addr: SocketAddr, group: Group<'_>) -> Result<u64, Error> {
+        let ask = |stream: &mut Stream<'_>| call::<Stats>(stream, "Status.RaftStats", group);
+        self.converse(addr, group, ask).map(|stats| stats.last_index)
     }
 
     /// Asks the HTTP API of a server, with the scheme and the port of the own agent.
@@ -143,22 +148,47 @@ impl Client {
         names
     }
 
-    fn try_rpc(
+    /// Makes some calls on a new connection, with each name of the certificate and then without TLS.
+    fn converse<T>(
+        &self,
+        addr: SocketAddr,
+        group: Group<'_>,
+        calls: impl Fn(&mut Stream<'_>) -> io::Result<T>,
+    ) -> Result<T, Error> {
+        let names = self.options.has_certificates().then(|| self.names(addr.ip(), group));
+        let names = names.into_iter().flatten().map(Some);
+        let deadline = Deadline::after(self.options.time_limit());
+        let mut first = None;
+        for name in names.chain([None]) {
+            match self.try_rpc(addr, group, name, &deadline, &calls) {
+                Ok(answer) => return Ok(answer),
+                Err(error) => first = first.or(Some(error)),
+            }
+        }
+        Err(first.unwrap_or(Error::Closed(addr)))
+    }
+
+    fn try_rpc<T>(
         &self,
         addr: SocketAddr,
         group: Group<'_>,
         tls_name: Option<String>,
         deadline: &Deadline,
-    ) -> Result<Status, Error> {
+        calls: impl Fn(&mut Stream<'_>) -> io::Result<T>,
+    ) -> Result<T, Error> {
+        let begin = |stream: &mut dyn Connection| {
+            stream.write_all(&[group.rpc_byte()])?;
+            calls(&mut BufReader::new(stream))
+        };
         let config = tls_name.as_ref().map(|_| self.tls.config()).transpose()?;
-        let status = deadline.connect(addr).and_then(|mut stream| {
-            let Some((config, name)) = config.zip(tls_name) else { return converse(stream, group) };
+        let answer = deadline.connect(addr).and_then(|mut stream| {
+            let Some((config, name)) = config.zip(tls_name) else { return begin(&mut stream) };
             let name = ServerName::try_from(name).map_err(io::Error::other)?;
             let tls = ClientConnection::new(config, name).map_err(io::Error::other)?;
             stream.write_all(&[group.tls_byte()])?;
-            converse(StreamOwned::new(tls, stream), group)
+            begin(&mut StreamOwned::new(tls, stream))
         });
-        status.map_err(|error| match error.kind() {
+        answer.map_err(|error| match error.kind() {
             ErrorKind::UnexpectedEof
             | ErrorKind::BrokenPipe
             | ErrorKind::ConnectionAborted
@@ -232,20 +262,26 @@ struct AnswerHeader {
     error: String,
 }
 
-fn converse(mut stream: impl Read + Write, group: Group<'_>) -> io::Result<Status> {
-    let (Group::Consul(region) | Group::Nomad(region)) = group;
-    stream.write_all(&[group.rpc_byte()])?;
-    let mut stream = BufReader::new(stream);
-    let leader = call(&mut stream, "Status.Leader", region)?;
-    Ok(Status::new(leader, call(&mut stream, "Status.Peers", region)?))
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Stats {
+    last_index: u64,
 }
+
+/// A connection, with or without TLS.
+trait Connection: Read + Write {}
+
+impl<T: Read + Write> Connection for T {}
+
+type Stream<'a> = BufReader<&'a mut dyn Connection>;
 
 /// Makes a call of Go's `net/rpc`: a header and a body in `MessagePack`, in both directions.
 fn call<T: DeserializeOwned>(
-    stream: &mut BufReader<impl Read + Write>,
+    stream: &mut Stream<'_>,
     service_method: &str,
-    region: &str,
+    group: Group<'_>,
 ) -> io::Result<T> {
+    let (Group::Consul(region) | Group::Nomad(region)) = group;
     let header = rmp_serde::to_vec_named(&RequestHeader { service_method, seq: 0 });
     let body = rmp_serde::to_vec_named(&Arguments { region, allow_stale: true });
     let request = [header.map_err(io::Error::other)?, body.map_err(io::Error::other)?].concat();

@@ -57,6 +57,8 @@ pub struct Raft {
     pub has_leader: Option<bool>,
     /// The servers in its latest configuration.
     pub servers: Vec<RaftServer>,
+    /// The index of the last entry that it has applied to its data.
+    pub applied_index: Option<u64>,
 }
 
 impl Counts {
@@ -88,6 +90,7 @@ impl Raft {
         Self {
             has_leader: stats[product]["leader_addr"].as_str().map(|addr| !addr.is_empty()),
             servers: servers.collect(),
+            applied_index: stats["raft"]["applied_index"].as_str().and_then(|it| it.parse().ok()),
         }
     }
 }
