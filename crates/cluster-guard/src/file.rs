@@ -14,7 +14,7 @@
 //! - A [`Document`] has room for about 80,000 of them, and keeps further nodes without their ids.
 //!
 //! The comment `# life: FILES_MS ADDRESS_MS` says since when the machine has had its files and its address. Without it,
-//! both are 0.
+//! both are 0. The comment `# ahead: MS` says when the agent had entries of Raft that the leader lacked.
 //!
 //! Tools keep comments when they edit a file. Older versions of them report unknown lines as damage, but not comments.
 //!
@@ -62,7 +62,9 @@ impl Record {
     pub fn read_from(own: Option<&[u8]>, document: &Document, now: UnixMillis) -> Self {
         let nodes = document.comments().filter_map(parse);
         let mut record = Self::from_snapshot(own, document.state(true), nodes, now);
-        record.life = document.comments().filter_map(life::parse).last().unwrap_or_default();
+        for comment in document.comments() {
+            record.life = life::parse(record.life, comment).unwrap_or(record.life);
+        }
         record
     }
 
@@ -79,7 +81,7 @@ impl Record {
         for name in forgotten.iter().filter_map(|name| Name::new(name).ok()) {
             document.apply(&Line::NotAlive { name });
         }
-        let mut comments: Vec<Vec<u8>> = life::encode(self.life).into_iter().collect();
+        let mut comments: Vec<Vec<u8>> = life::encode(self.life).collect();
         for node in self.nodes() {
             let addr = node.addr.to_string();
             let (Ok(name), Ok(addr)) = (Name::new(&node.name), Addr::new(addr.as_bytes())) else {
@@ -95,7 +97,8 @@ impl Record {
             }
             comments.push(encode(node));
         }
-        let is_other = |text: &&[u8]| parse(text).is_none() && life::parse(text).is_none();
+        let is_other =
+            |text: &&[u8]| parse(text).is_none() && life::parse(self.life, text).is_none();
         let others: Vec<_> = document.comments().filter(is_other).map(<[u8]>::to_vec).collect();
         document.with_comments(others.iter().chain(&comments))
     }
@@ -106,7 +109,7 @@ impl Record {
     pub fn lines(&self) -> impl Iterator<Item = Vec<u8>> {
         let nodes = || self.nodes().filter(|node| is_writable(&node.name));
         let life = life::encode(self.life).map(|text| [b"#", &*text, b"\n"].concat());
-        let comments = life.into_iter().chain(nodes().map(comment_line));
+        let comments = life.chain(nodes().map(comment_line));
         comments.chain(nodes().filter(|node| node.status.is_kept()).map(node_line))
     }
 }

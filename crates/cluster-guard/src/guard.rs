@@ -10,10 +10,10 @@ use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use snapshot_engine::Instant;
 
-use self::answers::{Verified, Welcome};
+use self::answers::{Reports, Verified, Welcome};
 use self::joins::Attempt;
 use self::lists::{LastList, Lists};
-use self::rate::{Budget, Rate};
+use self::rate::{Budget, Rate, Role};
 use self::seeds::Seeds;
 use self::targets::{Key, Lane, Targets};
 use crate::raft::Report;
@@ -84,6 +84,12 @@ pub struct Counts {
     pub missing: usize,
     /// The servers that the agent lists as alive, of all datacenters or regions of the pool.
     pub servers_alive: usize,
+    /// The missing nodes that answer and are refused, so that an operator must join, stop or forget them.
+    ///
+    /// A client that sees a server counts none, because it needs none of them and asks them rarely.
+    pub blocked: usize,
+    /// The other datacenters or regions of which a server has failed, and none is a member.
+    pub missing_areas: usize,
 }
 
 /// Records who is a member, and decides which missing nodes to ask and to join. Time and randomness are arguments.
@@ -115,6 +121,10 @@ pub struct Guard {
     missing: BTreeSet<Vec<u8>>,
     /// The missing nodes that were seen in what may be another cluster, and were not given up.
     doubted: BTreeSet<Vec<u8>>,
+    /// The missing nodes whose last answer was refused.
+    blocked: BTreeSet<Vec<u8>>,
+    /// The missing datacenters or regions, as they were last reported.
+    missing_areas: BTreeSet<Vec<u8>>,
     /// The missing nodes, those whose join is not yet confirmed, and the configured addresses.
     targets: Targets,
     seeds: Seeds,
@@ -159,7 +169,7 @@ enum Asked {
         key: Key,
         lane: Lane,
         servers: Vec<SocketAddr>,
-        reports: Vec<Report>,
+        reports: Reports,
     },
     /// The guarded agent itself, about servers that left.
     Own(Vec<Vec<u8>>),
@@ -185,6 +195,8 @@ impl Guard {
             rate: Rate::ALONE,
             missing: BTreeSet::new(),
             doubted: BTreeSet::new(),
+            blocked: BTreeSet::new(),
+            missing_areas: BTreeSet::new(),
             targets: Targets::default(),
             seeds: Seeds::default(),
             question_budget: Budget::default(),
@@ -263,7 +275,18 @@ impl Guard {
     /// [`handle_answer`](Self::handle_answer).
     pub fn handle_reports(&mut self, question: Question, new: Vec<Report>) {
         if let Some(Asked::Target { reports, .. }) = self.questions.get_mut(&question) {
-            reports.extend(new);
+            reports.views.extend(new);
+        }
+    }
+
+    /// Handles how far the Raft log of one of those servers has come. Call it before
+    /// [`handle_answer`](Self::handle_answer).
+    ///
+    /// For the guarded agent, `index` is the last entry that it has applied or has in a snapshot. For any other server,
+    /// it is the last entry of the log. Without these calls, a removed server returns even if it is ahead of the leader.
+    pub fn handle_index(&mut self, question: Question, server: SocketAddr, index: u64) {
+        if let Some(Asked::Target { reports, .. }) = self.questions.get_mut(&question) {
+            reports.indexes.push((server, index));
         }
     }
 
@@ -297,6 +320,7 @@ impl Guard {
         self.is_changed = true;
         self.cancel_join();
         self.targets = Targets::default();
+        self.blocked.clear();
     }
 
     /// Handles what the host has found in the data directory of the agent. Call it before each list.
@@ -310,6 +334,14 @@ impl Guard {
     /// Without this call, a server that Raft has removed never returns.
     pub const fn handle_files(&mut self, files: Files) {
         self.files = Some(files);
+    }
+
+    /// Handles whether the agent has a leader. Call it before each list.
+    ///
+    /// Without a leader, no server of the agent's datacenter or region is forgotten. Without this call, the agent counts
+    /// as having one if it lists most of them.
+    pub const fn handle_leader(&mut self, has_leader: bool) {
+        self.record.set_leader(has_leader);
     }
 
     /// Stops looking for a node that an operator has removed, until the agent lists it as alive.
@@ -379,6 +411,8 @@ impl Guard {
             alive: self.alive,
             missing: self.missing.len(),
             servers_alive: self.list().map_or(0, |list| list.members.servers().count()),
+            blocked: if self.rate.role == Role::Client { 0 } else { self.blocked.len() },
+            missing_areas: self.missing_areas.len(),
         }
     }
 

@@ -103,6 +103,13 @@ pub enum Notice {
     },
     /// The agent left on purpose, and its snapshot was deleted. The record is set aside.
     NewLife,
+    /// No server of another datacenter or region is a member. The guard looks for them until they are forgotten.
+    AreaMissing {
+        /// The name of the datacenter or region.
+        area: Vec<u8>,
+        /// The names of its failed servers.
+        servers: Vec<Vec<u8>>,
+    },
 }
 
 impl fmt::Display for Notice {
@@ -134,7 +141,7 @@ impl fmt::Display for Notice {
             ),
             Self::AgentSilent => f.write_str("the agent does not answer; will ask again"),
             Self::AgentLeft => f.write_str(
-                "the agent left on purpose; after a restart, join it by hand if it should return",
+                "the agent left on purpose; after a restart, it returns only through `retry_join` or a join by hand",
             ),
             Self::Moved => f.write_str(
                 "the agent is in another cluster than before, or most of its servers were replaced; the old record is set aside",
@@ -142,6 +149,10 @@ impl fmt::Display for Notice {
             Self::NewLife => f.write_str(
                 "the agent left on purpose, and its snapshot was deleted; the old record is set aside",
             ),
+            Self::AreaMissing { area, servers } => {
+                write!(f, "no server of {} is a member; if it is gone for good, let the guard forget", Shown(area))?;
+                servers.iter().try_for_each(|name| write!(f, " {}", Shown(name)))
+            }
             Self::Vouched { servers } => {
                 f.write_str("the cluster has new servers:")?;
                 servers.iter().try_for_each(|name| write!(f, " {}", Shown(name)))

@@ -15,7 +15,8 @@
 //! peers of the rival. A silent peer counts, because it may return at any time.
 //!
 //! Such a server is not split, but it may have been reused, or have writes that the others have given up. The running
-//! servers cannot know that, so only its own guard brings it back.
+//! servers cannot know that, so only its own guard brings it back. That guard refuses if its server has applied more
+//! entries than the leader has: the server would skip the leader's entries up to that index, and never have their data.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -88,6 +89,10 @@ pub(crate) struct Join<'a> {
     /// Whether the servers there have replaced those that are silent.
     pub(crate) has_replacements: bool,
     pub(crate) files: OwnFiles,
+    /// How far the log of each server has come, see [`Guard::handle_index`](crate::Guard::handle_index).
+    pub(crate) indexes: &'a [(SocketAddr, u64)],
+    /// Whether the agent was ahead of a leader since it last saw the servers there.
+    pub(crate) was_ahead: bool,
 }
 
 impl<'a> Join<'a> {
@@ -102,7 +107,16 @@ impl<'a> Join<'a> {
             node.status.is_kept() && record.own() != Some(&node.name) && !is_listed(node)
         };
         let elsewhere = record.servers().filter(is_missing).collect();
-        Self { record, here, there, elsewhere, has_replacements: false, files: OwnFiles::Unknown }
+        Self {
+            record,
+            here,
+            there,
+            elsewhere,
+            has_replacements: false,
+            files: OwnFiles::Unknown,
+            indexes: &[],
+            was_ahead: false,
+        }
     }
 
     /// Returns the addresses of the servers whose reports are needed, see [`servers_to_ask`].

@@ -96,6 +96,8 @@ impl Status {
 /// | not as alive, after it was [forgotten](Self::forget) | gone | no |
 ///
 /// Autopilot of Consul and Nomad removes a failed server as an operator does, and only servers.
+///
+/// Servers are kept for longer while the agent has no leader, and while their whole datacenter or region is missing.
 #[derive(Clone, Debug, Default)]
 pub struct Record {
     own: Option<Vec<u8>>,
@@ -187,6 +189,16 @@ impl Record {
 
     /// Updates the record from a list that contains the agent itself; any other list is ignored.
     pub fn update(&mut self, now: Now, list: &OwnList) -> Changes {
+        self.update_keeping(now, list, &BTreeSet::new())
+    }
+
+    /// Updates the record, and keeps the nodes with these names beyond their time.
+    pub(crate) fn update_keeping(
+        &mut self,
+        now: Now,
+        list: &OwnList,
+        blocked: &BTreeSet<Vec<u8>>,
+    ) -> Changes {
         let mut changes = Changes::default();
         let Some(own) = list.own() else { return changes };
         if self.own().and_then(|name| self.node(name)).is_some_and(|old| old.addr != own.addr) {
@@ -209,11 +221,8 @@ impl Record {
         let failed =
             list.members.iter().filter(|member| member.is_server && member.state == State::Failed);
         self.listed_as_failed = failed.map(|member| member.name.clone()).collect();
-        self.retention.update(now.instant, list);
-        self.nodes.retain(|name, node| {
-            if list.members.named(name).is_some() {
-                return true;
-            }
+        for node in self.nodes.values_mut().filter(|node| list.members.named(&node.name).is_none())
+        {
             let status = match node.status {
                 Status::Member | Status::Failed if node.is_server && has_replacements => {
                     Status::Removed
@@ -221,12 +230,14 @@ impl Record {
                 Status::Member => Status::Failed,
                 status => status,
             };
-            let is_kept = self.retention.keeps(now, node);
-            changes.is_changed |= status != node.status || !is_kept;
+            changes.is_changed |= status != node.status;
             node.status = status;
-            is_kept
-        });
+        }
         self.index();
+        if self.expire(now, list, blocked) {
+            changes.is_changed = true;
+            self.index();
+        }
         changes
     }
 
@@ -234,6 +245,11 @@ impl Record {
     pub(crate) const fn configure(&mut self, pool: Pool, config: AgentConfig) {
         self.rejoins_after_leave = config.rejoin_after_leave;
         self.retention.configure(pool, config.reconnect_timeout);
+    }
+
+    /// Notes whether the agent has a leader, for the next list.
+    pub(crate) const fn set_leader(&mut self, has_leader: bool) {
+        self.retention.has_leader = Some(has_leader);
     }
 
     /// Records that the guarded agent leaves on purpose, as its snapshot may show before its list does.

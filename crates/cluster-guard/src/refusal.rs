@@ -7,9 +7,8 @@ use core::net::SocketAddr;
 
 use crate::Pool;
 
-/// What an operator can do about two Raft groups.
-const SPLIT_ADVICE: &str = "a join could corrupt their data, so let the guard forget the other half, \
-    or give up the data of one half, restart its servers without their `raft` directory, and join them by hand";
+/// Where an operator learns which logs are of one history. A guard cannot know that, so it never says to give one up.
+const DOCTOR: &str = "stop the servers and run `serfsnap doctor`";
 
 /// Why a node is not joined. Displays a sentence with the reason, and the command that joins the node nevertheless.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -115,9 +114,23 @@ pub enum Reason {
         /// The name of the server.
         member: Vec<u8>,
     },
+    /// The agent is no longer a Raft peer, and has applied entries beyond the log of the other servers, now or earlier.
+    Ahead,
 }
 
 impl Reason {
+    /// Returns whether Raft's lists leave a doubt, which only the history of the cluster or its files can remove.
+    const fn is_doubt_about_raft(&self) -> bool {
+        matches!(
+            self,
+            Self::TwoQuorums { .. }
+                | Self::RaftUnknown { .. }
+                | Self::NoPeer { .. }
+                | Self::CannotReturn
+                | Self::MayHaveGone { .. }
+        )
+    }
+
     /// Returns whether the reason is the same for other nodes, because it is about their cluster or the agent.
     pub(crate) const fn is_shared(&self) -> bool {
         !matches!(
@@ -140,7 +153,7 @@ impl Refusal {
                 | Reason::OtherArea { .. }
                 | Reason::AlreadyMember
                 | Reason::TwoLeaders { .. }
-                | Reason::TwoQuorums { .. }
+                | Reason::Ahead
         );
         let command = can_help.then(|| pool.join_command(addr));
         Self { name: name.to_vec(), addr, reason, command }
@@ -151,9 +164,11 @@ impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} at {} is not joined: {}", Shown(&self.name), self.addr, self.reason)?;
         match &self.command {
-            Some(command) if matches!(self.reason, Reason::RaftUnknown { .. }) => {
-                write!(f, "; if no server was recovered with peers.json, run `{command}`")
-            }
+            Some(command) if self.reason.is_doubt_about_raft() => write!(
+                f,
+                "; if it belongs to this cluster and no server was recovered with peers.json, run `{command}`; \
+                 otherwise {DOCTOR}"
+            ),
             Some(command) => write!(f, "; if it belongs to this cluster, run `{command}`"),
             None => Ok(()),
         }
@@ -192,13 +207,13 @@ impl fmt::Display for Reason {
             Self::TwoLeaders { servers: [one, other], leaders } => {
                 let [first, second] = leaders.each_ref().map(|leader| leader.escape_debug());
                 let (one, other) = (Shown(one), Shown(other));
-                write!(f, "the cluster is split: {one} follows the leader {first}, and {other} follows {second}; {SPLIT_ADVICE}")
+                write!(f, "the cluster is split: {one} follows the leader {first}, and {other} follows {second}; a join would corrupt their data, so let the guard forget the other half, or {DOCTOR}")
             }
             Self::TwoQuorums { servers: [one, other], peers } => {
                 let peers = peers.each_ref().map(|peers| peers.join(", "));
                 let [first, second] = peers.each_ref().map(|peers| peers.escape_debug());
                 let (one, other) = (Shown(one), Shown(other));
-                write!(f, "the cluster may be split: {one} (peers {first}) and {other} (peers {second}) could each elect a leader; {SPLIT_ADVICE}")
+                write!(f, "the cluster may be split: {one} (peers {first}) and {other} (peers {second}) could each elect a leader")
             }
             Self::KnownServerElsewhere { server } => {
                 write!(f, "the configuration names it, but the known server {} runs in another cluster", Shown(server))
@@ -221,6 +236,7 @@ impl fmt::Display for Reason {
                 "its cluster has the new server {}, and lists too few known ids to prove that it is this one",
                 Shown(member)
             ),
+            Self::Ahead => write!(f, "this server is no longer a Raft peer, and has writes that the others lack, as after a peers.json without it; a join would lose data, so {DOCTOR}"),
             Self::NewAddress => f.write_str(
                 "this agent had another address when it last saw the node, so its disk may be a copy",
             ),

@@ -36,6 +36,14 @@ pub trait Agents: Send + Sync + 'static {
         None
     }
 
+    /// Returns how far the Raft log of a server has come, after its report; see [`Guard::handle_index`].
+    ///
+    /// It is needed only while the guarded agent is a server without a leader.
+    fn ask_index(&self, report: &Report) -> Option<u64> {
+        let _ = report;
+        None
+    }
+
     /// Returns whether the members may have changed since the last list, with a request that is cheaper than a list.
     ///
     /// Return `true` after any failure. A list then follows. In a large cluster that changes all the time, it may follow
@@ -133,12 +141,13 @@ enum Input {
     List(Option<OwnList>),
     Checked { has_changed: bool },
     Seeds(Vec<SocketAddr>),
-    Answer(Question, Vec<Report>, Option<Members>),
+    Answer(Question, Vec<(Report, Option<u64>)>, Option<Members>),
     Pinged(Question, bool),
     Joined(bool),
     Changed,
     Configured(AgentConfig),
     Files(Files),
+    Leader(bool),
     Left,
     Removed(Vec<u8>),
     Stop,
@@ -227,10 +236,14 @@ impl<A: Agents> Calls<A> {
 }
 
 /// Asks all servers at the same time, so that dead ones cost one time limit together.
-fn ask_servers(agents: &impl Agents, servers: &[SocketAddr]) -> Vec<Report> {
+fn ask_servers(agents: &impl Agents, servers: &[SocketAddr]) -> Vec<(Report, Option<u64>)> {
+    let ask = |addr: SocketAddr| {
+        let report = agents.ask_raft(addr)?;
+        let index = agents.ask_index(&report);
+        Some((report, index))
+    };
     thread::scope(|scope| {
-        let calls: Vec<_> =
-            servers.iter().map(|addr| scope.spawn(|| agents.ask_raft(*addr))).collect();
+        let calls: Vec<_> = servers.iter().map(|addr| scope.spawn(|| ask(*addr))).collect();
         calls
             .into_iter()
             .filter_map(|call| call.join().unwrap_or_else(|panic| resume_unwind(panic)))
@@ -259,6 +272,11 @@ impl Handle {
         self.send(Input::Files(files));
     }
 
+    /// Tells the guard whether its agent has a leader, see [`Guard::handle_leader`]. Call it in [`Agents::list`].
+    pub fn report_leader(&self, has_leader: bool) {
+        self.send(Input::Leader(has_leader));
+    }
+
     /// Tells the guard that its agent leaves on purpose, see [`Guard::handle_leave`].
     pub fn agent_leaves(&self) {
         self.send(Input::Left);
@@ -266,7 +284,8 @@ impl Handle {
 
     /// Tells the guard that an operator has removed a node, see [`Guard::handle_removal`].
     ///
-    /// A node that had left keeps its status, because agents also drop such nodes by themselves.
+    /// A node that had left, or had failed for `reconnect_timeout`, keeps its status, because agents also drop such nodes
+    /// by themselves.
     pub fn node_removed(&self, name: Vec<u8>) {
         self.send(Input::Removed(name));
     }
@@ -392,7 +411,12 @@ impl Runner {
             }
             Some(Input::Seeds(addrs)) => self.guard.handle_seeds(now.instant, addrs),
             Some(Input::Answer(question, reports, there)) => {
-                self.guard.handle_reports(question, reports);
+                for (report, index) in reports {
+                    if let Some(index) = index {
+                        self.guard.handle_index(question, report.server.addr, index);
+                    }
+                    self.guard.handle_reports(question, alloc::vec![report]);
+                }
                 self.guard.handle_answer(now.instant, question, there);
             }
             Some(Input::Pinged(question, runs)) => {
@@ -402,9 +426,12 @@ impl Runner {
             Some(Input::Changed) => self.guard.handle_change(now.instant),
             Some(Input::Configured(config)) => self.guard.configure(config),
             Some(Input::Files(files)) => self.guard.handle_files(files),
+            Some(Input::Leader(has_leader)) => self.guard.handle_leader(has_leader),
             Some(Input::Left) => self.guard.handle_leave(now.instant),
             Some(Input::Removed(name)) => {
-                if self.guard.record().node(&name).is_some_and(|node| node.status.is_kept()) {
+                let record = self.guard.record();
+                let is_pruned = |node| !record.may_be_reaped(now, node);
+                if record.node(&name).filter(|node| node.status.is_kept()).is_some_and(is_pruned) {
                     self.guard.handle_removal(&name);
                 }
             }

@@ -29,8 +29,8 @@ pub struct AgentConfig {
     /// How long the agent keeps a failed member.
     ///
     /// The guard keeps a missing node for 72 hours, or for this time if it is longer. A shorter time applies only to the
-    /// clients of Consul, and only after the agent has seen a server for that long. Servers and the agents of Serf are
-    /// kept, so that a longer partition still heals.
+    /// clients of Consul, and only after the agent has seen a server for that long. Servers that may still be needed
+    /// are kept [without a limit of time](crate::Record).
     pub reconnect_timeout: Option<Duration>,
 }
 

@@ -148,7 +148,7 @@ impl Reader {
                 let text = text.as_bytes();
                 self.signs.has_own_comments |=
                     text.starts_with(KEYWORD) || pool::named(text).is_some();
-                if let Some(life) = life::parse(text) {
+                if let Some(life) = life::parse(self.life, text) {
                     self.life = life;
                     return;
                 }

@@ -23,8 +23,16 @@ pub(super) struct Verified {
     pub(super) key: Key,
     pub(super) there: Members,
     /// What the servers said just before, if they were asked.
-    pub(super) reports: Option<Vec<Report>>,
+    pub(super) reports: Option<Reports>,
     pub(super) at: Instant,
+}
+
+/// What servers have said about Raft.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Reports {
+    pub(super) views: Vec<Report>,
+    /// The gossip address of each, and how far its log has come.
+    pub(super) indexes: Vec<(SocketAddr, u64)>,
 }
 
 /// The new servers of a cluster that may be joined. They do not show that the agent has moved.
@@ -70,7 +78,7 @@ impl Guard {
         now: Instant,
         key: Key,
         there: Option<Members>,
-        reports: Option<Vec<Report>>,
+        reports: Option<Reports>,
     ) {
         let is_member = matches!(&key, Key::Node(name) if self.is_member(name));
         let Some(target) = self.targets.get_mut(&key) else { return };
@@ -80,6 +88,7 @@ impl Guard {
             if target.purpose == Purpose::Confirm && !is_member {
                 target.begin(Purpose::Find, FIRST_WAIT);
             }
+            self.set_blocked(&key, false);
             return self.retry(now, &key);
         };
         let answer = Verified { key, there, reports, at: now };
@@ -122,6 +131,7 @@ impl Guard {
         }
         let mut join = Join::new(record, &list.members, there);
         join.has_replacements = trust != Trust::Known;
+        join.was_ahead = sides.was_ahead();
         if self.files.is_some() {
             join.files =
                 if sides.has_met_with_these_files() { OwnFiles::Same } else { OwnFiles::New };
@@ -134,11 +144,11 @@ impl Guard {
                 trust == Trust::Known
                     || !self.split.is_empty()
                     || !self.is_silent(now, node)
-                    || join.may_have_gone_with(node, true)
+                    || join.may_have_gone_with(node, true, false)
             }
         };
         join.elsewhere = join.elsewhere.iter().copied().filter(is_needed).collect();
-        let Some(reports) = reports else {
+        let Some(Reports { views, indexes }) = reports else {
             // Only now is it certain that the servers there are ours, and may be contacted.
             let servers = join.servers_to_ask();
             return Some(if servers.is_empty() {
@@ -149,10 +159,15 @@ impl Guard {
         };
         self.split.retain(|old| {
             there.named_alive(&old.server.name).is_none()
-                && reports.iter().all(|new| new.server.addr != old.server.addr)
+                && views.iter().all(|new| new.server.addr != old.server.addr)
         });
-        let reports = [&reports[..], &self.split].concat();
+        let reports = [&views[..], &self.split].concat();
+        join.indexes = indexes;
         let reason = join.check(pool, &reports);
+        // The log of the leader will soon be longer, and the evidence gone.
+        if reason == Some(Reason::Ahead) && !join.was_ahead && join.is_ahead_of_leader(&reports) {
+            self.is_changed |= self.record.note_ahead();
+        }
         if matches!(reason, Some(Reason::TwoLeaders { .. } | Reason::TwoQuorums { .. })) {
             self.split = reports;
         }
@@ -202,6 +217,7 @@ impl Guard {
         if *name != old && self.record.rename(&old, name) {
             self.is_changed = true;
             self.missing.remove(&old);
+            self.blocked.remove(&old);
             self.missing.insert(name.clone());
             if self.doubted.remove(&old) {
                 self.doubted.insert(name.clone());

@@ -79,6 +79,7 @@ impl Guard {
             }
             Some(Judgement::Join(welcome)) => welcome,
         };
+        self.set_blocked(key, false);
         let (name, is_joining) = (answer.name().to_vec(), self.is_joining());
         let (Some(addr), Some((listed_at, _))) = (self.addr(key), &self.list) else { return };
         let is_list_old = self.agent == Agent::Listing

@@ -188,7 +188,7 @@ impl Guard {
             self.record.drop_unlisted(list);
             self.is_changed = true;
         }
-        let changes = self.record.update(now, list);
+        let changes = self.record.update_keeping(now, list, &self.blocked);
         self.is_changed |= changes.is_changed;
         self.notices.extend(changes.new_ids.into_iter().map(|name| Notice::NewId { name }));
         self.unclear.extend(changes.unclear);

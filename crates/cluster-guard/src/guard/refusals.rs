@@ -35,12 +35,25 @@ impl Guard {
             Reason::Stranger { .. } => self.has_half_of_servers(),
             _ => true,
         };
+        // Another node at the address means that the missing one is down, as silence does.
+        let is_there = !matches!(reason, Reason::NotThere | Reason::AlreadyMember);
+        self.set_blocked(key, is_there && outcome != Outcome::Barred);
         self.report_refusal(key, reason, there);
         if matches!(key, Key::Node(_)) && (outcome == Outcome::Elsewhere || is_copy && is_final) {
             self.set_apart(there, is_final);
         }
         if outcome != Outcome::Barred {
             self.retry(now, key);
+        }
+    }
+
+    /// Notes whether a missing node runs and is refused.
+    pub(super) fn set_blocked(&mut self, key: &Key, is_blocked: bool) {
+        let Key::Node(name) = key else { return };
+        if is_blocked && self.missing.contains(name) {
+            self.blocked.insert(name.clone());
+        } else {
+            self.blocked.remove(name);
         }
     }
 

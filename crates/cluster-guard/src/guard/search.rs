@@ -1,5 +1,6 @@
 //! Which nodes the guard looks for, and when it asks each.
 
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 use core::time::Duration;
@@ -7,11 +8,12 @@ use core::time::Duration;
 use rand::RngExt;
 use snapshot_engine::Instant;
 
+use super::answers::Reports;
 use super::rate::{BURST, Budget, Rate, Role};
 use super::target::{FIRST_WAIT, LAST_WAIT, Outcome, Purpose, Target};
 use super::targets::{Key, Lane};
 use super::{Agent, Asked, Guard, LastList, Next, Question};
-use crate::{Members, Node, Notice, Pool, Status, rules};
+use crate::{Member, Members, Node, Notice, Pool, Status, rules};
 
 /// Maximum number of questions in progress in each lane: enough that a dead host costs no time, few enough for any
 /// network.
@@ -26,11 +28,13 @@ impl Guard {
     pub(super) fn update_targets(&mut self, now: Instant, rate: Rate) {
         let earlier = core::mem::replace(&mut self.rate, rate);
         self.update_missing();
+        self.update_missing_areas();
         if rate.role != Role::Stranded {
             self.reset_seeds();
         }
         if self.record.has_left() {
             self.targets.retain_nodes(|_, _| false);
+            self.blocked.clear();
             let rejoins = self.config.rejoin_after_leave;
             return self.report_state(if rejoins {
                 Notice::AgentLeftUntilRestart
@@ -86,6 +90,20 @@ impl Guard {
             }
         }
         self.doubted.retain(|name| self.missing.contains(name));
+        self.blocked.retain(|name| self.missing.contains(name));
+    }
+
+    /// Reports each datacenter or region that is newly missing. An agent that has left needs none.
+    fn update_missing_areas(&mut self) {
+        let (Some((_, list)), record) = (&self.list, &self.record) else { return };
+        let areas = if record.has_left() { BTreeSet::new() } else { record.missing_areas(list) };
+        for area in areas.iter().filter(|area| !self.missing_areas.contains(**area)) {
+            let failed = record.servers().filter(|node| node.status == Status::Failed);
+            let there = failed.filter(|node| record.other_area(node, list) == Some(area));
+            let servers = there.map(|node| node.name.clone()).collect();
+            self.notices.push_back(Notice::AreaMissing { area: area.to_vec(), servers });
+        }
+        self.missing_areas = areas.into_iter().map(<[u8]>::to_vec).collect();
     }
 
     /// Stops looking for a node until the agent lists it as alive. Returns whether that is new.
@@ -94,6 +112,7 @@ impl Guard {
         if is_new {
             self.is_changed = true;
             self.missing.remove(name);
+            self.blocked.remove(name);
             self.targets.remove(&Key::Node(name.to_vec()));
         }
         is_new
@@ -137,7 +156,9 @@ impl Guard {
                 let connections = u32::try_from(servers.len() + 1).unwrap_or(u32::MAX);
                 self.question_budget.spend(now, self.rate.gap().saturating_mul(connections));
             }
-            return Some(self.ask(addr, Asked::Target { key, lane, servers, reports: Vec::new() }));
+            return Some(
+                self.ask(addr, Asked::Target { key, lane, servers, reports: Reports::default() }),
+            );
         }
     }
 
@@ -226,6 +247,12 @@ impl Guard {
             self.targets.remove(key);
             return None;
         };
+        let is_successor = |member: &Member| member.addr == node.addr && member.name != node.name;
+        if self.list().is_some_and(|list| list.members.alive().any(is_successor)) {
+            // A member has taken over the address, so the node is not there.
+            self.handle_target(now, key.clone(), None, None);
+            return None;
+        }
         let Some(reason) = rules::check_before_asking(self.settings, node) else {
             return Some(node.addr);
         };

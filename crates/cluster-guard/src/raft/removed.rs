@@ -4,7 +4,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 
-use super::{Join, Reports, has};
+use super::{Join, Report, Reports, View, has};
 use crate::{Member, Members, Node, Pool, Reason, Status};
 
 /// How much later than one node another may be noticed as failed, although both failed together.
@@ -32,6 +32,9 @@ impl Join<'_> {
         if let Some(own) = own.filter(|own| ours.contains(own)) {
             let has_log =
                 |server: &Member| reports.view(server).is_ok_and(|view| !view.peers.is_empty());
+            if has_log(own) && (self.was_ahead || self.is_ahead(reports, |_| true)) {
+                return Some(Reason::Ahead);
+            }
             if !has_log(own) || self.files != OwnFiles::Same {
                 return Some(Reason::CannotReturn);
             }
@@ -44,6 +47,29 @@ impl Join<'_> {
         let new_files =
             (self.is_only_server_with_new_files() && !has_leader).then_some(Reason::NewFiles);
         ours.first().copied().map(no_peer).or(new_files)
+    }
+
+    /// Returns whether the agent has applied entries that the leader there lacks. A follower may only lag behind.
+    pub(crate) fn is_ahead_of_leader(&self, reports: &[Report]) -> bool {
+        self.is_ahead(&Reports(reports), |view| view.leader.as_ref() == Some(&view.own))
+    }
+
+    /// Returns whether the agent has applied entries beyond the logs of some servers of its datacenter there.
+    ///
+    /// Applied entries are committed, so each later leader of the same history has them.
+    fn is_ahead(&self, reports: &Reports<'_>, counts: impl Fn(&View) -> bool) -> bool {
+        let index = |server: &Member| {
+            self.indexes.iter().find(|(addr, _)| *addr == server.addr).map(|(_, index)| *index)
+        };
+        let Some(own) = self.record.own().and_then(|own| self.here.named(own)) else {
+            return false;
+        };
+        let theirs = self.there.servers().filter(|server| {
+            server.area == own.area
+                && server.addr != own.addr
+                && reports.view(server).is_ok_and(&counts)
+        });
+        theirs.filter_map(index).max().is_some_and(|last| index(own) > Some(last))
     }
 
     /// Returns whether the answers alone do not show that the servers of a join are still peers.
@@ -68,12 +94,13 @@ impl Join<'_> {
         };
         let [here, there] = [self.here, self.there]
             .map(|side| side.servers().filter(is_colleague).collect::<Vec<_>>());
+        let runs = reports.running(absent).is_some();
         let is_explained = self.has_replacements
             || absent.status == Status::Removed
             || self.is_dead_there(absent)
-            || reports.running(absent).is_some();
+            || runs;
         if here.is_empty() == there.is_empty()
-            || (is_explained && !self.may_have_gone_with(absent, here.is_empty()))
+            || (is_explained && !self.may_have_gone_with(absent, here.is_empty(), runs))
         {
             return None;
         }
@@ -94,10 +121,15 @@ impl Join<'_> {
     }
 
     /// Returns whether the side without servers may have been with this server after the others had lost it.
-    pub(crate) fn may_have_gone_with(&self, server: &Node, is_our_side: bool) -> bool {
+    ///
+    /// An agent that is cut off notices the failures one by one, so their order proves nothing. It does count against a
+    /// server that still `runs` outside the cluster.
+    pub(crate) fn may_have_gone_with(&self, server: &Node, is_our_side: bool, runs: bool) -> bool {
         let seen = |member: &Member| Some(self.record.node(&member.name)?.last_seen.0);
         if is_our_side {
-            self.there.servers().filter_map(seen).max().is_some_and(|at| at < server.last_seen.0)
+            let skew = if runs { 0 } else { DETECTION_SKEW_MS };
+            let apart_since = self.there.servers().filter_map(seen).max();
+            apart_since.is_some_and(|at| at.saturating_add(skew) < server.last_seen.0)
         } else {
             let apart_since = server.last_seen.0.saturating_add(DETECTION_SKEW_MS);
             self.there.alive().any(|member| seen(member).is_none_or(|at| at < apart_since))

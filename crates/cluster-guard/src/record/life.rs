@@ -21,11 +21,14 @@ pub enum Files {
 
 /// When the machine last changed in a way that an ordinary restart does not cause.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::struct_field_names, reason = "the suffix says that each is a time")]
 pub(crate) struct Life {
     /// When the record was begun, or the snapshot of the agent was lost.
     pub(crate) files_since: UnixMillis,
     /// When the agent got another address.
     pub(crate) address_since: UnixMillis,
+    /// When the agent was found to have applied entries that the leader of the other servers lacks.
+    pub(crate) ahead_since: UnixMillis,
 }
 
 impl Record {
@@ -54,6 +57,12 @@ impl Record {
     pub(super) fn note_new_address(&mut self, now: UnixMillis) -> bool {
         let since = self.after_all_seen(self.life.address_since, now);
         since.inspect(|since| self.life.address_since = *since).is_some()
+    }
+
+    /// Notes that the agent has entries that the leader lacks. Returns whether that changes the record.
+    pub(crate) fn note_ahead(&mut self) -> bool {
+        let since = self.after_all_seen(self.life.ahead_since, UnixMillis(0));
+        since.inspect(|since| self.life.ahead_since = *since).is_some()
     }
 
     /// Returns a time after which no other node was seen, or `None` if `since` is one. The clock may have gone back.

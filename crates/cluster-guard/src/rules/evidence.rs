@@ -1,4 +1,8 @@
 //! What shows that the members there and the agent are one cluster now.
+//!
+//! Names, addresses and gossip keys are reused, so only ids count. But a machine takes its id along to another cluster,
+//! so one id shows only where that machine is now. Each function says which slip of an operator it excludes.
+//! The examples have a cluster of s1, s2, s3 and the client c7, and another one with the server x1.
 
 use alloc::collections::BTreeSet;
 use core::net::SocketAddr;
@@ -11,6 +15,9 @@ use crate::{Files, Member, Node, Pool, Reason, State, Status};
 
 impl<'a> Sides<'a> {
     /// Checks the answer of a configured address, which has an alive server.
+    ///
+    /// The address says where to ask, and is no evidence: a DNS name may have been switched to the next cluster while
+    /// ours still runs. So it only stands in for the known server that [`is_vouched`](Self::is_vouched) needs.
     pub(crate) fn check_seed(self, addr: SocketAddr, is_trusted: bool) -> Result<Trust, Reason> {
         self.check_area()?;
         self.check_conflicts()?;
@@ -35,13 +42,17 @@ impl<'a> Sides<'a> {
     }
 
     /// Returns whether a known server of an area runs there, and the answer shows that it has not moved alone.
+    ///
+    /// If s3 has moved to x1, a known server runs there, but the ids of s1 and s2 are missing. If nodes of ours have
+    /// once met x1 by mistake, it may list their ids as dead, but none of our servers runs there.
     pub(super) fn is_vouched(self, area: &str) -> bool {
         self.expected_servers(area).any(|node| self.runs_there(node)) && self.has_our_ids(area)
     }
 
     /// Returns whether the cluster there may be ours or its other half, so that its nodes must not be given up.
     ///
-    /// It may if it has most of our clients, or shows what became of most servers. Neither is enough for a join.
+    /// It may if it has most of our clients, or shows what became of most servers. Neither is enough for a join,
+    /// because clients move in groups, and another cluster can have the same names. A wrong "yes" costs only questions.
     pub(super) fn resembles_ours(self, area: &str) -> bool {
         let clients = || self.record.nodes().filter(|node| !node.is_server && node.is_expected());
         let remembers_agent = self.there.named(&self.list.name).is_some_and(|own| own.id.is_none());
@@ -61,6 +72,9 @@ impl<'a> Sides<'a> {
     }
 
     /// Checks that a lone client with new files is still expected there. An operator may have moved it.
+    ///
+    /// To move c7, one removes its snapshot and changes its `retry_join`. Until x1 answers, c7 is alone, and a join of
+    /// s1 would connect the clusters. If s1 lists c7 as alive or failed, s1 dials it anyway, so the join adds no harm.
     pub(super) fn check_files(self) -> Result<(), Reason> {
         let is_lone_client = self.pool == Pool::Consul && !self.list.members.has_servers();
         // Members dial a failed one by themselves, but only at its old address.
@@ -75,6 +89,9 @@ impl<'a> Sides<'a> {
     }
 
     /// Returns whether the machine has had its present files since it last saw each known server there.
+    ///
+    /// A crash leaves the files as they are. Moving or reusing a machine, or applying a `peers.json`, changes them, and
+    /// the record then describes an earlier life.
     pub(crate) fn has_met_with_these_files(self) -> bool {
         let since = match self.files {
             Some(Files::Kept { since }) => since,
@@ -84,7 +101,14 @@ impl<'a> Sides<'a> {
         self.last_met().is_some_and(|met| met >= since.max(self.record.life.files_since))
     }
 
+    /// Returns whether the agent was ahead of a leader since it last saw each known server there.
+    pub(crate) fn was_ahead(self) -> bool {
+        self.last_met().is_some_and(|met| met < self.record.life.ahead_since)
+    }
+
     /// Returns when the agent last saw all known servers there, or the members if there is no server.
+    ///
+    /// The oldest time counts, because one of them may have been with the agent in its new life.
     fn last_met(self) -> Option<UnixMillis> {
         let known = anchors(self.pool, self.there)
             .filter_map(|member| recorded(self.pool, self.record, member));
@@ -99,6 +123,8 @@ impl<'a> Sides<'a> {
     }
 
     /// Returns whether the answer has the ids of most servers of an area, or the id of the agent if that is a client.
+    ///
+    /// Most servers cannot leave a cluster without ending it. The id of a client shows that it was a member there.
     fn has_our_ids(self, area: &str) -> bool {
         // A server that has moved carries the id of the agent along if the two have met since.
         let others = self.expected_servers(area).filter(|node| node.name != self.list.name);

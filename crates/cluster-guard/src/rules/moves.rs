@@ -1,9 +1,10 @@
 //! Whether the agent is still in the cluster of the record.
 
 use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
 
 use super::identity::{Identity, anchors, servers_decide, was_member};
-use crate::{Member, OwnList, Pool, Record};
+use crate::{Member, Node, OwnList, Pool, Record};
 
 /// What the agent has exchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,24 +34,36 @@ pub(crate) fn detect(
                 .any(|server| (&server.name, &server.id) == (&member.name, &member.id))
     };
     let others = || anchors(pool, &list.members);
-    if !others().any(is_new) || !misses_half(pool, own, list, record) {
+    if !others().any(is_new) || !misses_half(pool, own, list, record, |_| true) {
         return None;
     }
-    let is_federated = matches!(pool, Pool::ConsulWan | Pool::Nomad);
-    if !is_federated || others().any(|member| member.area == own.area && is_new(member)) {
+    if !matches!(pool, Pool::ConsulWan | Pool::Nomad) {
         return Some(Move::Cluster);
     }
-    others().all(|member| member.area == own.area || is_new(member)).then_some(Move::Federation)
+    let (ours, theirs): (Vec<_>, Vec<_>) = others().partition(|member| member.area == own.area);
+    // A datacenter that is cut off from the others may still replace a server.
+    let has_kept_area = ours.iter().any(|member| member.name != own.name && !is_new(member))
+        && !misses_half(pool, own, list, record, |node| node.is_in(&own.area));
+    if !has_kept_area && ours.into_iter().any(is_new) {
+        return Some(Move::Cluster);
+    }
+    (!theirs.is_empty() && theirs.into_iter().all(is_new)).then_some(Move::Federation)
 }
 
-/// Returns whether at least half of the nodes that identify the cluster of the record are missing.
-fn misses_half(pool: Pool, own: &Member, list: &OwnList, record: &Record) -> bool {
+/// Returns whether at least half of some nodes that identify the cluster of the record are missing.
+fn misses_half(
+    pool: Pool,
+    own: &Member,
+    list: &OwnList,
+    record: &Record,
+    counts: impl Fn(&Node) -> bool,
+) -> bool {
     let servers_decide = servers_decide(pool, &list.members);
     let is_anchor = |is_server: bool| is_server || !servers_decide;
     let alive: BTreeSet<_> =
         list.members.alive().filter_map(|member| Identity::of(pool, member)).collect();
     let (mut others, mut missing) = (0_usize, 0_usize);
-    for node in record.nodes().filter(|node| node.name != list.name) {
+    for node in record.nodes().filter(|node| node.name != list.name && counts(node)) {
         // Nodes from the snapshot of an agent have no id, and so prove nothing.
         let Some(identity) = Identity::of_node(pool, node) else { continue };
         // The record may have the agent itself under its former name.

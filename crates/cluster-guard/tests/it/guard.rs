@@ -23,6 +23,8 @@ struct Bench {
     answers: BTreeMap<&'static str, &'static str>,
     /// What the servers say about Raft.
     raft: &'static str,
+    /// How far the log of each server has come, by the last number of its address.
+    indexes: &'static [(&'static str, u64)],
     /// The calls that are no lists, with their second.
     calls: Vec<(f64, String)>,
     lists: usize,
@@ -41,6 +43,7 @@ impl Bench {
             joined: None,
             answers: BTreeMap::new(),
             raft: "",
+            indexes: &[],
             calls: Vec::new(),
             lists: 0,
             has_changed: None,
@@ -87,6 +90,9 @@ impl Bench {
                         let mut reports = reports(self.raft);
                         reports.retain(|report| report.server.addr == server);
                         self.guard.handle_reports(question, reports);
+                    }
+                    for (number, index) in self.indexes {
+                        self.guard.handle_index(question, addr(number), *index);
                     }
                     self.note("ask", asked);
                     let there = self.answers.iter().find(|(number, _)| addr(number) == asked);

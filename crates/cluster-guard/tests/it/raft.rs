@@ -1,28 +1,51 @@
 //! Which servers belong to one Raft group.
 
-use cluster_guard::{Pool, Reason, Record, raft};
+use cluster_guard::rules::Verdict;
+use cluster_guard::{Pool, Reason, Record, Settings, raft};
 
-use crate::common::{at, members, own_list, record, reports};
+use crate::common::product::Scene;
+use crate::common::{CONSUL, at, members, own_list, record, reports};
 
 /// Returns the record of a guard here that knew both sides and all servers with a report.
 fn known(here: &str, there: &str, raft: &str) -> Record {
     let servers: Vec<_> = raft.split(' ').filter_map(|report| report.split('=').next()).collect();
-    record(Pool::Consul, &[&format!("{here} {there} {}", servers.join(" "))])
+    record(Pool::Consul, &[&format!("{here} {} {there} {here}", servers.join(" "))])
 }
 
-/// Returns the verdict of a guard here, which has only the reports that it asks for.
+/// Returns the verdict of a guard here, and checks that the rule alone gives the same.
 fn verdict(here: &str, there: &str, raft: &str) -> &'static str {
     let (record, mut reports) = (known(here, there, raft), reports(raft));
-    let (here, there) = (members(here), members(there));
-    let asked = raft::servers_to_ask(&record, &here, &there);
+    let (list, there) = (own_list(here), members(there));
+    let pool = if raft.contains('/') { Pool::ConsulWan } else { Pool::Consul };
+    let scene = Scene {
+        settings: Settings { pool, ..CONSUL },
+        record: &record,
+        list: &list,
+        raft: &reports,
+    };
+    let missing = there.iter().filter(|member| list.members.named(&member.name).is_none());
+    let node = missing.max_by_key(|member| member.is_server);
+    let of_guard = node.map(|node| match scene.verdict(record.node(&node.name).unwrap(), &there) {
+        Some(Verdict::Join) => None,
+        Some(Verdict::Refuse(refusal)) => Some(refusal.reason),
+        None => panic!("the guard of {here} does not ask"),
+    });
+    let asked = raft::servers_to_ask(&record, &list.members, &there);
     reports.retain(|report| asked.contains(&report.server.addr));
-    match raft::check(Pool::Consul, &record, &here, &there, &reports) {
+    let alone = raft::check(pool, &record, &list.members, &there, &reports);
+    // A guard that misses no node there has no verdict.
+    let of_guard = of_guard.unwrap_or_else(|| alone.clone());
+    // Only a guard knows that its server still has its files.
+    if alone != Some(Reason::CannotReturn) {
+        assert_eq!(of_guard, alone, "{here} | {raft}");
+    }
+    match of_guard {
         None => "join",
         Some(Reason::TwoLeaders { .. }) => "leaders",
         Some(Reason::TwoQuorums { .. }) => "quorums",
         Some(Reason::RaftUnknown { .. }) => "unknown",
         Some(Reason::NoPeer { .. }) => "no peer",
-        Some(Reason::CannotReturn) => "needs its files",
+        Some(Reason::CannotReturn) => "needs its log",
         Some(Reason::MayHaveGone { .. }) => "gone",
         Some(other) => panic!("{other}"),
     }
@@ -39,7 +62,7 @@ fn check(here: &str, there: &str, raft: &str, expect: &str) {
 #[track_caller]
 fn check_return(removed: &str, others: &str, raft: &str) {
     let verdicts = [verdict(removed, others, raft), verdict(others, removed, raft)];
-    assert_eq!(verdicts, ["needs its files", "no peer"], "{removed} | {others} | {raft}");
+    assert_eq!(verdicts, ["join", "no peer"], "{removed} | {others} | {raft}");
 }
 
 #[test]
@@ -85,7 +108,8 @@ fn one_raft_group_is_joined() {
 #[test]
 fn only_its_own_guard_brings_a_removed_server_back() {
     check_return("s1", "s3", "s1=123 s3=23");
-    check_return("s1", "s2 s3", "s1= s2=23>2 s3=23>2");
+    assert_eq!(verdict("s1", "s2 s3", "s1= s2=23>2 s3=23>2"), "needs its log");
+    assert_eq!(verdict("s2 s3", "s1", "s1= s2=23>2 s3=23>2"), "no peer");
     // It has received its own removal, or the cluster has grown since.
     check_return("s1", "s2 s3", "s1=23 s2=23>2 s3=23>2");
     check_return("s1", "s2 s3 s4", "s1=123 s2=23456>4 s3=23456>4 s4=23456>4");
@@ -157,12 +181,17 @@ fn a_client_that_may_have_gone_with_a_removed_server_stays_out() {
     assert_eq!(of_server(20, raft), gone);
     assert_eq!(of_server(20, "s1=12>1 s2=12>1 s3="), gone);
     assert_eq!(of_server(200, raft), None);
-    let of_client = |list, raft| {
-        after(&[(0, "c7 s1 s2 s3"), (9, list), (20, "c7")], "s1 s2 s3#:left c7#:left", raft)
+    let of_client = |list, seen, raft| {
+        after(&[(0, "c7 s1 s2 s3"), (seen, list), (999, "c7")], "s1 s2 s3#:left c7#:left", raft)
     };
-    assert_eq!(of_client("c7 s3", raft), gone);
-    assert_eq!(of_client("c7 s3", "s1=123>1 s2=123>1"), None);
-    assert_eq!(of_client("c7 s1 s3", raft), None);
+    assert_eq!(of_client("c7 s3", 200, raft), gone);
+    assert_eq!(of_client("c7 s3", 9, "s1=12>1 s2=12>1 s3="), gone);
+    assert_eq!(of_client("c7 s3", 200, "s1=123>1 s2=123>1"), None);
+    assert_eq!(of_client("c7 s1 s3", 200, raft), None);
+    // It was cut off, and has noticed the failures in any order.
+    for last in ["c7 s1", "c7 s2", "c7 s3"] {
+        assert_eq!(of_client(last, 90, raft), None);
+    }
 }
 
 #[test]

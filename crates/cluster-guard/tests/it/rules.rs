@@ -1,15 +1,54 @@
 //! The rules that keep clusters apart.
 
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+
+use cluster_guard::raft::{Report, View};
 use cluster_guard::rules::{self, Verdict};
-use cluster_guard::{Encryption, Pool, Record, Settings, Status};
+use cluster_guard::{Encryption, Member, Members, Pool, Reason, Record, Settings, Status};
 use proptest::prelude::*;
 
+use crate::common::product::Scene;
 use crate::common::{CONSUL, at, members, own_list, record};
 
 /// Asks whether an agent with this record and this list may join a node that answers with the list `there`.
+///
+/// The verdict is that of a guard. [`rules::check`] must agree, but may refuse more, because it cannot ask about Raft.
 fn verdict(settings: Settings, record: &Record, list: &str, node: &str, there: &str) -> Verdict {
-    let node = record.node(node.as_bytes()).unwrap();
-    rules::check(settings, &own_list(list), record, node, &members(there))
+    let (node, list, there) =
+        (record.node(node.as_bytes()).unwrap(), own_list(list), members(there));
+    let raft = [reports(&list.members, record), reports(&there, record)].concat();
+    let alone = rules::check(settings, &list, record, node, &there);
+    let Some(verdict) = Scene { settings, record, list: &list, raft: &raft }.verdict(node, &there)
+    else {
+        // A client that sees a server looks for no other client.
+        assert!(alone != Verdict::Join || !node.is_server, "the guard does not ask");
+        return alone;
+    };
+    if list.members.alive().any(|member| member.is_server)
+        && alone != Verdict::Join
+        && verdict == Verdict::Join
+    {
+        assert!(
+            matches!(&alone, Verdict::Refuse(it) if matches!(it.reason, Reason::Stranger { .. }))
+        );
+    } else {
+        assert_eq!(verdict == Verdict::Join, alone == Verdict::Join, "{verdict:?}, {alone:?}");
+    }
+    verdict
+}
+
+/// Returns the reports of the servers of one side. Beside a new server, they are a Raft group of their own. Otherwise
+/// they have all nodes on record as peers, so that Raft hides no mistake of the other rules.
+fn reports(side: &Members, record: &Record) -> Vec<Report> {
+    let peer = |addr: SocketAddr| format!("{}:8300", addr.ip());
+    let servers = || side.alive().filter(|member| member.is_server);
+    let is_new = |server: &Member| record.nodes().all(|node| node.addr != server.addr);
+    let known = record.nodes().map(|node| node.addr).filter(|_| !servers().any(is_new));
+    let peers: BTreeSet<_> = servers().map(|server| server.addr).chain(known).map(peer).collect();
+    let view =
+        |server: &Member| View { own: peer(server.addr), leader: None, peers: peers.clone() };
+    servers().map(|server| Report { server: server.clone(), view: Ok(view(server)) }).collect()
 }
 
 /// Checks a node `s3` that was in a cluster with `s1`, `s2` and `c4`. `expect` is a part of the refusal, or empty.

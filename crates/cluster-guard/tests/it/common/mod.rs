@@ -1,5 +1,7 @@
 //! Member lists in a short notation.
 
+pub(crate) mod product;
+
 use std::net::SocketAddr;
 
 use cluster_guard::raft::{Report, View};

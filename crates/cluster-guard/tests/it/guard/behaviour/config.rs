@@ -52,6 +52,7 @@ fn check(pool: Pool, timeout_hours: u64, list: &'static str, hours: u64, expect:
     let mut config = AgentConfig::new(Encryption::Off);
     config.reconnect_timeout = Some(Duration::from_secs(timeout_hours * HOUR));
     bench.guard.configure(config);
+    bench.guard.handle_leader(true);
     // Retention must advance although the agent reports no change.
     (bench.list, bench.has_changed) = (Some(list), Some(false));
     bench.run(1);

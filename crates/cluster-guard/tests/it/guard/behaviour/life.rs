@@ -8,11 +8,11 @@ use crate::common::{CONSUL, at, own_list, record};
 use crate::file::read;
 use crate::guard::Bench;
 
-const KEPT: Files = Files::Kept { since: UnixMillis(0) };
+pub(super) const KEPT: Files = Files::Kept { since: UnixMillis(0) };
 
 impl Bench {
     /// Restarts the guard with what its file says.
-    fn restart(&mut self) {
+    pub(super) fn restart(&mut self) {
         let old = self.guard.record();
         let mut file = [b"#@node: ", old.own().unwrap(), b"\n"].concat();
         file.extend(old.lines().flatten());
@@ -61,6 +61,45 @@ fn a_removed_server_returns_only_with_all_its_files() {
     let mut confirmed = inferred;
     confirmed.update(at(1), &own_list("s1 s2 s3"));
     assert!(returns(confirmed, with_log, &[Some(KEPT)]));
+}
+
+#[test]
+fn a_removed_server_that_was_ahead_of_the_leader_stays_out() {
+    let removed = |raft, indexes| {
+        let mut bench = Bench { raft, indexes, ..Bench::complete("s1 s2 s3", "s1") };
+        bench.answers = [("2", "s2 s3")].into();
+        bench.guard.handle_files(KEPT);
+        bench.run(60);
+        bench
+    };
+    let led = "s1=123 s2=23>2 s3=23>2";
+    // Autopilot has removed it, or a log cannot be read. The follower s3 lags behind.
+    for indexes in [&[("1", 90), ("2", 90), ("3", 7)][..], &[("1", 90)], &[("2", 40)]] {
+        assert!(removed(led, indexes).guard.joins() > 0, "{indexes:?}");
+    }
+    for (raft, lasts) in [(led, true), ("s1=123 s2=23 s3=23", false)] {
+        let mut bench = removed(raft, &[("1", 90), ("2", 89), ("3", 89)]);
+        let notices = bench.notices();
+        assert!(
+            notices[1].ends_with("so stop the servers and run `serfsnap doctor`"),
+            "{notices:?}"
+        );
+        assert_eq!((bench.guard.joins(), bench.guard.counts().blocked), (0, 1));
+        (bench.raft, bench.indexes) = (led, &[("1", 90), ("2", 500)]);
+        bench.restart();
+        bench.guard.handle_files(KEPT);
+        bench.run(60);
+        assert_eq!(
+            (bench.guard.joins() == 0, bench.says("writes that the others lack")),
+            (lasts, lasts)
+        );
+        // An operator has brought it back, and then autopilot removes it.
+        for list in ["s1 s2 s3", "s1"] {
+            bench.list = Some(list);
+            bench.run(10);
+        }
+        assert!(bench.guard.joins() > 0);
+    }
 }
 
 #[test]

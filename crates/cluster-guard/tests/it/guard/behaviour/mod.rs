@@ -1,8 +1,10 @@
 //! Further topics of the tests in `guard.rs`.
 
+mod blocked;
 mod config;
 mod life;
 mod lists;
+mod partitions;
 mod pings;
 mod replaced;
 mod seeds;
