@@ -29,6 +29,8 @@ pub(crate) struct AgentInfo {
     pub(crate) has_leader: Option<bool>,
     /// The servers in its latest Raft configuration.
     pub(crate) raft_servers: Vec<RaftServer>,
+    /// The last entry of Raft that it has applied.
+    pub(crate) applied_index: Option<u64>,
     pub(crate) has_acls: bool,
     pub(crate) uses_mesh_gateways: bool,
     /// Its members, if all this comes from its gossip port because its API refuses every token.
@@ -63,6 +65,7 @@ impl AgentInfo {
             gossip,
             is_server: agent.is_server,
             has_leader: agent.raft.has_leader,
+            applied_index: agent.raft.applied_index,
             raft_servers: agent.raft.servers,
             has_acls: agent.has_acls,
             uses_mesh_gateways: agent.uses_mesh_gateways && pool == consul::Pool::Wan,
@@ -78,6 +81,7 @@ impl AgentInfo {
             is_encrypted: agent.is_encrypted,
             gossip: agent.gossip,
             has_leader: agent.raft.has_leader,
+            applied_index: agent.raft.applied_index,
             raft_servers: agent.raft.servers,
             has_acls: agent.has_acls,
             ..Self::nomad_server(agent.data_dir.as_deref(), agent.server_data_dir)

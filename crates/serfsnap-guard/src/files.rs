@@ -3,6 +3,7 @@
 //! The list of the agent shows a leave for less than a second, and at a reboot the guard has ended before. The snapshot
 //! shows it in every case, so a restart and a reboot have the same result.
 
+use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
@@ -53,6 +54,20 @@ pub(crate) fn read(snapshot: &Path, info: &AgentInfo) -> Result<Found, Failure> 
         since = since.max(modified(&metadata).unwrap_or(UnixMillis(u64::MAX)));
     }
     Ok(Found { files: Files::Kept { since }, starts_since_leave })
+}
+
+/// Returns the index of the newest snapshot of Raft, if the server has one. Each is a folder `TERM-INDEX-TIME`.
+pub(crate) fn raft_snapshot_index(info: &AgentInfo) -> Result<Option<u64>, Failure> {
+    let Some(path) = raft_dir(info).map(|raft| raft.join("snapshots")) else { return Ok(None) };
+    let names = fs::read_dir(&path).and_then(|all| all.map(|it| Ok(it?.file_name())).collect());
+    let names: Vec<OsString> = names.map_err(|error: io::Error| {
+        Failure::at(&path, error).context("cannot see whether this server is ahead of the leader")
+    })?;
+    let index = |name: &OsString| {
+        let numbers = name.to_str()?.split('-').map(|number| number.parse().ok());
+        numbers.collect::<Option<Vec<u64>>>()?.get(1).copied()
+    };
+    Ok(names.iter().filter_map(index).max())
 }
 
 /// Checks that the guard can see these files, without reading them.

@@ -75,6 +75,11 @@ impl Health {
         self.state().update(change);
     }
 
+    /// Returns whether the agent had a leader when it last said so.
+    pub(crate) fn has_leader(&self) -> bool {
+        self.state().metrics.as_ref().is_some_and(|metrics| metrics.values.has_leader)
+    }
+
     pub(crate) fn has_failed(&self, item: Item) -> bool {
         matches!(self.state().findings.get(&item), Some(Finding::Failed(_)))
     }

@@ -12,11 +12,11 @@ use cluster_guard::{AgentConfig, Agents, Files, Handle, Members, OwnList, State}
 use serfsnap_files::failure::Failure;
 use serfsnap_files::output::stdio::print_error;
 
-use super::agent::{Agent, Listing};
+use super::agent::{Agent, Listing, Seen};
 use super::agent_info::AgentInfo;
 use super::api::{answered, former, tags};
 use super::pruned::Change;
-use super::raft::Server;
+use super::raft::{self, Server};
 use super::sync::lock;
 use super::{files, retry_join};
 
@@ -122,6 +122,7 @@ impl Agents for Host {
             let _ = self.check.send(());
         }
         self.report_files(&info, Some(&list));
+        self.guard.report_leader(self.agent.health.has_leader());
         Some(list)
     }
 
@@ -165,6 +166,21 @@ impl Agents for Host {
         let answer = self.ask_gossip(addr, |client| client.ask_with(addr, if_asked))?;
         let server = answer.members.into_iter().flatten().next()?;
         Some(server.report(server.ask(&self.agent.servers.as_ref()?.current(), own.member.addr)))
+    }
+
+    fn ask_index(&self, report: &Report) -> Option<u64> {
+        let Seen { info, own, .. } = self.agent.seen();
+        let info = info.filter(|info| info.is_server && info.has_leader != Some(true))?;
+        let (own, server) = (own?.member, &report.server);
+        let subject = format!("the log of {}", server.addr);
+        if server.addr == own.addr {
+            // Without a leader, Nomad may refuse every token, and only its files are left.
+            let in_snapshot = self.unless_failed(subject, files::raft_snapshot_index(&info));
+            return info.applied_index.max(in_snapshot.flatten());
+        }
+        let view = report.view.as_ref().ok().filter(|_| server.area == own.area)?;
+        let client = self.agent.servers.as_ref()?.current();
+        self.unless_failed(subject, raft::last_index(&client, self.agent.api.pool(), server, view))
     }
 
     fn join(&self, addr: SocketAddr) -> bool {

@@ -92,6 +92,7 @@ impl cluster_guard::Journal for Journal {
             values.is_isolated = guard.list().is_some_and(|list| !list.has_company());
             (values.known, values.members) = (counts.known, counts.alive);
             (values.missing, values.attempts) = (counts.missing, guard.joins());
+            (values.blocked, values.missing_datacenters) = (counts.blocked, counts.missing_areas);
         });
         let Some(list) = guard.list() else { return };
         let is_due = self.checked.is_none_or(|at| at.elapsed() > check::INTERVAL);

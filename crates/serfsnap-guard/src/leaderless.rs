@@ -38,6 +38,7 @@ pub(crate) fn info(
         is_encrypted: None,
         has_leader: Some(false),
         raft_servers: Vec::new(),
+        applied_index: None,
         ..known
     };
     let id = node_id(info.data_dir.as_deref()).or_else(|why| info.id.take().ok_or(why))?;

@@ -32,6 +32,8 @@ pub(crate) struct Values {
     pub(crate) known: usize,
     pub(crate) members: usize,
     pub(crate) missing: usize,
+    pub(crate) blocked: usize,
+    pub(crate) missing_datacenters: usize,
     pub(crate) attempts: u64,
     pub(crate) refused: u64,
     pub(crate) last_success: u64,
@@ -91,6 +93,11 @@ impl Metrics {
         );
         add("members", now.members as u64, "Members that the agent lists as alive.");
         add("missing", now.missing as u64, "Nodes that the guard looks for.");
+        add("blocked", now.blocked as u64, "Missing nodes that run, and that the guard refuses.");
+        if matches!(self.pool, Pool::ConsulWan | Pool::Nomad) {
+            let help = "Other datacenters or regions of which no server is a member.";
+            add("missing_datacenters", now.missing_datacenters as u64, help);
+        }
         add("attempts_total", now.attempts, "Joins that the agent was asked for.");
         let refused = "Nodes that were not joined because they may belong to another cluster.";
         add("refused_total", now.refused, refused);

@@ -4,8 +4,9 @@ use std::net::SocketAddr;
 
 use agent_client::members::Tags;
 use agent_client::raft::{Client, Group, Status};
-use cluster_guard::Member;
 use cluster_guard::raft::{Report, View};
+use cluster_guard::{Member, Pool};
+use serfsnap_files::failure::Failure;
 
 /// A server, with the tags that say where its RPC port is.
 #[derive(Clone)]
@@ -47,4 +48,19 @@ impl Server {
         let port = self.tags.get("port").and_then(|port| port.parse().ok());
         Ok(SocketAddr::new(self.member.addr.ip(), port.ok_or("it advertises no RPC port")?))
     }
+}
+
+/// Asks a server that has just given its view for the last entry of its log.
+pub(crate) fn last_index(
+    client: &Client,
+    pool: Pool,
+    server: &Member,
+    view: &View,
+) -> Result<u64, Failure> {
+    let name = server.area.split('/').next().unwrap_or_default();
+    let group = if pool == Pool::Nomad { Group::Nomad(name) } else { Group::Consul(name) };
+    let addr = view.own.parse().map_err(Failure::new)?;
+    client.ask_last_index(addr, group).map_err(|error| {
+        Failure::new(error).context("cannot see whether this server is ahead of the leader")
+    })
 }

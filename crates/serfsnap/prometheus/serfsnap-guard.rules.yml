@@ -50,13 +50,21 @@ groups:
           summary: The servers of the agent on {{ $labels.instance }} have no leader.
           description: If all servers run and see each other, stop them and run `serfsnap doctor`.
 
-      # A refusal can come before the first scrape, and `increase` does not see the first value of a series.
+      # A healing can begin with a refusal. The range bridges a lost answer, and a restart of the guard.
       - alert: GuardRefusedJoin
-        expr: >-
-          increase(serfsnap_guard_refused_total[15m]) > 0
-          or (serfsnap_guard_refused_total > 0 unless serfsnap_guard_refused_total offset 15m)
+        expr: max_over_time(serfsnap_guard_blocked[2m]) > 0
+        for: 7m
         labels:
           severity: warning
         annotations:
-          summary: The guard on {{ $labels.instance }} has refused a node that may belong to another cluster.
-          description: The log of the guard has the reason, and the command that joins the node nevertheless.
+          summary: The guard on {{ $labels.instance }} keeps refusing a node that runs, so the cluster may be split.
+          description: The log of the guard has the reason and the next step. The alert ends when the node is joined, stopped or forgotten.
+
+      - alert: GuardMissesDatacenter
+        expr: max_over_time(serfsnap_guard_missing_datacenters[2m]) > 0
+        for: 7m
+        labels:
+          severity: critical
+        annotations:
+          summary: The agent on {{ $labels.instance }} sees no server of another datacenter or region.
+          description: Repair the network, and the guard joins them. If they are gone for good, run `serfsnap guard --forget` with the names in its log.

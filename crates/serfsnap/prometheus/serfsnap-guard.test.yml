@@ -9,13 +9,13 @@ tests:
       - { series: 'serfsnap_guard_able_to_join{instance="healthy"}', values: 1x30 }
       - { series: 'serfsnap_guard_servers_alive{instance="healthy"}', values: 3x30 }
       - { series: 'serfsnap_guard_has_leader{instance="healthy"}', values: 1x30 }
-      - { series: 'serfsnap_guard_refused_total{instance="healthy"}', values: 0x30 }
+      - { series: 'serfsnap_guard_blocked{instance="healthy"}', values: 0x30 }
       - { series: 'serfsnap_guard_last_check_timestamp_seconds{instance="healthy"}', values: 0+60x30 }
       - { series: 'serfsnap_guard_agent_up{instance="restarted"}', values: 1x7 0 1x21 }
       - { series: 'serfsnap_guard_able_to_join{instance="restarted"}', values: 1x7 0 1x21 }
       - { series: 'serfsnap_guard_servers_alive{instance="restarted"}', values: 3x7 0 3x21 }
       - { series: 'serfsnap_guard_has_leader{instance="restarted"}', values: 1x7 0 1x21 }
-      - { series: 'serfsnap_guard_refused_total{instance="restarted"}', values: 0x30 }
+      - { series: 'serfsnap_guard_blocked{instance="restarted"}', values: 0x30 }
       - { series: 'serfsnap_guard_last_check_timestamp_seconds{instance="restarted"}', values: 0+60x30 }
       - { series: 'serfsnap_guard_agent_up{instance="stopped"}', values: 1x30 }
       - { series: 'serfsnap_guard_able_to_join{instance="stopped"}', values: 1x30 }
@@ -24,7 +24,7 @@ tests:
       - { series: 'serfsnap_guard_able_to_join{instance="down"}', values: 0x30 }
       - { series: 'serfsnap_guard_servers_alive{instance="down"}', values: 0x30 }
       - { series: 'serfsnap_guard_has_leader{instance="down"}', values: 0x30 }
-      - { series: 'serfsnap_guard_refused_total{instance="down"}', values: 0x30 }
+      - { series: 'serfsnap_guard_blocked{instance="down"}', values: 0x30 }
       - { series: 'serfsnap_guard_last_check_timestamp_seconds{instance="down"}', values: 0x30 }
       - { series: 'serfsnap_guard_agent_up{instance="unable"}', values: 1x30 }
       - { series: 'serfsnap_guard_able_to_join{instance="unable"}', values: 0x30 }
@@ -33,13 +33,13 @@ tests:
       - { series: 'serfsnap_guard_has_leader{instance="alone"}', values: 0x30 }
       - { series: 'serfsnap_guard_servers_alive{instance="leaderless"}', values: 3x30 }
       - { series: 'serfsnap_guard_has_leader{instance="leaderless"}', values: 0x30 }
-      - { series: 'serfsnap_guard_refused_total{instance="refused"}', values: 0x4 1x25 }
-      - { series: 'serfsnap_guard_refused_total{instance="refused-at-start"}', values: 1x30 }
+      - { series: 'serfsnap_guard_blocked{instance="healed"}', values: 0x3 1x3 0x22 }
+      - { series: 'serfsnap_guard_blocked{instance="refused"}', values: 1x28 0 1 }
+      - { series: 'serfsnap_guard_missing_datacenters{instance="cut-off"}', values: 1x30 }
     promql_expr_test:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 1m
-        exp_samples:
-          - { labels: '{alertname="GuardRefusedJoin", instance="refused-at-start"}', value: 1 }
+        exp_samples: []
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 8m
         exp_samples:
@@ -49,7 +49,7 @@ tests:
           - { labels: '{alertname="GuardSeesNoServer", instance="alone"}', value: 1 }
           - { labels: '{alertname="GuardSeesNoLeader", instance="leaderless"}', value: 1 }
           - { labels: '{alertname="GuardRefusedJoin", instance="refused"}', value: 1 }
-          - { labels: '{alertname="GuardRefusedJoin", instance="refused-at-start"}', value: 1 }
+          - { labels: '{alertname="GuardMissesDatacenter", instance="cut-off"}', value: 1 }
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 30m
         exp_samples:
@@ -58,3 +58,8 @@ tests:
           - { labels: '{alertname="GuardCannotJoin", instance="unable"}', value: 1 }
           - { labels: '{alertname="GuardSeesNoServer", instance="alone"}', value: 1 }
           - { labels: '{alertname="GuardSeesNoLeader", instance="leaderless"}', value: 1 }
+          - { labels: '{alertname="GuardRefusedJoin", instance="refused"}', value: 1 }
+          - { labels: '{alertname="GuardMissesDatacenter", instance="cut-off"}', value: 1 }
+      - expr: max_over_time(ALERTS{alertstate="firing", instance=~"healthy|restarted|healed"}[30m])
+        eval_time: 30m
+        exp_samples: []
