@@ -7,6 +7,7 @@ mod cell;
 mod clients;
 mod lookalikes;
 mod network;
+mod partitions;
 mod servers;
 mod site;
 mod strangers;
@@ -68,6 +69,15 @@ const NOMADS: &[Release] = &[Nomad, CurrentNomad];
 const TABLE: &[Scenario] = &[
     row("reused_server",         EACH,      [3, 0], Encrypted, Refuses,     lookalikes::reused_server),
     row("removed_returns",       EACH,      [3, 0], Full,      Serves,      servers::removed_returns),
+    row("others_removed",        EACH,      [3, 0], Full,      Serves,      |site| { site.retry_only_others(); servers::removed_returns(site) }),
+    row("address_reused",        EACH,      [3, 0], Full,      Serves,      servers::address_reused),
+    row("two_changes",           &[Consul], [3, 0], Full,      Refuses,     lookalikes::two_changes),
+    row("clients_cut_off",       &[Consul], [3, 1], Encrypted, Serves,      clients::cut_off),
+    row("left_out",              EACH,      [3, 0], Full,      Refuses,     lookalikes::left_out),
+    row("lan_73_hours",          &[Consul], [3, 1], Encrypted, Serves,      |site| partitions::in_lan(site, 73)),
+    row("lan_30_days",           &[Consul], [3, 1], Encrypted, Serves,      |site| partitions::in_lan(site, 30 * 24)),
+    row("wan_73_hours",          EACH,      [2, 0], Encrypted, Serves,      |site| partitions::in_wan(site, 73)),
+    row("wan_30_days",           EACH,      [2, 0], Encrypted, Serves,      |site| partitions::in_wan(site, 30 * 24)),
     row("applied_peers",         EACH,      [3, 0], Full,      Refuses,     lookalikes::applied_peers),
     row("staggered",             EACH,      [3, 0], Full,      Serves,      servers::staggered),
     row("first_start_staggered", EACH,      [3, 0], Full,      Serves,      servers::first_start_staggered),
@@ -79,6 +89,7 @@ const TABLE: &[Scenario] = &[
     row("staging_image",         &[Consul], [3, 1], Encrypted, Refuses,     lookalikes::staging_image),
     row("left_in_turn",          EACH,      [3, 0], Full,      Serves,      servers::left_in_turn),
     row("late_network",          EACH,      [3, 0], Full,      Serves,      servers::late_network),
+    row("others_late",           EACH,      [3, 0], Full,      Serves,      |site| { site.retry_only_others(); servers::late_network(site) }),
     row("late_peers",            EACH,      [3, 0], Full,      Serves,      servers::late_peers),
     row("lost_snapshots",        EACH,      [3, 0], Full,      Serves,      servers::lost_snapshots),
     row("first_start_lost",      EACH,      [3, 0], Full,      Serves,      servers::first_start_lost),
@@ -100,7 +111,11 @@ const TABLE: &[Scenario] = &[
 ];
 
 /// The cells of `cargo test`.
-const FEW: [&str; 15] = [
+const FEW: [&str; 19] = [
+    "consul-left_out-guard",
+    "consul-lan_73_hours-guard",
+    "consul-wan_73_hours-guard",
+    "nomad1.11-wan_30_days-guard",
     "consul-blue_green-both",
     "nomad1.11-quick_leave-guard",
     "consul-dns_name_trusted-guard",

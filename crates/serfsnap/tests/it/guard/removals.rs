@@ -21,6 +21,7 @@ const FAILED: u8 = 4;
 struct Agent {
     members: Vec<(&'static str, u8)>,
     member_time: u64,
+    reconnect_timeout: &'static str,
     /// Connections of earlier runs are closed.
     run: u64,
 }
@@ -35,7 +36,12 @@ struct Case {
 impl Case {
     fn begin() -> Self {
         let members = vec![("s1", ALIVE), ("s2", ALIVE), ("s3", FAILED), ("s4.dc1", FAILED)];
-        let agent = Arc::new(Mutex::new(Agent { members, member_time: 5, run: 0 }));
+        let agent = Arc::new(Mutex::new(Agent {
+            members,
+            member_time: 5,
+            reconnect_timeout: "0s",
+            run: 0,
+        }));
         let addr = serve(Arc::clone(&agent));
         let mut case = Self { guard: None, agent, root: tempfile::tempdir().unwrap() };
         case.start_guard(addr);
@@ -81,6 +87,7 @@ fn serve(agent: Arc<Mutex<Agent>>) -> SocketAddr {
             } else {
                 json!({
                     "Config": { "Datacenter": "dc1", "NodeName": "s1", "NodeID": "s1" },
+                    "DebugConfig": { "ReconnectTimeoutLAN": agent.reconnect_timeout },
                     "Stats": { "serf_lan": { "encrypted": "false", "member_time": agent.member_time.to_string() } },
                 })
             };
@@ -91,14 +98,19 @@ fn serve(agent: Arc<Mutex<Agent>>) -> SocketAddr {
 
 #[test]
 fn only_a_pruned_node_is_forgotten_when_it_leaves_the_list() {
-    // Pruned; given up after `reconnect_timeout`; lost in a restart between two lists.
-    let cases =
-        [(6, 0, "gone"), (5, 0, "failed"), (6, 1, "failed")].map(|(member_time, run, expect)| {
-            let case = Case::begin();
-            let members = vec![("s1", ALIVE), ("s2", ALIVE), ("last", FAILED)];
-            *case.agent.lock().unwrap() = Agent { members, member_time, run };
-            (case, expect)
-        });
+    // Pruned; given up after `reconnect_timeout`, also while another node joins; lost in a restart between two lists.
+    let cases = [
+        (6, "0s", 0, "gone"),
+        (5, "0s", 0, "failed"),
+        (6, "1ms", 0, "failed"),
+        (6, "0s", 1, "failed"),
+    ]
+    .map(|(member_time, reconnect_timeout, run, expect)| {
+        let case = Case::begin();
+        let members = vec![("s1", ALIVE), ("s2", ALIVE), ("last", FAILED)];
+        *case.agent.lock().unwrap() = Agent { members, member_time, reconnect_timeout, run };
+        (case, expect)
+    });
     for (case, expect) in cases {
         case.wait_for(RECORD, "# member: last ");
         assert_eq!(case.status("s3"), expect, "{}", case.text(LOG));

@@ -67,7 +67,7 @@ fn check(release: Release, names: &[&str], cut: usize, both: bool) {
         }
     }
 
-    // The way out that the guard names.
+    // The way out, if the data of the second half counts.
     cluster.kill(first);
     for name in first {
         fs::rename(cluster[name].raft_dir(), cluster[name].dir.join("raft.old")).unwrap();

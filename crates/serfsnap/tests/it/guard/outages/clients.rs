@@ -5,10 +5,10 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use test_support::{KillOnDrop, Namespace, Pool, wait_until};
+use test_support::{KillOnDrop, Namespace, Pool, TIMEOUT, holds_within, wait_until};
 
 use super::network::Network;
-use super::servers::ALL;
+use super::servers::{ALL, LAST_GOSSIP, form_in_two_networks};
 use super::{Mode, Site};
 use crate::common::guard::alive_on_record;
 
@@ -21,19 +21,49 @@ pub(super) fn replaced(site: &mut Site, count: usize) -> Option<Duration> {
     site.form();
     site.power_off(&["c1"]);
     site.lose_snapshots(&["c1"]);
-    for (old, new) in ALL.into_iter().zip(NEW).take(count) {
-        site.add_server(new, ALL.len());
-        site.start_agents(&[new]);
-        site.cluster[new].wait_join(&site.cluster["s3"]);
-        wait_until("the new server votes", || site.cluster["s3"].voters().len() == ALL.len() + 1);
-        site.stop_guard(old);
-        site.cluster[old].leave();
-        wait_until("the old server is removed", || site.cluster["s3"].voters().len() == ALL.len());
-    }
-    site.cluster.assert_serves(&[&ALL[count..], &NEW[..count]].concat());
+    replace(site, &ALL[..count], "s3");
     let since = Instant::now();
     site.boot(&["c1"]);
     site.client_serves(since)
+}
+
+/// The running client is cut off until it has forgotten all servers. Then the one that it saw last is replaced.
+pub(super) fn cut_off(site: &mut Site) -> Option<Duration> {
+    site.cluster.configure(&json!({ "reconnect_timeout": "5s" }));
+    site.add_server(NEW[0], ALL.len());
+    form_in_two_networks(site, &["c1"])?;
+    site.network.as_ref()?.halves.cut().unwrap();
+    let client = site.cluster["c1"].daemon();
+    let is_reaped = |name| client.log_text().contains(&format!("EventMemberReap: {name}\n"));
+    assert!(
+        holds_within(3 * TIMEOUT, || ALL.iter().all(is_reaped)),
+        "the client forgets the servers"
+    );
+    let (log, mut order) = (client.log_text(), ALL);
+    order.sort_by_key(|name| log.find(&format!("EventMemberFailed: {name} ")));
+    site.enter("s1");
+    replace(site, &order[2..], order[0]);
+    let replaced = Instant::now();
+    wait_until("the servers no longer gossip with the client", || replaced.elapsed() > LAST_GOSSIP);
+    site.network.as_ref()?.halves.heal().unwrap();
+    site.client_serves(Instant::now())
+}
+
+/// Replaces some servers one by one. The server `stays` is not among them.
+fn replace(site: &mut Site, old: &[&str], stays: &str) {
+    for (old, new) in old.iter().zip(NEW) {
+        if !site.cluster.names().iter().any(|name| name == new) {
+            site.add_server(new, ALL.len());
+        }
+        site.start_agents(&[new]);
+        site.cluster[new].wait_join(&site.cluster[stays]);
+        wait_until("the new server votes", || site.cluster[stays].voters().len() == ALL.len() + 1);
+        site.stop_guard(old);
+        site.cluster[old].leave();
+        wait_until("the old server is removed", || site.cluster[stays].voters().len() == ALL.len());
+    }
+    let kept = ALL.into_iter().filter(|name| !old.contains(name));
+    site.cluster.assert_serves(&kept.chain(NEW.into_iter().take(old.len())).collect::<Vec<_>>());
 }
 
 /// All servers are lost while the client runs. New ones get their data and their DNS name.

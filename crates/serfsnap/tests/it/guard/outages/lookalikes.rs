@@ -13,7 +13,9 @@ use super::clients::{NEW, behind_a_name, form_servers, point_name_at};
 use super::servers::{
     ALL, form_in_two_networks, rejoin_after_leave, restart_removed_s3, wait_for_removal_of_s3,
 };
+use super::site::REFUSED_JOIN;
 use crate::common::guard::state;
+use crate::common::{serfsnap, stdout};
 
 /// The servers that keep running when `s3` is gone.
 const REST: [&str; 2] = ["s1", "s2"];
@@ -71,6 +73,89 @@ pub(super) fn applied_peers(site: &mut Site) -> Option<Duration> {
     site.wait_for_refusal("s1", &["s3"]);
     site.cluster["s1"].wait_alive(Pool::Lan, &REST);
     site.cluster.assert_serves(&REST);
+    None
+}
+
+/// Two servers are recovered from backups without `s3`, which has a snapshot of later writes. It boots before its network.
+pub(super) fn left_out(site: &mut Site) -> Option<Duration> {
+    const REFUSAL: &str = "has writes that the others lack";
+    let write = |site: &Site, prefix: &str, count: usize| {
+        for number in 0..count {
+            wait_until("a write", || {
+                site.cluster["s1"].put(&format!("{prefix}/{number}"), "value")
+            });
+        }
+    };
+    form_in_two_networks(site, &["s3"])?;
+    let backup = |site: &Site, name: &str| site.cluster.root().join(format!("{name}-raft"));
+    site.cluster.stop(&REST);
+    for name in REST {
+        let mut cp = test_support::command("cp");
+        cp.arg("-a").args([site.cluster[name].raft_dir(), backup(site, name)]);
+        assert!(cp.status().unwrap().success());
+    }
+    site.start_agents(&REST);
+    site.servers_serve(&ALL, Instant::now()).expect("the cluster serves");
+    write(site, "given-up", 100);
+    wait_until("s3 has them", || site.cluster["s3"].own_copy("given-up/99").is_some());
+    let save = ["operator", "snapshot", "save", "-stale", "backup"];
+    site.cluster["s3"].run(&save[site.product.choose(1, 0)..]);
+    for name in ALL {
+        site.stop_guard(name);
+    }
+    site.cluster.stop(&ALL);
+
+    for name in REST {
+        fs::remove_dir_all(site.cluster[name].raft_dir()).unwrap();
+        fs::rename(backup(site, name), site.cluster[name].raft_dir()).unwrap();
+    }
+    site.cluster.write_peers(&REST);
+    site.network.as_ref()?.set_links("down");
+    site.separate(&REST, &["s3"]);
+    site.boot(&["s3", "s1", "s2"]);
+    site.cluster.assert_serves(&REST);
+    site.cluster["s3"].daemon().wait_for_rejoins(site.product.choose(2, 1));
+    site.network.as_ref()?.set_links("up");
+    site.wait_for_line("s3", 0, |line| line.contains(REFUSAL));
+
+    site.stop_guard("s3");
+    write(site, "later", 150);
+    let before = site.guard_log("s3").len();
+    site.start_guard("s3");
+    site.wait_for_line("s3", before, |line| line.contains(REFUSAL));
+    site.assert_alerts(&ALL.map(|name| (name, REFUSED_JOIN)));
+    site.enter("s1");
+    site.cluster["s1"].wait_alive(Pool::Lan, &REST);
+    assert_eq!(site.cluster["s2"].own_keys("later/").map(|keys| keys.len()), Some(150));
+
+    site.power_off(&ALL);
+    let doctor = serfsnap().arg("doctor").args(ALL.map(|name| &site.cluster[name].dir)).output();
+    assert!(stdout(&doctor.unwrap()).contains("choose the side"), "doctor finds the fork");
+    None
+}
+
+/// Autopilot removes `s3`, and then a new server replaces `s2`. To the guards, `s2` and `s3` could elect a leader.
+pub(super) fn two_changes(site: &mut Site) -> Option<Duration> {
+    const SERVERS: [&str; 3] = ["s1", "n1", "s3"];
+    site.add_server("n1", ALL.len());
+    restart_removed_s3(site, |_| {})?;
+    site.boot(&["n1"]);
+    site.join("n1", "s1");
+    wait_until("the new server votes", || site.cluster["s1"].voters().len() == ALL.len());
+    site.power_off(&["s2"]);
+    site.cluster.wait_for_removal("s2", &SERVERS[..2]);
+    site.separate(&SERVERS[..2], &["s3"]);
+    site.network.as_ref()?.set_links("up");
+    for (name, other) in [("s1", "s3"), ("s3", "s1")] {
+        site.wait_for_refusal(name, &[other]);
+        let advice = |line: &str| line.contains("run `consul join") && line.ends_with("doctor`");
+        let log = site.guard_log(name);
+        assert!(log.lines().filter(|line| line.contains("not joined")).all(advice), "{log}");
+    }
+    site.join("s3", "s1");
+    // The term of s3 has risen while it was alone, which costs several elections.
+    (0..4).find_map(|_| site.servers_serve(&SERVERS, Instant::now())).expect("the join works");
+    site.assert_alerts(&[]);
     None
 }
 
@@ -142,6 +227,7 @@ pub(super) fn stale_half(site: &mut Site) -> Option<Duration> {
     site.cluster.write_peers(&["s2"]);
     site.start_agents(&["s2"]);
     wait_until("s2 still has its last write", || site.cluster["s2"].own_copy("last").is_some());
+    site.assert_alerts(&ALL.map(|name| (name, REFUSED_JOIN)));
     site.assert_apart([&RECOVERED, &["s2"]])
 }
 

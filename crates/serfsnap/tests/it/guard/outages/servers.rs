@@ -5,16 +5,19 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 use test_support::{Pool, Product, TIMEOUT, holds_within, wait_until};
 
+use super::clients::NEW;
 use super::network::Network;
 use super::{Mode, Site};
 use crate::guard::clusters::gossip_name;
 
 pub(super) const ALL: [&str; 3] = ["s1", "s2", "s3"];
 /// Agents send gossip to a failed node for this time. An answer would reunite them by itself.
-const LAST_GOSSIP: Duration = Duration::from_secs(30);
+pub(super) const LAST_GOSSIP: Duration = Duration::from_secs(30);
 /// With the settings for a WAN, it is a minute. An agent then forgets the node within a round of probes, and until then
 /// may ignore gossip about its return.
 const LAST_GOSSIP_OF_NOMAD: Duration = Duration::from_secs(75);
+/// In this time, a new guard asks each missing server several times.
+const FIRST_QUESTIONS: Duration = Duration::from_secs(8);
 
 /// The servers fail one after another, and return in the same order, so that none finds a node of its snapshot.
 pub(super) fn staggered(site: &mut Site) -> Option<Duration> {
@@ -56,6 +59,30 @@ pub(super) fn removed_returns(site: &mut Site) -> Option<Duration> {
     if site.mode == Mode::Guard {
         site.guard("s3").wait_for(": joined ");
     }
+    // The other guards may have refused s3 before its own has joined it.
+    site.assert_alerts(&[]);
+    time
+}
+
+/// `s3` is terminated, and its successor gets its address. Then a guard restarts.
+pub(super) fn address_reused(site: &mut Site) -> Option<Duration> {
+    const SERVERS: [&str; 3] = ["s1", "s2", "s4"];
+    site.form();
+    site.power_off(&["s3"]);
+    site.cluster.wait_for_removal("s3", &ALL[..2]);
+    site.add_server("s4", ALL.len());
+    site.cluster["s4"].addr = site.cluster["s3"].addr.clone();
+    let since = Instant::now();
+    site.start_agents(&["s4"]);
+    site.join("s4", "s1");
+    site.start_guard("s4");
+    let time = site.servers_serve(&SERVERS, since);
+    site.stop_guard("s1");
+    let before = site.guard_log("s1").len();
+    site.start_guard("s1");
+    let refuses = || site.guard_log("s1")[before..].contains("not joined");
+    assert!(!holds_within(FIRST_QUESTIONS, refuses), "the guard refuses the successor");
+    site.assert_alerts(&[]);
     time
 }
 
@@ -251,11 +278,14 @@ fn install_guards(site: &mut Site, voters: &[&str], since: Instant) -> Option<Du
 }
 
 /// Forms the cluster with these agents in a network of their own. Returns `None` if the scenario is skipped.
+///
+/// New servers get an address, and stay off.
 pub(super) fn form_in_two_networks(site: &mut Site, apart: &'static [&'static str]) -> Option<()> {
     let network = Network::new(&site.cluster, apart);
     site.network = Some(site.or_skip(network)?);
     let names = site.cluster.names();
-    let names: Vec<_> = names.iter().map(String::as_str).collect();
+    let names: Vec<_> =
+        names.iter().map(String::as_str).filter(|name| !NEW.contains(name)).collect();
     site.start_agents(&names);
     site.cluster.connect(&names);
     site.write_token();

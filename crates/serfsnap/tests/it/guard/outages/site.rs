@@ -1,5 +1,6 @@
 //! The machines of a scenario, each with an agent and perhaps a guard.
 
+mod alerts;
 mod refusals;
 
 use std::collections::BTreeMap;
@@ -10,6 +11,8 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use test_support::{Agent, Cluster, OLD_KEYS, Pool, Product, Release, holds_within};
 
+use self::alerts::Scraper;
+pub(super) use self::alerts::{MISSES_DATACENTER, REFUSED_JOIN};
 use super::Scenario;
 use super::network::Network;
 use crate::common::guard::Guard;
@@ -37,6 +40,7 @@ pub(super) enum Security {
 
 pub(super) struct Site {
     guards: BTreeMap<String, Guard>,
+    scraper: Scraper,
     pub(super) cluster: Cluster,
     pub(super) product: Product,
     pub(super) mode: Mode,
@@ -53,9 +57,11 @@ pub(super) struct Site {
 impl Site {
     pub(super) fn new(scenario: &Scenario, release: Release, mode: Mode, limit: Duration) -> Self {
         let [servers, clients] = scenario.size;
+        let cluster = Cluster::of(release, servers, clients).unwrap();
         let mut site = Self {
             guards: BTreeMap::new(),
-            cluster: Cluster::of(release, servers, clients).unwrap(),
+            scraper: Scraper::new(cluster.root()),
+            cluster,
             product: release.product(),
             mode,
             network: None,
@@ -106,6 +112,16 @@ impl Site {
         agent.configure_retry_join(&Value::Null);
         agent.token.clone_from(&self.cluster["s1"].token);
         self.cluster.agents.push(agent);
+    }
+
+    /// Takes the own address out of the `retry_join` of each server.
+    pub(super) fn retry_only_others(&mut self) {
+        let addrs: Vec<_> = self.cluster.agents.iter().map(Agent::gossip_addr).collect();
+        for agent in self.cluster.agents.iter_mut().filter(|_| self.mode != Mode::Guard) {
+            let others: Vec<_> =
+                addrs.iter().filter(|addr| **addr != agent.gossip_addr()).collect();
+            agent.configure_retry_join(&json!(others));
+        }
     }
 
     /// Forms the cluster, and waits until each guard knows it.
@@ -178,8 +194,15 @@ impl Site {
         &self.guards[name]
     }
 
+    pub(super) fn guard_names(&self) -> Vec<String> {
+        self.guards.keys().cloned().collect()
+    }
+
+    /// Ends a guard, and takes its metrics away.
     pub(super) fn stop_guard(&mut self, name: &str) {
         self.guards.remove(name).into_iter().for_each(Guard::stop);
+        // A guard that has just started may have written none.
+        let _ = fs::remove_file(self.cluster[name].dir.join(METRICS));
     }
 
     /// Ends the guards and kills the agents of these machines.
@@ -256,7 +279,8 @@ impl Site {
         })
     }
 
-    fn time(&self, since: Instant, serves: impl FnMut() -> bool) -> Option<Duration> {
+    /// Returns the time from `since` until a condition holds, unless that takes too long.
+    pub(super) fn time(&self, since: Instant, serves: impl FnMut() -> bool) -> Option<Duration> {
         holds_within(self.limit, serves).then(|| since.elapsed())
     }
 

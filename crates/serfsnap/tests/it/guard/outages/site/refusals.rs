@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use test_support::{Pool, TIMEOUT, holds_within, wait_until};
 
+use super::alerts::samples;
 use super::{METRICS, Site};
 
 impl Site {
@@ -55,11 +56,11 @@ impl Site {
         name: &str,
         fits: impl Fn(u64) -> bool,
     ) {
-        let prefix = format!("serfsnap_guard_{name} ");
+        let series = format!("serfsnap_guard_{name}");
         wait_until(&format!("the guard of {guard} has the expected {name}"), || {
             let text = fs::read_to_string(self.cluster[guard].dir.join(METRICS));
             let text = text.unwrap_or_default();
-            text.lines().filter_map(|line| line.strip_prefix(&prefix)?.parse().ok()).any(&fits)
+            samples(&text).any(|(name, value)| name == series && fits(value.parse().unwrap()))
         });
     }
 

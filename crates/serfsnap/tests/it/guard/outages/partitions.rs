@@ -1,0 +1,127 @@
+//! Partitions of days or weeks, with the default settings of agents and guards.
+//!
+//! The clocks of the guards are moved ahead. The agents restart instead, which lets them forget the other side, too.
+
+use std::fs;
+use std::time::{Duration, Instant, SystemTime};
+
+use serde_json::json;
+use test_support::{Pool, Product, command, has_programs, wait_until};
+
+use super::Site;
+use super::network::Network;
+use super::servers::ALL;
+use super::site::MISSES_DATACENTER;
+
+/// `s3` and the client are cut off from the other servers.
+pub(super) fn in_lan(site: &mut Site, hours: u64) -> Option<Duration> {
+    const SIDES: [&[&str]; 2] = [&["s1", "s2"], &["c1", "s3"]];
+    let names = SIDES.concat();
+    connect_networks(site, SIDES[1])?;
+    site.start_agents(&names);
+    site.cluster.connect(&names);
+    start_guards(site, &[]);
+    site.network.as_ref()?.halves.cut().unwrap();
+    site.enter("s1");
+    site.cluster.wait_for_removal("s3", SIDES[0]);
+    // Without a link, a connection fails at once.
+    site.network.as_ref()?.set_links("down");
+    site.network.as_ref()?.halves.heal().unwrap();
+    forget_each_other(site, SIDES, hours);
+    site.network.as_ref()?.set_links("up");
+    let since = Instant::now();
+    site.servers_serve(&ALL, since)?;
+    let time = site.client_serves(since);
+    site.assert_alerts(&[]);
+    time
+}
+
+/// Two datacenters or regions of two servers each are cut off from each other.
+pub(super) fn in_wan(site: &mut Site, hours: u64) -> Option<Duration> {
+    const SIDES: [&[&str]; 2] = [&["s1", "s2"], &["x1", "x2"]];
+    let (setting, parameter) = site.product.choose(("datacenter", "dc"), ("region", "region"));
+    for name in SIDES[1] {
+        site.add_server(name, SIDES[1].len());
+        site.cluster[name].configure(&json!({ setting: "far" }));
+    }
+    connect_networks(site, SIDES[1])?;
+    for side in SIDES {
+        site.start_agents(side);
+        site.cluster.connect(side);
+    }
+    if site.product == Product::Consul {
+        site.cluster["x1"].run(&["join", "-wan", &site.cluster["s1"].addr]);
+    } else {
+        site.join("x1", "s1");
+    }
+    let pool = site.product.choose(Pool::Wan, Pool::Lan);
+    let is_one_pool =
+        |site: &Site| site.cluster.agents.iter().all(|agent| agent.alive(pool).len() == 4);
+    wait_until("all servers are in one pool", || is_one_pool(site));
+    start_guards(site, site.product.choose(&["--wan"], &[]));
+    site.network.as_ref()?.set_links("down");
+    forget_each_other(site, SIDES, hours);
+    site.assert_alerts(
+        &SIDES.concat().into_iter().map(|name| (name, MISSES_DATACENTER)).collect::<Vec<_>>(),
+    );
+    site.network.as_ref()?.set_links("up");
+    let time = site.time(Instant::now(), || {
+        is_one_pool(site)
+            && site.cluster["s1"].put(&format!("after?{parameter}=far"), "the outage")
+            && site.cluster["x2"].own_copy("after").is_some()
+    })?;
+    for side in SIDES {
+        site.cluster.assert_serves(side);
+    }
+    site.assert_alerts(&[]);
+    Some(time)
+}
+
+fn connect_networks(site: &mut Site, apart: &'static [&'static str]) -> Option<()> {
+    site.or_skip(if has_programs(&["cc"]) {
+        Ok(())
+    } else {
+        Err("there is no C compiler".into())
+    })?;
+    let network = Network::new(&site.cluster, apart);
+    site.network = Some(site.or_skip(network)?);
+    Some(())
+}
+
+/// Starts guards whose clocks follow the file `clock`.
+fn start_guards(site: &mut Site, options: &[&str]) {
+    let source = site.cluster.write("clock.c", include_str!("clock.c"));
+    let library = format!("{source}.so");
+    let built = command("cc").args(["-shared", "-fPIC", "-o", &library, &source, "-ldl"]).status();
+    assert!(built.unwrap().success(), "cc builds the library");
+    let clock = site.cluster.write("clock", "");
+    let prefix = ["env".to_owned(), format!("LD_PRELOAD={library}"), format!("CLOCK_FILE={clock}")];
+    for name in site.cluster.names() {
+        site.start_guard_with(&name, &prefix, options);
+    }
+    site.wait_for_guards();
+}
+
+/// Restarts the agents of both sides, and lets their guards see these hours pass.
+fn forget_each_other(site: &mut Site, sides: [&[&str]; 2], hours: u64) {
+    site.cluster.configure(&json!({ "leave_on_terminate": false }));
+    // An agent that keeps running does not use its `retry_join` again.
+    site.cluster.agents.iter_mut().for_each(|agent| agent.configure_retry_join(&json!(null)));
+    for side in sides {
+        site.cluster.stop(side);
+        for name in side {
+            site.start_agents(&[name]);
+        }
+    }
+    let guards = site.guard_names();
+    for name in &guards {
+        site.wait_for_metric(name, "missing", |missing| missing > 0);
+        site.wait_for_metric(name, "members", |members| members == 2);
+    }
+    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
+    fs::write(site.cluster.root().join("clock"), ".".repeat(hours.try_into().unwrap())).unwrap();
+    for name in &guards {
+        let is_later = |time| time > now + hours * 3600;
+        site.wait_for_metric(name, "last_success_timestamp_seconds", is_later);
+    }
+}
