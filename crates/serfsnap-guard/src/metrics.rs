@@ -94,10 +94,8 @@ impl Metrics {
         add("members", now.members as u64, "Members that the agent lists as alive.");
         add("missing", now.missing as u64, "Nodes that the guard looks for.");
         add("blocked", now.blocked as u64, "Missing nodes that run, and that the guard refuses.");
-        if matches!(self.pool, Pool::ConsulWan | Pool::Nomad) {
-            let help = "Other datacenters or regions of which no server is a member.";
-            add("missing_datacenters", now.missing_datacenters as u64, help);
-        }
+        let areas = "Other datacenters or regions of which no server is a member.";
+        add("missing_datacenters", now.missing_datacenters as u64, areas);
         add("attempts_total", now.attempts, "Joins that the agent was asked for.");
         let refused = "Nodes that were not joined because they may belong to another cluster.";
         add("refused_total", now.refused, refused);
