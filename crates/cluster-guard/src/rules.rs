@@ -7,9 +7,9 @@ use self::identity::{Identity, anchors, servers_decide, was_member};
 use crate::refusal::{Reason, Refusal};
 use crate::{Encryption, Files, Member, Members, Node, OwnList, Pool, Record, Settings};
 
-mod evidence;
 mod identity;
 pub(crate) mod moves;
+mod same_cluster;
 
 /// Whether the agent may join a node.
 #[derive(Clone, Debug, PartialEq, Eq)]

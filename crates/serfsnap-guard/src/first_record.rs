@@ -1,7 +1,7 @@
 //! The first record, from the snapshot of the agent, its Raft configurations and the catalog.
 
+mod agent_knowledge;
 mod choice;
-mod evidence;
 mod history;
 
 use std::collections::{BTreeMap, HashSet};
@@ -18,7 +18,7 @@ use serfsnap_files::output::time::{modified, now};
 use serfsnap_files::snapshot::input::not_open;
 use snapshot_format::UnixMillis;
 
-use self::evidence::Evidence;
+use self::agent_knowledge::AgentKnowledge;
 use self::history::History;
 use super::agent_info::AgentInfo;
 use super::api::Api;
@@ -38,8 +38,8 @@ pub(crate) fn read(
     };
     let source = path.filter(|_| snapshot.is_some()).map(shown_path);
     let (history, seen) = snapshot.unwrap_or_else(|| (History::default(), now()));
-    let evidence = Evidence::gather(api, info, &history);
-    let (nodes, left_out) = choice::nodes(&history, &evidence, seen, given.is_some());
+    let knowledge = AgentKnowledge::gather(api, info, &history);
+    let (nodes, left_out) = choice::nodes(&history, &knowledge, seen, given.is_some());
     if source.is_none() && nodes.is_empty() {
         return Ok(None);
     }
@@ -56,7 +56,7 @@ pub(crate) fn read(
         let nodes = count(left_out as u64, "node");
         print_error(&format_args!("leaves out {nodes} that the cluster no longer knows"));
     }
-    report_unknown_ids(&record, &evidence);
+    report_unknown_ids(&record, &knowledge);
     Ok(Some((record, history.has_left)))
 }
 
@@ -81,14 +81,14 @@ pub(crate) fn complete(
     for node in record.kept().filter(|node| node.id.is_none()) {
         history.remember(&node.name, node.addr);
     }
-    let evidence = Evidence::gather(api, info, &history);
-    let completed = completed(record, &history, &evidence, seen);
+    let knowledge = AgentKnowledge::gather(api, info, &history);
+    let completed = completed(record, &history, &knowledge, seen);
     if let Some(completed) = &completed {
         let with_id = |record: &Record| record.nodes().filter(|node| node.id.is_some()).count();
         let nodes = count(with_id(completed).saturating_sub(with_id(record)) as u64, "node");
         print_error(&format_args!("has learned the id of {nodes}"));
     }
-    report_unknown_ids(completed.as_ref().unwrap_or(record), &evidence);
+    report_unknown_ids(completed.as_ref().unwrap_or(record), &knowledge);
     completed
 }
 
@@ -96,26 +96,27 @@ pub(crate) fn complete(
 fn completed(
     record: &Record,
     history: &History,
-    evidence: &Evidence,
+    knowledge: &AgentKnowledge,
     seen: UnixMillis,
 ) -> Option<Record> {
-    let is_in = |servers: &[evidence::Server], node: &Node| {
+    let is_in = |servers: &[agent_knowledge::Server], node: &Node| {
         servers.iter().any(|server| node.id.as_ref() == Some(&server.id))
     };
     // The agent may have moved to another cluster. A record with the servers of both would let the guard merge them.
     let is_of_other_group = |node: &Node| {
-        (node.is_server && node.name.ends_with(evidence.suffix()))
-            && !(is_in(&evidence.current, node) || is_in(&evidence.former, node))
+        (node.is_server && node.name.ends_with(knowledge.suffix()))
+            && !(is_in(&knowledge.current, node) || is_in(&knowledge.former, node))
     };
-    if record.own().is_some_and(|own| own != evidence.own) || record.kept().any(is_of_other_group) {
+    if record.own().is_some_and(|own| own != knowledge.own) || record.kept().any(is_of_other_group)
+    {
         return None;
     }
     let ids: HashSet<_> = record.nodes().filter_map(|node| node.id.as_ref()).collect();
     let mut nodes: BTreeMap<_, _> =
         record.nodes().map(|node| (node.name.clone(), node.clone())).collect();
     let mut is_changed = false;
-    for mut new in choice::nodes(history, evidence, seen, false).0 {
-        if new.id.as_ref().is_none_or(|id| ids.contains(id)) || evidence.lists(&new.name) {
+    for mut new in choice::nodes(history, knowledge, seen, false).0 {
+        if new.id.as_ref().is_none_or(|id| ids.contains(id)) || knowledge.lists(&new.name) {
             continue;
         }
         match record.node(&new.name) {
@@ -123,14 +124,14 @@ fn completed(
                 (new.status, new.last_seen) = (old.status, old.last_seen);
             }
             // An operator may have removed it from the record.
-            None if new.is_server && !is_in(&evidence.current, &new) => new.status = Status::Left,
+            None if new.is_server && !is_in(&knowledge.current, &new) => new.status = Status::Left,
             None if new.is_server => {}
             _ => continue,
         }
         nodes.insert(new.name.clone(), new);
         is_changed = true;
     }
-    is_changed.then(|| record.with_inferred_nodes(&evidence.own, nodes.into_values(), now()))
+    is_changed.then(|| record.with_inferred_nodes(&knowledge.own, nodes.into_values(), now()))
 }
 
 /// Reads a snapshot, and when it was written last.
@@ -151,14 +152,14 @@ fn without_snapshot<T>(why: &Failure) -> Option<T> {
 }
 
 /// Says which missing nodes cannot be joined, and why their ids could not be read.
-fn report_unknown_ids(record: &Record, evidence: &Evidence) {
-    let unknown = record.kept().filter(|node| node.id.is_none() && !evidence.lists(&node.name));
+fn report_unknown_ids(record: &Record, knowledge: &AgentKnowledge) {
+    let unknown = record.kept().filter(|node| node.id.is_none() && !knowledge.lists(&node.name));
     let unknown: Vec<_> = unknown.map(|node| &node.name).collect();
-    if unknown.is_empty() || evidence.pool == Pool::Serf {
+    if unknown.is_empty() || knowledge.pool == Pool::Serf {
         return;
     }
-    evidence.problems.iter().for_each(|problem| print_error(problem));
-    let is_client = evidence.listed.named(&evidence.own).is_some_and(|own| !own.is_server);
+    knowledge.problems.iter().for_each(|problem| print_error(problem));
+    let is_client = knowledge.listed.named(&knowledge.own).is_some_and(|own| !own.is_server);
     let advice = if is_client {
         "a client learns ids only from a server; give it `retry_join`, or join it by hand once"
     } else {

@@ -317,7 +317,7 @@ impl fmt::Debug for Engine {
             .field("health", &self.health())
             .field("pending_bytes", &self.recorder.pending.bytes())
             .field("rewrite", &self.recorder.rewrite.step())
-            .field("is_call_in_progress", &self.recorder.flight.is_some())
+            .field("is_call_in_progress", &self.recorder.running_call.is_some())
             .finish_non_exhaustive()
     }
 }

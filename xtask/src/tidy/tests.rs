@@ -100,7 +100,7 @@ fn unsafe_code_is_forbidden() {
 }
 
 #[test]
-fn the_file_system_has_one_door() {
+fn only_storage_reaches_the_file_system() {
     assert_tidy(&[sources::storage_only]);
 }
 

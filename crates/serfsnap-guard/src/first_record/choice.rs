@@ -20,7 +20,7 @@ use std::net::SocketAddr;
 use cluster_guard::{Node, State, Status};
 use snapshot_format::UnixMillis;
 
-use super::evidence::{Evidence, Server};
+use super::agent_knowledge::{AgentKnowledge, Server};
 use super::history::{Fate, History};
 
 /// Returns the nodes of the first record, and the number of nodes of the snapshot that were left out.
@@ -28,16 +28,16 @@ use super::history::{Fate, History};
 /// `seen` is when the snapshot was written last. If the user has named it, `keeps_all` lets none of its nodes be left out.
 pub(super) fn nodes(
     history: &History,
-    evidence: &Evidence,
+    knowledge: &AgentKnowledge,
     seen: UnixMillis,
     keeps_all: bool,
 ) -> (Vec<Node>, usize) {
-    let mut choice = Choice { history, evidence, seen, keeps_all, nodes: BTreeMap::new() };
+    let mut choice = Choice { history, knowledge, seen, keeps_all, nodes: BTreeMap::new() };
     choice.add_servers();
     let left_out = choice.add_peers();
-    let knows_other = |node: &Node| node.name != evidence.own && node.status.is_kept();
-    if !evidence.is_healthy
-        && !evidence.listed.alive().any(|member| member.name != evidence.own)
+    let knows_other = |node: &Node| node.name != knowledge.own && node.status.is_kept();
+    if !knowledge.is_healthy
+        && !knowledge.listed.alive().any(|member| member.name != knowledge.own)
         && !choice.nodes.values().any(knows_other)
     {
         for (name, peer) in history.peers.iter().filter(|(_, peer)| peer.fate == Fate::LostLast) {
@@ -49,7 +49,7 @@ pub(super) fn nodes(
 
 struct Choice<'a> {
     history: &'a History,
-    evidence: &'a Evidence,
+    knowledge: &'a AgentKnowledge,
     seen: UnixMillis,
     keeps_all: bool,
     nodes: BTreeMap<Vec<u8>, Node>,
@@ -57,7 +57,7 @@ struct Choice<'a> {
 
 impl<'a> Choice<'a> {
     fn add_servers(&mut self) {
-        let Evidence { current, former, is_healthy, .. } = self.evidence;
+        let AgentKnowledge { current, former, is_healthy, .. } = self.knowledge;
         let servers: Vec<_> = current.iter().chain(former).collect();
         let named: Vec<_> = servers.iter().map(|server| self.name_of(server)).collect();
         // Servers nearly always have the same ports, so those with a name show the gossip port of the others.
@@ -67,7 +67,7 @@ impl<'a> Choice<'a> {
                 Some((server.addr.port(), addr.port()))
             })
             .collect();
-        let searched = current.len().max(self.evidence.expected_servers);
+        let searched = current.len().max(self.knowledge.expected_servers);
         for (rank, (server, named)) in servers.into_iter().zip(named).enumerate() {
             // A later server with the same name has replaced this one.
             let named = named.filter(|(name, _)| !self.nodes.contains_key(*name));
@@ -84,7 +84,7 @@ impl<'a> Choice<'a> {
                 self.add(name, addr, Some(&server.id), status)
             } else {
                 // The guard renames it when a node with this id answers.
-                let name = [server.id.as_bytes(), self.evidence.suffix()].concat();
+                let name = [server.id.as_bytes(), self.knowledge.suffix()].concat();
                 let port = gossip_ports.get(&server.addr.port());
                 let addr = port.map(|port| SocketAddr::new(server.addr.ip(), *port));
                 match addr.filter(|addr| !self.is_taken(*addr)) {
@@ -98,19 +98,19 @@ impl<'a> Choice<'a> {
 
     /// Adds the other nodes of the snapshot, and returns how many it has left out.
     fn add_peers(&mut self) -> usize {
-        let (evidence, mut left_out) = (self.evidence, 0);
+        let (knowledge, mut left_out) = (self.knowledge, 0);
         let server_ids: Vec<_> = self.nodes.values().filter_map(|node| node.id.clone()).collect();
         for (name, peer) in &self.history.peers {
             if self.nodes.contains_key(name) {
                 continue;
             }
-            let entry = evidence.catalog.get(name).filter(|_| !evidence.lists(name));
+            let entry = knowledge.catalog.get(name).filter(|_| !knowledge.lists(name));
             let entry = entry.filter(|(id, ip)| *ip == peer.addr.ip() && !server_ids.contains(id));
             let id = entry.map(|(id, _)| id.as_str());
-            let is_stale = evidence.is_healthy
+            let is_stale = knowledge.is_healthy
                 && !self.keeps_all
-                && !evidence.lists(name)
-                && name.ends_with(evidence.suffix());
+                && !knowledge.lists(name)
+                && name.ends_with(knowledge.suffix());
             if id.is_some() || (peer.fate.is_kept() && !is_stale) {
                 self.add(name, peer.addr, id, Status::Failed);
             } else {
@@ -122,7 +122,7 @@ impl<'a> Choice<'a> {
 
     /// Returns the name and the gossip address of a server, if they are certain.
     fn name_of(&self, server: &Server) -> Option<(&'a [u8], SocketAddr)> {
-        let Evidence { listed, catalog, current, .. } = self.evidence;
+        let AgentKnowledge { listed, catalog, current, .. } = self.knowledge;
         if let Some(member) = listed.iter().find(|member| member.id.as_ref() == Some(&server.id)) {
             return Some((&member.name, member.addr));
         }
@@ -143,7 +143,7 @@ impl<'a> Choice<'a> {
 
     /// Returns whether a member is alive at this gossip address.
     fn is_taken(&self, addr: SocketAddr) -> bool {
-        self.evidence.listed.alive().any(|member| member.addr == addr)
+        self.knowledge.listed.alive().any(|member| member.addr == addr)
     }
 
     /// Adds a node unless it is known. `status` applies unless the snapshot or the list has the node as alive.
@@ -155,8 +155,8 @@ impl<'a> Choice<'a> {
         status: Status,
     ) -> &mut Node {
         let fate = self.history.peers.get(name).map(|peer| peer.fate);
-        let is_alive = name == self.evidence.own
-            || self.evidence.listed.named(name).is_some_and(|node| node.state == State::Alive)
+        let is_alive = name == self.knowledge.own
+            || self.knowledge.listed.named(name).is_some_and(|node| node.state == State::Alive)
             || (status == Status::Failed && fate == Some(Fate::Alive));
         self.nodes.entry(name.to_vec()).or_insert_with(|| Node {
             name: name.to_vec(),

@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use cluster_guard::{Member, Node, Pool, Record, State, Status};
 use snapshot_format::UnixMillis;
 
-use super::evidence::{Evidence, Server};
+use super::agent_knowledge::{AgentKnowledge, Server};
 use super::history::History;
 use super::{choice, completed};
 
@@ -53,7 +53,7 @@ fn words(text: &str) -> impl Iterator<Item = (Vec<u8>, String, IpAddr)> {
 }
 
 impl Case {
-    fn sources(self) -> (History, Evidence) {
+    fn sources(self) -> (History, AgentKnowledge) {
         let line = |word: &str| match (word.split_once('@'), word.strip_prefix('-')) {
             (Some((name, host)), _) => format!("alive: {name} {}:8301\n", ip(host)),
             (_, Some(name)) => format!("not-alive: {name}\n"),
@@ -72,20 +72,20 @@ impl Case {
             words(text).map(|(_, id, ip)| Server { id, addr: SocketAddr::new(ip, 8300) }).collect()
         };
         let own: &[u8] = if self.pool == Pool::Nomad { b"s1.eu" } else { b"s1" };
-        let evidence = Evidence {
+        let knowledge = AgentKnowledge {
             listed: words(self.listed).map(member).collect(),
             is_healthy: self.is_healthy,
             current: servers(self.current),
             former: servers(self.former),
             catalog: words(self.catalog).map(|(name, id, ip)| (name, (id, ip))).collect(),
-            ..Evidence::none(self.pool, own)
+            ..AgentKnowledge::none(self.pool, own)
         };
-        (History::read(text.as_bytes(), own).unwrap(), evidence)
+        (History::read(text.as_bytes(), own).unwrap(), knowledge)
     }
 
     fn record(self) -> Record {
-        let (history, evidence) = self.sources();
-        Record::new(Some(&evidence.own), choice::nodes(&history, &evidence, SEEN, false).0)
+        let (history, knowledge) = self.sources();
+        Record::new(Some(&knowledge.own), choice::nodes(&history, &knowledge, SEEN, false).0)
     }
 }
 
@@ -171,8 +171,8 @@ fn older_lines_count_with_the_catalog_or_on_an_island() {
 #[test]
 fn a_later_start_learns_ids_but_not_the_servers_of_another_cluster() {
     let later = |record: &Record, case: Case| {
-        let (history, evidence) = case.sources();
-        completed(record, &history, &evidence, SEEN).as_ref().map(shown)
+        let (history, knowledge) = case.sources();
+        completed(record, &history, &knowledge, SEEN).as_ref().map(shown)
     };
     let mut first = Case { snapshot: "s1@1 s2@2 c1@4", current: "", ..ALONE }.record();
     assert_eq!(shown(&first), "c1=?@4 s2=?@2");
@@ -189,15 +189,15 @@ fn a_later_start_learns_ids_but_not_the_servers_of_another_cluster() {
 /// A search through all nodes for each node would exceed the time limit of the tests.
 #[test]
 fn fifty_thousand_nodes_get_their_ids() {
-    let (_, mut evidence) = ALONE.sources();
+    let (_, mut knowledge) = ALONE.sources();
     let mut text = String::new();
     for number in 0..50_000 {
         let ip = Ipv4Addr::from_bits(0x0b00_0000 + number);
         writeln!(text, "alive: c{number} {ip}:8301").unwrap();
-        evidence.catalog.insert(format!("c{number}").into(), (number.to_string(), ip.into()));
+        knowledge.catalog.insert(format!("c{number}").into(), (number.to_string(), ip.into()));
     }
     let history = History::read(text.as_bytes(), b"s1").unwrap();
-    let (nodes, _) = choice::nodes(&history, &evidence, SEEN, false);
+    let (nodes, _) = choice::nodes(&history, &knowledge, SEEN, false);
     let clients = nodes.iter().filter(|node| !node.is_server && node.status == Status::Member);
     assert_eq!(clients.filter(|node| node.id.is_some()).count(), 50_000);
 }

@@ -30,7 +30,7 @@ pub(super) struct Log {
 
 /// The effect that is in progress.
 #[derive(Clone, Debug)]
-pub(super) struct Flight {
+pub(super) struct RunningCall {
     /// The position that a write or a sync reaches.
     pub(super) end: Option<Position>,
     pub(super) bytes: usize,

@@ -9,7 +9,7 @@ use core::time::Duration;
 
 use super::batches::{clocks, header};
 use super::effect::{Effect, LogFile, Outcome};
-use super::log::Flight;
+use super::log::RunningCall;
 use super::recorder::Recorder;
 use super::retry::Retry;
 use super::scan::Cursor;
@@ -24,7 +24,7 @@ const FOREIGN_WITHIN: Duration = Duration::from_secs(60);
 impl Recorder {
     /// Handles the result of the call that is in progress.
     pub(super) fn handle_outcome(&mut self, now: Now, effect: Effect, outcome: Outcome) {
-        let Some(flight) = self.flight.take() else { return };
+        let Some(running_call) = self.running_call.take() else { return };
         // Such a sync has succeeded, but the host has not found the file at its path afterwards.
         let is_lost = outcome == Outcome::Gone
             && matches!(effect, Effect::Sync(LogFile::Log) | Effect::SyncDir);
@@ -34,11 +34,12 @@ impl Recorder {
             self.stats.failures += 1;
         }
         match effect {
-            Effect::Check => self.checked(now, &flight, outcome),
-            Effect::Write(LogFile::Log, bytes) => self.written(bytes, &flight, done),
+            Effect::Check => self.checked(now, &running_call, outcome),
+            Effect::Write(LogFile::Log, bytes) => self.written(bytes, &running_call, done),
             Effect::Sync(LogFile::Log) if done => {
                 self.stats.syncs += 1;
-                self.progress.durable = flight.end.unwrap_or_default().max(self.progress.durable);
+                self.progress.durable =
+                    running_call.end.unwrap_or_default().max(self.progress.durable);
             }
             Effect::Sync(LogFile::Log) => self.go_stale(Cause::SyncFailed),
             Effect::Discard => self.rewrite.forget_leftover(),
@@ -47,13 +48,13 @@ impl Recorder {
             _ if self.rewrite.is_idle() => {}
             Effect::SyncDir => self.replaced(now, done),
             Effect::Write(LogFile::Next, bytes) if done => {
-                let end = self.end_for_good_log(&flight);
+                let end = self.end_for_good_log(&running_call);
                 if let Some(free) = self.rewrite.handle_write(bytes, end) {
                     self.pending.reuse(free);
                 }
             }
             Effect::Write(LogFile::Next, bytes) => {
-                self.rewrite.keep(bytes, self.end_for_good_log(&flight));
+                self.rewrite.keep(bytes, self.end_for_good_log(&running_call));
                 self.fail_rewrite(now, outcome);
             }
             Effect::Replace if !done => self.not_replaced(now, outcome),
@@ -73,8 +74,8 @@ impl Recorder {
     }
 
     /// Returns the position of a piece of the last swap, if a good log needs it should the rewrite fail.
-    fn end_for_good_log(&self, flight: &Flight) -> Option<Position> {
-        flight.end.filter(|_| self.health.stale.is_none())
+    fn end_for_good_log(&self, running_call: &RunningCall) -> Option<Position> {
+        running_call.end.filter(|_| self.health.stale.is_none())
     }
 
     /// Handles a failed rename, which may have happened unless the path is a mount point.
@@ -92,12 +93,12 @@ impl Recorder {
     }
 
     /// Handles a comparison of the path with the open file.
-    fn checked(&mut self, now: Now, flight: &Flight, outcome: Outcome) {
+    fn checked(&mut self, now: Now, running_call: &RunningCall, outcome: Outcome) {
         let is_requested = self.log.checks_wanted > self.log.checks_ended;
         self.log.checks_ended = self.log.checks_begun;
         self.log.check_at = self.next_check(now);
         // It is valid for a write that is due now.
-        self.log.checked = flight.end.filter(|_| self.is_flush_due(now.instant));
+        self.log.checked = running_call.end.filter(|_| self.is_flush_due(now.instant));
         let just_replaced = core::mem::take(&mut self.log.just_replaced);
         let in_doubt = core::mem::take(&mut self.log.in_doubt);
         match outcome {
@@ -135,11 +136,11 @@ impl Recorder {
     }
 
     /// Handles a write to the log.
-    fn written(&mut self, bytes: Vec<u8>, flight: &Flight, done: bool) {
+    fn written(&mut self, bytes: Vec<u8>, running_call: &RunningCall, done: bool) {
         if done {
             self.stats.writes += 1;
             self.log.bytes += bytes.len() as u64;
-            self.progress.written = flight.end.unwrap_or_default().max(self.progress.written);
+            self.progress.written = running_call.end.unwrap_or_default().max(self.progress.written);
         } else {
             self.go_stale(Cause::WriteFailed);
         }
@@ -231,7 +232,7 @@ impl Recorder {
 
     /// Gives the log up if the write buffer exceeds [`Policy::max_pending`](crate::Policy::max_pending).
     pub(super) fn check_overflow(&mut self, now: Now) {
-        let in_progress = self.flight.as_ref().map_or(0, |flight| flight.bytes);
+        let in_progress = self.running_call.as_ref().map_or(0, |running_call| running_call.bytes);
         if self.pending.bytes() + in_progress <= self.policy.max_pending {
             return;
         }

@@ -7,7 +7,7 @@ use snapshot_format::{Addr, LamportTime, Name, Record};
 
 use super::LogStart;
 use super::failure_clock::FailureClock;
-use super::log::{Flight, Log};
+use super::log::{Log, RunningCall};
 use super::pending::Pending;
 use super::rewrite::Rewrite;
 use crate::acquaintance::Acquaintance;
@@ -26,7 +26,7 @@ pub(super) struct Recorder {
     pub(super) state: State,
     pub(super) log: Log,
     pub(super) rewrite: Rewrite,
-    pub(super) flight: Option<Flight>,
+    pub(super) running_call: Option<RunningCall>,
     pub(super) pending: Pending,
     pub(super) progress: Progress,
     /// The position of the last record. Later events wrote nothing.
@@ -66,7 +66,7 @@ impl Recorder {
             state,
             log: Log::new(bytes),
             rewrite: Rewrite::default(),
-            flight: None,
+            running_call: None,
             pending: Pending::default(),
             progress: Progress { accepted: recovered, written, durable: Position(0) },
             last_record: recovered,
@@ -279,7 +279,8 @@ impl Recorder {
         if *accepted == self.last_record || self.pending.reach(*accepted) {
             return;
         }
-        let under_way = self.flight.as_mut().and_then(|flight| flight.end.as_mut());
+        let under_way =
+            self.running_call.as_mut().and_then(|running_call| running_call.end.as_mut());
         for end in under_way.into_iter().chain([written, durable]) {
             if *end >= self.last_record {
                 *end = *accepted;

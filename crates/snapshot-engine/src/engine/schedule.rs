@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use super::batches::{header, leave};
 use super::effect::{Effect, LogFile};
-use super::log::Flight;
+use super::log::RunningCall;
 use super::pending::Piece;
 use super::recorder::Recorder;
 use super::rewrite::Step;
@@ -15,7 +15,7 @@ use crate::{Durability, Instant, Now, Position};
 impl Recorder {
     /// Returns whether a system call may be made: there is a disk, and no call is in progress.
     pub(super) fn may_call(&self) -> bool {
-        self.flight.is_none() && self.health.stale != Some(Cause::Disabled)
+        self.running_call.is_none() && self.health.stale != Some(Cause::Disabled)
     }
 
     /// Returns the next system call, if one is due. Only valid while [`may_call`](Self::may_call) holds.
@@ -27,7 +27,7 @@ impl Recorder {
         }
         let (effect, end) = self.next_effect(now)?;
         let bytes = if let Effect::Write(_, bytes) = &effect { bytes.len() } else { 0 };
-        self.flight = Some(Flight { end, bytes });
+        self.running_call = Some(RunningCall { end, bytes });
         Some(effect)
     }
 

@@ -24,7 +24,7 @@ pub struct Stepper {
     disk: Disk,
     now: Now,
     /// The call in progress: it was carried out, but the engine has not been informed of its result.
-    flight: Option<(Effect, Outcome, Option<NotDurable>)>,
+    running_call: Option<(Effect, Outcome, Option<NotDurable>)>,
     health_reporter: HealthReporter,
     callbacks: Callbacks,
 }
@@ -49,7 +49,7 @@ impl Stepper {
                 engine,
                 disk,
                 now,
-                flight: None,
+                running_call: None,
                 health_reporter,
                 callbacks: Callbacks::default(),
             },
@@ -74,7 +74,7 @@ impl Stepper {
     /// # Panics
     /// If a call is already in progress.
     pub fn begin(&mut self) -> Option<&'static str> {
-        assert!(self.flight.is_none(), "one call at a time");
+        assert!(self.running_call.is_none(), "one call at a time");
         let effect = self.engine.poll_effect(self.now)?;
         let name = match effect {
             Effect::Check => "check",
@@ -87,13 +87,13 @@ impl Stepper {
             Effect::Pause => "pause",
         };
         let (outcome, error) = self.disk.carry_out(&effect);
-        self.flight = Some((effect, outcome, error.map(NotDurable::because)));
+        self.running_call = Some((effect, outcome, error.map(NotDurable::because)));
         Some(name)
     }
 
     /// Informs the engine of the result of the call in progress. Returns `None` if there is none.
     pub fn end(&mut self) -> Option<Outcome> {
-        let (effect, outcome, failure) = self.flight.take()?;
+        let (effect, outcome, failure) = self.running_call.take()?;
         self.engine.handle_outcome(self.now, effect, outcome);
         self.health_reporter.report(self.health(), failure.as_ref(), &self.callbacks);
         self.disk.close_replaced_log();

@@ -36,7 +36,7 @@ pub(crate) struct Driver {
     pub(crate) foreign: bool,
     /// The expected records; `None` if a test has too many of them.
     ledger: Option<Ledger>,
-    flight: Option<Effect>,
+    running_call: Option<Effect>,
     before: Progress,
     foreign_writes: u64,
     /// The lengths of the files that were checked last, and the progress then, so that they are not read again.
@@ -75,7 +75,7 @@ impl Driver {
             writes: Vec::new(),
             foreign: false,
             ledger,
-            flight: None,
+            running_call: None,
             before,
             foreign_writes: 0,
             seen: None,
@@ -143,7 +143,7 @@ impl Driver {
 
     /// Begins the next call, if one is due.
     pub(crate) fn begin(&mut self) -> Option<Call> {
-        assert!(self.flight.is_none(), "a call is under way");
+        assert!(self.running_call.is_none(), "a call is under way");
         let Some(effect) = self.engine.poll_effect(self.now) else {
             let due = self.engine.poll_timeout();
             assert!(due.is_none_or(|due| due > self.now.instant), "an infinite loop without calls");
@@ -157,13 +157,13 @@ impl Driver {
         if let Effect::Write(file, bytes) = &effect {
             self.writes.push((*file, bytes.clone()));
         }
-        self.flight = Some(effect);
+        self.running_call = Some(effect);
         Some(call)
     }
 
     /// Ends the current call.
     pub(crate) fn end(&mut self) -> Outcome {
-        let effect = self.flight.take().expect("no call is under way");
+        let effect = self.running_call.take().expect("no call is under way");
         let outcome = self.disk.carry_out(&effect);
         self.engine.handle_outcome(self.now, effect, outcome);
         self.check();
@@ -232,7 +232,7 @@ impl Driver {
 
     /// Returns whether a call is in progress.
     pub(crate) const fn is_busy(&self) -> bool {
-        self.flight.is_some()
+        self.running_call.is_some()
     }
 
     /// Returns the bytes of all writes to a file since a mark.

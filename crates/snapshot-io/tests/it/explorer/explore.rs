@@ -11,7 +11,7 @@ use crate::explorer::budget::{Budget, State};
 use crate::explorer::check::{Crash, check};
 use crate::explorer::cores::Core;
 use crate::explorer::reopen::{Found, reopen};
-use crate::explorer::run::{Door, Run, Settings};
+use crate::explorer::run::{Run, Settings, StorageWrapper};
 use crate::explorer::workloads::Workload;
 
 /// Figures of an exploration.
@@ -40,7 +40,7 @@ pub(crate) struct Violation {
 /// Explores all crashes of a workload, or only one state.
 pub(crate) fn explore(
     workload: &Workload,
-    door: &Door,
+    wrapper: &StorageWrapper,
     budget: &Budget,
     figures: &mut Figures,
 ) -> Result<(), Violation> {
@@ -49,7 +49,7 @@ pub(crate) fn explore(
     let walk = |settings| Walk {
         workload,
         settings,
-        door,
+        wrapper,
         budget,
         number: 0,
         crashes: 0,
@@ -82,7 +82,7 @@ struct Walk<'a> {
     workload: &'a Workload,
     settings: Settings,
     number: usize,
-    door: &'a Door,
+    wrapper: &'a StorageWrapper,
     budget: &'a Budget,
     /// Number of crashes of the workload with all its settings.
     crashes: u64,
@@ -92,7 +92,7 @@ struct Walk<'a> {
 
 impl Walk<'_> {
     fn play(&self, limit: Option<u64>) -> Run {
-        let mut run = Run::new(self.settings, SimStorage::new(), self.door.clone(), limit);
+        let mut run = Run::new(self.settings, SimStorage::new(), self.wrapper.clone(), limit);
         (self.workload.play)(&mut run);
         run
     }

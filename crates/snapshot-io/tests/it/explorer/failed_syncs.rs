@@ -82,10 +82,10 @@ fn a_file_is_not_used_after_a_failed_sync() {
         for settings in workload.settings() {
             let (failed, touched) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicU64::new(0)));
             let (all, after) = (Arc::clone(&failed), Arc::clone(&touched));
-            let door = move |disk| -> Arc<dyn Storage> {
+            let wrapper = move |disk| -> Arc<dyn Storage> {
                 Arc::new(Hooked(Watch { disk, failed: all.clone(), touched: after.clone() }))
             };
-            let mut run = Run::new(settings, SimStorage::new(), Arc::new(door), None);
+            let mut run = Run::new(settings, SimStorage::new(), Arc::new(wrapper), None);
             (workload.play)(&mut run);
             assert_eq!(run.failure, None);
             let (failed, touched) =

@@ -21,11 +21,11 @@ mod wrong_protocols;
 
 use std::sync::Arc;
 
-use run::Door;
+use run::StorageWrapper;
 use snapshot_model::Model;
 
 /// Connects the snapshot directly to its disk.
-fn plain() -> Door {
+fn plain() -> StorageWrapper {
     Arc::new(|storage| Arc::new(storage))
 }
 

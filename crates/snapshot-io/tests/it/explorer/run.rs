@@ -31,7 +31,7 @@ pub(crate) struct Settings {
 }
 
 /// What connects a snapshot to its disk: nothing, or a wrong protocol.
-pub(crate) type Door = Arc<dyn Fn(SimStorage) -> Arc<dyn Storage>>;
+pub(crate) type StorageWrapper = Arc<dyn Fn(SimStorage) -> Arc<dyn Storage>>;
 
 /// An accepted line, and the position after its event.
 struct Line {
@@ -43,7 +43,7 @@ struct Line {
 pub(crate) struct Run {
     pub(crate) settings: Settings,
     pub(crate) storage: SimStorage,
-    door: Door,
+    wrapper: StorageWrapper,
     stepper: Option<Stepper>,
     wall: UnixMillis,
     /// The contents of the disk before the first line, with our setting of `rejoin_after_leave` and with the other one.
@@ -106,7 +106,7 @@ impl Run {
     pub(crate) fn new(
         settings: Settings,
         storage: SimStorage,
-        door: Door,
+        wrapper: StorageWrapper,
         limit: Option<u64>,
     ) -> Self {
         if let Some(limit) = limit {
@@ -115,7 +115,7 @@ impl Run {
         let mut run = Self {
             settings,
             storage,
-            door,
+            wrapper,
             stepper: None,
             wall: START,
             bases: [Model::default(), Model::default()],
@@ -150,7 +150,7 @@ impl Run {
         if !self.is_running() {
             return;
         }
-        let options = self.settings.options((self.door)(self.storage.clone()));
+        let options = self.settings.options((self.wrapper)(self.storage.clone()));
         let opened = Stepper::open(&options, PATH, self.wall);
         self.calls = self.storage.calls();
         self.upper = self.lines.len();

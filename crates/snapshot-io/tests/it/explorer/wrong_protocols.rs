@@ -11,7 +11,7 @@ use crate::common::hooks::{File, Hooked, Hooks};
 use crate::explorer::budget::Budget;
 use crate::explorer::explore::{Figures, explore};
 use crate::explorer::proof;
-use crate::explorer::run::{Door, NEXT, PATH};
+use crate::explorer::run::{NEXT, PATH, StorageWrapper};
 use crate::explorer::workloads::Workload;
 use crate::explorer::workloads::life::{APPEND, FIRST_CREATION, REWRITE};
 use crate::explorer::workloads::offline::{self, EDIT};
@@ -170,11 +170,11 @@ impl StorageFile for WrongFile {
 
 /// Returns the failure of the workload that must detect the mistake.
 fn caught(mistake: Mistake, by: &Workload) -> String {
-    let door: Door = Arc::new(move |disk| Arc::new(Hooked(Wrong { disk, mistake })));
+    let wrapper: StorageWrapper = Arc::new(move |disk| Arc::new(Hooked(Wrong { disk, mistake })));
     // A few disks per crash nearly always suffice. If not, more are tried.
     let found = [Budget::QUICK, Budget::LONGER]
         .iter()
-        .find_map(|budget| explore(by, &door, budget, &mut Figures::default()).err());
+        .find_map(|budget| explore(by, &wrapper, budget, &mut Figures::default()).err());
     let violation = found.unwrap_or_else(|| panic!("{mistake:?} was not seen"));
     format!("explorer:{}", violation.state.workload)
 }

@@ -71,7 +71,7 @@ impl Run {
 
     fn exclusive(&self) -> Result<Exclusive, OpenError> {
         assert!(self.stepper.is_none(), "an agent has the file open");
-        Exclusive::lock_like_on((self.door)(self.storage.clone()), PATH, MODEL)
+        Exclusive::lock_like_on((self.wrapper)(self.storage.clone()), PATH, MODEL)
     }
 
     fn offline(&mut self) -> &mut Offline {

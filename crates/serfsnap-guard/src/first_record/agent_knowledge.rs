@@ -24,7 +24,7 @@ const USUAL_SERVERS: usize = 3;
 
 /// The sources of ids, and the state of the cluster.
 #[derive(Debug)]
-pub(super) struct Evidence {
+pub(super) struct AgentKnowledge {
     pub(super) pool: Pool,
     /// The name of the agent.
     pub(super) own: Vec<u8>,
@@ -51,8 +51,8 @@ pub(super) struct Server {
     pub(super) addr: SocketAddr,
 }
 
-impl Evidence {
-    /// Returns the evidence of an agent that knows nothing.
+impl AgentKnowledge {
+    /// Returns the knowledge of an agent that knows nothing.
     pub(super) fn none(pool: Pool, own: &[u8]) -> Self {
         Self {
             pool,
@@ -69,28 +69,28 @@ impl Evidence {
 
     /// Asks the sources that need no token first, and the slow ones only if the agent does not list a node.
     pub(super) fn gather(api: &Api, info: &AgentInfo, history: &History) -> Self {
-        let mut evidence = Self::none(api.pool(), &info.name);
-        evidence.ask_members(api, info);
-        if evidence.pool == Pool::Serf {
-            return evidence;
+        let mut knowledge = Self::none(api.pool(), &info.name);
+        knowledge.ask_members(api, info);
+        if knowledge.pool == Pool::Serf {
+            return knowledge;
         }
         let mut peers = history.peers.iter();
-        let is_complete = evidence.is_healthy
-            && peers.all(|(name, peer)| !peer.fate.is_kept() || evidence.lists(name));
-        evidence.current = servers(&info.raft_servers);
+        let is_complete = knowledge.is_healthy
+            && peers.all(|(name, peer)| !peer.fate.is_kept() || knowledge.lists(name));
+        knowledge.current = servers(&info.raft_servers);
         if !is_complete {
             let data = info.data_dir.as_deref();
             if let Some(log) = data.and_then(|data| read_log(&data.join(layout::RAFT))) {
-                evidence.add_log(&log);
+                knowledge.add_log(&log);
             }
-            if evidence.current.is_empty() {
-                evidence.ask_raft(api);
+            if knowledge.current.is_empty() {
+                knowledge.ask_raft(api);
             }
-            if history.peers.keys().any(|name| !evidence.lists(name)) {
-                evidence.ask_catalog(api);
+            if history.peers.keys().any(|name| !knowledge.lists(name)) {
+                knowledge.ask_catalog(api);
             }
         }
-        evidence
+        knowledge
     }
 
     /// Returns whether the agent is this node or lists it, in any state.
