@@ -140,8 +140,8 @@ mod tests {
         let mut summary = Summary::default();
         assert!(!summary.add_line("explorer", "running 1 test"));
         for line in [
-            "proof: explorer workload=append states=1200 seed=5 violations=0",
-            "test a ... proof: explorer workload=leave states=34 violations=0",
+            "proof: explorer workload=append states=1200 seed=5",
+            "test a ... proof: explorer workload=leave states=34",
             "proof: mutant name=\"no file sync\" caught_by=append",
             "proof: kernel case=ext4 skipped=\"no loop device\"",
         ] {
@@ -150,7 +150,7 @@ mod tests {
         summary.add_mutant("another", "a_test");
         assert_eq!(
             summary.to_string(),
-            "explorer                 states 1,234 violations 0\n\
+            "explorer                 states 1,234\n\
              mutants                  2, all caught:\n  no file sync: append\n  another: a_test\n\
              skipped                  1\n  kernel ext4: no loop device\n"
         );

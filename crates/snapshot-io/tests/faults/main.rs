@@ -24,7 +24,7 @@ use plan::{Tally, each_call, pairs};
 
 fn report(tallies: impl IntoIterator<Item = (&'static str, Tally)>) {
     for (workload, tally) in tallies {
-        println!("proof: faults workload={workload} {tally} violations=0");
+        println!("proof: faults workload={workload} {tally}");
     }
 }
 
@@ -86,5 +86,5 @@ fn an_incomplete_file_is_removed_if_the_disk_is_full() {
     assert!(calls.lines().skip(journal).any(|call| call.contains("write")), "{calls}");
     assert_eq!(storage.contents(next), None);
     assert_eq!(storage.contents(path).unwrap(), before);
-    println!("proof: faults workload=full-disk injected=1 violations=0");
+    println!("proof: faults workload=full-disk injected=1");
 }

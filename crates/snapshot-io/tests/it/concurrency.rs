@@ -54,7 +54,7 @@ fn acknowledged_events_survive() {
         assert_eq!(read(&storage.contents(PATH).unwrap()), expected, "{durability:?}");
         assert_eq!(storage.open_files(), 0);
         println!(
-            "proof: concurrency test=told level={} threads={THREADS} promises={} rewrites={rewrites} violations=0",
+            "proof: concurrency test=told level={} threads={THREADS} promises={} rewrites={rewrites}",
             format!("{durability:?}").split('(').next().unwrap(),
             told.load(Ordering::SeqCst)
         );
@@ -184,7 +184,5 @@ fn each_call_of_the_writer_thread_may_fail() {
             }
         }
     }
-    println!(
-        "proof: concurrency test=failing-calls calls={calls} injected={injected} violations=0"
-    );
+    println!("proof: concurrency test=failing-calls calls={calls} injected={injected}");
 }

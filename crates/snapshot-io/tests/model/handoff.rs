@@ -30,7 +30,7 @@ fn explore(name: &str, model: impl Fn() + Send + Sync + 'static) {
         model();
     });
     let executions = executions.load(Ordering::Relaxed);
-    println!("proof: model name={name} executions={executions} violations=0");
+    println!("proof: model name={name} executions={executions}");
 }
 
 /// Explores a model on a new snapshot that writes only on request, because the model has no time.

@@ -26,7 +26,7 @@ pub(crate) struct Case(pub(crate) &'static str);
 
 impl Case {
     pub(crate) fn proof(&self, figures: &str) {
-        println!("proof: kernel case={} {figures} violations=0", self.0);
+        println!("proof: kernel case={} {figures}", self.0);
     }
 
     pub(crate) fn skip(&self, why: &str) {

@@ -52,7 +52,7 @@ impl Case {
     pub(crate) fn proof(&self, figures: &str) {
         let (checks, ms) =
             (self.checks.load(Ordering::Relaxed), self.started.elapsed().as_millis());
-        println!("proof: live case={} checks={checks} ms={ms}{figures} violations=0", self.name);
+        println!("proof: live case={} checks={checks} ms={ms}{figures}", self.name);
     }
 
     /// Starts agents n1 to n3, and waits until all know each other.

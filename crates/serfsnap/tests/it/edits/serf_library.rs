@@ -169,7 +169,7 @@ fn the_library_recovers_the_result_of_every_edit() {
     let (written, readings) =
         counts.iter().fold((0, 0), |sum, count| (sum.0 + count.0, sum.1 + count.1));
     assert!(written > 100, "{written} files were written");
-    println!("proof: serf-library edits={written} readings={readings} violations=0");
+    println!("proof: serf-library edits={written} readings={readings}");
 }
 
 #[test]

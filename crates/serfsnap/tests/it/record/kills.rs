@@ -91,7 +91,7 @@ fn events_survive_a_kill_of_an_idle_recorder() {
             &format!("seed {seed}, {level}, idle"),
         );
     }
-    println!("proof: kills level=all case=idle kills={} violations=0 seed={seed}", LEVELS.len());
+    println!("proof: kills level=all case=idle kills={} seed={seed}", LEVELS.len());
 }
 
 #[test]
@@ -140,7 +140,7 @@ fn kill_at(level: &str) {
     let Figures { kills, acknowledged, early, in_rewrites, torn } = figures;
     println!(
         "proof: kills level={level} kills={kills} acknowledged={acknowledged} early={early} \
-         in_rewrites={in_rewrites} torn={torn} violations=0 seed={seed}"
+         in_rewrites={in_rewrites} torn={torn} seed={seed}"
     );
 }
 

@@ -38,7 +38,7 @@ fn cut(file: &[u8], beside: &str, log: Option<&[u8]>, check: impl Fn(usize, &Mod
         }
     }
     let (log, states) = (log.is_some(), file.len() + 1);
-    proof(&format!("cuts file={beside} log={log} states={states} violations=0"));
+    proof(&format!("cuts file={beside} log={log} states={states}"));
 }
 
 #[test]

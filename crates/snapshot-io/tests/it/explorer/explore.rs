@@ -172,10 +172,9 @@ pub(crate) fn prove(workload: &Workload) {
     let seconds = start.elapsed().as_secs_f64();
     let Figures { crashes, states, disks, sampled, stale } = figures;
     crate::explorer::proof(&format!(
-        "explorer workload={} states={states} violations={} disks={disks} crashes={crashes} \
+        "explorer workload={} states={states} disks={disks} crashes={crashes} \
          sampled={sampled} stale={stale} seconds={seconds:.1}",
         workload.name,
-        u8::from(explored.is_err()),
     ));
     if let Err(violation) = explored {
         panic!("{violation}");

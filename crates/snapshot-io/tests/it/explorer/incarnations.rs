@@ -147,7 +147,7 @@ fn no_incarnation_repeats_after_two_crashes() {
             explorer.crash(node, None);
         }
     }
-    proof(&format!("incarnations states={} violations=0", explorer.states));
+    proof(&format!("incarnations states={}", explorer.states));
 }
 
 #[test]
@@ -168,7 +168,7 @@ fn no_incarnation_repeats_after_a_failed_call_and_a_crash() {
             }
         }
     }
-    proof(&format!("incarnations faults={faults} states={} violations=0", explorer.states));
+    proof(&format!("incarnations faults={faults} states={}", explorer.states));
 }
 
 #[test]

@@ -33,8 +33,7 @@ fn whatever_happens_the_file_holds_a_prefix_of_what_was_accepted() {
         total.borrow_mut().add(history.counts());
         Ok(())
     });
-    let violations = u32::from(result.is_err());
-    println!("proof: machine histories={cases} {} violations={violations}", total.borrow());
+    println!("proof: machine histories={cases} {}", total.borrow());
     if let Err(error) = result {
         // Its `Debug` output has one line per byte.
         panic!("{}", error.to_string().split("minimal failing input").next().unwrap_or_default());
