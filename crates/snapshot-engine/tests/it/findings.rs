@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use crate::common::{corpus, decode_with, edge_case, policy, sealed};
-use snapshot_engine::{Identity, Mode, State};
+use serde::Deserialize;
+use serde::de::value::{Error, U32Deserializer};
+use snapshot_engine::{FindingKind, Identity, Mode, State};
 
 enum From {
     /// The id of an edge case.
@@ -128,11 +130,9 @@ fn every_kind_of_finding_has_a_file_that_shows_it() {
 #[test]
 fn every_kind_of_finding_has_an_example_and_is_documented() {
     let shown: BTreeSet<_> = examples().iter().map(|example| example.kind).collect();
-    let source = include_str!("../../src/finding.rs");
-    let words: BTreeSet<_> = source
-        .lines()
-        .filter_map(|line| line.trim().split_once(" => \"")?.1.split('"').next())
-        .collect();
+    // Serde numbers the variants of the type, so none can be missed.
+    let kind = |index| FindingKind::deserialize(U32Deserializer::<Error>::new(index)).ok();
+    let words: BTreeSet<_> = (0..).map_while(kind).map(FindingKind::as_str).collect();
     assert_eq!(shown, words);
     let page = include_str!("../../../../docs/FORMAT.md");
     for word in words {

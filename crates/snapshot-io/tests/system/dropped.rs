@@ -1,6 +1,9 @@
 //! Events that are not recorded: no wait for them succeeds.
 
-use snapshot_io::{Dropped, Event, LamportTime, Options, OsStorage, Policy, Position, Snapshotter};
+use snapshot_io::{
+    Dropped, Durability, Event, Identity, LamportTime, Options, OsStorage, Policy, Position,
+    Snapshotter,
+};
 
 use crate::common::gate::Gate;
 use crate::common::{ADDR, DEADLINE, join};
@@ -75,21 +78,28 @@ fn a_clock_above_the_limit_is_never_durable_and_costs_no_other_event() {
 
 #[test]
 fn every_field_of_the_policy_has_a_setter_that_keeps_the_others() {
-    let owner = snapshot_io::Identity::of_node("web-1").unwrap();
-    let policy = crate::common::policy(|policy| {
-        (policy.identity, policy.max_clock, policy.max_failed) = (owner.clone(), LamportTime(9), 3);
-        (policy.failed_retention, policy.check_interval) = (DEADLINE, DEADLINE * 2);
-    });
-    let options = Options::new().identity(owner).max_clock(9).max_failed(3);
-    let options = options.failed_retention(DEADLINE).check_interval(DEADLINE * 2);
-    assert_eq!(format!("{options:?}"), format!("{:?}", Options::from(policy)));
-    let setters = include_str!("../../src/options.rs");
-    let fields = format!("{:#?}", Policy::default());
-    let fields = fields.lines().filter_map(|line| line.strip_prefix("    ")?.split_once(": "));
-    let fields: Vec<_> =
-        fields.map(|(name, _)| name).filter(|name| !name.starts_with(' ')).collect();
-    assert!(fields.len() >= 10);
-    for field in fields {
-        assert!(setters.contains(&format!("pub fn {field}(")), "{field}");
+    let (mut policy, mut options) = (Policy::default(), Options::new());
+    macro_rules! set {
+        ($($field:ident = $value:expr),*) => {$(
+            policy.$field = $value;
+            options = options.$field($value);
+        )*};
     }
+    set!(
+        durability = Durability::Always,
+        flush_interval = DEADLINE,
+        min_compact_size = 1,
+        max_pending = 2,
+        rejoin_after_leave = true,
+        max_clock = LamportTime(9),
+        failed_retention = DEADLINE * 2,
+        max_failed = 3,
+        check_interval = DEADLINE * 3,
+        identity = Identity::of_node("web-1").unwrap()
+    );
+    let [set, default] = [&policy, &Policy::default()].map(|it| serde_json::to_value(it).unwrap());
+    for (field, value) in set.as_object().unwrap() {
+        assert_ne!(*value, default[field], "{field} was not set");
+    }
+    assert_eq!(format!("{options:?}"), format!("{:?}", Options::from(policy)));
 }

@@ -231,13 +231,10 @@ fn every_counter_has_a_metric() {
     for line in ["snapshot_healthy 1", "snapshot_durable 1", "snapshot_records_total 1"] {
         assert!(text.lines().any(|found| found == line), "{line} is not in\n{text}");
     }
-    let stats = fs::read_to_string(root().join("crates/snapshot-engine/src/progress.rs")).unwrap();
-    let (_, fields) = stats.split_once("pub struct Stats {").unwrap();
-    let fields = fields.split("\n}").next().unwrap().lines();
-    let fields: Vec<_> = fields.filter_map(|line| line.strip_prefix("    pub ")).collect();
+    let stats = serde_json::to_value(log.stats()).unwrap();
+    let fields = stats.as_object().unwrap();
     assert!(fields.len() >= 10);
-    for field in fields {
-        let name = field.split(':').next().unwrap();
+    for name in fields.keys() {
         assert!(text.contains(&format!("snapshot_{name}")), "{name} is missing");
     }
 }
