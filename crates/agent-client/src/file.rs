@@ -5,6 +5,8 @@ use std::io::{self, ErrorKind, Read};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
+use snapshot_format::Utf16;
+
 use crate::http::OptionsError;
 
 /// The maximum length of a token file. A token is a UUID, or a JWT of a few KiB.
@@ -66,15 +68,12 @@ pub(crate) fn text(source: impl Read, max_bytes: usize) -> io::Result<String> {
     if bytes.len() > max_bytes {
         return Err(too_large(max_bytes));
     }
-    let utf16 = |unit: fn([u8; 2]) -> u16| {
-        let units: Vec<_> = bytes.as_chunks().0.iter().copied().map(unit).collect();
-        String::from_utf16_lossy(&units)
-    };
-    // These texts begin with ASCII, which has a zero byte in UTF-16.
-    let text = match bytes[..] {
-        [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => utf16(u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => utf16(u16::from_be_bytes),
-        _ => String::from_utf8_lossy(&bytes).into_owned(),
+    let text = match Utf16::by_first_character(&bytes) {
+        Some(order) => {
+            let units: Vec<_> = bytes.as_chunks().0.iter().map(|pair| order.unit(*pair)).collect();
+            String::from_utf16_lossy(&units)
+        }
+        None => String::from_utf8_lossy(&bytes).into_owned(),
     };
     // Joined files have a mark in the middle, too.
     Ok(text.replace('\u{feff}', ""))

@@ -69,6 +69,7 @@ pub mod serialization;
 mod text;
 mod time;
 mod typos;
+mod utf16;
 
 pub use blocks::Blocks;
 #[doc(hidden)]
@@ -90,3 +91,5 @@ pub use seal::{MAX_BATCH, MAX_SEAL_LINE, Seal, SealFault, Sealer};
 pub use text::{Addr, InvalidText, Name, Text, Verbatim};
 pub use time::{LamportTime, UnixMillis};
 pub use typos::intended;
+#[doc(hidden)]
+pub use utf16::Utf16;

@@ -26,7 +26,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     // The oracle must share no code with the crates that it checks.
     (MODEL, &[]),
     (TEST_SUPPORT, &[ENGINE, MODEL]),
-    (AGENT_CLIENT, &[]),
+    (AGENT_CLIENT, &[FORMAT]),
     (CLUSTER_GUARD, &[FORMAT, ENGINE]),
     (CLUSTER_RECOVERY, &[]),
     (LEASE, &[]),

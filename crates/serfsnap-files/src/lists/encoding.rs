@@ -4,12 +4,10 @@ use std::collections::VecDeque;
 use std::io::{self, ErrorKind, Read};
 
 use encoding_rs::WINDOWS_1252;
+use snapshot_format::Utf16;
 use snapshot_io::FromUtf16;
 
 /// Decodes a text that arrives in pieces.
-///
-/// Windows tools such as PowerShell save UTF-16. It is recognised by its byte-order mark, or by a first character that
-/// is ASCII: one of its two bytes is zero then, and no text in UTF-8 has a zero there.
 pub enum Decoder {
     /// The first byte, if it is the only one that has arrived.
     Unknown(Option<u8>),
@@ -38,12 +36,11 @@ impl Decoder {
                 return drop(decoder.read_to_end(text));
             }
         };
-        let (mark, rest) = match &start[..] {
-            [] | [_] if !last => return *self = Self::Unknown(start.first().copied()),
-            [0xff, 0xfe, rest @ ..] | rest @ [1..=u8::MAX, 0, ..] => (Some([0xff, 0xfe]), rest),
-            [0xfe, 0xff, rest @ ..] | rest @ [0, 1..=u8::MAX, ..] => (Some([0xfe, 0xff]), rest),
-            rest => (None, rest),
-        };
+        if start.len() < 2 && !last {
+            return *self = Self::Unknown(start.first().copied());
+        }
+        let mark = Utf16::by_first_character(&start).map(Utf16::mark);
+        let rest = mark.and_then(|mark| start.strip_prefix(&mark)).unwrap_or(&start);
         *self = mark.map_or(Self::Bytes, |mark| {
             let mut decoder = FromUtf16::new(Pieces { arrived: mark.into(), has_more: true });
             // The mark is no part of the text.

@@ -3,7 +3,7 @@
 use std::io::Read;
 use std::path::Path;
 
-use snapshot_format::Record;
+use snapshot_format::{Record, Utf16};
 use snapshot_io::FromUtf16;
 
 use crate::layout;
@@ -60,14 +60,14 @@ pub(crate) fn begins_like_tar(head: &[u8]) -> bool {
 
 /// Refuses a file whose first bytes show that it is not text, such as a compressed one.
 pub(crate) fn refuse_in_text(head: &[u8]) -> Result<(), String> {
-    let known = AT_START.iter().find(|(magic, what)| head.starts_with(magic) && *what != UTF_16);
+    let known = AT_START.iter().find(|(magic, _)| head.starts_with(magic));
     let what = known.map(|(_, what)| *what).or_else(|| other_compression(head));
     let what = what.and_then(|what| what.split(['(', ';']).next());
     what.map_or(Ok(()), |what| Err(format!("this is {}, not text", what.trim_end())))
 }
 
 /// Magic numbers at the beginning of a file.
-const AT_START: [(&[u8], &str); 19] = [
+const AT_START: [(&[u8], &str); 17] = [
     (
         b"\x1f\x8b",
         "gzip data; unpack it first, because agents cannot read it and serfsnap does not edit, follow or import it; if it \
@@ -96,8 +96,6 @@ const AT_START: [(&[u8], &str); 19] = [
     (b"\x89PNG\r\n", "a PNG image"),
     (b"GIF8", "a GIF image"),
     (b"\xff\xd8\xff", "a JPEG image"),
-    (b"\xff\xfe", UTF_16),
-    (b"\xfe\xff", UTF_16),
 ];
 
 const UTF_16: &str = "UTF-16 text, as Notepad and PowerShell save it, which agents cannot read; convert it with `serfsnap repair`";
@@ -109,7 +107,8 @@ pub(crate) const HTML: &str = "an HTML page, probably an error or a login page i
 type Shape = fn(&[u8]) -> bool;
 
 /// File types that are recognised by more than a magic number.
-const BY_SHAPE: [(Shape, &str); 7] = [
+const BY_SHAPE: [(Shape, &str); 8] = [
+    (|head| Utf16::by_mark(head).is_some(), UTF_16),
     (is_html, HTML),
     (
         has_only_returns,

@@ -6,6 +6,7 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use snapshot_engine::Mode;
+use snapshot_format::Utf16;
 use snapshot_io::FromUtf16;
 
 use crate::archive::{self, Member};
@@ -105,7 +106,7 @@ impl Input {
 
     /// Returns whether FILE is UTF-16 and not converted, as an agent reads it.
     pub fn is_raw_utf16(&self) -> bool {
-        self.head.starts_with(b"\xff\xfe") || self.head.starts_with(b"\xfe\xff")
+        Utf16::by_mark(&self.head).is_some()
     }
 
     /// Returns whether FILE can be opened and read again.
