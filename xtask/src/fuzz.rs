@@ -7,13 +7,15 @@ use std::process::Command as Process;
 use std::thread;
 
 use crate::Outcome;
-use crate::process::{cargo, root, run};
+use crate::process::{cargo, root, run, run_tests};
 
 /// Default time per target: enough to replay the corpus and try over 100,000 variations on a slow machine.
 pub(crate) const SECONDS: u64 = 30;
 
 /// The directory with a file for each target.
 const TARGETS: &str = "fuzz/fuzz_targets";
+/// The directory for generated seeds, and for the inputs that a fuzzer finds.
+const GENERATED: &str = "target/fuzz-corpus";
 
 /// Runs the named targets, or all if `names` is empty, for `seconds` each.
 pub(crate) fn fuzz(names: &[String], seconds: u64) -> Outcome {
@@ -23,6 +25,7 @@ pub(crate) fn fuzz(names: &[String], seconds: u64) -> Outcome {
         return Err(format!("unknown fuzz target {unknown:?}; valid targets are {known}").into());
     }
     let chosen = if names.is_empty() { &known } else { names };
+    write_seeds()?;
     // Builds all targets first, so that compiling does not count towards the time limit.
     run(&mut build())?;
     // A target uses one core.
@@ -42,6 +45,17 @@ pub(crate) fn fuzz(names: &[String], seconds: u64) -> Outcome {
 /// Returns the command that builds all targets.
 pub(crate) fn build() -> Process {
     cargo_fuzz("build")
+}
+
+/// Lets the test of the seeds write all of them.
+fn write_seeds() -> Outcome {
+    let test = || {
+        // Without the name of the package, cargo uses the builds of `cargo test`.
+        let mut test = cargo(["test", "--quiet", "--lib"]);
+        test.env("FUZZ_SEEDS", root().join(GENERATED));
+        test
+    };
+    run_tests(test, &["tests::seeds::"], &[])
 }
 
 /// Returns the sorted names of the targets: one per file of the directory.
@@ -64,9 +78,8 @@ fn targets(directory: &Path) -> Outcome<Vec<String>> {
 
 fn fuzz_one(target: &str, seconds: u64) -> Outcome {
     // libFuzzer writes new inputs to the first directory and only reads the second, the committed corpus.
-    let found = format!("target/fuzz-corpus/{target}");
+    let found = format!("{GENERATED}/{target}");
     let committed = corpus_of(target)?;
-    fs::create_dir_all(root().join(&found))?;
     let limit = format!("-max_total_time={seconds}");
     run(cargo_fuzz("run")
         .args([target, &found, &committed, "--"])

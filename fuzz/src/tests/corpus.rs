@@ -1,4 +1,4 @@
-//! Checks every property on its committed corpus and on simple mutations of it.
+//! Checks every property on its corpus, on the generated seeds, and on simple mutations of both.
 
 use std::fs;
 use std::panic::catch_unwind;
@@ -6,6 +6,7 @@ use std::path::Path;
 
 use test_support::Rng;
 
+use super::seeds;
 use crate::{Property, TARGETS, expand};
 
 /// Number of mutations per file. All together take a few seconds in a debug build.
@@ -91,7 +92,7 @@ fn assert_holds(property: Property, name: &str, input: &[u8]) {
     assert!(held.is_ok(), "{name}: {}", input.escape_ascii());
 }
 
-/// Returns the files of a corpus with their names, sorted by name.
+/// Returns the files and the generated seeds of a target with their names, sorted by name.
 fn corpus(target: &str) -> Vec<(String, Vec<u8>)> {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus").join(target);
     let entries = fs::read_dir(&dir).unwrap_or_else(|error| panic!("{}: {error}", dir.display()));
@@ -99,8 +100,13 @@ fn corpus(target: &str) -> Vec<(String, Vec<u8>)> {
         .map(|entry| entry.unwrap())
         .map(|entry| (entry.file_name().into_string().unwrap(), fs::read(entry.path()).unwrap()))
         .collect();
-    files.sort();
     assert!(!files.is_empty(), "{} is empty", dir.display());
+    let folder = format!("{target}/");
+    for (name, seed) in &*seeds::ALL {
+        files.extend(name.strip_prefix(&folder).map(|name| (name.to_owned(), seed.clone())));
+    }
+    files.sort();
+    files.dedup();
     files
 }
 

@@ -1,7 +1,7 @@
 //! Generates the seeds of every target from files of real agents and from the edge cases of the corpus.
 //!
-//! `BLESS=1 cargo test -p serfsnap-fuzz seeds` writes them. Without `BLESS`, the test compares them with the
-//! committed ones.
+//! Only a few are committed, so that `cargo fuzz` has a start; `BLESS=1 cargo test -p serfsnap-fuzz seeds` writes them.
+//! The tests check all, and `cargo xtask fuzz` has all written to the folder in `FUZZ_SEEDS`.
 
 mod made;
 mod recovery;
@@ -9,6 +9,7 @@ mod recovery;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 use serde_json::Value;
 use snapshot_format::{Coordinate, Lines, Record};
@@ -21,18 +22,35 @@ use crate::{SEAL_MARK, TARGETS};
 const MAX_SEED: usize = 4096;
 /// Number of bytes taken from each end of a larger file, whose lines are similar.
 const CUT: usize = 1500;
-/// Maximum size of all seeds, so that the repository stays small.
+/// Maximum size of all seeds, so that the tests stay fast.
 const MAX_TOTAL: usize = 300 * 1024;
 /// Prefixes of the names of seeds. The other files of the corpus were found by a fuzzer.
 const PREFIXES: [&str; 3] = ["edge-", "made-", "snap-"];
+/// The seeds that are committed for the targets that read snapshots.
+const CHOSEN: [&str; 6] = [
+    "made-all",       // Every kind of line.
+    "made-false-crc", // A wrong seal.
+    "snap-06-c",      // An agent that has left.
+    "snap-20-v6a",    // IPv6.
+    "snap-30-o1",     // Unusual names.
+    "snap-42-torn",   // A torn line to which Serf has appended.
+];
+
+/// All seeds, each named `TARGET/NAME`.
+pub(super) static ALL: LazyLock<Seeds> = LazyLock::new(seeds);
 
 /// Seeds by name.
 type Seeds = BTreeMap<String, Vec<u8>>;
 
 #[test]
 fn the_committed_seeds_are_up_to_date() {
-    let made = seeds();
-    assert!(made.values().map(Vec::len).sum::<usize>() < MAX_TOTAL);
+    assert!(ALL.values().map(Vec::len).sum::<usize>() < MAX_TOTAL);
+    if let Some(dir) = std::env::var_os("FUZZ_SEEDS") {
+        write(Path::new(&dir), &ALL);
+    }
+    let mut made = ALL.clone();
+    made.retain(|name, _| CHOSEN.iter().any(|chosen| name.ends_with(chosen)));
+    made.extend(recovery::seeds());
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus");
     if std::env::var_os("BLESS").is_some() {
         write(&dir, &made);
@@ -45,7 +63,6 @@ fn the_committed_seeds_are_up_to_date() {
     }
 }
 
-/// Generates every seed, named `TARGET/NAME`.
 fn seeds() -> Seeds {
     let files = files();
     let made = made::seeds();
