@@ -21,7 +21,7 @@ const PACKAGES: [&str; 4] = ["snapshot-io", "agent-client", "serfsnap", "snapsho
 const LIBRARIES: [&str; 3] = ["--lib", "--test=system", "--test=http"];
 
 /// The unit tests of the programs and of the tool's internal crates that run code for Windows.
-const PROGRAMS: [&str; 2] = ["system::", "lists::stdin::"];
+const PROGRAMS: [&str; 3] = ["system::", "cli::wildcards::", "lists::stdin::"];
 
 /// Tests that start `serfsnap` for Windows from this system, whose shell and signals they need.
 const SESSIONS: [&str; 3] = ["golden::", "record::events::", "guard::record::"];

@@ -39,8 +39,7 @@ mod read;
 pub mod sentences;
 
 pub(crate) use self::agents::{Ending, Evidence, weigh};
-pub(crate) use self::comparison::Assumptions;
-pub use self::comparison::{Comparison, Connectivity};
+pub use self::comparison::{Assumptions, Comparison, Connectivity};
 pub(crate) use self::contacts::reach;
 pub(crate) use self::nodes::{Ids, NodeInterner};
 pub(crate) use self::read::map_in_parallel;
@@ -55,7 +54,6 @@ use agent_client::gossip::Client;
 use serfsnap_files::failure::Failure;
 use serfsnap_files::output::escape::count;
 use serfsnap_files::shell::Command;
-use serfsnap_files::snapshot::rules::Rules;
 
 use self::agents::agents;
 use self::faults::probe_peers;
@@ -176,24 +174,6 @@ fn no_agents(findings: &[Finding], others: u64) -> Failure {
             count(others, "file")
         )),
         None => Failure::new("no files found; name snapshots, or directories with snapshots"),
-    }
-}
-
-/// How the agents rejoin: which nodes they contact, and how often.
-#[derive(Clone, Copy, Debug, clap::Args)]
-pub struct Behaviour {
-    /// Assume that agents keep trying to join, as those of this project do
-    #[arg(long)]
-    retrying: bool,
-
-    /// Assume that agents also contact failed nodes, as those of this project do
-    #[arg(long)]
-    with_failed: bool,
-}
-
-impl Behaviour {
-    pub const fn assumptions(self, rules: Rules) -> Assumptions {
-        Assumptions { rules, retrying: self.retrying, with_failed: self.with_failed }
     }
 }
 

@@ -1,6 +1,6 @@
 //! What commands need to ask agents at their gossip ports: keys, a label and IP addresses.
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsStr;
 use std::fs::File;
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
@@ -18,36 +18,6 @@ use crate::snapshot::input::not_open;
 /// The maximum number of host names that are looked up at the same time.
 const MAX_LOOKUPS: usize = 128;
 
-/// How to talk to the agents of a cluster.
-#[derive(clap::Args)]
-pub struct Access {
-    /// The keyring of an encrypted cluster: a JSON array of keys, or one key; `-` is standard input
-    ///
-    /// Consul keeps it in `serf/local.keyring` of its data directory, and for the WAN in `serf/remote.keyring`.
-    /// Nomad keeps it in `server/serf.keyring`, and Serf in the file of `-keyring-file`.
-    #[arg(long, value_name = "FILE")]
-    keyring: Option<OsString>,
-
-    /// The label of the cluster's gossip, if it has one
-    #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
-    label: String,
-}
-
-impl Access {
-    pub fn client(&self) -> Result<Client, Failure> {
-        let client = labelled(&self.label)?;
-        Ok(match &self.keyring {
-            Some(path) => client.keyring(keyring(path)?),
-            None => client,
-        })
-    }
-
-    /// Returns whether the keyring comes from standard input.
-    pub fn reads_stdin(&self) -> bool {
-        self.keyring.as_ref().is_some_and(|path| path == "-")
-    }
-}
-
 /// Returns a client without keys, for the value of `--label`.
 pub fn labelled(label: &str) -> Result<Client, Failure> {
     // The length of a label is sent as one byte.
@@ -57,7 +27,8 @@ pub fn labelled(label: &str) -> Result<Client, Failure> {
     Ok(Client::new().label(label))
 }
 
-fn keyring(path: &OsStr) -> Result<Keyring, Failure> {
+/// Reads the keyring in a file, or for `-` from standard input.
+pub fn keyring(path: &OsStr) -> Result<Keyring, Failure> {
     let (read, place) = if path == "-" {
         (Keyring::read(io::stdin()), "standard input".to_owned())
     } else {

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use agent_client::http::{Options, OptionsError};
 use agent_client::{consul, nomad, raft};
-use clap::ArgGroup;
 use cluster_recovery::Product;
 use cluster_recovery::read::Settings;
 use serfsnap_files::failure::Failure;
@@ -29,59 +28,19 @@ const TOKEN_FILE: &str = "SERFSNAP_TOKEN_FILE";
 const SERF_ADDRESS: &str = "SERF_RPC_ADDR";
 const SERF_KEY: &str = "SERF_RPC_AUTH";
 
-/// The agent, and how it is reached.
-#[derive(clap::Args)]
-#[command(group = ArgGroup::new("agent").args(["consul", "nomad", "serf"]).required(true))]
-pub(crate) struct Connection {
-    /// Guard the Consul agent with this HTTP address (default: `CONSUL_HTTP_ADDR`, its configuration, or 127.0.0.1:8500)
-    #[arg(long, value_name = "ADDR", num_args = 0..=1, default_missing_value = "")]
-    consul: Option<String>,
-
-    /// Guard the Nomad server with this HTTP address (default: `NOMAD_ADDR`, its configuration, or 127.0.0.1:4646)
-    #[arg(long, value_name = "ADDR", num_args = 0..=1, default_missing_value = "")]
-    nomad: Option<String>,
-
-    /// Guard the Serf agent with this RPC address (default: `SERF_RPC_ADDR`, or 127.0.0.1:7373)
-    #[arg(long, value_name = "ADDR", num_args = 0..=1, default_missing_value = "")]
-    serf: Option<String>,
-
-    /// Guard Consul's WAN pool, which connects the servers of all datacenters
-    #[arg(long, conflicts_with_all = ["nomad", "serf"])]
-    wan: bool,
-
-    /// Configuration of the agent, a file or a folder; can be repeated (default: the usual places, unless ADDR is given)
-    ///
-    /// The address and the certificates are taken from it if no option or variable names them. Tokens never are.
-    /// The usual places, such as /etc/consul.d and /etc/nomad.d, are not read if a variable has the address, either.
-    #[arg(long, value_name = "PATH", conflicts_with = "serf")]
-    config: Vec<PathBuf>,
-
-    /// File with the token for the HTTP API; other users can read the command line, but not this file
-    ///
-    /// If neither this option nor a variable of the agent has a token, the file in `SERFSNAP_TOKEN_FILE` is used while it
-    /// exists. The files with tokens, certificates and keys may be replaced while the guard runs.
-    #[arg(long, value_name = "TOKEN", conflicts_with = "serf")]
-    token_file: Option<PathBuf>,
-
-    /// Certificate authorities of the HTTP API, in a PEM file
-    #[arg(long, value_name = "PEM", conflicts_with = "serf")]
-    ca_file: Option<PathBuf>,
-
-    /// Certificate authorities of the HTTP API, in the PEM files in and below a directory
-    #[arg(long, value_name = "DIR", conflicts_with = "serf")]
-    ca_path: Option<PathBuf>,
-
-    /// Client certificate for the HTTP API, in a PEM file
-    #[arg(long, value_name = "PEM", requires = "client_key", conflicts_with = "serf")]
-    client_cert: Option<PathBuf>,
-
-    /// Key of the client certificate, in a PEM file
-    #[arg(long, value_name = "PEM", requires = "client_cert")]
-    client_key: Option<PathBuf>,
-
-    /// Name in the certificate of the agent
-    #[arg(long, value_name = "NAME", conflicts_with = "serf")]
-    tls_server_name: Option<String>,
+/// The agent, and how it is reached. One of the three addresses is set; an empty one means the default.
+pub struct Connection {
+    pub consul: Option<String>,
+    pub nomad: Option<String>,
+    pub serf: Option<String>,
+    pub wan: bool,
+    pub config: Vec<PathBuf>,
+    pub token_file: Option<PathBuf>,
+    pub ca_file: Option<PathBuf>,
+    pub ca_path: Option<PathBuf>,
+    pub client_cert: Option<PathBuf>,
+    pub client_key: Option<PathBuf>,
+    pub tls_server_name: Option<String>,
 }
 
 /// The clients of a guard. Serf needs only the first.

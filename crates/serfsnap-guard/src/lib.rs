@@ -6,7 +6,7 @@
 //!
 //! | job | modules |
 //! |---|---|
-//! | the flags and the start | `command`; `connection` and `config` find the agent's API; `forget` is `--forget` |
+//! | the options and the start | `command`; `connection` and `config` find the agent's API; `forget` is `--forget` |
 //! | the own agent | `agent` has its last answers; `api`, `agent_info` and `serf` hide the differences of the products |
 //! | what its API does not say | `pruned`: which nodes an operator has removed; `files`: whether it has left; `leaderless`: the members of a Nomad without a leader |
 //! | other agents | `host` asks their gossip ports with `keys`, and `raft` their RPC ports; `retry_join` has more addresses |
@@ -53,4 +53,6 @@ mod serf;
 mod store;
 mod sync;
 
-pub use command::{Args, run};
+pub use command::{Options, run};
+pub use connection::Connection;
+pub use retry_join::parse_seed;

@@ -10,7 +10,7 @@ use serfsnap_files::layout::LAN_PORT;
 use super::connection::ANSWER_TIMEOUT;
 
 /// Checks the value of `--seed`.
-pub(crate) fn parse(entry: &str) -> Result<String, String> {
+pub fn parse_seed(entry: &str) -> Result<String, String> {
     split(entry).map(|_| entry.to_owned())
 }
 

@@ -1,24 +1,13 @@
-use std::ffi::OsString;
 use std::fmt::Write as _;
 use std::fs;
 
-use clap::Parser;
-use serfsnap_analysis::fleet::{Behaviour, Fleet};
+use serfsnap_analysis::fleet::{Assumptions, Fleet};
 use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::rules::Rules;
 use serfsnap_files::write::{Generated, Output};
 
 use crate::page::Report;
 use crate::{file_page, fleet_page, tables};
-
-#[derive(Parser)]
-struct Line {
-    files: Vec<OsString>,
-    #[command(flatten)]
-    rules: Rules,
-    #[command(flatten)]
-    behaviour: Behaviour,
-}
 
 /// Returns the report about these files.
 fn page(files: &[(&str, &[u8])]) -> Report {
@@ -29,14 +18,9 @@ fn page(files: &[(&str, &[u8])]) -> Report {
         fs::write(&path, text).unwrap();
         paths.push(path.into_os_string());
     }
-    let words = ["report"].map(OsString::from);
-    let args = Line::parse_from(words.into_iter().chain(paths));
-    match args.files.as_slice() {
-        [file] => file_page::report(FileArgument::new(file), args.rules, None).unwrap(),
-        files => fleet_page::report(
-            &Fleet::read(files, args.behaviour.assumptions(args.rules)).unwrap(),
-            None,
-        ),
+    match paths.as_slice() {
+        [file] => file_page::report(FileArgument::new(file), Rules::default(), None).unwrap(),
+        files => fleet_page::report(&Fleet::read(files, Assumptions::default()).unwrap(), None),
     }
 }
 

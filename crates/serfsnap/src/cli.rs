@@ -2,6 +2,8 @@
 
 pub(crate) mod help;
 mod spelling;
+#[cfg(windows)]
+mod wildcards;
 
 use std::env;
 use std::ffi::OsStr;
@@ -11,11 +13,11 @@ use clap::builder::{ArgPredicate, Styles, UnknownArgumentValueParser};
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgGroup, ArgMatches, CommandFactory, FromArgMatches, Parser};
 use serfsnap_files::failure::Outcome;
-use serfsnap_guard as guard;
 
 use crate::commands::{
-    check, compact, completions, diff, doctor, dump, export, facts, fleet, follow, history, import,
-    inspect, man, members, prune, readdress, record, recover, repair, report, revive, set_clock,
+    check, compact, completions, diff, doctor, dump, export, facts, fleet, follow, guard, history,
+    import, inspect, man, members, prune, readdress, record, recover, repair, report, revive,
+    set_clock,
 };
 
 /// Bring Consul and Nomad back after an outage, and check or edit the gossip snapshots of Serf, Consul and Nomad.
@@ -137,8 +139,11 @@ impl Cli {
         let described =
             || named.map_or_else(Self::described, |entry| Self::with([entry].into_iter()));
         let mut command = described();
-        let arguments =
-            spelling::corrected(serfsnap_files::system::arguments::all(&command), &command);
+        #[cfg(windows)]
+        let arguments = wildcards::arguments(&command);
+        #[cfg(not(windows))]
+        let arguments = env::args_os().collect();
+        let arguments = spelling::corrected(arguments, &command);
         let matches = command.try_get_matches_from_mut(&arguments).map_err(|error| {
             if help::is_help(&error) {
                 return help::laid_out(described(), &arguments, error);

@@ -12,6 +12,7 @@ pub(crate) mod export;
 pub(crate) mod facts;
 pub(crate) mod fleet;
 pub(crate) mod follow;
+pub(crate) mod guard;
 pub(crate) mod history;
 pub(crate) mod import;
 pub(crate) mod inspect;

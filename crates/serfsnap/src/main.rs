@@ -10,6 +10,7 @@ mod case_output;
 mod cli;
 mod commands;
 mod edit;
+mod flags;
 mod identity;
 mod sections;
 

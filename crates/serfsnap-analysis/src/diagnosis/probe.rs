@@ -11,8 +11,7 @@ use std::{io, thread};
 
 use agent_client::gossip::Client;
 use serfsnap_files::address::host_and_port;
-use serfsnap_files::failure::Failure;
-use serfsnap_files::gossip::{self, Access};
+use serfsnap_files::gossip;
 use serfsnap_files::output::escape::shown_name;
 use serfsnap_files::output::json::{AnswerRow, Text};
 use snapshot_engine::State;
@@ -27,21 +26,6 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// The maximum number of addresses that are asked at the same time.
 const MAX_CONCURRENT: usize = 64;
-
-/// `--probe` and its options.
-#[derive(clap::Args)]
-#[command(mut_arg("keyring", |keyring| keyring.requires("probe")))]
-#[command(mut_arg("label", |label| label.requires("probe")))]
-pub struct Options {
-    /// Ask at the address of each peer which agent answers, 64 at a time, for at most 5 seconds each
-    ///
-    /// The agents are not joined.
-    #[arg(long)]
-    probe: bool,
-
-    #[command(flatten)]
-    access: Access,
-}
 
 /// What happened at an address.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,18 +47,6 @@ pub enum Answer {
 /// The results by address.
 #[derive(Debug, Default)]
 pub struct Answers(HashMap<Vec<u8>, Answer>);
-
-impl Options {
-    /// Returns the client for the questions, or `None` without `--probe`.
-    pub fn client(&self, reads_stdin: bool) -> Result<Option<Client>, Failure> {
-        if reads_stdin && self.access.reads_stdin() {
-            return Err(Failure::new(
-                "the snapshot and the keyring are both `-`, but there is one standard input; name the keyring",
-            ));
-        }
-        self.probe.then(|| self.access.client()).transpose()
-    }
-}
 
 /// Asks once at each address.
 pub fn probe<'a>(client: &Client, addrs: impl IntoIterator<Item = Addr<'a>>) -> Answers {

@@ -218,23 +218,17 @@ mod tests {
     use std::ffi::OsStr;
     use std::fs;
 
-    use clap::Parser;
-
     use super::*;
     use serfsnap_files::snapshot::input::Input;
+    use serfsnap_files::snapshot::rules::Reader;
 
-    #[derive(Parser)]
-    struct Line {
-        #[command(flatten)]
-        rules: Rules,
-    }
+    const OURS: Rules = Rules::new(Reader::Ours, false);
 
     /// Reads a file as if it were at this path.
-    fn read(path: &str, file: &str, options: &str) -> (Startup, Report) {
+    fn read(path: &str, file: &str, rules: Rules) -> (Startup, Report) {
         let directory = tempfile::tempdir().unwrap();
         let real = directory.path().join("file");
         fs::write(&real, file).unwrap();
-        let rules = Line::parse_from(["check"].into_iter().chain(options.split_whitespace())).rules;
         let mut input = Input::open(real.as_os_str(), rules.reader).unwrap();
         let reading = Reading::new(&mut input, rules).unwrap();
         let argument = FileArgument::new(OsStr::new(path));
@@ -242,8 +236,8 @@ mod tests {
     }
 
     #[track_caller]
-    fn check(path: &str, file: &str, options: &str, expect: (u64, &str)) {
-        let (startup, _) = read(path, file, options);
+    fn check(path: &str, file: &str, rules: Rules, expect: (u64, &str)) {
+        let (startup, _) = read(path, file, rules);
         assert_eq!((startup.candidates(), &*startup.sentence()), expect, "{path} {file:?}");
     }
 
@@ -252,26 +246,26 @@ mod tests {
 
     #[test]
     fn the_owner_is_no_peer() {
-        check("x", "clock: 1\n", "", (0, "contacts no peers: the file has none"));
+        check("x", "clock: 1\n", OURS, (0, "contacts no peers: the file has none"));
         let only = "alive: web-1 10.0.0.1:1\n";
-        check("x", only, "", (0, "contacts no peers: the file has only web-1 itself"));
-        check("x", AB, "", (2, UNKNOWN));
-        check("var/a/x", AB, "", (1, "contacts 1 peer"));
-        check("b.snap", AB, "", (1, "contacts 1 peer"));
-        check("a/b/x", AB, "", (1, "contacts 1 peer"));
-        check("b=x", AB, "", (1, "contacts 1 peer"));
+        check("x", only, OURS, (0, "contacts no peers: the file has only web-1 itself"));
+        check("x", AB, OURS, (2, UNKNOWN));
+        check("var/a/x", AB, OURS, (1, "contacts 1 peer"));
+        check("b.snap", AB, OURS, (1, "contacts 1 peer"));
+        check("a/b/x", AB, OURS, (1, "contacts 1 peer"));
+        check("b=x", AB, OURS, (1, "contacts 1 peer"));
     }
 
     #[test]
     fn an_empty_file_is_named_with_the_next_step() {
         let sentence = "contacts no peers: the file is empty; restore a backup, or join the agent to a member by hand";
-        check("x", "", "", (0, sentence));
+        check("x", "", OURS, (0, sentence));
     }
 
     #[test]
     fn the_next_step_is_named() {
         let check = |path: &str, file: &str, expect: Option<&str>| {
-            let (startup, report) = read(path, file, "");
+            let (startup, report) = read(path, file, OURS);
             let argument = FileArgument::new(OsStr::new(path));
             let next =
                 startup.next(argument, &report).map(|next| next.to_string().replace('"', "'"));
@@ -296,7 +290,7 @@ mod tests {
     fn failed_nodes_are_a_last_resort() {
         let file = "alive: a 10.0.0.1:1\n#@failed: b 10.0.0.2:1 5\n";
         let sentence = "contacts 1 peer (0 alive, then 1 failed as a last resort)";
-        check("a", file, "", (1, sentence));
+        check("a", file, OURS, (1, sentence));
     }
 
     #[test]
@@ -307,20 +301,20 @@ mod tests {
                 "contacts no peers: the agent left in line 3; with rejoin_after_leave it contacts {peers}"
             )
         };
-        check("a", &left, "", (0, &rejoins("1 peer")));
-        check("x", &left, "", (0, &rejoins("2 peers")));
-        check("x", &left, "--rejoin-after-leave", (2, UNKNOWN));
+        check("a", &left, OURS, (0, &rejoins("1 peer")));
+        check("x", &left, OURS, (0, &rejoins("2 peers")));
+        check("x", &left, Rules::new(Reader::Ours, true), (2, UNKNOWN));
         let back = format!("{left}alive: a 10.0.0.1:1\n");
-        check("a", &back, "", (0, "contacts no peers: the file has only a itself"));
+        check("a", &back, OURS, (0, "contacts no peers: the file has only a itself"));
     }
 
     #[test]
     fn nodes_between_two_leaves_count_only_for_agents_that_rejoin() {
         let file = format!("{AB}leave\r\nalive: c 10.0.0.3:1\nleave\n");
         let sentence = "contacts no peers: the agent left in line 5; with rejoin_after_leave it contacts 3 peers";
-        check("x", &file, "", (0, sentence));
+        check("x", &file, OURS, (0, sentence));
         let nomad = "has 3 candidates, probably including the agent itself";
-        check("x", &file.replace('\r', ""), "--as nomad --rejoin-after-leave", (3, nomad));
+        check("x", &file.replace('\r', ""), Rules::new(Reader::Nomad, true), (3, nomad));
     }
 
     #[test]
@@ -329,6 +323,6 @@ mod tests {
         let nodes: Vec<_> = (0..60_000).map(|n| format!("alive: node-{n} 10.0.0.1:1\n")).collect();
         let file = format!("{AB}leave\n{}leave\n", nodes.concat());
         let sentence = "contacts no peers: the agent left in line 60004; with rejoin_after_leave it contacts 60002 peers";
-        check("x", &file, "", (0, sentence));
+        check("x", &file, OURS, (0, sentence));
     }
 }

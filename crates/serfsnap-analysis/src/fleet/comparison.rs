@@ -19,7 +19,7 @@ use crate::fleet::hints::{Hint, HintsAndOrder, Situation};
 use crate::fleet::nodes::{Bits, Nodes};
 
 /// How the agents read their files and rejoin.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Assumptions {
     pub rules: Rules,
     /// Whether agents keep trying to join.

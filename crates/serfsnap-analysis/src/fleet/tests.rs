@@ -1,10 +1,9 @@
 use std::collections::BTreeSet;
-use std::ffi::OsString;
 use std::fmt::Write as _;
 use std::fs::{self, OpenOptions};
 use std::io::Write as _;
 
-use clap::Parser;
+use serfsnap_files::snapshot::rules::{Reader, Rules};
 use tempfile::TempDir;
 
 use test_support::{Rng, write_file};
@@ -12,13 +11,12 @@ use test_support::{Rng, write_file};
 use super::hints::{Hint, Revive};
 use super::*;
 
-#[derive(Parser)]
-struct Line {
-    paths: Vec<OsString>,
-    #[command(flatten)]
-    rules: Rules,
-    #[command(flatten)]
-    behaviour: Behaviour,
+const OURS: Assumptions = reading(Reader::Ours, false);
+const WITH_FAILED: Assumptions = Assumptions { with_failed: true, ..OURS };
+const RETRYING: Assumptions = Assumptions { retrying: true, ..OURS };
+
+const fn reading(reader: Reader, rejoins: bool) -> Assumptions {
+    Assumptions { rules: Rules::new(reader, rejoins), retrying: false, with_failed: false }
 }
 
 /// A temporary directory with the files of a fleet.
@@ -35,16 +33,14 @@ impl Files {
         Self { directory }
     }
 
-    fn read(&self, flags: &str) -> Comparison {
-        let mut fleet = self.fleet(flags);
+    fn read(&self, assumptions: Assumptions) -> Comparison {
+        let mut fleet = self.fleet(assumptions);
         assert_eq!(fleet.pools.len(), 1);
         fleet.pools.remove(0)
     }
 
-    fn fleet(&self, flags: &str) -> Fleet {
-        let words = ["fleet"].into_iter().chain(flags.split_whitespace()).map(OsString::from);
-        let line = Line::parse_from(words.chain([self.directory.path().into()]));
-        Fleet::read(&line.paths, line.behaviour.assumptions(line.rules)).unwrap()
+    fn fleet(&self, assumptions: Assumptions) -> Fleet {
+        Fleet::read(&[self.directory.path().into()], assumptions).unwrap()
     }
 }
 
@@ -55,8 +51,8 @@ fn object(fleet: &Fleet) -> serde_json::Value {
 }
 
 #[track_caller]
-fn check(files: &[(&str, &str)], flags: &str, key: &str, expect: &str) {
-    let object = object(&Files::new(files).fleet(flags));
+fn check(files: &[(&str, &str)], assumptions: Assumptions, key: &str, expect: &str) {
+    let object = object(&Files::new(files).fleet(assumptions));
     let expect: serde_json::Value = serde_json::from_str(expect).unwrap();
     assert_eq!(object[key], expect, "{key} of {object}");
 }
@@ -66,55 +62,61 @@ const B: (&str, &str) = ("b.snap", "alive: b 10.0.0.2:1\nalive: a 10.0.0.1:1\n")
 
 #[test]
 fn agents_are_found_at_their_current_address() {
-    check(&[A, B], "", "verdict", r#""whole""#);
+    check(&[A, B], OURS, "verdict", r#""whole""#);
     let moved = ("b.snap", "alive: b 10.0.0.2:1\nalive: a 10.0.0.1:1\nalive: b 10.0.0.10:1\n");
-    check(&[A, moved], "", "verdict", r#""order""#);
-    check(&[A, moved], "", "order", r#"["a","b"]"#);
+    check(&[A, moved], OURS, "verdict", r#""order""#);
+    check(&[A, moved], OURS, "order", r#"["a","b"]"#);
     let stale = r#"[{"name":"b","addrs":["10.0.0.2:1","10.0.0.10:1"],"current":"10.0.0.10:1"}]"#;
-    check(&[A, moved], "", "stale", stale);
+    check(&[A, moved], OURS, "stale", stale);
     // Only the address matters, not the name.
     let renamed = ("a.snap", "alive: a 10.0.0.1:1\nalive: old-b 10.0.0.10:1\n");
-    check(&[renamed, moved], "", "verdict", r#""whole""#);
+    check(&[renamed, moved], OURS, "verdict", r#""whole""#);
     // An agent ignores its own name at another address, and its own address under another name.
     let own = ("b.snap", "alive: b 10.0.0.2:1\nalive: x 10.0.0.2:1\n");
-    check(&[A, own], "", "order", r#"["b","a"]"#);
+    check(&[A, own], OURS, "order", r#"["b","a"]"#);
     let own = ("b.snap", "#@failed: b 10.0.0.1:1 5\n");
-    check(&[A, own], "--with-failed", "order", r#"["b","a"]"#);
+    check(&[A, own], WITH_FAILED, "order", r#"["b","a"]"#);
 }
 
 #[test]
 fn the_address_of_an_agent_that_left_comes_from_other_files() {
     let left = ("b.snap", "alive: b 10.0.0.2:1\nalive: a 10.0.0.1:1\nleave\nclock: 9\n");
-    check(&[A, left], "", "order", r#"["b","a"]"#);
-    check(&[A, left], "--as nomad", "verdict", r#""order""#);
-    check(&[A, left], "--as nomad --rejoin-after-leave", "verdict", r#""whole""#);
-    let object = object(&Files::new(&[A, left]).fleet(""));
+    check(&[A, left], OURS, "order", r#"["b","a"]"#);
+    check(&[A, left], reading(Reader::Nomad, false), "verdict", r#""order""#);
+    check(&[A, left], reading(Reader::Nomad, true), "verdict", r#""whole""#);
+    let object = object(&Files::new(&[A, left]).fleet(OURS));
     assert_eq!(object["findings"][0]["kind"], "left");
     assert_eq!(object["owners"][1]["addr"], "10.0.0.2:1");
     let empty = ("b/local.snapshot", "clock: 1\n");
-    check(&[A, empty], "", "order", r#"["b","a"]"#);
+    check(&[A, empty], OURS, "order", r#"["b","a"]"#);
 }
 
 #[test]
 fn failed_nodes_and_retries_count_only_with_their_flags() {
     let failed = ("b.snap", "alive: b 10.0.0.2:1\n#@failed: a 10.0.0.1:1 5\n");
-    check(&[A, failed], "", "verdict", r#""order""#);
-    check(&[A, failed], "--with-failed", "verdict", r#""whole""#);
-    check(&[A, failed], "--as serf --with-failed", "verdict", r#""order""#);
-    check(&[A, failed], "--retrying", "verdict", r#""whole""#);
+    check(&[A, failed], OURS, "verdict", r#""order""#);
+    check(&[A, failed], WITH_FAILED, "verdict", r#""whole""#);
+    check(
+        &[A, failed],
+        Assumptions { with_failed: true, ..reading(Reader::Serf, false) },
+        "verdict",
+        r#""order""#,
+    );
+    check(&[A, failed], RETRYING, "verdict", r#""whole""#);
     let alone = ("b.snap", "alive: b 10.0.0.2:1\n");
     let c = ("c.snap", "alive: c 10.0.0.3:1\n");
-    check(&[A, alone, c], "--retrying", "verdict", r#""split""#);
-    check(&[A, alone, c], "--retrying", "islands", r#"[["a","b"],["c"]]"#);
-    check(&[A, alone, c], "--retrying", "islands_in_order", "2");
+    check(&[A, alone, c], RETRYING, "verdict", r#""split""#);
+    check(&[A, alone, c], RETRYING, "islands", r#"[["a","b"],["c"]]"#);
+    check(&[A, alone, c], RETRYING, "islands_in_order", "2");
 }
 
 #[test]
 fn files_with_the_same_beginning_are_clones() {
     let same = "alive: x 10.0.0.1:1\nclock: 1\nalive: y 10.0.0.2:1\n";
     let first = "alive: x 10.0.0.1:1\n";
-    check(&[("1/p", first), ("2/q", first)], "", "clones", "[]");
-    let comparison = Files::new(&[("1/p", same), ("2/q", same), A, ("3/empty.snap", "")]).read("");
+    check(&[("1/p", first), ("2/q", first)], OURS, "clones", "[]");
+    let comparison =
+        Files::new(&[("1/p", same), ("2/q", same), A, ("3/empty.snap", "")]).read(OURS);
     let names = |clones: &Vec<usize>| -> Vec<_> {
         clones.iter().map(|agent| comparison.agents[*agent].node.clone()).collect()
     };
@@ -123,14 +125,14 @@ fn files_with_the_same_beginning_are_clones() {
     let long = ["alive: a 1.1.1.1:1\n", "alive: b 1.1.1.1:1\n"].map(long);
     assert!(long[0].len() > 4096 && long[0][..4096] == long[1][..4096]);
     let long = long.map(|text| String::from_utf8(text).unwrap());
-    check(&[("a", &long[0]), ("b", &long[1])], "", "clones", r#"[["a","b"]]"#);
+    check(&[("a", &long[0]), ("b", &long[1])], OURS, "clones", r#"[["a","b"]]"#);
 }
 
 #[test]
 fn the_original_of_a_disk_image_keeps_its_file() {
     let image = format!("alive: a 10.0.0.1:1\n{}", "event-clock: 1\n".repeat(300));
     let clone = format!("{image}alive: b 10.0.0.2:1\n");
-    let object = object(&Files::new(&[("a", &image), ("b", &clone)]).fleet(""));
+    let object = object(&Files::new(&[("a", &image), ("b", &clone)]).fleet(OURS));
     let text = object["troubles"][0]["text"].as_str().unwrap();
     assert!(text.starts_with("b is a clone of a: "), "{text}");
     let fix = object["troubles"][0]["fix"].as_str().unwrap();
@@ -139,7 +141,7 @@ fn the_original_of_a_disk_image_keeps_its_file() {
 
 #[test]
 fn two_files_of_one_node_are_two_agents() {
-    let fleet = Files::new(&[("1/a.snap", A.1), ("2/a.snap", A.1), B]).fleet("");
+    let fleet = Files::new(&[("1/a.snap", A.1), ("2/a.snap", A.1), B]).fleet(OURS);
     let object = object(&fleet);
     assert_eq!(object["files"], 3);
     let kinds: Vec<_> = object["findings"].as_array().unwrap().iter().map(|f| &f["kind"]).collect();
@@ -155,11 +157,11 @@ fn a_clock_far_ahead_is_reported() {
     let names = ["a.snap", "b.snap", "c.snap", "w7.snap"];
     let files: Vec<_> = names.into_iter().zip(files.iter().map(String::as_str)).collect();
     let expect = r#"[{"node":"w7","event_clock":4000000000000,"median":1204}]"#;
-    check(&files, "", "clock_outliers", expect);
+    check(&files, OURS, "clock_outliers", expect);
     // A clock that is low or a little ahead is normal.
     let files = ["a", "b", "c", "d"].map(|name| with(name, if name == "d" { 900_000 } else { 7 }));
     let files: Vec<_> = names.into_iter().zip(files.iter().map(String::as_str)).collect();
-    check(&files, "", "clock_outliers", "[]");
+    check(&files, OURS, "clock_outliers", "[]");
 }
 
 /// Returns a random log of joins and failures, and the nodes that are alive at its end.
@@ -193,7 +195,7 @@ fn with_all_hints_an_order_gives_one_cluster() {
         let texts: Vec<_> =
             names.iter().zip(&logs).map(|(name, (text, _))| (&**name, &**text)).collect();
         let files = Files::new(&texts);
-        let comparison = files.read("");
+        let comparison = files.read(OURS);
         for (agent, (_, alive)) in logs.iter().enumerate() {
             let tried: BTreeSet<u64> =
                 comparison.graph.successors(agent).map(|other| other as u64).collect();
@@ -215,7 +217,7 @@ fn with_all_hints_an_order_gives_one_cluster() {
             let mut file = OpenOptions::new().append(true).open(path).unwrap();
             file.write_all(line.as_bytes()).unwrap();
         }
-        let fixed = files.read("");
+        let fixed = files.read(OURS);
         assert_eq!(fixed.islands_in_order(), 1, "{:?} of {logs:?}", comparison.hints);
         // A join by hand may follow the start, but edits must suit the order that was printed with them.
         if sinks > 1 && comparison.hints.iter().all(|hint| hint.revive.is_some()) {
@@ -236,7 +238,7 @@ fn hints_have_the_flag_that_revive_needs() {
     let b = |gone: &str| format!("alive: b 10.0.0.2:1\nalive: a 10.0.0.1:1\n{gone}");
     let check = |gone: &str, expect: Option<Revive>| {
         let text = b(gone);
-        let comparison = Files::new(&[a, ("b.snap", &text)]).read("");
+        let comparison = Files::new(&[a, ("b.snap", &text)]).read(OURS);
         assert_eq!(comparison.hints, [Hint { agent: 1, of: 0, revive: expect }], "{gone}");
     };
     check("not-alive: a\n", Some(Revive::Plain));
@@ -250,7 +252,7 @@ fn hints_have_the_flag_that_revive_needs() {
 fn a_file_that_cannot_be_read_again_is_reported() {
     let a = "alive: a 10.0.0.1:1\nalive: b 10.0.0.2:1\nnot-alive: b\nalive: x 10.0.0.9:1\nalive: y 10.0.0.9:1\n";
     let files = Files::new(&[("a.snap", a), B]);
-    let Comparison { pool, mut agents, assumptions, hints, faults, .. } = files.read("");
+    let Comparison { pool, mut agents, assumptions, hints, faults, .. } = files.read(OURS);
     assert!(hints[0].revive.is_some() && faults[0].fix.is_some());
     // The same agents and nodes are compared again, after the first file has vanished.
     let interner = NodeInterner::default();
@@ -283,9 +285,9 @@ fn parallel_reading_gives_the_same_result_every_time() {
     let files: Vec<_> =
         names.iter().map(|name| &**name).zip(texts.iter().map(|text| &**text)).collect();
     let files = Files::new(&files);
-    let first = object(&files.fleet(""));
+    let first = object(&files.fleet(OURS));
     assert_eq!(first["verdict"], "whole");
     for _ in 0..5 {
-        assert_eq!(object(&files.fleet("")), first);
+        assert_eq!(object(&files.fleet(OURS)), first);
     }
 }

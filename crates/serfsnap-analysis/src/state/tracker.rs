@@ -126,18 +126,13 @@ const LONGEST_LEAVE: usize = "\u{feff}leave\r".len();
 #[cfg(test)]
 mod tests {
     use super::*;
-    use clap::Parser;
+    use serfsnap_files::snapshot::rules::Reader;
     use snapshot_format::Lines;
 
-    #[derive(Parser)]
-    struct Options {
-        #[command(flatten)]
-        rules: Rules,
-    }
+    const OURS: Rules = Rules::new(Reader::Ours, false);
 
     /// Checks the changes, and that they lead to the same nodes as the state of the tracker.
-    fn check(options: &str, file: &str, expect: &[&str]) {
-        let rules = Options::parse_from(["x"].into_iter().chain(options.split_whitespace())).rules;
+    fn check(rules: Rules, file: &str, expect: &[&str]) {
         let mut tracker = Tracker::new(rules);
         let mut expected = std::collections::BTreeMap::new();
         let mut found = Vec::new();
@@ -162,36 +157,40 @@ mod tests {
                 }
             }
         }
-        assert_eq!(found, expect, "{options} {file:?}");
+        assert_eq!(found, expect, "{rules:?} {file:?}");
         let alive = tracker.state().alive();
         let alive: std::collections::BTreeMap<_, _> =
             alive.map(|(name, addr)| (name.to_string(), addr.to_string())).collect();
-        assert_eq!(alive, expected, "{options} {file:?}");
+        assert_eq!(alive, expected, "{rules:?} {file:?}");
     }
 
     #[test]
     fn each_line_reports_its_change() {
-        check("", "alive: a h:1\nalive: a h:1\nclock: 1\n# x\n", &["alive a h:1"]);
-        check("", "alive: a h:1\nalive: a h:2\n", &["alive a h:1", "moved a h:2"]);
+        check(OURS, "alive: a h:1\nalive: a h:1\nclock: 1\n# x\n", &["alive a h:1"]);
+        check(OURS, "alive: a h:1\nalive: a h:2\n", &["alive a h:1", "moved a h:2"]);
         let failed = "alive: a h:1\nnot-alive: a\n#@failed: a h:1 5\nalive: a h:1\nnot-alive: b\n";
-        check("", failed, &["alive a h:1", "not-alive a h:1", "failed a h:1", "alive a h:1"]);
-        check("--as serf", failed, &["alive a h:1", "not-alive a h:1", "alive a h:1"]);
+        check(OURS, failed, &["alive a h:1", "not-alive a h:1", "failed a h:1", "alive a h:1"]);
+        check(
+            Rules::new(Reader::Serf, false),
+            failed,
+            &["alive a h:1", "not-alive a h:1", "alive a h:1"],
+        );
         let left = "alive: a h:1\nleave\nalive: b h:1\n";
-        check("", left, &["alive a h:1", "left 1", "alive b h:1"]);
-        check("--as nomad --rejoin-after-leave", left, &["alive a h:1", "left 0", "alive b h:1"]);
+        check(OURS, left, &["alive a h:1", "left 1", "alive b h:1"]);
+        check(Rules::new(Reader::Nomad, true), left, &["alive a h:1", "left 0", "alive b h:1"]);
     }
 
     #[test]
     fn unusual_lines_follow_the_rules_of_the_reader() {
         let glued = "alive: a h:1\nalive: b 127.alive: c h:3\n";
-        check("", glued, &["alive a h:1", "alive c h:3"]);
-        check("--as serf", glued, &["alive a h:1", "alive b 127.alive: c h:3"]);
+        check(OURS, glued, &["alive a h:1", "alive c h:3"]);
+        check(Rules::new(Reader::Serf, false), glued, &["alive a h:1", "alive b 127.alive: c h:3"]);
         let edited = "\u{feff}alive: a h:1\r\nnot-alive: a\r\nalive: c h:1\r\nleave\r\n";
-        check("", edited, &["alive a h:1", "not-alive a h:1", "alive c h:1", "left 1"]);
-        check("--as serf", edited, &["alive c h:1\\r"]);
-        check("", "\u{feff}leave\n", &["left 0"]);
+        check(OURS, edited, &["alive a h:1", "not-alive a h:1", "alive c h:1", "left 1"]);
+        check(Rules::new(Reader::Serf, false), edited, &["alive c h:1\\r"]);
+        check(OURS, "\u{feff}leave\n", &["left 0"]);
         check(
-            "--as serf",
+            Rules::new(Reader::Serf, false),
             "alive: b x\0\0\0\0\0\0\0\0alive: b h:1\n",
             &["alive b x\\u{0}\\u{0}\\u{0}\\u{0}\\u{0}\\u{0}\\u{0}\\u{0}alive: b h:1"],
         );

@@ -11,7 +11,7 @@ use std::os::fd::AsFd as Stream;
 use std::os::windows::io::AsHandle as Stream;
 
 use anstream::{AutoStream, ColorChoice};
-use clap::builder::styling::{AnsiColor, Style};
+use anstyle::{AnsiColor, Style};
 
 use crate::output::escape::{MAX_SHOWN, cut, shown};
 use crate::output::wrap::wrapped;

@@ -1,6 +1,5 @@
 //! The rules by which a file is read.
 
-use clap::ValueEnum;
 use snapshot_engine::{Mode, Policy};
 
 /// Both settings of an agent's `rejoin_after_leave`: without it, and with it.
@@ -10,37 +9,29 @@ use snapshot_engine::{Mode, Policy};
 pub const REJOIN_SETTINGS: [bool; 2] = [false, true];
 
 /// The rules by which a file is read.
-#[derive(Clone, Copy, Debug, clap::Args)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Rules {
-    /// Read the file as this agent would
-    #[arg(long = "as", value_enum, default_value_t = Reader::Ours, value_name = "READER")]
     pub reader: Reader,
-
-    /// Whether the agent rejoins its cluster after a leave (default: false; true for the JSON of `inspect --as nomad`)
-    #[arg(
-        long,
-        value_name = "BOOL",
-        num_args = 0..=1,
-        require_equals = true,
-        default_missing_value = "true"
-    )]
-    rejoin_after_leave: Option<bool>,
+    /// The agent's setting, if the user has given it.
+    pub rejoin_after_leave: Option<bool>,
 }
 
 /// The agent whose rules apply.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Reader {
-    /// An agent that uses snapshot-io: recovers more from damaged files, ignores wrong clocks, knows failed nodes
+    /// An agent that uses snapshot-io.
+    #[default]
     Ours,
-    /// A Serf agent, including its errors with damaged files
     Serf,
-    /// A Consul agent, which reads like Serf
     Consul,
-    /// A Nomad server, which reads like Serf
     Nomad,
 }
 
 impl Rules {
+    pub const fn new(reader: Reader, rejoin_after_leave: bool) -> Self {
+        Self { reader, rejoin_after_leave: Some(rejoin_after_leave) }
+    }
+
     pub fn rejoins(self) -> bool {
         self.rejoin_after_leave.unwrap_or(false)
     }

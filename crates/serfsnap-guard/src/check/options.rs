@@ -8,7 +8,7 @@ use cluster_guard::{Pool, Record};
 use serfsnap_files::failure::Failure;
 use serfsnap_files::snapshot::input::not_open;
 
-use crate::Args;
+use crate::Options;
 use crate::health::{Finding, Health, Item};
 use crate::metrics::Metrics;
 
@@ -16,11 +16,11 @@ use crate::metrics::Metrics;
 const VARIABLES: [&str; 5] = ["GUARD_", "CONSUL_", "NOMAD_", "SERF", "SSL_CERT_"];
 
 /// Reports the first problem, if there is one. `record` is `None` if it cannot be used.
-pub(crate) fn report(health: &Health, args: &Args, pool: Pool, record: Option<&Record>) {
-    let problem = if args.dry_run {
+pub(crate) fn report(health: &Health, options: &Options, pool: Pool, record: Option<&Record>) {
+    let problem = if options.dry_run {
         Some("with --dry-run, the guard joins nothing".to_owned())
-    } else if args.check {
-        let refusal = refusal(args, pool, record);
+    } else if options.check {
+        let refusal = refusal(options, pool, record);
         refusal.map(|why| format!("the guard would not start: {why}")).or_else(stale_service)
     } else {
         None
@@ -31,14 +31,14 @@ pub(crate) fn report(health: &Health, args: &Args, pool: Pool, record: Option<&R
 }
 
 /// Says why a guard would end at its start, because of options that `--check` does not use otherwise.
-fn refusal(args: &Args, pool: Pool, record: Option<&Record>) -> Option<String> {
-    if let Err(failure) = Metrics::new(args.metrics.as_deref(), pool) {
+fn refusal(options: &Options, pool: Pool, record: Option<&Record>) -> Option<String> {
+    if let Err(failure) = Metrics::new(options.metrics.as_deref(), pool) {
         return Some(failure.to_string());
     }
     let is_new = record.is_some_and(|record| record.nodes().next().is_none());
     // Opening a pipe would wait for a writer.
     let path =
-        args.seed_from.as_ref().filter(|path| is_new && (path.is_file() || !path.exists()))?;
+        options.seed_from.as_ref().filter(|path| is_new && (path.is_file() || !path.exists()))?;
     File::open(path).err().map(|error| not_open(path, error).to_string())
 }
 

@@ -105,10 +105,10 @@ impl Look<'_> {
     /// Checks the file as it is now; also returns whether it can be read again.
     fn read(&self) -> Result<(Checked, bool), Failure> {
         let Self { argument, shared, args, known } = *self;
-        let mut input = Input::open(argument.path(), args.rules.reader)?;
-        let reading = Reading::new(&mut input, args.rules)?;
+        let mut input = Input::open(argument.path(), args.read.reader)?;
+        let reading = Reading::new(&mut input, args.read.rules())?;
         let Reading { state, report, .. } = &reading;
-        let startup = Startup::new(argument, shared, args.rules, &reading);
+        let startup = Startup::new(argument, shared, args.read.rules(), &reading);
         let held = known.map(|known| known.compare(state, &startup));
         if let (Some(known), Some(held)) = (known, &held)
             && let Some(why) = known.other_pool(held, &startup)

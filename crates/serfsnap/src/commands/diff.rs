@@ -16,7 +16,8 @@ use serfsnap_files::output::stdio::{Out, Tone};
 use serfsnap_files::output::table::{Column, Table};
 use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::reading::Reading;
-use serfsnap_files::snapshot::rules::Rules;
+
+use crate::flags::{ReadFlags, format_parser};
 
 /// Show the nodes and clocks in which two snapshots differ.
 ///
@@ -31,10 +32,10 @@ pub(crate) struct Args {
     b: OsString,
 
     #[command(flatten)]
-    rules: Rules,
+    read: ReadFlags,
 
     /// Output format
-    #[arg(long, value_enum, default_value_t = Format::Table)]
+    #[arg(long, value_parser = format_parser(), default_value = "table")]
     format: Format,
 }
 
@@ -55,7 +56,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
     }
     let read = |argument| {
         let path = locate::of_agent(argument)?.into_os_string();
-        let reading = Reading::new(&mut Input::open(&path, args.rules.reader)?, args.rules)?;
+        let reading = Reading::new(&mut Input::open(&path, args.read.reader)?, args.read.rules())?;
         Ok::<_, Failure>((path, reading.state))
     };
     let ((path_a, a), (path_b, b)) = (read(&args.a)?, read(&args.b)?);
@@ -165,8 +166,8 @@ impl Report<'_> {
             schema: json::SCHEMA,
             a: Text::new("a", self.paths[0].as_encoded_bytes()),
             b: Text::new("b", self.paths[1].as_encoded_bytes()),
-            r#as: self.args.rules.reader.as_str(),
-            rejoin_after_leave: self.args.rules.rejoins(),
+            r#as: self.args.read.reader.as_str(),
+            rejoin_after_leave: self.args.read.rules().rejoins(),
             same: self.difference.is_empty(),
             nodes: self.difference.nodes.iter().map(node_row).collect(),
             clocks: self.difference.clocks.iter().map(clock_row).collect(),

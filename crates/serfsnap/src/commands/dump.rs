@@ -14,11 +14,11 @@ use serfsnap_files::output::listing::Listing;
 use serfsnap_files::output::table::Column;
 use serfsnap_files::snapshot::blocks::for_each_block;
 use serfsnap_files::snapshot::input::Input;
-use serfsnap_files::snapshot::rules::Rules;
 use snapshot_engine::{Finding, Replay};
 use snapshot_format::{Line, Trust};
 
 use crate::commands::dump::fields::{Fields, Parts, body};
+use crate::flags::{ReadFlags, format_parser};
 
 /// Print every line: number, byte offset, kind, fields, seal state, finding.
 ///
@@ -32,10 +32,10 @@ pub(crate) struct Args {
     file: OsString,
 
     #[command(flatten)]
-    rules: Rules,
+    read: ReadFlags,
 
     /// Output format
-    #[arg(long, value_enum, default_value_t = Format::Table)]
+    #[arg(long, value_parser = format_parser(), default_value = "table")]
     format: Format,
 }
 
@@ -51,13 +51,14 @@ Exit codes: 0 for any readable file, 2 if the file cannot be read.";
 
 pub(crate) fn run(args: &Args) -> Outcome {
     let file = locate::of_agent(&args.file)?.into_os_string();
-    let mut input = Input::open(&file, args.rules.reader)?;
+    let mut input = Input::open(&file, args.read.reader)?;
     let mut listing = Listing::new(args.format, COLUMNS, WIDTHS);
     if listing.shows_progress() {
         input.silence();
     }
     listing.begin(&file, "lines").map_err(Failure::output)?;
-    let mut replay = Replay::new(args.rules.reader.mode(), &args.rules.policy(), random_seed());
+    let mut replay =
+        Replay::new(args.read.reader.mode(), &args.read.rules().policy(), random_seed());
     let decoder = for_each_block(&mut input, |block| {
         let trust = block.trust;
         block.lines.into_iter().try_for_each(|line| {

@@ -22,10 +22,11 @@ use serfsnap_files::output::json;
 use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::reading::Reading;
-use serfsnap_files::snapshot::rules::Rules;
 use serfsnap_files::write::{Generated, Output};
 use snapshot_engine::State;
 use snapshot_format::Name;
+
+use crate::flags::ReadFlags;
 
 /// Write the nodes of a snapshot for other programs.
 ///
@@ -54,7 +55,7 @@ pub(crate) struct Args {
     output: PathBuf,
 
     #[command(flatten)]
-    rules: Rules,
+    read: ReadFlags,
 }
 
 /// The format of an export.
@@ -84,13 +85,13 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let path = locate::of_agent(argument.path)?;
     destination.refuse_input(&path)?;
     let argument = FileArgument { path: &path, ..argument };
-    let mut input = Input::open(argument.path(), args.rules.reader)?;
-    let reading = Reading::new(&mut input, args.rules)?;
-    let startup = Startup::new(argument, &Shared::default(), args.rules, &reading);
+    let mut input = Input::open(argument.path(), args.read.reader)?;
+    let reading = Reading::new(&mut input, args.read.rules())?;
+    let startup = Startup::new(argument, &Shared::default(), args.read.rules(), &reading);
     if matches!(args.to, Form::RetryJoin) {
         check_memory_for_nodes(argument.path(), reading.state.len(), ROW_BYTES)?;
     }
-    let dialling = Dialling::new(args.rules.reader, &startup.owner, &startup.pool);
+    let dialling = Dialling::new(args.read.reader, &startup.owner, &startup.pool);
     let state = &reading.state;
     destination.write(|mut out| match args.to {
         Form::Jsonl => nodes(state).try_for_each(|(name, status)| {

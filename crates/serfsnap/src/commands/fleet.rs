@@ -5,13 +5,13 @@ mod table;
 use std::ffi::OsString;
 use std::io::Write;
 
-use serfsnap_analysis::diagnosis::probe;
 use serfsnap_analysis::fleet::findings::Kind;
-use serfsnap_analysis::fleet::{Behaviour, Connectivity, Fleet, json};
+use serfsnap_analysis::fleet::{Connectivity, Fleet, json};
 use serfsnap_files::failure::{CODE, Outcome, printed};
 use serfsnap_files::output::format::Format;
 use serfsnap_files::output::stdio::{self, Out};
-use serfsnap_files::snapshot::rules::Rules;
+
+use crate::flags::{ProbeFlags, ReadFlags, RejoinFlags, format_parser};
 
 /// Find the start order in which agents form one cluster after an outage.
 ///
@@ -34,16 +34,16 @@ pub(crate) struct Args {
     paths: Vec<OsString>,
 
     #[command(flatten)]
-    rules: Rules,
+    read: ReadFlags,
 
     #[command(flatten)]
-    behaviour: Behaviour,
+    rejoin: RejoinFlags,
 
     #[command(flatten)]
-    probe: probe::Options,
+    probe: ProbeFlags,
 
     /// Output format
-    #[arg(long, value_enum, default_value_t = Format::Table)]
+    #[arg(long, value_parser = format_parser(), default_value = "table")]
     format: Format,
 }
 
@@ -63,7 +63,7 @@ or its owner is unknown.";
 
 pub(crate) fn run(args: &Args) -> Outcome {
     let client = args.probe.client(args.paths.iter().any(|path| path == "-"))?;
-    let assumptions = args.behaviour.assumptions(args.rules);
+    let assumptions = args.rejoin.assumptions(args.read.rules());
     let fleet = Fleet::read_and_probe(&args.paths, assumptions, client.as_ref())?;
     for finding in fleet.findings.iter().filter(|finding| finding.kind == Kind::Unreadable) {
         stdio::print_error(&finding.text);

@@ -14,13 +14,13 @@ use serfsnap_files::failure::{Failure, Outcome};
 use serfsnap_files::lists::units;
 use serfsnap_files::locate;
 use serfsnap_files::output::time::now;
-use serfsnap_files::snapshot::rules::Rules;
 use serfsnap_files::system::signals::Signals;
 
 use crate::commands::follow::printer::{Printer, Shape};
 use crate::commands::follow::source::{Look, Source};
 use crate::commands::follow::tail::Tail;
 use crate::commands::follow::wait::{Next, Wait};
+use crate::flags::ReadFlags;
 
 /// Print changes while the owner of a snapshot writes them.
 ///
@@ -47,7 +47,7 @@ pub(crate) struct Args {
     interval: Duration,
 
     #[command(flatten)]
-    rules: Rules,
+    read: ReadFlags,
 
     /// Output format
     #[arg(long, value_enum, default_value_t = Shape::Table)]
@@ -70,10 +70,10 @@ pub(crate) fn run(args: &Args) -> Outcome {
     // An archive does not grow, so it is not searched, and `open` refuses it.
     let is_directory = Path::new(&args.file).is_dir();
     let file = if is_directory { locate::of_agent(&args.file)?.into() } else { args.file.clone() };
-    let source = Source::open(&file, args.rules.reader, &signals)?;
+    let source = Source::open(&file, args.read.reader, &signals)?;
     let mut follow = Follow {
         args,
-        tail: Tail::new(args.rules),
+        tail: Tail::new(args.read.rules()),
         printer: Printer::new(args.format, file),
         source,
         missing: 0,
@@ -164,7 +164,7 @@ impl Follow<'_> {
         }
         let bytes = self.source.position();
         self.source = next;
-        let old = std::mem::replace(&mut self.tail, Tail::new(self.args.rules));
+        let old = std::mem::replace(&mut self.tail, Tail::new(self.args.read.rules()));
         self.read_silently(wait)?;
         let (old, new) = (old.state(), self.tail.state());
         self.printer.rewritten(bytes, self.source.position()).map_err(Failure::output)?;

@@ -19,12 +19,12 @@ use serfsnap_files::output::format::Format;
 use serfsnap_files::output::stdio::print_error;
 use serfsnap_files::snapshot::blocks::for_each_block;
 use serfsnap_files::snapshot::input::Input;
-use serfsnap_files::snapshot::rules::Rules;
 use snapshot_format::{Addr, Line, Name, Trust, UnixMillis};
 
 use crate::commands::history::flapping::Flapping;
 use crate::commands::history::missing_names::MissingNames;
 use crate::commands::history::printer::{Printer, Row};
+use crate::flags::{ReadFlags, format_parser};
 
 /// Show the changes of each node, in the order of the file.
 ///
@@ -50,10 +50,10 @@ pub(crate) struct Args {
     cidr: Vec<IpNet>,
 
     #[command(flatten)]
-    rules: Rules,
+    read: ReadFlags,
 
     /// Output format
-    #[arg(long, value_enum, default_value_t = Format::Table)]
+    #[arg(long, value_parser = format_parser(), default_value = "table")]
     format: Format,
 }
 
@@ -69,7 +69,7 @@ Exit codes: 0 for any readable file, 2 if the file cannot be read.";
 
 pub(crate) fn run(args: &Args) -> Outcome {
     let file = locate::of_agent(&args.file)?.into_os_string();
-    let mut input = Input::open(&file, args.rules.reader)?;
+    let mut input = Input::open(&file, args.read.reader)?;
     let mut printer = Printer::new(args.format);
     if printer.listing.shows_progress() {
         input.silence();
@@ -85,7 +85,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
         gone: None,
         times: false,
     };
-    let mut tracker = Tracker::new(args.rules);
+    let mut tracker = Tracker::new(args.read.rules());
     for_each_block(&mut input, |block| {
         let trust = block.trust;
         block.lines.into_iter().try_for_each(|line| history.line(&mut tracker, &line, trust))

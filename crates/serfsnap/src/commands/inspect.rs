@@ -33,6 +33,7 @@ use snapshot_engine::{Finding, State};
 use snapshot_format::{Addr, UnixMillis};
 
 use crate::commands::inspect::page::Page;
+use crate::flags::{ProbeFlags, ReadFlags, format_parser};
 
 /// Show the contents and problems of a snapshot, and the peers that its owner would contact.
 ///
@@ -49,13 +50,13 @@ pub(crate) struct Args {
     file: OsString,
 
     #[command(flatten)]
-    probe: probe::Options,
+    probe: ProbeFlags,
 
     #[command(flatten)]
-    rules: Rules,
+    read: ReadFlags,
 
     /// Output format
-    #[arg(long, value_enum, default_value_t = Format::Table)]
+    #[arg(long, value_parser = format_parser(), default_value = "table")]
     format: Format,
 }
 
@@ -78,9 +79,10 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let client = args.probe.client(argument.path() == "-")?;
     let path = locate::of_agent(argument.path)?;
     let argument = FileArgument { path: &path, ..argument };
-    let mut input = Input::open(argument.path(), args.rules.reader)?;
+    let mut input = Input::open(argument.path(), args.read.reader)?;
     let is_table = matches!(args.format, Format::Table);
-    let rules = if is_table { args.rules } else { args.rules.with_promised_default() };
+    let rules =
+        if is_table { args.read.rules() } else { args.read.rules().with_promised_default() };
     // Only the table shows what the other rules would recover.
     let (reading, other_mode) = match args.format {
         Format::Table => Reading::with_other_mode(&mut input, rules)

@@ -7,12 +7,12 @@ mod request;
 use std::time::Duration;
 
 use serfsnap_files::failure::{self, Outcome};
-use serfsnap_files::gossip::Access;
 use serfsnap_files::lists::units;
 use serfsnap_files::output::format::Format;
 
 use self::address::Address;
 use self::request::Request;
+use crate::flags::{GossipFlags, format_parser};
 
 /// List the nodes that an agent knows, without its API, a token or joining it.
 ///
@@ -27,14 +27,14 @@ pub(crate) struct Args {
     agents: Vec<Address>,
 
     #[command(flatten)]
-    access: Access,
+    access: GossipFlags,
 
     /// Time limit for each agent
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = units::duration)]
     timeout: Duration,
 
     /// How the output looks
-    #[arg(long, value_enum, default_value_t = Format::Table)]
+    #[arg(long, value_parser = format_parser(), default_value = "table")]
     format: Format,
 }
 

@@ -6,18 +6,19 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use serfsnap_analysis::diagnosis::raft_data::{agent_directory, data_directory};
-use serfsnap_analysis::fleet::{Behaviour, Fleet};
+use serfsnap_analysis::fleet::Fleet;
 use serfsnap_analysis::recovery::case::{Case, Flags};
 use serfsnap_files::failure::{Failure, Outcome, printed};
 use serfsnap_files::locate::{self, Contents};
 use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::stdio::Out;
 use serfsnap_files::snapshot::file_argument::FileArgument;
-use serfsnap_files::snapshot::rules::Rules;
 use serfsnap_files::write::{Generated, Output};
 use serfsnap_files::{archive, tree};
 use serfsnap_report::verdict::{self, Verdict};
 use serfsnap_report::{Report, file_page, fleet_page};
+
+use crate::flags::{ReadFlags, RejoinFlags};
 
 /// Write a web page with the verdict of `doctor`, or about one snapshot or a fleet.
 ///
@@ -45,10 +46,10 @@ pub(crate) struct Args {
     flags: Flags,
 
     #[command(flatten)]
-    rules: Rules,
+    read: ReadFlags,
 
     #[command(flatten)]
-    behaviour: Behaviour,
+    rejoin: RejoinFlags,
 }
 
 const EXAMPLES: &str = "\
@@ -138,7 +139,7 @@ enum Gossip {
 
 impl Gossip {
     fn read(arguments: &[OsString], args: &Args) -> Self {
-        let assumptions = args.behaviour.assumptions(args.rules);
+        let assumptions = args.rejoin.assumptions(args.read.rules());
         match locate::single(arguments) {
             _ if arguments.is_empty() => Self::None,
             Ok(Some(file)) => {
@@ -169,7 +170,7 @@ impl Gossip {
         let unread = match self {
             Self::File(path, node) => {
                 let file = FileArgument { node: node.as_deref(), path: &path };
-                match file_page::report(file, args.rules, judged) {
+                match file_page::report(file, args.read.rules(), judged) {
                     Ok(report) => return Ok(report),
                     Err(failure) => Some(failure),
                 }

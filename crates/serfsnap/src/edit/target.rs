@@ -4,6 +4,8 @@ use std::ffi::OsString;
 
 use serfsnap_files::output::format::Format;
 
+use crate::flags::format_parser;
+
 /// The arguments that all editing commands share.
 #[derive(clap::Args)]
 pub(crate) struct Target {
@@ -23,6 +25,6 @@ pub(crate) struct Target {
     pub(crate) allow_empty: bool,
 
     /// Output format
-    #[arg(long, value_enum, default_value_t = Format::Table)]
+    #[arg(long, value_parser = format_parser(), default_value = "table")]
     pub(crate) format: Format,
 }

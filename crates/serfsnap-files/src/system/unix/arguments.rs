@@ -1,15 +1,8 @@
 //! The arguments of this process.
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
-
-use clap::Command;
-
-/// Returns the arguments. The shell has expanded their wildcards.
-pub fn all(_command_line: &Command) -> Vec<OsString> {
-    std::env::args_os().collect()
-}
 
 /// Splits an argument at its first `=`.
 pub fn split_at_equals(argument: &OsStr) -> Option<(&[u8], &Path)> {

@@ -2,9 +2,8 @@
 
 use std::ffi::OsString;
 
-use serfsnap_files::snapshot::rules::Rules;
-
 use crate::commands::check::printer::Shape;
+use crate::flags::ReadFlags;
 
 /// Check snapshots; exit 1 if any needs attention.
 ///
@@ -45,7 +44,7 @@ pub(crate) struct Args {
     pub(super) min_share: u64,
 
     #[command(flatten)]
-    pub(super) rules: Rules,
+    pub(super) read: ReadFlags,
 
     /// Output format
     #[arg(long, value_enum, default_value_t = Shape::Table)]

@@ -19,7 +19,7 @@ pub(super) fn reasons(
     startup: &Startup,
     held: Option<&Overlap>,
 ) -> Vec<String> {
-    let faults = fault::of_file(argument, args.rules, reading, startup);
+    let faults = fault::of_file(argument, args.read.rules(), reading, startup);
     let replaced = known.map(|known| known.replaced(&reading.state)).unwrap_or_default();
     let replaced = fault::replaced(argument, &replaced);
     let mut reasons: Vec<_> = faults.iter().chain(&replaced).map(Fault::sentence).collect();

@@ -58,15 +58,15 @@ mod tests {
     use clap::Parser;
 
     use super::*;
+    use crate::flags::ReadFlags;
     use serfsnap_analysis::diagnosis::owner::Shared;
     use serfsnap_files::snapshot::input::Input;
     use serfsnap_files::snapshot::reading::Reading;
-    use serfsnap_files::snapshot::rules::Rules;
 
     #[derive(Parser)]
     struct Line {
         #[command(flatten)]
-        rules: Rules,
+        read: ReadFlags,
     }
 
     #[track_caller]
@@ -74,7 +74,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let real = directory.path().join("file");
         fs::write(&real, format!("alive: {}\n", nodes.replace(", ", "\nalive: "))).unwrap();
-        let rules = Line::parse_from(["export", "--as", reader]).rules;
+        let rules = Line::parse_from(["export", "--as", reader]).read.rules();
         let mut input = Input::open(real.as_os_str(), rules.reader).unwrap();
         let reading = Reading::new(&mut input, rules).unwrap();
         let argument = FileArgument::new(OsStr::new(path));

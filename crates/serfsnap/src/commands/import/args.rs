@@ -5,6 +5,8 @@ use std::path::PathBuf;
 
 use serfsnap_files::output::format::Format;
 
+use crate::flags::format_parser;
+
 /// Convert a binary snapshot of the `serf` crate for Rust.
 ///
 /// Without -o, the command only shows what FILE contains. OUT gets checksums, is durable when the command ends, and can
@@ -45,7 +47,7 @@ pub(crate) struct Args {
     pub(super) assume_stopped: bool,
 
     /// The format of the output
-    #[arg(long, value_enum, default_value_t = Format::Table)]
+    #[arg(long, value_parser = format_parser(), default_value = "table")]
     pub(super) format: Format,
 }
 
