@@ -12,6 +12,7 @@ mod commands;
 mod edit;
 mod flags;
 mod identity;
+mod missing_names;
 mod sections;
 
 use std::env;

@@ -1,7 +1,6 @@
 //! `history`: lists the changes of each node, in the order of the file.
 
 mod flapping;
-mod missing_names;
 mod printer;
 
 use std::collections::HashSet;
@@ -22,9 +21,9 @@ use serfsnap_files::snapshot::input::Input;
 use snapshot_format::{Addr, Line, Name, Trust, UnixMillis};
 
 use crate::commands::history::flapping::Flapping;
-use crate::commands::history::missing_names::MissingNames;
 use crate::commands::history::printer::{Printer, Row};
 use crate::flags::{ReadFlags, format_parser};
+use crate::missing_names::MissingNames;
 
 /// Show the changes of each node, in the order of the file.
 ///

@@ -20,7 +20,7 @@ const OVERHEAD: usize = 32;
 
 /// Requested names that have not been found yet.
 #[derive(Debug, Default)]
-pub(super) struct MissingNames<'a> {
+pub(crate) struct MissingNames<'a> {
     requested: Vec<&'a [u8]>,
     missing: HashSet<&'a [u8]>,
     /// The names in the file, while any is missing.
@@ -30,14 +30,14 @@ pub(super) struct MissingNames<'a> {
 }
 
 impl<'a> MissingNames<'a> {
-    pub(super) fn new(names: impl Iterator<Item = &'a [u8]>) -> Self {
+    pub(crate) fn new(names: impl Iterator<Item = &'a [u8]>) -> Self {
         let mut missing = HashSet::new();
         let requested = names.filter(|name| missing.insert(*name)).collect();
         Self { requested, missing, ..Self::default() }
     }
 
     /// Notes a name of the file.
-    pub(super) fn found(&mut self, name: &[u8]) {
+    pub(crate) fn found(&mut self, name: &[u8]) {
         if self.missing.is_empty() {
             return;
         }
@@ -54,7 +54,7 @@ impl<'a> MissingNames<'a> {
     }
 
     /// Returns a sentence for each name that no node has, up to a limit.
-    pub(super) fn sentences(&self) -> impl Iterator<Item = String> {
+    pub(crate) fn sentences(&self) -> impl Iterator<Item = String> {
         let missing = self.requested.iter().filter(|name| self.missing.contains(*name));
         let more = self.missing.len().saturating_sub(MAX_REPORTED) as u64;
         let more = (more > 0).then(|| format!("{} that no node has", count(more, "more name")));
