@@ -18,7 +18,7 @@
 pub mod fault;
 pub mod json;
 pub mod known;
-pub(crate) mod misread;
+pub mod misread;
 pub mod owner;
 pub mod peers;
 pub mod pool;

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use serfsnap_analysis::diagnosis::fault::{self, Fault};
+use serfsnap_analysis::diagnosis::misread;
 use serfsnap_analysis::diagnosis::owner::Shared;
 use serfsnap_analysis::diagnosis::startup::Startup;
 use serfsnap_files::failure::Failure;
@@ -13,7 +14,7 @@ use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::reading::Reading;
 use serfsnap_files::snapshot::rules::Rules;
-use snapshot_engine::{FindingKind, Replay, Report, State};
+use snapshot_engine::{FindingKind, Mode, Replay, Report, State};
 use snapshot_format::{Block, Line, Record, Trust};
 
 use crate::samples::{Histogram, Point, Samples};
@@ -62,7 +63,13 @@ impl Timeline {
     pub(crate) fn read(argument: FileArgument<'_>, rules: Rules) -> Result<Self, Failure> {
         let mut input = Input::open(argument.path(), rules.reader)?;
         let mut reader = Reader::new(rules);
+        let mut serf = Replay::new(Mode::Serf, &rules.policy(), random_seed());
+        // An agent cannot read UTF-16, so it must not see the converted text.
+        let compares = rules.reader.mode() == Mode::Hardened && !input.is_utf16();
         let decoder = for_each_block(&mut input, |block| {
+            if compares {
+                serf.block(block.clone());
+            }
             reader.block(block);
             Ok(())
         })?;
@@ -76,7 +83,10 @@ impl Timeline {
         let has_removed_nodes = reader.nodes.values().any(|history| history.losses > 0);
         let reading =
             Reading { state, report, rejoining, has_removed_nodes, last_line: None, itself: None };
-        let startup = Startup::new(argument, &Shared::default(), rules, &reading);
+        let shared = Shared::default();
+        let misread =
+            misread::compare(&input, argument, &shared, rules, &reading, &serf.finish(torn).0);
+        let startup = Startup::new(argument, &shared, rules, &reading).with_misread(misread);
         let faults = fault::of_file(argument, rules, &reading, &startup);
         let Reading { state, report, .. } = reading;
         let mut bytes = reader.bytes;

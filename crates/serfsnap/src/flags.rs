@@ -17,7 +17,7 @@ pub(crate) struct ReadFlags {
     #[arg(long = "as", value_parser = one_of(READERS), default_value = "ours", value_name = "READER")]
     pub(crate) reader: Reader,
 
-    /// Whether the agent rejoins its cluster after a leave (default: false; true for the JSON of `inspect --as nomad`)
+    /// Whether the agent rejoins its cluster after a leave (default: false; true for the nodes that `inspect --as nomad --json` lists)
     #[arg(
         long,
         value_name = "BOOL",

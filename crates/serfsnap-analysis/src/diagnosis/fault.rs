@@ -94,9 +94,10 @@ pub fn of_probed_file(
     let own = own_address(argument, itself, &peers.aliases, peers.aliases_total);
     let returns = peers.first_unreachable.as_ref().filter(|(_, addr)| addr.ends_with(b"\r"));
     let returns = returns.map(|(name, addr)| windows_line_ends(argument, name, addr));
+    let misread = startup.misread.clone().or(returns);
     let replaced = replaced(argument, &answers.replaced(&reading.state));
     let same = same_addresses(argument, &reading.state, startup, answers);
-    clocks.into_iter().chain(own).chain(returns).chain(replaced).chain(same).collect()
+    clocks.into_iter().chain(own).chain(misread).chain(replaced).chain(same).collect()
 }
 
 /// Finds a clock above the highest valid time.

@@ -15,7 +15,7 @@ use snapshot_engine::{Mode, State, Verdict};
 
 use crate::diagnosis::fault::{Fault, Kind, in_sentence, windows_line_ends};
 use crate::diagnosis::owner::Shared;
-use crate::diagnosis::peers::{Dial, Dialling};
+use crate::diagnosis::peers::{Dial, Dialling, Peers};
 use crate::diagnosis::pool::Pool;
 use crate::diagnosis::startup::{self, repair_command};
 
@@ -23,10 +23,40 @@ use crate::diagnosis::startup::{self, repair_command};
 const FORMAT_LINE: &[u8] = b"#@format:";
 
 /// What an unmodified agent loses until its file is repaired.
-pub(crate) struct Misread {
+#[derive(Clone)]
+pub struct Misread {
     /// The names of the peers that it cannot dial.
     pub(crate) lost: HashSet<Vec<u8>>,
+    /// The peers that it still dials.
+    pub(crate) peers: Peers,
     pub(crate) fault: Fault,
+}
+
+/// Reads a file to its end by these rules. If they are ours, also finds out whether its agent loses peers.
+pub fn read_by_rules(
+    input: &mut Input,
+    argument: FileArgument<'_>,
+    shared: &Shared,
+    rules: Rules,
+) -> Result<(Reading, Option<Misread>), Failure> {
+    match rules.reader.mode() {
+        Mode::Hardened => read(input, argument, shared, rules),
+        Mode::Serf => Ok((Reading::new(input, rules)?, None)),
+    }
+}
+
+/// Returns what [`read_by_rules`] finds, for a file that was already read in both modes.
+pub fn compare(
+    input: &Input,
+    argument: FileArgument<'_>,
+    shared: &Shared,
+    rules: Rules,
+    reading: &Reading,
+    other_mode: &State,
+) -> Option<Misread> {
+    let is_suspect =
+        rules.reader == Reader::Ours && may_be_misread(input, argument, rules, reading);
+    is_suspect.then(|| Misread::new(argument, shared, reading, other_mode)).flatten()
 }
 
 /// Reads a file to its end, and finds out whether its agent loses peers.
@@ -38,17 +68,14 @@ pub(crate) fn read(
     shared: &Shared,
     rules: Rules,
 ) -> Result<(Reading, Option<Misread>), Failure> {
-    // The report has the format only if a seal covers its line, and changed line ends break every seal.
-    let has_format = input.first(FORMAT_LINE.len())?.starts_with(FORMAT_LINE);
     // A pipe cannot be read again, so both readers get it at once.
     if !input.is_regular() && rules.reader == Reader::Ours {
         let (ours, serf) = Reading::with_other_mode(input, rules)?;
-        let is_suspect = may_be_misread(input, argument, rules, &ours, has_format);
-        let misread = is_suspect.then(|| Misread::new(argument, shared, &ours, &serf)).flatten();
+        let misread = compare(input, argument, shared, rules, &ours, &serf);
         return Ok((ours, misread));
     }
     let reading = Reading::new(input, rules)?;
-    if !input.is_regular() || !may_be_misread(input, argument, rules, &reading, has_format) {
+    if !input.is_regular() || !may_be_misread(input, argument, rules, &reading) {
         return Ok((reading, None));
     }
     // The type of the file has been checked. Only UTF-16 must be converted for our reader.
@@ -73,7 +100,6 @@ fn may_be_misread(
     argument: FileArgument<'_>,
     rules: Rules,
     reading: &Reading,
-    has_format: bool,
 ) -> bool {
     let Reading { report, state, .. } = reading;
     let is_damaged = report.verdict() == Verdict::Damaged && report.is_snapshot();
@@ -82,6 +108,8 @@ fn may_be_misread(
         let has_returns = state.alive().any(|(_, addr)| addr.as_bytes().ends_with(b"\r"));
         return is_damaged || has_returns || input.is_utf16() || input.is_raw_utf16();
     }
+    // The report has the format only if a seal covers its line, and changed line ends break every seal.
+    let has_format = input.head().starts_with(FORMAT_LINE);
     // Agents of this project write a format line. But so do the edits, also in the files of Consul and Nomad.
     is_damaged && (!has_format || startup::pool(argument, reading).is_some())
 }
@@ -130,6 +158,9 @@ impl Misread {
         if owner.is_known() {
             fault.text = format!("{}: {}", shown_name(&owner.name), fault.text);
         }
-        Some(Self { lost: lost.into_iter().map(<[u8]>::to_vec).collect(), fault })
+        let mut peers = dialling.count(serf);
+        // The agent does not even see the nodes in lines that it cannot read.
+        peers.unreachable = peers.unreachable.max(lost.len() as u64);
+        Some(Self { lost: lost.into_iter().map(<[u8]>::to_vec).collect(), peers, fault })
     }
 }

@@ -9,6 +9,8 @@ use serfsnap_files::snapshot::self_records::LogOwner;
 use snapshot_engine::{Report, State, Verdict};
 use snapshot_format::Name;
 
+use crate::diagnosis::fault::Fault;
+use crate::diagnosis::misread::Misread;
 use crate::diagnosis::owner::{Clues, Owner, Shared, States};
 use crate::diagnosis::peers::{Dialling, Peers};
 use crate::diagnosis::pool::Pool;
@@ -18,6 +20,8 @@ pub struct Startup {
     pub owner: Owner,
     pub pool: Pool,
     pub peers: Peers,
+    /// Why the agent has fewer peers than our reader finds.
+    pub(crate) misread: Option<Fault>,
     /// The line of the leave, if the agent has not rejoined since and would not rejoin at a start.
     left_at: Option<u64>,
     /// The number of peers with `rejoin_after_leave`.
@@ -55,6 +59,15 @@ impl Startup {
             owner,
             pool,
             peers,
+            misread: None,
+        }
+    }
+
+    /// Counts only the peers that an unmodified agent dials, if it misreads the file.
+    pub fn with_misread(self, misread: Option<Misread>) -> Self {
+        match misread {
+            Some(Misread { peers, fault, .. }) => Self { peers, misread: Some(fault), ..self },
+            None => self,
         }
     }
 

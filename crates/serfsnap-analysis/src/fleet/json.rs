@@ -13,7 +13,7 @@ use crate::diagnosis::fault::Fault;
 use crate::fleet::comparison::Comparison;
 use crate::fleet::faults::{Outlier, Probed};
 use crate::fleet::pools::Step;
-use crate::fleet::sentences::{join_command, revive_command};
+use crate::fleet::sentences::{gaps, join_command, revive_command};
 use crate::fleet::{Fleet, findings};
 
 /// The fields of a pool, in an order that programs may rely on; new fields are added at the end.
@@ -57,6 +57,9 @@ struct Whole<'a> {
     /// The command that judges the Raft data beside the files.
     #[serde(skip_serializing_if = "Option::is_none")]
     doctor: Option<Command>,
+    /// Why the headline calls a fleet that is whole only "partly checked".
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    gaps: Vec<String>,
 }
 
 #[derive(Serialize)]
@@ -141,7 +144,13 @@ pub fn print<'a>(out: &mut impl Write, fleet: &'a Fleet) -> io::Result<()> {
     });
     json::line(
         out,
-        &Whole { all: all(fleet), joins: joins.collect(), pools, doctor: fleet.doctor_command() },
+        &Whole {
+            all: all(fleet),
+            joins: joins.collect(),
+            pools,
+            doctor: fleet.doctor_command(),
+            gaps: gaps(fleet),
+        },
     )
 }
 

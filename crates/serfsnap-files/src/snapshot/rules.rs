@@ -36,12 +36,6 @@ impl Rules {
         self.rejoin_after_leave.unwrap_or(false)
     }
 
-    /// Returns the rules for the JSON of `inspect`, which promises `rejoin_after_leave` as the default for Nomad.
-    pub fn with_promised_default(self) -> Self {
-        let rejoins = self.rejoin_after_leave.unwrap_or(self.reader == Reader::Nomad);
-        Self { rejoin_after_leave: Some(rejoins), ..self }
-    }
-
     pub fn policy(self) -> Policy {
         policy(self.rejoins())
     }

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 pub(crate) use self::args::Args;
 use serfsnap_analysis::diagnosis::known::Known;
+use serfsnap_analysis::diagnosis::misread;
 use serfsnap_analysis::diagnosis::owner::{Shared, SharedByPool};
 use serfsnap_analysis::diagnosis::pool::Pool;
 use serfsnap_analysis::diagnosis::startup::Startup;
@@ -106,9 +107,10 @@ impl Look<'_> {
     fn read(&self) -> Result<(Checked, bool), Failure> {
         let Self { argument, shared, args, known } = *self;
         let mut input = Input::open(argument.path(), args.read.reader)?;
-        let reading = Reading::new(&mut input, args.read.rules())?;
+        let rules = args.read.rules();
+        let (reading, misread) = misread::read_by_rules(&mut input, argument, shared, rules)?;
         let Reading { state, report, .. } = &reading;
-        let startup = Startup::new(argument, shared, args.read.rules(), &reading);
+        let startup = Startup::new(argument, shared, rules, &reading).with_misread(misread);
         let held = known.map(|known| known.compare(state, &startup));
         if let (Some(known), Some(held)) = (known, &held)
             && let Some(why) = known.other_pool(held, &startup)

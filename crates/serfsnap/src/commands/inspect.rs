@@ -13,6 +13,7 @@ use serde::Serialize;
 use serde::ser::Serializer;
 use serfsnap_analysis::diagnosis::fault::{self, Fault};
 use serfsnap_analysis::diagnosis::json::{OwnerRow, PeersRow};
+use serfsnap_analysis::diagnosis::misread::{self, Misread};
 use serfsnap_analysis::diagnosis::owner::Shared;
 use serfsnap_analysis::diagnosis::peers::Dialling;
 use serfsnap_analysis::diagnosis::probe::{self, Answer, Answers};
@@ -28,7 +29,7 @@ use serfsnap_files::output::stdio::Out;
 use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::reading::Reading;
-use serfsnap_files::snapshot::rules::Rules;
+use serfsnap_files::snapshot::rules::{Reader, Rules};
 use snapshot_engine::{Finding, State};
 use snapshot_format::{Addr, UnixMillis};
 
@@ -80,17 +81,18 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let path = locate::of_agent(argument.path)?;
     let argument = FileArgument { path: &path, ..argument };
     let mut input = Input::open(argument.path(), args.read.reader)?;
-    let is_table = matches!(args.format, Format::Table);
-    let rules =
-        if is_table { args.read.rules() } else { args.read.rules().with_promised_default() };
+    let (rules, shared) = (args.read.rules(), Shared::default());
     // Only the table shows what the other rules would recover.
-    let (reading, other_mode) = match args.format {
-        Format::Table => Reading::with_other_mode(&mut input, rules)
-            .map(|(reading, other_mode)| (reading, Some(other_mode)))?,
-        Format::Json | Format::Jsonl => (Reading::new(&mut input, rules)?, None),
+    let (reading, misread, other_mode) = if args.format == Format::Table {
+        let (reading, other_mode) = Reading::with_other_mode(&mut input, rules)?;
+        let misread = misread::compare(&input, argument, &shared, rules, &reading, &other_mode);
+        (reading, misread, Some(other_mode))
+    } else {
+        let (reading, misread) = misread::read_by_rules(&mut input, argument, &shared, rules)?;
+        (reading, misread, None)
     };
     drop(input);
-    let diagnose = || Diagnosis::new(argument, rules, &reading, client.as_ref());
+    let diagnose = || Diagnosis::new(argument, rules, &reading, misread.clone(), client.as_ref());
     let mut out = Out::new();
     if let Some(other_mode) = &other_mode {
         let Diagnosis { startup, answers, faults } = &diagnose();
@@ -129,9 +131,11 @@ impl Diagnosis {
         argument: FileArgument<'_>,
         rules: Rules,
         reading: &Reading,
+        misread: Option<Misread>,
         client: Option<&Client>,
     ) -> Self {
-        let startup = Startup::new(argument, &Shared::default(), rules, reading);
+        let startup =
+            Startup::new(argument, &Shared::default(), rules, reading).with_misread(misread);
         let answers = client.map(|client| probe(client, &reading.state, &startup, rules));
         let none = Answers::default();
         let known = answers.as_ref().unwrap_or(&none);
@@ -209,8 +213,11 @@ fn inspection<'a>(
     answers: Option<&'a Answers>,
     diagnosis: &'a dyn Fn() -> &'a Diagnosis,
 ) -> Inspection<'a> {
-    let nodes = Nodes { state: &reading.state, answers };
-    let Reading { state, report, .. } = reading;
+    // A release promises that this lists Nomad's nodes from before a leave. The diagnosis does not assume that.
+    let rejoin_after_leave = rules.rejoin_after_leave.unwrap_or(rules.reader == Reader::Nomad);
+    let Reading { state, report, rejoining, .. } = reading;
+    let state = rejoining.as_ref().filter(|_| rejoin_after_leave).unwrap_or(state);
+    let nodes = Nodes { state, answers };
     let clocks = state.clocks();
     Inspection {
         schema: json::SCHEMA,
@@ -220,7 +227,7 @@ fn inspection<'a>(
         sealed: report.is_sealed(),
         verdict: report.verdict().as_str(),
         r#as: rules.reader.as_str(),
-        rejoin_after_leave: rules.rejoins(),
+        rejoin_after_leave,
         clock: clocks.clock.0,
         event_clock: clocks.event_clock.0,
         query_clock: clocks.query_clock.0,

@@ -10,6 +10,7 @@ mod overwriting;
 mod peers;
 mod probe;
 mod reading;
+mod same_verdict;
 mod saved_lists;
 mod serf;
 mod spellings;
