@@ -175,7 +175,7 @@ fn with_json(command: clap::Command) -> clap::Command {
     let is_format = |argument: &&Arg| ["format", "to"].contains(&argument.get_id().as_str());
     let Some(format) = command.get_arguments().find(is_format) else {
         let hint = match command.get_name() {
-            "facts" => "this command always prints JSON",
+            "facts" => return command.arg(flag.help("Print JSON, as this command always does")),
             "record" => "this command prints JSON only with `--ack`",
             "report" => {
                 "a report is a web page; use `inspect --json` or `fleet --json` for JSON about the same files"

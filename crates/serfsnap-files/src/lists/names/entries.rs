@@ -37,7 +37,7 @@ pub(super) fn for_each(
     nodes: &Nodes<'_>,
     each: impl FnMut(Entry<'_>) -> Outcome,
 ) -> Outcome {
-    let mut reader = Reader { nodes, each, cells: Cells::default() };
+    let mut reader = Reader { nodes, each, cells: Cells::default(), section: None };
     let begins_with_node = list.rows().next().is_some_and(|(_, row)| nodes.has(row));
     if !begins_with_node && let Some(documents) = list.json()? {
         return documents.iter().try_for_each(|document| reader.json(document));
@@ -52,6 +52,8 @@ struct Reader<'a, F> {
     nodes: &'a Nodes<'a>,
     each: F,
     cells: Cells,
+    /// `None` until a title shows that the list is an inventory.
+    section: Option<Section>,
 }
 
 struct Table {
@@ -71,7 +73,17 @@ impl<F: FnMut(Entry<'_>) -> Outcome> Reader<'_, F> {
         if let Some(node) = self.nodes.find(text.as_bytes())? {
             return (self.each)(Entry::Node(node));
         }
-        if !text.is_empty() && (is_layout(&text) || is_prompt(&whole) || is_group(&text)) {
+        let title = Section::of_title(&text);
+        self.section = title.or(self.section);
+        let is_no_host = match self.section {
+            // An inventory also has comments of this form.
+            Some(_) if text.starts_with(';') => return Ok(()),
+            _ if title.is_some() => true,
+            Some(Section::Variables) => text.contains('='),
+            Some(Section::Groups) => is_group(&text),
+            Some(Section::Hosts) | None => false,
+        };
+        if !text.is_empty() && (is_layout(&text) || is_prompt(&whole) || is_no_host) {
             return (self.each)(Entry::Skipped(whole.as_bytes()));
         }
         if let Some(table) = table.as_ref().filter(|table| table.separator != Separator::Gap) {
@@ -232,10 +244,30 @@ fn is_title(cell: &str) -> bool {
     TITLES.contains(&&*unquoted(cell).replace([' ', '_', '-'], "").to_ascii_lowercase())
 }
 
-/// Returns whether a line is the title of a group in an inventory of Ansible: `[web]`.
-fn is_group(line: &str) -> bool {
-    let name = line.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
-    name.is_some_and(|name| {
-        name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte))
-    })
+/// What the lines below a title in an inventory of Ansible are.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Section {
+    /// `[web]`
+    Hosts,
+    /// `[all:vars]`
+    Variables,
+    /// `[cluster:children]`, with the names of other groups.
+    Groups,
+}
+
+impl Section {
+    fn of_title(line: &str) -> Option<Self> {
+        let title = line.strip_prefix('[')?.strip_suffix(']')?;
+        let (group, section) = match title.split_once(':') {
+            None => (title, Self::Hosts),
+            Some((group, "vars")) => (group, Self::Variables),
+            Some((group, "children")) => (group, Self::Groups),
+            Some(_) => return None,
+        };
+        is_group(group).then_some(section)
+    }
+}
+
+fn is_group(name: &str) -> bool {
+    name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte))
 }

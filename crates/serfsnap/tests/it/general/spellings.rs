@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Output;
 
-use crate::common::{assert_code, serfsnap, stderr, stdout};
+use crate::common::{assert_code, check_in, serfsnap, stderr, stdout};
 
 fn run(line: &str) -> Output {
     let directory = tempfile::tempdir().unwrap();
@@ -26,6 +26,12 @@ fn other_spellings_have_the_same_result() {
     check("inspect -format=json a", "inspect --format=json a");
     check("dump a -json", "dump a --json");
     check("export -to csv a", "export --to csv a");
+}
+
+#[test]
+fn facts_take_the_flag_for_json() {
+    let servers = concat!(env!("CARGO_MANIFEST_DIR"), "/../../corpus/nomad-servers");
+    check_in(servers, "facts --json s1", 0, &["\"s1.global\""]);
 }
 
 #[test]
