@@ -15,9 +15,10 @@ use std::io::Write;
 use std::path::Path;
 
 use serfsnap_files::failure::{self, Outcome};
+use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::format::Format;
 use serfsnap_files::output::json;
-use serfsnap_files::output::stdio::Out;
+use serfsnap_files::output::stdio::{Out, print_error};
 use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::write::AgentFile;
 
@@ -47,5 +48,10 @@ pub(crate) fn run(edit: &impl Edit, target: &Target) -> Outcome {
         }
     };
     let code = u8::from(!target.yes && edit.is_needed(&plan));
-    failure::printed(written.and_then(|()| out.flush()), code)
+    let written = written.and_then(|()| out.flush());
+    // They come last and on standard error, so that neither a long plan nor a pipe hides them.
+    for warning in plan.warnings() {
+        print_error(&format_args!("warning: {}: {warning}", shown_path(path)));
+    }
+    failure::printed(written, code)
 }

@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 
+use serfsnap_analysis::diagnosis::owner::is_same_node;
 use serfsnap_files::output::escape::{count, names, shown_start};
 
 /// The maximum number of similar names for each missing one.
@@ -12,7 +13,7 @@ const SIMILAR: f64 = 0.85;
 const MAX_COMPARED: usize = 256;
 /// The maximum number of missing names that are reported; the others are counted. Each is compared with all names of
 /// the file.
-const MAX_REPORTED: usize = 20;
+pub(crate) const MAX_REPORTED: usize = 20;
 /// The maximum size of the names that are kept for the comparison, in bytes.
 const MAX_BYTES: usize = 64 * 1024 * 1024;
 /// The approximate size of a kept name without its text.
@@ -58,31 +59,40 @@ impl<'a> MissingNames<'a> {
         let missing = self.requested.iter().filter(|name| self.missing.contains(*name));
         let more = self.missing.len().saturating_sub(MAX_REPORTED) as u64;
         let more = (more > 0).then(|| format!("{} that no node has", count(more, "more name")));
-        missing.take(MAX_REPORTED).map(|name| self.sentence(name)).chain(more)
+        let sentence =
+            |name: &&[u8]| no_node_is_called(name, self.found.iter().map(|name| &**name));
+        missing.take(MAX_REPORTED).map(sentence).chain(more)
     }
+}
 
-    fn sentence(&self, name: &[u8]) -> String {
-        let similar = self.similar(name);
-        let similar = match similar.len() {
-            0 => String::new(),
-            1 => format!("; there is {}", names(&similar)),
-            _ => format!("; there are {}", names(&similar)),
-        };
-        format!("no node is called {}{similar}", shown_start(name))
-    }
+/// Says that no node has a name, and which of the names in the file are most similar.
+pub(crate) fn no_node_is_called<'n>(name: &[u8], found: impl Iterator<Item = &'n [u8]>) -> String {
+    let similar = similar(name, found);
+    let similar = match similar.len() {
+        0 => String::new(),
+        1 => format!("; there is {}", names(&similar)),
+        _ => format!("; there are {}", names(&similar)),
+    };
+    format!("no node is called {}{similar}", shown_start(name))
+}
 
-    /// Returns the most similar names of the file, best first.
-    fn similar(&self, wanted: &[u8]) -> Vec<&[u8]> {
-        if wanted.len() > MAX_COMPARED {
-            return Vec::new();
-        }
-        let wanted = lower(wanted);
-        let likeness = |name: &[u8]| strsim::jaro_winkler(&wanted, &lower(name));
-        let found = self.found.iter().map(|name| (likeness(name), &**name));
-        let mut similar: Vec<_> = found.filter(|(likeness, _)| *likeness >= SIMILAR).collect();
-        similar.sort_by(|(one, this), (two, that)| two.total_cmp(one).then_with(|| this.cmp(that)));
-        similar.into_iter().take(LISTED).map(|(_, name)| name).collect()
+/// Returns the most similar names, best first.
+fn similar<'n>(wanted: &[u8], found: impl Iterator<Item = &'n [u8]>) -> Vec<&'n [u8]> {
+    // With or without a domain, a name is that of the same machine.
+    let rated = found
+        .map(|name| (if is_same_node(name, wanted) { 1.0 } else { likeness(wanted, name) }, name));
+    let mut similar: Vec<_> = rated.filter(|(likeness, _)| *likeness >= SIMILAR).collect();
+    similar.sort_by(|(one, this), (two, that)| two.total_cmp(one).then_with(|| this.cmp(that)));
+    similar.dedup();
+    similar.into_iter().take(LISTED).map(|(_, name)| name).collect()
+}
+
+/// Returns the similarity of two texts, from 0 to 1.
+pub(crate) fn likeness(one: &[u8], other: &[u8]) -> f64 {
+    if one.len().max(other.len()) > MAX_COMPARED {
+        return 0.0;
     }
+    strsim::jaro_winkler(&lower(one), &lower(other))
 }
 
 fn lower(name: &[u8]) -> String {

@@ -5,21 +5,21 @@ use std::ffi::OsString;
 
 use clap::ArgGroup;
 use ipnet::IpNet;
-use serfsnap_analysis::diagnosis::owner::is_same_node;
 use serfsnap_files::address;
 use serfsnap_files::address::Networks;
 use serfsnap_files::failure::{Failure, Outcome};
 use serfsnap_files::lists::list::List;
 use serfsnap_files::lists::names::{Nodes, Selection, refuse_doubts};
-use serfsnap_files::output::escape::{count, shown_name};
+use serfsnap_files::output::escape::count;
 use serfsnap_files::snapshot::rules::REJOIN_SETTINGS;
 use snapshot_engine::{Document, State};
 use snapshot_format::{Addr, Name, Record};
 
 use crate::edit;
-use crate::edit::original::Original;
+use crate::edit::original::{Original, all_nodes};
 use crate::edit::plan::{Edit, Edited, Plan};
 use crate::edit::target::Target;
+use crate::missing_names::no_node_is_called;
 
 /// Remove nodes that the agent must not rejoin.
 ///
@@ -113,10 +113,7 @@ struct Choice<'a> {
 
 impl Prune<'_> {
     fn choose(&self, document: &Document) -> Result<Choice<'_>, String> {
-        let states = REJOIN_SETTINGS.map(|rejoins| document.state(rejoins));
-        let failed =
-            states.iter().flat_map(|state| state.failed().map(|(name, addr, _)| (name, addr)));
-        let all: Vec<_> = states.iter().flat_map(|state| state.alive()).chain(failed).collect();
+        let all: Vec<_> = all_nodes(document).collect();
         let nodes = Nodes::new(all.iter().map(|(name, _)| name.as_bytes()));
         let mut names = Selection::default();
         for name in &self.args.name {
@@ -185,28 +182,35 @@ impl Choice<'_> {
         taken.map(|(name, _)| name).collect()
     }
 
-    /// Reports requested names that no node has, because they may be misspelt.
+    /// Reports the names of the list that no node has. A list of a whole cluster often has some.
     fn notes(&self, document: &Document) -> Vec<String> {
-        let states = REJOIN_SETTINGS.map(|rejoins| document.state(rejoins));
-        let alive = || states.iter().flat_map(|state| state.alive().map(|(name, _)| name));
-        let similar = |wanted: &[u8]| alive().find(|name| is_same_node(name.as_bytes(), wanted));
-        let missing = |name: &Vec<u8>| match similar(name) {
-            Some(other) => format!("no node is called {}; there is {other}", shown_name(name)),
-            None => format!("no node is called {}", shown_name(name)),
-        };
-        let mut notes = Vec::new();
-        for selection in [Some(&self.names), self.keep_names.as_ref()].into_iter().flatten() {
-            notes.extend(selection.unknown.iter().map(missing));
-            let more = selection.unknown_total - selection.unknown.len() as u64;
-            if more > 0 {
-                notes.push(format!("{} that no node has", count(more, "more name")));
-            }
-        }
-        if self.keep_names.as_ref().is_some_and(|kept| kept.names.is_empty()) {
+        let Some(kept) = &self.keep_names else { return Vec::new() };
+        let mut notes = unknown_names(kept, document);
+        if kept.names.is_empty() {
             notes.push("no name of the list is in the file".to_owned());
         }
         notes
     }
+
+    /// Reports the flags that select no node.
+    fn warnings(&self, document: &Document) -> Vec<String> {
+        let mut warnings = unknown_names(&self.names, document);
+        let Args { name, cidr, port, .. } = self.args;
+        let is_narrowed = !(name.is_empty() && cidr.is_empty() && port.is_empty());
+        let selects_none = |rejoins| self.selected(document.state(rejoins)).is_empty();
+        if warnings.is_empty() && is_narrowed && REJOIN_SETTINGS.into_iter().all(selects_none) {
+            warnings
+                .push("no node matches these flags; `serfsnap inspect` lists the nodes".to_owned());
+        }
+        warnings
+    }
+}
+
+fn unknown_names(selection: &Selection, document: &Document) -> Vec<String> {
+    let names = || all_nodes(document).map(|(name, _)| name.as_bytes());
+    let more = selection.unknown_total - selection.unknown.len() as u64;
+    let more = (more > 0).then(|| format!("{} that no node has", count(more, "more name")));
+    selection.unknown.iter().map(|name| no_node_is_called(name, names())).chain(more).collect()
 }
 
 impl Edit for Prune<'_> {
@@ -227,7 +231,11 @@ impl Edit for Prune<'_> {
                 }
             }
         }
-        Ok(Edited { document: Some(after), notes: choice.notes(before) })
+        Ok(Edited {
+            document: Some(after),
+            notes: choice.notes(before),
+            warnings: choice.warnings(before),
+        })
     }
 
     fn nothing(&self, _plan: &Plan) -> String {

@@ -8,15 +8,16 @@ use std::ffi::OsString;
 use serfsnap_files::failure::Outcome;
 use serfsnap_files::lists::address_map::{Map, Moves, moves};
 use serfsnap_files::lists::members::MemberList;
-use serfsnap_files::snapshot::rules::REJOIN_SETTINGS;
+use serfsnap_files::output::escape::shown_name;
 use snapshot_engine::Document;
 
 use crate::commands::readdress::listed::Listed;
 use crate::commands::readdress::relocation::relocate;
 use crate::edit;
-use crate::edit::original::Original;
+use crate::edit::original::{Original, all_nodes};
 use crate::edit::plan::{Edit, Edited, Plan};
 use crate::edit::target::Target;
+use crate::missing_names::{MAX_REPORTED, likeness};
 
 /// Change the addresses of nodes that have moved.
 ///
@@ -84,7 +85,11 @@ impl Edit for Moves {
     fn edit(&self, original: &Original) -> Result<Edited, String> {
         let before = &original.document;
         let document = relocate(before, |_, addr| self.apply(addr))?;
-        Ok(Edited { notes: notes(self, before), document: Some(document) })
+        Ok(Edited {
+            document: Some(document),
+            warnings: warnings(self, before),
+            ..Edited::default()
+        })
     }
 
     fn nothing(&self, _plan: &Plan) -> String {
@@ -92,15 +97,30 @@ impl Edit for Moves {
     }
 }
 
-/// Reports entries that match no node, because they may be misspelt.
-fn notes(moves: &Moves, document: &Document) -> Vec<String> {
-    let states = REJOIN_SETTINGS.map(|rejoins| document.state(rejoins));
-    let addrs = states.iter().flat_map(|state| {
-        state.alive().map(|(_, addr)| addr).chain(state.failed().map(|(_, addr, _)| addr))
-    });
+/// Reports entries that match no node, each with the node whose address is most similar.
+fn warnings(moves: &Moves, document: &Document) -> Vec<String> {
     if moves.is_empty() {
         return vec!["the list of addresses is empty".to_owned()];
     }
-    let unused = moves.unused(addrs);
-    unused.map(|old| format!("no node matches {old}")).collect()
+    let warning = |old: String| {
+        let rated =
+            all_nodes(document).map(|node| (likeness(old.as_bytes(), node.1.as_bytes()), node));
+        match rated
+            .min_by(|(one, this), (two, that)| two.total_cmp(one).then_with(|| this.cmp(that)))
+        {
+            Some((_, (name, addr))) => format!(
+                "no node matches {old}; the nearest is {} at {}",
+                shown_name(name.as_bytes()),
+                shown_name(addr.as_bytes())
+            ),
+            None => format!("no node matches {old}"),
+        }
+    };
+    let mut unused = moves.unused(all_nodes(document).map(|(_, addr)| addr));
+    let mut warnings: Vec<_> =
+        unused.by_ref().take(MAX_REPORTED).map(|old| warning(old.to_string())).collect();
+    let more = unused.count();
+    warnings
+        .extend((more > 0).then(|| format!("no node matches {more} more of the old addresses")));
+    warnings
 }

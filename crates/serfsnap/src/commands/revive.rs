@@ -73,7 +73,11 @@ impl Edit for Args {
             &original.departures,
             &original.owner,
         );
-        Ok(Edited { document: Some(document), notes: self.notes(original, &omitted) })
+        Ok(Edited {
+            document: Some(document),
+            notes: self.notes(original, &omitted),
+            ..Edited::default()
+        })
     }
 
     /// A file that is only damaged is left to `repair`.

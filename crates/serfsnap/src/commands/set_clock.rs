@@ -87,7 +87,7 @@ impl Edit for Args {
         }
         let note = "stop all agents of the cluster and lower the clock in all files before you start one: \
                     a running agent sends the high time to all others";
-        Ok(Edited { document: Some(document), notes: vec![note.to_owned()] })
+        Ok(Edited { document: Some(document), notes: vec![note.to_owned()], ..Edited::default() })
     }
 }
 

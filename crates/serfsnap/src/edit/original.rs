@@ -11,8 +11,9 @@ use serfsnap_files::snapshot::blocks::for_each_block;
 use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::last_line;
-use serfsnap_files::snapshot::rules::{Reader, policy};
+use serfsnap_files::snapshot::rules::{REJOIN_SETTINGS, Reader, policy};
 use snapshot_engine::{Document, DocumentReader, Mode, Report, State, Verdict};
+use snapshot_format::{Addr, Name};
 
 /// What an edit needs besides the state that our reader recovers.
 #[derive(Clone, Copy, Debug)]
@@ -106,4 +107,12 @@ fn refuse(
     Err(Failure::new(format!(
         "{path}: the file is damaged: {findings}{place}; run `serfsnap repair` first, which shows and repairs the damage"
     )))
+}
+
+/// Returns the alive and failed nodes for both settings of `rejoin_after_leave`, so most of them twice.
+pub(crate) fn all_nodes(document: &Document) -> impl Iterator<Item = (Name<'_>, Addr<'_>)> {
+    REJOIN_SETTINGS.into_iter().flat_map(|rejoins| {
+        let state = document.state(rejoins);
+        state.alive().chain(state.failed().map(|(name, addr, _)| (name, addr)))
+    })
 }

@@ -61,6 +61,8 @@ pub(crate) struct Edited {
     pub(crate) document: Option<Document>,
     /// Additional information for people.
     pub(crate) notes: Vec<String>,
+    /// Arguments that match nothing, and so may be mistyped.
+    pub(crate) warnings: Vec<String>,
 }
 
 impl Plan {
@@ -120,6 +122,10 @@ impl Plan {
 
     pub(crate) fn notes(&self) -> &[String] {
         &self.edited.notes
+    }
+
+    pub(crate) fn warnings(&self) -> &[String] {
+        &self.edited.warnings
     }
 
     pub(crate) fn changes(&self) -> Changes<'_> {

@@ -27,7 +27,7 @@ pub(crate) struct Row<'a> {
     kept: usize,
     nodes: Vec<Node<'a>>,
     clocks: Vec<Clock>,
-    notes: &'a [String],
+    notes: Vec<String>,
     findings: Vec<Found>,
     findings_total: u64,
     #[serde(flatten)]
@@ -86,7 +86,7 @@ impl<'a> Row<'a> {
             kept: plan.kept(false),
             nodes: changes.nodes.iter().map(Node::from).collect(),
             clocks: changes.clocks.iter().map(Clock::from).collect(),
-            notes: plan.notes(),
+            notes: [plan.warnings(), plan.notes()].concat(),
             findings: report.findings.iter().map(Found::from).collect(),
             findings_total: report.findings_total,
             backup: Text::or_null("backup", backup.map(OsStr::as_encoded_bytes)),

@@ -6,13 +6,13 @@ use agent_client::members::Member;
 use serfsnap_files::address;
 use serfsnap_files::lists::members::MemberList;
 use serfsnap_files::output::escape::names;
-use serfsnap_files::snapshot::rules::REJOIN_SETTINGS;
 use snapshot_engine::Document;
 use snapshot_format::{Addr, Name};
 
 use crate::commands::readdress::relocation::relocate;
-use crate::edit::original::Original;
+use crate::edit::original::{Original, all_nodes};
 use crate::edit::plan::{Edit, Edited};
+use crate::missing_names::no_node_is_called;
 
 /// The members of a list, one for each name.
 pub(super) struct Listed {
@@ -153,7 +153,13 @@ impl Edit for Listed {
         ];
         let remarks = remarks.into_iter().filter(|(of, _)| !of.is_empty());
         let notes = remarks.map(|(of, what)| format!("{}: {what}", names(of))).collect();
-        Ok(Edited { document: Some(document), notes })
+        let mut warnings = Vec::new();
+        if matches.found.is_empty() {
+            let names = known.iter().map(|(name, _)| name.as_bytes());
+            warnings.push("no member of the list matches a node".to_owned());
+            warnings.extend(unknown.first().map(|name| no_node_is_called(name, names)));
+        }
+        Ok(Edited { document: Some(document), notes, warnings })
     }
 
     fn nothing(&self, _plan: &crate::edit::plan::Plan) -> String {
@@ -163,11 +169,7 @@ impl Edit for Listed {
 
 /// Returns all nodes and their addresses, as agents with and without `rejoin_after_leave` know them.
 fn nodes(document: &Document) -> Vec<(Name<'_>, Addr<'_>)> {
-    let states = REJOIN_SETTINGS.map(|rejoins| document.state(rejoins));
-    let nodes = states
-        .into_iter()
-        .flat_map(|state| state.alive().chain(state.failed().map(|(name, addr, _)| (name, addr))));
-    let mut nodes: Vec<_> = nodes.collect();
+    let mut nodes: Vec<_> = all_nodes(document).collect();
     nodes.sort_unstable();
     nodes.dedup();
     nodes

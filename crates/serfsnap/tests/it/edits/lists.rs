@@ -46,6 +46,8 @@ fn named_nodes_are_kept() {
         r#"{"Members":[{"Name":"web-1"},{"Name":"web-2"}]} {"Node":"web-3","Address":"10.0.0.3"}"#,
         "web-1 web-2\nweb-3",
         "[web]\nweb-1\nweb-2 ansible_host=10.0.0.2\nweb-3\n#db-1",
+        "[web]\nweb-1\nweb-2\nweb-3\n; db-1\n\n[all:vars]\nansible_user=deploy\nargs = '-o A=b, c'",
+        "[all:vars]\r\npython=/usr/bin/python3\r\n[all:children]\r\nweb\r\ndb\r\n[web]\r\nweb-1\r\nweb-2\r\nweb-3",
         "'web-1'\nweb-2\u{a0}\n\x1b[01;31m\x1b[Kweb\x1b[m-3",
         "\u{201c}web-1\u{201d}, web-2\u{200b}\u{a0}web-3",
         "---\n- web-1\n- web-2\n- web-3",
@@ -84,6 +86,8 @@ fn a_list_that_may_mean_a_removed_node_is_refused() {
         ("web-1 - web-3", "`-` is not a plain name"),
         ("web-1..3 web-1 db-1", "is not a plain name"),
         ("db-1\nfront ansible_host=web-2", "may mean web-2"),
+        ("[db]\ndb-1\n[db:vars]\nansible_host=web-2", "may mean web-2"),
+        ("[db]\ndb-1\n[all:vars]\na=b\nweb-*", "may mean web-1"),
         ("name,host\ndb-1,a\nfront,web-2", "line 3: `web-2` may mean web-2"),
         ("name,note\ndb-1,\"a\nweb-2,b\"", "may mean web-2"),
         ("name,hostname\ndb-1,web-1", "both `name` and `hostname`"),
@@ -96,6 +100,34 @@ fn a_list_that_may_mean_a_removed_node_is_refused() {
     }
     check("alive: s1.dc1 h:1\nalive: b h:2\n", PRUNE, "s1\nb", Err("`s1` may mean s1.dc1"));
     check("alive: a b h:1\nalive: a h:2\n", PRUNE, "a b c", Err("may mean a b"));
+}
+
+#[test]
+fn an_argument_that_matches_nothing_is_a_warning_with_the_nearest_node() {
+    let check = |line: &str, code, expect: &str| {
+        let (_directory, path) = temporary("snapshot");
+        fs::write(&path, SNAPSHOT).unwrap();
+        for format in ["--format=table", "--json"] {
+            let mut command = serfsnap();
+            command.args(line.split(' ')).arg(format).arg(&path);
+            let list = if line.ends_with('-') { "db1 10.9.0.1:8301 alive\n" } else { "" };
+            let output = run_with_input(&mut command, list.as_bytes());
+            let message = stderr(&output);
+            assert_eq!(output.status.code(), Some(code), "{line}: {message}");
+            assert_eq!(message.contains("warning: "), !expect.is_empty(), "{line}: {message}");
+            assert!(message.contains(expect), "{line}: {message}");
+        }
+    };
+    check("prune --yes --name db1", 0, "no node is called db1; there is db-1");
+    check("prune --name db-1 --name wbe-2", 1, "no node is called wbe-2; there is web-2");
+    check("prune --name db-1 --port 1", 0, "no node matches these flags");
+    check("prune --cidr 10.7.0.0/16", 0, "no node matches these flags");
+    check("readdress --yes --map 10.0.0.22=10.9.0.2", 0, "the nearest is web-2 at 10.0.0.2:8301");
+    check("readdress --map 10.0.0.3:8302=10.9.0.3:8302", 0, "the nearest is web-3");
+    check("readdress --members -", 0, "no node is called db1; there is db-1");
+    check("prune --name db-1", 1, "");
+    check("prune --drop-failed", 0, "");
+    check("readdress --map 10.0.0.2=10.9.0.2", 1, "");
 }
 
 #[test]
