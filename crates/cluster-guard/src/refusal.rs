@@ -22,6 +22,7 @@ pub struct Refusal {
     pub reason: Reason,
     /// The command with which an operator can join the node, if that can make sense.
     pub command: Option<String>,
+    has_raft: bool,
 }
 
 /// A rule that prevents a join, in the order in which they are checked.
@@ -119,18 +120,6 @@ pub enum Reason {
 }
 
 impl Reason {
-    /// Returns whether Raft's lists leave a doubt, which only the history of the cluster or its files can remove.
-    const fn is_doubt_about_raft(&self) -> bool {
-        matches!(
-            self,
-            Self::TwoQuorums { .. }
-                | Self::RaftUnknown { .. }
-                | Self::NoPeer { .. }
-                | Self::CannotReturn
-                | Self::MayHaveGone { .. }
-        )
-    }
-
     /// Returns whether the reason is the same for other nodes, because it is about their cluster or the agent.
     pub(crate) const fn is_shared(&self) -> bool {
         !matches!(
@@ -156,7 +145,7 @@ impl Refusal {
                 | Reason::Ahead
         );
         let command = can_help.then(|| pool.join_command(addr));
-        Self { name: name.to_vec(), addr, reason, command }
+        Self { name: name.to_vec(), addr, reason, command, has_raft: pool != Pool::Serf }
     }
 }
 
@@ -164,10 +153,11 @@ impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} at {} is not joined: {}", Shown(&self.name), self.addr, self.reason)?;
         match &self.command {
-            Some(command) if self.reason.is_doubt_about_raft() => write!(
+            // The reason is only the first rule that failed, so a `peers.json` is possible with each.
+            Some(command) if self.has_raft => write!(
                 f,
                 "; if it belongs to this cluster and no server was recovered with peers.json, run `{command}`; \
-                 otherwise {DOCTOR}"
+                 after such a recovery, {DOCTOR}"
             ),
             Some(command) => write!(f, "; if it belongs to this cluster, run `{command}`"),
             None => Ok(()),

@@ -217,7 +217,8 @@ fn a_refusal_gives_the_command_for_the_operator() {
     assert_eq!(
         refusal.to_string(),
         "s3 at 10.0.0.3:8301 is not joined: its cluster has the member s9, which does not belong \
-         to this one; if it belongs to this cluster, run `consul join 10.0.0.3:8301`"
+         to this one; if it belongs to this cluster and no server was recovered with peers.json, \
+         run `consul join 10.0.0.3:8301`; after such a recovery, stop the servers and run `serfsnap doctor`"
     );
 }
 

@@ -57,13 +57,15 @@ fn every_guard_gives_the_same_advice_on_a_doubt_about_raft() {
         ("s1 s2 s3 s4", "s1 s4", "3", "s3"),
         ("s3 s1 s2 s4", "s3", "1", "s1 s4"),
         ("s1 s3 s4", "s1 s4", "3", "s3"),
+        // The guard of s3 has never seen s4.
+        ("s3 s1 s2", "s3", "1", "s1 s4"),
     ] {
         let mut bench = Bench { raft, ..Bench::complete(before, list) };
         bench.answers = [(asked, there)].into();
         bench.run(60);
         assert!(bench.says(&format!(
             "; if it belongs to this cluster and no server was recovered with peers.json, run `consul join \
-             10.0.0.{asked}:8301`; otherwise stop the servers and run `serfsnap doctor`"
+             10.0.0.{asked}:8301`; after such a recovery, stop the servers and run `serfsnap doctor`"
         )));
     }
 }

@@ -170,7 +170,8 @@ fn a_record_from_another_address_justifies_no_join_of_a_client() {
     assert!(calls.contains("join 8") && !calls.contains("join 7"), "{calls}");
     assert!(
         bench.says(
-            "its disk may be a copy; if it belongs to this cluster, run `consul join 10.0.0.7"
+            "its disk may be a copy; if it belongs to this cluster and no server was recovered with peers.json, \
+             run `consul join 10.0.0.7"
         )
     );
 }
