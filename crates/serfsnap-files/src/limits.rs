@@ -1,6 +1,6 @@
 //! The limits of all inputs, and a reader that applies them while it reads.
 //!
-//! "Limits" in `docs/COMMAND_LINE.md` lists them together with those of agent-client and the reference agent.
+//! "Limits" in `docs/COMMAND_LINE.md` lists them together with those of agent-client.
 
 use std::ffi::OsStr;
 use std::fs;
