@@ -2,16 +2,14 @@
 //!
 //! cluster-recovery reads the directories and makes the plan. This module finds the inputs, and puts the plan in words.
 
-pub mod places;
-
+mod argument_checks;
 pub mod case;
-pub mod evidence;
 pub mod gather;
+pub mod input_summary;
 pub mod journal;
 mod long_lists;
-
 pub mod page;
-mod slips;
+pub mod places;
 pub mod snapshot;
 pub mod undo_record;
 mod view;

@@ -2,7 +2,7 @@
 
 use cluster_recovery::{Log, Position};
 use maud::{Markup, html};
-use serfsnap_analysis::recovery::evidence::Server;
+use serfsnap_analysis::recovery::input_summary::Server;
 
 use crate::html::key;
 

@@ -2,7 +2,7 @@
 
 use maud::{Markup, Render, html};
 use serfsnap_analysis::recovery::Case;
-use serfsnap_analysis::recovery::evidence::{self, Server};
+use serfsnap_analysis::recovery::input_summary::{self, Server};
 use serfsnap_analysis::recovery::page::{self, Line, Section};
 use serfsnap_files::failure::Failure;
 use serfsnap_files::output::escape::{listed, shown_name};
@@ -33,8 +33,8 @@ impl Verdict {
             page::refusal(case).into_iter().chain([page::suggestion(case), page::question(case)]);
         let sections = first.chain(page::findings(case)).chain(page::limits(case));
         let body = html! {
-            p.about { (evidence::basis(case).join(" ")) }
-            (servers(&evidence::servers(case)))
+            p.about { (input_summary::basis(case).join(" ")) }
+            (servers(&input_summary::servers(case)))
             @for one in sections.filter(|one| !one.lines.is_empty()) { (section(&one)) }
         };
         Self::with(page::headline(case), tone, &body)
@@ -75,14 +75,14 @@ pub fn report(case: &Case, unread: Option<&Failure>) -> Report {
 
 fn servers(servers: &[Server<'_>]) -> Markup {
     let logs = Logs::of(servers);
-    let columns = evidence::columns(servers);
+    let columns = input_summary::columns(servers);
     html! {
         @if !servers.is_empty() {
             div.scroll { table.small.servers {
-                thead { tr { @for at in &columns { th { (evidence::TITLES[*at]) } } th { "log" } } }
+                thead { tr { @for at in &columns { th { (input_summary::TITLES[*at]) } } th { "log" } } }
                 tbody { @for server in servers { tr {
                     @for at in &columns {
-                        td data-title=(evidence::TITLES[*at]) { div { (server.cells[*at]) } }
+                        td data-title=(input_summary::TITLES[*at]) { div { (server.cells[*at]) } }
                     }
                     td.log data-title="log" { div { @if let Some(log) = server.log { (logs.bar(log)) } } }
                 } } }

@@ -6,7 +6,7 @@ use std::io::{self, Write};
 use std::path::PathBuf;
 
 use serfsnap_analysis::recovery::page::{self, Line, Section};
-use serfsnap_analysis::recovery::{Case, evidence};
+use serfsnap_analysis::recovery::{Case, input_summary};
 use serfsnap_files::output::stdio::{Out, Tone};
 use unicode_width::UnicodeWidthStr;
 
@@ -17,7 +17,7 @@ const ID: usize = 2;
 pub(crate) fn print(out: &mut Out, case: &Case, suggests: bool) -> io::Result<()> {
     let tone = if case.exit_code() == 0 { Tone::Good } else { Tone::Bad };
     out.say(&out.paint(tone, &page::headline(case)))?;
-    evidence::basis(case).iter().try_for_each(|line| out.say(&format!("  {line}")))?;
+    input_summary::basis(case).iter().try_for_each(|line| out.say(&format!("  {line}")))?;
     print_servers(out, case)?;
     print_sections(out, &page::refusal(case))?;
     print_sections(out, &page::advice(case, suggests))?;
@@ -32,13 +32,13 @@ pub(crate) fn print_rest(out: &mut Out, case: &Case, undo: &[PathBuf]) -> io::Re
 
 /// Prints the table of the servers. No cell is cut, because the operator compares and copies them.
 fn print_servers(out: &mut Out, case: &Case) -> io::Result<()> {
-    let servers = evidence::servers(case);
+    let servers = input_summary::servers(case);
     if servers.is_empty() {
         return Ok(());
     }
-    let mut columns = evidence::columns(&servers);
+    let mut columns = input_summary::columns(&servers);
     let mut rows: Vec<_> = servers.into_iter().map(|server| server.cells).collect();
-    rows.insert(0, evidence::TITLES.map(str::to_owned));
+    rows.insert(0, input_summary::TITLES.map(str::to_owned));
     let width = |column: usize| rows.iter().map(|row| row[column].width()).max().unwrap_or(0);
     let total: usize = columns.iter().map(|column| 2 + width(*column)).sum();
     if out.width.is_some_and(|terminal| total > terminal) {

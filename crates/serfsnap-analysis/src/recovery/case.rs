@@ -11,12 +11,12 @@ use serfsnap_files::output::format::Format;
 use serfsnap_files::output::time::now;
 use serfsnap_files::shell::Command;
 
+use super::argument_checks::{self, Mapping};
 use super::gather::{Inputs, NamedAgent, gather};
 use super::journal::Journal;
 use super::places::Configs;
-use super::slips::{self, Mapping};
 use super::undo_record::undo_command;
-use super::view::{self, Unseen};
+use super::view::{self, OmittedMoves};
 use crate::fleet;
 
 const RECOVER: &str = "serfsnap recover --yes";
@@ -71,7 +71,7 @@ pub struct Case {
     /// Whether a recovery has begun this plan, so that the journals have the facts from which it was made.
     pub is_begun: bool,
     /// What the edits of the plan leave out in a large fleet.
-    pub unseen: Unseen,
+    pub omitted_moves: OmittedMoves,
     /// Whether the operator has named moves.
     pub(super) has_map: bool,
     /// The command that carries out the plan, without `--back-to`.
@@ -128,7 +128,7 @@ impl Flags {
         };
         let case = |(paths, inputs): &(Vec<OsString>, Inputs)| {
             let given = gather(inputs, &configs, continues)?;
-            let (plan, unseen, is_begun) = self.plan(&given, &mapping, continues);
+            let (plan, omitted_moves, is_begun) = self.plan(&given, &mapping, continues);
             let (doctor, recover) =
                 (self.command("serfsnap doctor", paths), self.recover_command(paths, inputs));
             let recover_elsewhere =
@@ -142,7 +142,7 @@ impl Flags {
                 given,
                 plan,
                 is_begun,
-                unseen,
+                omitted_moves,
                 has_map,
                 recover,
                 recover_elsewhere,
@@ -165,7 +165,7 @@ impl Flags {
         given: &[NamedAgent],
         mapping: &Mapping,
         continues: bool,
-    ) -> (Plan, Unseen, bool) {
+    ) -> (Plan, OmittedMoves, bool) {
         let (now, moved) = (now().0 / 1000, |address: &str| mapping.apply(address));
         let circumstances =
             Circumstances { lost: &self.lost, now, moved: &moved, reach: &fleet::reach };
@@ -190,7 +190,7 @@ impl Flags {
             (plan.0.id == begun.plan).then_some(plan)
         });
         let is_begun = begun.is_some();
-        let (mut plan, unseen) = begun.unwrap_or_else(|| plan_for(&|given| &given.facts));
+        let (mut plan, omitted_moves) = begun.unwrap_or_else(|| plan_for(&|given| &given.facts));
         let interrupted = unfinished.filter(|_| !is_begun).map(|journal| {
             format!(
                 "an earlier recovery was interrupted; run it again with the same arguments and version, or undo it \
@@ -199,11 +199,11 @@ impl Flags {
             )
         });
         if let Some(why) =
-            interrupted.or_else(|| slips::check(given, mapping, now, &mut plan).err())
+            interrupted.or_else(|| argument_checks::check(given, mapping, now, &mut plan).err())
         {
             plan.withdraw(why);
         }
-        (plan, unseen, is_begun)
+        (plan, omitted_moves, is_begun)
     }
 
     /// Returns the command that carries out the plan. It needs the real directories in place of an archive.

@@ -10,7 +10,7 @@ use serfsnap_files::output::escape::{count, shown, shown_path};
 use serfsnap_files::shell::{Command, Sentence};
 
 use super::case::Case;
-use super::evidence::time_text;
+use super::input_summary::time_text;
 use super::undo_record::undo_command;
 use crate::diagnosis::pool::Pool;
 

@@ -18,14 +18,14 @@ type Moved<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// The nodes that the map moves, but that the plan has not seen in the snapshots of clients, by number.
 #[derive(Default)]
-pub struct Unseen(Vec<Option<Node>>);
+pub struct OmittedMoves(Vec<Option<Node>>);
 
 /// Lets `make` plan for the agents, each given as a label and its facts, which may be packed.
 pub(super) fn plan(
     agents: &[(&str, &Facts)],
     moved: Moved<'_>,
     make: impl FnOnce(&[(&str, &Facts)]) -> Plan,
-) -> (Plan, Unseen) {
+) -> (Plan, OmittedMoves) {
     let lists = LongLists::so_far();
     let mut all: Vec<_> = agents.iter().map(|(_, facts)| Cow::Borrowed(*facts)).collect();
     let mut warnings = rename(&mut all, &lists, moved);
@@ -41,14 +41,14 @@ pub(super) fn plan(
     let mut plan = make(&seen);
     warnings.sort_unstable();
     plan.warnings.extend(warnings);
-    let unseen = excerpts.map(Excerpts::unseen).unwrap_or_default();
+    let omitted_moves = excerpts.map(Excerpts::omitted_moves).unwrap_or_default();
     for step in &mut plan.steps {
-        let more = unseen.missing_in(&step.action, agents[step.agent].1, &lists).count();
+        let more = omitted_moves.missing_in(&step.action, agents[step.agent].1, &lists).count();
         if more > 0 {
             step.text = format!("{}, and apply the map to {more} more", step.text);
         }
     }
-    (plan, unseen)
+    (plan, omitted_moves)
 }
 
 /// Corrects the owner of each agent that has last run under a new name at a new address, and returns warnings.
@@ -180,17 +180,17 @@ impl<'a> Excerpts<'a> {
         kept
     }
 
-    fn unseen(self) -> Unseen {
+    fn omitted_moves(self) -> OmittedMoves {
         let node = |(number, address): (usize, Option<String>)| {
             let address = address.filter(|_| !self.is_server[number])?;
             Some(Node { name: self.lists.nodes[number].name.clone(), address })
         };
-        Unseen(self.new_addresses.into_iter().enumerate().map(node).collect())
+        OmittedMoves(self.new_addresses.into_iter().enumerate().map(node).collect())
     }
 }
 
-impl Unseen {
-    /// Adds the moves of the unseen nodes to the edit of a client's snapshot. `facts` are those of the plan.
+impl OmittedMoves {
+    /// Adds the moves of the omitted nodes to the edit of a client's snapshot. `facts` are those of the plan.
     ///
     /// An agent tries its nodes one after another, so thousands of old addresses could delay its join for hours.
     pub fn complete(&self, action: &Action, facts: &Facts) -> Action {

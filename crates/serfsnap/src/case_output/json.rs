@@ -8,7 +8,7 @@ use cluster_recovery::{
 };
 use serde::Serialize;
 use serfsnap_analysis::recovery::case::Case;
-use serfsnap_analysis::recovery::evidence::time_text;
+use serfsnap_analysis::recovery::input_summary::time_text;
 use serfsnap_analysis::recovery::page::headline;
 use serfsnap_files::output::json;
 

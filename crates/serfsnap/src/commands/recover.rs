@@ -246,7 +246,7 @@ fn apply(
     facts: &Facts,
     directory: &DataDirectory,
 ) -> io::Result<()> {
-    match &case.unseen.complete(&step.action, facts) {
+    match &case.omitted_moves.complete(&step.action, facts) {
         Action::MoveAway { file } => match empty_log_in(case, step.agent, file) {
             Some((name, term)) => {
                 directory.exchange(file, name, &cluster_recovery::empty_log(term))

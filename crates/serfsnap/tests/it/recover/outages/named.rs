@@ -15,10 +15,10 @@ use super::outage::Expect::{self, Any, Healthy, Names, Order, Peers, Salvage, Si
 use super::outage::Feature::{
     self, Advertises, AnyOrder, AtOnce, Client, Compaction, Config, ExpectsThree, Facts,
     IgnoresOrder, KeepsDead, KeepsReturned, LeaderCrashes, NamesLost, NoMap, Overlooks, Repeats,
-    Secured, Slips, Snapshots, StaleAsksFirst, StalestFirst, StopsHalfWay,
+    Secured, Snapshots, StaleAsksFirst, StalestFirst, StopsHalfWay, WrongFlags,
 };
+use super::outage::FlagMistake::{Mistyped, RaftPort, Reversed};
 use super::outage::Resume::{AfterStart, NewFacts, OldFacts};
-use super::outage::Slip::{Mistyped, RaftPort, Reversed};
 use super::outage::{Outage, RELEASES, Round};
 
 const ALL: &str = "s1 s2 s3";
@@ -60,9 +60,9 @@ const TABLE: &[Row] = &[
 
     ("healthy_advertise", 3, &[],                                           &[Advertises, Config], [Healthy, Healthy]),
     ("renamed",           3, &[(Move, ALL), (Rename, ALL), (Restart, "")],  &[NoMap],     [Any, Peers]),
-    ("remap",             3, &[(Move, ALL)],                                &[Slips(Mistyped)], [Any, Any]),
-    ("remap_reversed",    3, &[(Move, ALL)],                                &[Slips(Reversed)], [Any, Any]),
-    ("remap_port",        3, &[(Move, ALL)],                                &[Slips(RaftPort)], [Any, Any]),
+    ("remap",             3, &[(Move, ALL)],                                &[WrongFlags(Mistyped)], [Any, Any]),
+    ("remap_reversed",    3, &[(Move, ALL)],                                &[WrongFlags(Reversed)], [Any, Any]),
+    ("remap_port",        3, &[(Move, ALL)],                                &[WrongFlags(RaftPort)], [Any, Any]),
     ("swap_repeated",     3, &[(Rotate, "s1 s2")],                          &[Repeats],   [Peers, Peers]),
     ("swapstale",         3, &[(Stale, "s1"), (Rotate, "s1 s2")],           STALE,        [Peers, Peers]),
     ("swapstale_rotated", 3, &[(Stale, "s1"), (Rotate, ALL)],               STALE,        [Peers, Peers]),

@@ -8,7 +8,7 @@ use test_support::{command, http, unused_host};
 
 use super::attempt::start_too_early;
 use super::fault::Fault;
-use super::outage::{Feature, Resume, Slip};
+use super::outage::{Feature, FlagMistake, Resume};
 use super::plan::{Plan, agent, list, text};
 use super::site::Site;
 use super::tool::run;
@@ -61,21 +61,21 @@ impl Operator {
     }
 
     /// Runs `recover` with the wrong flags of the outage, if it has any, and undoes that run if `doctor` demands it.
-    pub(super) fn slip(&mut self, site: &Site<'_>) -> Result<(), String> {
-        let Some(slip) = site.outage.slip() else { return Ok(()) };
+    pub(super) fn recover_with_wrong_flags(&mut self, site: &Site<'_>) -> Result<(), String> {
+        let Some(mistake) = site.outage.flag_mistake() else { return Ok(()) };
         let mut careless = self.clone();
         careless.consult(site);
         let port = site.cluster.agents[0].raft_addr().port();
         for change in &mut careless.moves {
             let (old, new) = change.split_once('=').unwrap();
-            *change = match slip {
-                Slip::Mistyped => format!("{old}={}", unused_host()),
-                Slip::Reversed => format!("{new}={old}"),
-                Slip::RaftPort if !old.contains(':') => format!("{old}:{port}={new}:{port}"),
-                Slip::RaftPort | Slip::Omitted => continue,
+            *change = match mistake {
+                FlagMistake::Mistyped => format!("{old}={}", unused_host()),
+                FlagMistake::Reversed => format!("{new}={old}"),
+                FlagMistake::RaftPort if !old.contains(':') => format!("{old}:{port}={new}:{port}"),
+                FlagMistake::RaftPort | FlagMistake::Omitted => continue,
             };
         }
-        if slip == Slip::Omitted {
+        if mistake == FlagMistake::Omitted {
             careless.moves.pop().or_else(|| careless.lost.pop());
         }
         let mut folders = Vec::new();

@@ -62,7 +62,7 @@ pub(super) enum Feature {
     /// Each machine sees only its own directory, and the facts of all.
     Facts,
     /// The operator first runs `recover` with wrong flags, and notices that before starting an agent.
-    Slips(Slip),
+    WrongFlags(FlagMistake),
     /// The operator stops after some machines, and later runs `recover` on all. This needs [`Self::Facts`].
     StopsHalfWay(Resume),
     /// The operator runs `recover` twice, and follows the second output.
@@ -96,7 +96,7 @@ pub(super) enum Resume {
 
 /// A mistake in the flags.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Slip {
+pub(super) enum FlagMistake {
     /// The new addresses in `--map` belong to no machine.
     Mistyped,
     /// `--map` has `NEW=OLD`.
@@ -137,9 +137,9 @@ impl Outage {
         self.has(Feature::Snapshots) || self.has(Feature::Compaction)
     }
 
-    pub(super) fn slip(&self) -> Option<Slip> {
+    pub(super) fn flag_mistake(&self) -> Option<FlagMistake> {
         self.features.iter().find_map(|feature| match feature {
-            Feature::Slips(slip) => Some(*slip),
+            Feature::WrongFlags(mistake) => Some(*mistake),
             _ => None,
         })
     }

@@ -15,7 +15,7 @@ use super::fault::Fault::{
     Leave, LeaveWriting, LeftoverPeers, LongLog, Lose, Move, OldPeers, OtherKey, Recover, Restart,
     Return, Rotate, RunAlone, Shift, Stale, TermBackup, Wipe, WrongPeers,
 };
-use super::outage::{Feature, Hit, Outage, RELEASES, Resume, Round, SERVERS, Slip};
+use super::outage::{Feature, FlagMistake, Hit, Outage, RELEASES, Resume, Round, SERVERS};
 
 /// The faults with their weights. Moves and losses are the most frequent ones in public reports.
 ///
@@ -31,7 +31,8 @@ const FAULTS: [(Fault, usize); 31] = [
 ];
 const HARMS: [Harm; 5] = [Cut, Empty, Zero, Flip, Remove];
 const MISTAKES: [Mistake; 8] = [Names, Addresses, Ids, GossipPort, HttpPort, Hosts, Surplus, Short];
-const SLIPS: [Slip; 4] = [Slip::Mistyped, Slip::Reversed, Slip::RaftPort, Slip::Omitted];
+const FLAG_MISTAKES: [FlagMistake; 4] =
+    [FlagMistake::Mistyped, FlagMistake::Reversed, FlagMistake::RaftPort, FlagMistake::Omitted];
 
 /// The features, each with the number of outages of which one has it.
 const FEATURES: [(Feature, u64); 16] = [
@@ -95,9 +96,9 @@ pub(super) fn outage(seed: u64) -> Outage {
         outage.features.push(Feature::StopsHalfWay(Resume::AfterStart));
     }
     if all.has(Fault::moves) && rng.one_in(2) {
-        outage.features.push(Feature::Slips(SLIPS[rng.index(SLIPS.len())]));
+        outage.features.push(Feature::WrongFlags(FLAG_MISTAKES[rng.index(FLAG_MISTAKES.len())]));
     } else if all.has(|fault| fault == Lose) && rng.one_in(3) {
-        outage.features.push(Feature::Slips(Slip::Omitted));
+        outage.features.push(Feature::WrongFlags(FlagMistake::Omitted));
     }
     if !Round(&outage.faults).has(|fault| fault == Return) {
         outage.features.retain(|feature| *feature != Feature::KeepsReturned);

@@ -192,7 +192,7 @@ pub(super) fn figures(reports: &[Report]) -> String {
         (with(|fault| fault == Fault::Bootstrap), "  with a server in bootstrap mode"),
         (with(|fault| matches!(fault, Fault::Damage(..))), "  with damaged files"),
         (with(|fault| fault == Fault::Recover), "  with a second outage"),
-        (count(&|r| r.outage.slip().is_some()), "  with wrong flags at first"),
+        (count(&|r| r.outage.flag_mistake().is_some()), "  with wrong flags at first"),
         (count(&|r| r.outage.resume().is_some()), "  with a recovery that stops half way"),
         (has(Feature::StalestFirst), "  in which the stalest starts first"),
         (has(Feature::AtOnce), "  in which servers start at once"),

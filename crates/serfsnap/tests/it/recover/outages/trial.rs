@@ -85,7 +85,7 @@ fn recover(
         return Err((Failure::NothingLeft, "no log and no snapshot is intact".to_owned()));
     }
     let mut operator = Operator::new(site);
-    operator.slip(site).map_err(wrong)?;
+    operator.recover_with_wrong_flags(site).map_err(wrong)?;
     if site.round.has(|fault| fault == Fault::Abandon) {
         operator.undo(site).map_err(wrong)?;
     }
@@ -105,7 +105,7 @@ fn recover(
     } else if is_refused {
         return Err((Failure::Refused, plan.refusal().to_owned()));
     }
-    let stores = options.stores && site.outage.slip().is_none();
+    let stores = options.stores && site.outage.flag_mistake().is_none();
     let facts = stores.then(|| stored::collect(site, &operator, &plan));
     let mut due = site.surviving_writes(operator.kept.as_deref());
     if plan.verdict() != "serves" {
@@ -146,7 +146,8 @@ fn check_recover(
     done: &Plan,
 ) -> Result<(), String> {
     // After an earlier run, `recover` may repeat the plan of its journal.
-    let has_run = site.outage.slip().is_some() || site.round.has(|fault| fault == Fault::Interrupt);
+    let has_run =
+        site.outage.flag_mistake().is_some() || site.round.has(|fault| fault == Fault::Interrupt);
     // With new facts, the plan has only the steps that are left.
     let is_whole = site.outage.resume().is_none_or(|resume| resume == Resume::OldFacts);
     if is_whole && !has_run && !done.equals(plan) {

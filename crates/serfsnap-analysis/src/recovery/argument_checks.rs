@@ -8,8 +8,8 @@ use serfsnap_files::lists::address_map::{Map, Moves};
 use serfsnap_files::output::escape::listed;
 use snapshot_format::Addr;
 
-use super::evidence::time_text;
 use super::gather::NamedAgent;
+use super::input_summary::time_text;
 use super::journal::Journal;
 use super::long_lists::{packed_nodes, unpacked};
 use super::undo_record::undo_command;
