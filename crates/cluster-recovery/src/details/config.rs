@@ -1,0 +1,46 @@
+//! What the configuration of an agent sets, or why it was not read.
+
+use serde::{Deserialize, Serialize};
+
+use super::OutsideKeyring;
+use crate::log::Store;
+
+/// Further settings of an agent.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "each is a setting of its own")]
+pub struct ConfigDetails {
+    /// Consul's `datacenter` or Nomad's `region`, if it is set.
+    pub datacenter: Option<String>,
+    /// The store that `raft_logstore.backend` names.
+    pub store: Option<Store>,
+    /// Consul's `disable_keyring_file`: only `encrypt` or a flag gives the key.
+    pub ignores_keyrings: bool,
+    /// Whether Consul's WAN is switched off.
+    pub has_no_wan: bool,
+    /// Nomad's keyring, if `server.data_dir` separates the other files from it.
+    pub outside_keyring: Option<OutsideKeyring>,
+    /// The name of the first file that the agent refuses, the line and the cause.
+    pub refused: Option<String>,
+    /// A file of Consul's data directory that is among those of the configuration.
+    pub state_file: Option<String>,
+    /// Whether `retry_join` has names or cloud queries, which are not resolved.
+    pub has_named_seeds: bool,
+    /// The places in [`Config::retry_join`](crate::Config::retry_join) that have the agent's own gossip port in place
+    /// of the default one.
+    pub seeds_at_own_port: Vec<usize>,
+    /// Whether Nomad does not open `client/state.db`, because it is no client or has a `client.state_dir`.
+    pub ignores_client_state: bool,
+}
+
+/// A configuration of an agent that has a syntax error, or that cannot be read.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct UnreadConfig {
+    /// The file, the line if there is one, and the cause.
+    pub fault: String,
+    /// Whether the agent of the directory loads the file and would exit. Otherwise it may.
+    pub is_fatal: bool,
+}

@@ -1,0 +1,129 @@
+//! What the folder `raft` has beside the summary of its log: its history, its vote and its faults.
+
+use serde::{Deserialize, Serialize};
+
+use crate::log::{Position, Server, Store};
+
+/// Further facts of the folder `raft`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct RaftDetails {
+    /// The format of the log, also of a damaged one, if a file shows it.
+    pub store: Option<Store>,
+    /// The newest snapshot whose checksum is right, also if the log is damaged.
+    pub snapshot: Option<Snapshot>,
+    /// The damaged snapshots that must move away, such as `raft/snapshots/2-34-1798`, so that the server loads its
+    /// log. If that is damaged too, so that it loads the intact snapshot.
+    pub damaged_snapshots: Vec<String>,
+    /// The beginnings of the newest terms, oldest first.
+    pub term_heads: Vec<TermHead>,
+    /// The Unix time, in seconds, at which the leader wrote the last entry, if the log has it.
+    pub last_time: Option<u64>,
+    /// The index of the last entry that has only a part of a large value of Consul.
+    pub last_chunk: Option<u64>,
+    /// The term and the vote, also of a store without entries. `None` if they cannot be read, or were not gathered.
+    pub ballot: Option<Ballot>,
+    /// What a recovery has moved away, while the server has not got it back. The caller fills this in.
+    pub emptied: Option<Emptied>,
+    /// A BoltDB file that is much larger than its pages.
+    pub oversized: Option<Oversized>,
+    /// The faults of `raft/wal` in spite of which the log can be read.
+    pub wal: WalFaults,
+}
+
+/// An intact snapshot of Raft.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Snapshot {
+    /// Its folder, such as `raft/snapshots/2-34-1798`; see [`Facts::path`](crate::Facts::path).
+    pub folder: String,
+    /// Its last entry.
+    pub at: Position,
+    /// The Unix time, in seconds, in the name of its folder. A copy from the leader has the time of its arrival.
+    pub time: Option<u64>,
+    /// The servers, sorted by id.
+    pub servers: Vec<Server>,
+    /// The index of the entry that last changed the servers. It is 1 after a bootstrap or a `peers.json`.
+    pub servers_index: u64,
+}
+
+/// The checksums of the first entries of a term.
+///
+/// After a `peers.json` or a restored backup, two leaders can have the same term. These sums tell their logs apart.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct TermHead {
+    /// The first stored entry of the term.
+    pub first: Position,
+    /// The checksum of that entry and of each following one of the term, at most [`Self::MAX_ENTRIES`].
+    pub sums: Vec<u32>,
+}
+
+impl TermHead {
+    /// The maximum number of entries. The first few are the same for every leader; later ones have times and ids.
+    pub const MAX_ENTRIES: usize = 32;
+    /// The maximum number of terms of a log that get a head, which keeps facts small.
+    pub const MAX_TERMS: usize = 8;
+}
+
+/// What a server has stored for elections.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Ballot {
+    /// The newest term of which it has heard.
+    pub term: u64,
+    /// The term of its last vote, or 0.
+    pub vote_term: u64,
+    /// The RPC address of the candidate that got this vote.
+    pub vote: Option<String>,
+}
+
+/// The trace of a recovery that has given a server an empty log, because the data remained on another one.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Emptied {
+    /// The folder of that recovery, from the data directory.
+    pub folder: String,
+    /// The last entry of the log that is kept there, if that is intact.
+    pub kept: Option<Position>,
+    /// The last entry of the log on which the recovery relied.
+    pub newest: Position,
+    /// Whether the recovery was one for any start order.
+    pub is_any_order: bool,
+    /// The RPC address that Raft had for the server, which the remaining logs may not list.
+    pub address: Option<String>,
+}
+
+/// A BoltDB file that goes on far beyond its last page, as after damage to the file system.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Oversized {
+    /// The path from the data directory.
+    pub file: String,
+    /// The size of the file.
+    pub size_bytes: u64,
+    /// The end of its last page.
+    pub used_bytes: u64,
+}
+
+impl Oversized {
+    /// The size from which an agent is taken to exit. It maps the whole file, and a process has about twice this space.
+    pub(crate) const UNMAPPABLE_BYTES: u64 = 64 << 40;
+}
+
+/// The faults of a write-ahead log with which a server still starts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct WalFaults {
+    /// The first and the last entry of the damaged batches that the snapshot covers.
+    pub covered_damage: Option<(u64, u64)>,
+    /// The name of the file of the last segment, if it is missing and may never have had an entry.
+    pub missing_tail: Option<String>,
+    /// Whether the last segment has its index, but no successor. The server then cannot add entries.
+    pub is_tail_sealed: bool,
+}
