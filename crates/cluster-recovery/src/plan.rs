@@ -371,8 +371,8 @@ impl Plan {
 
     /// Refuses the plan for this reason, and withdraws its steps and the choices that it has offered.
     pub fn withdraw(&mut self, why: String) {
-        (self.refusal, self.fallback, self.restored) = (Some(why), None, None);
-        self.steps.clear();
+        self.refuse(why);
+        self.fallback = None;
         self.sides.clear();
         self.kept_logs.clear();
         self.unconfirmed_losses.clear();
@@ -392,6 +392,12 @@ impl Plan {
         } else {
             Verdict::Starts
         }
+    }
+
+    /// Refuses the plan for this reason, but keeps the choices that would end the refusal.
+    fn refuse(&mut self, why: String) {
+        (self.refusal, self.restored) = (Some(why), None);
+        self.steps.clear();
     }
 
     fn judge(agents: &[(&str, &Facts)], circumstances: Circumstances<'_>, rules: Rules) -> Self {

@@ -117,12 +117,10 @@ impl<'a> Draft<'a> {
 
     /// Returns the plan, which has no steps if it is refused.
     pub(super) fn finish(mut self, refusal: Option<String>) -> Plan {
-        self.plan.refusal = refusal;
-        self.refuse_if_running();
-        if self.plan.refusal.is_some() {
-            self.plan.steps.clear();
-            self.plan.restored = None;
+        if let Some(why) = refusal {
+            self.plan.refuse(why);
         }
+        self.refuse_if_running();
         self.note_limits();
         if self.rules.any_order {
             any_order::sort_steps(&mut self);
