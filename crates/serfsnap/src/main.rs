@@ -6,6 +6,7 @@
 // Only `serfsnap_files::write` changes files.
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
+mod case_flags;
 mod case_output;
 mod cli;
 mod commands;

@@ -1,4 +1,4 @@
-//! The arguments that `doctor` and `recover` share, and the plan for them.
+//! The agents that an operator has named, and the plan for them.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -7,7 +7,6 @@ use cluster_recovery::{Action, Choices, Circumstances, Facts, Member, Plan, Step
 use serfsnap_files::archive;
 use serfsnap_files::failure::{CODE, Failure};
 use serfsnap_files::lists::address_map::{Map, moves};
-use serfsnap_files::output::format::Format;
 use serfsnap_files::output::time::now;
 use serfsnap_files::shell::Command;
 
@@ -21,47 +20,15 @@ use crate::fleet;
 
 const RECOVER: &str = "serfsnap recover --yes";
 
-/// The arguments that `doctor` and `recover` share.
-#[derive(clap::Args)]
-pub struct Arguments {
-    /// Data directories, files with the output of `serfsnap facts`, or folders or archives of either (default: the agent of this machine)
-    #[arg(value_name = "DIR")]
-    paths: Vec<OsString>,
-
-    #[command(flatten)]
-    flags: Flags,
-
-    /// Output format
-    #[arg(long, value_enum, default_value_t = Format::Table)]
-    pub format: Format,
-}
-
-/// What the operator knows beyond the files. `report` takes these flags, too.
-#[derive(clap::Args)]
-pub struct Flags {
-    /// Old and new address, host or network, such as 10.0.1.0/24=10.0.2.0/24; may be repeated
-    #[arg(long, value_name = "OLD=NEW", value_parser = with_text)]
-    map: Vec<(String, Map)>,
-
-    /// Read old and new addresses from a file, as `readdress` does
-    #[arg(long, value_name = "FILE")]
-    map_file: Option<OsString>,
-
-    /// A server whose Raft data is gone for good: its node name, id, address or directory; may be repeated
-    #[arg(long, value_name = "SERVER", value_delimiter = ',')]
-    lost: Vec<String>,
-
-    /// Agree to lose all writes after this entry of Raft, if no intact log has them; `doctor` names it
-    #[arg(long, value_name = "ENTRY")]
-    back_to: Option<u64>,
-
-    /// Empty every stale, damaged or missing log of Raft, so that the servers may start in any order
-    #[arg(long)]
-    any_order: bool,
-
-    /// An agent's configuration, a file or a folder; it belongs to DIR, or to its `data_dir`; may be repeated
-    #[arg(long, value_name = "[DIR=]PATH")]
-    config: Vec<OsString>,
+/// What the operator knows beyond the files. Each field has the value of the flag with its name.
+pub struct Options {
+    /// Each entry has the text that was typed, for the suggested commands.
+    pub map: Vec<(String, Map)>,
+    pub map_file: Option<OsString>,
+    pub lost: Vec<String>,
+    pub back_to: Option<u64>,
+    pub any_order: bool,
+    pub config: Vec<OsString>,
 }
 
 /// The agents of one cluster, and the plan for them.
@@ -86,23 +53,8 @@ pub struct Case {
     pub back_to: Option<u64>,
 }
 
-impl Arguments {
+impl Options {
     /// Makes a plan; without paths, one for each agent of this machine. `continues` is for `recover`.
-    pub fn cases(&self, continues: bool) -> Result<Vec<Case>, Failure> {
-        self.flags.cases(&self.paths, continues)
-    }
-}
-
-impl Flags {
-    pub fn are_given(&self) -> bool {
-        let Self { map, map_file, lost, back_to, any_order, config } = self;
-        map.len() + lost.len() + config.len() > 0
-            || map_file.is_some()
-            || back_to.is_some()
-            || *any_order
-    }
-
-    /// Makes the plans for these paths, as [`Arguments::cases`] does.
     pub fn cases(&self, paths: &[OsString], continues: bool) -> Result<Vec<Case>, Failure> {
         let named = Inputs::find(paths, continues)?;
         let directories: Vec<_> = named.directories.iter().map(PathBuf::as_path).collect();
@@ -297,9 +249,4 @@ impl NamedAgent {
     pub fn journal_of(&self, plan: &str) -> Option<&Journal> {
         self.journal.as_ref().filter(|journal| journal.plan == plan)
     }
-}
-
-/// Parses an entry of the map, and keeps its text for the suggested command.
-fn with_text(text: &str) -> Result<(String, Map), String> {
-    Ok((text.to_owned(), text.parse()?))
 }

@@ -2,11 +2,12 @@
 
 use std::io::Write;
 
-use serfsnap_analysis::recovery::case::{Arguments, Case};
+use serfsnap_analysis::recovery::Case;
 use serfsnap_files::failure::{Outcome, printed};
 use serfsnap_files::output::format::Format;
 use serfsnap_files::output::stdio::Out;
 
+use crate::case_flags::Arguments;
 use crate::case_output::{self, json};
 
 /// Say whether stopped Consul or Nomad agents will serve again, and if not, why and the smallest fix.

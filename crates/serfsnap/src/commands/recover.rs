@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 use cluster_recovery::{Action, Facts, Server, Step};
 use serde_json::json;
-use serfsnap_analysis::recovery::case::{Arguments, Case};
+use serfsnap_analysis::recovery::Case;
 use serfsnap_analysis::recovery::journal::Journal;
 use serfsnap_analysis::recovery::undo_record::Record;
 use serfsnap_analysis::recovery::{gather, snapshot};
@@ -21,6 +21,7 @@ use serfsnap_files::output::format::Format;
 use serfsnap_files::output::stdio::Out;
 use serfsnap_files::write::{DataDirectory, refuse_if_open};
 
+use crate::case_flags::Arguments;
 use crate::case_output::{self, json};
 
 /// Carry out the plan of `doctor`, so that stopped Consul or Nomad agents serve again.

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use serfsnap_analysis::diagnosis::raft_data::{agent_directory, data_directory};
 use serfsnap_analysis::fleet::Fleet;
-use serfsnap_analysis::recovery::case::{Case, Flags};
+use serfsnap_analysis::recovery::Case;
 use serfsnap_files::failure::{Failure, Outcome, printed};
 use serfsnap_files::locate::{self, Contents};
 use serfsnap_files::output::escape::shown_path;
@@ -18,6 +18,7 @@ use serfsnap_files::{archive, tree};
 use serfsnap_report::verdict::{self, Verdict};
 use serfsnap_report::{Report, file_page, fleet_page};
 
+use crate::case_flags::Flags;
 use crate::flags::{ReadFlags, RejoinFlags};
 
 /// Write a web page with the verdict of `doctor`, or about one snapshot or a fleet.
