@@ -15,3 +15,4 @@ pub mod undo_record;
 mod view;
 
 pub use self::case::Case;
+pub use self::long_lists::LongLists;

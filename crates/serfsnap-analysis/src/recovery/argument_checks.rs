@@ -11,7 +11,7 @@ use snapshot_format::Addr;
 use super::gather::NamedAgent;
 use super::input_summary::time_text;
 use super::journal::Journal;
-use super::long_lists::{packed_nodes, unpacked};
+use super::long_lists::LongLists;
 use super::undo_record::undo_command;
 
 /// The maximum time between the facts of one plan. Those of an outage are gathered within minutes or hours.
@@ -41,13 +41,14 @@ impl Mapping {
 /// Returns the first reason to stop, and adds warnings to the plan.
 pub(super) fn check(
     given: &[NamedAgent],
+    lists: &LongLists,
     mapping: &Mapping,
     now: u64,
     plan: &mut Plan,
 ) -> Result<(), String> {
     check_times(given, now, plan)?;
     if plan.product.is_some() && mapping.is_given() {
-        check_map(given, mapping, plan)?;
+        check_map(given, lists, mapping, plan)?;
     }
     for (agent, given) in given.iter().enumerate() {
         let journal = given.journal.as_ref().or(given.past.as_ref());
@@ -56,9 +57,9 @@ pub(super) fn check(
         let Facts { raft, gossip, .. } = &given.facts;
         match &journal.after {
             Some(after) if after.raft == *raft && after.gossip == *gossip => {
-                check_correction(agent, journal, mapping, plan)?;
+                check_correction(agent, journal, lists, mapping, plan)?;
             }
-            _ if given.past.is_some() => check_repetition(&given.facts, journal, mapping)?,
+            _ if given.past.is_some() => check_repetition(&given.facts, journal, lists, mapping)?,
             _ => {}
         }
     }
@@ -99,11 +100,16 @@ fn check_times(given: &[NamedAgent], now: u64, plan: &mut Plan) -> Result<(), St
 }
 
 /// Refuses a `--map` that matches nothing, and a file of which no entry matches. A file may list a whole site.
-fn check_map(given: &[NamedAgent], mapping: &Mapping, plan: &mut Plan) -> Result<(), String> {
+fn check_map(
+    given: &[NamedAgent],
+    lists: &LongLists,
+    mapping: &Mapping,
+    plan: &mut Plan,
+) -> Result<(), String> {
     // After a recovery, only its journal may still have the old addresses.
     let journals = given.iter().flat_map(|given| given.journal.iter().chain(&given.past));
     let facts = given.iter().map(|given| &given.facts).chain(journals.map(|it| &it.before));
-    let packed = packed_nodes(facts.clone());
+    let packed = lists.packed_nodes(facts.clone());
     let addresses = facts.flat_map(addresses).chain(packed.iter().map(|node| &node.address));
     let addresses = addresses.filter_map(|it| Addr::new(it.as_bytes()).ok());
     let unused: Vec<_> = mapping.moves.unused(addresses).collect();
@@ -133,11 +139,12 @@ fn check_map(given: &[NamedAgent], mapping: &Mapping, plan: &mut Plan) -> Result
 fn check_correction(
     agent: usize,
     journal: &Journal,
+    lists: &LongLists,
     mapping: &Mapping,
     plan: &Plan,
 ) -> Result<(), String> {
     let Some(after) = &journal.after else { return Ok(()) };
-    let (before, after) = (unpacked(&journal.before), unpacked(after));
+    let (before, after) = (lists.unpacked(&journal.before), lists.unpacked(after));
     let edits = plan.steps.iter().filter(|step| step.agent == agent);
     let written = edits.flat_map(|step| match &step.action {
         Action::EditSnapshot { owner, set, .. } => set.iter().chain(owner).collect(),
@@ -163,7 +170,12 @@ fn check_correction(
 }
 
 /// Refuses a map that has been carried out, if it would move the servers once more, as an exchange does.
-fn check_repetition(facts: &Facts, journal: &Journal, mapping: &Mapping) -> Result<(), String> {
+fn check_repetition(
+    facts: &Facts,
+    journal: &Journal,
+    lists: &LongLists,
+    mapping: &Mapping,
+) -> Result<(), String> {
     let (Some(old), Some(own)) = (&journal.before.gossip.owner, &facts.gossip.owner) else {
         return Ok(());
     };
@@ -171,7 +183,7 @@ fn check_repetition(facts: &Facts, journal: &Journal, mapping: &Mapping) -> Resu
     let is_as_mapped = |(old, now): (&Node, &Node)| {
         mapping.apply(&old.address).as_ref().unwrap_or(&old.address) == &now.address
     };
-    let (before, facts) = (unpacked(&journal.before), unpacked(facts));
+    let (before, facts) = (lists.unpacked(&journal.before), lists.unpacked(facts));
     let has_arrived = old != own && pairs(&before.gossip, &facts.gossip).all(is_as_mapped);
     match mapping.apply(&own.address).filter(|next| has_arrived && *next != own.address) {
         Some(next) => Err(format!(

@@ -13,6 +13,7 @@ use serfsnap_files::shell::Command;
 use super::argument_checks::{self, Mapping};
 use super::gather::{Inputs, NamedAgent, gather};
 use super::journal::Journal;
+use super::long_lists::LongLists;
 use super::places::Configs;
 use super::undo_record::undo_command;
 use super::view::{self, OmittedMoves};
@@ -34,6 +35,8 @@ pub struct Options {
 /// The agents of one cluster, and the plan for them.
 pub struct Case {
     pub given: Vec<NamedAgent>,
+    /// The nodes of the packed facts among them.
+    pub lists: LongLists,
     pub plan: Plan,
     /// Whether a recovery has begun this plan, so that the journals have the facts from which it was made.
     pub is_begun: bool,
@@ -79,8 +82,9 @@ impl Options {
             vec![(paths.to_vec(), named)]
         };
         let case = |(paths, inputs): &(Vec<OsString>, Inputs)| {
-            let given = gather(inputs, &configs, continues)?;
-            let (plan, omitted_moves, is_begun) = self.plan(&given, &mapping, continues);
+            let lists = LongLists::default();
+            let given = gather(inputs, &configs, &lists, continues)?;
+            let (plan, omitted_moves, is_begun) = self.plan(&given, &lists, &mapping, continues);
             let (doctor, recover) =
                 (self.command("serfsnap doctor", paths), self.recover_command(paths, inputs));
             let recover_elsewhere =
@@ -92,6 +96,7 @@ impl Options {
             Ok(Case {
                 any_order,
                 given,
+                lists,
                 plan,
                 is_begun,
                 omitted_moves,
@@ -115,6 +120,7 @@ impl Options {
     fn plan(
         &self,
         given: &[NamedAgent],
+        lists: &LongLists,
         mapping: &Mapping,
         continues: bool,
     ) -> (Plan, OmittedMoves, bool) {
@@ -126,7 +132,7 @@ impl Options {
         let plan_for = |facts: &dyn Fn(&NamedAgent) -> &Facts| {
             let agents: Vec<_> =
                 given.iter().map(|given| (given.label.as_str(), facts(given))).collect();
-            view::plan(&agents, &moved, |agents| {
+            view::plan(&agents, lists, &moved, |agents| {
                 Plan::with_empty_logs(choices, agents, circumstances)
             })
         };
@@ -150,8 +156,8 @@ impl Options {
                 undo_command(&journal.folder)
             )
         });
-        if let Some(why) =
-            interrupted.or_else(|| argument_checks::check(given, mapping, now, &mut plan).err())
+        if let Some(why) = interrupted
+            .or_else(|| argument_checks::check(given, lists, mapping, now, &mut plan).err())
         {
             plan.withdraw(why);
         }

@@ -26,7 +26,7 @@ use serfsnap_files::system::files::canonicalize;
 use serfsnap_files::{archive, layout, tree};
 
 use super::journal::Journal;
-use super::long_lists;
+use super::long_lists::LongLists;
 use super::places::{Configs, is_for};
 use super::snapshot::{self, Snapshot};
 use crate::fleet::map_in_parallel;
@@ -106,13 +106,13 @@ pub struct FactsDocument {
 }
 
 impl FactsDocument {
-    pub fn new(facts: &Facts) -> Self {
-        let facts = long_lists::unpacked(facts).into_owned();
+    pub fn new(facts: &Facts, lists: &LongLists) -> Self {
+        let facts = lists.unpacked(facts).into_owned();
         Self { serfsnap_facts: VERSION, time: Some(now().0 / 1000), facts }
     }
 
-    fn packed(mut self) -> Self {
-        long_lists::pack(&mut self.facts);
+    fn packed(mut self, lists: &LongLists) -> Self {
+        lists.pack(&mut self.facts);
         self
     }
 }
@@ -123,14 +123,15 @@ impl FactsDocument {
 pub(super) fn gather(
     inputs: &Inputs,
     configs: &Configs,
+    lists: &LongLists,
     continues: bool,
 ) -> Result<Vec<NamedAgent>, Failure> {
-    let mut agents = read_files(&inputs.files)?;
+    let mut agents = read_files(&inputs.files, lists)?;
     let directories = local_directories(&inputs.directories, &agents)?;
     let found = read_all(
         &directories,
         |local| snapshot_bytes(&local.path),
-        |local| local.read(configs, &agents, continues),
+        |local| local.read(configs, lists, &agents, continues),
     )?;
     // A directory takes the place of its facts, so the agents have the same order on every machine.
     for (described_by, mut own) in found {
@@ -148,8 +149,8 @@ pub(super) fn gather(
 }
 
 /// Reads the agents in files of facts.
-fn read_files(files: &[PathBuf]) -> Result<Vec<NamedAgent>, Failure> {
-    let all = read_all(files, |file| tree::size_bytes(file), |file| read_documents(file))?;
+fn read_files(files: &[PathBuf], lists: &LongLists) -> Result<Vec<NamedAgent>, Failure> {
+    let all = read_all(files, |file| tree::size_bytes(file), |file| read_documents(file, lists))?;
     let mut agents = Vec::new();
     for (file, of_file) in files.iter().zip(all) {
         agents.extend(of_file.into_iter().map(|FactsDocument { facts, time, .. }| NamedAgent {
@@ -206,12 +207,13 @@ impl LocalDirectory {
     fn read(
         &self,
         configs: &Configs,
+        lists: &LongLists,
         from_files: &[NamedAgent],
         continues: bool,
     ) -> Result<(Option<usize>, NamedAgent), Failure> {
         for &at in &self.candidates {
             let described = &from_files[at];
-            let mut own = directory(&self.path, Some(configs), Some(&described.facts))?;
+            let mut own = directory(&self.path, Some(configs), Some(&described.facts), lists)?;
             // A recovery has changed the directory since, but its journal shows that it began with these facts.
             let is_from_before = own.journal.as_ref().is_some_and(|journal| {
                 (continues || journal.after.is_none()) && journal.before.matches(&described.facts)
@@ -234,7 +236,7 @@ impl LocalDirectory {
             }
         }
         let Some(&stale) = self.candidates.last() else {
-            return Ok((None, directory(&self.path, Some(configs), None)?));
+            return Ok((None, directory(&self.path, Some(configs), None, lists)?));
         };
         Err(Failure::new(format!(
             "{}: these facts no longer match {}; run `serfsnap facts` again on every machine",
@@ -289,6 +291,7 @@ pub fn directory(
     path: &Path,
     configs: Option<&Configs>,
     earlier: Option<&Facts>,
+    lists: &LongLists,
 ) -> Result<NamedAgent, Failure> {
     let (label, settings) = (shown_path(path), configs.and_then(|configs| configs.of(path)));
     let mut facts = read::directory_in(tree::of(path), path, settings).map_err(|error| {
@@ -309,10 +312,10 @@ pub fn directory(
     let mut journal = Journal::newest(path)?;
     if let Some(journal) = &mut journal {
         super::undo_record::refuse_if_interrupted(journal)?;
-        journal.after.iter_mut().chain([&mut journal.before]).for_each(long_lists::pack);
+        journal.after.iter_mut().chain([&mut journal.before]).for_each(|facts| lists.pack(facts));
         journal.complete(&mut facts);
     }
-    add_gossip(&mut facts, path)?;
+    add_gossip(&mut facts, path, lists)?;
     let (journal, past) = match journal {
         Some(journal) if !journal.explains(&facts) => (None, Some(journal)),
         journal => (journal, None),
@@ -362,12 +365,12 @@ fn read_only(directory: &Path, settings: Option<&Settings>) -> Result<Option<Rea
 }
 
 /// Adds what the gossip snapshots of a directory show.
-fn add_gossip(facts: &mut Facts, directory: &Path) -> Result<(), Failure> {
+fn add_gossip(facts: &mut Facts, directory: &Path, lists: &LongLists) -> Result<(), Failure> {
     let Some(product) = facts.product else { return Ok(()) };
     let mut read = |name: &str| {
-        let is_lan = name != Product::WAN_SNAPSHOT;
+        let lists = (name != Product::WAN_SNAPSHOT).then_some(lists);
         let name = facts.path(product, name);
-        let snapshot = gossip(&directory.join(&name), facts, is_lan)?;
+        let snapshot = gossip(&directory.join(&name), facts, lists)?;
         if snapshot.is_poisoned {
             let text = format!("{name} has a poisoned clock; `serfsnap check` shows the fix");
             facts.warnings.push(text);
@@ -382,24 +385,27 @@ fn add_gossip(facts: &mut Facts, directory: &Path) -> Result<(), Failure> {
 }
 
 /// Reads a snapshot. A missing one is empty.
-fn gossip(file: &Path, facts: &Facts, is_lan: bool) -> Result<Snapshot, Failure> {
+fn gossip(file: &Path, facts: &Facts, lists: Option<&LongLists>) -> Result<Snapshot, Failure> {
     let read = match tree::of(file).kind(file) {
-        Ok(FileKind::File) => tree::open(file).and_then(|file| snapshot::read(file, facts, is_lan)),
+        Ok(FileKind::File) => tree::open(file).and_then(|file| snapshot::read(file, facts, lists)),
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        Ok(_) | Err(_) => snapshot::read(io::empty(), facts, is_lan),
+        Ok(_) | Err(_) => snapshot::read(io::empty(), facts, lists),
     };
     read.map_err(|error| tree::failure(file, error))
 }
 
 /// Reads a file with the output of `facts`, of one machine or of several.
-fn read_documents(path: &Path) -> Result<Vec<FactsDocument>, Failure> {
-    if let Some(documents) = read_unchanged_documents(path) {
+fn read_documents(path: &Path, lists: &LongLists) -> Result<Vec<FactsDocument>, Failure> {
+    if let Some(documents) = read_unchanged_documents(path, lists) {
         return Ok(documents);
     }
     facts::read(path, |value| match value.get("serfsnap_facts").and_then(Value::as_u64) {
-        Some(VERSION) => serde_json::from_value(value).map(FactsDocument::packed).map_err(|why| {
-            Failure::at(path, why).context("damaged facts").advice("run `serfsnap facts` again")
-        }),
+        Some(VERSION) => match serde_json::from_value::<FactsDocument>(value) {
+            Ok(document) => Ok(document.packed(lists)),
+            Err(why) => Err(Failure::at(path, why)
+                .context("damaged facts")
+                .advice("run `serfsnap facts` again")),
+        },
         Some(_) => Err(Failure::at(
             path,
             "another version of serfsnap wrote these facts; use the same on all machines",
@@ -411,7 +417,7 @@ fn read_documents(path: &Path) -> Result<Vec<FactsDocument>, Failure> {
 /// Reads a file that has nothing but lines as `facts` prints them, in the memory for one line.
 ///
 /// Returns `None` for any other file, and after any error. The caller then reads it again, and reports what is wrong.
-fn read_unchanged_documents(path: &Path) -> Option<Vec<FactsDocument>> {
+fn read_unchanged_documents(path: &Path, lists: &LongLists) -> Option<Vec<FactsDocument>> {
     // A pipe cannot be read again.
     if path == Path::new("-") || !tree::is_file(path) {
         return None;
@@ -421,7 +427,7 @@ fn read_unchanged_documents(path: &Path) -> Option<Vec<FactsDocument>> {
     while file.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', &mut line).ok()? > 0 {
         check_memory_to_parse(&line).ok()?;
         let document: FactsDocument = serde_json::from_slice(&line).ok()?;
-        documents.push((document.serfsnap_facts == VERSION).then(|| document.packed())?);
+        documents.push((document.serfsnap_facts == VERSION).then(|| document.packed(lists))?);
         line.clear();
     }
     (!documents.is_empty()).then_some(documents)

@@ -9,6 +9,8 @@ use serfsnap_files::failure::{Cause, Failure};
 use serfsnap_files::layout::{JOURNAL, UNDO_FOLDER};
 use serfsnap_files::tree;
 
+use super::LongLists;
+
 /// The newest recovery of a directory.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Journal {
@@ -93,10 +95,10 @@ impl Journal {
         now.raft == self.before.raft || is_salvaged
     }
 
-    pub fn to_bytes(&self) -> Result<Vec<u8>, Failure> {
+    pub fn to_bytes(&self, lists: &LongLists) -> Result<Vec<u8>, Failure> {
         let mut whole = self.clone();
         for facts in whole.after.iter_mut().chain([&mut whole.before]) {
-            *facts = super::long_lists::unpacked(facts).into_owned();
+            *facts = lists.unpacked(facts).into_owned();
         }
         serde_json::to_vec(&whole).map_err(|error| {
             Failure::new(error).context("the record of the recovery cannot be made")

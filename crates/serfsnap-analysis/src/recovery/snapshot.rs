@@ -13,7 +13,7 @@ use serfsnap_files::snapshot::self_records::{LogOwner, MAX_BYTES};
 use snapshot_engine::{Mode, Replay, State};
 use snapshot_format::{Addr, Lines, Name, Record};
 
-use super::long_lists;
+use super::LongLists;
 use crate::state::content::sorted;
 
 /// The maximum size of a snapshot in UTF-16, which is converted in memory. Serf compacts its log long before.
@@ -30,10 +30,14 @@ pub struct Snapshot {
     pub is_utf16: bool,
 }
 
-/// Reads a snapshot. With `packs`, a long list of a client is packed (see `long_lists`).
-pub fn read(mut file: impl Read + Seek, facts: &Facts, packs: bool) -> io::Result<Snapshot> {
-    let Some(text) = from_utf16(&mut file)? else { return read_text(file, facts, packs) };
-    let mut snapshot = read_text(Cursor::new(&text), facts, packs)?;
+/// Reads a snapshot. With `lists`, a long list of a client is packed into them.
+pub fn read(
+    mut file: impl Read + Seek,
+    facts: &Facts,
+    lists: Option<&LongLists>,
+) -> io::Result<Snapshot> {
+    let Some(text) = from_utf16(&mut file)? else { return read_text(file, facts, lists) };
+    let mut snapshot = read_text(Cursor::new(&text), facts, lists)?;
     let (seen, meant) = (state(file, facts)?, state(&*text, facts)?);
     let seen: BTreeSet<_> = seen.alive().map(|(name, _)| name.as_bytes()).collect();
     let own = snapshot.gossip.owner.as_ref().map(|owner| owner.name.as_bytes());
@@ -42,7 +46,11 @@ pub fn read(mut file: impl Read + Seek, facts: &Facts, packs: bool) -> io::Resul
     Ok(snapshot)
 }
 
-fn read_text(mut file: impl Read + Seek, facts: &Facts, packs: bool) -> io::Result<Snapshot> {
+fn read_text(
+    mut file: impl Read + Seek,
+    facts: &Facts,
+    lists: Option<&LongLists>,
+) -> io::Result<Snapshot> {
     let state = state(&mut file, facts)?;
     let mut head = Vec::new();
     file.rewind()?;
@@ -52,7 +60,7 @@ fn read_text(mut file: impl Read + Seek, facts: &Facts, packs: bool) -> io::Resu
     gossip.owner = owner.as_ref().and_then(|owner| node(&owner.name, &owner.addr));
     let newcomer = owner.and_then(|owner| owner.newcomer).and_then(|(name, at)| node(&name, &at));
     let texts = state.alive().filter_map(|(name, addr)| texts(name.as_bytes(), addr.as_bytes()));
-    gossip.alive_key = packs.then(|| long_lists::key(facts, texts)).flatten();
+    gossip.alive_key = lists.and_then(|lists| lists.key(facts, texts));
     if gossip.alive_key.is_none() {
         let nodes = sorted(&state).filter_map(|(name, at)| node(name.as_bytes(), at.as_bytes()));
         gossip.alive = nodes.collect();

@@ -7,7 +7,7 @@ use std::collections::{HashMap, HashSet};
 
 use cluster_recovery::{Action, Facts, Log, Node, Plan, Product, host_of};
 
-use super::long_lists::LongLists;
+use super::long_lists::{ListTable, LongLists};
 use crate::fleet::{Ending, Evidence, weigh};
 
 /// The maximum number of entries in the long lists of all clients that the plan gets in full. They take about 40 MB.
@@ -23,10 +23,11 @@ pub struct OmittedMoves(Vec<Option<Node>>);
 /// Lets `make` plan for the agents, each given as a label and its facts, which may be packed.
 pub(super) fn plan(
     agents: &[(&str, &Facts)],
+    lists: &LongLists,
     moved: Moved<'_>,
     make: impl FnOnce(&[(&str, &Facts)]) -> Plan,
 ) -> (Plan, OmittedMoves) {
-    let lists = LongLists::so_far();
+    let lists = lists.so_far();
     let mut all: Vec<_> = agents.iter().map(|(_, facts)| Cow::Borrowed(*facts)).collect();
     let mut warnings = rename(&mut all, &lists, moved);
     let entries: usize = all.iter().map(|facts| lists.numbers(facts).count()).sum();
@@ -56,7 +57,7 @@ pub(super) fn plan(
 /// A container that is recreated on its volume finds no peer, so its log ends with its own record. The logs of s1 and
 /// s2 then end with task1 and task2, which no other log has. If only one log ends like this, the node can also be a
 /// peer whose join the others have not flushed. Then the configuration or the map must confirm the change.
-fn rename(all: &mut [Cow<'_, Facts>], lists: &LongLists, moved: Moved<'_>) -> Vec<String> {
+fn rename(all: &mut [Cow<'_, Facts>], lists: &ListTable, moved: Moved<'_>) -> Vec<String> {
     let mut warnings = Vec::new();
     let evidence = evidence(all, lists);
     for (facts, evidence) in all.iter_mut().zip(evidence) {
@@ -105,7 +106,7 @@ fn is_other_server(facts: &Facts, node: &Node) -> bool {
 }
 
 /// Judges the node with which each log ends, as `fleet` does.
-fn evidence(all: &[Cow<'_, Facts>], lists: &LongLists) -> Vec<Evidence> {
+fn evidence(all: &[Cow<'_, Facts>], lists: &ListTable) -> Vec<Evidence> {
     fn name(node: &Node) -> &[u8] {
         node.name.as_bytes()
     }
@@ -133,7 +134,7 @@ fn evidence(all: &[Cow<'_, Facts>], lists: &LongLists) -> Vec<Evidence> {
 /// address. One more node shows that it knows any. That is one which moves if there is such a node, so that the plan
 /// edits the snapshot.
 struct Excerpts<'a> {
-    lists: &'a LongLists,
+    lists: &'a ListTable,
     moved: Moved<'a>,
     /// The new address of each node that moves, by number.
     new_addresses: Vec<Option<String>>,
@@ -142,7 +143,7 @@ struct Excerpts<'a> {
 }
 
 impl<'a> Excerpts<'a> {
-    fn new(all: &[Cow<'_, Facts>], lists: &'a LongLists, moved: Moved<'a>) -> Self {
+    fn new(all: &[Cow<'_, Facts>], lists: &'a ListTable, moved: Moved<'a>) -> Self {
         let servers = || all.iter().filter(|facts| facts.is_server);
         let names: HashSet<_> = servers().flat_map(|facts| own_names(facts)).collect();
         let in_raft = all.iter().filter_map(|facts| facts.log()).flat_map(Log::ever_known);
@@ -193,12 +194,12 @@ impl OmittedMoves {
     /// Adds the moves of the omitted nodes to the edit of a client's snapshot. `facts` are those of the plan.
     ///
     /// An agent tries its nodes one after another, so thousands of old addresses could delay its join for hours.
-    pub fn complete(&self, action: &Action, facts: &Facts) -> Action {
+    pub fn complete(&self, action: &Action, facts: &Facts, lists: &LongLists) -> Action {
         let mut whole = action.clone();
         if let Action::EditSnapshot { set, .. } = &mut whole
             && !self.0.is_empty()
         {
-            set.extend(self.missing_in(action, facts, &LongLists::so_far()).cloned());
+            set.extend(self.missing_in(action, facts, &lists.so_far()).cloned());
         }
         whole
     }
@@ -207,7 +208,7 @@ impl OmittedMoves {
         &'a self,
         action: &'a Action,
         facts: &Facts,
-        lists: &'a LongLists,
+        lists: &'a ListTable,
     ) -> impl Iterator<Item = &'a Node> + use<'a> {
         let named: Option<Vec<_>> = match action {
             Action::EditSnapshot { file, owner, set, remove } if file != Product::WAN_SNAPSHOT => {

@@ -4,6 +4,7 @@ use std::ffi::OsString;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
+use serfsnap_analysis::recovery::LongLists;
 use serfsnap_analysis::recovery::gather::{self, FactsDocument};
 use serfsnap_analysis::recovery::places::Configs;
 use serfsnap_files::archive;
@@ -51,7 +52,8 @@ pub(crate) fn run(args: &Args) -> Outcome {
             found.join(" or ")
         )));
     };
-    let given = gather::directory(path, Some(&configs), None)?;
+    let lists = LongLists::default();
+    let given = gather::directory(path, Some(&configs), None, &lists)?;
     // Until an interrupted recovery is finished, all machines must keep to its plan.
     let unfinished = given.journal.filter(|journal| journal.after.is_none());
     let facts = unfinished.map_or(given.facts, |journal| journal.before);
@@ -62,7 +64,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
         ));
     }
     let mut out = Out::new();
-    printed(json::line(&mut out, &FactsDocument::new(&facts)).and_then(|()| out.flush()), 0)
+    printed(json::line(&mut out, &FactsDocument::new(&facts, &lists)).and_then(|()| out.flush()), 0)
 }
 
 /// Returns the data directory at or below a path.

@@ -122,7 +122,7 @@ fn carry_out(case: &Case, assume_stopped: bool) -> Result<Vec<PathBuf>, Failure>
     apply_all(case, &begun)?;
     let mut undo = finished_folders(case);
     for one in begun {
-        undo.push(finish(one)?);
+        undo.push(finish(case, one)?);
     }
     Ok(undo)
 }
@@ -198,10 +198,11 @@ fn apply_all(case: &Case, begun: &[Begun<'_>]) -> Result<(), Failure> {
 }
 
 /// Marks a journal as finished by adding the new facts, and returns its folder.
-fn finish(begun: Begun<'_>) -> Result<PathBuf, Failure> {
+fn finish(case: &Case, begun: Begun<'_>) -> Result<PathBuf, Failure> {
     let Begun { locked, mut journal, .. } = begun;
-    journal.after = Some(gather::directory(locked.path, None, Some(&journal.before))?.facts);
-    locked.directory.write_journal(&journal.to_bytes()?)
+    journal.after =
+        Some(gather::directory(locked.path, None, Some(&journal.before), &case.lists)?.facts);
+    locked.directory.write_journal(&journal.to_bytes(&case.lists)?)
 }
 
 /// Returns the folders of the directories of this machine in which an earlier run has finished this plan.
@@ -230,7 +231,7 @@ fn begin(case: &Case, agent: usize, directory: &mut DataDirectory) -> Result<Jou
         undo: Some(record),
         folder: PathBuf::new(),
     };
-    directory.begin(actions(case, agent), &files, &journal.to_bytes()?)?;
+    directory.begin(actions(case, agent), &files, &journal.to_bytes(&case.lists)?)?;
     Ok(journal)
 }
 
@@ -247,7 +248,7 @@ fn apply(
     facts: &Facts,
     directory: &DataDirectory,
 ) -> io::Result<()> {
-    match &case.omitted_moves.complete(&step.action, facts) {
+    match &case.omitted_moves.complete(&step.action, facts, &case.lists) {
         Action::MoveAway { file } => match empty_log_in(case, step.agent, file) {
             Some((name, term)) => {
                 directory.exchange(file, name, &cluster_recovery::empty_log(term))

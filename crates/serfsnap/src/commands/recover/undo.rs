@@ -19,6 +19,7 @@ use std::path::Path;
 
 use cluster_recovery::read::{self, DirectoryError};
 use cluster_recovery::{Facts, Log};
+use serfsnap_analysis::recovery::LongLists;
 use serfsnap_analysis::recovery::journal::Journal;
 use serfsnap_analysis::recovery::undo_record::{Record, undo_command};
 use serfsnap_files::failure::{Cause, Failure, Outcome, printed};
@@ -65,7 +66,7 @@ pub(super) fn run(given: &Path, writes: bool, assume_stopped: bool) -> Outcome {
 
     let advice = advice(&journal, &now);
     journal.undo = Some(Record { is_begun: true, ..record.clone() });
-    directory.write_journal(&journal.to_bytes()?)?;
+    directory.write_journal(&journal.to_bytes(&LongLists::default())?)?;
     let stopped = |file: &Path, error: io::Error| {
         Failure::at(file, error)
             .advice("start no agent yet: remove the cause, and run the undo again")
