@@ -18,6 +18,8 @@ const MAX_STORED_BYTES: usize = 16 << 20;
 /// The memory that a value needs beside its text and its key, at most.
 const OVERHEAD_BYTES: usize = 192;
 const TOO_LARGE: &str = "the file is larger than 1 MiB";
+/// Both agents exit at such a file. Only little-endian JSON without a byte order mark counts as empty for Nomad.
+const UTF16: &str = "the file is in UTF-16, which the agent cannot read; save it as UTF-8";
 const TOO_MANY_VALUES: &str = "the configuration has too many values";
 
 /// The configuration of a Consul or Nomad agent, with flat keys such as `server.retry_join`.
@@ -104,6 +106,7 @@ impl Settings {
         let (mut settings, mut lines) = (Self::default(), Self::default());
         for path in files(path).ok()? {
             let Ok(bytes) = content(&path) else { continue };
+            let bytes = if is_utf16(&bytes) { from_utf16(&bytes).into_bytes() } else { bytes };
             if settings.add(&path, &bytes).is_err() {
                 let text = String::from_utf8_lossy(&bytes);
                 for line in text.lines().filter(|line| line.contains("data_dir")) {
@@ -122,6 +125,9 @@ impl Settings {
     /// Fails if the content is invalid. The values before the invalid line have been added.
     pub fn add(&mut self, path: &Path, bytes: &[u8]) -> Result<(), SettingsError> {
         let invalid = |(line, cause)| SettingsError::Invalid { path: path.to_owned(), line, cause };
+        if is_utf16(bytes) {
+            return Err(invalid((1, UTF16)));
+        }
         if bytes.len() > MAX_FILE_BYTES {
             return Err(invalid((1, TOO_LARGE)));
         }
@@ -192,6 +198,25 @@ impl fmt::Debug for Settings {
 fn content(path: &Path) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     File::open(path)?.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut bytes).map(|_| bytes)
+}
+
+/// Returns whether a file begins with a byte order mark of UTF-16, or with two characters of ASCII in that encoding.
+const fn is_utf16(bytes: &[u8]) -> bool {
+    matches!(
+        bytes,
+        [0xff, 0xfe, ..]
+            | [0xfe, 0xff, ..]
+            | [1..=0x7f, 0, 1..=0x7f, 0, ..]
+            | [0, 1..=0x7f, 0, 1..=0x7f, ..]
+    )
+}
+
+/// Decodes a file in UTF-16, whose first byte shows the byte order.
+fn from_utf16(bytes: &[u8]) -> String {
+    let unit =
+        if matches!(bytes, [0 | 0xfe, ..]) { u16::from_be_bytes } else { u16::from_le_bytes };
+    let units: Vec<_> = bytes.as_chunks().0.iter().copied().map(unit).collect();
+    String::from_utf16_lossy(&units)
 }
 
 /// Returns the file itself, or the configuration files of a folder.

@@ -10,7 +10,7 @@ use serde_json::json;
 use test_support::{Agent, Cluster, Product, wait_until};
 
 use crate::damage::logs_after_damage;
-use crate::settings::SPELLINGS;
+use crate::settings::{SPELLINGS, in_utf16};
 
 const ALL: [&str; 3] = ["s1", "s2", "s3"];
 
@@ -36,6 +36,23 @@ fn both_agents_accept_the_spellings() {
         }
         let output = agent.run(product.choose(&["validate", "."], &["config", "validate", "."]));
         assert!(output.contains("Configuration is valid!"), "{output}");
+    }
+}
+
+#[test]
+fn neither_agent_reads_utf16() {
+    for product in [Product::Consul, Product::Nomad].into_iter().filter(|p| p.can_run()) {
+        let dir = tempfile::tempdir().unwrap();
+        let agent = Agent::new(product, "s1", dir.path().to_owned(), Some(1));
+        let is_valid = |bytes: &[u8]| {
+            fs::write(dir.path().join("agent.json"), bytes).unwrap();
+            let output =
+                agent.run(product.choose(&["validate", "."], &["config", "validate", "."]));
+            output.contains("Configuration is valid!")
+        };
+        let text = agent.configuration().to_string();
+        assert!(is_valid(text.as_bytes()));
+        assert!(!in_utf16(&text).any(|bytes| is_valid(&bytes)));
     }
 }
 

@@ -197,6 +197,27 @@ fn a_broken_configuration_still_shows_its_directory() {
 }
 
 #[test]
+fn a_file_in_utf16_is_named_as_such_and_shows_its_directory() {
+    let dir = tempfile::tempdir().unwrap();
+    for text in ["data_dir = \"/é\"\r\n", "# a\ndata_dir = \"/é\"", r#"{"data_dir": "/é"}"#] {
+        for bytes in in_utf16(text) {
+            fs::write(dir.path().join("a.hcl"), bytes).unwrap();
+            let error = Settings::read(&[dir.path().into()]).unwrap_err();
+            assert!(error.to_string().contains("is in UTF-16") && error.stops_agent(), "{error}");
+            assert_eq!(Settings::data_dir_despite_faults(dir.path()).as_deref(), Some("/é"));
+        }
+    }
+}
+
+/// Returns the text in both byte orders, each with and without a byte order mark.
+pub(crate) fn in_utf16(text: &str) -> impl Iterator<Item = Vec<u8>> {
+    [format!("\u{FEFF}{text}"), text.to_owned()].into_iter().flat_map(|text| {
+        [u16::to_le_bytes, u16::to_be_bytes]
+            .map(|order| text.encode_utf16().flat_map(order).collect())
+    })
+}
+
+#[test]
 fn a_gossip_key_may_have_line_ends() {
     let dir = tempfile::tempdir().unwrap();
     fs::create_dir(dir.path().join("serf")).unwrap();
