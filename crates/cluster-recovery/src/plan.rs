@@ -290,7 +290,7 @@ pub enum Role {
     Client,
 }
 
-/// When an agent starts. Those of one turn start one after another, in any order.
+/// When an agent starts. Those of one turn start in any order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Turn {
     /// A server that may take part in the election.

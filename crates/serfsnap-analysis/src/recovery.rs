@@ -8,6 +8,7 @@ pub mod gather;
 pub mod input_summary;
 pub mod journal;
 mod long_lists;
+pub mod old_facts;
 pub mod page;
 pub mod places;
 pub mod snapshot;

@@ -22,16 +22,19 @@ pub struct Verdict {
 }
 
 impl Verdict {
-    /// Shows what `doctor` prints. Its command comes before the causes, so that the first screen has it.
+    /// Shows what `doctor` prints. Commands follow the causes but precede the steps, so that the first screen has both.
     pub fn new(case: &Case) -> Self {
         let tone = match case.exit_code() {
             0 => Tone::Good,
             1 => Tone::Bad,
             _ => Tone::Notable,
         };
-        let first =
-            page::refusal(case).into_iter().chain([page::suggestion(case), page::question(case)]);
-        let sections = first.chain(page::findings(case)).chain(page::limits(case));
+        let [causes, steps] = page::findings(case);
+        let sections = [page::refusal(case), causes]
+            .into_iter()
+            .chain(page::ways_on(case))
+            .chain([page::suggestion(case), page::question(case), steps])
+            .chain(page::limits(case));
         let body = html! {
             p.about { (input_summary::basis(case).join(" ")) }
             (servers(&input_summary::servers(case)))

@@ -13,21 +13,23 @@ use unicode_width::UnicodeWidthStr;
 /// The column of the ids, which gives way on a narrow terminal.
 const ID: usize = 2;
 
-/// Prints the verdict, the causes, the steps and the limits. `suggests` adds the command that does the steps.
-pub(crate) fn print(out: &mut Out, case: &Case, suggests: bool) -> io::Result<()> {
+/// Prints the verdict, the causes, the steps and the limits.
+pub(crate) fn print(out: &mut Out, case: &Case) -> io::Result<()> {
     let tone = if case.exit_code() == 0 { Tone::Good } else { Tone::Bad };
     out.say(&out.paint(tone, &page::headline(case)))?;
     input_summary::basis(case).iter().try_for_each(|line| out.say(&format!("  {line}")))?;
     print_servers(out, case)?;
-    print_sections(out, &page::refusal(case))?;
-    print_sections(out, &page::advice(case, suggests))?;
+    print_sections(out, &[page::refusal(case)])?;
+    print_sections(out, &page::ways_on(case))?;
+    print_sections(out, &page::advice(case))?;
     print_sections(out, &page::limits(case))
 }
 
-/// Prints what a recovery has done, and what remains.
-pub(crate) fn print_rest(out: &mut Out, case: &Case, undo: &[PathBuf]) -> io::Result<()> {
-    out.say(&format!("\n{}", out.paint(Tone::Good, &page::done(case))))?;
-    print_sections(out, &page::rest(case, undo))
+/// Prints what a recovery has done, what remains, and the limits.
+pub(crate) fn print_result(out: &mut Out, case: &Case, undo: &[PathBuf]) -> io::Result<()> {
+    out.say(&out.paint(Tone::Good, &page::done(case)))?;
+    print_sections(out, &page::rest(case, undo))?;
+    print_sections(out, &page::limits(case))
 }
 
 /// Prints the table of the servers. No cell is cut, because the operator compares and copies them.

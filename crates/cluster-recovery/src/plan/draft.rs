@@ -13,6 +13,8 @@
 //! | emptied | a server that starts with an empty log, and takes the data of the leader |
 //! | title | the node name of an agent, or else its label |
 
+use std::collections::HashSet;
+
 use super::order::Group;
 use super::outcome::FirstJudgement;
 use super::{
@@ -122,6 +124,9 @@ impl<'a> Draft<'a> {
         }
         self.refuse_if_running();
         self.note_limits();
+        // A repeated argument, or a fault in both keyrings of an agent, gives the same warning again.
+        let mut seen = HashSet::new();
+        self.plan.warnings.retain(|text| seen.insert(text.clone()));
         if self.rules.any_order {
             any_order::sort_steps(&mut self);
         }

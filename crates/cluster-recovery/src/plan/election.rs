@@ -311,7 +311,11 @@ pub(super) fn lacking_votes(draft: &Draft<'_>, newest: &Log) -> Vec<(Kind, Strin
     let needs = format!("Raft needs {} of {} votes", newest.majority(), newest.voters().count());
     let mut reasons = Vec::new();
     if !draft.plan.missing.is_empty() {
-        reasons.push(format!("{needs}, but it has lost {}", lost::described(&draft.plan.missing)));
+        let lost = lost::described(&draft.plan.missing);
+        reasons.push(match newest.voters().count() {
+            1 => format!("Raft has lost its only voter, {lost}"),
+            _ => format!("{needs}, but it has lost {lost}"),
+        });
     }
     let moved = newest.voters().filter(|voter| has_moved(draft, voter));
     let moved: BTreeSet<_> = moved.filter_map(|voter| draft.holder(voter)).collect();

@@ -367,6 +367,19 @@ fn the_operator_names_each_lost_voter() {
 }
 
 #[test]
+fn the_loss_of_the_only_voter_is_no_count_of_votes() {
+    let demote = |facts: &mut Facts| log(facts).configurations[0].servers[1].is_voter = false;
+    let plan = cluster(Consul, 2).without(&[1]).with(&[2], demote).lost(&["s1"]).plan();
+    assert_eq!(plan.causes[0].text, "Raft has lost its only voter, s1 at 10.0.1.1:8300");
+}
+
+#[test]
+fn no_warning_is_given_twice() {
+    let warnings = |lost| cluster(Consul, 3).lost(lost).plan().warnings;
+    assert_eq!(warnings(&["s8", "s9", "s8"]), warnings(&["s8", "s9"]));
+}
+
+#[test]
 fn a_server_without_data_waits_for_a_leader() {
     cluster(Consul, 3).with(&[3], damage).check("s3 -raft, s3 -node-id, s3 later");
     let two = cluster(Consul, 3).with(&[2, 3], damage);

@@ -239,7 +239,7 @@ fn the_keyring_of_nomad_stays_in_its_data_dir() {
 fn a_configuration_with_which_the_agent_exits_gets_a_step() {
     let mut servers = Servers::new(Consul);
     servers.configs[0] = "\u{FEFF}server = true".into();
-    servers.check(&["s1: Correct that line"]);
+    servers.check(&["s1: Correct that file"]);
     assert!(
         servers.plan().causes[0]
             .text

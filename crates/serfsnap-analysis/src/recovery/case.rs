@@ -14,6 +14,7 @@ use super::argument_checks::{self, Mapping};
 use super::gather::{Inputs, NamedAgent, gather};
 use super::journal::Journal;
 use super::long_lists::LongLists;
+use super::old_facts;
 use super::places::Configs;
 use super::undo_record::undo_command;
 use super::view::{self, OmittedMoves};
@@ -62,6 +63,19 @@ impl Options {
         let named = Inputs::find(paths, continues)?;
         let directories: Vec<_> = named.directories.iter().map(PathBuf::as_path).collect();
         let configs = Configs::new(&self.config, &directories)?;
+        let cases = self.cases_with(&configs, paths, named, continues);
+        let plans: Vec<_> = cases.iter().flatten().map(|case| &case.plan).collect();
+        configs.warn_of_unread(&plans);
+        cases
+    }
+
+    fn cases_with(
+        &self,
+        configs: &Configs,
+        paths: &[OsString],
+        named: Inputs,
+        continues: bool,
+    ) -> Result<Vec<Case>, Failure> {
         let maps: Vec<_> = self.map.iter().map(|(_, map)| map.clone()).collect();
         let moves = moves(&maps, self.map_file.as_deref(), true)?;
         // A leader removes a server whose address in Raft differs from the one in gossip.
@@ -83,7 +97,7 @@ impl Options {
         };
         let case = |(paths, inputs): &(Vec<OsString>, Inputs)| {
             let lists = LongLists::default();
-            let given = gather(inputs, &configs, &lists, continues)?;
+            let given = gather(inputs, configs, &lists, continues)?;
             let (plan, omitted_moves, is_begun) = self.plan(&given, &lists, &mapping, continues);
             let (doctor, recover) =
                 (self.command("serfsnap doctor", paths), self.recover_command(paths, inputs));
@@ -160,6 +174,9 @@ impl Options {
             .or_else(|| argument_checks::check(given, lists, mapping, now, &mut plan).err())
         {
             plan.withdraw(why);
+        }
+        if unfinished.is_none() && !is_begun {
+            old_facts::check(given, continues, &mut plan);
         }
         (plan, omitted_moves, is_begun)
     }

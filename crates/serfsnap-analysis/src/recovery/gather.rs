@@ -27,6 +27,7 @@ use serfsnap_files::{archive, layout, tree};
 
 use super::journal::Journal;
 use super::long_lists::LongLists;
+use super::old_facts;
 use super::places::{Configs, is_for};
 use super::snapshot::{self, Snapshot};
 use crate::fleet::map_in_parallel;
@@ -67,6 +68,9 @@ impl Inputs {
                 }
             }
         }
+        // A file that is read twice would give its warnings twice.
+        let mut seen = HashSet::new();
+        inputs.files.retain(|file| seen.insert(file.clone()));
         Ok(inputs)
     }
 
@@ -211,13 +215,13 @@ impl LocalDirectory {
         from_files: &[NamedAgent],
         continues: bool,
     ) -> Result<(Option<usize>, NamedAgent), Failure> {
+        let mut recovered = None;
         for &at in &self.candidates {
             let described = &from_files[at];
             let mut own = directory(&self.path, Some(configs), Some(&described.facts), lists)?;
             // A recovery has changed the directory since, but its journal shows that it began with these facts.
-            let is_from_before = own.journal.as_ref().is_some_and(|journal| {
-                (continues || journal.after.is_none()) && journal.before.matches(&described.facts)
-            });
+            let begun = own.journal.as_ref().filter(|it| it.before.matches(&described.facts));
+            let is_from_before = begun.is_some_and(|it| continues || it.after.is_none());
             if own.facts.matches(&described.facts) || is_from_before {
                 own.has_later_facts_file = own.journal.is_some() && !is_from_before;
                 // Every machine must judge alike: the age of the facts, and the name if older facts do not show a new one.
@@ -234,6 +238,15 @@ impl LocalDirectory {
                 }
                 return Ok((Some(at), own));
             }
+            recovered = recovered.or(begun.map(|journal| (&described.label, journal.plan.clone())));
+        }
+        if let Some((label, plan)) = recovered {
+            let path = shown_path(&self.path);
+            return Err(Failure::new(format!(
+                "{label}: these facts no longer match {path}, because they are from before `recover` ran here (plan \
+                 {plan}); {}",
+                old_facts::ADVICE
+            )));
         }
         let Some(&stale) = self.candidates.last() else {
             return Ok((None, directory(&self.path, Some(configs), None, lists)?));

@@ -10,6 +10,7 @@ use serfsnap_files::layout::{JOURNAL, UNDO_FOLDER};
 use serfsnap_files::tree;
 
 use super::LongLists;
+use super::old_facts::OldFacts;
 
 /// The newest recovery of a directory.
 #[derive(Clone, Serialize, Deserialize)]
@@ -18,6 +19,9 @@ pub struct Journal {
     pub plan: String,
     /// The facts from which the plan was made.
     pub before: Facts,
+    /// The facts of other machines that the plan makes outdated.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub old_facts: Vec<OldFacts>,
     /// The servers of the `peers.json` that the plan gives this directory.
     pub peers: Option<Vec<Server>>,
     /// Set if this recovery or an earlier one has emptied the log. Without a folder, it was this one.

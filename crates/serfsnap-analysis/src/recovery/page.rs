@@ -58,15 +58,17 @@ pub fn done(case: &Case) -> String {
 }
 
 /// Says how to undo a recovery that has these folders, and what remains to do.
-pub fn rest(case: &Case, undo: &[PathBuf]) -> [Section; 3] {
+pub fn rest(case: &Case, undo: &[PathBuf]) -> [Section; 4] {
     let undo = undo.iter().map(|folder| undo_command(folder));
     let has_servers = case.plan.agents.iter().any(|member| member.turn != Turn::Client);
     let until = if has_servers { " until the cluster serves" } else { "" };
-    let rest = steps(case, |step| !case.is_here(step));
+    // A step by hand can refer to its cause, as in "Correct that file".
+    let needs_causes = case.plan.steps.iter().any(|step| step.action == Action::Configure);
     [
         section("To undo them, with the agents stopped", undo),
         on_other_machines(case),
-        section(&format!("What remains{until}"), rest),
+        section(&format!("What remains{until}"), steps(case, Steps::Remaining)),
+        section("Found before the recovery", causes(case).filter(|_| needs_causes)),
     ]
 }
 
@@ -107,20 +109,17 @@ pub fn headline(case: &Case) -> String {
     }
 }
 
-/// Says why there is no plan, and how to get one. Like all sections, these may have no lines.
-pub fn refusal(case: &Case) -> Vec<Section> {
-    let Some(why) = &case.plan.refusal else { return Vec::new() };
-    let why = section("Why", in_two_lines(why).map(|line| shown(line.as_bytes())));
-    [why].into_iter().chain(ways_on(case)).collect()
+/// Says why there is no plan. Like all sections, this one may have no lines.
+pub fn refusal(case: &Case) -> Section {
+    let lines = case.plan.refusal.iter().flat_map(|why| in_two_lines(why));
+    section("Why", lines.map(|line| shown(line.as_bytes())))
 }
 
-/// Returns the question, the causes and the steps. `suggests` adds the commands with which to go on.
-pub fn advice(case: &Case, suggests: bool) -> Vec<Section> {
+/// Returns the question, the causes, the steps, and the commands with which to go on.
+pub fn advice(case: &Case) -> Vec<Section> {
     let mut sections = Vec::from(findings(case));
-    if suggests {
-        sections.push(suggestion(case));
-        sections.insert(if asks(case) { 0 } else { sections.len() }, question(case));
-    }
+    sections.push(suggestion(case));
+    sections.insert(if asks(case) { 0 } else { sections.len() }, question(case));
     sections
 }
 
@@ -148,11 +147,10 @@ pub fn question(case: &Case) -> Section {
 
 /// Returns the causes and the steps.
 pub fn findings(case: &Case) -> [Section; 2] {
-    let causes = case.plan.causes.iter().map(|cause| shown(cause.text.as_bytes()));
     let is_refused = case.plan.refusal.is_some();
     [
-        section(if is_refused { "Found so far" } else { "Cause" }, causes),
-        section(steps_title(case), if is_refused { Vec::new() } else { steps(case, |_| true) }),
+        section(if is_refused { "Found so far" } else { "Cause" }, causes(case)),
+        section(steps_title(case), if is_refused { Vec::new() } else { steps(case, Steps::All) }),
     ]
 }
 
@@ -166,7 +164,11 @@ pub fn suggestion(case: &Case) -> Section {
         String::new()
     };
     let command = is_automatic.then(|| with_back_to(case.recover.clone(), case.back_to));
-    section(&format!("To make the changes{place}"), command)
+    // Only a machine on which `recover` has run can recognise old facts.
+    let note = "If it has already run, these facts are outdated: run `serfsnap facts` again on every machine.";
+    let is_unknown = is_automatic && case.given.iter().all(|given| given.directory.is_none());
+    let note = is_unknown.then(|| Line::from(note.to_owned()));
+    section(&format!("To make the changes{place}"), command.map(Line::from).into_iter().chain(note))
 }
 
 /// Returns the warnings, and what was not checked.
@@ -179,8 +181,11 @@ pub fn limits(case: &Case) -> [Section; 2] {
 }
 
 /// Returns the commands with the flags that would end a refusal, each under its condition.
-fn ways_on(case: &Case) -> Vec<Section> {
+pub fn ways_on(case: &Case) -> Vec<Section> {
     let plan = &case.plan;
+    if plan.refusal.is_none() {
+        return Vec::new();
+    }
     if !plan.kept_logs.is_empty() {
         return plan.kept_logs.iter().map(|agent| way_to_kept_log(case, *agent)).collect();
     }
@@ -257,6 +262,10 @@ fn with_all(
         .fold(command, |command, value| command.option(name, value.as_ref().as_bytes()))
 }
 
+fn causes(case: &Case) -> impl Iterator<Item = String> {
+    case.plan.causes.iter().map(|cause| shown(cause.text.as_bytes()))
+}
+
 fn asks(case: &Case) -> bool {
     case.plan.restored == Some(Restored::Ask)
 }
@@ -279,8 +288,17 @@ fn is_elsewhere(case: &Case) -> bool {
     case.plan.steps.iter().any(|step| !case.is_by_hand(step) && !case.is_here(step))
 }
 
+/// Which steps a list has.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Steps {
+    All,
+    /// Those that are left after `recover` on this machine. Its run on another machine is one step.
+    Remaining,
+}
+
 /// Numbers the wanted steps by machine, then the start, then the joins.
-fn steps(case: &Case, is_wanted: impl Fn(&Step) -> bool) -> Vec<Line> {
+fn steps(case: &Case, wanted: Steps) -> Vec<Line> {
+    let is_wanted = |step: &Step| wanted == Steps::All || !case.is_here(step);
     let (mut lines, mut number) = (Vec::new(), 0);
     let mut add = |heading: String, texts: Vec<Sentence>| {
         lines.extend((!texts.is_empty() && !heading.is_empty()).then_some(Line::Place(heading)));
@@ -293,7 +311,11 @@ fn steps(case: &Case, is_wanted: impl Fn(&Step) -> bool) -> Vec<Line> {
         let own =
             case.plan.steps.iter().filter(|step| step.agent == member.agent && is_wanted(step));
         let own = own.filter(|step| matches!(step.action, Action::Join { .. }) == joins);
-        own.map(|step| instruction(case, step)).collect::<Vec<_>>()
+        let (single, by_recover): (Vec<_>, Vec<_>) =
+            own.partition(|step| wanted == Steps::All || case.is_by_hand(step));
+        let run = "Run the command for other machines, unless that is done";
+        let run = (!by_recover.is_empty()).then(|| Sentence::from(run.to_owned()));
+        run.into_iter().chain(single.into_iter().map(|step| instruction(case, step))).collect()
     };
     let mut members: Vec<_> = case.plan.agents.iter().collect();
     if case.plan.is_any_order {
@@ -303,7 +325,7 @@ fn steps(case: &Case, is_wanted: impl Fn(&Step) -> bool) -> Vec<Line> {
     for member in members {
         add(format!("On {}:", machine(case, member)), of(member, false));
     }
-    let then = match case.plan.steps.iter().any(&is_wanted) {
+    let then = match case.plan.steps.iter().any(is_wanted) {
         true if case.plan.is_any_order => "Only when all machines are done:",
         true => "Then:",
         false => "",
@@ -335,7 +357,8 @@ fn start(case: &Case) -> Vec<String> {
             ", in any order",
         )
     } else {
-        ("Wait until a write succeeds, and only then start", ", one after another")
+        // Without `retry_join`, servers that start in the same second can miss each other in gossip.
+        ("Wait until a write succeeds, and only then start", ", in any order, a few seconds apart")
     };
     let turns =
         [(Turn::First, "Start"), (Turn::Later, later), (Turn::Client, "Start the clients:")];

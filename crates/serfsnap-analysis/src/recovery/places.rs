@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use cluster_recovery::read::Settings;
-use cluster_recovery::{Product, UnreadConfig};
+use cluster_recovery::{Plan, Product, UnreadConfig};
 use serfsnap_files::failure::Failure;
 use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::stdio::print_error;
@@ -98,6 +98,17 @@ impl Configs {
         faults.min_by_key(|found| !found.is_fatal)
     }
 
+    /// Prints why each configuration was not read, unless one of the plans already says so.
+    pub fn warn_of_unread(&self, plans: &[&Plan]) {
+        let causes = plans.iter().flat_map(|plan| &plan.causes).map(|cause| &cause.text);
+        let said = causes.chain(plans.iter().flat_map(|plan| &plan.warnings));
+        for Unread { fault, .. } in &self.unread {
+            if !said.clone().any(|text| text.contains(fault)) {
+                print_error(&format_args!("{fault}; it is not used"));
+            }
+        }
+    }
+
     /// Refuses a configuration of the command line that belongs to none of the directories that were read.
     pub(super) fn require_used(&self, read: &[&Path]) -> Result<(), Failure> {
         let is_used = |own: &Path| read.iter().any(|directory| is_for(own, directory));
@@ -147,7 +158,6 @@ impl Configs {
             Err(error) => {
                 let directory = Settings::data_dir_despite_faults(path).map(PathBuf::from);
                 let (fault, stops_agent) = (error.to_string(), error.stops_agent());
-                print_error(&format_args!("{}; it is not used", Failure::new(error)));
                 self.unread.push(Unread { product, directory, fault, stops_agent });
             }
         }

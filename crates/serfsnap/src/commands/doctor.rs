@@ -45,7 +45,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let written = cases.iter().enumerate().try_for_each(|(at, case)| match args.shared.format {
         Format::Table => {
             write!(out, "{}", if at > 0 { "\n" } else { "" })?;
-            case_output::print(&mut out, case, true)
+            case_output::print(&mut out, case)
         }
         Format::Json | Format::Jsonl => json::print(&mut out, case, None),
     });

@@ -41,6 +41,7 @@ Exit codes: 0 printed, also for damaged files; 2 the directory cannot be read.";
 pub(crate) fn run(args: &Args) -> Outcome {
     let named = args.directory.as_deref().map(only_directory).transpose()?;
     let configs = Configs::new(&args.config, named.as_deref().as_slice())?;
+    configs.warn_of_unread(&[]);
     let found = match named {
         Some(directory) => vec![directory],
         None => configs.directories(!args.config.is_empty())?,

@@ -14,6 +14,7 @@ use cluster_recovery::{Action, Facts, Server, Step};
 use serde_json::json;
 use serfsnap_analysis::recovery::Case;
 use serfsnap_analysis::recovery::journal::Journal;
+use serfsnap_analysis::recovery::old_facts::OldFacts;
 use serfsnap_analysis::recovery::undo_record::Record;
 use serfsnap_analysis::recovery::{gather, snapshot};
 use serfsnap_files::failure::{CODE, Failure, Outcome, printed};
@@ -80,19 +81,13 @@ pub(crate) fn run(args: &Args) -> Outcome {
     }
     let writes = args.yes && !is_refused;
     let is_table = args.shared.format == Format::Table;
-    let mut out = Out::new();
-    // A closed pipe must not stop a recovery halfway, so this error waits.
-    let shown = if is_table {
-        case_output::print(&mut out, case, !writes).and_then(|()| out.flush())
-    } else {
-        Ok(())
-    };
     let undo = writes.then(|| carry_out(case, args.assume_stopped)).transpose()?;
-    let written = shown.and_then(|()| match &undo {
-        Some(undo) if is_table => case_output::print_rest(&mut out, case, undo),
-        None if is_table => Ok(()),
+    let mut out = Out::new();
+    let written = match &undo {
+        Some(undo) if is_table => case_output::print_result(&mut out, case, undo),
+        None if is_table => case_output::print(&mut out, case),
         undo => json::print(&mut out, case, undo.as_deref()),
-    });
+    };
     let has_work = !writes
         && case.plan.steps.iter().any(|step| !case.is_by_hand(step) && !case.was_finished(step));
     printed(written.and_then(|()| out.flush()), if is_refused { CODE } else { u8::from(has_work) })
@@ -225,6 +220,7 @@ fn begin(case: &Case, agent: usize, directory: &mut DataDirectory) -> Result<Jou
     let journal = Journal {
         plan: case.plan.id.clone(),
         before: case.given[agent].facts.clone(),
+        old_facts: OldFacts::for_journal(case, agent),
         peers,
         emptied: member.and_then(|member| member.emptied.clone()),
         after: None,

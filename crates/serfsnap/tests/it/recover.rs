@@ -5,6 +5,7 @@ pub(crate) mod containers;
 mod gossip;
 mod kernel;
 mod machine;
+mod old_facts;
 pub(crate) mod outages;
 mod stored_plans;
 mod undo;

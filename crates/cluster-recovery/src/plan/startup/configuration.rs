@@ -1,6 +1,6 @@
 //! Names the faults of a configuration, and what its `retry_join` suggests.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::super::draft::{Agent, Draft, listed};
 use super::super::{Action, Kind};
@@ -8,6 +8,7 @@ use crate::facts::host_of;
 
 /// Names the files of the configuration with which an agent would exit.
 pub(super) fn report(draft: &mut Draft<'_>) {
+    let mut doubts: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for at in 0..draft.agents.len() {
         let (facts, title) = (draft.agents[at].facts, draft.title(at));
         let details = facts.config.as_ref().map(|config| &config.details);
@@ -15,13 +16,9 @@ pub(super) fn report(draft: &mut Draft<'_>) {
         let fatal = unread.filter(|unread| unread.is_fatal).map(|unread| &unread.fault);
         if let Some(fault) = fatal.or_else(|| details?.refused.as_ref()) {
             draft.cause(Kind::Configuration, format!("{title} would exit: {fault}"));
-            draft.step(at, Action::Configure, "Correct that line of its configuration".into());
+            draft.step(at, Action::Configure, "Correct that file of its configuration".into());
         } else if let Some(unread) = unread {
-            draft.plan.warnings.push(format!(
-                "a configuration on the machine of {title} was not read, and the agent exits if it cannot load it \
-                 either: {}",
-                unread.fault
-            ));
+            doubts.entry(&unread.fault).or_default().push(title.clone());
         }
         if let Some(file) = details.and_then(|details| details.state_file.as_ref()) {
             let text = format!("{title} would read its own {file} as configuration, and exit");
@@ -29,6 +26,13 @@ pub(super) fn report(draft: &mut Draft<'_>) {
             let text = "Keep its configuration in a folder other than the data directory";
             draft.step(at, Action::Configure, text.into());
         }
+    }
+    for (fault, titles) in doubts {
+        draft.plan.warnings.push(format!(
+            "a configuration on the machine of {} was not read, and the agent exits if it cannot load it either: \
+             {fault}",
+            listed(titles)
+        ));
     }
 }
 

@@ -85,6 +85,7 @@ fn the_facts_have_a_configuration_that_cannot_be_read() {
         let check = |config: &str, code, piece: &str| {
             write_file(file, config);
             let text = check_in(root, "doctor s1 s2 s3", code, &[piece]);
+            assert_eq!(text.matches(file).count(), 1, "{text}");
             // On another machine, only the facts show it.
             let facts = run_in(root, "facts s1").stdout;
             let facts =
@@ -97,9 +98,16 @@ fn the_facts_have_a_configuration_that_cannot_be_read() {
         let own = format!("data_dir = {:?}", root.join("s1"));
         let text = check(&format!("name = s1\n{own}"), 1, fatal);
         assert!(!text.contains("s2.global would exit"), "{text}");
-        check("name = s1", 0, "on the machine of s1.global was not read");
+        let text = check("name = s1", 0, "a configuration on the machine of s1.global");
+        assert!(text.contains("s1.global, s2.global and s3.global was not read"), "{text}");
         let text = check("name = s1\ndata_dir = \"/other\"", 0, SERVES);
         assert!(!text.contains("was not read"), "{text}");
+        let utf16: String = own.chars().flat_map(|letter| [letter, '\0']).collect();
+        check(
+            &utf16,
+            1,
+            "s1.global would exit: /etc/nomad.d/nomad.hcl, line 1: the file is in UTF-16",
+        );
         // The agent has no such limit.
         check(&format!("{own}\n{}", " ".repeat(1 << 20)), 0, "the file is larger than 1 MiB");
 

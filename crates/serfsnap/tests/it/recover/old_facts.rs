@@ -1,0 +1,70 @@
+//! The facts from before a recovery, which the operator still has after it.
+
+use std::path::Path;
+
+use tempfile::TempDir;
+use test_support::write_file;
+
+use crate::common::{check_in, copy_directory, corpus};
+
+const MOVE: &str = "--map 10.0.1.0/24=10.0.2.0/24";
+const RECOVER: &str = "recover --yes --assume-stopped";
+const FACTS: &str = "s1.json s2.json s3.json";
+const OLD: &str = "from before `recover`";
+
+#[test]
+fn doctor_makes_no_plan_from_them() {
+    let (root, plan) = recovered_on_first(MOVE);
+    let root = root.path();
+    for command in ["doctor", "report -o -"] {
+        check_in(root, &format!("{command} {MOVE} {FACTS}"), 2, &[OLD, &plan, "start the servers"]);
+    }
+    collect(root, "s1");
+    for arguments in [format!("{MOVE} {FACTS}"), FACTS.into(), "all/s1 s2.json s3.json".into()] {
+        let pieces = ["Cannot judge", "the facts in s2.json, s3.json", &plan];
+        let text = check_in(root, &format!("doctor {arguments}"), 2, &pieces);
+        assert!(!text.contains("Steps") && !text.contains("Found so far"), "{text}");
+        check_in(root, &format!("report -o - {arguments}"), 0, &pieces);
+    }
+    check_in(root, &format!("{RECOVER} {MOVE} all"), 0, &["Done: 4 steps"]);
+    for server in ["s1", "s2", "s3"] {
+        collect(root, server);
+    }
+    check_in(root, &format!("doctor {FACTS}"), 0, &["will serve: just start"]);
+}
+
+#[test]
+fn a_server_without_steps_knows_them_too() {
+    let map = "--map 10.0.1.11=10.0.2.11";
+    let (root, plan) = recovered_on_first(map);
+    check_in(&root, &format!("doctor {map} {FACTS}"), 2, &["s2.json, s3.json", OLD, &plan]);
+}
+
+#[test]
+fn recover_takes_them_and_warns_if_the_plan_is_another() {
+    let (root, plan) = recovered_on_first(MOVE);
+    let again =
+        check_in(&root, &format!("{RECOVER} {MOVE} {FACTS}"), 0, &["an earlier run", &plan]);
+    assert!(!again.contains(OLD), "{again}");
+    let corrected = format!("{RECOVER} --map 10.0.1.0/24=10.0.3.0/24 {FACTS}");
+    check_in(&root, &corrected, 0, &["Done: 2 steps", OLD, &plan]);
+}
+
+/// Recovers s1 with the facts of three machines, and returns the words that name the plan.
+fn recovered_on_first(map: &str) -> (TempDir, String) {
+    let root = tempfile::tempdir().unwrap();
+    copy_directory(&corpus("nomad-servers"), &root.path().join("all"));
+    for server in ["s1", "s2", "s3"] {
+        collect(root.path(), server);
+    }
+    let done = check_in(&root, &format!("{RECOVER} {map} {FACTS}"), 0, &[]);
+    let plan = done[done.find("(plan ").unwrap()..].lines().next().unwrap().to_owned();
+    (root, plan)
+}
+
+/// Writes the facts of a server. Only s1 is on this machine.
+fn collect(root: &Path, server: &str) {
+    let facts = check_in(root, &format!("facts all/{server}"), 0, &[]);
+    let host = if server == "s1" { r#""host":""# } else { r#""host":"other-"# };
+    write_file(root.join(format!("{server}.json")), facts.replacen(r#""host":""#, host, 1));
+}
