@@ -118,8 +118,9 @@ fn interrupt_recovery(outage: &str, recover: &str, kinds: &[&str]) -> usize {
     let servers = Servers::new();
     servers.reset(outage);
     let before = servers.files();
-    let said = servers.check(recover, 0);
+    let said = servers.check(&recover.replace(" --yes", ""), 1);
     assert!(kinds.iter().all(|kind| said.contains(kind)), "{said}");
+    servers.check(recover, 0);
     let after = servers.files();
     servers.check(recover, 0);
     assert!(servers.files() == after, "a second run has changed files");
