@@ -7,6 +7,8 @@ use serfsnap_files::failure::Failure;
 use serfsnap_files::lists::address_map::Map;
 use serfsnap_files::output::format::Format;
 
+use crate::flags::format_parser;
+
 /// The arguments that `doctor` and `recover` share.
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -18,7 +20,7 @@ pub(crate) struct Arguments {
     flags: Flags,
 
     /// Output format
-    #[arg(long, value_enum, default_value_t = Format::Table)]
+    #[arg(long, value_parser = format_parser(), default_value = "table")]
     pub(crate) format: Format,
 }
 

@@ -1,9 +1,7 @@
 //! The formats in which commands print.
 
-use clap::ValueEnum;
-
 /// The format of the output.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
     /// Text for people
     Table,
