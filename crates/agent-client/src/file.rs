@@ -69,10 +69,7 @@ pub(crate) fn text(source: impl Read, max_bytes: usize) -> io::Result<String> {
         return Err(too_large(max_bytes));
     }
     let text = match Utf16::by_first_character(&bytes) {
-        Some(order) => {
-            let units: Vec<_> = bytes.as_chunks().0.iter().map(|pair| order.unit(*pair)).collect();
-            String::from_utf16_lossy(&units)
-        }
+        Some(order) => order.decode(&bytes),
         None => String::from_utf8_lossy(&bytes).into_owned(),
     };
     // Joined files have a mark in the middle, too.

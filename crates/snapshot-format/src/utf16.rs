@@ -1,5 +1,8 @@
 //! Recognises UTF-16, as Notepad and PowerShell save it.
 
+use alloc::string::String;
+use alloc::vec::Vec;
+
 /// The byte order of a text in UTF-16.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "there are two byte orders")]
@@ -44,6 +47,13 @@ impl Utf16 {
             Self::LittleEndian => [0xff, 0xfe],
             Self::BigEndian => [0xfe, 0xff],
         }
+    }
+
+    /// Decodes a whole text. Invalid characters become U+FFFD.
+    #[must_use]
+    pub fn decode(self, bytes: &[u8]) -> String {
+        let units: Vec<_> = bytes.as_chunks().0.iter().map(|pair| self.unit(*pair)).collect();
+        String::from_utf16_lossy(&units)
     }
 
     /// Returns the code unit in two bytes.

@@ -7,6 +7,7 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use serde::de::IgnoredAny;
+use snapshot_format::Utf16;
 
 use super::hcl;
 use crate::facts::Product;
@@ -106,7 +107,10 @@ impl Settings {
         let (mut settings, mut lines) = (Self::default(), Self::default());
         for path in files(path).ok()? {
             let Ok(bytes) = content(&path) else { continue };
-            let bytes = if is_utf16(&bytes) { from_utf16(&bytes).into_bytes() } else { bytes };
+            let bytes = match Utf16::by_two_characters(&bytes) {
+                Some(order) => order.decode(&bytes).into_bytes(),
+                None => bytes,
+            };
             if settings.add(&path, &bytes).is_err() {
                 let text = String::from_utf8_lossy(&bytes);
                 for line in text.lines().filter(|line| line.contains("data_dir")) {
@@ -125,7 +129,7 @@ impl Settings {
     /// Fails if the content is invalid. The values before the invalid line have been added.
     pub fn add(&mut self, path: &Path, bytes: &[u8]) -> Result<(), SettingsError> {
         let invalid = |(line, cause)| SettingsError::Invalid { path: path.to_owned(), line, cause };
-        if is_utf16(bytes) {
+        if Utf16::by_two_characters(bytes).is_some() {
             return Err(invalid((1, UTF16)));
         }
         if bytes.len() > MAX_FILE_BYTES {
@@ -198,25 +202,6 @@ impl fmt::Debug for Settings {
 fn content(path: &Path) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     File::open(path)?.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut bytes).map(|_| bytes)
-}
-
-/// Returns whether a file begins with a byte order mark of UTF-16, or with two characters of ASCII in that encoding.
-const fn is_utf16(bytes: &[u8]) -> bool {
-    matches!(
-        bytes,
-        [0xff, 0xfe, ..]
-            | [0xfe, 0xff, ..]
-            | [1..=0x7f, 0, 1..=0x7f, 0, ..]
-            | [0, 1..=0x7f, 0, 1..=0x7f, ..]
-    )
-}
-
-/// Decodes a file in UTF-16, whose first byte shows the byte order.
-fn from_utf16(bytes: &[u8]) -> String {
-    let unit =
-        if matches!(bytes, [0 | 0xfe, ..]) { u16::from_be_bytes } else { u16::from_le_bytes };
-    let units: Vec<_> = bytes.as_chunks().0.iter().copied().map(unit).collect();
-    String::from_utf16_lossy(&units)
 }
 
 /// Returns the file itself, or the configuration files of a folder.

@@ -11,7 +11,7 @@ use serfsnap_files::lists::encoding::Decoder;
 use serfsnap_files::snapshot::rules::policy;
 use serfsnap_files::snapshot::self_records::{LogOwner, MAX_BYTES};
 use snapshot_engine::{Mode, Replay, State};
-use snapshot_format::{Addr, Lines, Name, Record};
+use snapshot_format::{Addr, Lines, Name, Record, Utf16};
 
 use super::LongLists;
 use crate::state::content::sorted;
@@ -142,13 +142,7 @@ pub fn edited(
 fn from_utf16(file: &mut (impl Read + Seek)) -> io::Result<Option<Vec<u8>>> {
     let mut bytes = Vec::new();
     file.by_ref().take(4).read_to_end(&mut bytes)?;
-    let is_utf16 = matches!(
-        bytes[..],
-        [0xff, 0xfe, ..]
-            | [0xfe, 0xff, ..]
-            | [1..=0x7f, 0, 1..=0x7f, 0]
-            | [0, 1..=0x7f, 0, 1..=0x7f]
-    );
+    let is_utf16 = Utf16::by_two_characters(&bytes).is_some();
     if is_utf16 {
         file.by_ref().take(MAX_UTF16_BYTES).read_to_end(&mut bytes)?;
     }
