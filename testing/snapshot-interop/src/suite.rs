@@ -1,6 +1,6 @@
 //! The conformance suite: compares any program with the stored results of the real library.
 //!
-//! `README.md` describes what the program must print.
+//! `docs/COMPATIBILITY.md` describes what the program must print.
 
 use std::fs;
 use std::path::Path;
