@@ -5,113 +5,184 @@ use std::path::Path;
 
 use serde_json::json;
 use test_support::{
-    Agent, Cluster, Machine, Namespace, Product, find_program, has_programs, skip, wait_until,
+    Cluster, Machine, Namespace, Pool, Product, find_program, has_programs, skip, wait_until,
 };
 
 use crate::guard::service::block;
 use crate::guard::service::site::{SERVERS, configure_agent, install_agent};
 
-#[test]
-fn the_walk_through_brings_back_nomad() {
-    check(Product::Nomad);
-}
+/// The products of each machine, in the order in which the page recovers them.
+const PRODUCTS: [Product; 2] = [Product::Consul, Product::Nomad];
 
 #[test]
-fn the_walk_through_brings_back_consul() {
-    check(Product::Consul);
-}
-
-fn check(product: Product) {
-    let Some(mut site) = Site::new(product) else { return };
-    let page = Page::of(product);
-    let [first, second, third] = &site.machines[..] else { unreachable!() };
-    first.run(product.choose("consul kv put before old", "nomad var put before value=old"));
-    wait_until("all logs are equally long", || {
-        site.cluster.agents.iter().all(|agent| agent.raft().1 == site.cluster["s1"].raft().1)
-    });
-
-    // The old network ends for all at once. Otherwise two servers could elect a leader, and the plan would differ.
-    site.switch.run("ip", &["link", "set", "switch", "down"]).unwrap();
-    page.follow(first, "stop");
-    page.follow(second, "stop");
-    // This server would leave at SIGTERM.
-    page.follow(third, "kill");
-    site.switch.run("ip", &["link", "set", "switch", "up"]).unwrap();
-    for (at, (machine, agent)) in site.machines.iter().zip(&mut site.cluster.agents).enumerate() {
-        let old = format!("{}/24", agent.addr);
-        machine.network.run("ip", &["addr", "del", &old, "dev", "eth0"]).unwrap();
-        add_address(machine, agent, &format!("10.0.2.1{}", at + 1));
-        configure_agent(machine, agent);
-        page.follow(machine, "copy");
-        page.follow(machine, "facts");
-    }
-    for (from, name) in site.machines.iter().zip(SERVERS) {
-        let facts = from.run(&format!("cat recovery/{name}.json"));
-        for to in &site.machines {
-            to.write("/tmp/copied", &facts);
-            to.run(&format!("mv /tmp/copied recovery/{name}.json"));
+fn the_walk_through_brings_back_both_products_after_a_move() {
+    let Some(mut site) = Site::stopped() else { return };
+    for (at, machine) in site.machines.iter().enumerate() {
+        let [old, new] = [1, 2].map(|network| address(network, at));
+        change_address(machine, "del", &old);
+        change_address(machine, "add", &new);
+        for cluster in &mut site.clusters {
+            cluster.agents[at].addr.clone_from(&new);
+            configure_agent(machine, &cluster.agents[at]);
         }
     }
-    page.expect(first, "doctor", 1);
-    let done = [
-        page.expect(first, "recover", 0),
-        page.printed(second, "recover", 0),
-        page.printed(third, "recover", 0),
-    ];
-    let plans = done.each_ref().map(|text| &text.rsplit_once("(plan ").expect(text).1[..8]);
-    assert!(plans.iter().all(|plan| *plan == plans[0]), "{plans:?}");
+    let [first, second, third] = &site.machines[..] else { unreachable!() };
+    for (product, cluster) in PRODUCTS.into_iter().zip(&site.clusters) {
+        let page = Page::of(product);
+        for machine in &site.machines {
+            page.follow(machine, "copy");
+            page.follow(machine, "facts");
+        }
+        for (from, name) in site.machines.iter().zip(SERVERS) {
+            let path = format!("{}-recovery/{name}.json", product.program());
+            let facts = from.run(&format!("cat {path}"));
+            for to in &site.machines {
+                to.write("/tmp/copied", &facts);
+                to.run(&format!("mv /tmp/copied {path}"));
+            }
+        }
+        page.expect(first, "doctor", 1);
+        let done = [
+            page.expect(first, "recover", 0),
+            page.printed(second, "recover", 0),
+            page.printed(third, "recover", 0),
+        ];
+        let plans = done.each_ref().map(|text| &text.rsplit_once("(plan ").expect(text).1[..8]);
+        assert!(plans.iter().all(|plan| *plan == plans[0]), "{plans:?}");
 
-    site.machines.iter().for_each(|machine| page.follow(machine, "start"));
-    site.cluster.assert_serves(&SERVERS);
-    wait_until("all servers vote", || site.cluster["s1"].voters().len() == 3);
-    assert!(page.expect(first, "verify", 0).contains("\nold\n"));
-    page.expect(first, "backup", 0);
-    for machine in &site.machines {
-        page.follow(machine, "clean");
-        assert_eq!(machine.run("find . /opt -name '*recover*'"), "");
+        site.machines.iter().for_each(|machine| page.follow(machine, "start"));
+        cluster.assert_serves(&SERVERS);
+        wait_until("all servers vote", || cluster["s1"].voters().len() == 3);
+        page.expect(first, "verify", 0);
+        page.expect(first, "backup", 0);
+        for machine in &site.machines {
+            page.follow(machine, "clean");
+            assert_eq!(machine.run("find . /opt -name '*recover*'"), "");
+        }
+        cluster.assert_serves(&SERVERS);
     }
-    site.cluster.assert_serves(&SERVERS);
+    site.compare_copies();
 }
 
-/// Three servers in the network 10.0.1.0/24, with default settings but for the last one.
+#[test]
+fn the_walk_through_leads_from_one_survivor_to_three_voters() {
+    let Some(site) = Site::stopped() else { return };
+    let first = &site.machines[0];
+    for (product, cluster) in PRODUCTS.into_iter().zip(&site.clusters) {
+        let page = Page::of(product);
+        page.follow(first, "copy");
+        page.follow(first, "facts");
+        page.printed(first, "lost", 0);
+        page.follow(first, "start");
+        cluster.assert_serves(&SERVERS[..1]);
+        page.printed(first, "verify", 0);
+        for (at, machine) in site.machines.iter().enumerate().skip(1) {
+            for step in ["copy", "reset", "start"] {
+                page.follow(machine, step);
+            }
+            wait_until("the agent answers", || !cluster.agents[at].alive(Pool::Lan).is_empty());
+            page.printed(machine, "join", 0);
+            wait_until("the server votes", || cluster["s1"].voters().len() == at + 1);
+            cluster.assert_serves(&SERVERS[..=at]);
+        }
+    }
+    site.compare_copies();
+}
+
+/// Three machines in the network 10.0.1.0/24, each with a server of both products.
 struct Site {
     machines: Vec<Machine>,
-    cluster: Cluster,
+    clusters: Vec<Cluster>,
     switch: Namespace,
 }
 
 impl Site {
-    fn new(product: Product) -> Option<Self> {
+    /// Returns servers that have served, after step 1. They have default settings but for the last one.
+    fn stopped() -> Option<Self> {
         if !has_programs(&["curl", "systemd-sysusers"]) {
             return None;
         }
-        let (mut cluster, name) = (Cluster::new(product, SERVERS.len(), 0)?, product.program());
+        let clusters = PRODUCTS.into_iter().map(|product| Cluster::new(product, SERVERS.len(), 0));
+        let mut clusters: Vec<_> = clusters.collect::<Option<_>>()?;
         let created = Machine::switch().and_then(|switch| {
             let machines = (1..=3).map(|number| Machine::new(&switch, number));
             Ok((machines.collect::<Result<Vec<_>, _>>()?, switch))
         });
         let (mut machines, switch) =
             created.map_err(|why| skip(format!("no machines with systemd: {why}"))).ok()?;
-        for (at, (machine, agent)) in machines.iter_mut().zip(&mut cluster.agents).enumerate() {
+        for (at, machine) in machines.iter_mut().enumerate() {
             machine.add_program(Path::new(env!("CARGO_BIN_EXE_serfsnap")));
-            machine.add_program(&find_program(name).unwrap());
+            for product in PRODUCTS {
+                machine.add_program(&find_program(product.program()).unwrap());
+            }
             machine.boot();
-            machine.run(&format!("hostname {}", agent.node_name));
-            add_address(machine, agent, &format!("10.0.1.1{}", at + 1));
-            agent.configure(&json!({ "leave_on_terminate": (at == 2).then_some(true) }));
-            let url = format!("http://127.0.0.1:{}", product.choose(8500, 4646));
-            agent.curl = Some([machine.network.prefix(), vec!["curl".to_owned(), url]].concat());
-            install_agent(machine, agent, name);
-            machine.run(&format!("systemctl start {name}"));
+            machine.run(&format!("hostname {}", SERVERS[at]));
+            change_address(machine, "add", &address(1, at));
+            for agent in clusters.iter_mut().map(|cluster| &mut cluster.agents[at]) {
+                let name = agent.product.program();
+                agent.addr = address(1, at);
+                agent.configure(&json!({ "leave_on_terminate": (at == 2).then_some(true) }));
+                let url = format!("http://127.0.0.1:{}", agent.product.choose(8500, 4646));
+                agent.curl =
+                    Some([machine.network.prefix(), vec!["curl".to_owned(), url]].concat());
+                install_agent(machine, agent, name);
+                machine.run(&format!("systemctl start {name}"));
+            }
         }
-        cluster.connect(&SERVERS);
-        Some(Self { machines, cluster, switch })
+        for cluster in &clusters {
+            cluster.connect(&SERVERS);
+        }
+        for cluster in &clusters {
+            let write = cluster["s1"]
+                .product
+                .choose("consul kv put before old", "nomad var put -force before value=old");
+            wait_until("a leader takes the write", || machines[0].succeeds(write));
+            wait_until("every server has it", || {
+                cluster
+                    .agents
+                    .iter()
+                    .all(|agent| agent.own_keys("before").is_some_and(|keys| !keys.is_empty()))
+            });
+            wait_until("all servers have the same term", || {
+                cluster.agents.iter().all(|agent| agent.raft().1 == cluster["s1"].raft().1)
+            });
+        }
+        let site = Self { machines, clusters, switch };
+        // The old network ends for all at once. Otherwise two servers could elect a leader, and the plan would differ.
+        site.set_network("down");
+        for page in PRODUCTS.map(Page::of) {
+            // The last server would leave at SIGTERM.
+            for (machine, step) in site.machines.iter().zip(["stop", "stop", "kill"]) {
+                page.follow(machine, step);
+            }
+        }
+        site.set_network("up");
+        Some(site)
+    }
+
+    /// Reads both values on each server. Without a network, only its own copy can answer.
+    fn compare_copies(&self) {
+        self.set_network("down");
+        for product in PRODUCTS {
+            for machine in &self.machines {
+                let values = Page::of(product).printed(machine, "compare", 0);
+                let expect = product.choose(["old\n", "new\n"], [":\"old\"", ":\"new\""]);
+                assert!(expect.iter().all(|value| values.contains(value)), "{values}");
+            }
+        }
+    }
+
+    fn set_network(&self, state: &str) {
+        self.switch.run("ip", &["link", "set", "switch", state]).unwrap();
     }
 }
 
-fn add_address(machine: &Machine, agent: &mut Agent, addr: &str) {
-    machine.network.run("ip", &["addr", "add", &format!("{addr}/24"), "dev", "eth0"]).unwrap();
-    addr.clone_into(&mut agent.addr);
+fn address(network: u8, at: usize) -> String {
+    format!("10.0.{network}.1{}", at + 1)
+}
+
+fn change_address(machine: &Machine, change: &str, addr: &str) {
+    machine.network.run("ip", &["addr", change, &format!("{addr}/24"), "dev", "eth0"]).unwrap();
 }
 
 /// The page as the operator of one product reads it.
@@ -142,6 +213,7 @@ impl Page {
         for command in block.lines().filter_map(|line| line.strip_prefix("# ")) {
             let output = machine.output(&format!("exec 2>&1\n{command}"));
             let text = String::from_utf8(output.stdout).unwrap();
+            println!("# {command}\n{text}");
             assert_eq!(output.status.code(), Some(code), "{command}\n{text}");
             session.extend([text.trim_end(), "\n"]);
         }
