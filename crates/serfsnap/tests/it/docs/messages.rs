@@ -1,0 +1,230 @@
+//! Makes real agents print the messages in the table of docs/RUNBOOK.md.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::net::TcpListener;
+use std::os::unix::fs::symlink;
+use std::path::Path;
+
+use serde_json::json;
+use test_support::Release::{self, Consul, CurrentNomad, Nomad};
+use test_support::{
+    Agent, Cluster, Namespace, Pool, gossip_key, in_parallel, paths_in, skip, token, wait_until,
+};
+
+use crate::common::{append, serfsnap, stdout};
+
+/// The agents, what happens to a server `s1` and a client `c1`, and what one of them then prints.
+type Case = (&'static [Release], fn(&mut Cluster), &'static [&'static str]);
+
+const EACH: &[Release] = &[Consul, Nomad, CurrentNomad];
+
+#[rustfmt::skip]
+const CASES: &[Case] = &[
+    (&[Consul], lose_majority, &[
+        "No cluster leader", "Election timeout reached", "failed to sync remote state", "failed to make requestVote RPC",
+        "Could not find address for server", "Failed to re-join any previously known node", "Unrecognized snapshot line",
+    ]),
+    (&[Consul], start_alone, &["no known peers, aborting election", "No known Consul servers", "Join cluster failed"]),
+    (&[Consul], split_voters, &["failed to heartbeat to", "rejecting vote request"]),
+    (&[Consul], list_other_voter, &["not part of stable configuration"]),
+    (&[Consul], join_with_other_key, &["No installed keys could decrypt"]),
+    (&[Consul], confuse_ids, &["conflicting node ID", "Error while renaming Node ID"]),
+    (&[Consul], send_unknown_token, &["ACL not found"]),
+    (&[Consul], take_port, &["address already in use"]),
+    (EACH, |it| overwrite(it, "raft.db", &[1; 16384]), &["Failed to start Raft", "invalid database"]),
+    (EACH, |it| overwrite(it, "peers.json", b"[{"), &["failed to parse peers.json"]),
+    (&[Consul], |it| overwrite(it, "../node-id", b"1234"), &["uuid string is wrong length"]),
+    (&[Consul], |it| damage_snapshots(it, |path| fs::remove_dir_all(path).unwrap()), &["log not found"]),
+    (&[Consul], |it| damage_snapshots(it, |path| append(&path.join("state.bin"), "x")), &["failed to load any existing snapshots"]),
+];
+/// These need the right to mount a disk.
+const OF_DISKS: [&str; 3] = ["no space left on device", "mmap too large", "read-only file system"];
+
+#[test]
+fn every_message_is_provoked_or_marked_as_read() {
+    let page = include_str!("../../../../../docs/RUNBOOK.md");
+    let table = page.split("\n## ").find(|section| section.starts_with("Messages")).unwrap();
+    let cells = table.lines().filter_map(|row| row.split('|').nth(1));
+    let claimed = cells.filter(|cell| !cell.contains("*read*"));
+    let claimed: BTreeSet<_> =
+        claimed.flat_map(|cell| cell.split('`').skip(1).step_by(2)).collect();
+    assert_eq!(
+        claimed,
+        CASES.iter().flat_map(|(.., messages)| messages.iter().copied()).chain(OF_DISKS).collect()
+    );
+}
+
+#[test]
+fn the_agents_print_the_messages() {
+    let runs = CASES.iter().flat_map(|case| case.0.iter().map(move |release| (*release, case)));
+    in_parallel(runs.collect::<Vec<_>>(), 4, |(release, (_, provoke, messages))| {
+        let mut cluster = Cluster::of(release, 1, usize::from(release == Consul))?;
+        provoke(&mut cluster);
+        for message in *messages {
+            wait_for_message(&cluster, message);
+        }
+        Some(())
+    });
+}
+
+/// Starts the server with its log on a disk that is full, then with a huge log, then on a read-only disk.
+#[test]
+fn an_agent_prints_the_messages_of_a_bad_disk() {
+    let Some(mut cluster) = Cluster::of(Consul, 1, 0) else { return };
+    let Ok(mounts) = Namespace::with_mounts("true", "").map_err(skip) else { return };
+    let server = stopped(&mut cluster);
+    let (log, disk) = (server.raft_dir().join("raft.db"), server.dir.join("disk"));
+    fs::create_dir(&disk).unwrap();
+    let disk = disk.to_str().unwrap();
+    let mount = |options| mounts.run("mount", &["-t", "tmpfs", "-o", options, "tmpfs", disk]);
+    if let Err(why) = mount("size=4k") {
+        return skip(why);
+    }
+    let bytes = fs::read(&log).unwrap();
+    fs::remove_file(&log).unwrap();
+    symlink(mounts.path(&format!("{disk}/raft.db")), &log).unwrap();
+    assert_exits(server);
+    mount("remount,size=64m").unwrap();
+    fs::write(&log, bytes).unwrap();
+    File::options().write(true).open(&log).unwrap().set_len(1 << 49).unwrap();
+    assert_exits(server);
+    assert_doctor_names(server, "truncate");
+    mount("ro").unwrap();
+    assert_exits(server);
+    for message in OF_DISKS {
+        wait_for_message(&cluster, message);
+    }
+}
+
+fn wait_for_message(cluster: &Cluster, message: &str) {
+    wait_until(&format!("an agent prints {message:?}"), || {
+        let mut logs =
+            paths_in(cluster.root()).into_iter().filter_map(|path| fs::read_to_string(path).ok());
+        logs.any(|log| log.contains(message))
+    });
+}
+
+fn serve(server: &mut Agent) {
+    server.start();
+    wait_until("a leader accepts a write", || server.put("key", "value"));
+}
+
+/// Returns the server, stopped after a write.
+fn stopped(cluster: &mut Cluster) -> &mut Agent {
+    let server = &mut cluster["s1"];
+    serve(server);
+    server.stop();
+    server
+}
+
+fn assert_exits(server: &mut Agent) {
+    server.spawn();
+    assert!(!server.becomes_ready(), "the agent starts");
+}
+
+/// Checks that the next step of the table leads on: `doctor` objects, and names this.
+fn assert_doctor_names(server: &Agent, words: &str) {
+    let output = serfsnap().arg("doctor").arg(&server.dir).output().unwrap();
+    assert!(!output.status.success() && stdout(&output).contains(words), "{output:?}");
+}
+
+fn overwrite(cluster: &mut Cluster, file: &str, bytes: &[u8]) {
+    let server = stopped(cluster);
+    fs::write(server.raft_dir().join(file), bytes).unwrap();
+    assert_exits(server);
+    assert_doctor_names(server, file.trim_start_matches("../"));
+}
+
+fn damage_snapshots(cluster: &mut Cluster, damage: fn(&Path)) {
+    stopped(cluster);
+    // That moves all entries of the log into a snapshot.
+    cluster.write_peers(&["s1"]);
+    let server = stopped(cluster);
+    for snapshot in paths_in(server.raft_dir().join("snapshots")) {
+        damage(&snapshot);
+    }
+    assert_exits(server);
+    assert_doctor_names(server, "snapshot");
+}
+
+fn take_port(cluster: &mut Cluster) {
+    let _other = TcpListener::bind(cluster["s1"].raft_addr()).unwrap();
+    assert_exits(&mut cluster["s1"]);
+}
+
+/// Gives the stopped server these voters, of which `c1` never runs.
+fn set_voters(cluster: &mut Cluster, voters: &[&str]) {
+    stopped(cluster);
+    fs::write(cluster["c1"].node_id_file(), token(1)).unwrap();
+    cluster["s1"].write_peers(&voters.iter().map(|name| &cluster[name]).collect::<Vec<_>>());
+}
+
+fn lose_majority(cluster: &mut Cluster) {
+    set_voters(cluster, &["s1", "c1"]);
+    let lines = format!("odd\nalive: c1 {}\n", cluster["c1"].gossip_addr());
+    append(&cluster["s1"].snapshot(Pool::Lan), &lines);
+    cluster.start(&["s1"]);
+}
+
+fn list_other_voter(cluster: &mut Cluster) {
+    set_voters(cluster, &["c1"]);
+    cluster.start(&["s1"]);
+}
+
+fn start_alone(cluster: &mut Cluster) {
+    cluster["s1"].configure(&json!({ "bootstrap_expect": 3 }));
+    let closed_port = format!("{}:1", cluster["s1"].addr);
+    cluster["c1"].configure_retry_join(&json!([closed_port]));
+    cluster.start(&["s1", "c1"]);
+}
+
+/// A second server fails, and returns after a `peers.json` has left it out.
+fn split_voters(cluster: &mut Cluster) {
+    cluster["c1"].configure(&json!({ "server": true }));
+    serve(&mut cluster["s1"]);
+    cluster.start(&["c1"]);
+    cluster["c1"].wait_join(&cluster["s1"]);
+    wait_until("both vote", || cluster["c1"].voters().len() == 2);
+    let leader = cluster.leader(&["s1", "c1"]);
+    cluster.kill(&[if leader == "s1" { "c1" } else { "s1" }]);
+    wait_for_message(cluster, "failed to heartbeat to");
+    cluster.kill(&[leader]);
+    cluster.write_peers(&["s1"]);
+    for agent in &cluster.agents {
+        fs::remove_dir_all(agent.dir.join("serf")).unwrap();
+    }
+    serve(&mut cluster["s1"]);
+    cluster.start(&["c1"]);
+}
+
+fn join_with_other_key(cluster: &mut Cluster) {
+    cluster["s1"].configure(&json!({ "encrypt": gossip_key() }));
+    cluster["c1"].configure(&json!({ "encrypt": gossip_key() }));
+    cluster.start(&["s1", "c1"]);
+    assert!(!cluster["c1"].join(&cluster["s1"]));
+}
+
+/// The client has the id of the server, and a node with another id registers under the server's name.
+fn confuse_ids(cluster: &mut Cluster) {
+    serve(&mut cluster["s1"]);
+    fs::copy(cluster["s1"].node_id_file(), cluster["c1"].node_id_file()).unwrap();
+    cluster.start(&["c1"]);
+    let server = &cluster["s1"];
+    assert!(!cluster["c1"].join(server));
+    wait_until("the catalog has the server", || {
+        server
+            .ask("GET", "/v1/health/node/s1")
+            .is_some_and(|checks| checks[0]["Status"] == "passing")
+    });
+    let node = json!({ "Node": "s1", "ID": token(1), "Address": cluster["c1"].addr });
+    server.request("PUT", "/v1/catalog/register", &node.to_string()).unwrap();
+}
+
+fn send_unknown_token(cluster: &mut Cluster) {
+    let server = &mut cluster["s1"];
+    server.configure(&json!({ "primary_datacenter": "dc1", "acl": { "enabled": true } }));
+    serve(server);
+    server.token = Some(token(1));
+    assert!(!server.put("key", "value"));
+}
