@@ -8,6 +8,7 @@ use test_support::{
     Cluster, Machine, Namespace, Pool, Product, find_program, has_programs, skip, wait_until,
 };
 
+use crate::common::stdout;
 use crate::guard::service::block;
 use crate::guard::service::site::{SERVERS, configure_agent, install_agent};
 
@@ -29,18 +30,8 @@ fn the_walk_through_brings_back_both_products_after_a_move() {
     let [first, second, third] = &site.machines[..] else { unreachable!() };
     for (product, cluster) in PRODUCTS.into_iter().zip(&site.clusters) {
         let page = Page::of(product);
-        for machine in &site.machines {
-            page.follow(machine, "copy");
-            page.follow(machine, "facts");
-        }
-        for (from, name) in site.machines.iter().zip(SERVERS) {
-            let path = format!("{}-recovery/{name}.json", product.program());
-            let facts = from.run(&format!("cat {path}"));
-            for to in &site.machines {
-                to.write("/tmp/copied", &facts);
-                to.run(&format!("mv /tmp/copied {path}"));
-            }
-        }
+        site.machines.iter().for_each(|machine| page.follow(machine, "copy"));
+        share_facts(product, &site.machines);
         page.expect(first, "doctor", 1);
         let done = [
             page.expect(first, "recover", 0),
@@ -49,8 +40,10 @@ fn the_walk_through_brings_back_both_products_after_a_move() {
         ];
         let plans = done.each_ref().map(|text| &text.rsplit_once("(plan ").expect(text).1[..8]);
         assert!(plans.iter().all(|plan| *plan == plans[0]), "{plans:?}");
+        let again = page.printed(first, "doctor", 2);
+        assert!(again.contains("serfsnap facts"), "{again}");
 
-        site.machines.iter().for_each(|machine| page.follow(machine, "start"));
+        site.start(cluster, 0..3);
         cluster.assert_serves(&SERVERS);
         wait_until("all servers vote", || cluster["s1"].voters().len() == 3);
         page.expect(first, "verify", 0);
@@ -67,24 +60,50 @@ fn the_walk_through_brings_back_both_products_after_a_move() {
 #[test]
 fn the_walk_through_leads_from_one_survivor_to_three_voters() {
     let Some(site) = Site::stopped() else { return };
-    let first = &site.machines[0];
+    let [first, returning, new] = &site.machines[..] else { unreachable!() };
+    new.run("rm -r /opt/consul/* /opt/nomad/*");
     for (product, cluster) in PRODUCTS.into_iter().zip(&site.clusters) {
         let page = Page::of(product);
         page.follow(first, "copy");
         page.follow(first, "facts");
-        page.printed(first, "lost", 0);
-        page.follow(first, "start");
-        cluster.assert_serves(&SERVERS[..1]);
-        page.printed(first, "verify", 0);
-        for (at, machine) in site.machines.iter().enumerate().skip(1) {
-            for step in ["copy", "reset", "start"] {
-                page.follow(machine, step);
-            }
-            wait_until("the agent answers", || !cluster.agents[at].alive(Pool::Lan).is_empty());
-            page.printed(machine, "join", 0);
-            wait_until("the server votes", || cluster["s1"].voters().len() == at + 1);
-            cluster.assert_serves(&SERVERS[..=at]);
+        site.recover_first(cluster);
+        page.follow(returning, "copy");
+        page.follow(returning, "reset");
+        site.add_server(cluster, 1);
+        site.add_server(cluster, 2);
+    }
+    site.compare_copies();
+}
+
+#[test]
+fn the_walk_through_finds_and_replaces_a_copy_that_differs() {
+    let Some(site) = Site::stopped() else { return };
+    let (wrong, chosen) = site.machines.split_last().unwrap();
+    // The log has no checksums, so this server takes the write for one of another key.
+    wrong.run("LC_ALL=C sed -i s/before/befork/g $(find /opt -name raft.db)");
+    for (product, cluster) in PRODUCTS.into_iter().zip(&site.clusters) {
+        let mut page = Page::of(product);
+        site.machines.iter().for_each(|machine| page.follow(machine, "copy"));
+        site.start(cluster, 0..3);
+        cluster.connect(&SERVERS);
+        cluster.assert_serves(&SERVERS);
+        page.printed(&chosen[0], "verify", 0);
+        let read = &page.commands("compare")[0];
+        let has_value = |machine: &Machine| stdout(&machine.output(read)).contains("old");
+        assert_eq!(site.machines.iter().map(has_value).collect::<Vec<_>>(), [true, true, false]);
+
+        for step in ["stop", "copy"] {
+            site.machines.iter().for_each(|machine| page.follow(machine, step));
         }
+        share_facts(product, chosen);
+        page.differences.push(("--lost s2 ".to_owned(), String::new()));
+        for machine in chosen {
+            page.printed(machine, "lost", 0);
+        }
+        site.start(cluster, 0..2);
+        cluster.assert_serves(&SERVERS[..2]);
+        page.follow(wrong, "reset");
+        site.add_server(cluster, 2);
     }
     site.compare_copies();
 }
@@ -160,13 +179,48 @@ impl Site {
         Some(site)
     }
 
+    /// Does step 6. Servers that start at the same moment can miss each other in gossip.
+    fn start(&self, cluster: &Cluster, servers: impl IntoIterator<Item = usize>) {
+        for at in servers {
+            let agent = &cluster.agents[at];
+            Page::of(agent.product).follow(&self.machines[at], "start");
+            wait_until("the agent answers", || !agent.alive(Pool::Lan).is_empty());
+        }
+    }
+
+    /// Brings back the first server without the others.
+    fn recover_first(&self, cluster: &Cluster) {
+        let (page, first) = (Page::of(cluster["s1"].product), &self.machines[0]);
+        page.printed(first, "lost", 0);
+        page.follow(first, "start");
+        cluster.assert_serves(&SERVERS[..1]);
+        page.printed(first, "verify", 0);
+    }
+
+    /// Starts a server, lets it join those before it, and repeats the write of step 7.
+    fn add_server(&self, cluster: &Cluster, at: usize) {
+        let (page, machine) = (Page::of(cluster["s1"].product), &self.machines[at]);
+        self.start(cluster, [at]);
+        page.printed(machine, "join", 0);
+        // Until the leader has replaced it, the old id of a server can still be a voter.
+        cluster.assert_serves(&SERVERS[..=at]);
+        wait_until("the server votes", || cluster["s1"].voters().len() == at + 1);
+        page.printed(&self.machines[0], "verify", 0);
+        cluster.assert_serves(&SERVERS[..=at]);
+    }
+
     /// Reads both values on each server. Without a network, only its own copy can answer.
     fn compare_copies(&self) {
+        let last_writes = PRODUCTS.map(|product| {
+            self.machines[0]
+                .run(product.choose("consul kv get after", "nomad var get -item=value after"))
+        });
         self.set_network("down");
-        for product in PRODUCTS {
+        for (product, after) in PRODUCTS.into_iter().zip(last_writes) {
+            assert!(after.contains(':'), "no time: {after}");
             for machine in &self.machines {
                 let values = Page::of(product).printed(machine, "compare", 0);
-                let expect = product.choose(["old\n", "new\n"], [":\"old\"", ":\"new\""]);
+                let expect = [product.choose("old\n", ":\"old\""), after.trim()];
                 assert!(expect.iter().all(|value| values.contains(value)), "{values}");
             }
         }
@@ -174,6 +228,19 @@ impl Site {
 
     fn set_network(&self, state: &str) {
         self.switch.run("ip", &["link", "set", "switch", state]).unwrap();
+    }
+}
+
+/// Does step 3 on the first machines of a site.
+fn share_facts(product: Product, machines: &[Machine]) {
+    for (from, name) in machines.iter().zip(SERVERS) {
+        Page::of(product).follow(from, "facts");
+        let path = format!("{}-recovery/{name}.json", product.program());
+        let facts = from.run(&format!("cat {path}"));
+        for to in machines {
+            to.write("/tmp/copied", &facts);
+            to.run(&format!("mv /tmp/copied {path}"));
+        }
     }
 }
 
@@ -204,13 +271,17 @@ impl Page {
         Self { differences: rows.collect() }
     }
 
+    fn commands(&self, name: &str) -> Vec<String> {
+        let block =
+            self.differences.iter().fold(block(name), |block, (old, new)| block.replace(old, new));
+        block.lines().filter_map(|line| line.strip_prefix("# ")).map(str::to_owned).collect()
+    }
+
     /// Runs the commands of a block, and returns what they have printed.
     #[track_caller]
     fn printed(&self, machine: &Machine, name: &str, code: i32) -> String {
-        let block =
-            self.differences.iter().fold(block(name), |block, (old, new)| block.replace(old, new));
         let mut session = String::new();
-        for command in block.lines().filter_map(|line| line.strip_prefix("# ")) {
+        for command in self.commands(name) {
             let output = machine.output(&format!("exec 2>&1\n{command}"));
             let text = String::from_utf8(output.stdout).unwrap();
             println!("# {command}\n{text}");
