@@ -22,6 +22,7 @@ pub struct Refusal {
     pub reason: Reason,
     /// The command with which an operator can join the node, if that can make sense.
     pub command: Option<String>,
+    /// Whether the cluster stores data that a wrong join can lose, so that the advice needs a warning.
     has_raft: bool,
 }
 

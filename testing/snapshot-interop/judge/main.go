@@ -2,7 +2,7 @@
 //
 // It is built with Debian's packages golang-go and golang-github-hashicorp-serf-dev, and prints JSON lines:
 //
-//	judge replay [--rejoin-after-leave=BOOL] FILE    prints one answer as described in docs/COMPATIBILITY.md
+//	judge replay [--rejoin-after-leave=BOOL] FILE    prints one answer as described in ../README.md
 //	judge serve DIRECTORY                            answers each request on stdin, until its end
 //	judge measure …                                  measures time and memory, see measure.go
 //

@@ -1,6 +1,6 @@
 //! The conformance suite: compares any program with the stored results of the real library.
 //!
-//! `docs/COMPATIBILITY.md` describes what the program must print.
+//! The README of this crate describes what the program must print.
 
 use std::fs;
 use std::path::Path;
