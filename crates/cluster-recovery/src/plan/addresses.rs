@@ -20,6 +20,14 @@ struct Place {
 
 /// Gives each agent its name and its addresses.
 pub(super) fn locate(draft: &mut Draft<'_>) -> Result<(), String> {
+    let Err(refusal) = place_all(draft) else { return Ok(()) };
+    let Some(cause) = shared_owner(draft) else { return Err(refusal) };
+    // A map would move both servers.
+    draft.plan.unconfirmed_moves.clear();
+    Err(cause)
+}
+
+fn place_all(draft: &mut Draft<'_>) -> Result<(), String> {
     let mut doubts = Vec::new();
     for at in 0..draft.agents.len() {
         let old =
@@ -215,6 +223,29 @@ fn require_trace(
         }
         _ => Ok(()),
     }
+}
+
+/// Describes a server whose gossip snapshot seems to be that of another one.
+///
+/// A peer that reaches an agent in the moment of its start is recorded first, in the place of the owner. A copied
+/// file or a wrongly mounted disk looks the same, so the operator decides.
+fn shared_owner(draft: &Draft<'_>) -> Option<String> {
+    draft.logs().into_iter().find_map(|(at, _)| {
+        let agent = &draft.agents[at];
+        let owner = agent.facts.gossip.owner.as_ref()?;
+        let listed = in_raft(draft, at).filter(|listed| host_of(listed) != host_of(&owner.address))?;
+        let mut others = draft.agents.iter().filter(|other| other.number != agent.number);
+        let other = others.find(|other| other.facts.gossip.owner.as_ref() == Some(owner))?;
+        let file = agent.facts.path(draft.product, draft.product.snapshot());
+        Some(format!(
+            "the gossip snapshots of {} and {label} both seem to be written by {} at {}, but Raft has {label} at \
+             {listed}; if Raft is right, move {file} of {label} away and ask again, and `recover` will write a new one",
+            other.label,
+            owner.name,
+            owner.address,
+            label = agent.label
+        ))
+    })
 }
 
 fn require_distinct(draft: &Draft<'_>) -> Result<(), String> {

@@ -5,6 +5,7 @@
 //! That line can be recognised because it repeats an alive node.
 //! If the agent has a new name, the line repeats nothing. A start then shows in another name at the agent's address.
 //! A compaction writes the nodes in random order; it can be recognised by its three clock lines.
+//! Rarely, a peer reaches the agent in the moment of its start, and is recorded before it.
 
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -80,6 +81,8 @@ struct Join<'a> {
     addr: Bytes<'a>,
     /// Its number among the `alive` lines.
     number: u32,
+    /// Whether the member clock rose before the next `alive` line, as after the join of a peer.
+    has_raised_clock: bool,
 }
 
 /// The last `alive` line of a node.
@@ -204,10 +207,21 @@ impl<'a> SelfRecords<'a> {
     fn alive(&mut self, key: Bytes<'a>, addr: &Bytes<'a>) {
         let name = &*key;
         self.joins += 1;
-        let join = Join { name: key.clone(), addr: addr.clone(), number: self.joins };
+        let join = Join {
+            name: key.clone(),
+            addr: addr.clone(),
+            number: self.joins,
+            has_raised_clock: false,
+        };
         let joined = self.joined.take();
         let last = self.alive.get(name).copied();
         let was_owner = last.is_some_and(|last| last.was_owner);
+        // The old owner is back, and its supposed new name joined like a peer: perhaps a peer was only recorded first.
+        self.is_ambiguous |= was_owner
+            && self
+                .owner
+                .as_ref()
+                .is_some_and(|owner| owner.has_raised_clock && owner.name != name);
         let replaced = self.by_addr.insert(addr.clone(), key.clone());
         let replaced = replaced.filter(|old| self.is_of_this_run(old));
         if matches!(self.expects, Expects::Clocks(1..)) {
@@ -284,6 +298,9 @@ impl<'a> SelfRecords<'a> {
     fn clock(&mut self, clock: Clock) {
         self.has_clock = true;
         self.is_newcomer &= clock != Clock::Member;
+        if let Some(joined) = &mut self.joined {
+            joined.has_raised_clock |= clock == Clock::Member;
+        }
         self.expects = match self.expects {
             Expects::Owner => Expects::Owner,
             Expects::Clocks(2) if clock == Clock::Query => {
@@ -405,6 +422,14 @@ mod tests {
         let nodes: Vec<_> = (0..200_000).map(|number| format!("+node-{number}")).collect();
         check(&nodes.join(", "), None);
         check(&format!("+a, clock: 1, {}", nodes.join(", ")), Some("a"));
+    }
+
+    #[test]
+    fn a_peer_before_the_own_record_does_not_rename_the_agent() {
+        // Consul 1.8.7 wrote this log as `a`.
+        check("+a, +b, clock: 1, +c, clock: 2, event-clock: 1, +b, +a, +c, clock: 3", None);
+        check("+b, +a, +c, clock: 2, +a, +b, +c", None);
+        check("+image, +s1, clock: 1, +web-1, clock: 2, +s1", Some("web-1"));
     }
 
     #[test]

@@ -7,5 +7,6 @@ mod kernel;
 mod machine;
 mod old_facts;
 pub(crate) mod outages;
+mod peer_first;
 mod stored_plans;
 mod undo;

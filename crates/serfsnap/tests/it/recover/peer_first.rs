@@ -1,0 +1,41 @@
+//! A peer that reaches an agent in the moment of its start is recorded before the agent itself.
+
+use std::fs;
+
+use test_support::{Cluster, Pool, Release, in_parallel};
+
+use crate::common::check_in;
+
+const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
+const RECOVER: &str = "recover --yes --assume-stopped s1 s2 s3";
+
+#[test]
+fn the_server_is_not_taken_for_a_peer_and_serves_again() {
+    in_parallel(vec![Release::Consul, Release::Nomad], 2, |release| {
+        let mut cluster = Cluster::of(release, SERVERS.len(), 0)?;
+        cluster.start(&SERVERS);
+        cluster.connect(&SERVERS);
+        cluster.stop(&SERVERS);
+        let (root, file) = (cluster.root().to_owned(), cluster["s3"].snapshot(Pool::Lan));
+        let region = cluster["s3"].product.choose("", ".global");
+        let [s1, s2, s3] =
+            SERVERS.map(|name| format!("alive: {name}{region} {}\n", cluster[name].gossip_addr()));
+
+        // At a restart, the log contradicts itself, so Raft shows the owner.
+        fs::write(&file, format!("{s3}{s2}clock: 1\n{s1}clock: 2\n{s2}{s3}{s1}clock: 3\n"))
+            .unwrap();
+        check_in(&root, RECOVER, 0, &[&format!("s3{region}")]);
+
+        // At the first start, only the other directory shows that something is wrong.
+        fs::write(&file, format!("{s2}{s3}{s1}clock: 2\n")).unwrap();
+        let name = file.strip_prefix(&cluster["s3"].dir).unwrap().display();
+        check_in(&root, RECOVER, 2, &[&format!("move {name} of s3 away")]);
+        fs::remove_file(&file).unwrap();
+        check_in(&root, RECOVER, 0, &["Done"]);
+        for server in SERVERS {
+            cluster.start(&[server]);
+        }
+        cluster.assert_serves(&SERVERS);
+        Some(())
+    });
+}
