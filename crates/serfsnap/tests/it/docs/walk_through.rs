@@ -67,8 +67,13 @@ fn the_walk_through_leads_from_one_survivor_to_three_voters() {
         page.follow(first, "copy");
         page.follow(first, "facts");
         site.recover_first(cluster);
+        // An earlier attempt has left a log, in a folder that everyone can read.
+        let folder = format!("{}-recovery", product.program());
+        returning.run(&format!("mkdir -p {folder}/raft/earlier; chmod 755 {folder}"));
         page.follow(returning, "copy");
         page.follow(returning, "reset");
+        assert_eq!(returning.run(&format!("stat -c %a {folder}")).trim(), "700");
+        assert!(returning.succeeds(&format!("test -d {folder}/*/earlier")));
         site.add_server(cluster, 1);
         site.add_server(cluster, 2);
     }
