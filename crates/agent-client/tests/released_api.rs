@@ -341,3 +341,9 @@ fn rights_to_join(consul: &consul::Client, nomad: &nomad::Client, pool: consul::
 fn boxed_rpc_errors(error: rpc::Error) {
     gives::<Box<dyn std::error::Error + Send + Sync>>(error.into());
 }
+
+fn raft_indexes(client: &agent_client::raft::Client, addr: SocketAddr, raft: &http::Raft) {
+    use agent_client::raft::{Error, Group};
+    gives::<Result<u64, Error>>(client.ask_last_index(addr, Group::Nomad("global")));
+    gives::<Option<u64>>(raft.applied_index);
+}

@@ -321,3 +321,28 @@ mod threads_with_files {
         handle.report_files(files);
     }
 }
+
+fn leaders_and_indexes(guard: &mut Guard, question: Question, server: SocketAddr, index: u64) {
+    guard.handle_leader(true);
+    guard.handle_index(question, server, index);
+    gives::<Reason>(Reason::Ahead);
+}
+
+fn lasting_splits(guard: &Guard, area: Vec<u8>, servers: Vec<Vec<u8>>) {
+    let cluster_guard::Counts { blocked, missing_areas, .. } = guard.counts();
+    gives::<[usize; 2]>([blocked, missing_areas]);
+    gives::<Notice>(Notice::AreaMissing { area, servers });
+}
+
+#[cfg(feature = "std")]
+mod threads_with_indexes {
+    use cluster_guard::raft::Report;
+    use cluster_guard::{Agents, Handle};
+
+    use super::gives;
+
+    fn runner(agents: &impl Agents, handle: &Handle, report: &Report) {
+        gives::<Option<u64>>(agents.ask_index(report));
+        handle.report_leader(true);
+    }
+}

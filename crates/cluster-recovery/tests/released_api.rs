@@ -294,3 +294,76 @@ fn traits_of_details() {
     is_word::<Role>();
     is_plain::<Ownership>();
 }
+
+fn any_order(facts: &Facts, circumstances: Circumstances<'_>, member: Member, why: String) {
+    use cluster_recovery::{Choices, Emptied, Restored};
+    let choices = Choices::default();
+    gives::<(bool, Option<u64>)>((choices.any_order, choices.back_to));
+    let mut plan: Plan = Plan::with_empty_logs(choices, &[("s1", facts)], circumstances);
+    plan.withdraw(why);
+    gives::<[Vec<usize>; 2]>([Plan::machines(&plan), plan.kept_logs]);
+    gives::<(bool, Option<Restored>)>((plan.is_any_order, plan.restored));
+    gives::<[Restored; 2]>([Restored::Ask, Restored::Shown]);
+    gives::<Option<Emptied>>(member.emptied);
+}
+
+fn editions(facts: Facts, details: &Details) {
+    gives::<[u32; 2]>([details.edition, Details::EDITION]);
+    gives::<Facts>(facts.first_edition());
+}
+
+fn votes(raft: RaftDetails, ballot: cluster_recovery::Ballot) {
+    gives::<Option<cluster_recovery::Ballot>>(raft.ballot);
+    gives::<(u64, u64, Option<String>)>((ballot.term, ballot.vote_term, ballot.vote));
+}
+
+fn emptied_logs(raft: RaftDetails, emptied: cluster_recovery::Emptied) {
+    gives::<Option<cluster_recovery::Emptied>>(raft.emptied);
+    gives::<(String, Option<Position>, Position)>((emptied.folder, emptied.kept, emptied.newest));
+    gives::<(bool, Option<String>)>((emptied.is_any_order, emptied.address));
+}
+
+fn faults_of_stores(raft: RaftDetails, large: cluster_recovery::Oversized) {
+    gives::<Option<cluster_recovery::Oversized>>(raft.oversized);
+    gives::<(String, u64, u64)>((large.file, large.size_bytes, large.used_bytes));
+    let wal: cluster_recovery::WalFaults = raft.wal;
+    gives::<Option<(u64, u64)>>(wal.covered_damage);
+    gives::<(Option<String>, bool)>((wal.missing_tail, wal.is_tail_sealed));
+}
+
+fn file_access(details: Details, mount: cluster_recovery::ReadOnly, why: fn() -> String) {
+    use cluster_recovery::{ClientState, ReadOnly};
+    gives::<(ClientState, Option<ReadOnly>)>((details.client_state, details.read_only));
+    gives::<(String, bool)>((mount.folder, mount.is_configured));
+    gives::<[ClientState; 2]>([ClientState::Missing, ClientState::Usable]);
+    gives::<[ClientState; 2]>([ClientState::Damaged(why()), ClientState::Unread(why())]);
+    gives::<&'static str>(ClientState::FILE);
+}
+
+fn further_details_of_a_config(config: ConfigDetails) {
+    gives::<[bool; 2]>([config.has_named_seeds, config.ignores_client_state]);
+    gives::<Vec<usize>>(config.seeds_at_own_port);
+}
+
+fn unread_configs(details: Details, unread: cluster_recovery::UnreadConfig) {
+    gives::<Option<cluster_recovery::UnreadConfig>>(details.unread_config);
+    gives::<(String, bool)>((unread.fault, unread.is_fatal));
+}
+
+fn faults_of_settings(error: &SettingsError, path: &Path) {
+    gives::<bool>(error.stops_agent());
+    gives::<Option<String>>(Settings::data_dir_despite_faults(path));
+}
+
+fn traits_of_choices_and_faults() {
+    use cluster_recovery::{
+        Ballot, Choices, ClientState, Emptied, Oversized, ReadOnly, Restored, UnreadConfig,
+        WalFaults,
+    };
+    fn is_stored<T: Clone + Debug + Eq + Default + Serialize + DeserializeOwned>() {}
+    fn is_word<T: Copy + Debug + Eq + Serialize>() {}
+    fn is_plain<T: Copy + Debug + Eq + Default>() {}
+    is_stored::<(Ballot, ClientState, Emptied, Oversized, ReadOnly, UnreadConfig, WalFaults)>();
+    is_word::<Restored>();
+    is_plain::<Choices>();
+}

@@ -366,3 +366,22 @@ fn serialization<'a>(_: &'a [u8]) {
     writes_and_reads::<(Report, Verdict, Finding, FindingKind, FoundIdentity)>();
     writes_and_reads::<(Health, Cause, Warning, Dropped, Stats)>();
 }
+
+fn work_on_demand(engine: &mut Engine, sampler: &mut Sampler, now: Instant) {
+    gives::<Position>(engine.request_write());
+    sampler.request_all(now);
+}
+
+fn read_only_disks(engine: &mut Engine) {
+    engine.handle_unwritable();
+    gives::<Cause>(Cause::NotWritable);
+}
+
+fn rejoin_in_a_loop(rejoin: &mut Rejoin, shared: &Rejoin, now: Instant, event: &Event<'_>) {
+    rejoin.handle_event(now, event);
+    gives::<Option<Instant>>(shared.poll_timeout());
+}
+
+fn last_messages(state: &State) {
+    gives::<[Option<LamportTime>; 2]>([state.last_event(), state.last_query()]);
+}

@@ -250,3 +250,17 @@ mod with_serde {
         gives::<Cow<'de, [u8]>>(bytes.0);
     }
 }
+
+/// The documentation hides this type, but the released versions of our other crates use it.
+fn utf16(order: snapshot_format::Utf16, bytes: &[u8], pair: [u8; 2]) {
+    use snapshot_format::Utf16;
+    fn is_plain<T: Copy + fmt::Debug + Eq>() {}
+    gives::<Option<Utf16>>(Utf16::by_mark(bytes));
+    gives::<Option<Utf16>>(Utf16::by_first_character(bytes));
+    gives::<Option<Utf16>>(Utf16::by_two_characters(bytes));
+    gives::<([u8; 2], u16, String)>((order.mark(), order.unit(pair), order.decode(bytes)));
+    match order {
+        Utf16::LittleEndian | Utf16::BigEndian => {}
+    }
+    is_plain::<Utf16>();
+}

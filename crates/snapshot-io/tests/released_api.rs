@@ -536,3 +536,12 @@ mod reexports {
         gives::<io::Result<(State, Report)>>(replay(bytes, lines));
     }
 }
+
+fn rejoining_in_a_loop(rejoiner: &Rejoiner, contact: snapshot_io::Contact) {
+    fn moves_between_threads<T: Debug + Send + 'static>() {}
+    gives::<Option<snapshot_io::Contact>>(rejoiner.poll_contact());
+    gives::<Option<Duration>>(rejoiner.poll_timeout());
+    gives::<(&[u8], &str)>((contact.name(), contact.addr()));
+    contact.finish(true);
+    moves_between_threads::<snapshot_io::Contact>();
+}
