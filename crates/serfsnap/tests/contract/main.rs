@@ -8,6 +8,7 @@
 #[path = "../common/mod.rs"]
 mod common;
 mod live;
+mod metrics;
 mod session;
 mod stored;
 
