@@ -59,6 +59,9 @@ const RELEASES: [Release; 2] = [
     },
 ];
 
+/// The files of the first release with `--any-order`. The log of its s1 is stale, and its guard's server is ahead.
+const ANY_ORDER: &str = "released/8c62fcc";
+
 /// A release with files in `corpus/released`.
 struct Release {
     commit: &'static str,
@@ -208,6 +211,143 @@ fn the_record_of_a_released_guard_is_read() {
     }
 }
 
+#[test]
+fn released_facts_give_the_plan_for_any_order() {
+    let mut doctor = serfsnap();
+    doctor.current_dir(corpus(ANY_ORDER).join("facts"));
+    doctor.args(["doctor", "--json", "--any-order", MAP]).args(FACTS);
+    let voters =
+        [VOTERS[0], VOTERS[2]].map(|(id, address)| json!({ "id": id, "address": address }));
+    let steps = json!([
+        { "agent": "s1.json", "action": "move-away", "file": "server/raft" },
+        { "agent": "s1.json", "action": "empty-log", "file": "server/raft/raft.db", "term": 3 },
+        { "agent": "s1.json", "action": "edit-snapshot" },
+        { "agent": "s2.json", "action": "edit-snapshot" },
+        { "agent": "s3.json", "action": "edit-snapshot" },
+        { "agent": "s2.json", "action": "write-peers", "servers": voters },
+        { "agent": "s3.json", "action": "write-peers", "servers": voters },
+    ]);
+    let start = json!({ "first": FACTS, "later": [] });
+    let expected = json!({ "any_order": true, "machines": FACTS, "start": start, "steps": steps });
+    contained(&expected, &plan(&doctor.output().unwrap(), 1)).unwrap();
+}
+
+#[test]
+fn released_facts_with_votes_keep_every_field() {
+    for name in SERVERS {
+        let stored = facts_before_any_order(name);
+        let facts: Facts = serde_json::from_value(stored.clone()).unwrap();
+        contained(&stored, &json!(facts)).unwrap();
+    }
+}
+
+/// The stored facts have none of these faults, so they lack the fields that describe them.
+#[test]
+fn released_details_of_faults_keep_every_field() {
+    let stored = json!({
+        "raft": {
+            "oversized": { "file": "raft/raft.db", "size_bytes": 1_u64 << 40, "used_bytes": 32_768 },
+            "wal": { "covered_damage": [3, 5], "missing_tail": "last.wal", "is_tail_sealed": true },
+        },
+        "client_state": { "unread": "permission denied" },
+        "read_only": { "folder": ".", "is_configured": true },
+        "unread_config": { "fault": "s1.hcl: permission denied", "is_fatal": true },
+    });
+    let details: cluster_recovery::Details = serde_json::from_value(stored.clone()).unwrap();
+    contained(&stored, &json!(details)).unwrap();
+}
+
+#[test]
+fn repeating_a_released_recovery_for_any_order_changes_nothing() {
+    let Some(host) = Host::after_any_order() else { return };
+    let before = contents(host.0.path());
+    for agents in [SERVERS, FACTS] {
+        let mut recover = host.serfsnap();
+        recover.args(["recover", "--yes", "--json", "--any-order", MAP]).args(agents);
+        let expected = json!({ "any_order": true, "undo": ["<text>", "<text>", "<text>"] });
+        contained(&expected, &plan(&recover.output().unwrap(), 0)).unwrap();
+        let is_unchanged = contents(host.0.path()) == before;
+        assert!(is_unchanged, "the run with {agents:?} has changed files");
+    }
+}
+
+#[test]
+fn a_released_journal_shows_the_log_that_was_emptied() {
+    let Some(host) = Host::after_any_order() else { return };
+    let emptied = json!({
+        "folder": host.undo_folder("s1").strip_prefix(host.0.path().join("s1")).unwrap(),
+        "kept": { "term": 2, "index": 7 },
+        "newest": { "term": 3, "index": 10 },
+        "is_any_order": true,
+        "address": "10.0.1.11:4647",
+    });
+    contained(&emptied, &host.facts("s1")["details"]["raft"]["emptied"]).unwrap();
+}
+
+#[test]
+fn a_released_journal_shows_which_facts_are_outdated() {
+    let Some(host) = Host::after_any_order() else { return };
+    // These servers are on other machines.
+    for name in ["s2", "s3"] {
+        fs::remove_dir_all(host.0.path().join(name)).unwrap();
+    }
+    let mut doctor = host.serfsnap();
+    doctor.args(["doctor", "--json", "s1", "s2.json", "s3.json"]);
+    let refused = plan(&doctor.output().unwrap(), 2);
+    // The sentence may change, but no other refusal has a reason to name the earlier plan.
+    let journal = read_json(&host.undo_folder("s1").join("journal.json"));
+    let refusal = refused["refusal"].as_str().unwrap();
+    assert!(refusal.contains(journal["plan"].as_str().unwrap()), "{refusal}");
+}
+
+#[test]
+fn a_released_recovery_for_any_order_is_undone() {
+    let Some(host) = Host::after_any_order() else { return };
+    for name in SERVERS {
+        let before = facts_before_any_order(name);
+        assert_ne!(host.facts(name)["gossip"], before["gossip"], "{name} has not moved");
+        let folder = host.undo_folder(name);
+        let mut undo = host.serfsnap();
+        undo.args(["recover", "--yes", "--undo"]).arg(folder.strip_prefix(&host.0).unwrap());
+        assert_code(&undo.output().unwrap(), 0);
+        // Other fields, such as the edition, may differ in a later version.
+        let now = host.facts(name);
+        for field in ["/id", "/raft", "/peers_file", "/gossip", "/details/raft"] {
+            contained(before.pointer(field).unwrap(), now.pointer(field).unwrap()).unwrap();
+        }
+    }
+    let is_original =
+        contents(&host.0.path().join("s1/server")) == contents(&corpus("nomad-servers/s1/server"));
+    assert!(is_original, "s1 does not have its original files");
+}
+
+#[test]
+fn the_record_of_a_released_guard_shows_that_its_server_was_ahead() {
+    let mut reader = Reader::new(1);
+    let file = File::open(corpus(ANY_ORDER).join("guard.snapshot")).unwrap();
+    let decoder = snapshot_io::read_blocks(file, |block| reader.block(block)).unwrap();
+    let contents = reader.finish(decoder.torn());
+    assert_eq!((contents.condition, contents.report.findings_total), (Condition::Usable, 0));
+    assert_eq!(contents.other_pool(cluster_guard::Pool::Nomad, Some(b"s1.global")), None);
+    assert_eq!(contents.record.own(), Some(&b"s1.global"[..]));
+
+    let expected = [
+        (1, "6c15497e-ceaa-3906-02e2-52e22d3a83a8", Status::Member, 1_798_525_871_865),
+        (2, "1581615d-2585-7626-a2ae-d4c7b4226f04", Status::Failed, 1_798_525_855_222),
+        (3, "3acc9642-426d-b294-68b1-3921997c98d1", Status::Failed, 1_798_525_855_222),
+    ];
+    assert_eq!(contents.record.nodes().count(), expected.len());
+    for (number, id, status, last_seen_ms) in expected {
+        let node = contents.record.node(format!("s{number}.global").as_bytes()).unwrap();
+        assert_eq!(node.addr.to_string(), format!("127.0.1.1{number}:4648"));
+        assert_eq!((node.id.as_deref(), node.is_server), (Some(id), true));
+        assert_eq!((node.status, node.last_seen.0), (status, last_seen_ms));
+    }
+    for line in ["# life: 1798525855185 0\n", "# ahead: 1798525855223\n"] {
+        assert!(contents.record.lines().any(|found| found == line.as_bytes()), "no {line}");
+    }
+}
+
 impl Release {
     fn path(&self, name: &str) -> PathBuf {
         corpus("released").join(self.commit).join(name)
@@ -233,6 +373,13 @@ impl Host {
         Some(host)
     }
 
+    /// Returns a machine with the directories that `recover --any-order` has left, and the facts from before.
+    fn after_any_order() -> Option<Self> {
+        let host = Self::with(&corpus(ANY_ORDER).join("recovered"))?;
+        copy_tree(&corpus(ANY_ORDER).join("facts"), host.0.path());
+        Some(host)
+    }
+
     fn serfsnap(&self) -> Command {
         // The program is opened first, because the mount may hide it.
         const ENTER: &str = r#"exec 3<"$0" && hostname example && mount --bind . /srv && cd /srv &&
@@ -248,6 +395,11 @@ impl Host {
 
     fn recover(&self, agents: [&str; 3]) -> Output {
         self.serfsnap().args(["recover", "--yes", "--json", MAP]).args(agents).output().unwrap()
+    }
+
+    #[track_caller]
+    fn facts(&self, name: &str) -> Value {
+        plan(&self.serfsnap().args(["facts", name]).output().unwrap(), 0)
     }
 
     /// Returns the folder of the only recovery of a server.
@@ -293,6 +445,13 @@ impl Host {
 #[expect(clippy::print_stdout, reason = "the test runner shows the output only after a failure")]
 fn releases() -> impl Iterator<Item = Release> {
     RELEASES.into_iter().inspect(|release| println!("files of {}", release.commit))
+}
+
+/// Returns the stored facts of a server, without the fields that the tool adds to those of `Facts`.
+fn facts_before_any_order(name: &str) -> Value {
+    let mut stored = read_json(&corpus(ANY_ORDER).join(format!("facts/{name}.json")));
+    stored.as_object_mut().unwrap().retain(|key, _| key != "serfsnap_facts" && key != "time");
+    stored
 }
 
 /// Returns the bytes of each file below a folder, by its path from there.
