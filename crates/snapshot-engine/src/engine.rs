@@ -111,6 +111,15 @@ impl Engine {
         self.recorder.handle_event(now, event)
     }
 
+    /// Records the answer to a [`Sample`](crate::Sample), and returns its position.
+    ///
+    /// Unlike [`handle_event`](Self::handle_event), it accepts a coordinate after a leave. So a host can record its
+    /// leave at once, and the last coordinate when it has read it.
+    pub fn handle_sample(&mut self, now: Now, value: Event<'_>) -> Position {
+        self.catch_up_at(now);
+        self.recorder.handle_sample(now, value)
+    }
+
     /// Records an event without the current time, if possible, and returns its position.
     ///
     /// This succeeds for most members of a burst. Otherwise it returns `None` and does nothing; use

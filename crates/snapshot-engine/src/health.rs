@@ -63,7 +63,8 @@ pub enum Warning {
     RewriteFailed = 16,
     /// A function of the host has panicked since the start. Recording continues.
     CallbackPanicked = 32,
-    /// The writer has waited for 30 s for the disk or for a function of the host, and writes nothing meanwhile.
+    /// A call of the disk or of a function of the host has not returned for 30 s. If it is a source, the file gets no
+    /// new clock or coordinate. Otherwise, nothing is written.
     Stalled = 64,
 }
 
@@ -152,7 +153,7 @@ impl fmt::Display for Warning {
             Self::NoSpace => "no space for a new log",
             Self::RewriteFailed => "the last rewrite failed",
             Self::CallbackPanicked => "a callback of the host has panicked",
-            Self::Stalled => "the writer waits for the disk or for a callback",
+            Self::Stalled => "the disk or a callback of the host does not answer",
         })
     }
 }

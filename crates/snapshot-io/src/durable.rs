@@ -7,10 +7,11 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use snapshot_engine::{Dropped, Engine, Position};
+use snapshot_engine::{Dropped, Engine, Instant, Position};
 
 use crate::NotDurable;
 use crate::callbacks::Callbacks;
+use crate::readings::{Hold, Readings};
 use crate::slot::Slot;
 use crate::sync::Notify;
 
@@ -34,8 +35,8 @@ pub(crate) enum Until {
     Synced(Position),
     /// Synced up to this position, and this number of comparisons of the path has ended.
     AtPath { synced: Position, checks: u64 },
-    /// This number of rewrites is complete.
-    Rewritten(u64),
+    /// This number of rewrites is complete, and the log is synced up to this position.
+    Rewritten { count: u64, synced: Position },
     /// The files are closed. The engine does not know of that.
     Closed,
 }
@@ -46,6 +47,19 @@ impl Until {
         Self::AtPath { synced: engine.request_sync(), checks: engine.request_check() }
     }
 
+    /// Requests the same for all that is accepted by now, which includes the values that a hold has waited for.
+    fn renewed(self, engine: &mut Engine) -> Self {
+        match self {
+            Self::Written(_) => Self::Written(engine.request_write()),
+            Self::Synced(_) => Self::Synced(engine.request_sync()),
+            Self::AtPath { .. } => Self::all_stored(engine),
+            Self::Rewritten { count, .. } => {
+                Self::Rewritten { count, synced: engine.request_sync() }
+            }
+            Self::Closed => self,
+        }
+    }
+
     pub(crate) fn is_reached(self, engine: &mut Engine) -> bool {
         let progress = engine.progress();
         match self {
@@ -54,7 +68,9 @@ impl Until {
             Self::AtPath { synced, checks } => {
                 progress.durable >= synced && engine.checks() >= checks
             }
-            Self::Rewritten(count) => engine.stats().rewrites >= count,
+            Self::Rewritten { count, synced } => {
+                engine.stats().rewrites >= count && progress.durable >= synced
+            }
             Self::Closed => false,
         }
     }
@@ -99,7 +115,7 @@ impl Future for Durable {
 /// The open requests.
 #[derive(Debug, Default)]
 pub(crate) struct Waiters {
-    waiting: Vec<(Until, Arc<Slot<Answer>>)>,
+    waiting: Vec<Waiter>,
     /// At this length, requests that the caller dropped are removed.
     sweep_at: usize,
     /// Shared by new requests. Requests made after a sync has ended wait for the next sync, and so get another
@@ -107,16 +123,46 @@ pub(crate) struct Waiters {
     notify: Arc<Notify>,
 }
 
+#[derive(Debug)]
+struct Waiter {
+    until: Until,
+    /// The values of the sources that it needs first. The engine gets the request afterwards, so that they share its write.
+    hold: Option<Hold>,
+    slot: Arc<Slot<Answer>>,
+}
+
 impl Waiters {
-    pub(crate) fn add(&mut self, until: Until) -> Durable {
+    pub(crate) fn add(&mut self, until: Until, hold: Option<Hold>, engine: &mut Engine) -> Durable {
         const FEW: usize = 64;
         if self.waiting.len() >= self.sweep_at.max(FEW) {
-            self.waiting.retain(|(_, slot)| Arc::strong_count(slot) > 1);
+            for dropped in self.waiting.extract_if(.., |it| Arc::strong_count(&it.slot) == 1) {
+                // Its write or sync is wanted all the same.
+                if dropped.hold.is_some() {
+                    dropped.until.renewed(engine);
+                }
+            }
             self.sweep_at = self.waiting.len() * 2;
         }
         let slot = Slot::waiting(Arc::clone(&self.notify));
-        self.waiting.push((until, Arc::clone(&slot)));
+        self.waiting.push(Waiter { until, hold, slot: Arc::clone(&slot) });
         Durable(slot)
+    }
+
+    /// Passes the requests whose hold is over to the engine. Returns when to look at the others again.
+    pub(crate) fn release(
+        &mut self,
+        now: Instant,
+        readings: &mut Readings,
+        engine: &mut Engine,
+    ) -> Option<Instant> {
+        let poll = |waiter: &mut Waiter| {
+            let again = readings.poll_hold(now, waiter.hold?);
+            if again.is_none() {
+                (waiter.until, waiter.hold) = (waiter.until.renewed(engine), None);
+            }
+            again
+        };
+        self.waiting.iter_mut().filter_map(poll).min()
     }
 
     /// Removes and returns the requests that are complete, and those that the failed attempt concerns.
@@ -130,11 +176,11 @@ impl Waiters {
         failed: Failed<'_>,
     ) -> Ended {
         let mut ended = Ended::default();
-        self.waiting.retain(|(until, slot)| {
+        self.waiting.retain(|Waiter { until, hold, slot }| {
             let result = match failed {
-                _ if is_reached(*until) => Ok(()),
+                _ if hold.is_none() && is_reached(*until) => Ok(()),
                 Failed::All(failed) => Err(failed.clone()),
-                Failed::Rewrite(failed) if matches!(until, Until::Rewritten(_)) => {
+                Failed::Rewrite(failed) if matches!(until, Until::Rewritten { .. }) => {
                     Err(failed.clone())
                 }
                 Failed::Rewrite(_) | Failed::Nothing => return true,
@@ -142,7 +188,7 @@ impl Waiters {
             ended.0.push((Arc::clone(slot), result));
             false
         });
-        if !ended.0.is_empty() {
+        if !ended.is_empty() {
             self.notify = Arc::default();
         }
         ended
@@ -163,6 +209,10 @@ pub(crate) enum Failed<'a> {
 pub(crate) struct Ended(Vec<(Arc<Slot<Answer>>, Answer)>);
 
 impl Ended {
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub(crate) fn notify(self, callbacks: &Callbacks) {
         callbacks.wake(Slot::end_all(self.0));
     }

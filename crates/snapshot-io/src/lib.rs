@@ -88,6 +88,7 @@ mod offline;
 mod open;
 mod options;
 mod os;
+mod readings;
 mod rejoin;
 mod shared;
 #[cfg(feature = "sim")]

@@ -172,11 +172,17 @@ impl Options {
 
     /// Sets the function that reads the Lamport clock of membership. It returns 0 while the host has no clock.
     ///
-    /// A thread of the snapshot calls it soon after each member event, every 500 ms, and for a compaction. That thread
-    /// does nothing else, so the function may take a lock that the host holds while it records and waits for events.
+    /// A thread of the snapshot calls it after each member event, every 500 ms, and for a leave, a close and a
+    /// compaction. No other thread does, so the function may take a lock that the host holds while it uses the snapshot.
     ///
-    /// [`leave`](Snapshotter::leave), [`compact`](Snapshotter::compact), [`close`](Snapshotter::close) and dropping the
-    /// last handle need the latest value, and call it on their own thread. Do not hold that lock then.
+    /// A wait for a member event also covers the clock, if the sources answer within 50 ms. Otherwise the wait goes on
+    /// without them, and the value is recorded when it arrives. After two late calls within a second or within 32 waits,
+    /// the remaining waits of that period ignore the sources. If you wait under the lock of a source, record
+    /// [`Event::Clock`](crate::Event::Clock) together with the event.
+    ///
+    /// For [`leave`](Snapshotter::leave), [`compact`](Snapshotter::compact), [`close`](Snapshotter::close) and dropping
+    /// the last handle, a call may take 500 ms. Only a longer one can still run after the close has resolved. After 30 s
+    /// without an answer, the health has [`Warning::Stalled`](crate::Warning::Stalled).
     ///
     /// If it panics, that value is skipped, and the health gets
     /// [`Warning::CallbackPanicked`](crate::Warning::CallbackPanicked).

@@ -3,18 +3,17 @@
 use std::io;
 use std::time::{Duration, Instant};
 
-use snapshot_engine::{
-    Cause, Dropped, Engine, Event, Health, Now, Position, Sample, Sampler, Warning,
-};
+use snapshot_engine::{Cause, Dropped, Engine, Event, Health, Now, Position, Sampler, Warning};
 
 use crate::NotDurable;
 use crate::callbacks::{Callbacks, Sources};
 use crate::disk::DiskWarnings;
 use crate::durable::{Durable, Ended, Failed, Until, Waiters};
+use crate::readings::{Hold, Readings};
 use crate::sync::{Condvar, MutexGuard, YieldingMutex};
 use crate::time::Clocks;
 
-/// A writer that one call keeps busy for this long has stalled. Even a sync of a busy disk takes far less.
+/// A thread that one call keeps busy for this long has stalled. Even a sync of a busy disk takes far less.
 const STALLED_AFTER: Duration = Duration::from_secs(30);
 
 /// Shared by the handles, the writer thread and the thread that reads the sources.
@@ -33,7 +32,9 @@ pub(crate) struct Shared {
 /// The data under the lock.
 pub(crate) struct Inner {
     pub(crate) engine: Engine,
-    pub(crate) sampler: Sampler,
+    pub(crate) readings: Readings,
+    /// The last values of the sources, while the close waits for them.
+    pub(crate) close_hold: Option<Hold>,
     pub(crate) waiters: Waiters,
     /// Requests that wait until the files are closed.
     pub(crate) closers: Waiters,
@@ -76,7 +77,8 @@ impl Shared {
         let (waiters, closers) = (Waiters::default(), Waiters::default());
         let inner = Inner {
             engine,
-            sampler,
+            readings: Readings::new(sampler),
+            close_hold: None,
             waiters,
             closers,
             disk_warnings,
@@ -119,28 +121,12 @@ impl Shared {
     #[inline]
     pub(crate) fn announce(&self, inner: &mut Inner, now: Now, events: &[Event<'_>]) {
         for event in events {
-            inner.sampler.handle_event(now.instant, event);
+            inner.readings.handle_event(now.instant, event, inner.engine.progress().accepted);
         }
-        if inner.sampler.poll_timeout().is_some_and(|due| due <= now.instant) {
+        if inner.readings.poll_timeout().is_some_and(|due| due <= now.instant) {
             self.wake_source_reader();
         }
         self.wake_writer(inner);
-    }
-
-    /// Calls both sources of the host, due or not, and then takes the lock and records their values.
-    pub(crate) fn sample_all(&self) -> MutexGuard<'_, Inner> {
-        self.sample([Sample::Clock, Sample::Coordinate])
-    }
-
-    /// Calls these sources of the host, and then takes the lock and records their values.
-    pub(crate) fn sample<const N: usize>(&self, samples: [Sample; N]) -> MutexGuard<'_, Inner> {
-        let events = samples.map(|sample| self.callbacks.read(sample));
-        let mut inner = self.lock();
-        for event in events {
-            self.record_sample(&mut inner, event);
-        }
-        self.wake_writer(&inner);
-        inner
     }
 
     pub(crate) fn wake_source_reader(&self) {
@@ -149,23 +135,12 @@ impl Shared {
         }
     }
 
-    fn record_sample(&self, inner: &mut Inner, event: Option<Event<'_>>) {
-        match event {
-            // The close has read the sources itself, and this value may be older.
-            Some(_) if !matches!(inner.phase, Phase::Open) => {}
-            Some(event) => _ = inner.engine.handle_event(self.now(), event),
-            // The source may have panicked, which the writer reports.
-            None if self.health(inner) != inner.health() => _ = self.wake.notify_one(),
-            None => {}
-        }
-    }
-
     /// Returns the health that the writer reports.
     pub(crate) fn health(&self, inner: &Inner) -> Health {
         self.callbacks.add_to(inner.health())
     }
 
-    /// Returns the health for the host, with what the writer cannot report: that it has ended or stalled.
+    /// Returns the health for the host, with what the writer cannot report: that it has ended, or a thread has stalled.
     pub(crate) fn observed_health(&self) -> Health {
         let inner = self.lock();
         let mut health = self.health(&inner);
@@ -178,8 +153,9 @@ impl Shared {
             }
             Phase::Stopped | Phase::InMemory(_) => return health,
         }
-        match inner.sleep {
-            Sleep::Awake(since) if since + STALLED_AFTER <= self.now().instant => {
+        let of_writer = if let Sleep::Awake(since) = inner.sleep { Some(since) } else { None };
+        match of_writer.into_iter().chain(inner.readings.running_since()).min() {
+            Some(since) if since + STALLED_AFTER <= self.now().instant => {
                 health.with(Warning::Stalled)
             }
             _ => health,
@@ -187,7 +163,7 @@ impl Shared {
     }
 
     /// Wakes the writer if something is due before its planned wake-up.
-    fn wake_writer(&self, inner: &Inner) {
+    pub(crate) fn wake_writer(&self, inner: &Inner) {
         let is_late = match inner.sleep {
             // It checks before it sleeps.
             Sleep::Awake(_) => false,
@@ -199,57 +175,92 @@ impl Shared {
         }
     }
 
-    /// Creates a request, and asks the engine for the write or sync that it still needs.
-    pub(crate) fn request(&self, mut inner: MutexGuard<'_, Inner>, until: Until) -> Durable {
-        let dropped = match until {
-            Until::Written(position) | Until::Synced(position) => position.dropped(),
-            _ => None,
-        };
-        if let Some(cause) = dropped {
+    /// Requests that the events up to `position` are written or synced, with the values of the sources that they need.
+    pub(crate) fn request_position(
+        &self,
+        mut inner: MutexGuard<'_, Inner>,
+        until: fn(Position) -> Until,
+        position: Position,
+    ) -> Durable {
+        if let Some(cause) = position.dropped() {
             return Durable::ended(Err(NotDurable::because(cause.into())));
         }
-        if until.is_reached(&mut inner.engine) {
+        let hold = inner.readings.hold_wait(self.now().instant, position);
+        let until = until(inner.readings.with_values(position));
+        self.request(inner, until, hold)
+    }
+
+    /// Requests that everything recorded so far becomes durable, after `hold`.
+    pub(crate) fn request_sync(
+        &self,
+        mut inner: MutexGuard<'_, Inner>,
+        hold: Option<Hold>,
+    ) -> Durable {
+        if inner.has_dropped_at_close {
+            return self.request_position(inner, Until::Synced, Dropped::Closed.into());
+        }
+        let accepted = inner.engine.progress().accepted;
+        let until = match inner.phase {
+            // The end of the hold requests the sync and the comparison.
+            _ if hold.is_some() => Until::AtPath { synced: accepted, checks: u64::MAX },
+            Phase::Closing(until) if inner.close_hold.is_none() => until,
+            Phase::Open | Phase::Closing(_) | Phase::InMemory(_) => {
+                Until::all_stored(&mut inner.engine)
+            }
+            // The path cannot be compared any more.
+            Phase::Closed(_) | Phase::Stopped => Until::Synced(accepted),
+        };
+        self.request(inner, until, hold)
+    }
+
+    /// Creates a request. Without a hold, it asks the engine for the write or sync that the request still needs.
+    pub(crate) fn request(
+        &self,
+        mut inner: MutexGuard<'_, Inner>,
+        until: Until,
+        hold: Option<Hold>,
+    ) -> Durable {
+        let Inner { engine, waiters, phase, .. } = &mut *inner;
+        if hold.is_none() && until.is_reached(engine) {
             return Durable::ended(Ok(()));
         }
-        if let Some(error) = inner.phase.why_nothing_is_written() {
+        if let Some(error) = phase.why_nothing_is_written() {
             return Durable::ended(Err(error));
         }
         match until {
-            Until::Written(_) => _ = inner.engine.request_write(),
-            Until::Synced(_) => _ = inner.engine.request_sync(),
+            // The writer watches the time limit of the hold.
+            _ if hold.is_some() => _ = self.wake.notify_one(),
+            Until::Written(_) => _ = engine.request_write(),
+            Until::Synced(_) => _ = engine.request_sync(),
             // These conditions are the results of requests to the engine.
-            Until::AtPath { .. } | Until::Rewritten(_) | Until::Closed => {}
+            Until::AtPath { .. } | Until::Rewritten { .. } | Until::Closed => {}
         }
-        let durable = inner.waiters.add(until);
+        let durable = waiters.add(until, hold, engine);
         self.wake_writer(&inner);
         durable
     }
 
-    /// Requests that everything recorded so far becomes durable.
-    pub(crate) fn request_sync(&self, mut inner: MutexGuard<'_, Inner>) -> Durable {
-        let until = match inner.phase {
-            _ if inner.has_dropped_at_close => Until::Synced(Dropped::Closed.into()),
-            Phase::Open | Phase::InMemory(_) => Until::all_stored(&mut inner.engine),
-            Phase::Closing(until) => until,
-            // The path cannot be compared any more.
-            Phase::Closed(_) | Phase::Stopped => Until::Synced(inner.engine.progress().accepted),
-        };
-        self.request(inner, until)
-    }
-
-    /// Reads the sources a last time, and lets the writer store everything and end. Returns the lock.
+    /// Lets the writer store everything, with the last values of the sources, and end. Returns the lock.
     pub(crate) fn begin_close(&self) -> MutexGuard<'_, Inner> {
-        let inner = self.lock();
-        if !matches!(inner.phase, Phase::Open) {
-            return inner;
-        }
-        drop(inner);
-        let mut inner = self.sample_all();
+        let mut inner = self.lock();
         if matches!(inner.phase, Phase::Open) {
+            inner.close_hold = inner.readings.hold_close(self.now().instant);
+            // The events do not wait for the sources, because the process may end soon.
             inner.phase = Phase::Closing(Until::all_stored(&mut inner.engine));
+            self.wake_source_reader();
             self.wake.notify_one();
         }
         inner
+    }
+
+    /// Advances the time of the model checker, and wakes the writer if that ends its sleep.
+    #[cfg(loom)]
+    pub(crate) fn advance(&self, by: Duration) {
+        let inner = self.lock();
+        self.clocks.advance(by);
+        if matches!(inner.sleep, Sleep::Until(until) if until <= self.now().instant) {
+            self.wake.notify_one();
+        }
     }
 
     /// Records that the writer has closed the files, and ends all waits.
@@ -258,6 +269,7 @@ impl Shared {
         let error = phase.why_nothing_is_written().unwrap_or_else(closed);
         let mut inner = self.lock();
         inner.phase = phase;
+        inner.readings.stop();
         let waiters = inner.settle(Failed::All(&error));
         let closers = inner.closers.settle(|_| is_complete, Failed::All(&error));
         self.files_closed.notify_all();
@@ -269,6 +281,20 @@ impl Shared {
 }
 
 impl Inner {
+    /// Ends the holds that are over, and requests their writes. Returns when to look at the others again.
+    pub(crate) fn release(
+        &mut self,
+        now: snapshot_engine::Instant,
+    ) -> Option<snapshot_engine::Instant> {
+        let of_close = self.close_hold.and_then(|hold| self.readings.poll_hold(now, hold));
+        if of_close.is_none() && self.close_hold.take().is_some() {
+            self.readings.stop();
+            self.phase = Phase::Closing(Until::all_stored(&mut self.engine));
+        }
+        let of_waiters = self.waiters.release(now, &mut self.readings, &mut self.engine);
+        of_close.into_iter().chain(of_waiters).min()
+    }
+
     /// Removes and returns the requests that are complete, and those that the failed attempt concerns.
     pub(crate) fn settle(&mut self, failed: Failed<'_>) -> Ended {
         self.waiters.settle(|until| until.is_reached(&mut self.engine), failed)

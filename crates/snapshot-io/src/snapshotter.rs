@@ -86,12 +86,13 @@ impl Snapshotter {
         let Opened { engine, disk, recovery } = opened;
         let shared = Arc::new(Shared::new(engine, options.sources, disk.warnings()));
         let incarnations = Incarnations::new(&disk);
-        writer::spawn(Arc::clone(&shared), disk, options.on_health)
-            .map_err(failed("start the writer thread of", &recovery.path))?;
-        let log = Self::new(shared, incarnations);
-        source_reader::spawn(&log.0.shared)
+        // First, because a writer would wait for this thread at its close.
+        source_reader::spawn(&shared)
             .map_err(failed("start the thread for the sources of", &recovery.path))?;
-        Ok((log, recovery))
+        writer::spawn(Arc::clone(&shared), disk, options.on_health)
+            .inspect_err(|_| shared.end(Phase::Stopped))
+            .map_err(failed("start the writer thread of", &recovery.path))?;
+        Ok((Self::new(shared, incarnations), recovery))
     }
 
     fn new(shared: Arc<Shared>, incarnations: Incarnations) -> Self {
@@ -109,8 +110,8 @@ impl Snapshotter {
     /// changes nothing; its position is that of the events before it.
     ///
     /// It calls none of the functions in the [`Options`], so the caller may hold locks that these need. The same holds
-    /// for the other methods that record, and for [`written`](Self::written), [`durable`](Self::durable) and
-    /// [`sync`](Self::sync).
+    /// for all other methods. A wait for a member event also covers the value of the
+    /// [`clock_source`](Options::clock_source).
     ///
     /// An event is [dropped](Position::dropped) after a close or a leave, and if its clock is higher than
     /// [`Policy::max_clock`]. Its position is never reached, and every wait for it fails with the cause.
@@ -133,7 +134,7 @@ impl Snapshotter {
         if let Some(position) = inner.drop_if_closed() {
             return position;
         }
-        if inner.sampler.ignores_members()
+        if inner.readings.ignores_members()
             && let Some(position) = inner.engine.defer_event(&event)
         {
             return position;
@@ -186,10 +187,10 @@ impl Snapshotter {
     pub fn durable(&self, position: Position) -> Durable {
         let inner = self.0.shared.lock();
         let until = match inner.engine.policy().durability {
-            Durability::Os => Until::Written(position),
-            Durability::Always | Durability::Interval(_) => Until::Synced(position),
+            Durability::Os => Until::Written,
+            Durability::Always | Durability::Interval(_) => Until::Synced,
         };
-        self.0.shared.request(inner, until)
+        self.0.shared.request_position(inner, until, position)
     }
 
     /// Requests a write at once, and resolves when everything up to `position` survives the end of the process.
@@ -197,7 +198,7 @@ impl Snapshotter {
     /// Callers that wait at the same time share a write. There is no sync, so a power failure can still lose the events.
     pub fn written(&self, position: Position) -> Durable {
         let shared = &self.0.shared;
-        shared.request(shared.lock(), Until::Written(position))
+        shared.request_position(shared.lock(), Until::Written, position)
     }
 
     /// Makes all accepted events durable as soon as possible, and makes sure that the file is still at its path.
@@ -205,52 +206,61 @@ impl Snapshotter {
     /// It fails if an event came after the close. To learn whether an event was dropped for another reason, wait for its
     /// position.
     pub fn sync(&self) -> Durable {
-        self.0.shared.request_sync(self.0.shared.lock())
+        let shared = &self.0.shared;
+        let mut inner = shared.lock();
+        let accepted = inner.engine.progress().accepted;
+        let hold = inner.readings.hold_wait(shared.now().instant, accepted);
+        shared.request_sync(inner, hold)
     }
 
     /// Records that the owner leaves the cluster on purpose. Resolves once the leave and all earlier events are
     /// durable.
     ///
-    /// It reads the clock and the coordinate first, and ends every [`Rejoiner`](crate::Rejoiner). All later events are
+    /// It also stores the clock and the coordinate, and ends every [`Rejoiner`](crate::Rejoiner). All later events are
     /// dropped, apart from [`Event::Clock`].
     pub fn leave(&self) -> Durable {
         let shared = &self.0.shared;
         self.0.rejoiners.end(self.callbacks());
-        let mut inner = shared.sample_all();
+        let mut inner = shared.lock();
+        let now = shared.now();
         if inner.drop_if_closed().is_none() {
-            inner.engine.handle_event(shared.now(), Event::Leave);
+            inner.engine.handle_event(now, Event::Leave);
+            shared.announce(&mut inner, now, &[Event::Leave]);
         }
+        let hold = inner.readings.hold_long(now.instant);
         match &inner.phase {
             // No file brings the host back.
             Phase::InMemory(result) => Durable::ended(result.clone()),
-            _ => shared.request_sync(inner),
+            _ => shared.request_sync(inner, hold),
         }
     }
 
-    /// Reads the clock and the coordinate, and compacts the log as soon as possible.
+    /// Compacts the log as soon as possible, and stores the clock and the coordinate.
     #[doc(alias("snapshotMaxSize", "snapshotBytesPerNode", "snapshotCompactionThreshold"))]
     pub fn compact(&self) -> Durable {
         let shared = &self.0.shared;
-        let mut inner = shared.sample_all();
-        let rewrites = inner.engine.request_rewrite();
-        shared.request(inner, Until::Rewritten(rewrites))
+        let mut inner = shared.lock();
+        let count = inner.engine.request_rewrite();
+        let hold = inner.readings.hold_long(shared.now().instant);
+        shared.wake_source_reader();
+        shared.request(inner, Until::Rewritten { count, synced: Position::default() }, hold)
     }
 
     /// Makes all accepted events durable and closes the files. Resolves once the lock is released.
     ///
-    /// It reads the clock and the coordinate first, and ends every [`Rejoiner`](crate::Rejoiner). This closes the
+    /// It also stores the clock and the coordinate, and ends every [`Rejoiner`](crate::Rejoiner). This closes the
     /// snapshot for every clone: later events are dropped. If the one attempt to make everything durable fails, the
     /// files are closed nevertheless.
     #[doc(alias("Wait", "shutdownCh", "shutdownFlushTimeout"))]
     pub fn close(self) -> Durable {
         self.0.rejoiners.end(self.callbacks());
-        let mut inner = self.0.shared.begin_close();
+        let inner = &mut *self.0.shared.begin_close();
         match &inner.phase {
             Phase::InMemory(result) | Phase::Closed(result) => Durable::ended(result.clone()),
             Phase::Open | Phase::Closing(_) | Phase::Stopped => {
                 match inner.phase.why_nothing_is_written() {
                     Some(error) => Durable::ended(Err(error)),
-                    None => inner.closers.add(Until::Closed),
+                    None => inner.closers.add(Until::Closed, None, &mut inner.engine),
                 }
             }
         }
@@ -313,6 +323,12 @@ impl Snapshotter {
     /// Calls `look` with the engine while holding the lock.
     pub(crate) fn with_engine<R>(&self, look: impl FnOnce(&mut Engine) -> R) -> R {
         look(&mut self.0.shared.lock().engine)
+    }
+
+    /// Advances the time of the model checker.
+    #[cfg(loom)]
+    pub fn advance(&self, by: Duration) {
+        self.0.shared.advance(by);
     }
 
     pub(crate) fn callbacks(&self) -> &Callbacks {

@@ -14,15 +14,32 @@ pub(crate) struct Clocks {
     /// The wall clock when it was last read, and the millisecond of that read since the origin, starting at 1.
     wall: AtomicU64,
     read_at: AtomicU64,
+    /// The time of the model checker. It advances only on request, so that executions can be repeated.
+    #[cfg(loom)]
+    elapsed: parking_lot::Mutex<std::time::Duration>,
 }
 
 impl Clocks {
     pub(crate) fn new() -> Self {
-        Self { origin: Instant::now(), wall: AtomicU64::new(0), read_at: AtomicU64::new(0) }
+        Self {
+            origin: Instant::now(),
+            wall: AtomicU64::new(0),
+            read_at: AtomicU64::new(0),
+            #[cfg(loom)]
+            elapsed: parking_lot::Mutex::default(),
+        }
+    }
+
+    #[cfg(loom)]
+    pub(crate) fn advance(&self, by: std::time::Duration) {
+        *self.elapsed.lock() += by;
     }
 
     /// Returns the time. The wall clock is read once a millisecond, which is its resolution here.
     pub(crate) fn now(&self) -> Now {
+        #[cfg(loom)]
+        let instant = *self.elapsed.lock();
+        #[cfg(not(loom))]
         let instant = self.origin.elapsed();
         let at = u64::try_from(instant.as_millis()).unwrap_or(u64::MAX).saturating_add(1);
         // Another thread may be updating it. The value is then the new one or some microseconds old.

@@ -4,15 +4,16 @@ use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
-use snapshot_engine::{Effect, Outcome};
+use snapshot_engine::{Effect, Instant, Outcome};
 
 use crate::NotDurable;
 use crate::disk::Disk;
 use crate::durable::Failed;
 use crate::health_reporter::HealthReporter;
 use crate::options::OnHealth;
-use crate::shared::{Phase, Shared, Sleep};
-use crate::sync::thread;
+use crate::readings::Hold;
+use crate::shared::{Inner, Phase, Shared, Sleep};
+use crate::sync::{MutexGuard, thread};
 
 /// The state of the thread.
 #[derive(Debug)]
@@ -73,21 +74,29 @@ impl Writer {
         let Self { shared, health_reporter } = self;
         let mut inner = shared.lock();
         if let (Phase::Closing(_), Some(failure)) = (&inner.phase, failure) {
+            // No source may run after a close, even one that fails.
+            let hold = inner.close_hold;
+            wait_for_sources(shared, &mut inner, hold);
             return Next::GiveUp(failure);
         }
         loop {
             let now = shared.now();
             inner.sleep = Sleep::Awake(now.instant);
+            let holds_due = inner.release(now.instant);
+            // A request is complete after its hold if the sources had nothing new.
+            let ended = inner.settle(Failed::Nothing);
             // A source or a waker may have panicked.
             let health = shared.health(&inner);
-            if health_reporter.is_new(health) {
+            if health_reporter.is_new(health) || !ended.is_empty() {
                 drop(inner);
+                ended.notify(&shared.callbacks);
                 health_reporter.report(health, None, &shared.callbacks);
                 inner = shared.lock();
                 continue;
             }
             // The lock is held from here to the sleep, so that no close goes unnoticed.
             if let Phase::Closing(until) = inner.phase
+                && inner.close_hold.is_none()
                 && until.is_reached(&mut inner.engine)
                 && inner.engine.health().stale.is_none()
                 && !inner.engine.is_identity_due()
@@ -96,6 +105,7 @@ impl Writer {
             }
             let mut effect = inner.engine.poll_effect(now);
             // Pauses are frequent, and no other thread needs to know of them.
+            let has_paused = effect == Some(Effect::Pause);
             while effect == Some(Effect::Pause) {
                 inner = shared.yield_to_waiters(inner);
                 inner.engine.handle_outcome(now, Effect::Pause, Outcome::Done);
@@ -103,20 +113,17 @@ impl Writer {
             }
             // A rewrite right after the start must not replace the coordinate before the host has read it.
             if effect == Some(Effect::Create) && inner.engine.stats().records > 0 {
-                inner.sampler.request_all(now.instant);
+                let hold = inner.readings.hold_rewrite(now.instant);
                 shared.wake_source_reader();
+                wait_for_sources(shared, &mut inner, hold);
             }
             if let Some(effect) = effect {
                 return Next::CarryOut(effect);
             }
-            let due = inner.engine.poll_timeout();
-            if due.is_some_and(|due| due <= now.instant) {
-                continue;
-            }
-            inner.sleep = due.map_or(Sleep::Forever, Sleep::Until);
-            match due.and_then(|due| shared.instant(due)) {
-                Some(due) => drop(shared.wake.wait_until(&mut inner, due)),
-                None => shared.wake.wait(&mut inner),
+            let due = inner.engine.poll_timeout().into_iter().chain(holds_due).min();
+            // During a pause, a hold may have begun or ended unnoticed.
+            if !has_paused && due.is_none_or(|due| now.instant < due) {
+                sleep(shared, &mut inner, due);
             }
         }
     }
@@ -144,5 +151,23 @@ impl Writer {
         self.health_reporter.report(health, failure.as_ref(), &self.shared.callbacks);
         disk.close_replaced_log();
         failure.filter(|_| health.stale.is_some())
+    }
+}
+
+/// Blocks the writer until the hold is over.
+fn wait_for_sources(shared: &Shared, inner: &mut MutexGuard<'_, Inner>, hold: Option<Hold>) {
+    let Some(hold) = hold else { return };
+    while let Some(due) = inner.readings.poll_hold(shared.now().instant, hold) {
+        sleep(shared, inner, Some(due));
+    }
+    inner.sleep = Sleep::Awake(shared.now().instant);
+}
+
+/// Releases the lock until this time, or until the writer is woken.
+fn sleep(shared: &Shared, inner: &mut MutexGuard<'_, Inner>, until: Option<Instant>) {
+    inner.sleep = until.map_or(Sleep::Forever, Sleep::Until);
+    match until.and_then(|until| shared.instant(until)) {
+        Some(until) => drop(shared.wake.wait_until(inner, until)),
+        None => shared.wake.wait(inner),
     }
 }

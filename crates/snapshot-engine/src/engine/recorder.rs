@@ -39,7 +39,7 @@ pub(super) struct Recorder {
     pub(super) wanted_written: Position,
     /// When to write the buffered records.
     pub(super) flush_at: Option<Instant>,
-    /// Whether the owner has left. Only higher clocks are recorded then.
+    /// Whether the owner has left. Only higher clocks and samples are recorded then.
     pub(super) left: bool,
     /// Whether the log has no identity, or another one.
     pub(super) lacks_identity: bool,
@@ -113,6 +113,14 @@ impl Recorder {
             Event::Coordinate(coordinate) => self.record(now, &Record::Coordinate(coordinate)),
             Event::Leave => self.leave(now),
         }
+        self.check_overflow(now);
+        self.progress.accepted
+    }
+
+    /// Records a value of the host, even after a leave, and returns its position.
+    pub(super) fn handle_sample(&mut self, now: Now, value: Event<'_>) -> Position {
+        let Event::Coordinate(coordinate) = value else { return self.handle_event(now, value) };
+        self.record(now, &Record::Coordinate(coordinate));
         self.check_overflow(now);
         self.progress.accepted
     }

@@ -41,3 +41,18 @@ fn a_writer_that_is_stuck_in_a_call_is_not_good() {
     shared.lock().sleep = Sleep::Forever;
     assert!(shared.observed_health().is_good(), "an idle writer has not stalled");
 }
+
+#[test]
+fn a_source_that_does_not_answer_is_not_good() {
+    let policy = Policy::default();
+    let engine = Engine::new(policy.clone(), State::new(&policy, 1), LogStart::Sealed { bytes: 9 });
+    let sources = Sources { clock: Some(Arc::new(|| LamportTime(8))), coordinate: None };
+    let mut shared = Shared::new(engine, sources, DiskWarnings::default());
+    shared.lock().sleep = Sleep::Forever;
+    let began = snapshot_engine::Instant(Duration::from_secs(1));
+    assert!(shared.lock().readings.begin(began).is_some());
+    shared.clocks.origin = shared.clocks.origin.checked_sub(STALLED_AFTER + began.0).unwrap();
+    assert_eq!(shared.observed_health(), Health::default().with(Warning::Stalled));
+    shared.lock().readings.end(Position::default(), Position::default());
+    assert!(shared.observed_health().is_good(), "it has answered");
+}

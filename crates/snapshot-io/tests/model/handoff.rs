@@ -19,7 +19,7 @@ use snapshot_model::{Model, Rules};
 const PREEMPTIONS: usize = 2;
 
 /// Explores all interleavings and prints their number.
-fn explore(name: &str, model: impl Fn() + Send + Sync + 'static) {
+pub(crate) fn explore(name: &str, model: impl Fn() + Send + Sync + 'static) {
     let executions = Arc::new(AtomicU64::new(0));
     let counted = Arc::clone(&executions);
     let mut builder = loom::model::Builder::new();
@@ -55,12 +55,12 @@ fn beside(
     thread::spawn(move || act(storage, log))
 }
 
-fn join(name: &str) -> Event<'_> {
+pub(crate) fn join(name: &str) -> Event<'_> {
     Event::MemberJoin(Member::new(name.as_bytes(), b"10.0.0.1:7946").unwrap())
 }
 
 /// Returns the state after a power failure in which only synced bytes survive.
-fn after_power_cut(storage: &SimStorage) -> Model {
+pub(crate) fn after_power_cut(storage: &SimStorage) -> Model {
     let worst = storage.crash_images(0, 2).next().unwrap();
     let file = worst.storage.contents("/snapshot").unwrap_or_default();
     snapshot_model::replay(&file, &Rules::hardened(true))

@@ -10,10 +10,15 @@
 //! - a wait for an event that a leave or a close of another clone has dropped fails with that cause;
 //! - a failed attempt ends the waits, and the next attempt counts;
 //! - a leave is acknowledged only when it is durable;
-//! - a close ends and closes the files, and so does dropping the last handle, in any order.
+//! - a close ends and closes the files, and so does dropping the last handle, in any order;
+//! - a wait covers the clock of a source that answers, and ends at its limit if the source is blocked.
+//!
+//! Time passes only if a model advances it.
 #![forbid(unsafe_code)]
 #![expect(clippy::unwrap_used, reason = "a panic is how a test fails")]
 #![expect(clippy::print_stdout, reason = "the figures are what the proof is read by")]
 
 #[cfg(loom)]
 mod handoff;
+#[cfg(loom)]
+mod sources;

@@ -21,6 +21,7 @@ mod promises;
 mod read_only;
 mod relative;
 mod replacement;
+mod slow_sources;
 mod sources;
 mod storage;
 
