@@ -39,6 +39,7 @@ pub(crate) use batches::{batches, clocks, header};
 use deferred::Deferred;
 pub use effect::{Effect, LogFile, Outcome};
 use recorder::Recorder;
+use rewrite::Pace;
 
 /// The state of the log when the engine starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -198,6 +199,14 @@ impl Engine {
     pub fn request_write(&mut self) -> Position {
         self.catch_up();
         self.recorder.request_write()
+    }
+
+    /// Sets whether [`request_sync`](Self::request_sync) and [`request_write`](Self::request_write) are paced: after two
+    /// failed rewrites in a row, they start the next one a second after the last failure.
+    ///
+    /// By default they start it at once, so callers that wait in a loop keep a failing disk busy.
+    pub const fn pace_requests(&mut self, is_paced: bool) {
+        self.recorder.rewrite.pace = if is_paced { Pace::Limited } else { Pace::AtOnce };
     }
 
     /// Requests an [`Effect::Check`] that begins after this call, to learn whether the log is still at its path. It is

@@ -22,6 +22,8 @@ type Answer = Result<(), NotDurable>;
 /// It fails with [`NotDurable`] at the first attempt that fails after the call, while the writer keeps retrying. A
 /// failed rewrite fails only the requests for that rewrite, as long as the log is good. A request for an event that was
 /// [dropped](NotDurable::dropped) fails at once. Dropping a request has no effect.
+///
+/// After two failed rewrites in a row, a request for events waits up to a second for the next attempt.
 #[derive(Debug)]
 #[must_use = "wait for it to know that the events are durable"]
 pub struct Durable(Arc<Slot<Answer>>);

@@ -140,7 +140,7 @@ impl Recorder {
     pub(super) fn request_write(&mut self) -> Position {
         self.wanted_written = self.progress.accepted;
         if self.health.stale.is_some() {
-            self.rewrite.request_unless_running();
+            self.rewrite.request_for_waiter();
         }
         self.progress.accepted
     }
@@ -247,6 +247,10 @@ impl Recorder {
         self.pending.seal(now.wall);
         self.left = true;
         self.request_sync();
+        // A node leaves only once, so this attempt is not paced.
+        if self.health.stale.is_some() {
+            self.rewrite.request_unless_running();
+        }
     }
 
     /// Records the time of the newest user event or query. It is accepted even if it is 0, which changes no clock.

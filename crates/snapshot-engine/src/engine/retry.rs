@@ -16,6 +16,8 @@ pub(super) struct Retry {
     wait: Option<Duration>,
     /// No attempt before this time.
     at: Option<Instant>,
+    /// No paced request causes an attempt before this time. It is set from the second failure on.
+    paced_at: Option<Instant>,
     /// No attempt for a good log below this size, in bytes; 0 if any size will do.
     min_log_bytes: u64,
     /// From this time on, the size does not matter.
@@ -27,7 +29,7 @@ impl Retry {
     pub(super) fn back_off(&mut self, now: Instant) {
         let wait = self.wait.map_or(FIRST_WAIT, |wait| (wait * 2).min(LAST_WAIT));
         self.wait = Some(wait);
-        self.at = Some(now + wait);
+        self.wait_for(now, wait);
     }
 
     /// Waits until a good log has grown by half, or the disk may have space again.
@@ -40,7 +42,20 @@ impl Retry {
     pub(super) fn wait_for_growth(&mut self, now: Instant, log_bytes: u64) {
         self.min_log_bytes = log_bytes.saturating_mul(2);
         self.any_size_at = None;
-        self.at = Some(now + LAST_WAIT);
+        self.wait_for(now, LAST_WAIT);
+    }
+
+    /// Shortens the back-off for a paced request. Returns `false` if that request need not wait at all.
+    pub(super) const fn shorten(&mut self) -> bool {
+        if self.paced_at.is_some() {
+            self.at = self.paced_at;
+        }
+        self.paced_at.is_some()
+    }
+
+    fn wait_for(&mut self, now: Instant, wait: Duration) {
+        self.paced_at = self.at.map(|_| now + FIRST_WAIT);
+        self.at = Some(now + wait);
     }
 
     /// Returns whether the last rewrite failed, so that another one must follow.

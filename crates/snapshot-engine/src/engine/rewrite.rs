@@ -53,6 +53,16 @@ pub(super) struct Rewrite {
     /// Whether the write buffer overflowed after the last swap: the new file becomes a stale log.
     has_overflowed: bool,
     pub(super) retry: Retry,
+    pub(super) pace: Pace,
+}
+
+/// When a request for a write or a sync starts the rewrite of a stale log.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Pace {
+    #[default]
+    AtOnce,
+    /// After repeated failures, at the end of the shortest back-off.
+    Limited,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -101,9 +111,16 @@ impl Rewrite {
         self.is_requested = true;
     }
 
-    /// Requests a rewrite unless one is running, which will do. Callers that wait do not wait for the back-off.
+    /// Requests a rewrite unless one is running, which will do. It does not wait for the back-off.
     pub(super) const fn request_unless_running(&mut self) {
         self.is_requested |= self.is_idle();
+    }
+
+    /// Requests the rewrite of a stale log for a caller that waits, as soon as the [`Pace`] allows.
+    pub(super) fn request_for_waiter(&mut self) {
+        if self.pace == Pace::AtOnce || !self.retry.shorten() {
+            self.request_unless_running();
+        }
     }
 
     /// Starts a rewrite with its first call.

@@ -283,8 +283,13 @@ fn a_failed_attempt_ends_all_waits() {
                 let _ = log.durable(position).wait(Duration::MAX);
             });
             log.record(join("b"));
-            // A new request does not wait for the back-off.
-            while log.sync().wait(Duration::MAX).is_err() {
+            // A new request waits at most for the shortest back-off.
+            let sync = || {
+                let request = log.sync();
+                log.advance(Duration::from_secs(1));
+                request.wait(Duration::MAX)
+            };
+            while sync().is_err() {
                 storage.clear_faults();
             }
             assert!(is_there(&storage, "b"));

@@ -8,6 +8,7 @@ mod common;
 
 mod dropped;
 mod endings;
+mod failing_disk;
 mod foreign;
 mod incarnations;
 mod life;
