@@ -1,30 +1,31 @@
 //! Errors of opening a snapshot and of waiting for it.
 //!
-//! Each message contains that of the operating system. The raw name `r#source` keeps thiserror from adding that error
-//! to the chain of causes, where it would be printed a second time.
+//! Each message contains that of the operating system, so the chain of causes continues with the cause of *that* error.
+//! thiserror, which derives all other errors, can only return the field itself or nothing.
 
+use std::error::Error;
+use std::fmt;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use snapshot_format::formatting::{pad, pad_with};
+
 /// Why a snapshot could not be opened. Nothing was changed unless the variant says otherwise.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug)]
 #[non_exhaustive]
 pub enum OpenError {
     /// Another process, or another part of this one, has the snapshot open.
-    #[error("{path} is in use: another snapshotter holds its lock")]
     Locked {
         /// The snapshot.
         path: PathBuf,
     },
     /// No line of the file is a record. It may be another document and was not changed.
-    #[error("{path} is no snapshot: none of its lines is a record")]
     NotASnapshot {
         /// The file.
         path: PathBuf,
     },
     /// The file belongs to another cluster, and the host has chosen to refuse it.
-    #[error("{path} belongs to cluster {found:?}, not to {expected:?}")]
     ForeignCluster {
         /// The file.
         path: PathBuf,
@@ -36,15 +37,40 @@ pub enum OpenError {
     /// A call to the operating system failed.
     ///
     /// If a file was to be kept aside or an orphan adopted, it may already have its new name.
-    #[error("cannot {action} {path}: {source}")]
     Io {
         /// The action, as a verb.
         action: &'static str,
         /// The file or directory.
         path: PathBuf,
         /// The error of the operating system.
-        r#source: io::Error,
+        source: io::Error,
     },
+}
+
+impl fmt::Display for OpenError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        pad_with(f, |f| match self {
+            Self::Locked { path } => {
+                write!(f, "{} is in use: another snapshotter holds its lock", path.display())
+            }
+            Self::NotASnapshot { path } => {
+                write!(f, "{} is no snapshot: none of its lines is a record", path.display())
+            }
+            Self::ForeignCluster { path, found, expected } => {
+                write!(f, "{} belongs to cluster {found:?}, not to {expected:?}", path.display())
+            }
+            Self::Io { action, path, source } => {
+                write!(f, "cannot {action} {}: {source}", path.display())
+            }
+        })
+    }
+}
+
+impl Error for OpenError {
+    fn source(&self) -> Option<&(dyn Error + 'static)> {
+        let Self::Io { source, .. } = self else { return None };
+        source.source()
+    }
 }
 
 /// Keeps the error inside, where `downcast` finds it. The kind is that of the operating system's error, `ResourceBusy`
@@ -65,11 +91,22 @@ impl From<OpenError> for io::Error {
 /// Something is not known to be durable: an attempt failed, or none ended in time.
 ///
 /// The log keeps retrying, so waiting again may succeed.
-#[derive(Clone, Debug, thiserror::Error)]
-#[error("not durable: {source}")]
+#[derive(Clone, Debug)]
 pub struct NotDurable {
     /// The error of the operating system, or [`io::ErrorKind::TimedOut`] if the time limit was reached.
-    pub r#source: Arc<io::Error>,
+    pub source: Arc<io::Error>,
+}
+
+impl fmt::Display for NotDurable {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        pad(f, format_args!("not durable: {}", self.source))
+    }
+}
+
+impl Error for NotDurable {
+    fn source(&self) -> Option<&(dyn Error + 'static)> {
+        self.source.source()
+    }
 }
 
 /// Keeps the error inside, where `downcast` finds it. The kind is that of its [`source`](NotDurable::source).

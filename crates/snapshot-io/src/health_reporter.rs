@@ -1,23 +1,34 @@
-//! Reports each change of health once, to the host and to the log.
+//! Reports each change of health and each new error once, to the host and to the log.
 
-use std::fmt;
+use std::sync::Arc;
+use std::{fmt, io};
 
-use snapshot_engine::Health;
+use snapshot_engine::{Health, Warning};
 
 use crate::NotDurable;
 use crate::callbacks::Callbacks;
-use crate::options::OnHealth;
 
 /// Remembers the health that was reported last, to report only changes.
 pub(crate) struct HealthReporter {
     reported: Health,
-    on_health: Option<OnHealth>,
+    /// The message of the last error, until the log has recovered from it.
+    error: Option<String>,
+    listeners: Listeners,
 }
+
+/// The functions of the host that get the reports.
+#[derive(Clone, Default)]
+pub(crate) struct Listeners {
+    pub(crate) on_health: Option<Arc<dyn Fn(Health) + Send + Sync>>,
+    pub(crate) on_error: Option<OnError>,
+}
+
+type OnError = Arc<dyn Fn(&io::Error) + Send + Sync>;
 
 impl HealthReporter {
     /// Starts with the health at opening, which the host can read itself.
-    pub(crate) fn new(health: Health, on_health: Option<OnHealth>) -> Self {
-        Self { reported: health, on_health }
+    pub(crate) fn new(health: Health, listeners: Listeners) -> Self {
+        Self { reported: health, error: None, listeners }
     }
 
     /// Returns whether this health is not reported yet.
@@ -34,6 +45,7 @@ impl HealthReporter {
         failure: Option<&NotDurable>,
         callbacks: &Callbacks,
     ) {
+        self.report_error(health, failure, callbacks);
         loop {
             let health = callbacks.add_to(health);
             if std::mem::replace(&mut self.reported, health) == health {
@@ -48,9 +60,27 @@ impl HealthReporter {
             });
             #[cfg(not(feature = "tracing"))]
             let _ = failure;
-            if let Some(call) = &self.on_health {
+            if let Some(call) = &self.listeners.on_health {
                 callbacks.call(|| call(health));
             }
+        }
+    }
+
+    fn report_error(
+        &mut self,
+        health: Health,
+        failure: Option<&NotDurable>,
+        callbacks: &Callbacks,
+    ) {
+        use Warning::{MountTheDirectory, NoSpace, RewriteFailed};
+        let Some(call) = &self.listeners.on_error else { return };
+        let is_retried = |warning| matches!(warning, MountTheDirectory | NoSpace | RewriteFailed);
+        if let Some(NotDurable { source }) = failure {
+            if self.error.replace(source.to_string()) != self.error {
+                callbacks.call(|| call(source));
+            }
+        } else if health.stale.is_none() && !health.warnings().any(is_retried) {
+            self.error = None;
         }
     }
 }

@@ -1,6 +1,7 @@
 //! How a snapshot is opened.
 
 use std::fmt;
+use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,6 +9,7 @@ use std::time::Duration;
 use snapshot_engine::{Coordinate, Durability, Health, Identity, LamportTime, Policy};
 
 use crate::callbacks::Sources;
+use crate::health_reporter::Listeners;
 use crate::os::OsStorage;
 use crate::storage::Storage;
 use crate::{OpenError, Recovery, Snapshotter, open, time};
@@ -24,12 +26,10 @@ pub struct Options {
     pub(crate) policy: Policy,
     pub(crate) storage: Arc<dyn Storage>,
     pub(crate) sources: Sources,
-    pub(crate) on_health: Option<OnHealth>,
+    pub(crate) listeners: Listeners,
     pub(crate) file_mode: u32,
     pub(crate) on_foreign_cluster: OnForeignCluster,
 }
-
-pub(crate) type OnHealth = Arc<dyn Fn(Health) + Send + Sync>;
 
 /// What to do with a file of another cluster. Replaying it would connect both clusters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -67,7 +67,7 @@ impl Options {
             policy: Policy::default(),
             storage: Arc::new(OsStorage),
             sources: Sources::default(),
-            on_health: None,
+            listeners: Listeners::default(),
             // As in Serf: every user may read the members of the cluster.
             file_mode: 0o644,
             on_foreign_cluster: OnForeignCluster::default(),
@@ -221,12 +221,21 @@ impl Options {
     /// Sets a function that the writer thread calls after each change of health, without holding a lock.
     ///
     /// Nothing is written until it returns. If it panics, recording continues, and the health gets
-    /// [`Warning::CallbackPanicked`](crate::Warning::CallbackPanicked). It is not called for a close, or for a writer
-    /// that has stalled.
+    /// [`Warning::CallbackPanicked`](crate::Warning::CallbackPanicked). It is not called for a close, or for a call
+    /// that has stalled. [`on_error`](Self::on_error) has the error behind a bad health.
     #[must_use]
     #[doc(alias = "logger")]
     pub fn on_health(mut self, call: impl Fn(Health) + Send + Sync + 'static) -> Self {
-        self.on_health = Some(Arc::new(call));
+        self.listeners.on_health = Some(Arc::new(call));
+        self
+    }
+
+    /// Sets a function that gets the error of the operating system if a write, a sync or a rewrite fails.
+    ///
+    /// It is not called while retries fail with the same error. The rules of [`on_health`](Self::on_health) apply.
+    #[must_use]
+    pub fn on_error(mut self, call: impl Fn(&io::Error) + Send + Sync + 'static) -> Self {
+        self.listeners.on_error = Some(Arc::new(call));
         self
     }
 

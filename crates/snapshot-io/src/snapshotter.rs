@@ -90,7 +90,7 @@ impl Snapshotter {
         // First, because a writer would wait for this thread at its close.
         source_reader::spawn(&shared)
             .map_err(failed("start the thread for the sources of", &recovery.path))?;
-        writer::spawn(Arc::clone(&shared), disk, options.on_health)
+        writer::spawn(Arc::clone(&shared), disk, options.listeners)
             .inspect_err(|_| shared.end(Phase::Stopped))
             .map_err(failed("start the writer thread of", &recovery.path))?;
         Ok((Self::new(shared, incarnations), recovery))

@@ -9,8 +9,7 @@ use snapshot_engine::{Effect, Instant, Outcome};
 use crate::NotDurable;
 use crate::disk::Disk;
 use crate::durable::Failed;
-use crate::health_reporter::HealthReporter;
-use crate::options::OnHealth;
+use crate::health_reporter::{HealthReporter, Listeners};
 use crate::readings::Hold;
 use crate::shared::{Inner, Phase, Shared, Sleep};
 use crate::sync::{MutexGuard, thread};
@@ -32,12 +31,8 @@ enum Next {
 }
 
 /// Starts the thread.
-pub(crate) fn spawn(
-    shared: Arc<Shared>,
-    mut disk: Disk,
-    on_health: Option<OnHealth>,
-) -> io::Result<()> {
-    let health_reporter = HealthReporter::new(shared.health(&shared.lock()), on_health);
+pub(crate) fn spawn(shared: Arc<Shared>, mut disk: Disk, listeners: Listeners) -> io::Result<()> {
+    let health_reporter = HealthReporter::new(shared.health(&shared.lock()), listeners);
     let writer = Writer { shared, health_reporter };
     disk.keep_locked();
     let thread = thread::Builder::new().name("snapshot-writer".into());
@@ -131,9 +126,7 @@ impl Writer {
     /// Carries out an effect and notifies the waiting threads. Returns the failure if the log is not good afterwards.
     fn carry_out(&mut self, disk: &mut Disk, effect: Effect) -> Option<NotDurable> {
         let (outcome, error) = disk.carry_out(&effect);
-        // A failed comparison or clean-up does not count as an attempt.
-        let is_attempt = !matches!(effect, Effect::Check | Effect::Discard);
-        let failure = error.filter(|_| is_attempt).map(NotDurable::because);
+        let failure = failed_attempt(&effect, error);
         let (health, ended) = {
             let mut inner = self.shared.lock();
             inner.engine.handle_outcome(self.shared.now(), effect, outcome);
@@ -152,6 +145,11 @@ impl Writer {
         disk.close_replaced_log();
         failure.filter(|_| health.stale.is_some())
     }
+}
+
+/// Returns the failure that this error of an effect means. A comparison or a clean-up does not count as an attempt.
+pub(crate) fn failed_attempt(effect: &Effect, error: Option<io::Error>) -> Option<NotDurable> {
+    error.filter(|_| !matches!(effect, Effect::Check | Effect::Discard)).map(NotDurable::because)
 }
 
 /// Blocks the writer until the hold is over.

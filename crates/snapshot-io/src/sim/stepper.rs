@@ -9,6 +9,7 @@ use crate::callbacks::Callbacks;
 use crate::disk::Disk;
 use crate::health_reporter::HealthReporter;
 use crate::open::{self, Opened};
+use crate::writer::failed_attempt;
 use crate::{NotDurable, OpenError, Options, Recovery};
 
 /// Maximum number of calls without a pause. More than that is an endless loop.
@@ -43,7 +44,7 @@ impl Stepper {
         disk.keep_locked();
         let now = Now { instant: Instant::default(), wall };
         let health_reporter =
-            HealthReporter::new(disk.warnings().add_to(engine.health()), options.on_health.clone());
+            HealthReporter::new(disk.warnings().add_to(engine.health()), options.listeners.clone());
         Ok((
             Self {
                 engine,
@@ -87,7 +88,8 @@ impl Stepper {
             Effect::Pause => "pause",
         };
         let (outcome, error) = self.disk.carry_out(&effect);
-        self.running_call = Some((effect, outcome, error.map(NotDurable::because)));
+        let failure = failed_attempt(&effect, error);
+        self.running_call = Some((effect, outcome, failure));
         Some(name)
     }
 

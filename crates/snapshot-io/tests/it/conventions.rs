@@ -221,6 +221,20 @@ fn errors_of_the_disk_convert_to_an_io_error_and_keep_their_cause() {
 }
 
 #[test]
+fn the_chain_of_an_error_continues_with_the_cause_that_its_message_lacks() {
+    #[derive(Debug, thiserror::Error)]
+    #[error("the volume is gone")]
+    struct Volume(#[source] Problem);
+
+    let cause = || io::Error::other(Volume(Problem::TooLong));
+    let open = OpenError::Io { action: "open", path: "f".into(), source: cause() };
+    for error in [&open as &dyn Error, &NotDurable { source: Arc::new(cause()) }] {
+        assert!(error.to_string().ends_with(": the volume is gone"), "{error}");
+        assert_eq!(error.source().unwrap().downcast_ref(), Some(&Problem::TooLong));
+    }
+}
+
+#[test]
 fn texts_and_numbers_convert() {
     let name = Name::try_from("web-1").unwrap();
     assert_eq!((name.as_ref(), name.to_str()), (&b"web-1"[..], Some("web-1")));

@@ -1,11 +1,12 @@
 //! A disk that keeps failing: how often it is tried, and what the host learns.
 
+use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 use snapshot_io::Options;
-use snapshot_io::sim::{Call, SimStorage, errno};
+use snapshot_io::sim::{Call, Fault, SimStorage, errno};
 
-use crate::common::{DEADLINE, alive, join, read, simulated};
+use crate::common::{DEADLINE, alive, fail_next, join, read, simulated};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -50,5 +51,23 @@ fn a_request_shortens_the_longest_back_off_to_a_second_and_a_leave_ends_it() {
             assert_eq!(alive(&read(&disk.contents("/snapshot").unwrap())), ["a"]);
         }
         assert!(log.health().is_good(), "{}", log.health());
+    }
+}
+
+#[test]
+fn the_host_gets_each_new_error_once() {
+    use errno::{EIO, EROFS};
+    let (tell, errors) = mpsc::channel();
+    let options = Options::new().on_error(move |error| tell.send(error.raw_os_error()).unwrap());
+    let (disk, mut log) = simulated(options);
+    for (name, faults) in [("a", [EIO, EROFS]), ("b", [EROFS, EIO])] {
+        log.record(join(name));
+        for error in faults {
+            fail_next(&disk, Call::Write, Fault::error(error).lasting());
+            log.advance(100 * SECOND);
+            disk.clear_faults();
+        }
+        log.advance(100 * SECOND);
+        assert_eq!(errors.try_iter().collect::<Vec<_>>(), faults.map(Some));
     }
 }

@@ -240,6 +240,8 @@ fn open(path: &Path, policy: &Policy, assume_stopped: bool) -> Result<Snapshotte
         }
     };
     let options = Options::from(policy.clone()).on_health(report_health);
+    let shown = shown_path(path);
+    let options = options.on_error(move |error| print_error(&format_args!("{shown}: {error}")));
     let (log, recovery) = AgentFile::continue_log(path, options, assume_stopped)?;
     report_recovery(path, &recovery);
     let shown = shown_path(path);

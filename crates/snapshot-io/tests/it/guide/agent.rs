@@ -20,6 +20,7 @@ fn run(path: &Path) -> Result<(), Box<dyn Error>> {
         .clock_source(move || source.time())
         // Unlike `eprintln!`, this does not panic if standard error is closed.
         .on_health(|health| _ = writeln!(stderr(), "snapshot: {health}"))
+        .on_error(|error| _ = writeln!(stderr(), "snapshot: {error}"))
         .open(path)?;
     for found in &recovery.report.findings {
         eprintln!("snapshot: line {}: {}", found.line, found.kind);

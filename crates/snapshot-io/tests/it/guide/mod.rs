@@ -154,6 +154,23 @@ fn the_program_names_a_path_that_it_cannot_use() {
 }
 
 #[test]
+fn the_program_prints_the_error_of_the_system() {
+    const TEST: &str = "guide::the_program_prints_the_error_of_the_system";
+    if let Some(path) = child::given() {
+        return drop(agent::main_with(&path).unwrap_err());
+    }
+    let (_dir, path) = temporary("serf.snapshot");
+    fs::write(&path, "clock: 1\n").unwrap();
+    let obstacle = path.with_extension("snapshot.rewrite");
+    fs::create_dir(&obstacle).unwrap();
+    let expect = format!("snapshot: {}", fs::File::create_new(obstacle).unwrap_err());
+    let output = child::command(TEST, path.to_str().unwrap()).output().unwrap();
+    child::passed(&output);
+    let said = String::from_utf8(output.stderr).unwrap();
+    assert!(said.lines().any(|line| line == expect), "{said}");
+}
+
+#[test]
 fn each_name_of_serf_has_a_link_and_an_alias() {
     let sources = fs::read_dir(root().join("crates/snapshot-io/src")).unwrap();
     let sources: String =
