@@ -8,14 +8,16 @@
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
-use core::ops::Range;
 use core::time::Duration;
 
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 
+use self::newcomers::Newcomers;
 use crate::acquaintance::Acquaintance;
 use crate::{Candidate, Event, Instant};
+
+mod newcomers;
 
 /// Maximum number of attempts in progress: enough that a dead host costs no time, few enough for any network.
 const AT_ONCE: usize = 4;
@@ -93,9 +95,16 @@ pub enum Membership {
 /// ```
 #[derive(Clone)]
 pub struct Rejoin {
-    /// The nodes in the order of the candidates, and then the seeds.
+    /// The nodes in the order of the candidates, and then seeds and newcomers.
     targets: Vec<Target>,
     by_name: BTreeMap<Box<[u8]>, usize>,
+    /// The indices of the seeds, by their address.
+    seeds: BTreeMap<Box<[u8]>, usize>,
+    /// The number of candidates. Nodes with a higher index are newcomers.
+    candidates: usize,
+    newcomers: Newcomers,
+    /// The indices of forgotten newcomers, which are used again.
+    unused: Vec<usize>,
     /// For each [`Kind`], when its waiting targets are due. Of those due at the same time, the lowest index is first.
     queues: [BTreeSet<(Instant, usize)>; 2],
     /// The kind that comes first if both are due.
@@ -145,6 +154,8 @@ struct Target {
     since: Option<Instant>,
     /// Whether the last attempt succeeded.
     has_answered: bool,
+    /// Whether a member was recorded at the address of this seed, which counts as its answer.
+    has_member: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -169,6 +180,10 @@ impl Rejoin {
         let mut rejoin = Self {
             targets: Vec::new(),
             by_name: BTreeMap::new(),
+            seeds: BTreeMap::new(),
+            candidates: 0,
+            newcomers: Newcomers::new(seed),
+            unused: Vec::new(),
             queues: Default::default(),
             turn: Kind::Node,
             in_progress: 0,
@@ -178,10 +193,10 @@ impl Rejoin {
             evidence: Evidence::None,
             cancelled: false,
         };
-        for (index, Candidate { name, addr, .. }) in candidates.enumerate() {
-            rejoin.by_name.insert(name.as_bytes().into(), index);
+        for Candidate { name, addr, .. } in candidates {
             rejoin.add(now, name.as_bytes(), addr.as_bytes(), Kind::Node);
         }
+        rejoin.candidates = rejoin.targets.len();
         rejoin
     }
 
@@ -191,6 +206,7 @@ impl Rejoin {
     #[must_use]
     pub fn with_owner(mut self, name: &[u8]) -> Self {
         self.acquaintance = Acquaintance::new(Some(name));
+        self.newcomers.set_owner(name);
         if let Some(index) = self.by_name.remove(name) {
             self.enter(index, Phase::Gone);
         }
@@ -200,9 +216,15 @@ impl Rejoin {
     /// Adds an address from the host's configuration, which may be that of the host itself.
     ///
     /// A seed is tried until it has answered and the host has met another node, and again if the host ends up alone.
+    /// A member at the same address counts as an answer.
     pub fn add_seed(&mut self, addr: &[u8]) {
-        if !self.seeds().any(|index| *self.targets[index].addr == *addr) {
-            self.add(self.start, b"", addr, Kind::Seed);
+        if self.seeds.contains_key(addr) {
+            return;
+        }
+        self.add(self.start, b"", addr, Kind::Seed);
+        let is_there = |target: &Target| target.phase == Phase::Found && *target.addr == *addr;
+        if self.targets.iter().any(is_there) || self.newcomers.has_member_at(addr) {
+            self.handle_member_at(addr);
         }
     }
 
@@ -281,28 +303,29 @@ impl Rejoin {
                 target.addr = addr.into();
             }
         }
-        self.handle_member(now, name, membership);
+        if self.is_newcomer(name) {
+            self.newcomers.handle(now, name, Some(member.addr()), membership);
+        }
+        self.update_target(now, name, membership);
+        if membership == Membership::Alive {
+            self.handle_member_at(addr);
+        }
     }
 
     /// Handles a change of the host's membership. Nodes that are not in the snapshot count, too, but the host itself
     /// does not: see [`with_owner`](Self::with_owner).
     pub fn handle_member(&mut self, now: Instant, name: &[u8], membership: Membership) {
-        if membership == Membership::Alive && !self.acquaintance.has_met_another() {
-            self.meet(name);
+        if self.is_newcomer(name) {
+            self.newcomers.handle(now, name, None, membership);
         }
-        let Some(&index) = self.by_name.get(name) else { return };
-        self.targets[index].wait = FIRST_WAIT;
-        self.targets[index].since = None;
-        let phase = match membership {
-            Membership::Alive => Phase::Found,
-            Membership::Failed => Phase::Due(now + FIRST_WAIT),
-            Membership::Gone => Phase::Gone,
-        };
-        self.enter(index, phase);
+        self.update_target(now, name, membership);
     }
 
     /// Handles that the host is the only member left. Every node is tried again unless it has left.
+    ///
+    /// That includes the nodes that were no candidates, if [`handle_event`](Self::handle_event) has had their address.
     pub fn handle_alone(&mut self, now: Instant) {
+        self.add_newcomers(now);
         self.acquaintance.forget_others();
         self.evidence = Evidence::None;
         for index in 0..self.targets.len() {
@@ -312,6 +335,7 @@ impl Rejoin {
             }
             self.targets[index].since = None;
             self.targets[index].has_answered = false;
+            self.targets[index].has_member = false;
         }
     }
 
@@ -331,7 +355,7 @@ impl Rejoin {
     pub fn remaining(&self) -> usize {
         let is_open =
             |index: &usize| matches!(self.targets[*index].phase, Phase::Due(_) | Phase::InProgress);
-        self.open_targets() - self.seeds().filter(is_open).count()
+        self.open_targets() - self.seeds.values().copied().filter(is_open).count()
     }
 
     /// The former name of [`remaining`](Self::remaining).
@@ -346,8 +370,7 @@ impl Rejoin {
     }
 
     fn add(&mut self, due: Instant, name: &[u8], addr: &[u8], kind: Kind) {
-        self.queues[kind as usize].insert((due, self.targets.len()));
-        self.targets.push(Target {
+        let target = Target {
             name: name.into(),
             addr: addr.into(),
             kind,
@@ -355,12 +378,66 @@ impl Rejoin {
             wait: FIRST_WAIT,
             since: None,
             has_answered: false,
-        });
+            has_member: false,
+        };
+        let index = self.unused.pop().unwrap_or(self.targets.len());
+        match self.targets.get_mut(index) {
+            Some(unused) => *unused = target,
+            None => self.targets.push(target),
+        }
+        self.queues[kind as usize].insert((due, index));
+        match kind {
+            Kind::Node => self.by_name.insert(name.into(), index),
+            Kind::Seed => self.seeds.insert(addr.into(), index),
+        };
     }
 
-    /// Returns the indices of the seeds.
-    fn seeds(&self) -> Range<usize> {
-        self.targets.partition_point(|target| target.kind != Kind::Seed)..self.targets.len()
+    /// Makes targets of the newcomers. Earlier ones that are forgotten make room, so that memory stays bounded.
+    fn add_newcomers(&mut self, now: Instant) {
+        for index in self.candidates..self.targets.len() {
+            let name = &self.targets[index].name;
+            if self.by_name.get(name) == Some(&index) && !self.newcomers.contains(name) {
+                self.by_name.remove(name);
+                self.enter(index, Phase::Gone);
+                self.unused.push(index);
+            }
+        }
+        let all = self.newcomers.candidates(self.random.random());
+        let new: Vec<_> = all
+            .filter(|node| !self.by_name.contains_key(node.name.as_bytes()))
+            .map(|node| (node.name.as_bytes().to_vec(), node.addr.as_bytes().to_vec()))
+            .collect();
+        for (name, addr) in new {
+            self.add(now, &name, &addr, Kind::Node);
+        }
+    }
+
+    fn is_newcomer(&self, name: &[u8]) -> bool {
+        self.by_name.get(name).is_none_or(|&index| index >= self.candidates)
+    }
+
+    fn update_target(&mut self, now: Instant, name: &[u8], membership: Membership) {
+        if membership == Membership::Alive && !self.acquaintance.has_met_another() {
+            self.meet(name);
+        }
+        let Some(&index) = self.by_name.get(name) else { return };
+        self.targets[index].wait = FIRST_WAIT;
+        self.targets[index].since = None;
+        let phase = match membership {
+            Membership::Alive => Phase::Found,
+            Membership::Failed => Phase::Due(now + FIRST_WAIT),
+            Membership::Gone => Phase::Gone,
+        };
+        self.enter(index, phase);
+    }
+
+    /// Handles a member at this address, which may be that of a seed.
+    fn handle_member_at(&mut self, addr: &[u8]) {
+        let Some(&index) = self.seeds.get(addr) else { return };
+        self.targets[index].has_member = true;
+        if self.is_connected() {
+            self.enter(index, Phase::Found);
+        }
     }
 
     /// Returns whether the host has reached another node.
@@ -372,8 +449,9 @@ impl Rejoin {
     fn meet(&mut self, name: &[u8]) {
         self.evidence = Evidence::Members;
         self.acquaintance.meet(name);
-        for index in self.seeds() {
-            if self.targets[index].has_answered && self.is_connected() {
+        for index in self.seeds.values().copied().collect::<Vec<_>>() {
+            let Target { has_answered, has_member, .. } = self.targets[index];
+            if (has_answered || has_member) && self.is_connected() {
                 self.enter(index, Phase::Found);
             }
         }

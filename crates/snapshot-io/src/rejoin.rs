@@ -96,7 +96,8 @@ impl Rejoiner {
     /// Adds the addresses of the host's configuration, for the first start and for a file whose nodes are all gone.
     ///
     /// They are contacted with an empty name. Each is tried until it has answered and another node is a member, so the
-    /// list may include the host's own address.
+    /// list may include the host's own address. A member that is recorded with the same text as its address counts as an
+    /// answer.
     #[must_use]
     pub fn with_seeds<'a>(self, seeds: impl IntoIterator<Item = impl Into<Address<'a>>>) -> Self {
         for seed in seeds {
@@ -172,6 +173,8 @@ impl Rejoiner {
     }
 
     /// Reports that the host is the only member left. Start another run if the last one has ended.
+    ///
+    /// All seeds and nodes are tried again, including the nodes that were first recorded in this run, unless they have left.
     pub fn alone(&self) {
         self.change(Rejoin::handle_alone);
     }

@@ -417,6 +417,21 @@ fn a_seed_is_tried_until_it_has_answered_and_another_node_is_a_member() {
 }
 
 #[test]
+fn a_newcomer_takes_the_place_of_one_that_has_left() {
+    let now = Instant::default();
+    let mut rejoin = rejoin(&[], 3, now);
+    let mut attempts = Vec::new();
+    for name in (0..100).map(name) {
+        let member = Member::of(&name, "h:1").unwrap();
+        rejoin.handle_event(now, &Event::MemberJoin(member));
+        rejoin.handle_alone(now);
+        attempts.extend(try_all(&mut rejoin, now).into_iter().map(|(attempt, _)| attempt));
+        rejoin.handle_event(now, &Event::MemberLeave(member));
+    }
+    assert_eq!(attempts, [attempts[0]; 100]);
+}
+
+#[test]
 fn many_dead_nodes_do_not_delay_a_seed() {
     let mut rejoin = rejoin(&(1..100).collect::<Vec<_>>(), 3, Instant::default());
     rejoin.add_seed(b"seed:1");
@@ -522,11 +537,12 @@ proptest! {
 
     #[test]
     fn a_node_is_dialled_at_the_address_that_the_snapshot_has(
-        events in vec((0..5_usize, 0..3_usize, 1..4_u16), 0..12),
+        candidates in 0..4_usize,
+        events in vec((0..6_usize, 0..4_usize, 1..4_u16), 0..24),
     ) {
         let (policy, now) = (Policy::default(), Now::default());
         let mut engine = Engine::new(policy.clone(), State::new(&policy, 1), LogStart::Disabled);
-        for node in 0..3 {
+        for node in 0..candidates {
             engine.handle_event(now, Event::MemberJoin(Member::of(&name(node), "old:1").unwrap()));
         }
         let mut rejoin = Rejoin::new(engine.rejoin_candidates(1), 1, now.instant);
@@ -540,8 +556,12 @@ proptest! {
                 Event::MemberLeave,
                 Event::MemberReap,
             ];
-            engine.handle_event(now, kinds[kind](member));
-            rejoin.handle_event(now.instant, &kinds[kind](member));
+            let Some(event) = kinds.get(kind) else {
+                rejoin.handle_alone(now.instant);
+                continue;
+            };
+            engine.handle_event(now, event(member));
+            rejoin.handle_event(now.instant, &event(member));
         }
         rejoin.handle_alone(now.instant);
         let mut dialled = BTreeSet::new();

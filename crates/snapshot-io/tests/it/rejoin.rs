@@ -120,6 +120,51 @@ fn an_event_loop_polls_contacts_and_their_time() {
     assert_eq!(rejoiner.poll_timeout(), None, "the snapshot is closed");
 }
 
+#[test]
+fn a_member_at_the_address_of_a_seed_ends_its_contacts() {
+    // The members are recorded before the seeds are added, during the contacts, or after these were dropped.
+    for moment in 0..3 {
+        let log = restarted(&[]);
+        let record_at = |now| {
+            for name in ["own", "seed"].into_iter().filter(|_| now == moment) {
+                log.record_alive(name, format!("{name}:1")).unwrap();
+            }
+        };
+        let rejoiner = log.rejoin();
+        record_at(0);
+        let rejoiner = rejoiner.with_seeds(["own:1", "seed:1"]);
+        let contacts: Vec<_> = iter::from_fn(|| rejoiner.poll_contact()).collect();
+        record_at(1);
+        drop(contacts);
+        record_at(2);
+        assert_eq!(rejoiner.poll_timeout(), None, "moment {moment}");
+        log.record_gone("seed").unwrap();
+        rejoiner.alone();
+        log.record_alive("own", "own:1").unwrap();
+        let again: Vec<_> = iter::from_fn(|| rejoiner.poll_contact()).collect();
+        assert_eq!(again.len(), 2, "the own join ends no contact");
+    }
+}
+
+#[test]
+fn an_agent_that_is_alone_in_its_first_run_looks_for_the_members_that_it_has_met() {
+    let log = restarted(&[]);
+    let rejoiner = log.rejoin();
+    for name in ["own", "failed", "left"] {
+        log.record_alive(name, format!("{name}:1")).unwrap();
+    }
+    log.record_failed("failed").unwrap();
+    log.record_gone("left").unwrap();
+    assert_eq!(rejoiner.wanted(), 0);
+    rejoiner.alone();
+    let mut dialled = Vec::new();
+    rejoiner.run(|name, addr| {
+        dialled.push(addr.to_owned());
+        log.record_alive(name, addr).is_ok()
+    });
+    assert_eq!(dialled, ["failed:1"]);
+}
+
 /// Opens the file of `own`, which has these nodes.
 fn restarted(nodes: &[&str]) -> Snapshotter {
     let options = Options::new().identity(Identity::of_node("own").unwrap());
