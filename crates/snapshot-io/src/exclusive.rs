@@ -7,9 +7,10 @@ use std::sync::Arc;
 use snapshot_engine::{Document, DocumentReader, Report};
 use snapshot_format::{Record, Sealer};
 
+use crate::aside::keep_aside;
 use crate::disk::{Disk, Left, Lock, OpenFile, partial_write};
 use crate::offline::read_document;
-use crate::open::{Reader, failed, keep_aside, lock};
+use crate::open::{Reader, failed, lock};
 use crate::os::OsStorage;
 use crate::storage::{Access, Storage};
 use crate::{OpenError, time};

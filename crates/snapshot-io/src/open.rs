@@ -1,7 +1,6 @@
 //! Opening a snapshot: lock it, read it, decide what to do, and make durable what was created or adopted.
 
 use std::io::{self, Read};
-use std::iter;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -10,15 +9,12 @@ use snapshot_engine::{
 };
 use snapshot_format::{Record, Text, UnixMillis};
 
-use crate::aside::{is_missing, make_room};
-use crate::disk::{Disk, NEXT, beside, lock_path, parent};
+use crate::aside::{is_missing, keep_aside, make_room};
+use crate::disk::{Disk, beside, lock_path, parent};
 use crate::offline::{read_blocks, replay};
 use crate::options::{OnForeignCluster, Options};
 use crate::storage::{Access, Storage, StorageFile};
 use crate::{OpenError, time};
-
-/// Number of bytes per read and write when a file is copied.
-const COPIED_AT_ONCE: usize = 64 * 1024;
 
 /// What was found when a snapshot was opened.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -301,60 +297,6 @@ fn lacks_identity(policy: &Policy, report: &Report) -> bool {
 fn keep_one_more(options: &Options, path: &Path, suffix: &str) -> Result<PathBuf, OpenError> {
     make_room(&options.storage, path, suffix)?;
     keep_aside(&options.storage, path, suffix, options.file_mode)
-}
-
-/// Gives the file a second name, which keeps it when the path is replaced: a hard link, or a copy if links are not
-/// supported.
-pub(crate) fn keep_aside(
-    storage: &Arc<dyn Storage>,
-    path: &Path,
-    suffix: &str,
-    mode: u32,
-) -> Result<PathBuf, OpenError> {
-    const NAMES: usize = 1000;
-    for number in 0..NAMES {
-        let aside = beside(
-            path,
-            &if number == 0 { suffix.to_owned() } else { format!("{suffix}.{number}") },
-        );
-        let kept = match storage.link(path, &aside) {
-            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => continue,
-            // If links are not supported, the error may hide that the name exists.
-            Err(_) => match storage.open(&aside, Access::Read) {
-                Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                    copy(storage, path, &aside, mode)
-                }
-                Err(error) if error.kind() != io::ErrorKind::InvalidInput => Err(error),
-                _ => continue,
-            },
-            Ok(()) => storage.sync_dir(parent(path)),
-        };
-        kept.map_err(failed("keep a copy at", &aside))?;
-        return Ok(aside);
-    }
-    let error = io::Error::new(
-        io::ErrorKind::AlreadyExists,
-        "too many files were kept aside already; remove some",
-    );
-    Err(failed("keep a copy of", path)(error))
-}
-
-/// Copies a file to a new name.
-fn copy(storage: &Arc<dyn Storage>, from: &Path, to: &Path, mode: u32) -> io::Result<()> {
-    let mut source = Reader(storage.open(from, Access::Read)?);
-    let pieces = iter::from_fn(|| {
-        let mut piece = vec![0; COPIED_AT_ONCE];
-        match source.read(&mut piece) {
-            Ok(0) => None,
-            read => Some(read.map(|len| {
-                piece.truncate(len);
-                piece
-            })),
-        }
-    });
-    let disk = Disk::new(Arc::clone(storage), to.to_owned(), mode, None, None);
-    // If the copy is interrupted, the next rewrite removes the leftover.
-    disk.next_at(beside(from, NEXT)).like(from.to_owned()).replace(pieces).map(drop)
 }
 
 /// Reads from a file of a storage.
