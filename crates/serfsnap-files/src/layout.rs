@@ -238,7 +238,7 @@ pub(crate) fn is_in_place(path: &Path) -> bool {
 
 /// Returns whether this is a backup, a lock, an incarnation or a temporary file, which no agent replays.
 pub fn is_auxiliary(path: &Path) -> bool {
-    const ENDS: [&str; 14] = [
+    const ENDS: [&str; 15] = [
         ".lock",
         ".rewrite",
         ".compact",
@@ -251,11 +251,12 @@ pub fn is_auxiliary(path: &Path) -> bool {
         ".orig",
         ".foreign",
         ".newer",
+        ".kept",
         ".incarnation",
         "~",
     ];
     /// Followed by a time or a number.
-    const MARKS: [&str; 4] = [".bak-", ".bak.", ".foreign.", ".newer."];
+    const MARKS: [&str; 5] = [".bak-", ".bak.", ".foreign.", ".newer.", ".kept."];
     let Some(name) = path.file_name().map(OsStr::to_string_lossy) else { return false };
     name.starts_with('.')
         || ENDS.iter().any(|end| name.ends_with(end))
@@ -325,6 +326,8 @@ mod tests {
             "a~",
             "a.bak-20251123T030320Z.1",
             "a.newer",
+            "a.kept",
+            "a.kept.1",
             "a.incarnation",
         ] {
             assert!(is_auxiliary(&Path::new("dir.bak-1").join(name)), "{name}");

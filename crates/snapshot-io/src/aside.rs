@@ -10,6 +10,9 @@ use crate::disk::{Disk, NEXT, beside, parent};
 use crate::open::{Reader, failed};
 use crate::storage::{Access, Storage};
 
+/// Suffix of a file that is kept because its rewrite drops text.
+pub(crate) const UNKNOWN_TEXT: &str = ".kept";
+
 /// Maximum number of files that are kept for each reason. An agent that ends before its first rewrite and is restarted
 /// again and again would otherwise keep another one each time.
 const MAX_KEPT: usize = 10;
@@ -17,41 +20,71 @@ const MAX_KEPT: usize = 10;
 /// Number of bytes per read and write when a file is copied.
 const COPIED_AT_ONCE: usize = 64 * 1024;
 
-/// Makes room for one more file beside `path`, whose name ends in `suffix` and a number.
+/// Maximum number of names that are tried for one suffix, so that a search ends whatever the disk answers.
+const MAX_NAMES: usize = 1000;
+
+/// The files that `open` has kept beside a snapshot for one reason. Their names end in a suffix and a number.
 ///
 /// The file without a number is the first one, which has what the host has not written itself. It is never removed. Of
 /// the others, the oldest ones go, and those that stay are numbered from 1 on.
-pub(crate) fn make_room(
-    storage: &Arc<dyn Storage>,
-    path: &Path,
-    suffix: &str,
-) -> Result<(), OpenError> {
-    let first = beside(path, suffix);
-    if is_missing(storage, &first) {
-        return Ok(());
-    }
-    let name = |number: usize| beside(path, &format!("{suffix}.{number}"));
-    let mut kept = Vec::new();
-    for number in 1.. {
-        // A crash during the renames below leaves a gap.
-        match is_missing(storage, &name(number)) {
-            false => kept.push(name(number)),
-            true if number >= MAX_KEPT => break,
-            true => {}
+pub(crate) struct KeptFiles<'a> {
+    storage: &'a Arc<dyn Storage>,
+    path: &'a Path,
+    suffix: &'a str,
+    /// Oldest first. It is empty if the first file is missing.
+    files: Vec<PathBuf>,
+    /// The newest name, if it is a link to the snapshot itself. It does not count, or restarts on a full disk would push
+    /// out the other files.
+    link: Option<PathBuf>,
+}
+
+impl<'a> KeptFiles<'a> {
+    pub(crate) fn find(
+        storage: &'a Arc<dyn Storage>,
+        path: &'a Path,
+        suffix: &'a str,
+    ) -> Result<Self, OpenError> {
+        let mut files = Vec::new();
+        for number in 0..MAX_NAMES {
+            let name = numbered(path, suffix, number);
+            // A crash during the renames of `add` leaves a gap.
+            match exists(storage, &name).map_err(failed("keep a copy at", &name))? {
+                true => files.push(name),
+                false if number == 0 || number >= MAX_KEPT => break,
+                false => {}
+            }
         }
+        let is_link = |name: &Path| storage.open(path, Access::Read)?.is_at(name);
+        let link = files.pop_if(|newest| is_link(newest).unwrap_or(false));
+        Ok(Self { storage, path, suffix, files, link })
     }
-    // The first file and the new one count, too.
-    let excess = kept.len().saturating_sub(MAX_KEPT - 2);
-    for old in kept.drain(..excess) {
-        storage.remove(&old).map_err(failed("remove", &old))?;
-    }
-    for (file, number) in kept.iter().zip(1..) {
-        let lowest = name(number);
-        if *file != lowest {
-            storage.rename(file, &lowest).map_err(failed("rename", file))?;
+
+    /// Keeps the snapshot, too, and removes the oldest files if there are too many. Returns its new name.
+    pub(crate) fn add(self, mode: u32) -> Result<PathBuf, OpenError> {
+        let Self { storage, path, suffix, .. } = self;
+        // An earlier attempt may have failed to make this name durable, which no later sync repairs.
+        if let Some(link) = &self.link {
+            storage.remove(link).map_err(failed("remove", link))?;
         }
+        let others = self.files.get(1..).unwrap_or_default();
+        // The first file and the new one count, too.
+        let (excess, staying) = others.split_at(others.len().saturating_sub(MAX_KEPT - 2));
+        for old in excess {
+            storage.remove(old).map_err(failed("remove", old))?;
+        }
+        for (file, number) in staying.iter().zip(1..) {
+            let lowest = numbered(path, suffix, number);
+            if *file != lowest {
+                storage.rename(file, &lowest).map_err(failed("rename", file))?;
+            }
+        }
+        keep_aside(storage, path, suffix, mode)
     }
-    Ok(())
+
+    /// Returns the name that [`add`](Self::add) will return.
+    pub(crate) fn next_name(&self) -> PathBuf {
+        numbered(self.path, self.suffix, self.files.len().min(MAX_KEPT - 1))
+    }
 }
 
 /// Gives the file a second name, which keeps it when the path is replaced: a hard link, or a copy if links are not
@@ -62,21 +95,15 @@ pub(crate) fn keep_aside(
     suffix: &str,
     mode: u32,
 ) -> Result<PathBuf, OpenError> {
-    const NAMES: usize = 1000;
-    for number in 0..NAMES {
-        let aside = beside(
-            path,
-            &if number == 0 { suffix.to_owned() } else { format!("{suffix}.{number}") },
-        );
+    for number in 0..MAX_NAMES {
+        let aside = numbered(path, suffix, number);
         let kept = match storage.link(path, &aside) {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => continue,
             // If links are not supported, the error may hide that the name exists.
-            Err(_) => match storage.open(&aside, Access::Read) {
-                Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                    copy(storage, path, &aside, mode)
-                }
-                Err(error) if error.kind() != io::ErrorKind::InvalidInput => Err(error),
-                _ => continue,
+            Err(_) => match exists(storage, &aside) {
+                Ok(true) => continue,
+                Ok(false) => copy(storage, path, &aside, mode),
+                Err(error) => Err(error),
             },
             Ok(()) => storage.sync_dir(parent(path)),
         };
@@ -108,7 +135,17 @@ fn copy(storage: &Arc<dyn Storage>, from: &Path, to: &Path, mode: u32) -> io::Re
     disk.next_at(beside(from, NEXT)).like(from.to_owned()).replace(pieces).map(drop)
 }
 
-pub(crate) fn is_missing(storage: &Arc<dyn Storage>, path: &Path) -> bool {
-    let opened = storage.open(path, Access::Read);
-    matches!(opened, Err(error) if error.kind() == io::ErrorKind::NotFound)
+/// Returns whether the name is taken, even by a directory or by a file that this user may not read.
+pub(crate) fn exists(storage: &dyn Storage, path: &Path) -> io::Result<bool> {
+    let Err(error) = storage.open(path, Access::Read) else { return Ok(true) };
+    match error.kind() {
+        // No file has a name that is too long.
+        io::ErrorKind::NotFound | io::ErrorKind::InvalidFilename => Ok(false),
+        io::ErrorKind::InvalidInput | io::ErrorKind::PermissionDenied => Ok(true),
+        _ => Err(error),
+    }
+}
+
+fn numbered(path: &Path, suffix: &str, number: usize) -> PathBuf {
+    if number == 0 { beside(path, suffix) } else { beside(path, &format!("{suffix}.{number}")) }
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use snapshot_engine::{Effect, Health, LogFile, Outcome, Warning};
 
+use crate::aside::{KeptFiles, UNKNOWN_TEXT, exists};
 use crate::storage::{Comparison, Storage, StorageFile};
 
 mod directory;
@@ -38,6 +39,8 @@ pub(crate) struct Disk {
     replaced: Option<OpenFile>,
     /// Holds the lock as long as the files are open.
     directory: Directory,
+    /// Whether the file at the path must be kept under another name before it is replaced.
+    lacks_copy: bool,
 }
 
 /// The warnings of which the engine does not know.
@@ -69,7 +72,24 @@ impl Disk {
         let log = log.map(|(file, len)| OpenFile::new(file, len));
         let directory = Directory::new(Lock::new(lock));
         let (next, old, replaced) = (None, None, None);
-        Self { storage, path, next_path, model, mode, log, next, old, replaced, directory }
+        Self {
+            storage,
+            path,
+            next_path,
+            model,
+            mode,
+            log,
+            next,
+            old,
+            replaced,
+            directory,
+            lacks_copy: false,
+        }
+    }
+
+    /// Sets whether the file at the path must be kept under another name before it is replaced.
+    pub(crate) fn lacking_copy(self, lacks_copy: bool) -> Self {
+        Self { lacks_copy, ..self }
     }
 
     /// Gives new files the owner and mode of `model`.
@@ -177,6 +197,7 @@ impl Disk {
             Effect::Check | Effect::Pause => Ok(()),
             Effect::Create => {
                 self.refuse_if_lock_is_taken()?;
+                self.make_missing_copy()?;
                 // It may be left over from an interrupted rewrite. If it cannot be removed, the next call fails.
                 let _ = self.storage.remove(&self.next_path);
                 let file = self.storage.create(&self.next_path, &self.model, self.mode)?;
@@ -269,6 +290,15 @@ impl Disk {
         }
         let why = "another snapshotter holds the lock; stop one of the two";
         Err(io::Error::new(io::ErrorKind::ResourceBusy, why))
+    }
+
+    /// Makes the copy that the disk has refused when the snapshot was opened.
+    fn make_missing_copy(&mut self) -> io::Result<()> {
+        if self.lacks_copy && exists(&self.storage, &self.path)? {
+            KeptFiles::find(&self.storage, &self.path, UNKNOWN_TEXT)?.add(self.mode)?;
+        }
+        self.lacks_copy = false;
+        Ok(())
     }
 
     fn renew_lock(&mut self) {

@@ -70,6 +70,7 @@ mod aside;
 mod callbacks;
 mod candidate;
 mod clock;
+mod contents;
 mod disk;
 mod durable;
 mod error;

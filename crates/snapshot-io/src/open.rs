@@ -4,14 +4,13 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use snapshot_engine::{
-    Clocks, Engine, LogStart, Mode, Now, Outcome, Policy, Replay, Report, State,
-};
+use snapshot_engine::{Clocks, Engine, LogStart, Now, Outcome, Policy, Report, State};
 use snapshot_format::{Record, Text, UnixMillis};
 
-use crate::aside::{is_missing, keep_aside, make_room};
+use crate::aside::{KeptFiles, UNKNOWN_TEXT, exists};
+use crate::contents::Contents;
 use crate::disk::{Disk, beside, lock_path, parent};
-use crate::offline::{read_blocks, replay};
+use crate::offline::read_blocks;
 use crate::options::{OnForeignCluster, Options};
 use crate::storage::{Access, Storage, StorageFile};
 use crate::{OpenError, time};
@@ -30,10 +29,13 @@ pub struct Recovery {
     pub clocks: Clocks,
     /// Number of nodes that were alive.
     pub alive: usize,
-    /// The path of a file that was kept aside, because it belongs to another cluster or has a newer format.
+    /// The path at which the file is kept as it was: `NAME.foreign` if it belongs to another cluster, `NAME.newer` if it
+    /// has a newer format, and `NAME.kept` if it has comments or invalid lines, which the rewrite drops.
     ///
-    /// At most ten files are kept for each of these reasons: `NAME.foreign` or `NAME.newer`, which is the first one and
-    /// never removed, and the last nine of the others, numbered from the oldest.
+    /// If the disk refuses `NAME.kept`, the snapshot opens all the same, and is not changed until that file exists.
+    ///
+    /// At most ten files are kept for each reason: the first one, which is never removed, and the last nine of the
+    /// others, numbered from the oldest.
     pub kept_aside: Option<PathBuf>,
     /// Whether there was no file but one of Serf's own interrupted compactions, which was adopted. On a read-only disk
     /// it was only read.
@@ -53,7 +55,7 @@ pub(crate) fn open(options: &Options, path: &Path, wall: UnixMillis) -> Result<O
     let storage = &options.storage;
     let path = storage.resolve(path).map_err(failed("find", path))?;
     let lock_file = lock_path(&path);
-    let is_new = is_missing(storage, &lock_file);
+    let is_new = matches!(exists(storage, &lock_file), Ok(false));
     let mut lock = lock(storage, &path, &path, options.file_mode)?;
     // A path that is refused must not keep a new lock file. It is removed while it is locked: until then, no other
     // process can lock it, and afterwards its name no longer leads to it.
@@ -95,12 +97,13 @@ fn read_locked(
 ) -> Result<Found, OpenError> {
     let (storage, path) = (&options.storage, recovery.path.clone());
     let policy = &options.policy;
-    let Some((mut state, report)) = read_or_adopt(options, &path, &mut recovery)? else {
+    let Some(contents) = read_or_adopt(options, &path, &mut recovery)? else {
         let disk = Disk::new(Arc::clone(storage), path, options.file_mode, None, lock.take());
         let engine =
             Engine::new(policy.clone(), State::new(policy, time::seed()), LogStart::Missing);
         return Ok(Found::Nothing(Opened { engine, disk, recovery }));
     };
+    let Contents { mut state, report, has_unknown_text } = contents;
     if !report.is_snapshot() {
         return Err(OpenError::NotASnapshot { path });
     }
@@ -122,6 +125,13 @@ fn read_locked(
     } else if report.identity.format.is_some_and(|format| format > snapshot_format::FORMAT) {
         recovery.kept_aside = Some(keep_one_more(options, &path, ".newer")?);
     }
+    let mut lacks_copy = false;
+    if has_unknown_text && recovery.kept_aside.is_none() {
+        let kept = KeptFiles::find(storage, &path, UNKNOWN_TEXT)?;
+        recovery.kept_aside = Some(kept.next_name());
+        // The agent needs its peers even on a full disk. Each rewrite tries again first, and reports the error.
+        lacks_copy = kept.add(options.file_mode).is_err();
+    }
     if report.failed_dropped > 0 {
         // The file has more nodes than the state. Dropped nodes would come back once others have gone.
         start = other;
@@ -142,6 +152,7 @@ fn read_locked(
     recovery.clocks = state.clocks();
     recovery.alive = state.len();
     let disk = Disk::new(Arc::clone(storage), path, options.file_mode, log, lock.take());
+    let disk = disk.lacking_copy(lacks_copy);
     let mut engine = Engine::new(policy.clone(), state, start);
     if is_unwritable {
         engine.handle_unwritable();
@@ -190,16 +201,13 @@ fn read_or_adopt(
     options: &Options,
     path: &Path,
     recovery: &mut Recovery,
-) -> Result<Option<(State, Report)>, OpenError> {
+) -> Result<Option<Contents>, OpenError> {
     let storage = &options.storage;
-    let read = |path: &Path| -> io::Result<Option<(State, Report)>> {
+    let read = |path: &Path| -> io::Result<Option<Contents>> {
         match storage.open(path, Access::Read) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(error),
-            Ok(file) => {
-                let reader = Replay::new(Mode::Hardened, &options.policy, time::seed());
-                replay(Reader(file), reader).map(Some)
-            }
+            Ok(file) => Contents::read(Reader(file), &options.policy).map(Some),
         }
     };
     if let Some(found) = read(path).map_err(failed("read", path))? {
@@ -211,8 +219,9 @@ fn read_or_adopt(
     }
     recovery.adopted_orphan = true;
     let Some(file) = open_if_writable(storage, &orphan).map_err(failed("adopt", &orphan))? else {
-        // It has no seals, so the first rewrite creates the file at the path.
-        return read(&orphan).map_err(failed("read", &orphan));
+        // It has no seals, so the first rewrite creates the file at the path. The orphan stays, and needs no copy.
+        let found = read(&orphan).map_err(failed("read", &orphan))?;
+        return Ok(found.map(|found| Contents { has_unknown_text: false, ..found }));
     };
     // Serf syncs it before it removes the old file, but another program may have created it.
     let disk = Disk::new(Arc::clone(storage), path.to_owned(), options.file_mode, None, None);
@@ -295,8 +304,7 @@ fn lacks_identity(policy: &Policy, report: &Report) -> bool {
 
 /// Keeps the file under another name, and removes the oldest file if too many are kept.
 fn keep_one_more(options: &Options, path: &Path, suffix: &str) -> Result<PathBuf, OpenError> {
-    make_room(&options.storage, path, suffix)?;
-    keep_aside(&options.storage, path, suffix, options.file_mode)
+    KeptFiles::find(&options.storage, path, suffix)?.add(options.file_mode)
 }
 
 /// Reads from a file of a storage.

@@ -248,7 +248,8 @@ impl Options {
     /// Locks and reads the snapshot at `path`, or creates it if there is none, and starts its writer thread.
     ///
     /// When this returns, a file that was created or adopted is durable, including its name. The writer thread
-    /// immediately rewrites a file that is not completely sealed.
+    /// immediately rewrites a file that is not completely sealed. If that drops comments or invalid lines, the file is
+    /// [kept](Recovery::kept_aside) first, so a mistyped path loses no text.
     ///
     /// On a read-only disk, an existing snapshot opens with its state and a bad [`Health`]. It is written once the disk
     /// allows, unless another snapshotter holds the lock by then. A file that cannot be created is an error.

@@ -5,6 +5,8 @@ use std::io::{self, Read};
 
 use snapshot_format::Utf16;
 
+use crate::offline::MAX_INTERRUPTIONS;
+
 /// Converts a source to UTF-8 if it starts with a byte-order mark of UTF-16. Any other source is passed through.
 ///
 /// The mark is passed on, too, so that a reader can report it.
@@ -52,9 +54,16 @@ impl<R: Read> FromUtf16<R> {
     fn start(&mut self, space: &mut [u8]) -> io::Result<usize> {
         let mut read = self.source.read(space)?;
         if read == 1 && space.len() > 1 {
+            let mut interruptions = 0;
             read += loop {
                 match self.source.read(&mut space[1..]) {
-                    Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                    Err(error) if error.kind() == io::ErrorKind::Interrupted => {
+                        interruptions += 1;
+                        if interruptions > MAX_INTERRUPTIONS {
+                            // A retry of the caller would lose the first byte.
+                            return Err(io::Error::other(error));
+                        }
+                    }
                     more => break more?,
                 }
             };

@@ -32,6 +32,7 @@ use crate::identity::identity;
 /// Without --serf-rpc and --members, each line of standard input is an event as a JSON object.
 /// FILE is created if it is missing.
 /// A file of a Serf, Consul or Nomad agent is continued with everything in it; stop that agent first.
+/// If FILE has comments or invalid lines, it is first kept as FILE.kept.
 /// At the end of the input and on SIGINT, SIGTERM or SIGHUP, all recorded events are synced and FILE is closed.
 /// A bad line is reported on standard error with its number, and the other lines are recorded.
 #[derive(clap::Args)]

@@ -1,5 +1,6 @@
 //! Runs a snapshot in virtual time, without a thread.
 
+use std::fmt;
 use std::path::Path;
 use std::time::Duration;
 
@@ -19,7 +20,6 @@ const MANY: usize = 100_000;
 ///
 /// It works like a [`Snapshotter`](crate::Snapshotter), since both share everything except the thread. Dropping it is a
 /// crash of the process.
-#[derive(Debug)]
 pub struct Stepper {
     engine: Engine,
     disk: Disk,
@@ -156,5 +156,16 @@ impl Stepper {
         let passed = instant.0.saturating_sub(self.now.instant.0);
         let passed = u64::try_from(passed.as_millis()).unwrap_or(u64::MAX);
         self.now = Now { instant, wall: UnixMillis(self.now.wall.0.saturating_add(passed)) };
+    }
+}
+
+impl fmt::Debug for Stepper {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Stepper")
+            .field("engine", &self.engine)
+            .field("health", &self.health())
+            .field("now", &self.now)
+            .field("running_call", &self.running_call)
+            .finish_non_exhaustive()
     }
 }

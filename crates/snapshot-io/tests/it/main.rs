@@ -22,6 +22,7 @@ mod failed_nodes;
 mod guide;
 mod identity;
 mod in_memory;
+mod kept;
 mod machine;
 mod members;
 mod old_events;

@@ -16,7 +16,7 @@ use serfsnap_files::output::escape::{count, names, shown, shown_path};
 use serfsnap_files::output::stdio::print_error;
 use serfsnap_files::write::AgentFile;
 use snapshot_engine::{Cause, Event, InvalidEvent, Name, Policy, Position, Warning};
-use snapshot_io::{Health, Options, Recovery, Snapshotter};
+use snapshot_io::{FoundIdentity, Health, Options, Recovery, Snapshotter};
 
 use crate::commands::record::ack::Acks;
 use crate::commands::record::events;
@@ -243,7 +243,7 @@ fn open(path: &Path, policy: &Policy, assume_stopped: bool) -> Result<Snapshotte
     let shown = shown_path(path);
     let options = options.on_error(move |error| print_error(&format_args!("{shown}: {error}")));
     let (log, recovery) = AgentFile::continue_log(path, options, assume_stopped)?;
-    report_recovery(path, &recovery);
+    report_recovery(path, &recovery, policy);
     let shown = shown_path(path);
     // An agent starts without its disk for the sake of its peers, but this command would record nothing.
     if log.health().stale == Some(Cause::NotWritable) {
@@ -257,19 +257,20 @@ fn open(path: &Path, policy: &Policy, assume_stopped: bool) -> Result<Snapshotte
 }
 
 /// Reports what happened to the existing file.
-fn report_recovery(path: &Path, recovery: &Recovery) {
-    let path = shown_path(path);
+fn report_recovery(path: &Path, recovery: &Recovery, policy: &Policy) {
+    let (given, path) = (path, shown_path(path));
     if recovery.adopted_orphan {
         print_error(&format_args!(
             "{path}: an interrupted compaction of Serf has left only {path}.compact; it is used instead"
         ));
     }
     if let Some(aside) = &recovery.kept_aside {
-        let aside = shown_path(aside);
-        let whose = recovery.report.identity.cluster.as_deref().map(shown).unwrap_or_default();
-        print_error(&format_args!(
-            "{path}: the existing file belongs to cluster {whose:?}, and is kept as {aside}"
-        ));
+        // The copy is beside the target of a link. Otherwise it is named as the user has named the file.
+        let name = aside.file_name().filter(|_| !given.is_symlink());
+        let aside = name.map_or_else(|| aside.clone(), |name| given.with_file_name(name));
+        let aside = shown_path(&aside);
+        let why = why_kept(&recovery.report.identity, policy);
+        print_error(&format_args!("{path}: the existing file {why}, and is kept as {aside}"));
     }
     if let Some(first) = recovery.report.findings.first() {
         let total = count(recovery.report.findings_total, "finding");
@@ -277,5 +278,16 @@ fn report_recovery(path: &Path, recovery: &Recovery) {
             "{path}: {total} in the existing file, the first in line {} at byte {}: {}; it is rewritten with the recovered state, {} nodes alive",
             first.line, first.offset, first.kind, recovery.alive
         ));
+    }
+}
+
+/// Returns why a file with this identity was kept under another name.
+fn why_kept(found: &FoundIdentity, policy: &Policy) -> String {
+    match (found.cluster.as_deref(), policy.identity.cluster()) {
+        (Some(whose), Some(own)) if whose != own.as_bytes() => {
+            format!("belongs to cluster {:?}", shown(whose))
+        }
+        _ if found.format > Some(snapshot_format::FORMAT) => "has a newer format".to_owned(),
+        _ => "has lines that are no valid records".to_owned(),
     }
 }

@@ -25,6 +25,9 @@ fn run(path: &Path) -> Result<(), Box<dyn Error>> {
     for found in &recovery.report.findings {
         eprintln!("snapshot: line {}: {}", found.line, found.kind);
     }
+    if let Some(kept) = &recovery.kept_aside {
+        eprintln!("snapshot: the old file is kept as {}", kept.display());
+    }
     clock.witness(recovery.clocks.clock);
     let (engine, events) = Engine::start(clock);
     rejoin(&log, engine);

@@ -1,0 +1,61 @@
+//! Reads the file that `open` finds, and decides whether a rewrite would drop text that it does not understand.
+
+use std::io::{self, Read};
+
+use snapshot_engine::{FindingKind, Mode, Policy, Replay, Report, State};
+use snapshot_format::{Line, Record, Trust};
+
+use crate::offline::read_blocks;
+use crate::time;
+
+/// What a file has.
+#[derive(Debug)]
+pub(crate) struct Contents {
+    pub(crate) state: State,
+    pub(crate) report: Report,
+    /// Whether the file has comments or invalid lines that we may not have written. It may be another document, of
+    /// which a line looks like a record.
+    pub(crate) has_unknown_text: bool,
+}
+
+impl Contents {
+    pub(crate) fn read(file: impl Read, policy: &Policy) -> io::Result<Self> {
+        let mut replay = Replay::new(Mode::Hardened, policy, time::seed());
+        let mut has_comment = false;
+        let decoder = read_blocks(file, |block| {
+            let is_sealed = matches!(block.trust, Trust::Sealed(_));
+            replay.watch_block(block, &mut |_, line| {
+                has_comment |= !is_sealed && matches!(line.record(), Ok(Record::Comment(_)));
+            });
+        })?;
+        let (state, report) = replay.finish(decoder.torn());
+        // Only records before it show that the last line is torn, and not text without a final newline.
+        let has_records = report.records > 0 || report.is_sealed();
+        let has_unknown_end =
+            decoder.torn().is_some_and(|end| !has_records || !is_torn_record(&end));
+        let has_unknown_text = has_comment || has_unknown_end || has_invalid_line(&report);
+        Ok(Self { state, report, has_unknown_text })
+    }
+}
+
+/// Returns whether a complete line has a finding, in a file that is rewritten for it.
+fn has_invalid_line(report: &Report) -> bool {
+    use FindingKind::{ForeignCluster, OtherNode};
+    let of_identity =
+        report.findings.iter().filter(|it| matches!(it.kind, OtherNode | ForeignCluster));
+    let harmless = of_identity.count() as u64 + u64::from(report.ends_in_zeros);
+    report.findings_total > harmless && !report.is_wholly_sealed()
+}
+
+/// Returns whether a crash can leave this end: the start of a record, and perhaps the zeros of lost blocks.
+fn is_torn_record(end: &Line<'_>) -> bool {
+    const BEFORE_TEXT: [&[u8]; 4] = [b"alive: ", b"not-alive: ", b"coordinate: {", b"#@"];
+    const OTHERS: [&[u8]; 4] = [b"clock: ", b"event-clock: ", b"query-clock: ", b"leave"];
+    let zeros = end.bytes.iter().rev().take_while(|byte| **byte == 0).count();
+    let text = &end.bytes[..end.bytes.len() - zeros];
+    let is_start = BEFORE_TEXT.iter().chain(&OTHERS).any(|keyword| keyword.starts_with(text))
+        || BEFORE_TEXT.iter().any(|keyword| text.starts_with(keyword))
+        || Record::parse(text).is_ok_and(|record| !matches!(record, Record::Comment(_)));
+    // Of a line that is too long, only the first bytes are here.
+    is_start && end.len == end.bytes.len() as u64
+}
