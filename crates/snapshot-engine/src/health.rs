@@ -42,6 +42,9 @@ pub enum Cause {
     /// The disk was read-only or full when the snapshot was opened. The state is recovered, and is written once the
     /// disk allows.
     NotWritable,
+    /// Another snapshotter has written the file while this one lacked the lock. The state in memory would undo its
+    /// records, so nothing is written. Close the snapshot and open it again.
+    Superseded,
 }
 
 /// A problem that does not make the log stale.
@@ -138,6 +141,7 @@ impl fmt::Display for Cause {
             Self::Closed => "the snapshot is closed",
             Self::WriterStopped => "the writer has stopped after a panic",
             Self::NotWritable => "the disk was read-only or full when the snapshot was opened",
+            Self::Superseded => "another snapshotter has written the file",
         })
     }
 }

@@ -3,7 +3,7 @@
 use std::io::{self, Read};
 
 use snapshot_engine::{FindingKind, Mode, Policy, Replay, Report, State};
-use snapshot_format::{Line, Record, Trust};
+use snapshot_format::{Line, Record, Seal, Trust};
 
 use crate::offline::read_blocks;
 use crate::time;
@@ -13,6 +13,7 @@ use crate::time;
 pub(crate) struct Contents {
     pub(crate) state: State,
     pub(crate) report: Report,
+    pub(crate) last_seal: Option<Seal>,
     /// Whether the file has comments or invalid lines that we may not have written. It may be another document, of
     /// which a line looks like a record.
     pub(crate) has_unknown_text: bool,
@@ -21,11 +22,12 @@ pub(crate) struct Contents {
 impl Contents {
     pub(crate) fn read(file: impl Read, policy: &Policy) -> io::Result<Self> {
         let mut replay = Replay::new(Mode::Hardened, policy, time::seed());
-        let mut has_comment = false;
+        let (mut has_comment, mut last_seal) = (false, None);
         let decoder = read_blocks(file, |block| {
-            let is_sealed = matches!(block.trust, Trust::Sealed(_));
+            let seal = if let Trust::Sealed(seal) = block.trust { Some(seal) } else { None };
+            last_seal = seal.or(last_seal);
             replay.watch_block(block, &mut |_, line| {
-                has_comment |= !is_sealed && matches!(line.record(), Ok(Record::Comment(_)));
+                has_comment |= seal.is_none() && matches!(line.record(), Ok(Record::Comment(_)));
             });
         })?;
         let (state, report) = replay.finish(decoder.torn());
@@ -34,7 +36,7 @@ impl Contents {
         let has_unknown_end =
             decoder.torn().is_some_and(|end| !has_records || !is_torn_record(&end));
         let has_unknown_text = has_comment || has_unknown_end || has_invalid_line(&report);
-        Ok(Self { state, report, has_unknown_text })
+        Ok(Self { state, report, last_seal, has_unknown_text })
     }
 }
 

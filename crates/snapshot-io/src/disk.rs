@@ -5,7 +5,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use snapshot_engine::{Effect, Health, LogFile, Outcome, Warning};
+use snapshot_engine::{Cause, Effect, Health, LogFile, Outcome, Warning};
+use snapshot_format::Seal;
 
 use crate::aside::{KeptFiles, UNKNOWN_TEXT, exists};
 use crate::storage::{Comparison, Storage, StorageFile};
@@ -13,11 +14,13 @@ use crate::storage::{Comparison, Storage, StorageFile};
 mod directory;
 mod lock;
 mod open_file;
+mod own_seals;
 
 use directory::Directory;
 pub(crate) use directory::{Companion, Refused, Turn};
 pub(crate) use lock::{Lock, lock_path};
 pub(crate) use open_file::{Left, OpenFile};
+use own_seals::OwnSeals;
 
 /// Suffix of a new file until it replaces the old one.
 pub(crate) const NEXT: &str = ".rewrite";
@@ -41,6 +44,17 @@ pub(crate) struct Disk {
     directory: Directory,
     /// Whether the file at the path must be kept under another name before it is replaced.
     lacks_copy: bool,
+    own_seals: OwnSeals,
+    last_writer: LastWriter,
+}
+
+/// Which snapshotter has written the log last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum LastWriter {
+    This,
+    /// The lock was missing for a time.
+    Unknown,
+    Another,
 }
 
 /// The warnings of which the engine does not know.
@@ -48,10 +62,14 @@ pub(crate) struct Disk {
 pub(crate) struct DiskWarnings {
     is_unlocked: bool,
     compares_lengths: bool,
+    is_superseded: bool,
 }
 
 impl DiskWarnings {
-    pub(crate) const fn add_to(self, health: Health) -> Health {
+    pub(crate) const fn add_to(self, mut health: Health) -> Health {
+        if self.is_superseded {
+            health.stale = Some(Cause::Superseded);
+        }
         let health = if self.is_unlocked { health.with(Warning::Unlocked) } else { health };
         if self.compares_lengths { health.with(Warning::CheckOff) } else { health }
     }
@@ -84,7 +102,14 @@ impl Disk {
             replaced,
             directory,
             lacks_copy: false,
+            own_seals: OwnSeals::default(),
+            last_writer: LastWriter::This,
         }
+    }
+
+    /// Sets the last seal of the file from which the state was recovered.
+    pub(crate) fn after(self, last_seal: Option<Seal>) -> Self {
+        Self { own_seals: OwnSeals::new(last_seal), ..self }
     }
 
     /// Sets whether the file at the path must be kept under another name before it is replaced.
@@ -184,7 +209,8 @@ impl Disk {
 
     pub(crate) fn warnings(&self) -> DiskWarnings {
         let compares_lengths = self.log.as_ref().is_some_and(OpenFile::compares_lengths);
-        DiskWarnings { is_unlocked: !self.is_locked(), compares_lengths }
+        let is_superseded = self.last_writer == LastWriter::Another;
+        DiskWarnings { is_unlocked: !self.is_locked(), compares_lengths, is_superseded }
     }
 
     /// From now on, takes a missing lock again with each [`Check`](Effect::Check) and each new file.
@@ -196,16 +222,17 @@ impl Disk {
         match effect {
             Effect::Check | Effect::Pause => Ok(()),
             Effect::Create => {
-                self.refuse_if_lock_is_taken()?;
+                self.refuse_log_of_another()?;
                 self.make_missing_copy()?;
                 // It may be left over from an interrupted rewrite. If it cannot be removed, the next call fails.
                 let _ = self.storage.remove(&self.next_path);
                 let file = self.storage.create(&self.next_path, &self.model, self.mode)?;
                 self.next = Some(OpenFile::new(file, 0));
                 // The disk may have been read-only until after the attempt to lock.
-                if self.is_locked() { Ok(()) } else { self.refuse_if_lock_is_taken() }
+                if self.is_locked() { Ok(()) } else { self.refuse_log_of_another() }
             }
             Effect::Write(file, bytes) => {
+                self.own_seals.handle_batch(bytes);
                 let open = self.file(*file)?;
                 let mut rest = open.write(bytes)?;
                 // After a partial write to a new file, writes the rest to learn the reason: a full disk is handled
@@ -276,20 +303,33 @@ impl Disk {
         self.renew_lock();
         let Some(log) = &mut self.log else { return (Outcome::Gone, None) };
         match log.is_unchanged(&self.storage, &self.path) {
-            Ok(true) => (Outcome::Done, None),
+            Ok(true) => {
+                self.last_writer = LastWriter::This;
+                (Outcome::Done, None)
+            }
             Ok(false) => (Outcome::Gone, None),
             Err(error) => (Outcome::Failed, Some(error)),
         }
     }
 
-    /// Takes a missing lock, and fails if another snapshotter holds it: a new file would replace its log.
-    fn refuse_if_lock_is_taken(&mut self) -> io::Result<()> {
+    /// Takes a missing lock. Fails if another snapshotter holds it, or has written while it was missing: a new file would
+    /// replace the log of that snapshotter.
+    fn refuse_log_of_another(&mut self) -> io::Result<()> {
+        let refuse = |why: &str| Err(io::Error::new(io::ErrorKind::ResourceBusy, why));
         self.renew_lock();
-        if !self.directory.is_taken() {
-            return Ok(());
+        if self.directory.is_taken() {
+            return refuse("another snapshotter holds the lock; stop one of the two");
         }
-        let why = "another snapshotter holds the lock; stop one of the two";
-        Err(io::Error::new(io::ErrorKind::ResourceBusy, why))
+        if self.last_writer != LastWriter::This
+            && self.own_seals.are_superseded_at(&self.storage, &self.path)?
+        {
+            self.last_writer = LastWriter::Another;
+            return refuse(
+                "the file has newer records of another snapshotter; close it and open it again",
+            );
+        }
+        self.last_writer = LastWriter::This;
+        Ok(())
     }
 
     /// Makes the copy that the disk has refused when the snapshot was opened.
@@ -302,7 +342,9 @@ impl Disk {
     }
 
     fn renew_lock(&mut self) {
-        self.directory.renew_lock(&self.storage, &self.path, self.mode);
+        if self.directory.renew_lock(&self.storage, &self.path, self.mode) {
+            self.last_writer = LastWriter::Unknown;
+        }
     }
 
     /// Renames the new file over the log.

@@ -103,7 +103,7 @@ fn read_locked(
             Engine::new(policy.clone(), State::new(policy, time::seed()), LogStart::Missing);
         return Ok(Found::Nothing(Opened { engine, disk, recovery }));
     };
-    let Contents { mut state, report, has_unknown_text } = contents;
+    let Contents { mut state, report, last_seal, has_unknown_text } = contents;
     if !report.is_snapshot() {
         return Err(OpenError::NotASnapshot { path });
     }
@@ -152,7 +152,7 @@ fn read_locked(
     recovery.clocks = state.clocks();
     recovery.alive = state.len();
     let disk = Disk::new(Arc::clone(storage), path, options.file_mode, log, lock.take());
-    let disk = disk.lacking_copy(lacks_copy);
+    let disk = disk.after(last_seal).lacking_copy(lacks_copy);
     let mut engine = Engine::new(policy.clone(), state, start);
     if is_unwritable {
         engine.handle_unwritable();

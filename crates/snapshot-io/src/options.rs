@@ -252,7 +252,8 @@ impl Options {
     /// [kept](Recovery::kept_aside) first, so a mistyped path loses no text.
     ///
     /// On a read-only disk, an existing snapshot opens with its state and a bad [`Health`]. It is written once the disk
-    /// allows, unless another snapshotter holds the lock by then. A file that cannot be created is an error.
+    /// allows, unless another snapshotter holds the lock or has [written](crate::Cause::Superseded) by then.
+    /// A file that cannot be created is an error.
     ///
     /// Open the snapshot after daemonising: a fork inherits the lock file but not the thread.
     ///

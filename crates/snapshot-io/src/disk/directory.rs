@@ -72,12 +72,13 @@ impl Directory {
         }
     }
 
-    /// Takes the lock of the snapshot at `path` again if it is lost.
-    pub(super) fn renew_lock(&mut self, storage: &dyn Storage, path: &Path, mode: u32) {
-        if let Some(lock) = &mut self.shared.lock().lock {
-            lock.renew(storage, path, path, mode);
-            (self.is_locked, self.is_taken) = (lock.is_held(), lock.is_taken());
-        }
+    /// Takes the lock of the snapshot at `path` again if it is lost. Returns whether any thread has taken it anew since the
+    /// last call.
+    pub(super) fn renew_lock(&mut self, storage: &dyn Storage, path: &Path, mode: u32) -> bool {
+        let Some(lock) = &mut self.shared.lock().lock else { return false };
+        lock.renew(storage, path, path, mode);
+        (self.is_locked, self.is_taken) = (lock.is_held(), lock.is_taken());
+        std::mem::take(&mut lock.has_lapsed)
     }
 
     /// Notes that a rename follows, which earlier failures cannot have lost.

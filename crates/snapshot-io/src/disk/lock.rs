@@ -12,11 +12,13 @@ pub(crate) struct Lock {
     is_kept: bool,
     /// Whether another snapshotter held the lock at the last attempt that had a result.
     is_taken: bool,
+    /// Whether the lock was taken anew, and the writer does not know yet.
+    pub(super) has_lapsed: bool,
 }
 
 impl Lock {
     pub(crate) const fn new(file: Option<Box<dyn StorageFile>>) -> Self {
-        Self { file, is_kept: false, is_taken: false }
+        Self { file, is_kept: false, is_taken: false, has_lapsed: false }
     }
 
     pub(crate) const fn keep(&mut self) {
@@ -47,6 +49,7 @@ impl Lock {
         let locked = storage.lock(&path, like, mode);
         self.is_taken = locked.as_ref().map_or(self.is_taken, Option::is_none);
         self.file = locked.ok().flatten();
+        self.has_lapsed |= self.file.is_some();
     }
 }
 

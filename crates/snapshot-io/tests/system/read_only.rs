@@ -7,13 +7,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use snapshot_io::sim::{SimStorage, Stepper, errno};
-use snapshot_io::{Access, Cause, Event, OpenError, Options, Storage, Warning};
+use snapshot_io::{Access, Cause, Event, OpenError, Options, Storage, UnixMillis, Warning};
 
 use crate::common::hooks::{File, Hooked, Hooks};
 use crate::common::{DEADLINE, START, alive, join, read, stepper};
 
 const PATH: &str = "/snapshot";
 const LOCK: &str = "/snapshot.lock";
+/// A time after that of the system, with which the file was written.
+const LATER: UnixMillis = UnixMillis(1 << 45);
 /// The longest time between two attempts to write.
 const BACK_OFF: Duration = Duration::from_secs(30);
 
@@ -143,8 +145,61 @@ fn an_agent_that_could_not_lock_leaves_the_files_to_one_that_has() {
 
     drop(second);
     first.advance(BACK_OFF);
-    assert_eq!(disk.alive(), ["a", "of-first"]);
-    assert!(first.health().is_good(), "{}", first.health());
+    assert_eq!(disk.alive(), ["a", "of-second"]);
+    assert_eq!(first.health().stale, Some(Cause::Superseded));
+}
+
+/// Returns an agent that lacks its lock, because the disk was read-only or because the lock file was removed.
+fn without_lock(was_read_only: bool) -> (ReadOnly, Stepper) {
+    let disk = ReadOnly::with_snapshot(errno::EROFS);
+    disk.disk.unplant(LOCK);
+    if !was_read_only {
+        disk.remount();
+    }
+    let (mut log, _) = Stepper::open(&disk.options(), PATH, LATER).unwrap();
+    log.record(join("of-first"));
+    log.engine().request_sync();
+    log.run();
+    disk.remount();
+    disk.disk.unplant(LOCK);
+    (disk, log)
+}
+
+#[test]
+fn an_agent_that_gets_its_lock_late_undoes_nothing_that_another_one_has_synced() {
+    // Before the first write, even a wall clock that is behind does no harm.
+    for (was_read_only, wall) in [(true, UnixMillis(1)), (true, LATER), (false, LATER)] {
+        let (disk, mut first) = without_lock(was_read_only);
+        let (mut second, _) = Stepper::open(&disk.options(), PATH, wall).unwrap();
+        second.record(Event::User(99.into()));
+        second.engine().request_sync();
+        second.run();
+        drop(second);
+        let synced = disk.disk.contents(PATH);
+
+        first.record(Event::User(42.into()));
+        first.advance(10 * BACK_OFF);
+        assert_eq!(first.health().stale, Some(Cause::Superseded));
+        assert_eq!(disk.disk.contents(PATH), synced);
+        drop(first);
+        let (log, _) = disk.options().open(PATH).unwrap();
+        assert!(log.is_old_event(99) && log.health().is_good());
+    }
+}
+
+#[test]
+fn an_agent_that_only_reads_or_a_restored_backup_supersedes_nothing() {
+    for was_read_only in [true, false] {
+        let (disk, mut first) = without_lock(was_read_only);
+        drop(disk.options().open(PATH).unwrap());
+        if !was_read_only {
+            let backup = ReadOnly::with_snapshot(errno::EROFS).disk.contents(PATH);
+            disk.disk.plant(PATH, backup.unwrap());
+        }
+        first.advance(BACK_OFF);
+        assert_eq!(disk.alive(), ["a", "of-first"]);
+        assert!(first.health().is_good(), "{}", first.health());
+    }
 }
 
 #[test]

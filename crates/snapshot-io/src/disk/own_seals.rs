@@ -1,0 +1,60 @@
+//! Recognises a log that another snapshotter has written while we lacked the lock.
+//!
+//! That snapshotter may have reported events as durable, which our older state must not undo. Each of its writes ends
+//! with a seal that we do not know.
+
+use std::io;
+use std::path::Path;
+
+use snapshot_format::{Record, Seal, Trust};
+
+use crate::offline::read_blocks;
+use crate::open::Reader;
+use crate::storage::{Access, Storage};
+
+/// The newest seals that we have read or tried to write.
+#[derive(Debug, Default)]
+pub(super) struct OwnSeals {
+    /// All have the same time.
+    newest: Vec<Seal>,
+    has_written: bool,
+}
+
+impl OwnSeals {
+    /// Starts with the last seal of the file that was opened.
+    pub(super) fn new(last: Option<Seal>) -> Self {
+        Self { newest: last.into_iter().collect(), has_written: false }
+    }
+
+    /// Handles a batch before it is written, since even a failed write may store it.
+    pub(super) fn handle_batch(&mut self, batch: &[u8]) {
+        let last_line = batch.rsplit(|byte| *byte == b'\n').nth(1).unwrap_or_default();
+        let Ok(Record::Seal(seal)) = Record::parse(last_line) else { return };
+        self.has_written = true;
+        match self.newest.first() {
+            Some(newest) if seal.at < newest.at => return,
+            Some(newest) if seal.at > newest.at => self.newest.clear(),
+            _ => {}
+        }
+        self.newest.push(seal);
+    }
+
+    /// Returns whether the last seal of the file at `path` is that of another snapshotter.
+    pub(super) fn are_superseded_at(&self, storage: &dyn Storage, path: &Path) -> io::Result<bool> {
+        use io::ErrorKind::{InvalidInput, NotFound};
+        let file = match storage.open(path, Access::Read) {
+            Err(error) if matches!(error.kind(), NotFound | InvalidInput) => return Ok(false),
+            opened => opened?,
+        };
+        let mut last = None;
+        read_blocks(Reader(file), |block| {
+            if let Trust::Sealed(seal) = block.trust {
+                last = Some(seal);
+            }
+        })?;
+        let Some(last) = last else { return Ok(false) };
+        // A seal from before our last write is our own, or that of a restored backup.
+        let is_older = self.has_written && self.newest.first().is_some_and(|own| last.at < own.at);
+        Ok(!is_older && !self.newest.contains(&last))
+    }
+}
