@@ -24,26 +24,31 @@ mod leave;
 mod metrics;
 mod pass_on;
 mod power;
+mod sets;
+mod with_clock;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use snapshot_io::sim::SimStorage;
-use snapshot_io::{Durability, Options, Snapshotter};
+use snapshot_io::{Durability, LamportTime, Member, Options, Snapshotter};
 use test_support::temporary;
 
-use crate::common::child;
+use crate::common::{DEADLINE, child};
 
 /// The files with the blocks of the page.
-const BLOCKS: [&str; 7] = [
+const BLOCKS: [&str; 9] = [
     include_str!("asynchronous.rs"),
     include_str!("ids.rs"),
     include_str!("leave.rs"),
     include_str!("metrics.rs"),
     include_str!("pass_on.rs"),
     include_str!("power.rs"),
+    include_str!("sets.rs"),
+    include_str!("with_clock.rs"),
     include_str!("../../../../cluster-guard/tests/it/guide/agent.rs"),
 ];
 
@@ -117,6 +122,38 @@ fn an_engine_that_dials_by_id_finds_every_peer_and_seed_again() {
     });
     assert_eq!(dialled, peers.into_iter().chain([seed]).collect());
     assert_eq!(["10.0.0.1:1", "0a.invalid:1", "ää.invalid:1"].map(ids::id_at), [None; 3]);
+}
+
+#[test]
+fn a_rolling_restart_of_an_engine_that_publishes_sets_keeps_every_node() {
+    let (log, mut last) = (Snapshotter::in_memory(), BTreeMap::new());
+    // Each incarnation has a lower port than the one before.
+    let node =
+        |name: &str, run: u16| (name.to_owned(), run.into(), ([10, 0, 0, 1], 9 - run).into());
+    let mut check = |live: &[(&str, u16)], expect: [&str; 2]| {
+        let live = live.iter().chain(&[("\n", 1)]).map(|&(name, run)| node(name, run));
+        assert_eq!(sets::record_set(&log, &mut last, live.collect()).len(), 1);
+        let found: BTreeSet<_> = log.rejoin_candidates(9).iter().map(ToString::to_string).collect();
+        assert_eq!(Vec::from_iter(found), expect);
+    };
+    check(&[("a", 1), ("b", 1)], ["a at 10.0.0.1:8", "b at 10.0.0.1:8"]);
+    check(&[("a", 2), ("a", 1), ("b", 1)], ["a at 10.0.0.1:7", "b at 10.0.0.1:8"]);
+    check(&[("a", 2), ("b", 1), ("b", 2)], ["a at 10.0.0.1:7", "b at 10.0.0.1:7"]);
+    check(&[("a", 2), ("b", 2)], ["a at 10.0.0.1:7", "b at 10.0.0.1:7"]);
+    check(&[("a", 2)], ["a at 10.0.0.1:7", "b at 10.0.0.1:7 (failed)"]);
+}
+
+#[test]
+fn a_clock_that_is_recorded_with_its_event_is_stored_under_the_lock_of_the_source() {
+    let (disk, clock) = (SimStorage::new(), Arc::new(Mutex::new(LamportTime(43))));
+    let (held, source) = (clock.lock().unwrap(), Arc::clone(&clock));
+    let options = Options::new().clock_source(move || *source.lock().unwrap());
+    let (log, _) = options.storage(disk.clone()).open("/snapshot").unwrap();
+    with_clock::store_join(&log, Member::of("a", "h:1").unwrap(), *held).wait(DEADLINE).unwrap();
+    for image in disk.crash_images(1, 8) {
+        let (_, recovery) = Options::new().storage(image.storage).open("/snapshot").unwrap();
+        assert_eq!((recovery.alive, recovery.clocks.clock.0), (1, 42));
+    }
 }
 
 #[test]
@@ -218,6 +255,8 @@ fn the_agent_continues_when_the_disk_is_full() {
     log.record_alive("web-2", "10.0.0.2:7946").unwrap();
     assert!(log.sync().wait(Duration::from_secs(5)).is_err());
     assert!(!log.health().is_good());
+    let refused = std::io::Error::from(log.next_incarnation().wait(DEADLINE).unwrap_err());
+    assert_eq!(refused.kind(), std::io::ErrorKind::StorageFull);
     disk.limit_space(None);
     // Nothing is lost: it is written from memory.
     while log.sync().wait(Duration::from_secs(5)).is_err() {}
