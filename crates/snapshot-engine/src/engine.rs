@@ -209,6 +209,14 @@ impl Engine {
         self.recorder.rewrite.pace = if is_paced { Pace::Limited } else { Pace::AtOnce };
     }
 
+    /// Requests the rewrite of a stale log at once, even if requests are [paced](Self::pace_requests), provided that the
+    /// last one has failed before its first byte. Such an attempt costs the disk little.
+    pub const fn request_cheap_retry(&mut self) {
+        if self.recorder.health.stale.is_some() {
+            self.recorder.rewrite.request_if_cheap();
+        }
+    }
+
     /// Requests an [`Effect::Check`] that begins after this call, to learn whether the log is still at its path. It is
     /// done when [`checks`](Self::checks) reaches the returned number.
     ///

@@ -123,10 +123,18 @@ impl Rewrite {
         }
     }
 
+    /// Requests a rewrite unless one is running, or the last one has written bytes.
+    pub(super) const fn request_if_cheap(&mut self) {
+        if self.bytes == 0 {
+            self.request_unless_running();
+        }
+    }
+
     /// Starts a rewrite with its first call.
     pub(super) fn start(&mut self) -> Effect {
         self.phase = Phase::Creating;
         self.is_requested = false;
+        self.bytes = 0;
         Effect::Create
     }
 
@@ -138,7 +146,6 @@ impl Rewrite {
         cursor: Cursor,
     ) {
         self.began = now;
-        self.bytes = 0;
         self.unsynced_bytes = 0;
         self.queue.extend(first);
         self.phase = Phase::Scanning { cursor, is_logs_turn: false };

@@ -3,8 +3,8 @@
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-use snapshot_io::Options;
 use snapshot_io::sim::{Call, Fault, SimStorage, errno};
+use snapshot_io::{Durable, Options, Position, Snapshotter};
 
 use crate::common::{DEADLINE, alive, fail_next, join, read, simulated};
 
@@ -12,22 +12,29 @@ const SECOND: Duration = Duration::from_secs(1);
 
 #[test]
 fn waiters_cause_one_rewrite_a_second() {
-    let disk = SimStorage::new();
-    let (log, _) = Options::new().storage(disk.clone()).open("/snapshot").unwrap();
-    disk.limit_space(Some(0));
-    let (before, start) = (disk.journal().count(Call::Create), Instant::now());
-    let position = log.record(join("a"));
-    for round in 0..6 {
-        let request = match round % 3 {
-            0 => log.written(position),
-            1 => log.durable(position),
-            _ => log.sync(),
-        };
-        assert_eq!(request.wait(DEADLINE).unwrap_err().source.raw_os_error(), Some(errno::ENOSPC));
-    }
-    let rewrites = (disk.journal().count(Call::Create) - before) as u64;
-    // A slow machine only raises the bound.
-    assert!(rewrites <= 2 + start.elapsed().as_secs(), "{rewrites}");
+    type Wait = fn(&Snapshotter, Position) -> Durable;
+    // With 100 bytes, each rewrite gets beyond its header.
+    let cases: [(Wait, u64); 4] = [
+        (Snapshotter::written, 0),
+        (Snapshotter::written, 100),
+        (Snapshotter::durable, 100),
+        (|log, _| log.sync(), 100),
+    ];
+    test_support::in_parallel(cases, cases.len(), |(wait, free_bytes)| {
+        let (disk, file) = (SimStorage::new(), format!("alive: {} h:1\n", "a".repeat(200)));
+        disk.limit_space(Some(file.len() as u64 + free_bytes));
+        disk.plant("/snapshot", file);
+        let start = Instant::now();
+        let (log, _) = Options::new().storage(disk.clone()).open("/snapshot").unwrap();
+        let position = log.record(join("b"));
+        for _ in 0..4 {
+            let error = wait(&log, position).wait(DEADLINE).unwrap_err();
+            assert_eq!(error.source.raw_os_error(), Some(errno::ENOSPC));
+        }
+        let rewrites = disk.journal().count(Call::Create) as u64;
+        // A slow machine only raises the bound.
+        assert!(rewrites <= 2 + start.elapsed().as_secs(), "{rewrites}");
+    });
 }
 
 #[test]
