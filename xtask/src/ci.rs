@@ -12,8 +12,8 @@ use self::head_start::HeadStart;
 use crate::process::{cargo, run, rustup};
 use crate::skip::skip_missing;
 use crate::{
-    Outcome, bench, crash, demo, dist, fuzz, instructions, interop, package, readme, semver, soak,
-    tidy, windows,
+    Outcome, bench, crash, demo, dist, fuzz, instructions, interop, old_tests, package, readme,
+    semver, soak, tidy, windows,
 };
 
 /// Run the gate of continuous integration, all steps, or only the named ones.
@@ -48,6 +48,12 @@ const ALONE: &[Step] = &[
         run: machinery,
     },
     Step { name: "agent", scope: Gate, about: "the tests of the reference agent pass", run: agent },
+    Step {
+        name: "old-tests",
+        scope: Full,
+        about: "today's libraries pass the tests of earlier releases",
+        run: |_| old_tests::check(),
+    },
     Step {
         name: "demo",
         scope: Full,

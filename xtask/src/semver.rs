@@ -32,19 +32,24 @@ const FEATURES: [&str; 2] = ["--default-features", "--all-features"];
 
 /// Compares the API of the crates with that of the released commits.
 pub(crate) fn check() -> Outcome {
-    let text = fs::read_to_string(root().join(RELEASED))
-        .map_err(|error| format!("{RELEASED}: {error}"))?;
-    let commits = commits(&text)?;
+    let commits = released()?;
     require_same_libraries(&workspace::crates()?)?;
     require_tool()?;
-    for &commit in &commits {
-        require_commit(commit)?;
+    for commit in &commits {
         for package in released_in(commit) {
             require_contract(commit, package)?;
         }
     }
     let newest = commits.last().ok_or("no released commit")?;
     FEATURES.iter().try_for_each(|features| compare(newest, features))
+}
+
+/// Returns the released commits, oldest first. Fails if the repository lacks one.
+pub(crate) fn released() -> Outcome<Vec<String>> {
+    let text = fs::read_to_string(root().join(RELEASED))
+        .map_err(|error| format!("{RELEASED}: {error}"))?;
+    let present = |commit: &str| require_commit(commit).map(|()| commit.to_owned());
+    commits(&text)?.into_iter().map(present).collect()
 }
 
 /// Fails unless [`CRATES`] has exactly the libraries of the workspace, each in the folder where this step looks.
