@@ -69,8 +69,11 @@ pub(crate) fn handle(arguments: &[&str]) -> Outcome {
         ["store", kind, events, path] => stores::store(kind, events, path),
         ["names", names, log] => record::names(names.parse()?, log),
         ["latency", nodes, log] => record::latency(nodes.parse()?, log),
-        ["commits", threads, log] => record::commits(threads.parse()?, Snapshotter::durable, log),
-        ["writes", log] => record::commits(1, Snapshotter::written, log),
+        ["commits", threads, log] => {
+            record::commits(threads.parse()?, Snapshotter::durable, "none", log)
+        }
+        ["durable", source, log] => record::commits(1, Snapshotter::durable, source, log),
+        ["written", source, log] => record::commits(1, Snapshotter::written, source, log),
         ["appends", sync, file] => record::appends(sync == "fdatasync", file),
         ["guard-together", program, clients, limit] => {
             guard::together(program, clients.parse()?, seconds(limit)?)

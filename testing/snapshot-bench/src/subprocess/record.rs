@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::fs::{self, File};
 use std::io::Write;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -142,12 +143,23 @@ fn paced(
 }
 
 /// Measures the rate of events with default options: each thread waits for its event before it records the next.
+///
+/// `source` is `none`, `free` for a clock source whose time advances with each event, or `locked` for one whose lock is
+/// also held during each wait.
 pub(super) fn commits(
     threads: u64,
     request: fn(&Snapshotter, Position) -> Durable,
+    source: &str,
     log: &str,
 ) -> Outcome {
-    let (snapshotter, _) = Options::new().open(log)?;
+    let (has_source, is_locked) = (source != "none", source == "locked");
+    let clock = Arc::new(Mutex::new(0_u64));
+    let mut options = Options::new();
+    if has_source {
+        let clock = Arc::clone(&clock);
+        options = options.clock_source(move || clock.lock().map_or(0, |time| *time).into());
+    }
+    let (snapshotter, _) = options.open(log)?;
     snapshotter.sync().wait(TIME_LIMIT)?;
     let commits = AtomicU64::new(0);
     let start = Instant::now();
@@ -155,6 +167,12 @@ pub(super) fn commits(
         let name = format!("node-{thread}");
         let member = Member::new(name.as_bytes(), ADDR).map_err(|error| error.to_string())?;
         for event in [Event::MemberJoin(member), Event::MemberLeave(member)].iter().cycle() {
+            let mut time =
+                has_source.then(|| clock.lock()).transpose().map_err(|error| error.to_string())?;
+            if let Some(time) = &mut time {
+                **time += 1;
+            }
+            let _held = time.filter(|_| is_locked);
             let position = snapshotter.record(*event);
             request(&snapshotter, position).wait(TIME_LIMIT).map_err(|error| error.to_string())?;
             commits.fetch_add(1, Ordering::Relaxed);
