@@ -37,6 +37,8 @@ pub(crate) struct Readings {
     recorded: VecDeque<Recorded>,
     /// The highest reading that a hold needs.
     awaited: u64,
+    /// The earliest time at which the last hold can reach its limit.
+    last_deadline: Instant,
     /// The reading for the leave, which is the last one whose coordinate counts.
     at_leave: u64,
     /// The reading for the close, after which no source is called.
@@ -86,6 +88,7 @@ impl Readings {
             ended: 0,
             recorded: VecDeque::new(),
             awaited: 0,
+            last_deadline: Instant(Duration::ZERO),
             at_leave: u64::MAX,
             last: u64::MAX,
             waits: 0,
@@ -153,6 +156,13 @@ impl Readings {
         None
     }
 
+    /// Returns the earliest time at which the last hold can reach its limit.
+    ///
+    /// The writer wakes up then even if that hold is over. So the next one of a busy host need not wake it.
+    pub(crate) const fn last_deadline(&self) -> Instant {
+        self.last_deadline
+    }
+
     /// Ends all holds. No call begins any more, and the value of a running one is ignored.
     pub(crate) const fn stop(&mut self) {
         self.last = 0;
@@ -200,6 +210,7 @@ impl Readings {
             return None;
         }
         self.awaited = self.awaited.max(hold.reading);
+        self.last_deadline = hold.since + hold.limit;
         Some(hold)
     }
 }

@@ -220,7 +220,7 @@ impl Shared {
         until: Until,
         hold: Option<Hold>,
     ) -> Durable {
-        let Inner { engine, waiters, phase, .. } = &mut *inner;
+        let Inner { engine, waiters, phase, readings, sleep, .. } = &mut *inner;
         if hold.is_none() && until.is_reached(engine) {
             return Durable::ended(Ok(()));
         }
@@ -229,7 +229,11 @@ impl Shared {
         }
         match until {
             // The writer watches the time limit of the hold.
-            _ if hold.is_some() => _ = self.wake.notify_one(),
+            _ if hold.is_some() => {
+                if !matches!(*sleep, Sleep::Until(until) if until <= readings.last_deadline()) {
+                    self.wake.notify_one();
+                }
+            }
             Until::Written(_) => _ = engine.request_write(),
             Until::Synced(_) => _ = engine.request_sync(),
             // These conditions are the results of requests to the engine.
@@ -294,7 +298,8 @@ impl Inner {
             self.phase = Phase::Closing(Until::all_stored(&mut self.engine));
         }
         let of_waiters = self.waiters.release(now, &mut self.readings, &mut self.engine);
-        of_close.into_iter().chain(of_waiters).min()
+        let of_last = Some(self.readings.last_deadline()).filter(|at| now < *at);
+        [of_close, of_waiters, of_last].into_iter().flatten().min()
     }
 
     /// Removes and returns the requests that are complete, and those that the failed attempt concerns.
