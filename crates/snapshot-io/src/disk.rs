@@ -109,7 +109,7 @@ impl Disk {
 
     /// Sets the last seal of the file from which the state was recovered.
     pub(crate) fn after(self, last_seal: Option<Seal>) -> Self {
-        Self { own_seals: OwnSeals::new(last_seal), ..self }
+        Self { own_seals: OwnSeals::new(last_seal, self.is_locked()), ..self }
     }
 
     /// Sets whether the file at the path must be kept under another name before it is replaced.

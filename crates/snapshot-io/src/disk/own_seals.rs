@@ -17,20 +17,22 @@ use crate::storage::{Access, Storage};
 pub(super) struct OwnSeals {
     /// All have the same time.
     newest: Vec<Seal>,
-    has_written: bool,
+    /// Whether we had the lock at the start, or have written. An earlier seal is then our own or that of a restored
+    /// backup. Otherwise it counts as that of a snapshotter whose wall clock is behind.
+    has_owned_file: bool,
 }
 
 impl OwnSeals {
     /// Starts with the last seal of the file that was opened.
-    pub(super) fn new(last: Option<Seal>) -> Self {
-        Self { newest: last.into_iter().collect(), has_written: false }
+    pub(super) fn new(last: Option<Seal>, is_locked: bool) -> Self {
+        Self { newest: last.into_iter().collect(), has_owned_file: is_locked }
     }
 
     /// Handles a batch before it is written, since even a failed write may store it.
     pub(super) fn handle_batch(&mut self, batch: &[u8]) {
         let last_line = batch.rsplit(|byte| *byte == b'\n').nth(1).unwrap_or_default();
         let Ok(Record::Seal(seal)) = Record::parse(last_line) else { return };
-        self.has_written = true;
+        self.has_owned_file = true;
         match self.newest.first() {
             Some(newest) if seal.at < newest.at => return,
             Some(newest) if seal.at > newest.at => self.newest.clear(),
@@ -53,8 +55,8 @@ impl OwnSeals {
             }
         })?;
         let Some(last) = last else { return Ok(false) };
-        // A seal from before our last write is our own, or that of a restored backup.
-        let is_older = self.has_written && self.newest.first().is_some_and(|own| last.at < own.at);
+        let is_older =
+            self.has_owned_file && self.newest.first().is_some_and(|own| last.at < own.at);
         Ok(!is_older && !self.newest.contains(&last))
     }
 }

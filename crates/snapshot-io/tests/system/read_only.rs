@@ -203,6 +203,20 @@ fn an_agent_that_only_reads_or_a_restored_backup_supersedes_nothing() {
 }
 
 #[test]
+fn a_directory_that_is_restored_before_the_first_write_is_replaced_from_memory() {
+    let (disk, log) = without_lock(false);
+    drop(log);
+    let (mut log, _) = Stepper::open(&disk.options(), PATH, LATER).unwrap();
+    let backup = ReadOnly::with_snapshot(errno::EROFS).disk;
+    for path in [LOCK, PATH] {
+        disk.disk.plant(path, backup.contents(path).unwrap());
+    }
+    log.advance(BACK_OFF);
+    assert!(log.health().is_good(), "{}", log.health());
+    assert_eq!(disk.alive(), ["a", "of-first"]);
+}
+
+#[test]
 fn the_files_of_a_serf_agent_are_read_too() {
     const SERFS: &str = "alive: s 10.0.0.1:7946\nclock: 3\nevent-clock: 2\nquery-clock: 1\n";
     for name in [PATH, "/snapshot.compact"] {
