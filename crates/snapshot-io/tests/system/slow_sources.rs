@@ -121,3 +121,20 @@ fn a_leave_takes_effect_before_its_sources_answer() {
     drop(held);
     test_support::wait_until("the coordinate", || after_kill(&disk).coordinate().is_some());
 }
+
+#[test]
+fn a_kill_before_or_after_the_sources_answer_keeps_the_leave() {
+    let host = Arc::new(Mutex::new(()));
+    let (held, theirs) = (host.lock().unwrap(), Arc::clone(&host));
+    let (disk, log) = open(move || drop(theirs.lock()));
+    let restart = || {
+        let (_, recovery) = Options::new().storage(disk.process_crash()).open(PATH).unwrap();
+        (recovery.alive, recovery.clocks.clock.0)
+    };
+    log.written(log.record(join("a"))).wait(DEADLINE).unwrap();
+    assert_eq!(restart(), (1, 0));
+    drop(log.leave());
+    test_support::wait_until("the leave", || restart() == (0, 0));
+    drop(held);
+    test_support::wait_until("the clock", || restart() == (0, 555));
+}
