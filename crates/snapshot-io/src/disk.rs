@@ -62,12 +62,24 @@ enum LastWriter {
 pub(crate) struct DiskWarnings {
     is_unlocked: bool,
     compares_lengths: bool,
-    is_superseded: bool,
+    obstacle: Option<Obstacle>,
+}
+
+/// What prevents a rewrite before its first byte.
+#[derive(Clone, Copy, Debug)]
+enum Obstacle {
+    Superseded,
+    MissingCopy,
 }
 
 impl DiskWarnings {
+    /// Returns whether each attempt to rewrite first reads or copies the whole log.
+    pub(crate) const fn has_costly_attempts(self) -> bool {
+        self.obstacle.is_some()
+    }
+
     pub(crate) const fn add_to(self, mut health: Health) -> Health {
-        if self.is_superseded {
+        if matches!(self.obstacle, Some(Obstacle::Superseded)) {
             health.stale = Some(Cause::Superseded);
         }
         let health = if self.is_unlocked { health.with(Warning::Unlocked) } else { health };
@@ -209,8 +221,11 @@ impl Disk {
 
     pub(crate) fn warnings(&self) -> DiskWarnings {
         let compares_lengths = self.log.as_ref().is_some_and(OpenFile::compares_lengths);
-        let is_superseded = self.last_writer == LastWriter::Another;
-        DiskWarnings { is_unlocked: !self.is_locked(), compares_lengths, is_superseded }
+        let obstacle = match self.last_writer {
+            LastWriter::Another => Some(Obstacle::Superseded),
+            _ => self.lacks_copy.then_some(Obstacle::MissingCopy),
+        };
+        DiskWarnings { is_unlocked: !self.is_locked(), compares_lengths, obstacle }
     }
 
     /// From now on, takes a missing lock again with each [`Check`](Effect::Check) and each new file.

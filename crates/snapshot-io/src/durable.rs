@@ -46,7 +46,6 @@ pub(crate) enum Until {
 impl Until {
     /// Requests that all accepted events become durable in a file that is at the path of the snapshot.
     pub(crate) fn all_stored(engine: &mut Engine) -> Self {
-        engine.request_cheap_retry();
         Self::AtPath { synced: engine.request_sync(), checks: engine.request_check() }
     }
 

@@ -199,6 +199,9 @@ impl Shared {
         if inner.has_dropped_at_close {
             return self.request_position(inner, Until::Synced, Dropped::Closed.into());
         }
+        if !inner.disk_warnings.has_costly_attempts() {
+            inner.engine.request_cheap_retry();
+        }
         let accepted = inner.engine.progress().accepted;
         let until = match inner.phase {
             // The end of the hold requests the sync and the comparison.

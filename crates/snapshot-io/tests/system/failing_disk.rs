@@ -14,14 +14,19 @@ const SECOND: Duration = Duration::from_secs(1);
 fn waiters_cause_one_rewrite_a_second() {
     type Wait = fn(&Snapshotter, Position) -> Durable;
     // With 100 bytes, each rewrite gets beyond its header.
-    let cases: [(Wait, u64); 4] = [
-        (Snapshotter::written, 0),
-        (Snapshotter::written, 100),
-        (Snapshotter::durable, 100),
-        (|log, _| log.sync(), 100),
+    let cases: [(Wait, u64, bool); 5] = [
+        (Snapshotter::written, 0, false),
+        (Snapshotter::written, 100, false),
+        (Snapshotter::durable, 100, false),
+        (|log, _| log.sync(), 100, false),
+        (|log, _| log.sync(), 100, true),
     ];
-    test_support::in_parallel(cases, cases.len(), |(wait, free_bytes)| {
-        let (disk, file) = (SimStorage::new(), format!("alive: {} h:1\n", "a".repeat(200)));
+    test_support::in_parallel(cases, cases.len(), |(wait, free_bytes, needs_copy)| {
+        let (disk, mut file) = (SimStorage::new(), format!("alive: {} h:1\n", "a".repeat(200)));
+        if needs_copy {
+            file += "# A comment.\n";
+            fail_next(&disk, Call::Link, Fault::error(errno::EPERM).lasting());
+        }
         disk.limit_space(Some(file.len() as u64 + free_bytes));
         disk.plant("/snapshot", file);
         let start = Instant::now();
@@ -29,9 +34,15 @@ fn waiters_cause_one_rewrite_a_second() {
         let position = log.record(join("b"));
         for _ in 0..4 {
             let error = wait(&log, position).wait(DEADLINE).unwrap_err();
-            assert_eq!(error.source.raw_os_error(), Some(errno::ENOSPC));
+            if needs_copy {
+                let full = std::io::Error::from_raw_os_error(errno::ENOSPC);
+                assert!(error.to_string().ends_with(&format!("snapshot.kept: {full}")), "{error}");
+            } else {
+                assert_eq!(error.source.raw_os_error(), Some(errno::ENOSPC));
+            }
         }
-        let rewrites = disk.journal().count(Call::Create) as u64;
+        // `open` itself tries the copy once.
+        let rewrites = disk.journal().count(Call::Create) as u64 - u64::from(needs_copy);
         // A slow machine only raises the bound.
         assert!(rewrites <= 2 + start.elapsed().as_secs(), "{rewrites}");
     });
