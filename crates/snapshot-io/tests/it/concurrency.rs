@@ -155,8 +155,7 @@ fn host(storage: &SimStorage) -> u64 {
     }
     let calls = storage.calls();
     storage.clear_faults();
-    // The disk works again, and a new request does not wait for the back-off. An operation in progress may still have
-    // failed.
+    // The disk works again, and a new request shortens the back-off. An operation in progress may still have failed.
     let ends = [log.sync(), log.sync()].map(|promise| promise.wait(DEADLINE));
     assert!(ends[1].is_ok() || log.sync().wait(DEADLINE).is_ok(), "{ends:?}");
     log.record(Event::MemberLeave(member("node-0", ADDR)));
@@ -169,7 +168,7 @@ fn host(storage: &SimStorage) -> u64 {
 
 #[test]
 fn each_call_of_the_writer_thread_may_fail() {
-    let (mut injected, storage) = (0, SimStorage::new());
+    let (mut cases, storage) = (Vec::new(), SimStorage::new());
     let calls = host(&storage);
     // The creation ends with the first sync of the directory.
     let journal = storage.journal();
@@ -177,12 +176,16 @@ fn each_call_of_the_writer_thread_may_fail() {
     for number in created.number + 1..=calls {
         for error in [errno::EIO, errno::ENOSPC, errno::EBUSY] {
             for fault in [Fault::error(error), Fault::error(error).lasting()] {
-                let storage = SimStorage::new();
-                storage.fail(At::Number(number), fault);
-                host(&storage);
-                injected += 1;
+                cases.push((At::Number(number), fault));
             }
         }
     }
+    let injected = cases.len();
+    // With a lasting fault, a host spends seconds waiting for the next attempt.
+    test_support::in_parallel(cases, 32, |(at, fault)| {
+        let storage = SimStorage::new();
+        storage.fail(at, fault);
+        host(&storage);
+    });
     println!("proof: concurrency test=failing-calls calls={calls} injected={injected}");
 }
