@@ -43,9 +43,9 @@ pub(crate) fn tour(bless: bool) -> Outcome {
     tour.staggered_outage()?;
     tour.torn_line()?;
     tour.kill_while_idle()?;
-    let output = without_plan_id(&without_times(&tour.output));
+    let output = without_plan_ids(&without_times(&tour.output));
     readme::compare_with(PAGE, "tour", &output, str::to_owned, bless)?;
-    readme::compare("tour", &sample, str::to_owned, bless)
+    readme::compare("tour", &without_plan_ids(&sample), str::to_owned, bless)
 }
 
 /// Runs the commands of the tour and collects their output.
@@ -213,10 +213,10 @@ fn without_times(text: &str) -> String {
     without_shape(&without_shape(text, "YYYY-MM-DDThh:mm:ssZ"), "YYYYMMDDThhmmssZ")
 }
 
-/// Replaces the id of the plan, which depends on the host name and the paths.
-fn without_plan_id(text: &str) -> String {
-    let id = text.split_once("(plan ").and_then(|(_, rest)| rest.split_once(')'));
-    id.map_or_else(|| text.to_owned(), |(id, _)| text.replace(id, "ID"))
+/// Replaces the ids of plans, which depend on the host name and the paths.
+fn without_plan_ids(text: &str) -> String {
+    let ids = text.split("(plan ").skip(1).filter_map(|rest| Some(rest.split_once(')')?.0));
+    ids.fold(text.to_owned(), |text, id| text.replace(id, "ID"))
 }
 
 fn without_shape(text: &str, shape: &str) -> String {

@@ -192,7 +192,7 @@ impl Facts {
         if !self.details.is_gathered || !other.details.is_gathered {
             self.without_details() == other.without_details()
         } else if self.details.edition == other.details.edition {
-            self == other || self.without_other_mount() == other.without_other_mount()
+            self == other || self.comparable() == other.comparable()
         } else {
             let comparable = |facts: &Self| {
                 let mut facts = facts.clone().first_edition();
@@ -207,6 +207,7 @@ impl Facts {
     /// Returns the facts without the details that version 0.3.0 did not gather.
     #[must_use]
     pub fn first_edition(mut self) -> Self {
+        self.drop_optional_details();
         let details = &mut self.details;
         (details.edition, details.raft.ballot, details.raft.emptied) = (0, None, None);
         (details.raft.oversized, details.raft.wal) = (None, WalFaults::default());
@@ -231,8 +232,18 @@ impl Facts {
         Self { details: Details::default(), config, ..facts }
     }
 
-    fn without_other_mount(&self) -> Self {
+    /// Drops the details that version 0.4.0 did not gather.
+    fn drop_optional_details(&mut self) {
+        self.details.gossip.owner_by_raft = None;
+        self.details.gossip.server_names.clear();
+        if let Some(config) = &mut self.config {
+            config.details.other_seeds.clear();
+        }
+    }
+
+    fn comparable(&self) -> Self {
         let mut facts = self.clone();
+        facts.drop_optional_details();
         facts.details.read_only.take_if(|found| !found.is_configured);
         facts
     }
@@ -249,6 +260,7 @@ impl Product {
     /// Consul's snapshot of the WAN.
     pub const WAN_SNAPSHOT: &str = "serf/remote.snapshot";
     pub(crate) const WAN_KEYRING: &str = "serf/remote.keyring";
+    pub(crate) const WAN_PORT: &str = "8302";
 
     /// Returns the name for people.
     #[must_use]

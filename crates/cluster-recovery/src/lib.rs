@@ -49,6 +49,6 @@ pub use crate::facts::{
 };
 pub use crate::log::{Block, Configuration, Log, Position, Server, Store};
 pub use crate::plan::{
-    Action, Cause, Choices, Circumstances, Contacts, Fallback, Kind, Member, Missing, Plan, Reach,
-    Restored, Role, Side, Step, Turn, Verdict,
+    Action, Cause, Choices, Circumstances, Contacts, Fallback, Kind, Member, Missing, Outside,
+    Plan, Reach, Restored, Role, Side, Source, Step, Turn, Verdict,
 };

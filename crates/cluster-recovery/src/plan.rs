@@ -10,7 +10,7 @@
 //! | [`election`] | Will the newest log win then, or does it need a `peers.json`? |
 //!
 //! [`any_order`] replaces the third with one sentence: every server that can stand for election has the newest log.
-//! At the end, [`outcome`] judges the files that the steps would leave.
+//! At the end, [`outcome`] judges the files that the steps would leave, and [`outside`] lists where else they lead.
 
 mod addresses;
 mod any_order;
@@ -25,16 +25,21 @@ mod keys;
 mod lists;
 mod logs;
 mod lost;
+mod lost_nodes;
 mod order;
 mod outcome;
+mod outside;
 mod restored;
 mod salvage;
 mod startup;
+
+use std::collections::BTreeMap;
 
 use serde::Serialize;
 
 use self::draft::{Agent, Draft, Rules, StandIns};
 use self::lost::Lost;
+pub use self::outside::{Outside, Source};
 pub(crate) use self::startup::loaded_paths;
 use crate::details::Emptied;
 use crate::facts::{Facts, Node, Product};
@@ -79,6 +84,10 @@ pub struct Plan {
     pub restored: Option<Restored>,
     /// The numbers of the agents whose recovery must be undone, because it has kept logs that are now the newest.
     pub kept_logs: Vec<usize>,
+    /// The other addresses that the agents can dial after the steps. A copy of a running cluster must not reach them.
+    pub outside: Vec<Outside>,
+    /// What later facts need as [`GossipDetails::server_names`](crate::GossipDetails::server_names).
+    pub server_names: BTreeMap<String, String>,
 }
 
 /// What the operator has decided. The default is the smallest fix, which gives up nothing.
@@ -89,6 +98,8 @@ pub struct Choices {
     pub any_order: bool,
     /// The entry after which all writes are given up; see [`Plan::back_to`].
     pub back_to: Option<u64>,
+    /// Whether lost servers stay in the gossip snapshots. This is only to continue a recovery of version 0.4.0 or older.
+    pub keeps_lost_nodes: bool,
 }
 
 /// Whether a server was restored, copied, rolled back, wiped or damaged. Without that, Raft is safe in any order.
@@ -345,17 +356,20 @@ impl Plan {
         agents: &[(&str, &Facts)],
         circumstances: Circumstances<'_>,
     ) -> Self {
-        let Choices { any_order, back_to } = choices;
-        let rules = Rules { may_empty: true, any_order, back_to };
+        let Choices { any_order, back_to, keeps_lost_nodes } = choices;
+        let rules = Rules { may_empty: true, any_order, back_to, keeps_lost_nodes };
+        let mut warning = None;
         // A recovery for any order still holds without the choice, unless it would have to give up a further log.
         if !any_order && agents.iter().any(|(_, facts)| emptying::is_for_any_order(facts)) {
             let plan = Self::judge(agents, circumstances, Rules { any_order: true, ..rules });
-            if plan.refusal.is_none() && plan.steps.iter().all(|step| step.empty_log_term.is_none())
-            {
+            warning = any_order::half_done(&plan);
+            if plan.refusal.is_none() && warning.is_none() {
                 return plan;
             }
         }
-        Self::judge(agents, circumstances, rules)
+        let mut plan = Self::judge(agents, circumstances, rules);
+        plan.warnings.splice(..0, warning);
+        plan
     }
 
     /// Returns the numbers of the agents whose files change, in the order in which their machines should do that.
@@ -398,13 +412,19 @@ impl Plan {
     fn refuse(&mut self, why: String) {
         (self.refusal, self.restored) = (Some(why), None);
         self.steps.clear();
+        self.outside.clear();
     }
 
     fn judge(agents: &[(&str, &Facts)], circumstances: Circumstances<'_>, rules: Rules) -> Self {
         let stand_ins = StandIns::of(agents);
         match Draft::new(agents, &stand_ins, circumstances, rules) {
             Ok(mut draft) => {
-                let refusal = run_stages(&mut draft).and_then(|lost| outcome::check(&draft, lost));
+                let refusal = run_stages(&mut draft).and_then(|lost| {
+                    let after = outcome::facts_after(&draft);
+                    draft.plan.outside = outside::list(&draft, &after);
+                    draft.plan.server_names = lost::names_without_log(&draft);
+                    outcome::check(&draft, &after, lost)
+                });
                 draft.finish(refusal.err())
             }
             Err(refusal) => Self { refusal: Some(refusal), ..Self::default() },
@@ -468,11 +488,12 @@ fn run_stages(draft: &mut Draft<'_>) -> Result<Lost, String> {
 
     // What depends on which servers keep their logs, and on their turns.
     emptying::give_empty_logs(draft)?;
+    emptying::warn_of_versions(draft, peers.is_some());
     ids::renew(draft, peers.as_deref());
     lists::warn(draft);
     logs::forbid_bootstrap(draft);
     keys::keystore(draft);
-    gossip::connect(draft)?;
+    gossip::connect(draft, &lost)?;
     startup::owners(draft);
     Ok(lost)
 }

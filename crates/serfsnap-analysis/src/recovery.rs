@@ -9,6 +9,7 @@ pub mod input_summary;
 pub mod journal;
 mod long_lists;
 pub mod old_facts;
+pub mod outside;
 pub mod page;
 pub mod places;
 pub mod snapshot;

@@ -32,6 +32,10 @@ pub struct ConfigDetails {
     pub seeds_at_own_port: Vec<usize>,
     /// Whether Nomad does not open `client/state.db`, because it is no client or has a `client.state_dir`.
     pub ignores_client_state: bool,
+    /// What the agent joins beside [`Config::retry_join`](crate::Config::retry_join): names, the WAN, and the servers
+    /// of a Nomad client. A cloud query can have secrets, so only a description stands for it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub other_seeds: Vec<String>,
 }
 
 /// A configuration of an agent that has a syntax error, or that cannot be read.

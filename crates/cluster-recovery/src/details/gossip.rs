@@ -1,5 +1,7 @@
 //! What the gossip snapshots show beside their nodes.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 /// Further facts of the gossip snapshots.
@@ -16,4 +18,10 @@ pub struct GossipDetails {
     pub is_utf16: bool,
     /// Whether the snapshot of Consul's WAN is in UTF-16.
     pub is_wan_utf16: bool,
+    /// The node at the host that Raft has for this server, if the log begins with another one, which may be a peer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub owner_by_raft: Option<crate::Node>,
+    /// The node names that servers had in the snapshot before a recovery edited it, by node id.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub server_names: BTreeMap<String, String>,
 }

@@ -11,7 +11,7 @@
 
 use super::draft::{Agent, Draft, listed};
 use super::lost::{self, Lost};
-use super::{Action, Kind, election, emptying};
+use super::{Action, Kind, Plan, election, emptying};
 use crate::log::{Configuration, Log, Server};
 
 /// Sets every stale log aside, and returns the servers for a `peers.json` if the newest logs need one.
@@ -101,6 +101,19 @@ pub(super) fn sort_steps(draft: &mut Draft<'_>) {
         let moves_log = matches!(&step.action, Action::MoveAway { file } if file.ends_with("raft"));
         (ranks[step.agent], places[step.agent], !moves_log && step.empty_log_term.is_none())
     });
+}
+
+/// Returns a warning if this plan for any order still empties a log, although an earlier one has emptied another.
+pub(super) fn half_done(plan: &Plan) -> Option<String> {
+    let steps = plan.steps.iter().filter(|step| step.empty_log_term.is_some());
+    let members = steps.filter_map(|step| plan.agents.iter().find(|it| it.agent == step.agent));
+    let titles = listed(members.map(|member| &member.title));
+    (!titles.is_empty()).then(|| {
+        format!(
+            "a recovery with --any-order is not done on {titles}, so a start in any order can erase writes; ask again \
+             with --any-order"
+        )
+    })
 }
 
 /// Returns whether the logs of a majority were compared, now or by the recovery that has emptied them.

@@ -46,6 +46,7 @@ pub(super) struct Rules {
     pub(super) any_order: bool,
     /// The entry after which the operator gives up all writes.
     pub(super) back_to: Option<u64>,
+    pub(super) keeps_lost_nodes: bool,
 }
 
 /// For each agent, the log that the plan judges in place of the one in its facts, if there is one.
@@ -268,6 +269,19 @@ impl<'a> Draft<'a> {
         (self.circumstances.moved)(address).unwrap_or_else(|| address.to_owned())
     }
 
+    /// Turns a name of Consul's WAN, such as `s2.dc1`, into the node name, if the given servers are of that datacenter.
+    pub(super) fn without_datacenter<'n>(&self, whole: &'n str) -> &'n str {
+        let is_of = |agent: &Agent<'_>, datacenter: &str| {
+            let recorded = agent.facts.wan_gossip.owner.as_ref();
+            let recorded = recorded.and_then(|own| Some(own.name.rsplit_once('.')?.1));
+            recorded.or_else(|| agent.config()?.details.datacenter.as_deref()) == Some(datacenter)
+        };
+        match whole.rsplit_once('.').filter(|_| self.product == Product::Consul) {
+            Some((name, datacenter)) if self.agents.iter().any(|it| is_of(it, datacenter)) => name,
+            _ => whole,
+        }
+    }
+
     /// Returns whether a server with a log, other than `own`, has recorded this node as itself.
     fn is_claimed(&self, node: &Node, own: Option<usize>) -> bool {
         self.agents.iter().enumerate().any(|(at, agent)| {
@@ -287,9 +301,11 @@ impl<'a> Draft<'a> {
         if running.is_empty() {
             return;
         }
+        let has_client = self.agents.iter().any(|it| !it.facts.is_server && !it.facts.is_running);
+        let or_else = if has_client { "; to repair a client, give only its directory" } else { "" };
         self.plan.withdraw(format!(
             "an agent still runs on {running}, so its files can change; if the cluster has no leader, stop all \
-             servers without a leave, and try again"
+             servers without a leave, and try again{or_else}"
         ));
     }
 

@@ -2,7 +2,9 @@
 //!
 //! A server with only a term knows no voters, so it cannot stand for election. It also begins no cluster of its own,
 //! which it would do without any `raft.db`: three of five servers with `bootstrap_expect = 3` are enough for that.
-//! The term is the highest of all servers, so that no term gets a second leader, and no stored vote counts again.
+//!
+//! The term is one above that of all servers. An empty log has no vote, so in a term that was used it could elect a
+//! second leader, whose log `doctor` might not tell from that of the first.
 
 use std::cmp::Ordering;
 
@@ -55,7 +57,8 @@ pub(super) fn require_newest(draft: &mut Draft<'_>) -> Result<(), String> {
 /// Plans an empty log for each server whose `raft` moves away, and for any order also for each that has none.
 pub(super) fn give_empty_logs(draft: &mut Draft<'_>) -> Result<(), String> {
     let Some(newest) = draft.newest().filter(|_| draft.rules.may_empty) else { return Ok(()) };
-    let (term, is_any_order) = (highest_term(draft), draft.rules.any_order);
+    let term = highest_term(draft.agents.iter()).saturating_add(1);
+    let is_any_order = draft.rules.any_order;
     let mut emptied = Vec::new();
     for at in 0..draft.agents.len() {
         let agent = &draft.agents[at];
@@ -120,6 +123,22 @@ pub(super) fn warn_of_new_store(draft: &mut Draft<'_>, emptied: &[usize]) {
     }
 }
 
+/// Says which servers may get the data as a snapshot of Raft, which an older version cannot always load.
+///
+/// No file shows the version of an agent. A `peers.json` leaves only a snapshot, so then the stale servers get one, too.
+pub(super) fn warn_of_versions(draft: &mut Draft<'_>, has_peers_file: bool) {
+    let newest = draft.newest().map(|log| log.last);
+    let is_stale = |agent: &Agent<'_>| agent.log.is_some_and(|log| Some(log.last) < newest);
+    let takers = draft.titles(|agent| agent.lacks_log() || (has_peers_file && is_stale(agent)));
+    if !takers.is_empty() {
+        draft.plan.warnings.push(format!(
+            "{takers} may not load the data with an older version of {} than that of {}; finish any upgrade first",
+            draft.product.name(),
+            listed(draft.fresh_agents().map(Agent::title))
+        ));
+    }
+}
+
 /// Returns whether a server cannot begin a cluster of its own after the steps, although it has no entries.
 pub(super) fn has_term(draft: &Draft<'_>, agent: &Agent<'_>) -> bool {
     let mut steps = draft.plan.steps.iter().filter(|step| step.agent == agent.number);
@@ -146,7 +165,9 @@ fn has_empty_log(draft: &Draft<'_>, agent: &Agent<'_>) -> bool {
     let Some(newest) = draft.newest() else { return false };
     let emptied = agent.facts.details.raft.emptied.as_ref();
     let is_waiting = emptied.is_some_and(|emptied| emptied.newest == newest.last);
-    let needed = if is_waiting { newest.last.term } else { highest_term(draft) };
+    // The terms of other empty logs are not in use.
+    let others = draft.agents.iter().filter(|it| it.emptied.is_none() || stored_term(it) == 0);
+    let needed = if is_waiting { newest.last.term } else { highest_term(others) };
     stored_term(agent) >= needed.max(1)
 }
 
@@ -157,8 +178,8 @@ fn stored_term(agent: &Agent<'_>) -> u64 {
     ballot.filter(|_| stays).map_or(0, |ballot| ballot.term)
 }
 
-fn highest_term(draft: &Draft<'_>) -> u64 {
-    let servers = draft.agents.iter().filter(|agent| agent.facts.is_server);
+fn highest_term<'a>(agents: impl Iterator<Item = &'a Agent<'a>>) -> u64 {
+    let servers = agents.filter(|agent| agent.facts.is_server);
     let terms = servers.flat_map(|agent| {
         let stored = agent.facts.details.raft.ballot.as_ref().map(|ballot| ballot.term);
         [stored, agent.stored.map(|log| log.current_term.max(log.last.term))]

@@ -12,6 +12,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::draft::{Agent, Draft, listed};
+use super::lost::Lost;
+use super::lost_nodes::LostNodes;
 use super::{Action, Contacts, Kind, Turn, addresses, restored};
 use crate::facts::{Gossip, Node, Product, at_host_of, host_of};
 
@@ -22,6 +24,8 @@ struct Need {
     set: Vec<Node>,
     /// The names under which it would contact itself.
     remove: Vec<String>,
+    /// The names of lost servers.
+    lost: Vec<String>,
     /// A server that it must join by hand, because a snapshot cannot hold a server without its name.
     join: Option<usize>,
     faults: Vec<Fault>,
@@ -38,10 +42,12 @@ enum Fault {
     OldName,
     WanUtf16,
     WanOldAddress,
+    NoPeer,
+    LostServer,
 }
 
 /// Lets each server of the first turn know all others of that turn, and each other agent at least one of them.
-pub(super) fn connect(draft: &mut Draft<'_>) -> Result<(), String> {
+pub(super) fn connect(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), String> {
     let mut agents = draft.agents.clone();
     // The operator may ignore the order if nothing was restored.
     if restored::may_be_asked(draft) {
@@ -49,12 +55,22 @@ pub(super) fn connect(draft: &mut Draft<'_>) -> Result<(), String> {
             agent.waits = false;
         }
     }
-    let mut needs = needs(draft, &agents)?;
-    let wan: Vec<_> = (0..draft.agents.len()).map(|at| wan_need(draft, at)).collect();
-    let is_untouched = draft.plan.steps.iter().all(|step| step.action.file().is_none());
-    if is_untouched && !wan.iter().any(Need::writes) && is_only_renamed(draft, &needs)? {
+    let in_both_pools = |draft: &Draft<'_>, lost: &LostNodes| {
+        let wan: Vec<_> = (0..agents.len()).map(|at| wan_need(draft, at, lost)).collect();
+        (needs(draft, &agents, lost), wan)
+    };
+    let (mut needs, mut wan) = in_both_pools(draft, &LostNodes::default());
+    let is_untouched = draft.plan.steps.iter().all(|step| step.action.file().is_none())
+        && !wan.iter().any(Need::writes);
+    if is_untouched && is_only_renamed(draft, &needs) {
         join_renamed(draft)?;
         needs.fill_with(Need::default);
+    }
+    // A lost server keeps no cluster from serving, so it is no reason to change one that needs nothing else.
+    let lost = LostNodes::of(draft, lost);
+    let is_changed = !is_untouched || needs.iter().any(Need::writes);
+    if is_changed && !lost.is_empty() && !draft.rules.keeps_lost_nodes {
+        (needs, wan) = in_both_pools(draft, &lost);
     }
     let mut faults: BTreeMap<Fault, Vec<String>> = BTreeMap::new();
     for (at, (need, wan)) in needs.into_iter().zip(wan).enumerate() {
@@ -65,12 +81,15 @@ pub(super) fn connect(draft: &mut Draft<'_>) -> Result<(), String> {
             draft.plan.not_checked.push(text);
             continue;
         }
-        for fault in need.faults.iter().chain(&wan.faults) {
+        for fault in need.faults.iter().chain(&wan.faults).collect::<BTreeSet<_>>() {
             faults.entry(*fault).or_default().push(draft.title(at));
         }
         if need.writes() {
             let owner = node(&draft.agents[at]);
-            step(draft, at, draft.product.snapshot(), owner, need.set, need.remove);
+            step(draft, at, draft.product.snapshot(), owner, &need);
+        }
+        if need.faults.contains(&Fault::NoPeer) {
+            ask_for_server(draft, at, is_changed)?;
         }
         if let Some(other) = need.join {
             join(draft, at, other)?;
@@ -79,7 +98,7 @@ pub(super) fn connect(draft: &mut Draft<'_>) -> Result<(), String> {
             let owner = draft.agents[at].facts.wan_gossip.owner.as_ref();
             let owner = owner
                 .map(|owner| moved_in_wan(draft, owner, &arrived_hosts(draft, &draft.agents[at])));
-            step(draft, at, Product::WAN_SNAPSHOT, owner, wan.set, wan.remove);
+            step(draft, at, Product::WAN_SNAPSHOT, owner, &wan);
         }
     }
     for (fault, titles) in faults {
@@ -89,7 +108,7 @@ pub(super) fn connect(draft: &mut Draft<'_>) -> Result<(), String> {
 }
 
 /// Returns what each of the agents needs in the pool through which the servers find each other.
-fn needs(draft: &Draft<'_>, agents: &[Agent<'_>]) -> Result<Vec<Need>, String> {
+fn needs(draft: &Draft<'_>, agents: &[Agent<'_>], lost: &LostNodes) -> Vec<Need> {
     let first: Vec<_> = (0..agents.len()).filter(|at| agents[*at].turn() == Turn::First).collect();
     // A copied snapshot gives an agent the name of another one. The server with the log is the real one, and comes last.
     let with_log = agents.iter().filter(|agent| agent.log.is_some());
@@ -98,21 +117,14 @@ fn needs(draft: &Draft<'_>, agents: &[Agent<'_>]) -> Result<Vec<Need>, String> {
         .chain(with_log)
         .filter_map(|agent| agent.name.as_deref().zip(agent.gossip.as_deref()))
         .collect();
-    let contacts: Vec<_> = agents.iter().map(|agent| contacts(agents, agent, &addresses)).collect();
+    let contacts: Vec<_> =
+        agents.iter().map(|agent| contacts(agents, agent, &addresses, lost)).collect();
     let reached = (draft.circumstances.reach)(draft.product, &contacts);
     let mut needs = Vec::new();
     for (at, (agent, reached)) in agents.iter().zip(&reached).enumerate() {
         if !gossips(draft, agent) {
             needs.push(Need::default());
             continue;
-        }
-        let knows_none = agent.facts.gossip.alive.iter().all(|node| is_own(agent, node));
-        let has_seeds = agent.config().is_some_and(|config| !config.retry_join.is_empty());
-        if first.is_empty() && knows_none && !has_seeds {
-            return Err(format!(
-                "{} knows no other node; add the directories or facts of the servers",
-                agent.title()
-            ));
         }
         let mut unreached: Vec<_> = first
             .iter()
@@ -122,7 +134,8 @@ fn needs(draft: &Draft<'_>, agents: &[Agent<'_>]) -> Result<Vec<Need>, String> {
         if agent.turn() != Turn::First && unreached.len() < first.len() {
             unreached.clear();
         }
-        let mut need = corrections(draft, agent, &addresses);
+        let mut need = corrections(draft, agent, &addresses, lost);
+        need.faults.extend((first.is_empty() && is_alone(agent)).then_some(Fault::NoPeer));
         need.add_servers(agent, agents, &unreached);
         // A single server has no peer that its old names could hide.
         if need.set.is_empty() && draft.logs().iter().all(|(other, _)| *other == at) {
@@ -131,7 +144,7 @@ fn needs(draft: &Draft<'_>, agents: &[Agent<'_>]) -> Result<Vec<Need>, String> {
         need.faults.extend((!need.remove.is_empty()).then_some(Fault::OldName));
         needs.push(need);
     }
-    Ok(needs)
+    needs
 }
 
 /// Returns the nodes that an agent would contact as it is. `retry_join` adds the agents at its addresses.
@@ -142,26 +155,36 @@ fn contacts<'a>(
     agents: &[Agent<'_>],
     agent: &'a Agent<'_>,
     addresses: &BTreeMap<&str, &str>,
+    lost: &LostNodes,
 ) -> Contacts<'a> {
     let seeds = agent.config().map_or(&[][..], |config| &config.retry_join);
     let seeds = seeds.iter().filter_map(|seed| {
         let other = agents.iter().find(|other| other.gossip.as_ref() == Some(seed))?;
         Some(Node { name: other.title().to_owned(), address: seed.clone() })
     });
-    let stays =
-        |node: &&Node| addresses.get(node.name.as_str()).is_none_or(|now| *now == node.address);
+    let stays = |node: &&Node| {
+        !lost.lan.contains(&node.name)
+            && addresses.get(node.name.as_str()).is_none_or(|now| *now == node.address)
+    };
     let nodes = agent.facts.gossip.alive.iter().filter(stays).cloned().chain(seeds).collect();
     Contacts { name: agent.title(), address: agent.gossip.as_deref(), nodes }
 }
 
 /// Corrects the nodes that a snapshot already has. `addresses` are those of all given agents, by name.
-fn corrections(draft: &Draft<'_>, agent: &Agent<'_>, addresses: &BTreeMap<&str, &str>) -> Need {
+fn corrections(
+    draft: &Draft<'_>,
+    agent: &Agent<'_>,
+    addresses: &BTreeMap<&str, &str>,
+    lost: &LostNodes,
+) -> Need {
     let (mut need, arrived) = (Need::default(), arrived_hosts(draft, agent));
     for known in agent.facts.gossip.alive.iter().filter(|known| !is_own(agent, known)) {
         let address = addresses.get(known.name.as_str()).map(|address| (*address).to_owned());
         let address = address.unwrap_or_else(|| moved_once(draft, &known.address, &arrived));
-        // An agent stops at the first node that answers, even if that is itself under an old name.
-        if Some(&address) == agent.gossip.as_ref() {
+        if lost.lan.contains(&known.name) {
+            need.forget(known);
+        } else if Some(&address) == agent.gossip.as_ref() {
+            // An agent stops at the first node that answers, even if that is itself under an old name.
             need.remove.push(known.name.clone());
         } else if address != known.address {
             let is_misread = known.address.ends_with('\r');
@@ -169,8 +192,6 @@ fn corrections(draft: &Draft<'_>, agent: &Agent<'_>, addresses: &BTreeMap<&str, 
             need.set.push(Node { name: known.name.clone(), address });
         }
     }
-    need.faults.sort_unstable();
-    need.faults.dedup();
     need.faults.extend(agent.facts.details.gossip.is_utf16.then_some(Fault::Utf16));
     need
 }
@@ -208,16 +229,16 @@ fn moved_once(draft: &Draft<'_>, address: &str, arrived: &BTreeSet<String>) -> S
 ///
 /// A flag can override the name in a configuration, so that name proves nothing. If s1 has always run with `-node s1`
 /// and `node_name = "old"`, its cluster is healthy, and must not be changed.
-fn is_only_renamed(draft: &Draft<'_>, configured: &[Need]) -> Result<bool, String> {
+fn is_only_renamed(draft: &Draft<'_>, configured: &[Need]) -> bool {
     let is_renamed = |agent: &Agent<'_>| other_name(agent).is_some();
     if !configured.iter().any(Need::writes) || !draft.agents.iter().any(is_renamed) {
-        return Ok(false);
+        return false;
     }
     let mut recorded = draft.agents.clone();
     for agent in &mut recorded {
         agent.name = other_name(agent).map(str::to_owned).or_else(|| agent.name.take());
     }
-    Ok(needs(draft, &recorded)?.iter().all(|need| need.faults.is_empty()))
+    needs(draft, &recorded, &LostNodes::default()).iter().all(|need| need.faults.is_empty())
 }
 
 /// Plans a join for each agent that would contact itself if its configured name counts. That is right for either name.
@@ -274,15 +295,19 @@ fn other_name<'a>(agent: &Agent<'a>) -> Option<&'a str> {
 }
 
 /// Moves the nodes of Consul's WAN. The servers of one datacenter join it by themselves, so none is added.
-fn wan_need(draft: &Draft<'_>, at: usize) -> Need {
+fn wan_need(draft: &Draft<'_>, at: usize, lost: &LostNodes) -> Need {
     let facts = draft.agents[at].facts;
     let Gossip { owner, alive, .. } = &facts.wan_gossip;
+    let (gone, others): (Vec<_>, Vec<_>) = alive.iter().partition(|it| lost.wan.contains(&it.name));
     let others =
-        alive.iter().filter(|known| owner.as_ref().is_none_or(|own| own.name != known.name));
+        others.into_iter().filter(|known| owner.as_ref().is_none_or(|own| own.name != known.name));
     let arrived = arrived_hosts(draft, &draft.agents[at]);
     let moved =
         |known: &Node| Some(moved_in_wan(draft, known, &arrived)).filter(|new| new != known);
     let mut need = Need { set: others.filter_map(moved).collect(), ..Need::default() };
+    for node in gone {
+        need.forget(node);
+    }
     need.faults.extend(facts.details.gossip.is_wan_utf16.then_some(Fault::WanUtf16));
     need.faults.extend((!need.set.is_empty()).then_some(Fault::WanOldAddress));
     need
@@ -322,9 +347,17 @@ impl Need {
         self.join = unreached.iter().copied().find(|other| node(&agents[*other]).is_none());
     }
 
+    fn forget(&mut self, lost: &Node) {
+        self.lost.push(lost.name.clone());
+        self.faults.push(Fault::LostServer);
+    }
+
     fn writes(&self) -> bool {
         let is_utf16 = |fault: &Fault| matches!(fault, Fault::Utf16 | Fault::WanUtf16);
-        !self.set.is_empty() || !self.remove.is_empty() || self.faults.iter().any(is_utf16)
+        !self.set.is_empty()
+            || !self.remove.is_empty()
+            || !self.lost.is_empty()
+            || self.faults.iter().any(is_utf16)
     }
 }
 
@@ -345,29 +378,40 @@ impl Fault {
             }
             Self::WanUtf16 => format!("{titles} cannot read the WAN snapshot, which is in UTF-16"),
             Self::WanOldAddress => format!("{titles} would contact old addresses in the WAN"),
+            Self::NoPeer => format!("{titles} would contact no other node"),
+            Self::LostServer => format!("{titles} would contact lost servers"),
         }
     }
 }
 
-fn step(
-    draft: &mut Draft<'_>,
-    at: usize,
-    file: &str,
-    owner: Option<Node>,
-    mut set: Vec<Node>,
-    remove: Vec<String>,
-) {
+fn step(draft: &mut Draft<'_>, at: usize, file: &str, owner: Option<Node>, need: &Need) {
+    let mut set = need.set.clone();
     set.sort_unstable();
     set.dedup();
     let file = draft.path(at, file);
     let added = listed(set.iter().map(|node| format!("{} at {}", node.name, node.address)));
-    let text = match (added.as_str(), listed(&remove).as_str()) {
+    let old = (!need.remove.is_empty()).then(|| format!("the old name {}", listed(&need.remove)));
+    let text = match (added.as_str(), listed(need.lost.iter().chain(&old)).as_str()) {
         ("", "") => format!("Convert {file} to UTF-8"),
         (added, "") => format!("Put {added} into {file}"),
-        ("", removed) => format!("Remove the old name {removed} from {file}"),
-        (added, removed) => format!("Put {added} into {file}, and remove the old name {removed}"),
+        ("", removed) => format!("Remove {removed} from {file}"),
+        (added, removed) => format!("Put {added} into {file}, and remove {removed}"),
     };
+    let remove = [&need.lost[..], &need.remove].concat();
     draft.step(at, Action::EditSnapshot { file, owner, set, remove }, text);
+}
+
+/// Leaves it to the operator to name a server for a client. That is a step if the plan repairs files, and else a refusal.
+fn ask_for_server(draft: &mut Draft<'_>, at: usize, is_changed: bool) -> Result<(), String> {
+    let how = "a server of its cluster into its retry_join, or run `consul join SERVER` there once it runs";
+    if !is_changed && draft.first.is_none() {
+        return Err(format!(
+            "{} knows no other node; put {how}; if the servers are stopped, add their directories or facts",
+            draft.title(at)
+        ));
+    }
+    draft.step(at, Action::Configure, format!("Put {how}"));
+    Ok(())
 }
 
 /// Plans a join by hand.
@@ -382,6 +426,12 @@ fn join(draft: &mut Draft<'_>, at: usize, other: usize) -> Result<(), String> {
 /// Returns whether an agent takes part in gossip. A client of Nomad does not.
 fn gossips(draft: &Draft<'_>, agent: &Agent<'_>) -> bool {
     draft.product != Product::Nomad || agent.turn() != Turn::Client
+}
+
+/// Returns whether neither the snapshot of an agent nor its configuration has another node.
+fn is_alone(agent: &Agent<'_>) -> bool {
+    agent.facts.gossip.alive.iter().all(|node| is_own(agent, node))
+        && agent.config().is_none_or(|it| it.retry_join.is_empty() && !it.details.has_named_seeds)
 }
 
 fn node(agent: &Agent<'_>) -> Option<Node> {

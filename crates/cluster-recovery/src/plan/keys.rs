@@ -254,7 +254,8 @@ fn pool(
     }
     if undecided || model.is_err() {
         return Err(format!(
-            "the files do not show which {file} is right; add --config, or the directories or facts of more agents"
+            "the files do not show which {file} is right; add --config, or the directories or facts of more agents, or \
+             copy the file from an agent that still runs in the cluster"
         ));
     }
     Ok(())

@@ -9,7 +9,7 @@ use super::Missing;
 use super::draft::{Agent, Draft, listed};
 use super::emptying::has_compared;
 use super::ids::MIN_PREFIX;
-use crate::facts::{PeersFile, Product, Raft, host_of};
+use crate::facts::{PeersFile, Raft, host_of};
 use crate::log::{Log, Server};
 
 /// Servers whose Raft data the operator has given up.
@@ -34,7 +34,7 @@ pub(super) fn resolve(draft: &mut Draft<'_>) -> Result<Lost, String> {
     for word in
         draft.circumstances.lost.iter().map(|word| plain(word)).filter(|word| !word.is_empty())
     {
-        let word = without_datacenter(draft, word);
+        let word = draft.without_datacenter(word);
         let given = draft.agents.iter().enumerate();
         let given: Vec<_> = given.filter(|(_, agent)| is_agent(word, agent)).collect();
         let is_meant = |server: &&Server| {
@@ -189,11 +189,23 @@ fn word(draft: &Draft<'_>, voter: &Missing) -> String {
     voter.name.as_ref().filter(is_clear).unwrap_or(&voter.id).clone()
 }
 
-/// Returns the node name of a server of Raft, as its own snapshot or those of others have it.
-fn name_of<'a>(draft: &Draft<'a>, server: &Server) -> Option<&'a str> {
+/// Returns the node names of the servers of Raft that start without a log or were not given, by id.
+pub(super) fn names_without_log(draft: &Draft<'_>) -> BTreeMap<String, String> {
+    let servers = draft.ever_known().into_iter().filter(|server| draft.holder(server).is_none());
+    let by_id: BTreeMap<_, _> = servers.rev().map(|server| (&server.id, server)).collect();
+    by_id
+        .into_iter()
+        .filter_map(|(id, it)| Some((id.clone(), name_of(draft, it)?.into())))
+        .collect()
+}
+
+/// Returns the node name of a server of Raft, as the snapshots have it, or had it before a recovery.
+pub(super) fn name_of<'a>(draft: &Draft<'a>, server: &Server) -> Option<&'a str> {
     let holder = draft.holder(server);
     let recorded = holder.and_then(|at| draft.agents[at].facts.gossip.owner.as_ref());
-    recorded.or_else(|| draft.node_of(&server.address, holder)).map(|node| node.name.as_str())
+    let mut kept = draft.agents.iter().map(|agent| &agent.facts.details.gossip.server_names);
+    let name = recorded.map(|node| &node.name).or_else(|| kept.find_map(|it| it.get(&server.id)));
+    name.or_else(|| Some(&draft.node_of(&server.address, holder)?.name)).map(String::as_str)
 }
 
 fn is_agent(word: &str, agent: &Agent<'_>) -> bool {
@@ -217,7 +229,7 @@ fn is_server(draft: &Draft<'_>, word: &str, server: &Server) -> bool {
         || name_of(draft, server).is_some_and(|name| is_name(word, name))
 }
 
-fn has_agent(draft: &Draft<'_>, server: &Server) -> bool {
+pub(super) fn has_agent(draft: &Draft<'_>, server: &Server) -> bool {
     draft.agents.iter().any(|agent| agent.facts.is_server && is_same(draft, agent, server))
 }
 
@@ -228,6 +240,7 @@ pub(super) fn is_same(draft: &Draft<'_>, agent: &Agent<'_>, server: &Server) -> 
     agent.has_id(&server.id)
         || (agent.log.is_none()
             && (agent.rpc == Some(draft.after_move(&server.address))
+                || draft.first.is_some_and(|first| first.is_same(agent.number, server))
                 || name_of(draft, server).is_some_and(|known| is_name(name, known))))
 }
 
@@ -235,19 +248,6 @@ pub(super) fn is_same(draft: &Draft<'_>, agent: &Agent<'_>, server: &Server) -> 
 fn plain(word: &str) -> &str {
     let word = word.trim().trim_end_matches(['/', '\\']);
     word.strip_prefix("./").or_else(|| word.strip_prefix(".\\")).unwrap_or(word)
-}
-
-/// Turns a name of Consul's WAN, such as `s2.dc1`, into the node name, if the given servers are of that datacenter.
-fn without_datacenter<'a>(draft: &Draft<'_>, word: &'a str) -> &'a str {
-    let is_ours = |datacenter: &str| {
-        let mut owners =
-            draft.agents.iter().filter_map(|agent| agent.facts.wan_gossip.owner.as_ref());
-        owners.any(|own| own.name.rsplit_once('.').is_some_and(|(_, ours)| ours == datacenter))
-    };
-    match word.rsplit_once('.') {
-        Some((name, datacenter)) if draft.product == Product::Consul && is_ours(datacenter) => name,
-        _ => word,
-    }
 }
 
 /// Compares a word with a node name, to which Nomad adds the region.

@@ -2,16 +2,16 @@
 //!
 //! Each stage mends one kind of fault, and trusts the rest of the facts. If those mislead it, its step can do harm, and
 //! the same checks then find a fault in the result. The second judgement takes over what is not in the files: where
-//! the agents run, what is lost, the start order, and that the steps by hand are done.
+//! the agents run, who they are, what is lost, the start order, and that the steps by hand are done.
 
 use std::borrow::Cow;
 
 use super::draft::{Draft, StandIns};
-use super::lost::Lost;
+use super::lost::{self, Lost};
 use super::{Action, Circumstances, Step, run_stages, salvage};
 use crate::details::{Ballot, Owners, RaftDetails};
 use crate::facts::{Facts, Gossip, Keyring, Node, PeersFile, Product, Raft};
-use crate::log::Store;
+use crate::log::{Server, Store};
 
 /// The plan whose outcome is judged.
 pub(super) struct FirstJudgement<'a> {
@@ -20,15 +20,14 @@ pub(super) struct FirstJudgement<'a> {
 }
 
 /// Refuses a plan after which `doctor` would refuse, or ask for more than the steps by hand that it already has.
-pub(super) fn check(draft: &Draft<'_>, lost: Lost) -> Result<(), String> {
+pub(super) fn check(draft: &Draft<'_>, after: &[Cow<'_, Facts>], lost: Lost) -> Result<(), String> {
     if draft.plan.steps.iter().all(|step| step.action.file().is_none()) {
         return Ok(());
     }
-    let after = facts_after(draft);
     let mut given: Vec<_> = draft.agents.iter().map(|agent| (agent.number, agent.label)).collect();
     given.sort_unstable();
     let given: Vec<_> =
-        given.iter().zip(&after).map(|((_, label), facts)| (*label, &**facts)).collect();
+        given.iter().zip(after).map(|((_, label), facts)| (*label, &**facts)).collect();
     let (stand_ins, first) = (StandIns::of(&given), FirstJudgement { draft, lost });
     let circumstances = Circumstances { moved: &|_| None, ..draft.circumstances };
     let mut second = Draft::new(&given, &stand_ins, circumstances, draft.rules)?;
@@ -62,6 +61,12 @@ impl FirstJudgement<'_> {
         Lost { ids: self.lost.ids.clone(), ..Lost::default() }
     }
 
+    /// Returns whether the agent with this number was taken for a server of Raft. Only the map may have shown that.
+    pub(super) fn is_same(&self, number: usize, server: &Server) -> bool {
+        let mut agents = self.draft.agents.iter();
+        agents.any(|agent| agent.number == number && lost::is_same(self.draft, agent, server))
+    }
+
     /// Gives each agent its turn of the first judgement.
     pub(super) fn repeat_order(&self, second: &mut Draft<'_>) {
         let places = self.draft.places();
@@ -73,7 +78,7 @@ impl FirstJudgement<'_> {
 }
 
 /// Returns the facts of all agents after the steps, by number.
-fn facts_after<'a>(draft: &Draft<'a>) -> Vec<Cow<'a, Facts>> {
+pub(super) fn facts_after<'a>(draft: &Draft<'a>) -> Vec<Cow<'a, Facts>> {
     let mut agents: Vec<_> = draft.agents.iter().collect();
     agents.sort_by_key(|agent| agent.number);
     let mut all: Vec<_> = agents.iter().map(|agent| Cow::Borrowed(agent.facts)).collect();

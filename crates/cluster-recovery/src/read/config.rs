@@ -147,12 +147,25 @@ impl Settings {
         for text in lists.into_iter().flatten() {
             let Some(usual) = literal(text, product.gossip_port()) else {
                 details.has_named_seeds = true;
+                details.other_seeds.push(without_secrets(text));
                 continue;
             };
             let seed = literal(text, self.gossip_port(product)).unwrap_or(usual);
             details.seeds_at_own_port.extend((seed != usual).then_some(seeds.len()));
             seeds.push(seed.to_string());
         }
+        let (keys, port): (&[&str], _) = match product {
+            Product::Consul => (
+                &["retry_join_wan", "start_join_wan", "primary_gateways"],
+                self.value(product, "ports.serf_wan").unwrap_or(Product::WAN_PORT),
+            ),
+            Product::Nomad => {
+                (&["client.servers", "client.server_join.retry_join"], product.rpc_port())
+            }
+        };
+        details.other_seeds.extend(keys.iter().flat_map(|key| self.list(key)).map(|text| {
+            literal(text, port).map_or_else(|| without_secrets(text), |seed| seed.to_string())
+        }));
         (seeds, details)
     }
 
@@ -178,6 +191,12 @@ impl Settings {
             Product::Nomad => values.max()?,
         }
     }
+}
+
+/// Returns a host name as it is, and a description of anything else.
+fn without_secrets(seed: &str) -> String {
+    let is_name = seed.chars().all(|c| c.is_alphanumeric() || "-_.:[]%".contains(c));
+    if is_name { seed } else { "a cloud query or template" }.to_owned()
 }
 
 /// Returns `ip:port` for an IP address with or without a port, and `None` for names, templates and `0.0.0.0`.

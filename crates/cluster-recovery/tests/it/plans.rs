@@ -1,6 +1,7 @@
 //! The plan for made-up facts: each safety rule, and outages that the agents of the tests cannot cause.
 
 mod any_order;
+mod outside;
 mod peers_by_hand;
 mod votes;
 
@@ -896,8 +897,10 @@ fn an_old_address_that_leads_to_another_server_is_no_contact() {
 
 #[test]
 fn a_repeated_map_moves_a_lost_server_only_once() {
-    let rotated =
+    let mut rotated =
         cluster(Nomad, 3).without(&[1, 2]).lost(&[&id(1), &id(2)]).map(&[(1, 3), (2, 1), (3, 2)]);
+    rotated.check_gossip("s3 -s1-s2, s3 peers=3");
+    rotated.choices.get_or_insert_default().keeps_lost_nodes = true;
     rotated.check_gossip("s3 +s1+s2, s3 peers=3");
     let edited = rotated.with(&[3], |facts| {
         let moved = |name, host| Node { address: node(host).address, ..node(name) };

@@ -146,7 +146,10 @@ fn check_correction(
     let Some(after) = &journal.after else { return Ok(()) };
     let (before, after) = (lists.unpacked(&journal.before), lists.unpacked(after));
     let edits = plan.steps.iter().filter(|step| step.agent == agent);
-    let written = edits.flat_map(|step| match &step.action {
+    let is_removed = |name: &String| {
+        edits.clone().any(|step| matches!(&step.action, Action::EditSnapshot { remove, .. } if remove.contains(name)))
+    };
+    let written = edits.clone().flat_map(|step| match &step.action {
         Action::EditSnapshot { owner, set, .. } => set.iter().chain(owner).collect(),
         _ => Vec::new(),
     });
@@ -155,7 +158,7 @@ fn check_correction(
     for (old, wrong) in changes(&before, &after) {
         let Some(address) = mapping.apply(&old.address) else { continue };
         let right = Node { name: wrong.name.clone(), address };
-        if right != *wrong && written.binary_search(&&right).is_err() {
+        if right != *wrong && written.binary_search(&&right).is_err() && !is_removed(&wrong.name) {
             return Err(format!(
                 "an earlier recovery has put {} at {}, but this map puts it at {}; undo that recovery on every \
                  machine first, here with `{}`",

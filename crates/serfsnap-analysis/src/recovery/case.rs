@@ -45,6 +45,8 @@ pub struct Case {
     pub omitted_moves: OmittedMoves,
     /// Whether the operator has named moves.
     pub(super) has_map: bool,
+    /// Whether the operator has named lost servers.
+    pub(super) has_lost: bool,
     /// The command that carries out the plan, without `--back-to`.
     pub recover: Command,
     /// The command for other machines, without `--back-to` and the paths of this one.
@@ -115,6 +117,7 @@ impl Options {
                 is_begun,
                 omitted_moves,
                 has_map,
+                has_lost: !self.lost.is_empty(),
                 recover,
                 recover_elsewhere,
                 doctor,
@@ -141,9 +144,10 @@ impl Options {
         let (now, moved) = (now().0 / 1000, |address: &str| mapping.apply(address));
         let circumstances =
             Circumstances { lost: &self.lost, now, moved: &moved, reach: &fleet::reach };
-        let mut choices = Choices::default();
-        (choices.any_order, choices.back_to) = (self.any_order, self.back_to);
-        let plan_for = |facts: &dyn Fn(&NamedAgent) -> &Facts| {
+        let plan_for = |keeps_lost_nodes: bool, facts: &dyn Fn(&NamedAgent) -> &Facts| {
+            let mut choices = Choices::default();
+            (choices.any_order, choices.back_to) = (self.any_order, self.back_to);
+            choices.keeps_lost_nodes = keeps_lost_nodes;
             let agents: Vec<_> =
                 given.iter().map(|given| (given.label.as_str(), facts(given))).collect();
             view::plan(&agents, lists, &moved, |agents| {
@@ -156,13 +160,14 @@ impl Options {
         let newest = journals().max_by_key(|journal| journal.folder.file_name());
         let repeats = continues && given.iter().all(|given| !given.has_later_facts_file);
         let begun = unfinished.or(newest.filter(|_| repeats)).and_then(|begun| {
-            let plan = plan_for(&|given| {
+            let plan = plan_for(!begun.removes_lost_nodes, &|given| {
                 given.journal_of(&begun.plan).map_or(&given.facts, |journal| &journal.before)
             });
             (plan.0.id == begun.plan).then_some(plan)
         });
         let is_begun = begun.is_some();
-        let (mut plan, omitted_moves) = begun.unwrap_or_else(|| plan_for(&|given| &given.facts));
+        let (mut plan, omitted_moves) =
+            begun.unwrap_or_else(|| plan_for(false, &|given| &given.facts));
         let interrupted = unfinished.filter(|_| !is_begun).map(|journal| {
             format!(
                 "an earlier recovery was interrupted; run it again with the same arguments and version, or undo it \

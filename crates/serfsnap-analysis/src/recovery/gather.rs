@@ -229,6 +229,9 @@ impl LocalDirectory {
                 if described.facts.details.gossip.newcomer.is_none() {
                     own.facts.details.gossip.newcomer = None;
                 }
+                let (ours, theirs) =
+                    (&mut own.facts.details.gossip, &described.facts.details.gossip);
+                ours.owner_by_raft.take_if(|_| theirs.owner_by_raft.is_none());
                 if described.facts.details.edition == 0 {
                     own.facts = own.facts.first_edition();
                     if described.facts.details.is_gathered && !is_from_before {
@@ -393,6 +396,7 @@ fn add_gossip(facts: &mut Facts, directory: &Path, lists: &LongLists) -> Result<
     let (lan, wan) = (read(product.snapshot())?, read(Product::WAN_SNAPSHOT)?);
     let details = &mut facts.details.gossip;
     (details.is_utf16, details.is_wan_utf16) = (lan.is_utf16, wan.is_utf16);
+    details.owner_by_raft = lan.owner_by_raft;
     (facts.gossip, facts.wan_gossip, details.newcomer) = (lan.gossip, wan.gossip, lan.newcomer);
     Ok(())
 }

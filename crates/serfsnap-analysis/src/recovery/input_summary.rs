@@ -45,8 +45,12 @@ pub fn basis(case: &Case) -> Vec<String> {
     } else {
         "where it last ran"
     };
+    let subject = match case.plan.refusal {
+        Some(_) => "This".to_owned(),
+        None => format!("This verdict (plan {})", case.plan.id),
+    };
     vec![
-        format!("This rests on the files of {}, {age}.{unseen}", agents.join(" and ")),
+        format!("{subject} rests on the files of {}, {age}.{unseen}", agents.join(" and ")),
         format!("It assumes that each agent starts {place}."),
     ]
 }

@@ -1,5 +1,6 @@
 //! The record of a recovery in a data directory, from which an interrupted one continues.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -27,6 +28,12 @@ pub struct Journal {
     /// Set if this recovery or an earlier one has emptied the log. Without a folder, it was this one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub emptied: Option<Emptied>,
+    /// Whether the plan removes lost servers from the gossip snapshots, which those up to version 0.4.0 do not.
+    #[serde(default)]
+    pub removes_lost_nodes: bool,
+    /// The names of servers by id, which the edited snapshots may no longer show. `--lost` still needs them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub server_names: BTreeMap<String, String>,
     /// The facts after the last step; `None` until then.
     pub after: Option<Facts>,
     /// What an undo needs. Version 0.2.0 has it only in `undo.sh`.
@@ -55,9 +62,10 @@ impl Journal {
         Ok(Some(Self { folder: path.with_file_name(""), ..journal }))
     }
 
-    /// Adds what the files alone do not show: that a wiped directory is a server's, whose `peers.json` it has, and
-    /// where its old log is.
+    /// Adds what the files alone do not show: that a wiped directory is a server's, whose `peers.json` it has, where
+    /// its old log is, and the names of lost servers.
     pub fn complete(&self, facts: &mut Facts) {
+        facts.details.gossip.server_names.clone_from(&self.server_names);
         facts.is_server |= self.before.is_server && facts.raft == Raft::Empty;
         let lacks_kept = |emptied: &&Emptied| match &facts.raft {
             Raft::Log(log) => Some(log.last) < emptied.kept && log.last < emptied.newest,

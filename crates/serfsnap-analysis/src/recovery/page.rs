@@ -11,6 +11,7 @@ use serfsnap_files::shell::{Command, Sentence};
 
 use super::case::Case;
 use super::input_summary::time_text;
+use super::outside;
 use super::undo_record::undo_command;
 use crate::diagnosis::pool::Pool;
 
@@ -54,7 +55,7 @@ pub fn done(case: &Case) -> String {
         }
         (now, _) => format!("Done: {}", count(now, "step")),
     };
-    if case.plan.steps.is_empty() { said } else { format!("{said} (plan {})", case.plan.id) }
+    format!("{said} (plan {})", case.plan.id)
 }
 
 /// Says how to undo a recovery that has these folders, and what remains to do.
@@ -171,10 +172,11 @@ pub fn suggestion(case: &Case) -> Section {
     section(&format!("To make the changes{place}"), command.map(Line::from).into_iter().chain(note))
 }
 
-/// Returns the warnings, and what was not checked.
-pub fn limits(case: &Case) -> [Section; 2] {
+/// Returns where else the agents can dial, the warnings, and what was not checked.
+pub fn limits(case: &Case) -> [Section; 3] {
     let escaped = |text: &String| shown(text.as_bytes());
     [
+        section("Other addresses that these agents can dial", outside::lines(case)),
         section("Warnings", case.plan.warnings.iter().map(escaped)),
         section("Not checked", case.plan.not_checked.iter().map(escaped)),
     ]
@@ -369,6 +371,14 @@ fn start(case: &Case) -> Vec<String> {
         (!titles.is_empty()).then(|| format!("{verb} {}{how}", listed(titles.iter().copied())))
     };
     let mut lines: Vec<_> = turns.into_iter().filter_map(line).collect();
+    // No run sees whether those on other machines had the same flags.
+    if case.plan.is_any_order
+        && !case.plan.steps.is_empty()
+        && case.given.iter().any(|given| given.directory.is_none())
+    {
+        let check = "Ask `doctor` with the same flags and new facts of every machine: it must have nothing to change";
+        lines.insert(0, check.to_owned());
+    }
     if case.plan.missing_start_later {
         lines
             .push("Start no other server until a write succeeds, not even an empty one".to_owned());

@@ -25,6 +25,8 @@ pub struct Snapshot {
     pub gossip: Gossip,
     /// The node with which the log ends, if that may be the agent itself under a new name.
     pub newcomer: Option<Node>,
+    /// The node at the host that Raft has for the agent, if the log begins with another one.
+    pub(super) owner_by_raft: Option<Node>,
     pub(super) is_poisoned: bool,
     /// Whether the file is in UTF-16, and the agent has not recorded its peers again since.
     pub is_utf16: bool,
@@ -71,7 +73,24 @@ fn read_text(
     let clocks = state.clocks();
     let highest = clocks.clock.max(clocks.event_clock).max(clocks.query_clock);
     let is_poisoned = highest > policy(false).max_clock;
-    Ok(Snapshot { gossip, newcomer, is_poisoned, is_utf16: false })
+    let owner_by_raft = gossip.owner.as_ref().and_then(|first| owner_by_raft(&head, facts, first));
+    Ok(Snapshot { gossip, newcomer, owner_by_raft, is_poisoned, is_utf16: false })
+}
+
+/// Returns the node at the host that Raft has for a server, if only the first line of its log suggests another `owner`.
+///
+/// The log of a server that has moved begins at its old address, or, after a recovery, with a node that is removed again.
+fn owner_by_raft(head: &[u8], facts: &Facts, owner: &Node) -> Option<Node> {
+    let own = facts.log()?.ever_known().find(|server| Some(&server.id) == facts.id.as_ref())?;
+    let is_there = |node: &Node| host_of(&node.address) == host_of(&own.address);
+    let records = Lines::new(head).filter_map(|line| line.record().ok());
+    let start = records.take_while(|record| !matches!(record, Record::NotAlive { .. }));
+    let mut joins = start.filter_map(|record| match record {
+        Record::Alive { name, addr } => node(name.as_bytes(), addr.as_bytes()),
+        _ => None,
+    });
+    joins.next().filter(|first| first == owner && !is_there(first))?;
+    joins.find(is_there).filter(|node| node.name != owner.name)
 }
 
 /// Returns the nodes at the addresses of servers that a log has removed.

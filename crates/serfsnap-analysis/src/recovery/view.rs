@@ -5,7 +5,7 @@
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 
-use cluster_recovery::{Action, Facts, Log, Node, Plan, Product, host_of};
+use cluster_recovery::{Action, Facts, Log, Node, Outside, Plan, Product, host_of};
 
 use super::long_lists::{ListTable, LongLists};
 use crate::fleet::{Ending, Evidence, weigh};
@@ -29,7 +29,8 @@ pub(super) fn plan(
 ) -> (Plan, OmittedMoves) {
     let lists = lists.so_far();
     let mut all: Vec<_> = agents.iter().map(|(_, facts)| Cow::Borrowed(*facts)).collect();
-    let mut warnings = rename(&mut all, &lists, moved);
+    let mut warnings = follow_raft(&mut all, moved);
+    warnings.extend(rename(&mut all, &lists, moved));
     let entries: usize = all.iter().map(|facts| lists.numbers(facts).count()).sum();
     let excerpts = (entries > MAX_ENTRIES).then(|| Excerpts::new(&all, &lists, moved));
     for facts in all.iter_mut().filter(|facts| facts.gossip.alive_key.is_some()) {
@@ -42,6 +43,9 @@ pub(super) fn plan(
     let mut plan = make(&seen);
     warnings.sort_unstable();
     plan.warnings.extend(warnings);
+    if let Some(excerpts) = excerpts.as_ref().filter(|_| plan.refusal.is_none()) {
+        excerpts.add_outside(agents, &mut plan);
+    }
     let omitted_moves = excerpts.map(Excerpts::omitted_moves).unwrap_or_default();
     for step in &mut plan.steps {
         let more = omitted_moves.missing_in(&step.action, agents[step.agent].1, &lists).count();
@@ -50,6 +54,38 @@ pub(super) fn plan(
         }
     }
     (plan, omitted_moves)
+}
+
+/// Corrects the owner of each server that has recorded a peer before itself, and returns warnings.
+///
+/// Servers that have exchanged their addresses and begun new snapshots leave the same lines. So Raft's address decides
+/// only if the configuration confirms it, or if neither the map nor another snapshot shows such a move.
+fn follow_raft(all: &mut [Cow<'_, Facts>], moved: Moved<'_>) -> Vec<String> {
+    let owners: Vec<_> = all.iter().filter_map(|facts| facts.gossip.owner.clone()).collect();
+    let mut warnings = Vec::new();
+    for facts in all {
+        let (Some(first), Some(own)) = (&facts.gossip.owner, &facts.details.gossip.owner_by_raft)
+        else {
+            continue;
+        };
+        let config = facts.config.as_ref();
+        let in_wan = facts.wan_gossip.owner.as_ref().map(|wan| wan.address.clone());
+        let places = [moved(&own.address), config.and_then(|it| it.gossip_address.clone()), in_wan];
+        let has_moved = owners.contains(own)
+            || places.iter().flatten().any(|place| host_of(place) == host_of(&first.address));
+        if config.and_then(|it| it.name.as_ref()).map_or(!has_moved, |name| *name == own.name) {
+            warnings.push(format!(
+                "the gossip snapshot of {} begins with {}; the plan follows Raft, which has its node id at {}",
+                own.name,
+                first.name,
+                host_of(&own.address)
+            ));
+            let own = own.clone();
+            let facts = facts.to_mut();
+            (facts.gossip.owner, facts.details.gossip.newcomer) = (Some(own), None);
+        }
+    }
+    warnings
 }
 
 /// Corrects the owner of each agent that has last run under a new name at a new address, and returns warnings.
@@ -179,6 +215,26 @@ impl<'a> Excerpts<'a> {
         }
         kept.extend(example.map(|(_, _, number)| number));
         kept
+    }
+
+    /// Adds the nodes that the plan has not seen to the addresses that the agents can dial.
+    fn add_outside(&self, agents: &[(&str, &Facts)], plan: &mut Plan) {
+        let own = agents.iter().flat_map(|(_, facts)| own_addresses(facts));
+        let inside: HashSet<_> =
+            own.map(|address| (self.moved)(address).unwrap_or_else(|| address.into())).collect();
+        let mut is_done = self.is_server.clone();
+        for number in agents.iter().flat_map(|(_, facts)| self.lists.numbers(facts)) {
+            let node = &self.lists.nodes[number];
+            let address = self.new_addresses[number].as_ref().unwrap_or(&node.address);
+            if !std::mem::replace(&mut is_done[number], true) && !inside.contains(address) {
+                let mut outside = Outside::default();
+                (outside.address, outside.name) = (address.clone(), Some(node.name.clone()));
+                plan.outside.push(outside);
+            }
+        }
+        plan.outside.sort_unstable();
+        plan.outside
+            .dedup_by(|one, other| (one.source, &one.address) == (other.source, &other.address));
     }
 
     fn omitted_moves(self) -> OmittedMoves {

@@ -4,11 +4,13 @@ use std::io::{self, Write};
 use std::path::PathBuf;
 
 use cluster_recovery::{
-    Action, Cause, Member, Missing, Position, Product, Restored, Role, Side, Step, Turn, Verdict,
+    Action, Cause, Member, Missing, Outside, Position, Product, Restored, Role, Side, Step, Turn,
+    Verdict,
 };
 use serde::Serialize;
 use serfsnap_analysis::recovery::case::Case;
 use serfsnap_analysis::recovery::input_summary::time_text;
+use serfsnap_analysis::recovery::outside;
 use serfsnap_analysis::recovery::page::headline;
 use serfsnap_files::output::json;
 
@@ -30,6 +32,8 @@ struct Row<'a> {
     sides: Vec<SideRow<'a>>,
     fallback: Option<FallbackRow<'a>>,
     moves: Vec<String>,
+    outside: &'a [Outside],
+    outside_warning: Option<&'static str>,
     warnings: &'a [String],
     not_checked: &'a [String],
     undo: Vec<String>,
@@ -153,6 +157,8 @@ pub(crate) fn print<'a>(
         sides: plan.sides.iter().map(side).collect(),
         fallback,
         moves: plan.unconfirmed_moves.iter().map(|(old, new)| format!("{old}={new}")).collect(),
+        outside: &plan.outside,
+        outside_warning: outside::warning(case),
         warnings: &plan.warnings,
         not_checked: &plan.not_checked,
         undo: folders.map(|folder| folder.to_string_lossy().into()).collect(),

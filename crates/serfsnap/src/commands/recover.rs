@@ -223,6 +223,10 @@ fn begin(case: &Case, agent: usize, directory: &mut DataDirectory) -> Result<Jou
         old_facts: OldFacts::for_journal(case, agent),
         peers,
         emptied: member.and_then(|member| member.emptied.clone()),
+        server_names: case.plan.server_names.clone(),
+        removes_lost_nodes: (0..case.given.len())
+            .filter_map(|other| case.earlier_journal(other))
+            .all(|earlier| earlier.removes_lost_nodes),
         after: None,
         undo: Some(record),
         folder: PathBuf::new(),

@@ -220,7 +220,7 @@ fn released_facts_give_the_plan_for_any_order() {
         [VOTERS[0], VOTERS[2]].map(|(id, address)| json!({ "id": id, "address": address }));
     let steps = json!([
         { "agent": "s1.json", "action": "move-away", "file": "server/raft" },
-        { "agent": "s1.json", "action": "empty-log", "file": "server/raft/raft.db", "term": 3 },
+        { "agent": "s1.json", "action": "empty-log", "file": "server/raft/raft.db", "term": 4 },
         { "agent": "s1.json", "action": "edit-snapshot" },
         { "agent": "s2.json", "action": "edit-snapshot" },
         { "agent": "s3.json", "action": "edit-snapshot" },
@@ -269,6 +269,37 @@ fn repeating_a_released_recovery_for_any_order_changes_nothing() {
         let is_unchanged = contents(host.0.path()) == before;
         assert!(is_unchanged, "the run with {agents:?} has changed files");
     }
+}
+
+#[test]
+fn new_facts_after_a_released_recovery_for_any_order_need_no_step() {
+    let Some(host) = Host::after_any_order() else { return };
+    let mut doctor = host.serfsnap();
+    doctor.args(["doctor", "--json", "--any-order", MAP]).args(SERVERS);
+    assert_eq!(plan(&doctor.output().unwrap(), 0)["steps"], json!([]));
+}
+
+/// That release has left the lost servers in the snapshot, so its plan has other steps than a new one.
+#[test]
+fn a_released_recovery_with_lost_servers_is_repeated_and_continued() {
+    let Some(host) = Host::with(&corpus(ANY_ORDER).join("lost")) else { return };
+    let (path, server) =
+        (host.undo_folder("s1").join("journal.json"), host.0.path().join("s1/server"));
+    let (mut journal, finished) = (read_json(&path), contents(&server));
+    let run = |words: &[&str]| {
+        let flags = ["--json", MAP, "--lost=s2,s3", "s1"];
+        plan(&host.serfsnap().args(words).args(flags).output().unwrap(), 0)
+    };
+    assert_eq!(run(&["recover", "--yes"])["plan"], journal["plan"]);
+    assert_eq!(run(&["doctor"])["outside"][0]["name"], "s2.global");
+
+    // This is what an interruption before the last step leaves.
+    journal["after"] = Value::Null;
+    fs::write(&path, journal.to_string()).unwrap();
+    fs::remove_file(server.join("raft/peers.json")).unwrap();
+    assert_eq!(run(&["recover", "--yes"])["plan"], journal["plan"]);
+    let is_equal = contents(&server) == finished;
+    assert!(is_equal, "the files differ from those of the release");
 }
 
 #[test]

@@ -95,7 +95,7 @@ fn run(
         let mut shell = transcript::shell(&line, corpus.path(), programs);
         shell.env("CORPUS", corpus_of(package)).envs(agents.iter().cloned());
         let outcome = transcript::run(&mut shell);
-        let text = program::as_on_unix(&outcome.stdout, corpus.path());
+        let text = without_plan_ids(&program::as_on_unix(&outcome.stdout, corpus.path()));
         // Their ports differ in each run.
         let text =
             agents.iter().fold(text, |text, (name, addr)| text.replace(addr, &format!("${name}")));
@@ -103,6 +103,12 @@ fn run(
         let _ = write!(found, "{text}{}{separator}", outcome.status_line());
     }
     found
+}
+
+/// Replaces the ids of plans, which depend on the host name and the paths.
+fn without_plan_ids(text: &str) -> String {
+    let ids = text.split("(plan ").skip(1).filter_map(|rest| Some(rest.split_once(')')?.0));
+    ids.filter(|id| id.len() == 8).fold(text.to_owned(), |text, id| text.replace(id, "ID"))
 }
 
 /// Starts the agents that sessions can ask, and returns their addresses with the names of the variables for them.

@@ -1,7 +1,9 @@
 //! Tests of `facts`, `doctor` and `recover`.
 
+mod client;
 #[cfg(target_os = "linux")]
 pub(crate) mod containers;
+mod copies;
 mod gossip;
 mod kernel;
 mod machine;

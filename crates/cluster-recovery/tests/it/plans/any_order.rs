@@ -25,33 +25,33 @@ fn emptied(kept: u64) -> impl Fn(&mut Facts) {
 #[test]
 fn every_other_log_is_emptied_and_the_oldest_first() {
     any_order(3).check_gossip("");
-    any_order(3).with(&[2, 3], ending(2, 60)).check_gossip("s1 -raft, s1 term=2");
+    any_order(3).with(&[2, 3], ending(2, 60)).check_gossip("s1 -raft, s1 term=3");
     let uneven =
         any_order(5).with(&[1], damage).with(&[2], ending(2, 55)).with(&[4, 5], ending(2, 60));
     uneven.with(&[3], |facts| log(facts).current_term = 9).check(
-        "s3 -raft, s3 term=9, s2 -raft, s2 term=9, s1 -raft, s1 term=9, s4 peers=45, s5 peers=45",
+        "s3 -raft, s3 term=10, s2 -raft, s2 term=10, s1 -raft, s1 term=10, s4 peers=45, s5 peers=45",
     );
     let wiped = any_order(3).with(&[1], |facts| facts.raft = Raft::Empty);
-    wiped.with(&[1], |facts| config(facts).bootstraps_alone = true).check("s1 term=2");
+    wiped.with(&[1], |facts| config(facts).bootstraps_alone = true).check("s1 term=3");
 }
 
 #[test]
 fn servers_that_catch_up_are_no_majority_of_any_list() {
     any_order(3)
         .with(&[3], ending(2, 60))
-        .check("s1 -raft, s1 term=2, s2 -raft, s2 term=2, s3 peers=3");
+        .check("s1 -raft, s1 term=3, s2 -raft, s2 term=3, s3 peers=3");
     any_order(3)
         .with(&[3], ending(2, 60))
         .without(&[2])
         .lost(&["s2"])
-        .check("s1 -raft, s1 term=2, s3 peers=3");
+        .check("s1 -raft, s1 term=3, s3 peers=3");
     let began_alone = |facts: &mut Facts| {
         log(facts).configurations[0].at = at(2, 9);
         log(facts).configurations.push(Configuration { at: at(1, 1), servers: servers(&[1]) });
     };
     let founded = cluster(Consul, 3).with(ALL, began_alone);
     let behind = founded.clone().with(&[2, 3], ending(2, 60)).with_empty_logs(true);
-    behind.check("s1 -raft, s1 term=2, s2 peers=23, s3 peers=23");
+    behind.check("s1 -raft, s1 term=3, s2 peers=23, s3 peers=23");
     // Without the choice, a new id keeps it from standing, also if the configuration has the id.
     let damaged = founded.with(&[1], damage);
     damaged.check("s1 -raft, s1 -node-id, s1 later");
@@ -84,14 +84,14 @@ fn every_server_of_any_list_is_given_or_named() {
 fn lost_writes_and_forks_still_need_the_operator() {
     let two = any_order(3).with(&[2, 3], damage);
     two.check("!needs the Raft data of s2");
-    two.lost(&["s2", "s3"]).check("s2 -raft, s2 term=2, s3 -raft, s3 term=2, s1 peers=1");
+    two.lost(&["s2", "s3"]).check("s2 -raft, s2 term=3, s3 -raft, s3 term=3, s1 peers=1");
     any_order(3).with(&[2], |facts| log(facts).blocks[0].sum = 8).check("!contradict each other");
 }
 
 #[test]
 fn a_second_run_goes_on_where_the_first_has_stopped() {
     let half = any_order(3).with(&[3], ending(2, 60)).with(&[1], emptied(50));
-    half.check("s2 -raft, s2 term=2, s3 peers=3");
+    half.check("s2 -raft, s2 term=3, s3 peers=3");
     half.clone().with_empty_logs(false).check("s1 -node-id, s1 later");
     let both = half.with(&[2], emptied(50));
     both.check("s3 peers=3");
@@ -165,7 +165,7 @@ fn only_a_caller_that_asks_gets_empty_logs() {
         .with(&[3], damage)
         .with(&[3], |facts| config(facts).bootstraps_alone = true);
     damaged.check("s3 -raft, s3 -node-id, s3 configure, s3 later");
-    damaged.with_empty_logs(false).check("s3 -raft, s3 term=2, s3 -node-id, s3 later");
+    damaged.with_empty_logs(false).check("s3 -raft, s3 term=3, s3 -node-id, s3 later");
 }
 
 #[test]
@@ -176,8 +176,42 @@ fn only_consul_takes_an_empty_log_in_place_of_a_wal() {
             .with(ALL, |facts| config(facts).details.store = Some(Store::Wal))
             .with(&[2, 3], ending(2, 60))
     };
-    stale(Consul).with_empty_logs(true).check("s1 -raft, s1 term=2");
+    stale(Consul).with_empty_logs(true).check("s1 -raft, s1 term=3");
     stale(Consul).with_empty_logs(true).check_warning("s1 will use raft.db in place of raft/wal");
     stale(Nomad).with_empty_logs(true).check("!Nomad with raft/wal");
     stale(Nomad).with(&[1], damage).with_empty_logs(false).check("s1 -raft, s1 -node-id, s1 later");
+}
+
+#[test]
+fn a_half_done_recovery_is_named_also_without_the_choice() {
+    let half = cluster(Consul, 3).with(&[3], ending(2, 60)).with(&[1], emptied(50));
+    half.with_empty_logs(false).check_warning("--any-order is not done on s2");
+}
+
+#[test]
+fn an_empty_log_without_a_journal_stays_beside_one_of_a_higher_term() {
+    let half = any_order(3).with(&[3], ending(2, 60)).with(&[1], emptied(50));
+    let half = half.with(&[1], |facts| facts.details.raft.emptied = None);
+    half.check("s2 -raft, s2 term=3, s3 peers=3");
+}
+
+#[test]
+fn a_wiped_server_is_recognised_at_its_new_address() {
+    for name in ["s2", "new"] {
+        let wiped = any_order(3).wiped(&[2]).moved(ALL).with(&[2], |facts| {
+            config(facts).name = Some(name.into());
+            config(facts).rpc_address = Some("10.0.2.2:8300".into());
+        });
+        wiped.check("s2 term=3, s2 serf/local.keyring<s1, s1 peers=13, s3 peers=13");
+    }
+}
+
+#[test]
+fn a_server_that_gets_a_snapshot_needs_the_version_of_its_sender() {
+    let warning = "s1 may not load the data with an older version of Nomad than that of s2 and s3";
+    let stale = cluster(Nomad, 3).with(&[2, 3], ending(2, 60));
+    assert!(!stale.plan().warnings.concat().contains("version"));
+    stale.clone().with_empty_logs(true).check_warning(warning);
+    stale.moved(ALL).check_warning(warning);
+    cluster(Nomad, 3).wiped(&[1]).check_warning(warning);
 }

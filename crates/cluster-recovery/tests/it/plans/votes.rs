@@ -28,7 +28,7 @@ fn facts_without_votes_may_have_any() {
     let forget = |facts: &mut Facts| *facts = facts.clone().first_edition();
     let old = restored_before_vote(3).with(ALL, forget);
     old.check("!run `serfsnap facts` again");
-    old.with_empty_logs(true).check("s1 -raft, s1 term=3, s2 -raft, s2 term=3, s3 peers=3");
+    old.with_empty_logs(true).check("s1 -raft, s1 term=4, s2 -raft, s2 term=4, s3 peers=3");
     cluster(Consul, 3).with(&[3], ending(2, 52)).with(ALL, forget).check("s2 later");
 }
 

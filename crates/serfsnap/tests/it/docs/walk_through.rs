@@ -42,6 +42,8 @@ fn the_walk_through_brings_back_both_products_after_a_move() {
         assert!(plans.iter().all(|plan| *plan == plans[0]), "{plans:?}");
         let again = page.printed(first, "doctor", 2);
         assert!(again.contains("serfsnap facts"), "{again}");
+        share_facts(product, &site.machines);
+        page.expect(first, "ready", 0);
 
         site.start(cluster, 0..3);
         cluster.assert_serves(&SERVERS);
@@ -113,6 +115,48 @@ fn the_walk_through_finds_and_replaces_a_copy_that_differs() {
     site.compare_copies();
 }
 
+#[test]
+fn a_drill_leaves_the_running_original_its_keys_and_members() {
+    let Some(mut site) = Site::stopped() else { return };
+    let mut spare = Machine::new(&site.switch, 4).unwrap();
+    boot(&mut spare, "s1", &address(1, 3));
+    for (at, product) in PRODUCTS.into_iter().enumerate() {
+        let (page, name, first) = (Page::of(product), product.program(), &site.machines[0]);
+        page.follow(first, "copy");
+        let backup = first.output(&format!("cat {name}-recovery/*.tar.gz")).stdout;
+        spare.write("/tmp/s1.tar.gz", backup);
+        spare.run("mv /tmp/s1.tar.gz .");
+        // No plan changes this setting, so only the network keeps the copy apart.
+        site.clusters[at].agents[0].configure_retry_join(&json!([address(1, 1)]));
+        let cluster = &site.clusters[at];
+        configure_agent(&spare, &cluster["s1"]);
+        site.start(cluster, 0..3);
+        cluster.connect(&SERVERS);
+        wait_until("the original takes a write", || cluster["s1"].put("newer", "value"));
+        let seed = cluster["s2"].gossip_addr();
+        spare.run(&format!("serfsnap members {seed}"));
+
+        let plan = page.printed(&spare, "drill", 0);
+        assert!(plan.contains(&format!("from the configurations: {seed}")), "{plan}");
+        let write = &page.commands("drill-verify")[0];
+        wait_until("the copy has a leader", || spare.succeeds(write));
+        let values = page.printed(&spare, "drill-verify", 0);
+        assert!(values.contains(product.choose("old\n", ":\"old\"")), "{values}");
+
+        cluster.assert_serves(&SERVERS);
+        let voters: Vec<_> = cluster.agents.iter().map(|it| it.raft_addr().to_string()).collect();
+        for server in &cluster.agents {
+            assert_eq!(server.members(Pool::Lan), SERVERS.map(|name| (name.to_owned(), "alive")));
+            assert_eq!(server.voters(), voters);
+            assert_eq!(server.own_copy("newer").as_deref(), Some("value"));
+            assert_eq!(server.own_keys("after"), Some(Vec::new()));
+        }
+        let members = product.choose("consul members", "nomad server members");
+        assert!(!spare.run(&format!("ip netns exec drill {members}")).contains("s2"));
+        page.follow(&spare, "drill-end");
+    }
+}
+
 /// Three machines in the network 10.0.1.0/24, each with a server of both products.
 struct Site {
     machines: Vec<Machine>,
@@ -135,13 +179,7 @@ impl Site {
         let (mut machines, switch) =
             created.map_err(|why| skip(format!("no machines with systemd: {why}"))).ok()?;
         for (at, machine) in machines.iter_mut().enumerate() {
-            machine.add_program(Path::new(env!("CARGO_BIN_EXE_serfsnap")));
-            for product in PRODUCTS {
-                machine.add_program(&find_program(product.program()).unwrap());
-            }
-            machine.boot();
-            machine.run(&format!("hostname {}", SERVERS[at]));
-            change_address(machine, "add", &address(1, at));
+            boot(machine, SERVERS[at], &address(1, at));
             for agent in clusters.iter_mut().map(|cluster| &mut cluster.agents[at]) {
                 let name = agent.product.program();
                 agent.addr = address(1, at);
@@ -234,6 +272,17 @@ impl Site {
     fn set_network(&self, state: &str) {
         self.switch.run("ip", &["link", "set", "switch", state]).unwrap();
     }
+}
+
+/// Boots a machine that has the tool and both products.
+fn boot(machine: &mut Machine, name: &str, addr: &str) {
+    machine.add_program(Path::new(env!("CARGO_BIN_EXE_serfsnap")));
+    for product in PRODUCTS {
+        machine.add_program(&find_program(product.program()).unwrap());
+    }
+    machine.boot();
+    machine.run(&format!("hostname {name}"));
+    change_address(machine, "add", addr);
 }
 
 /// Does step 3 on the first machines of a site.

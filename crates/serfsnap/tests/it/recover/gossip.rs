@@ -214,3 +214,77 @@ fn clients_of_a_large_fleet_are_mended_like_those_of_a_small_one() {
     let again = site.run(&format!("recover --json {map}"));
     assert_eq!(serde_json::from_slice::<Value>(&again.stdout).unwrap()["plan"], plan["plan"]);
 }
+
+#[test]
+fn servers_that_have_exchanged_addresses_keep_their_names() {
+    let mut site = Site::new(SERVERS);
+    let (first, second) = ("alive: node-0 10.1.0.2:8301\n", "alive: node-1 10.1.0.1:8301\n");
+    let name = |site: &Site, flags| site.plan(flags)["agents"][0]["name"].clone();
+    site.append(0, &format!("{first}{second}"));
+    site.agents.truncate(1);
+    assert!(!says(&site.plan(""), "warnings", "follows Raft"));
+
+    // New snapshots look like those that begin with a peer.
+    fs::write(site.snapshot(0), format!("{first}{second}")).unwrap();
+    fs::write(site.snapshot(1), format!("{second}{first}")).unwrap();
+    assert_eq!(name(&site, "--map 10.1.0.1=10.1.0.2 --map 10.1.0.2=10.1.0.1"), "node-0");
+    site.agents.push("node-1".into());
+    assert_eq!(name(&site, ""), "node-0");
+}
+
+#[test]
+fn lost_servers_keep_their_names_when_the_snapshots_have_lost_them() {
+    let mut site = Site::new(SERVERS);
+    site.agents.truncate(1);
+    let flags = "--any-order --lost node-1,node-2 --map 10.1.0.1=10.1.0.2";
+    assert_code(&site.run(&format!("recover --yes --assume-stopped {flags}")), 0);
+    assert_eq!(site.alive(0), [""; 0]);
+    // A second recovery must not lose them either.
+    fs::remove_file(site.root.path().join("node-0/raft/peers.json")).unwrap();
+    assert_code(&site.run(&format!("recover --yes --assume-stopped {flags}")), 0);
+    site.use_facts(0);
+    site.take_away(0);
+    let plan = site.plan(flags);
+    assert!(plan["verdict"] == "serves" && !says(&plan, "warnings", "no effect"), "{plan}");
+}
+
+#[test]
+fn a_long_list_of_other_addresses_is_whole_only_in_json() {
+    let mut site = Site::new(LARGE);
+    site.agents.drain(1..3);
+    site.append(7, "alive: remote 10.9.9.9:8301\nclock: 8\n");
+    let flags = "--lost node-1,node-2";
+    let plan = site.plan(flags);
+    let outside = plan["outside"].as_array().unwrap();
+    assert_eq!(outside.len(), LARGE.nodes - LARGE.directories + 1);
+    let remote = json!({ "source": "gossip", "address": "10.9.9.9:8301", "name": "remote" });
+    assert_eq!(outside.last(), Some(&remote));
+    let text = stdout(&site.run(&format!("doctor {flags}")));
+    assert!(text.contains("from the gossip snapshots: node-110 at") && text.contains(" 886 more"));
+}
+
+#[test]
+fn every_seed_of_the_configuration_is_listed_without_secrets() {
+    let mut site = Site::new(SERVERS);
+    site.agents.truncate(1);
+    let seeds = ["10.1.0.2", "consul.example", "provider=aws secret_access_key=hidden"];
+    let config = json!({ "server": true, "retry_join": seeds, "retry_join_wan": ["10.7.0.1"] });
+    fs::write(site.root.path().join("own.json"), config.to_string()).unwrap();
+    let plan = site.plan("--config node-0=own.json --lost node-1,node-2");
+    let found: Vec<_> =
+        plan["outside"].as_array().unwrap().iter().map(|it| &it["address"]).collect();
+    assert_eq!(
+        found,
+        ["10.1.0.2:8301", "10.7.0.1:8302", "a cloud query or template", "consul.example"]
+    );
+    assert!(says(&plan, "outside_warning", "must not be able to reach"));
+    let facts = stdout(&site.run("facts --config node-0=own.json"));
+    assert!(facts.contains("consul.example") && !facts.contains("hidden"), "{facts}");
+
+    // Facts of version 0.4.0 lack these seeds, and still describe the directory.
+    let mut facts: Value = serde_json::from_str(&facts).unwrap();
+    facts["config"]["details"].as_object_mut().unwrap().remove("other_seeds").unwrap();
+    fs::write(site.root.path().join("old.json"), facts.to_string()).unwrap();
+    let again = site.plan("--config node-0=own.json --lost node-1,node-2 old.json");
+    assert_eq!(again["plan"], plan["plan"]);
+}

@@ -26,8 +26,14 @@ fn the_server_is_not_taken_for_a_peer_and_serves_again() {
             .unwrap();
         check_in(&root, RECOVER, 0, &[&format!("s3{region}")]);
 
-        // At the first start, only the other directory shows that something is wrong.
+        // At the first start, nothing in the log is wrong, but Raft has another address for the id.
         fs::write(&file, format!("{s2}{s3}{s1}clock: 2\n")).unwrap();
+        check_in(&root, RECOVER, 0, &["the plan follows Raft"]);
+        let alone = check_in(&root, "doctor s3", 2, &[&format!("--lost=s1{region} --lost=s2")]);
+        assert!(!alone.contains("--map="), "{alone}");
+
+        // A log without any node at that address may be that of another machine.
+        fs::write(&file, format!("{s2}{s1}clock: 2\n")).unwrap();
         let name = file.strip_prefix(&cluster["s3"].dir).unwrap().display();
         check_in(&root, RECOVER, 2, &[&format!("move {name} of s3 away")]);
         fs::remove_file(&file).unwrap();
@@ -36,6 +42,12 @@ fn the_server_is_not_taken_for_a_peer_and_serves_again() {
             cluster.start(&[server]);
         }
         cluster.assert_serves(&SERVERS);
+
+        cluster.stop(&SERVERS);
+        fs::write(&file, format!("{s2}{s3}{s1}clock: 2\n")).unwrap();
+        check_in(&root, "recover --yes --assume-stopped --lost s1,s2 s3", 0, &["Done"]);
+        cluster.start(&["s3"]);
+        cluster.assert_serves(&["s3"]);
         Some(())
     });
 }

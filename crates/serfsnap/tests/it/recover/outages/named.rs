@@ -113,6 +113,7 @@ const TABLE: &[Row] = &[
     ("newest_lost_ran",   3, &[RESTORED, (Abandon, ""), (Lose, "s3"), (Restart, "")], &[AnyOrder, IgnoresOrder, AtOnce, Facts, NamesLost], [Any, Any]),
     ("peers_after_move",  3, &[(Shift, ALL), (WrongPeers(Ids), ALL)],       &[],          [Peers, Peers]),
     ("left_and_shifted",  5, &[(Leave, "s3 s5"), (Shift, "s5 s3 s4 s1")],   &[Compaction, Config, AnyOrder], [Any, Any]),
+    ("wiped_moved",       3, &[(Wipe, "s2"), (Move, ALL)],                  &[Config, AnyOrder], [Peers, Peers]),
 ];
 
 const RESTORED: (Fault, &str) = (ColdBackup, "s1 s2");
