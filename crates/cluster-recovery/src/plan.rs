@@ -372,6 +372,18 @@ impl Plan {
         plan
     }
 
+    /// Says why the logs of these servers may not be of one history. A plan then refuses until one side is chosen.
+    ///
+    /// This looks for no other fault, so `None` does not mean that the servers may start.
+    #[must_use]
+    pub fn fork(agents: &[(&str, &Facts)]) -> Option<String> {
+        let unknown =
+            Circumstances { lost: &[], now: 0, moved: &|_| None, reach: &|_, _| Vec::new() };
+        let stand_ins = StandIns::of(agents);
+        let draft = Draft::new(agents, &stand_ins, unknown, Rules::default()).ok()?;
+        history::first_conflict(&draft).map(|(_, why)| why)
+    }
+
     /// Returns the numbers of the agents whose files change, in the order in which their machines should do that.
     #[must_use]
     pub fn machines(&self) -> Vec<usize> {

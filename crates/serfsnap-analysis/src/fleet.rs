@@ -7,8 +7,9 @@
 //! | `paths`, `read` | find the files, and read them in parallel; `nodes` numbers the nodes in them |
 //! | `agents` | decide who the agent of each file is |
 //! | `pools` | group the agents by pool |
-//! | `comparison` | run the next three steps for one pool |
+//! | `comparison` | run the next four steps for one pool |
 //! | `contacts`, `graph` | draw an edge from each agent to those that it would dial, and find the islands |
+//! | `safety` | decide whether the islands may be connected |
 //! | `hints` | find the addresses that would connect the islands, and a start order |
 //! | `faults`, `findings` | say what else is wrong |
 //! | `pools` | merge the start orders of all pools |
@@ -36,6 +37,7 @@ pub mod nodes;
 mod paths;
 mod pools;
 mod read;
+mod safety;
 pub mod sentences;
 
 pub(crate) use self::agents::{Ending, Evidence, weigh};
@@ -44,7 +46,8 @@ pub(crate) use self::contacts::reach;
 pub(crate) use self::nodes::{Ids, NodeInterner};
 pub(crate) use self::read::map_in_parallel;
 pub use self::sentences::{
-    advice, finds, gaps, headline, join_command, not_checked, revive_command, sentence, verdict,
+    advice, caution, finds, gaps, headline, join_command, not_checked, revive_command, sentence,
+    verdict,
 };
 
 use std::ffi::OsString;
@@ -60,6 +63,7 @@ use self::faults::probe_peers;
 use self::findings::{Finding, Kind};
 use self::paths::Sources;
 use self::pools::{StartOrder, group, start_order};
+use self::safety::Obstacle;
 use crate::diagnosis::fault::Fault;
 use crate::diagnosis::owner::SharedByPool;
 use crate::diagnosis::raft_data::doctor_command;
@@ -120,6 +124,12 @@ impl Fleet {
     /// Returns the worst verdict of all pools.
     pub fn verdict(&self) -> Connectivity {
         self.pools.iter().map(Comparison::verdict).max().unwrap_or(Connectivity::Whole)
+    }
+
+    /// Returns whether a start could do harm in any pool. The pools share agents, so they then have no common order.
+    pub fn forbids_start(&self) -> bool {
+        let mut obstacles = self.pools.iter().filter_map(|pool| pool.obstacle.as_ref());
+        obstacles.any(|obstacle| !matches!(obstacle, Obstacle::WrongAddress))
     }
 
     pub fn faults(&self) -> impl Iterator<Item = &Fault> {

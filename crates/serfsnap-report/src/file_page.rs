@@ -38,7 +38,8 @@ pub fn report(
         Verdict::Damaged => ("Damaged", Tone::Bad),
     };
     let verdict = startup::verdict(&file.report);
-    let sentence = html! { "If this agent starts now, it " (file.startup.sentence()) "." };
+    let sentence =
+        html! { "If this agent starts now, it " (html::prose(&file.startup.sentence())) "." };
     let next = file.startup.next(argument, &file.report);
     let next = next.map(|next| html! { (html::sentence(&next)) "." });
     let said = [about(&file), sentence].into_iter().chain(next);

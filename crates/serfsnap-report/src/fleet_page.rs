@@ -5,8 +5,8 @@ use std::collections::HashMap;
 use maud::{Render, html};
 use serfsnap_analysis::diagnosis::fault::Fault;
 use serfsnap_analysis::fleet::{
-    Comparison, Connectivity, Fleet, advice, gaps, headline, not_checked, revive_command, sentence,
-    verdict,
+    Comparison, Connectivity, Fleet, advice, caution, gaps, headline, not_checked, revive_command,
+    sentence, verdict,
 };
 use serfsnap_files::output::escape::{shown, shown_name, shown_path};
 use serfsnap_files::shell::Sentence;
@@ -20,6 +20,7 @@ use crate::{graph, matrix, order};
 /// Returns the page. Below the verdict of `doctor` it gives no start order and no fixes, which could contradict its steps.
 pub fn report(fleet: &Fleet, judged: Option<Verdict>) -> Report {
     let tone = match fleet.verdict() {
+        _ if fleet.forbids_start() => Tone::Bad,
         Connectivity::Whole if fleet.faults().next().is_some() => Tone::Bad,
         Connectivity::Whole if gaps(fleet).is_empty() => Tone::Good,
         Connectivity::Whole | Connectivity::Order => Tone::Notable,
@@ -107,7 +108,7 @@ fn hints(page: &mut Page, comparison: &Comparison) {
             } @else {
                 @if comparison.can_rejoin(hint) { "start it with " code { "rejoin_after_leave" } ", or " }
                 @if let Some(join) = comparison.join(hint.of).exact() { (html::command(&join)) " on " (name(&agent.name)) } @else { "join it" }
-                ", or add it to " code { "retry_join" }
+                ", or add it to " code { (comparison.pool.retry_join()) }
             }
         };
         let addr = shown_name(of.addr.as_deref().unwrap_or_default());
@@ -127,6 +128,7 @@ fn hints(page: &mut Page, comparison: &Comparison) {
             ", which takes the address from the log in its file."
         }
         (more(comparison.hints.len()))
+        @if let Some(caution) = caution(comparison) { " " (html::sentence(&caution)) "." }
     };
     let table = small(["Agent", "Missing peer", "Address", "Fix"], rows);
     page.section("Fixes", &about, &table);

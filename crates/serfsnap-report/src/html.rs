@@ -20,7 +20,7 @@ pub(crate) fn command(command: &Command) -> Markup {
 
 /// Formats a sentence that may hold a command.
 pub(crate) fn sentence(sentence: &Sentence) -> Markup {
-    html! { (sentence.before) @if let Some(held) = &sentence.command { (command(held)) } (sentence.after) }
+    html! { (sentence.before) @if let Some(held) = &sentence.command { (command(held)) } (prose(sentence.after)) }
 }
 
 /// Formats text in which backticks mark code. That gets no button, because a name may have backticks, too.

@@ -1,7 +1,7 @@
 //! The start order in the report about a fleet.
 
 use maud::html;
-use serfsnap_analysis::fleet::{Comparison, Connectivity, Fleet, finds, join_command};
+use serfsnap_analysis::fleet::{Comparison, Connectivity, Fleet, caution, finds, join_command};
 use serfsnap_files::output::escape::shown_name;
 
 use crate::html::{self, name};
@@ -10,7 +10,7 @@ use crate::tables::{MAX_LISTED, more};
 
 /// Adds the start order for agents in several pools.
 pub(crate) fn common(page: &mut Page, fleet: &Fleet) {
-    if fleet.verdict() == Connectivity::Whole {
+    if fleet.verdict() == Connectivity::Whole || fleet.forbids_start() {
         return;
     }
     let node = |pool: usize, agent: usize| name(&fleet.pools[pool].agents[agent].name);
@@ -24,6 +24,7 @@ pub(crate) fn common(page: &mut Page, fleet: &Fleet) {
         }
         @for join in fleet.start_order.joins.iter().take(MAX_LISTED) {
             p { "Then run on " (node(join.pool, join.agent)) ": " (html::command(&join_command(fleet, join))) }
+            @if let Some(caution) = caution(&fleet.pools[join.pool]) { p { (html::sentence(&caution)) "." } }
         }
     };
     let about = format!(
@@ -36,7 +37,10 @@ pub(crate) fn common(page: &mut Page, fleet: &Fleet) {
 /// Adds the start order of one pool.
 pub(crate) fn of_pool(page: &mut Page, comparison: &Comparison) {
     // Other fleets have their order only in the table of all agents.
-    if comparison.assumptions.retrying || comparison.verdict() == Connectivity::Whole {
+    if comparison.assumptions.retrying
+        || comparison.verdict() == Connectivity::Whole
+        || comparison.obstacle.is_some()
+    {
         return;
     }
     let steps = html! {

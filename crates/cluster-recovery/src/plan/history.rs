@@ -53,7 +53,7 @@ pub(super) fn is_forked(draft: &Draft<'_>) -> bool {
 }
 
 /// Returns the newest log that conflicts with another one, the newest of those others, and the conflict.
-fn first_conflict(draft: &Draft<'_>) -> Option<([usize; 2], String)> {
+pub(super) fn first_conflict(draft: &Draft<'_>) -> Option<([usize; 2], String)> {
     let mut logs = draft.logs();
     logs.sort_by_key(|(_, log)| std::cmp::Reverse(log.last));
     let mut pairs = logs

@@ -37,17 +37,17 @@ impl LostNodes {
         let at_port = |port: &str| -> BTreeSet<_> {
             gone.iter().map(|server| format!("{}:{port}", host_of(&server.address))).collect()
         };
-        let (in_lan, in_wan) = (at_port(draft.product.gossip_port()), at_port(Product::WAN_PORT));
+        let (local, remote) = (at_port(draft.product.gossip_port()), at_port(Product::WAN_PORT));
         let given: BTreeSet<_> = draft.agents.iter().map(Agent::title).collect();
         let is_lost = |name: &str, is_there: bool| {
             (is_there || names.contains(name)) && !given.contains(name)
         };
         for facts in draft.agents.iter().map(|agent| agent.facts) {
             let lan = facts.gossip.alive.iter();
-            let lan = lan.filter(|node| is_lost(&node.name, in_lan.contains(&node.address)));
+            let lan = lan.filter(|node| is_lost(&node.name, local.contains(&node.address)));
             nodes.lan.extend(lan.map(|node| node.name.clone()));
             let wan = facts.wan_gossip.alive.iter().filter(|node| {
-                is_lost(draft.without_datacenter(&node.name), in_wan.contains(&node.address))
+                is_lost(draft.without_datacenter(&node.name), remote.contains(&node.address))
             });
             nodes.wan.extend(wan.map(|node| node.name.clone()));
         }

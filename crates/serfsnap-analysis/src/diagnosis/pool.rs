@@ -6,10 +6,15 @@
 use std::fmt;
 use std::path::Path;
 
+use cluster_recovery::Product;
+use serfsnap_files::join_rule;
 use serfsnap_files::layout::{self, SnapshotKind};
 use serfsnap_files::output::escape::shown_name;
 use serfsnap_files::shell::Command;
 use serfsnap_files::snapshot::rules::Reader;
+use snapshot_engine::State;
+
+use super::raft_data::is_of_client;
 
 /// A gossip pool, as far as a file shows it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -39,6 +44,11 @@ impl Pool {
             SnapshotKind::Wan => Self::Wan,
             SnapshotKind::Nomad => Self::Nomad,
         })
+    }
+
+    /// Recognises the pool by the name of a file, or else by its nodes.
+    pub fn of_file(path: &Path, state: &State) -> Option<Self> {
+        Self::of_path(path).or_else(|| Self::of_addrs(state.alive().map(|(_, at)| at.as_bytes())))
     }
 
     /// Recognises the pool by the port of most nodes.
@@ -85,6 +95,27 @@ impl Pool {
             Self::Serf => "serf join",
         };
         Command::new(join).address(addr)
+    }
+
+    /// Returns the setting with the addresses that an agent keeps trying.
+    pub const fn retry_join(&self) -> &'static str {
+        if matches!(self, Self::Wan) { "retry_join_wan" } else { "retry_join" }
+    }
+
+    /// Returns what to check before a join, if servers find their group of Raft through this pool.
+    pub const fn join_condition(&self) -> Option<&'static str> {
+        match self {
+            Self::Lan | Self::Datacenter(_) | Self::Segment(_) => {
+                Some(join_rule::condition(Product::Consul))
+            }
+            Self::Nomad => Some(join_rule::condition(Product::Nomad)),
+            Self::Wan | Self::Serf => None,
+        }
+    }
+
+    /// Returns the [condition](Self::join_condition) for the agent of one file. A client brings no Raft data along.
+    pub fn join_condition_for(&self, snapshot: &Path) -> Option<&'static str> {
+        self.join_condition().filter(|_| !is_of_client(snapshot))
     }
 
     /// Returns the text in JSON.

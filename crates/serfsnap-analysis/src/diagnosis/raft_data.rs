@@ -35,6 +35,14 @@ pub fn agent_directory(snapshot: &Path) -> Option<PathBuf> {
     directory_with(snapshot, |beside| tree::is_file(&beside.join(layout::NODE_ID)))
 }
 
+/// Returns whether a snapshot is in the data directory of a Consul client. A copy of the file alone does not show that.
+pub(crate) fn is_of_client(snapshot: &Path) -> bool {
+    let has_wan = |directory: PathBuf| tree::is_file(&directory.join(layout::WAN_SNAPSHOT));
+    layout::is_consuls(snapshot)
+        && agent_directory(snapshot).is_some_and(|directory| !has_wan(directory))
+        && data_directory(snapshot).is_none()
+}
+
 /// Returns the data directory of a snapshot, if the folder above its `serf` passes a test.
 fn directory_with(snapshot: &Path, passes: fn(&Path) -> bool) -> Option<PathBuf> {
     if !layout::is_usual(snapshot) {

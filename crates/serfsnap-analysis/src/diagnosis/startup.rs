@@ -32,6 +32,8 @@ pub struct Startup {
     is_alone: bool,
     /// The file has no bytes.
     is_empty: bool,
+    /// What follows any advice to join: nothing, or a semicolon and the condition.
+    join_condition: String,
 }
 
 impl Startup {
@@ -49,6 +51,7 @@ impl Startup {
         let then =
             rejoining.as_ref().map_or_else(|| peers.total(), |state| dialling.count(state).total());
         let left_at = report.left_at.filter(|_| report.left && !rules.rejoins());
+        let condition = pool.join_condition_for(argument.path);
         let nodes = state.len() + state.failed_len();
         Self {
             left_at,
@@ -56,6 +59,7 @@ impl Startup {
             may_revive: *has_removed_nodes && peers.total() == 0 && left_at.is_none(),
             is_alone: nodes == 1 && owner.is_known() && holds(state, &owner.name),
             is_empty: report.bytes == 0,
+            join_condition: condition.map(|text| format!("; {text}")).unwrap_or_default(),
             owner,
             pool,
             peers,
@@ -107,10 +111,11 @@ impl Startup {
 
     /// Describes the peers in a sentence.
     pub fn sentence(&self) -> String {
+        let condition = &self.join_condition;
         if let Some(line) = self.left_at {
             let then = count(self.rejoining, "peer");
             return format!(
-                "contacts no peers: the agent left in line {line}; with rejoin_after_leave it contacts {then}"
+                "contacts no peers: the agent left in line {line}; with rejoin_after_leave it contacts {then}{condition}"
             );
         }
         let candidates = self.candidates();
@@ -124,8 +129,9 @@ impl Startup {
                 let nodes = count(self.peers.unreachable, "node");
                 format!("contacts no peers: the addresses of {nodes} cannot be dialled")
             } else if self.is_empty {
-                "contacts no peers: the file is empty; restore a backup, or join the agent to a member by hand"
-                    .to_owned()
+                format!(
+                    "contacts no peers: the file is empty; restore a backup, or join the agent to a member by hand{condition}"
+                )
             } else {
                 "contacts no peers: the file has none".to_owned()
             };
@@ -179,8 +185,7 @@ pub fn owner(argument: FileArgument<'_>, shared: &Shared, reading: &Reading) -> 
 /// Finds the pool of a file that was read, if its name or its ports show it.
 pub(crate) fn pool(argument: FileArgument<'_>, reading: &Reading) -> Option<Pool> {
     let before_leave = reading.rejoining.as_ref().unwrap_or(&reading.state);
-    Pool::of_path(argument.path)
-        .or_else(|| Pool::of_addrs(before_leave.alive().map(|(_, addr)| addr.as_bytes())))
+    Pool::of_file(argument.path, before_leave)
 }
 
 fn last_resort(peers: &Peers) -> String {

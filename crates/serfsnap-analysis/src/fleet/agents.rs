@@ -200,7 +200,7 @@ fn make_names_unique(agents: &mut [Agent], findings: &mut Vec<Finding>) {
         }
         let (files, name) = (count(same.len() as u64, "file"), shown_name(&same[0].name));
         let text = format!(
-            "{files} belong to the node {name}: leave out the old ones, or name their owners with NODE=PATH"
+            "{files} belong to the node {name}: rename clones, leave out old files, or name their owners with NODE=PATH"
         );
         let named = Some(same[0].name.clone());
         findings.push(Finding::new(Kind::SameName, &same[0].path, named, text));

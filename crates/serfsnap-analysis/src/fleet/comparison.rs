@@ -17,6 +17,7 @@ use crate::fleet::findings::{self, Finding, Kind};
 use crate::fleet::graph::{Graph, Islands};
 use crate::fleet::hints::{Hint, HintsAndOrder, Situation};
 use crate::fleet::nodes::{Bits, Nodes};
+use crate::fleet::safety::{Obstacle, adds_only_clients};
 
 /// How the agents read their files and rejoin.
 #[derive(Clone, Copy, Debug, Default)]
@@ -53,8 +54,10 @@ pub struct Comparison {
     pub(crate) without_file: u64,
     /// Whether the files belong to more than one cluster.
     pub(crate) is_mixed: bool,
-    /// Whether several agents advertise one address, so that no join can help.
-    pub has_wrong_address: bool,
+    /// Why the agents must not be told to find each other.
+    pub obstacle: Option<Obstacle>,
+    /// What must stand beside each join and hint.
+    pub(crate) condition: Option<&'static str>,
     /// Faults to fix, regardless of the verdict.
     pub faults: Vec<Fault>,
     /// What answers at the addresses of the nodes, if requested.
@@ -126,8 +129,10 @@ impl Comparison {
         let is_mixed = reused.iter().any(|reused| reused.is_foreign)
             || answered.iter().any(|answered| answered.is_foreign)
             || findings.iter().any(|finding| finding.kind == Kind::OtherCluster);
-        // A join to a shared address, such as 172.17.0.1, would reach only the agent itself.
-        let has_wrong_address = advertised.iter().any(|shared| shared.successor.is_none());
+        let of_product = pool.clone().or_of(reader);
+        let obstacle = Obstacle::find(&pool, &agents, &advertised);
+        let condition =
+            of_product.join_condition().filter(|_| !adds_only_clients(&agents, &islands, nodes));
         let situation = Situation {
             agents: &agents,
             graph: &graph,
@@ -136,7 +141,7 @@ impl Comparison {
             assumptions,
         };
         let HintsAndOrder { hints, order, fixed } =
-            situation.hints_and_order(is_mixed, has_wrong_address, &mut findings);
+            situation.hints_and_order(is_mixed, obstacle.is_some(), &mut findings);
         findings::sort(&mut findings);
 
         // What is wrong, even if all agents find each other.
@@ -151,7 +156,7 @@ impl Comparison {
             reused: &reused,
             aliases: &aliases,
             advertised: &advertised,
-            pool: &pool.clone().or_of(reader),
+            pool: &of_product,
             probed: probed.as_deref().unwrap_or_default(),
             answers,
             answered: &answered,
@@ -165,7 +170,8 @@ impl Comparison {
             without_file,
             pool,
             is_mixed,
-            has_wrong_address,
+            obstacle,
+            condition,
             unblocked,
             fixed,
             agents,

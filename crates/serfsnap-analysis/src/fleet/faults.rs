@@ -14,6 +14,7 @@ use crate::diagnosis::fault::{
 };
 use crate::diagnosis::pool::Pool;
 use crate::diagnosis::probe::{self, Answer, Answers};
+use crate::diagnosis::raft_data::data_directory;
 use crate::fleet::agents::{Advertised, Agent, Image};
 use crate::fleet::contacts::Reused;
 use crate::fleet::nodes::{Bits, Nodes};
@@ -188,13 +189,19 @@ impl Evidence<'_> {
             [original] => shown_name(&original.name),
             _ => "one disk image".to_owned(),
         };
+        // With a new id and a peer, a server would bring the log of the image into that cluster.
+        let has_log = agents.iter().any(|agent| data_directory(&agent.path).is_some());
+        let then = if has_log {
+            "and ask `serfsnap doctor`, because it may have copied Raft data, too"
+        } else {
+            "remove its copied files, and start it with the address of a peer"
+        };
         Fault {
             kind: Kind::Clones,
             text: format!(
-                "{names} {are} of {of}: their files begin with the same lines; stop {each} clone, remove its copied \
-                 files, and start it with the address of a peer"
+                "{names} {are} of {of}: their files begin with the same lines; stop {each} clone, {then}"
             ),
-            fix: joined(agents.iter().map(remove)),
+            fix: joined(agents.iter().map(remove)).filter(|_| !has_log),
         }
     }
 

@@ -41,14 +41,14 @@ pub(crate) struct Situation<'a> {
 impl Situation<'_> {
     /// Returns the hints and the start order.
     ///
-    /// Files of several clusters get no joins, and agents with a wrong advertise address no hints at all.
+    /// Files of several clusters get no joins, and a pool with an obstacle no hints at all.
     pub(crate) fn hints_and_order(
         &self,
         is_mixed: bool,
-        has_wrong_address: bool,
+        has_obstacle: bool,
         findings: &mut Vec<Finding>,
     ) -> HintsAndOrder {
-        if has_wrong_address {
+        if has_obstacle {
             return self.without_hints();
         }
         if !is_mixed && self.islands.sinks().count() > 1 {

@@ -13,6 +13,7 @@ use crate::diagnosis::fault::Fault;
 use crate::fleet::comparison::Comparison;
 use crate::fleet::faults::{Outlier, Probed};
 use crate::fleet::pools::Step;
+use crate::fleet::safety::Obstacle;
 use crate::fleet::sentences::{gaps, join_command, revive_command};
 use crate::fleet::{Fleet, findings};
 
@@ -44,6 +45,9 @@ struct Object<'a> {
     faults: Vec<&'a Fault>,
     #[serde(skip_serializing_if = "Option::is_none")]
     probed: Option<Vec<json::Node<'a>>>,
+    /// Why there are no hints and no joins, and why `order` is no advice.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    obstacle: Option<&'static str>,
 }
 
 /// The complete output: the fields of a pool with totals over all pools, and then each pool.
@@ -74,6 +78,8 @@ struct Join<'a> {
     pool: String,
     node: Cow<'a, str>,
     command: Command,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    condition: Option<&'static str>,
 }
 
 #[derive(Serialize)]
@@ -83,6 +89,8 @@ struct Hint<'a> {
     of: Cow<'a, str>,
     /// The command that adds the address; null if the log no longer has it.
     revive: Option<Command>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    condition: Option<&'static str>,
 }
 
 #[derive(Serialize)]
@@ -141,6 +149,7 @@ pub fn print<'a>(out: &mut impl Write, fleet: &'a Fleet) -> io::Result<()> {
         pool: fleet.pools[join.pool].pool.as_json(),
         node: String::from_utf8_lossy(&fleet.pools[join.pool].agents[join.agent].name),
         command: join_command(fleet, join),
+        condition: fleet.pools[join.pool].condition,
     });
     json::line(
         out,
@@ -170,6 +179,7 @@ fn all(fleet: &Fleet) -> Object<'_> {
         all.islands_in_random_order += next.islands_in_random_order;
         all.nodes_without_file += next.nodes_without_file;
         all.agents.extend(next.agents);
+        all.obstacle = all.obstacle.or(next.obstacle);
         all.faults.extend(next.faults);
         all.probed = all.probed.into_iter().chain(next.probed).reduce(|mut all, next| {
             all.extend(next);
@@ -221,6 +231,7 @@ fn object(comparison: &Comparison) -> Object<'_> {
         agents: (0..comparison.agents.len()).map(|agent| owner(comparison, agent)).collect(),
         skipped: 0,
         other_files: 0,
+        obstacle: comparison.obstacle.as_ref().map(Obstacle::as_str),
         faults: comparison.faults.iter().collect(),
         probed: comparison.probed.as_ref().map(|all| all.iter().filter_map(probed).collect()),
     }
@@ -241,6 +252,7 @@ fn hints(comparison: &Comparison) -> Vec<Hint<'_>> {
             add: text(of.addr.as_deref().unwrap_or_default()),
             of: text(&of.name),
             revive: revive_command(comparison, hint),
+            condition: comparison.condition,
         }
     });
     hints.collect()

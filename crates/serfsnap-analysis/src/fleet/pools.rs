@@ -301,7 +301,8 @@ impl<'a> Planner<'a> {
     fn start(&mut self, step: usize) {
         for &(pool, agent) in &self.agents[step].places {
             if !self.is_free(pool, agent)
-                && !self.pools[pool].has_wrong_address
+                && self.pools[pool].obstacle.is_none()
+                && !self.pools[pool].is_mixed
                 && let Some(to) = self.first[pool]
             {
                 self.start_order.joins.push(Join { pool, agent, to });

@@ -17,11 +17,12 @@ pub fn headline(fleet: &Fleet) -> String {
     let faults = fleet.faults().count() as u64;
     let faults =
         if faults > 0 { format!(", {} to fix", count(faults, "fault")) } else { String::new() };
+    let harm = if fleet.forbids_start() { ", and a join can do harm" } else { "" };
     let verdict = [vec![verdict(fleet).to_owned()], gaps(fleet)].concat().join(", ");
     let (files, nodes) = (count(fleet.files() as u64, "file"), count(fleet.nodes(), "node"));
     let pools = fleet.pools.len() as u64;
     let pools = if pools > 1 { format!(", {}", count(pools, "pool")) } else { String::new() };
-    format!("{verdict}{faults} ({files}, {nodes}{pools})")
+    format!("{verdict}{faults}{harm} ({files}, {nodes}{pools})")
 }
 
 /// Returns the first words of the headline. They name gossip, because only `doctor` judges the cluster.
@@ -75,6 +76,9 @@ pub fn sentence(comparison: &Comparison) -> String {
     let clusters = comparison.islands_in_order();
     let all = if agents == 2 { "Both".to_owned() } else { format!("All {agents}") };
     match (comparison.verdict(), comparison.assumptions.retrying) {
+        (Connectivity::Whole | Connectivity::Order, _) if comparison.obstacle.is_some() => {
+            format!("The files of the {agents} agents can bring them into contact.")
+        }
         (Connectivity::Whole, _) if agents == 1 => {
             "Only one agent: add the files of its peers to compare them.".to_owned()
         }
@@ -108,12 +112,8 @@ pub fn sentence(comparison: &Comparison) -> String {
 
 /// Returns what to know before starting or joining agents, one sentence per line.
 pub fn advice(comparison: &Comparison) -> Vec<Sentence> {
-    if comparison.has_wrong_address {
-        return vec![
-            "No start order and no edit helps until the advertise address is corrected."
-                .to_owned()
-                .into(),
-        ];
+    if let Some(obstacle) = &comparison.obstacle {
+        return vec![obstacle.sentence()];
     }
     let mut lines = Vec::new();
     let has_edit = comparison.faults.iter().any(|fault| fault.fix.is_some());
@@ -141,6 +141,7 @@ pub fn advice(comparison: &Comparison) -> Vec<Sentence> {
             .into(),
         );
     }
+    lines.extend(caution(comparison).filter(|_| comparison.verdict() != Connectivity::Whole));
     if comparison.is_mixed && comparison.verdict() != Connectivity::Whole {
         lines.push(
             "These files seem to belong to several clusters, so no join is suggested."
@@ -155,6 +156,11 @@ pub fn advice(comparison: &Comparison) -> Vec<Sentence> {
         ));
     }
     lines
+}
+
+/// Returns the sentence that must stand beside the joins and hints of a pool, if they may connect servers.
+pub fn caution(comparison: &Comparison) -> Option<Sentence> {
+    Some(Sentence { before: "Caution: ".to_owned(), command: None, after: comparison.condition? })
 }
 
 /// Returns whether each agent knows all others, so that any start order gives one cluster.
@@ -186,7 +192,8 @@ pub fn hint_text(comparison: &Comparison, hint: &Hint) -> String {
         );
     }
     format!(
-        "{name} does not know {of}: run `{join}` on it once it runs, or add the address to its retry_join"
+        "{name} does not know {of}: run `{join}` on it once it runs, or add the address to its {}",
+        comparison.pool.retry_join()
     )
 }
 

@@ -24,12 +24,15 @@ pub(super) fn lines(case: &Case) -> Vec<String> {
     let by_source = case.plan.outside.chunk_by(|one, other| one.source == other.source);
     let mut lines: Vec<_> = by_source.map(line).collect();
     let has_configs = case.given.iter().all(|given| given.facts.config.is_some());
-    let settings = if has_configs { "flags" } else { "flags or retry_join" };
+    let settings = if has_configs { "flags or other settings" } else { "flags or retry_join" };
     let or_consul =
         if case.plan.product == Some(Product::Nomad) { ", or through Consul" } else { "" };
     let some =
         if lines.is_empty() { "none in these files, but perhaps some" } else { "perhaps more" };
     lines.extend([format!("{some} from {settings}{or_consul}"), warning.to_owned()]);
+    let has_nodes = case.plan.outside.iter().any(|outside| outside.name.is_some());
+    let also_moved = "If these nodes have moved, too, add them to --map.";
+    lines.extend((case.has_map && has_nodes).then(|| also_moved.to_owned()));
     lines
 }
 

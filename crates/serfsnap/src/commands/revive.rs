@@ -87,10 +87,12 @@ impl Edit for Args {
 
     fn nothing(&self, plan: &Plan) -> String {
         let damaged = plan.report().verdict() == Verdict::Damaged;
+        let condition = plan.original.join_condition;
+        let condition = condition.map(|text| format!("; {text}")).unwrap_or_default();
         let next = match plan.report().left_at {
             _ if damaged => "; the file is damaged: `serfsnap repair` shows more".to_owned(),
             Some(line) if plan.report().left => format!(
-                "; this agent left at line {line}: start it with rejoin_after_leave, or join it to a peer"
+                "; this agent left at line {line}: start it with rejoin_after_leave, or join it to a peer{condition}"
             ),
             _ => String::new(),
         };

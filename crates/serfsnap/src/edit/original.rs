@@ -4,6 +4,7 @@ use std::ffi::OsStr;
 
 use serfsnap_analysis::departures::Departures;
 use serfsnap_analysis::diagnosis::owner::Owner;
+use serfsnap_analysis::diagnosis::pool::Pool;
 use serfsnap_files::failure::{self, Failure};
 use serfsnap_files::hash_seed::random_seed;
 use serfsnap_files::output::escape::{count, shown_path};
@@ -37,6 +38,8 @@ pub(crate) struct Original {
     pub(crate) departures: Departures,
     /// The node that the file belongs to.
     pub(crate) owner: Owner,
+    /// What to check before the agent contacts other nodes than before.
+    pub(crate) join_condition: Option<&'static str>,
 }
 
 impl Original {
@@ -75,7 +78,9 @@ impl Original {
         let torn = decoder.torn();
         let last_line =
             torn.and_then(|torn| last_line::whole(torn.bytes, document.state(true), &report));
-        Ok(Self { document, report, last_line, serf, departures, owner })
+        let pool = Pool::of_file(argument.path, document.state(true));
+        let join_condition = pool.and_then(|pool| pool.join_condition_for(argument.path));
+        Ok(Self { document, report, last_line, serf, departures, owner, join_condition })
     }
 
     /// Returns the state that an unmodified agent recovers. All readers agree on undamaged files.

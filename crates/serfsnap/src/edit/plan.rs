@@ -88,6 +88,9 @@ impl Plan {
                 "{path}: this would remove every node, and the agent would find no peer; --allow-empty writes it anyway"
             )));
         }
+        let condition = plan.original.join_condition;
+        let condition = condition.filter(|_| plan.adds_contacts() && edit.is_needed(&plan));
+        plan.edited.notes.extend(condition.map(ToString::to_string));
         let (mut bytes, mut lines) = (0, 0);
         // The time in the seals does not matter, because it always has thirteen digits.
         for batch in plan.document().batches(now()) {
@@ -114,6 +117,11 @@ impl Plan {
             readings.iter().any(|state| !state.is_empty())
                 && self.document().state(rejoin_after_leave).is_empty()
         })
+    }
+
+    /// Returns whether an unmodified agent would dial a node at an address that it did not have.
+    fn adds_contacts(&self) -> bool {
+        REJOIN_SETTINGS.into_iter().any(|it| self.kept(it) < self.document().state(it).len())
     }
 
     pub(crate) fn report(&self) -> &Report {

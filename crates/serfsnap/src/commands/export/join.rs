@@ -41,10 +41,13 @@ pub(super) fn write(
     if startup.pool == Pool::Nomad {
         print_error(&NOMAD_CONFLICT);
     }
-    let fragment = match startup.pool {
-        Pool::Wan => json!({ "retry_join_wan": peers }),
+    // An agent joins all addresses of this list, so even a client connects their servers.
+    if let Some(condition) = startup.pool.join_condition().filter(|_| !peers.is_empty()) {
+        print_error(&condition);
+    }
+    let fragment = match &startup.pool {
         Pool::Nomad => json!({ "server": { "server_join": { "retry_join": peers } } }),
-        _ => json!({ "retry_join": peers }),
+        pool => json!({ pool.retry_join(): peers }),
     };
     serde_json::to_writer_pretty(&mut *out, &fragment)?;
     writeln!(out)

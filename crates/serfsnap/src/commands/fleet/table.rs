@@ -9,7 +9,7 @@ use serfsnap_analysis::fleet::faults::Probed;
 use serfsnap_analysis::fleet::findings::Kind;
 use serfsnap_analysis::fleet::nodes::Bits;
 use serfsnap_analysis::fleet::sentences::{
-    MAX_NAMES, advice, finds, gaps, headline, hint_text, join_command, knows_all, names,
+    MAX_NAMES, advice, caution, finds, gaps, headline, hint_text, join_command, knows_all, names,
     not_checked, revive_command, sentence,
 };
 use serfsnap_files::output::escape::{count, listed, shown_name, shown_path};
@@ -25,6 +25,7 @@ pub(crate) fn print(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
     let verdict = fleet.verdict();
     let is_troubled = fleet.faults().next().is_some();
     let tone = match verdict {
+        _ if fleet.forbids_start() => Tone::Bad,
         Connectivity::Whole if is_troubled => Tone::Bad,
         Connectivity::Whole if !gaps(fleet).is_empty() => Tone::Notable,
         Connectivity::Whole => Tone::Good,
@@ -92,9 +93,13 @@ fn details(out: &mut Out, comparison: &Comparison) -> io::Result<()> {
 
 /// Prints the start order for agents in several pools.
 fn common_order(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
-    if fleet.pools.iter().all(|comparison| {
-        comparison.assumptions.retrying || knows_all(comparison) || comparison.has_wrong_address
-    }) {
+    if fleet.forbids_start()
+        || fleet.pools.iter().all(|comparison| {
+            comparison.assumptions.retrying
+                || knows_all(comparison)
+                || comparison.obstacle.is_some()
+        })
+    {
         return Ok(());
     }
     let when = when(fleet.pools.iter().any(Comparison::order_needs_fixes));
@@ -128,12 +133,13 @@ fn common_order(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
     for join in fleet.start_order.joins.iter().take(MAX_LISTED) {
         let node = shown_name(&fleet.pools[join.pool].agents[join.agent].name);
         out.say(&format!("  then on {node}: `{}`", join_command(fleet, join)))?;
+        caution(&fleet.pools[join.pool]).map_or(Ok(()), |text| out.say(&format!("    {text}")))?;
     }
     more(out, fleet.start_order.joins.len(), ".joins")
 }
 
 fn order(out: &mut Out, comparison: &Comparison) -> io::Result<()> {
-    if comparison.assumptions.retrying || knows_all(comparison) || comparison.has_wrong_address {
+    if comparison.assumptions.retrying || knows_all(comparison) || comparison.obstacle.is_some() {
         return Ok(());
     }
     let when = when(comparison.order_needs_fixes());
@@ -175,6 +181,7 @@ fn hints(out: &mut Out, comparison: &Comparison) -> io::Result<()> {
     let edits_a_file = comparison.hints.iter().any(|hint| hint.revive.is_some());
     let stop = if edits_a_file { "; stop an agent before you edit its file" } else { "" };
     section(out, "Fixes", &format_args!("{why}{stop}"))?;
+    caution(comparison).map_or(Ok(()), |text| out.say(&format!("  {text}")))?;
     for hint in comparison.hints.iter().take(MAX_LISTED) {
         out.say(&format!("  {}", hint_text(comparison, hint)))?;
         if let Some(command) = revive_command(comparison, hint) {

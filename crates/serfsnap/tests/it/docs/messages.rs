@@ -12,7 +12,7 @@ use test_support::{
     Agent, Cluster, Namespace, Pool, gossip_key, in_parallel, paths_in, skip, token, wait_until,
 };
 
-use crate::common::{append, serfsnap, stdout};
+use crate::common::{append, check_in, serfsnap, stdout};
 
 /// The agents, what happens to a server `s1` and a client `c1`, and what one of them then prints.
 type Case = (&'static [Release], fn(&mut Cluster), &'static [&'static str]);
@@ -40,6 +40,8 @@ const CASES: &[Case] = &[
 ];
 /// These need the right to mount a disk.
 const OF_DISKS: [&str; 3] = ["no space left on device", "mmap too large", "read-only file system"];
+/// This needs both versions of Nomad.
+const OF_VERSIONS: &str = "Unrecognized snapshot type";
 
 #[test]
 fn every_message_is_provoked_or_marked_as_read() {
@@ -51,7 +53,12 @@ fn every_message_is_provoked_or_marked_as_read() {
         claimed.flat_map(|cell| cell.split('`').skip(1).step_by(2)).collect();
     assert_eq!(
         claimed,
-        CASES.iter().flat_map(|(.., messages)| messages.iter().copied()).chain(OF_DISKS).collect()
+        CASES
+            .iter()
+            .flat_map(|(.., messages)| messages.iter().copied())
+            .chain(OF_DISKS)
+            .chain([OF_VERSIONS])
+            .collect()
     );
 }
 
@@ -95,6 +102,31 @@ fn an_agent_prints_the_messages_of_a_bad_disk() {
     for message in OF_DISKS {
         wait_for_message(&cluster, message);
     }
+}
+
+#[test]
+fn an_older_nomad_gets_the_data_only_after_its_upgrade() {
+    let Some(mut cluster) = Cluster::of(CurrentNomad, 2, 0).filter(|_| Nomad.can_run()) else {
+        return;
+    };
+    cluster.form();
+    cluster.stop(&["s1", "s2"]);
+    fs::remove_dir_all(cluster["s2"].raft_dir()).unwrap();
+    let recover = "recover --yes --assume-stopped --any-order --lost s2 s1 s2";
+    check_in(
+        cluster.root(),
+        recover,
+        0,
+        &["s2.global may not load the data with an older version"],
+    );
+    cluster.start(&["s1"]);
+    cluster["s2"].release = Nomad;
+    cluster.start(&["s2"]);
+    wait_for_message(&cluster, OF_VERSIONS);
+    cluster.kill(&["s2"]);
+    cluster["s2"].release = CurrentNomad;
+    cluster.start(&["s2"]);
+    cluster.assert_serves(&["s1", "s2"]);
 }
 
 fn wait_for_message(cluster: &Cluster, message: &str) {
