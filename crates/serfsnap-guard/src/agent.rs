@@ -162,18 +162,21 @@ impl Agent {
     }
 
     fn ask_info(&self, watch: Option<&Watch>) -> Result<Arc<AgentInfo>, Fault> {
+        let locate = |info: &mut AgentInfo| {
+            if let Some(given) = &self.snapshot {
+                locate_files(info, given, self.api.pool());
+            }
+        };
         let mut info = match watch.map_or_else(|| self.api.info(), Watch::info) {
             Err(fault) if fault.is_refusal() && self.is_leaderless_nomad() => {
                 let (last, source) = (self.seen().info, self.source());
                 let config = source.as_ref().and_then(Source::settings);
-                leaderless::info(last.as_deref(), config, self.recorded, &self.keys)
+                leaderless::info(last.as_deref(), config, self.recorded, &self.keys, locate)
                     .map_err(Fault::Leaderless)?
             }
             answer => answer?,
         };
-        if let Some(given) = &self.snapshot {
-            locate_files(&mut info, given, self.api.pool());
-        }
+        locate(&mut info);
         if let Some(has_leader) = info.has_leader {
             self.health.update(|values| values.has_leader = has_leader);
         }

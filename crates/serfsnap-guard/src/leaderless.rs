@@ -23,12 +23,13 @@ const MAX_ID_BYTES: u64 = 128;
 
 /// Asks the gossip port of the server. `last` is what the server said before, and `recorded` its address on record.
 ///
-/// The node id proves that the answer comes from this server.
+/// The node id proves that the answer comes from this server. `locate_files` corrects the path to it for a sidecar.
 pub(crate) fn info(
     last: Option<&AgentInfo>,
     config: Option<&Settings>,
     recorded: Option<SocketAddr>,
     keys: &Keys,
+    locate_files: impl FnOnce(&mut AgentInfo),
 ) -> Result<AgentInfo, Cause> {
     let known = last.cloned().or_else(|| config.map(configured)).ok_or(
         "give its configuration with --config, so that the guard can ask its gossip port instead",
@@ -41,6 +42,7 @@ pub(crate) fn info(
         applied_index: None,
         ..known
     };
+    locate_files(&mut info);
     let id = node_id(info.data_dir.as_deref()).or_else(|why| info.id.take().ok_or(why))?;
     let client = keys.client(&info)?;
     let addrs = [info.gossip.local_addr, config.and_then(bound), recorded];
