@@ -15,6 +15,7 @@
 //!
 //! The comment `# life: FILES_MS ADDRESS_MS` says since when the machine has had its files and its address. Without it,
 //! both are 0. The comment `# ahead: MS` says when the agent had entries of Raft that the leader lacked.
+//! The comment `# index-unknown: MS` says when the two logs could not be compared.
 //!
 //! Tools keep comments when they edit a file. Older versions of them report unknown lines as damage, but not comments.
 //!

@@ -101,11 +101,13 @@ pub struct Counts {
 /// The calls may run at the same time. A call to the guarded agent that takes long does not mean that the agent is dead:
 /// wait 30 seconds before you report a failure.
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct Guard {
     settings: Settings,
     config: AgentConfig,
     run: Run,
     has_raft_rule: bool,
+    has_index_rule: bool,
     /// The reports that showed a split last. They stand in for servers that have gone down since.
     split: Vec<Report>,
     record: Record,
@@ -141,6 +143,8 @@ pub struct Guard {
     next_question: u64,
     /// Servers that left, if it is not known yet why.
     unclear: Vec<Vec<u8>>,
+    /// Servers that left, if the agent gave no answer about them. It is asked again after its next whole list.
+    unanswered: BTreeSet<Vec<u8>>,
     notices: VecDeque<Notice>,
     /// The last notice about the agent or the whole cluster. It is not repeated.
     last_state: Option<Notice>,
@@ -186,6 +190,7 @@ impl Guard {
             config: AgentConfig::new(settings.encryption),
             run,
             has_raft_rule: false,
+            has_index_rule: false,
             split: Vec::new(),
             record,
             files: None,
@@ -207,6 +212,7 @@ impl Guard {
             questions: BTreeMap::new(),
             next_question: 0,
             unclear: Vec::new(),
+            unanswered: BTreeSet::new(),
             notices: VecDeque::new(),
             last_state: None,
             shared_reasons: Vec::new(),
@@ -226,6 +232,15 @@ impl Guard {
     #[must_use]
     pub const fn with_raft_rule(mut self) -> Self {
         self.has_raft_rule = true;
+        self
+    }
+
+    /// Lets a removed server return only if the [indexes](Self::handle_index) show that it is not ahead of the others.
+    ///
+    /// A missing index then counts as a failed call. This extends the [Raft rule](Self::with_raft_rule).
+    #[must_use]
+    pub const fn with_index_rule(mut self) -> Self {
+        self.has_index_rule = true;
         self
     }
 
@@ -283,8 +298,12 @@ impl Guard {
     /// [`handle_answer`](Self::handle_answer).
     ///
     /// For the guarded agent, `index` is the last entry that it has applied or has in a snapshot. For any other server,
-    /// it is the last entry of the log. Without these calls, a removed server returns even if it is ahead of the leader.
+    /// it is the last entry of the log.
+    ///
+    /// The first call switches on the [index rule](Self::with_index_rule). Without that rule, a removed server returns
+    /// even if it is ahead of the leader.
     pub fn handle_index(&mut self, question: Question, server: SocketAddr, index: u64) {
+        self.has_index_rule = true;
         if let Some(Asked::Target { reports, .. }) = self.questions.get_mut(&question) {
             reports.indexes.push((server, index));
         }
@@ -297,7 +316,7 @@ impl Guard {
                 self.handle_target(now, key, there, (!servers.is_empty()).then_some(reports));
             }
             Some(Asked::Own(left)) => {
-                let there = there.unwrap_or_default();
+                let Some(there) = there else { return self.unanswered.extend(left) };
                 let is_dead = |name: &&Vec<u8>| {
                     there.named(name).is_some_and(|member| member.state == State::Failed)
                 };

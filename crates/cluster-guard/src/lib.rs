@@ -10,7 +10,7 @@
 //! | know which nodes are to be found again | [`Record`] |
 //! | check whether a node belongs to the cluster | [`rules`] |
 //! | keep two leaders of Consul or Nomad apart | [`raft`], which a host must [switch on](Guard::with_raft_rule) |
-//! | let a server return that Raft has removed | [`Guard::handle_files`], [`Guard::handle_index`] |
+//! | let a server return that Raft has removed | [`Guard::handle_files`], [`Guard::with_index_rule`] |
 //! | heal a partition of any length | [`Guard::handle_leader`] |
 //! | tell the operator | [`Notice`] and [`Refusal`] |
 //!

@@ -137,7 +137,7 @@ impl fmt::Display for Notice {
                 Shown(name)
             ),
             Self::AgentNotListed => f.write_str(
-                "the agent does not list itself; its token may lack the right `node:read`, so nothing is joined",
+                "the agent does not list itself or hides members; its token may lack the right `node:read`, so nothing is joined",
             ),
             Self::AgentSilent => f.write_str("the agent does not answer; will ask again"),
             Self::AgentLeft => f.write_str(

@@ -17,6 +17,7 @@
 //! Such a server is not split, but it may have been reused, or have writes that the others have given up. The running
 //! servers cannot know that, so only its own guard brings it back. That guard refuses if its server has applied more
 //! entries than the leader has: the server would skip the leader's entries up to that index, and never have their data.
+//! With the [index rule](crate::Guard::with_index_rule), it also refuses if it cannot compare the logs.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -60,7 +61,7 @@ pub fn servers_to_ask(record: &Record, here: &Members, there: &Members) -> Vec<S
 
 /// Returns why the members `here` must not join those `there`, or `None` if they may.
 ///
-/// - No server here may be split from one there. Missing evidence is a refusal, unless one side already lists both.
+/// - No server here may be split from one there. Missing evidence is a refusal.
 /// - A running server of the record that is on neither side must be split from both sides or from none. Otherwise its
 ///   guard could join one side at the same moment. This keeps a lone client from becoming a bridge between two halves.
 /// - A server without a leader must be a peer of the servers that it would meet, and of each one that follows a leader.
@@ -90,9 +91,11 @@ pub(crate) struct Join<'a> {
     pub(crate) has_replacements: bool,
     pub(crate) files: OwnFiles,
     /// How far the log of each server has come, see [`Guard::handle_index`](crate::Guard::handle_index).
-    pub(crate) indexes: &'a [(SocketAddr, u64)],
-    /// Whether the agent was ahead of a leader since it last saw the servers there.
-    pub(crate) was_ahead: bool,
+    ///
+    /// This is `None` if the host never asks for indexes.
+    pub(crate) indexes: Option<&'a [(SocketAddr, u64)]>,
+    /// What the record has against the log of the agent, since that last saw the servers there.
+    pub(crate) log_on_record: Option<Reason>,
 }
 
 impl<'a> Join<'a> {
@@ -114,8 +117,8 @@ impl<'a> Join<'a> {
             elsewhere,
             has_replacements: false,
             files: OwnFiles::Unknown,
-            indexes: &[],
-            was_ahead: false,
+            indexes: None,
+            log_on_record: None,
         }
     }
 
@@ -139,11 +142,8 @@ impl<'a> Join<'a> {
     pub(crate) fn check(&self, pool: Pool, reports: &[Report]) -> Option<Reason> {
         let Self { here, there, .. } = *self;
         let reports = Reports(reports);
-        let between_sides = new_pairs(here, there).find_map(|(ours, theirs)| {
-            let are_together = has(here, theirs) || has(there, ours);
-            let reason = reports.compare(ours, theirs)?;
-            (!are_together || !matches!(reason, Reason::RaftUnknown { .. })).then_some(reason)
-        });
+        let between_sides =
+            new_pairs(here, there).find_map(|(ours, theirs)| reports.compare(ours, theirs));
         let against_third = |node: &&Node| {
             let third = reports.running(node)?;
             let against = |side: &Members| {
@@ -221,6 +221,10 @@ impl Reports<'_> {
         let report = self.find(server.addr, server.id.as_deref());
         let report = report.ok_or_else(|| unknown("it does not answer at its gossip address"))?;
         report.view.as_ref().map_err(|why| unknown(why))
+    }
+
+    fn is_leader(&self, server: &Member) -> bool {
+        self.view(server).is_ok_and(|view| view.leader.as_ref() == Some(&view.own))
     }
 
     /// Returns the server of the record as it has answered. If its id is unknown, its name decides.

@@ -118,6 +118,8 @@ pub enum Reason {
     },
     /// The agent is no longer a Raft peer, and has applied entries beyond the log of the other servers, now or earlier.
     Ahead,
+    /// The agent is no longer a Raft peer, and its log could not be compared with the others, now or earlier.
+    IndexUnknown,
 }
 
 impl Reason {
@@ -228,6 +230,9 @@ impl fmt::Display for Reason {
                 Shown(member)
             ),
             Self::Ahead => write!(f, "this server is no longer a Raft peer, and has writes that the others lack, as after a peers.json without it; a join would lose data, so {DOCTOR}"),
+            Self::IndexUnknown => f.write_str(
+                "this server is no longer a Raft peer, and may be ahead of the leader: Raft's index could not be read when they met",
+            ),
             Self::NewAddress => f.write_str(
                 "this agent had another address when it last saw the node, so its disk may be a copy",
             ),

@@ -38,7 +38,8 @@ pub trait Agents: Send + Sync + 'static {
 
     /// Returns how far the Raft log of a server has come, after its report; see [`Guard::handle_index`].
     ///
-    /// It is needed only while the guarded agent is a server without a leader.
+    /// It is needed only while the guarded agent is a server without a leader. If you implement it, also call
+    /// [`Runner::with_index_rule`], so that `None` always counts as a failure.
     fn ask_index(&self, report: &Report) -> Option<u64> {
         let _ = report;
         None
@@ -316,6 +317,12 @@ impl Runner {
     #[must_use]
     pub fn with_raft_rule(self) -> Self {
         Self { guard: self.guard.with_raft_rule(), ..self }
+    }
+
+    /// Switches on the [index rule](Guard::with_index_rule) for removed servers, which needs [`Agents::ask_index`].
+    #[must_use]
+    pub fn with_index_rule(self) -> Self {
+        Self { guard: self.guard.with_index_rule(), ..self }
     }
 
     /// Lets a client join new servers without evidence, see [`Guard::with_trusted_seeds`].

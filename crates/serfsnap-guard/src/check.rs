@@ -9,7 +9,8 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use agent_client::nomad::JoinRight;
-use agent_client::{consul, http, nomad};
+use agent_client::{consul, http, nomad, raft};
+use cluster_guard::raft::Report;
 use cluster_guard::{Encryption, Pool, Record};
 use serfsnap_files::failure::{self, Failure, Outcome};
 use serfsnap_files::output::escape::count;
@@ -21,6 +22,7 @@ use super::agent::{Agent, Seen};
 use super::agent_info::AgentInfo;
 use super::api::Api;
 use super::health::{Finding, Item};
+use super::raft::{last_index, stored_index};
 use super::{files, retry_join};
 
 /// How often a running guard checks what costs nothing.
@@ -48,7 +50,7 @@ pub(crate) fn run(agent: &Agent, stored: Result<Record, Failure>, trusts: Trusts
         let mut record = stored.unwrap_or_default();
         record.update(Now { wall: now(), ..Now::default() }, &listing.list);
         agent.health.report(Item::Ids, ids(agent, &record, trusts));
-        Checker::default().check(agent, true);
+        Checker { asks_members: true, ..Checker::default() }.check(agent, true);
     } else {
         let rest = "all other items need the list of the agent".to_owned();
         agent.health.report(Item::List, Finding::NotChecked(rest));
@@ -79,6 +81,8 @@ pub(crate) fn repeat(agent: &Agent, requests: &Receiver<()>) {
 /// When the expensive checks ran last.
 #[derive(Default)]
 pub(crate) struct Checker {
+    /// Whether it asks the gossip port for all members, which costs too much for a regular check.
+    asks_members: bool,
     thorough: Option<Instant>,
     /// When a client had a leader, and how many servers.
     leader: Option<(Instant, usize)>,
@@ -94,7 +98,7 @@ impl Checker {
             if agent.is_https() || health.has_failed(Item::Connect) {
                 health.report(Item::Connect, connect(&agent.api));
             }
-            health.report(Item::Gossip, gossip(agent, info, &seen));
+            health.report(Item::Gossip, gossip(agent, info, &seen, self.asks_members));
             if agent.api.pool() != Pool::Serf || info.snapshot.is_some() {
                 health.report(Item::Files, files::check(info));
             }
@@ -171,7 +175,7 @@ pub(crate) fn record(problem: Option<String>) -> Finding {
     problem.map_or_else(|| Finding::Ok("the record can be written".to_owned()), Finding::Failed)
 }
 
-fn gossip(agent: &Agent, info: &AgentInfo, seen: &Seen) -> Finding {
+fn gossip(agent: &Agent, info: &AgentInfo, seen: &Seen, asks_members: bool) -> Finding {
     if info.uses_mesh_gateways {
         return Finding::Failed(
             "the guard cannot ask through mesh gateways: do not guard this WAN pool".to_owned(),
@@ -186,7 +190,8 @@ fn gossip(agent: &Agent, info: &AgentInfo, seen: &Seen) -> Finding {
     let Some(addr) = info.gossip.local_addr.or(listed.map(|own| own.member.addr)) else {
         return Finding::NotChecked("the agent does not say where it gossips".to_owned());
     };
-    match client.ping(addr, &info.name) {
+    let ask = |()| if asks_members { client.ask_with(addr, drop).map(drop) } else { Ok(()) };
+    match client.ping(addr, &info.name).and_then(ask) {
         Ok(()) => Finding::Ok(format!("{addr} answers with the keys and the label of the guard")),
         Err(error) => Finding::Failed(format!(
             "the guard cannot ask even its own agent, so check --keyring and --label: {error}"
@@ -209,7 +214,19 @@ fn raft(agent: &Agent, info: &AgentInfo, seen: &Seen) -> Finding {
     let (Some(server), Some(own), Some(client)) = (server, &seen.own, &agent.servers) else {
         return Finding::NotChecked("the agent lists no RPC port".to_owned());
     };
-    match server.ask(&client.current(), own.member.addr) {
+    let client = client.current();
+    let asked = server.ask(&client, own.member.addr).and_then(|status| {
+        // Before a join, the guard asks its own server through the API.
+        if info.is_server {
+            agent.api.raft_status().map_err(|fault| fault.to_string())
+        } else {
+            Ok(status)
+        }
+    });
+    match asked {
+        Ok(status) if info.is_server => {
+            index(&client, agent.api.pool(), &own.report(Ok(status)), info)
+        }
         Ok(_) => Finding::Ok("the guard can ask a server for its leader and peers".to_owned()),
         Err(why) if !info.is_server => Finding::Warning(format!(
             "this client is not joined while a server is missing, because the guard cannot ask the servers about Raft: \
@@ -221,6 +238,24 @@ fn raft(agent: &Agent, info: &AgentInfo, seen: &Seen) -> Finding {
         Err(why) => Finding::Failed(format!(
             "servers are not joined, because the guard cannot ask them about Raft: {why}"
         )),
+    }
+}
+
+/// Reads Raft's index in each way that the return of a removed server can need.
+fn index(client: &raft::Client, pool: Pool, own: &Report, info: &AgentInfo) -> Finding {
+    let may_need_files = info.applied_index.is_none() || (pool == Pool::Nomad && info.has_acls);
+    let index = if may_need_files {
+        stored_index(client, pool, own, info)
+    } else {
+        last_index(client, pool, own)
+    };
+    match index {
+        Ok(_) => {
+            Finding::Ok("the guard can ask a server for its leader, peers and index".to_owned())
+        }
+        // The only server of a cluster cannot be removed.
+        Err(why) if info.raft_servers.len() == 1 => Finding::Warning(why.to_string()),
+        Err(why) => Finding::Failed(why.to_string()),
     }
 }
 

@@ -56,18 +56,18 @@ pub(crate) fn read(snapshot: &Path, info: &AgentInfo) -> Result<Found, Failure> 
     Ok(Found { files: Files::Kept { since }, starts_since_leave })
 }
 
-/// Returns the index of the newest snapshot of Raft, if the server has one. Each is a folder `TERM-INDEX-TIME`.
-pub(crate) fn raft_snapshot_index(info: &AgentInfo) -> Result<Option<u64>, Failure> {
-    let Some(path) = raft_dir(info).map(|raft| raft.join("snapshots")) else { return Ok(None) };
+/// Returns the index of the newest snapshot of Raft, or 0 without one. Each is a folder `TERM-INDEX-TIME`.
+pub(crate) fn raft_snapshot_index(info: &AgentInfo) -> Result<u64, Failure> {
+    let raft = raft_dir(info).ok_or_else(|| Failure::new("the agent reports no data directory"))?;
+    let path = raft.join("snapshots");
     let names = fs::read_dir(&path).and_then(|all| all.map(|it| Ok(it?.file_name())).collect());
-    let names: Vec<OsString> = names.map_err(|error: io::Error| {
-        Failure::at(&path, error).context("cannot see whether this server is ahead of the leader")
-    })?;
+    let names: Vec<OsString> =
+        names.map_err(|error: io::Error| Failure::at(&path, error).advice(ADVICE))?;
     let index = |name: &OsString| {
         let numbers = name.to_str()?.split('-').map(|number| number.parse().ok());
         numbers.collect::<Option<Vec<u64>>>()?.get(1).copied()
     };
-    Ok(names.iter().filter_map(index).max())
+    Ok(names.iter().filter_map(index).max().unwrap_or(0))
 }
 
 /// Checks that the guard can see these files, without reading them.

@@ -8,13 +8,14 @@ use std::sync::{Arc, Mutex};
 
 use agent_client::gossip;
 use cluster_guard::raft::Report;
-use cluster_guard::{AgentConfig, Agents, Files, Handle, Members, OwnList, State};
+use cluster_guard::{AgentConfig, Agents, Files, Handle, Members, OwnList, Pool, State};
 use serfsnap_files::failure::Failure;
 use serfsnap_files::output::stdio::print_error;
 
 use super::agent::{Agent, Listing, Seen};
 use super::agent_info::AgentInfo;
 use super::api::{answered, former, tags};
+use super::health::Item;
 use super::pruned::Change;
 use super::raft::{self, Server};
 use super::sync::lock;
@@ -59,7 +60,13 @@ impl Host {
     ///
     /// This comes with every list, because a restart of the agent can be too quick to be noticed.
     fn report_files(&self, info: &AgentInfo, list: Option<&OwnList>) {
-        let Some(snapshot) = &info.snapshot else { return };
+        let Some(snapshot) = &info.snapshot else {
+            // Serf never reports a path, and its rules need no files.
+            if self.agent.api.pool() != Pool::Serf {
+                self.guard.report_files(Files::Unreadable);
+            }
+            return;
+        };
         let found = files::read(snapshot, info);
         // An operator may remove the files of a stopped agent. The next list reports what remains wrong.
         let found = match list {
@@ -123,7 +130,9 @@ impl Agents for Host {
         }
         self.report_files(&info, Some(&list));
         self.guard.report_leader(self.agent.health.has_leader());
-        Some(list)
+        // A hidden member may forbid a join, so a part of the list counts as none.
+        let is_cut = self.agent.health.has_failed(Item::List);
+        Some(if is_cut { OwnList { members: Members::default(), ..list } } else { list })
     }
 
     fn has_changed(&self) -> bool {
@@ -170,17 +179,18 @@ impl Agents for Host {
 
     fn ask_index(&self, report: &Report) -> Option<u64> {
         let Seen { info, own, .. } = self.agent.seen();
-        let info = info.filter(|info| info.is_server && info.has_leader != Some(true))?;
-        let (own, server) = (own?.member, &report.server);
-        let subject = format!("the log of {}", server.addr);
-        if server.addr == own.addr {
-            // Without a leader, Nomad may refuse every token, and only its files are left.
-            let in_snapshot = self.unless_failed(subject, files::raft_snapshot_index(&info));
-            return info.applied_index.max(in_snapshot.flatten());
+        let (info, own, server) = (info?, own?.member, &report.server);
+        // This does not depend on the agent's leader, which it may have lost since the last list.
+        if !info.is_server || server.area != own.area || report.view.is_err() {
+            return None;
         }
-        let view = report.view.as_ref().ok().filter(|_| server.area == own.area)?;
-        let client = self.agent.servers.as_ref()?.current();
-        self.unless_failed(subject, raft::last_index(&client, self.agent.api.pool(), server, view))
+        let (client, pool) = (self.agent.servers.as_ref()?.current(), self.agent.api.pool());
+        let index = if server.addr == own.addr {
+            info.applied_index.map_or_else(|| raft::stored_index(&client, pool, report, &info), Ok)
+        } else {
+            raft::last_index(&client, pool, report)
+        };
+        self.unless_failed(format!("the log of {}", server.addr), index)
     }
 
     fn join(&self, addr: SocketAddr) -> bool {

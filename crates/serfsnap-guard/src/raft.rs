@@ -1,4 +1,4 @@
-//! Reads the leader and the peers of a server, for the rule against joining two Raft groups.
+//! Reads the leader, the peers and the index of a server, for the rule against joining two Raft groups.
 
 use std::net::SocketAddr;
 
@@ -7,6 +7,11 @@ use agent_client::raft::{Client, Group, Status};
 use cluster_guard::raft::{Report, View};
 use cluster_guard::{Member, Pool};
 use serfsnap_files::failure::Failure;
+
+use super::agent_info::AgentInfo;
+use super::files;
+
+const NO_INDEX: &str = "cannot read Raft's index, so a removed server is not brought back";
 
 /// A server, with the tags that say where its RPC port is.
 #[derive(Clone)]
@@ -50,17 +55,29 @@ impl Server {
     }
 }
 
-/// Asks a server that has just given its view for the last entry of its log.
-pub(crate) fn last_index(
-    client: &Client,
-    pool: Pool,
-    server: &Member,
-    view: &View,
-) -> Result<u64, Failure> {
-    let name = server.area.split('/').next().unwrap_or_default();
+/// Asks a server for the last entry of its log. Only its RPC port tells that without a token.
+pub(crate) fn last_index(client: &Client, pool: Pool, report: &Report) -> Result<u64, Failure> {
+    let name = report.server.area.split('/').next().unwrap_or_default();
     let group = if pool == Pool::Nomad { Group::Nomad(name) } else { Group::Consul(name) };
+    let view = report.view.as_ref().map_err(|why| Failure::new(why.clone()))?;
     let addr = view.own.parse().map_err(Failure::new)?;
     client.ask_last_index(addr, group).map_err(|error| {
-        Failure::new(error).context("cannot see whether this server is ahead of the leader")
+        Failure::new(error).context(NO_INDEX).advice(
+            "the guard must reach the RPC ports; with TLS, give it the server's own certificate as --client-cert and \
+             --client-key",
+        )
     })
+}
+
+/// Returns the last entry that the agent can have applied, for the case that its API does not tell it.
+///
+/// Without a leader, Nomad may refuse every token.
+pub(crate) fn stored_index(
+    client: &Client,
+    pool: Pool,
+    own: &Report,
+    info: &AgentInfo,
+) -> Result<u64, Failure> {
+    let in_log = last_index(client, pool, own)?;
+    Ok(in_log.max(files::raft_snapshot_index(info).map_err(|failure| failure.context(NO_INDEX))?))
 }

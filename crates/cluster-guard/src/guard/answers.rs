@@ -131,7 +131,7 @@ impl Guard {
         }
         let mut join = Join::new(record, &list.members, there);
         join.has_replacements = trust != Trust::Known;
-        join.was_ahead = sides.was_ahead();
+        join.log_on_record = sides.log_on_record();
         if self.files.is_some() {
             join.files =
                 if sides.has_met_with_these_files() { OwnFiles::Same } else { OwnFiles::New };
@@ -157,16 +157,17 @@ impl Guard {
                 Judgement::AskServers(servers)
             });
         };
-        self.split.retain(|old| {
-            there.named_alive(&old.server.name).is_none()
-                && views.iter().all(|new| new.server.addr != old.server.addr)
-        });
+        self.split.retain(|old| stands_in(old, there, views));
         let reports = [&views[..], &self.split].concat();
-        join.indexes = indexes;
+        join.indexes = self.has_index_rule.then_some(indexes);
         let reason = join.check(pool, &reports);
         // The log of the leader will soon be longer, and the evidence gone.
-        if reason == Some(Reason::Ahead) && !join.was_ahead && join.is_ahead_of_leader(&reports) {
-            self.is_changed |= self.record.note_ahead();
+        if reason != join.log_on_record && join.meets_leader(&reports) {
+            self.is_changed |= match reason {
+                Some(Reason::Ahead) => self.record.note_ahead(),
+                Some(Reason::IndexUnknown) => self.record.note_index_unknown(),
+                _ => false,
+            };
         }
         if matches!(reason, Some(Reason::TwoLeaders { .. } | Reason::TwoQuorums { .. })) {
             self.split = reports;
@@ -259,4 +260,12 @@ impl Guard {
         let outcome = self.targets.node(&node.name).map(|target| target.outcome);
         matches!(outcome, Some(Outcome::Silent(at)) if now <= at + ANSWER_IS_FRESH)
     }
+}
+
+/// Returns whether a report that has shown a split is still the latest view of its server. An error replaces none.
+fn stands_in(old: &Report, there: &Members, views: &[Report]) -> bool {
+    let replaces = |new: &Report| {
+        new.server.addr == old.server.addr && (new.view.is_ok() || new.server.id != old.server.id)
+    };
+    old.view.is_ok() && there.named_alive(&old.server.name).is_none() && !views.iter().any(replaces)
 }

@@ -192,6 +192,7 @@ impl Guard {
         self.is_changed |= changes.is_changed;
         self.notices.extend(changes.new_ids.into_iter().map(|name| Notice::NewId { name }));
         self.unclear.extend(changes.unclear);
+        self.unclear.extend(core::mem::take(&mut self.unanswered));
     }
 
     /// Begins an empty record, because the old one is about another cluster or another life of the machine.
@@ -200,6 +201,7 @@ impl Guard {
         self.record.configure(self.settings.pool, self.config);
         self.targets = Targets::default();
         self.unclear.clear();
+        self.unanswered.clear();
         self.questions.values_mut().for_each(|asked| *asked = Asked::Nothing);
         self.set_aside = true;
         self.notices.push_back(why);

@@ -4,7 +4,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 
-use super::{Join, Report, Reports, View, has};
+use super::{Join, Report, Reports, has};
 use crate::{Member, Members, Node, Pool, Reason, Status};
 
 /// How much later than one node another may be noticed as failed, although both failed together.
@@ -28,11 +28,12 @@ impl Join<'_> {
             return Some(no_peer(theirs));
         }
         let ours = self.removed(reports, self.here, self.there);
-        let own = self.record.own().and_then(|own| self.here.named(own));
+        let own = self.own();
         if let Some(own) = own.filter(|own| ours.contains(own)) {
             let has_log =
                 |server: &Member| reports.view(server).is_ok_and(|view| !view.peers.is_empty());
-            if has_log(own) && (self.was_ahead || self.is_ahead(reports, |_| true)) {
+            let of_log = [self.log_on_record.clone(), self.compare_logs(reports, own)];
+            if has_log(own) && of_log.contains(&Some(Reason::Ahead)) {
                 return Some(Reason::Ahead);
             }
             if !has_log(own) || self.files != OwnFiles::Same {
@@ -40,7 +41,8 @@ impl Join<'_> {
             }
             // Only a leader could know that a server without data is still a peer.
             let empty = self.there.servers().find(|server| !has_log(server));
-            return empty.map(no_peer).or_else(|| self.check_remembered(own));
+            let of_log = of_log.into_iter().flatten().next();
+            return of_log.or(empty.map(no_peer)).or_else(|| self.check_remembered(own));
         }
         let has_leader =
             own.is_some_and(|own| reports.view(own).is_ok_and(|view| view.leader.is_some()));
@@ -49,27 +51,41 @@ impl Join<'_> {
         ours.first().copied().map(no_peer).or(new_files)
     }
 
-    /// Returns whether the agent has applied entries that the leader there lacks. A follower may only lag behind.
-    pub(crate) fn is_ahead_of_leader(&self, reports: &[Report]) -> bool {
-        self.is_ahead(&Reports(reports), |view| view.leader.as_ref() == Some(&view.own))
+    /// Returns whether the log of the agent is compared with that of a leader. A follower may only lag behind.
+    pub(crate) fn meets_leader(&self, reports: &[Report]) -> bool {
+        let reports = Reports(reports);
+        let mut others = self.own().into_iter().flat_map(|own| self.colleagues(&reports, own));
+        others.any(|server| reports.is_leader(server))
     }
 
-    /// Returns whether the agent has applied entries beyond the logs of some servers of its datacenter there.
+    /// Refuses the removed agent unless the log of another server is known to reach its last applied entry.
     ///
     /// Applied entries are committed, so each later leader of the same history has them.
-    fn is_ahead(&self, reports: &Reports<'_>, counts: impl Fn(&View) -> bool) -> bool {
+    fn compare_logs(&self, reports: &Reports<'_>, own: &Member) -> Option<Reason> {
+        let (indexes, others) = (self.indexes?, self.colleagues(reports, own));
         let index = |server: &Member| {
-            self.indexes.iter().find(|(addr, _)| *addr == server.addr).map(|(_, index)| *index)
+            indexes.iter().find(|(addr, _)| *addr == server.addr).map(|(_, index)| *index)
         };
-        let Some(own) = self.record.own().and_then(|own| self.here.named(own)) else {
-            return false;
-        };
-        let theirs = self.there.servers().filter(|server| {
-            server.area == own.area
-                && server.addr != own.addr
-                && reports.view(server).is_ok_and(&counts)
-        });
-        theirs.filter_map(index).max().is_some_and(|last| index(own) > Some(last))
+        let lacks_leader = others.iter().any(|it| reports.is_leader(it) && index(it).is_none());
+        match (index(own), others.into_iter().filter_map(index).max()) {
+            (Some(applied), Some(last)) if applied <= last => None,
+            (Some(_), Some(_)) if !lacks_leader => Some(Reason::Ahead),
+            _ => Some(Reason::IndexUnknown),
+        }
+    }
+
+    /// Returns the other servers of the agent's datacenter there, or else those that run on neither side.
+    ///
+    /// A client or another datacenter would connect the agent with the latter.
+    fn colleagues<'r>(&'r self, reports: &'r Reports<'_>, own: &Member) -> Vec<&'r Member> {
+        let is_colleague = |server: &&Member| server.area == own.area && server.addr != own.addr;
+        let there: Vec<_> = self.there.servers().filter(is_colleague).collect();
+        let elsewhere = self.elsewhere.iter().filter_map(|node| reports.running(node));
+        if there.is_empty() { elsewhere.filter(is_colleague).collect() } else { there }
+    }
+
+    fn own(&self) -> Option<&Member> {
+        self.here.named(self.record.own()?)
     }
 
     /// Returns whether the answers alone do not show that the servers of a join are still peers.

@@ -29,6 +29,8 @@ pub(crate) struct Life {
     pub(crate) address_since: UnixMillis,
     /// When the agent was found to have applied entries that the leader of the other servers lacks.
     pub(crate) ahead_since: UnixMillis,
+    /// When the log of the agent could not be compared with that of the leader of the other servers.
+    pub(crate) index_unknown_since: UnixMillis,
 }
 
 impl Record {
@@ -63,6 +65,12 @@ impl Record {
     pub(crate) fn note_ahead(&mut self) -> bool {
         let since = self.after_all_seen(self.life.ahead_since, UnixMillis(0));
         since.inspect(|since| self.life.ahead_since = *since).is_some()
+    }
+
+    /// Notes that the agent may have entries that the leader lacks. Returns whether that changes the record.
+    pub(crate) fn note_index_unknown(&mut self) -> bool {
+        let since = self.after_all_seen(self.life.index_unknown_since, UnixMillis(0));
+        since.inspect(|since| self.life.index_unknown_since = *since).is_some()
     }
 
     /// Returns a time after which no other node was seen, or `None` if `since` is one. The clock may have gone back.

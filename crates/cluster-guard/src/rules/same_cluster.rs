@@ -101,9 +101,11 @@ impl<'a> Sides<'a> {
         self.last_met().is_some_and(|met| met >= since.max(self.record.life.files_since))
     }
 
-    /// Returns whether the agent was ahead of a leader since it last saw each known server there.
-    pub(crate) fn was_ahead(self) -> bool {
-        self.last_met().is_some_and(|met| met < self.record.life.ahead_since)
+    /// Returns why the log of the agent was refused at a leader, since the agent last saw each known server there.
+    pub(crate) fn log_on_record(self) -> Option<Reason> {
+        let (met, life) = (self.last_met()?, self.record.life);
+        let unknown = (met < life.index_unknown_since).then_some(Reason::IndexUnknown);
+        (met < life.ahead_since).then_some(Reason::Ahead).or(unknown)
     }
 
     /// Returns when the agent last saw all known servers there, or the members if there is no server.

@@ -138,7 +138,7 @@ fn missing_evidence_is_a_refusal_if_a_split_is_possible() {
     check("c7", "s1", "s1=? s2=?", "unknown");
     check("c7", "s1 s2", "s1=? s2=?", "join");
     check("s1", "s2", "s1= s2=?", "unknown");
-    check("s1", "s2 s1", "s1=? s2=?", "join");
+    check("s1", "s2 s1", "s1=? s2=?", "unknown");
     check("s1", "s2", "s1=123 s2=123 s3=?", "unknown");
     // Only s2 or s3 can show that autopilot removed s1, and not `peers.json`.
     check("s1", "s4 s5", "s1=12345 s4=45>4 s5=45>4", "quorums");

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cluster_guard::{Encryption, Notice, Pool, Settings};
+use network::failed_calls::{Call, Trials};
 use network::operations::Operation;
 use network::operator::repair;
 use network::trouble::Trouble;
@@ -267,6 +268,43 @@ fn every_wrong_join_is_one_that_the_manual_lists() {
     }
     assert!(wrong.keys().all(|join| join.deception.is_some()));
     assert!(joins > 0, "the guards did nothing");
+}
+
+/// Recovers two of three servers without the first one, which has a longer log and boots before its network.
+fn leave_out(mut network: Network) -> Network {
+    network.run(seconds(60));
+    (0..3).for_each(|server| network.kill(server));
+    network.write_peers(&[1, 2]);
+    network.cut_off(&[0], seconds(10));
+    (0..3).for_each(|server| network.start(server));
+    network.run(seconds(120));
+    assert_eq!(network.islands(0).len(), 2);
+    network
+}
+
+#[test]
+fn no_failed_call_turns_a_refusal_into_a_join() {
+    let (mut tried, mut joined) = (BTreeMap::<_, usize>::new(), BTreeMap::<_, BTreeSet<_>>::new());
+    for seed in seeds(8) {
+        let with_trials = |servers, clients| {
+            let mut network = consul_clusters(seed, Seeds::Name, servers, clients);
+            network.trials = Some(Trials::default());
+            network
+        };
+        let servers = if seed % 4 < 2 { 3 } else { 5 };
+        let operated = operate(with_trials(servers, 3), 10, &Operation::ALL);
+        for trials in [operated, leave_out(with_trials(3, 0))].map(|it| it.trials.unwrap()) {
+            for (call, count) in trials.tried {
+                *tried.entry(call).or_default() += count;
+            }
+            for call in trials.joined {
+                joined.entry(call).or_default().insert(seed);
+            }
+        }
+    }
+    println!("failed calls: {tried:?}");
+    assert_eq!(joined, BTreeMap::new(), "these failures cause a join, with these seeds");
+    assert!(tried.keys().eq(&Call::ALL), "some calls never failed");
 }
 
 #[test]

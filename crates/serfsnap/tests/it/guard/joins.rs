@@ -48,7 +48,7 @@ impl Agent {
 fn itself() -> String {
     format!(
         r#"{{"Config":{{"Datacenter":"dc1","NodeName":"s1","NodeID":"{OWN}","Server":true}},
-            "Stats":{{"serf_lan":{{"encrypted":"false"}}}}}}"#
+            "Stats":{{"raft":{{"applied_index":"7"}},"serf_lan":{{"encrypted":"false"}}}}}}"#
     )
 }
 
@@ -63,36 +63,74 @@ fn member(name: &str, addr: SocketAddr, id: &str, status: u8) -> String {
 }
 
 /// The answer of the gossip port of `s2`, which has this id and knows the agent.
-fn answer(id: &'static str) -> impl Fn(SocketAddr) -> Vec<u8> {
-    let member = |name, addr, id| {
-        gossip_agent::member(name, addr, &[("role", "consul"), ("dc", "dc1"), ("id", id)])
+fn answer(id: &'static str, own: SocketAddr, rpc_port: u16) -> impl Fn(SocketAddr) -> Vec<u8> {
+    let member = move |name, addr, id| {
+        let port = rpc_port.to_string();
+        gossip_agent::member(
+            name,
+            addr,
+            &[("role", "consul"), ("dc", "dc1"), ("id", id), ("port", &port)],
+        )
     };
-    move |addr| {
-        gossip_agent::list(&[
-            member("s2", addr, id),
-            member("s1", "10.0.0.1:8301".parse().unwrap(), OWN),
-        ])
-    }
+    move |addr| gossip_agent::list(&[member("s2", addr, id), member("s1", own, OWN)])
+}
+
+/// Starts the RPC port of a server that follows the leader `a`, and returns its number.
+fn rpc_port() -> u16 {
+    const ANSWERS: [(&[u8], &[u8]); 3] = [
+        (b"Status.Leader", b"\xa1a"),
+        (b"Status.Peers", b"\x91\xa1a"),
+        (b"Status.RaftStats", b"\x81\xa9LastIndex\x07"),
+    ];
+    let addr = test_support::listen(|mut stream| {
+        let (mut read, mut byte) = (Vec::new(), [0]);
+        while stream.read_exact(&mut byte).is_ok() {
+            read.extend(byte);
+            if let Some((_, body)) = ANSWERS.iter().find(|(method, _)| read.ends_with(method)) {
+                // The guard may have ended.
+                let _ = stream.write_all(&[b"\x81\xa5Error\xa0", *body].concat());
+            }
+        }
+    });
+    addr.port()
 }
 
 /// Starts an agent that lists `s2` as failed until it has joined it. The server at the address of `s2` has this id.
 pub(crate) fn agent_with_missing_node(id: &'static str) -> Agent {
-    let other = gossip_agent::start_with(answer(id));
+    described_agent_with_missing_node(itself(), id)
+}
+
+fn described_agent_with_missing_node(itself: String, id: &'static str) -> Agent {
+    let (own, port) = ("127.0.0.1:8301".parse().unwrap(), rpc_port());
+    let other = gossip_agent::start_with(answer(id, own, port));
+    let own = member("s1", own, OWN, 1).replace(r#""dc""#, &format!(r#""port":"{port}","dc""#));
     let has_joined = Mutex::new(false);
-    Agent::start(itself(), move |request| {
+    Agent::start(itself, move |request| {
         let mut has_joined = has_joined.lock().unwrap();
         if request.starts_with("PUT /v1/agent/join/") {
             *has_joined = true;
         }
-        let own = member("s1", "10.0.0.1:8301".parse().unwrap(), OWN, 1);
         let status = if *has_joined { 1 } else { 4 };
         match request {
             "GET /v1/agent/members" => {
                 (200, format!("[{own},{}]", member("s2", other, OTHER, status)))
             }
+            "GET /v1/status/leader?stale" => (200, r#""a""#.to_owned()),
+            "GET /v1/status/peers?stale" => (200, r#"["a"]"#.to_owned()),
             _ => (200, String::new()),
         }
     })
+}
+
+#[test]
+fn a_list_with_hidden_members_leads_to_no_join() {
+    let (_directory, state) = temporary("f");
+    let itself = itself().replace(r#""encrypted""#, r#""members":"3","encrypted""#);
+    let agent = described_agent_with_missing_node(itself, OTHER);
+    let output = agent.guard(&state, &[]);
+    assert_eq!(agent.joins(), [""; 0]);
+    assert!(stderr(&output).contains("ACLs hide members"), "{}", stderr(&output));
+    assert_code(&output, 2);
 }
 
 #[test]
@@ -251,7 +289,7 @@ fn agent_that_misses(other: SocketAddr) -> Agent {
 fn once_fails_after_a_node_was_given_up() {
     let directory = tempfile::tempdir().unwrap();
     let elsewhere = |addr| {
-        let mut bytes = answer(OTHER)(addr);
+        let mut bytes = answer(OTHER, closed(), 0)(addr);
         let at = bytes.windows(3).position(|text| text == b"dc1").unwrap();
         bytes[at + 2] = b'2';
         bytes
@@ -269,7 +307,9 @@ fn questions_have_the_label_and_their_errors_are_printed() {
         let mut request = Vec::new();
         stream.read_to_end(&mut request).unwrap();
         if request.starts_with(b"\xf4\x04blue") {
-            stream.write_all(&answer("33333333")(stream.local_addr().unwrap())).unwrap();
+            stream
+                .write_all(&answer("33333333", closed(), 0)(stream.local_addr().unwrap()))
+                .unwrap();
         }
     });
     let agent = agent_that_misses(addr);

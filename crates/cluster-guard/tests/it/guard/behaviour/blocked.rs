@@ -69,3 +69,23 @@ fn every_guard_gives_the_same_advice_on_a_doubt_about_raft() {
         )));
     }
 }
+
+#[test]
+fn an_error_does_not_erase_a_split() {
+    let mut bench = Bench::complete("c7 s1 s2", "c7");
+    bench.answers = [("1", "s1 s2:failed")].into();
+    for raft in ["s1=1>1 s2=2>2", "s1=1>1 s2=?", "s1=1>1"] {
+        bench.raft = raft;
+        bench.run(60);
+        assert_eq!(bench.guard.joins(), 0, "{raft}");
+    }
+}
+
+#[test]
+fn the_agent_is_asked_until_it_says_why_a_server_left() {
+    let mut bench = Bench::complete("s1 s2 s3", "s1 s2 s3:left");
+    bench.run(10);
+    bench.answers = [("1", "s1 s2 s3:failed")].into();
+    bench.run(10);
+    assert!(bench.guard.missing().eq([b"s3"]));
+}

@@ -73,8 +73,8 @@ fn a_removed_server_that_was_ahead_of_the_leader_stays_out() {
         bench
     };
     let led = "s1=123 s2=23>2 s3=23>2";
-    // Autopilot has removed it, or a log cannot be read. The follower s3 lags behind.
-    for indexes in [&[("1", 90), ("2", 90), ("3", 7)][..], &[("1", 90)], &[("2", 40)]] {
+    // Autopilot has removed it. One log is enough to show that, and the follower s3 may lag behind.
+    for indexes in [&[("1", 90), ("2", 90), ("3", 7)][..], &[("1", 90), ("3", 90)]] {
         assert!(removed(led, indexes).guard.joins() > 0, "{indexes:?}");
     }
     for (raft, lasts) in [(led, true), ("s1=123 s2=23 s3=23", false)] {
@@ -100,6 +100,49 @@ fn a_removed_server_that_was_ahead_of_the_leader_stays_out() {
         }
         assert!(bench.guard.joins() > 0);
     }
+}
+
+#[test]
+fn a_removed_server_stays_out_if_its_log_could_not_be_compared() {
+    let led = "s1=123 s2=23>2 s3=23>2";
+    for indexes in [&[][..], &[("1", 90)], &[("2", 40), ("3", 40)], &[("1", 90), ("3", 7)]] {
+        let mut bench = Bench { raft: led, indexes, ..Bench::complete("s1 s2 s3", "s1") };
+        bench.answers = [("2", "s2 s3")].into();
+        // Any index shows that the host asks for them.
+        if indexes.is_empty() {
+            bench.guard = bench.guard.with_index_rule();
+        }
+        for _ in 0..2 {
+            bench.guard.handle_files(KEPT);
+            bench.run(60);
+            assert_eq!((bench.guard.joins(), bench.guard.counts().blocked), (0, 1), "{indexes:?}");
+            assert!(bench.says("Raft's index could not be read"), "{indexes:?}");
+            // The calls work again, but the log of the leader may have grown meanwhile.
+            bench.indexes = &[("1", 90), ("2", 500)];
+            bench.restart();
+        }
+        // An operator has brought it back, and then autopilot removes it.
+        bench.guard.handle_files(KEPT);
+        for list in ["s1 s2 s3", "s1"] {
+            bench.list = Some(list);
+            bench.run(10);
+        }
+        assert!(bench.guard.joins() > 0);
+    }
+}
+
+#[test]
+fn a_removed_server_compares_its_log_before_it_joins_a_client() {
+    let joins = |indexes| {
+        let raft = "s1=123 s2=23>2 s3=23>2";
+        let mut bench = Bench { raft, indexes, ..Bench::complete("s1 s2 s3 c7", "s1") };
+        bench.answers = [("7", "c7")].into();
+        bench.guard.handle_files(KEPT);
+        bench.run(60);
+        bench.guard.joins() > 0
+    };
+    assert!(joins(&[("1", 90), ("2", 90)]));
+    assert!(!joins(&[("1", 90), ("2", 89)]) && !joins(&[("1", 90)]));
 }
 
 #[test]

@@ -38,7 +38,7 @@ pub(crate) struct Snapshot {
 pub(crate) struct Log {
     /// When it was begun, as by a `peers.json`. Logs with different origins have different data.
     origin: Duration,
-    length: u64,
+    pub(super) length: u64,
     pub(crate) peers: BTreeSet<SocketAddr>,
 }
 

@@ -4,12 +4,33 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use cluster_guard::raft::{Report, View};
-use cluster_guard::{Member, Members, State};
+use cluster_guard::{Guard, Member, Members, Question, State};
+use snapshot_engine::Instant;
 
 use super::{Entry, Host, Network, Rule, Seeds, address};
 
 /// How long the answer of a gossip port has more than the name of a member that went away.
 const TOMBSTONE: Duration = Duration::from_secs(30);
+
+/// The results of the calls for one question.
+#[derive(Clone, Debug)]
+pub(super) struct Answers {
+    /// The address of the node that was asked.
+    pub(super) addr: SocketAddr,
+    pub(super) reports: Vec<Report>,
+    pub(super) indexes: Vec<(SocketAddr, u64)>,
+    pub(super) there: Option<Members>,
+}
+
+impl Answers {
+    pub(super) fn pass_to(self, guard: &mut Guard, now: Instant, question: Question) {
+        guard.handle_reports(question, self.reports);
+        for (server, index) in self.indexes {
+            guard.handle_index(question, server, index);
+        }
+        guard.handle_answer(now, question, self.there);
+    }
+}
 
 impl Network {
     /// Returns the answer of the gossip port of a host.
@@ -46,6 +67,12 @@ impl Network {
         let is_hidden = self.hides_raft && !self.hosts[host].is_server;
         let view = if is_hidden { Err("no certificate".to_owned()) } else { Ok(view) };
         Some(Report { server: self.member(index), view })
+    }
+
+    /// Returns the address with the length of the log there. Only the guard of a server asks for it.
+    pub(super) fn index(&self, host: usize, addr: SocketAddr) -> Option<(SocketAddr, u64)> {
+        let server = self.at(addr, self.hosts[host].zone).filter(|_| self.hosts[host].is_server)?;
+        Some((addr, self.hosts[server].disk.log.as_ref().map_or(0, |log| log.length)))
     }
 
     /// Returns the addresses in the configuration of a host.

@@ -10,7 +10,7 @@ use cluster_guard::{
 };
 use rand::RngExt;
 
-use super::{Event, Host, Merge, Network, Rule, Seeds, wall};
+use super::{Answers, Event, Host, Merge, Network, Rule, Seeds, wall};
 
 /// How long a question or a join takes if nothing answers.
 const TIMEOUT: Duration = Duration::from_millis(1500);
@@ -26,7 +26,7 @@ impl Network {
         let record = Record::read_from(stored.own(), &file, wall(self.now));
         let mut guard = Guard::new(self.settings, Run::default(), record, seed, now);
         if self.is_consul() {
-            guard = guard.with_raft_rule().with_seeds();
+            guard = guard.with_raft_rule().with_index_rule().with_seeds();
             if self.rule == Rule::Complete(Seeds::TrustedName) {
                 guard = guard.with_trusted_seeds();
             }
@@ -114,13 +114,18 @@ impl Network {
             Event::Asked { question, addr, .. } => {
                 let servers = self.hosts[host].guard.as_ref().unwrap().servers_to_ask(question);
                 let reports = servers.iter().filter_map(|addr| self.report(host, *addr)).collect();
-                self.hosts[host].guard.as_mut().unwrap().handle_reports(question, reports);
+                let indexes = servers.iter().filter_map(|addr| self.index(host, *addr)).collect();
                 let there = self.answer(host, addr);
                 let wait = if there.is_some() { self.latency() } else { TIMEOUT };
-                return self.after(wait, Event::Answered { host, life, question, there });
+                let answers = Answers { addr, reports, indexes, there };
+                return self.after(wait, Event::Answered { host, life, question, answers });
             }
-            Event::Answered { question, there, .. } => {
-                self.hosts[host].guard.as_mut().unwrap().handle_answer(now, question, there);
+            Event::Answered { question, answers, .. } => {
+                let guard = self.hosts[host].guard.as_mut().unwrap();
+                if let Some(trials) = &mut self.trials {
+                    trials.run(guard, clocks, question, &answers);
+                }
+                answers.pass_to(guard, now, question);
             }
             Event::Joined { addr, .. } => {
                 let is_up = self.hosts[host].group.is_some();

@@ -5,6 +5,7 @@
 
 mod agents;
 mod answers;
+pub(crate) mod failed_calls;
 mod guards;
 pub(crate) mod operations;
 pub(crate) mod operator;
@@ -21,6 +22,8 @@ use rand::{RngExt, SeedableRng};
 use snapshot_engine::{Instant, Now, UnixMillis};
 
 use self::agents::Disk;
+use self::answers::Answers;
+use self::failed_calls::Trials;
 use self::operations::Operation;
 use self::wrong_joins::{Seen, WrongJoin};
 
@@ -125,7 +128,7 @@ enum Event {
         host: usize,
         life: u64,
         question: Question,
-        there: Option<Members>,
+        answers: Answers,
     },
     Joined {
         host: usize,
@@ -196,6 +199,8 @@ pub(crate) struct Network {
     has_common_names: bool,
     /// Whether clients cannot read what servers say about Raft, as with `auto_encrypt`.
     pub(crate) hides_raft: bool,
+    /// If it is set, each refusal is tried again with failed calls.
+    pub(crate) trials: Option<Trials>,
 }
 
 impl Network {
@@ -221,6 +226,7 @@ impl Network {
             rule,
             has_common_names: seed.is_multiple_of(2),
             hides_raft: false,
+            trials: None,
         };
         if network.is_consul() {
             network.tick();
