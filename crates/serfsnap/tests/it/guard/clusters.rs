@@ -70,7 +70,7 @@ fn assert_refuses(agent: &Agent, options: &[&str], reason: &str) {
 }
 
 /// Adds to the snapshots of a stopped agent that these agents have failed. It is then alone, but has lost no file.
-fn strand(agent: &Agent, others: &[Agent]) {
+pub(crate) fn strand(agent: &Agent, others: &[Agent]) {
     for other in others.iter().filter(|other| other.dir != agent.dir) {
         append(&agent.snapshot(Pool::Lan), &format!("not-alive: {}\n", gossip_name(other)));
         if agent.product == Product::Consul && agent.is_server() {

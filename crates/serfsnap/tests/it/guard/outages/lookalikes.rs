@@ -78,7 +78,11 @@ pub(super) fn applied_peers(site: &mut Site) -> Option<Duration> {
 
 /// Two servers are recovered from backups without `s3`, which has a snapshot of later writes. It boots before its network.
 pub(super) fn left_out(site: &mut Site) -> Option<Duration> {
-    const REFUSAL: &str = "has writes that the others lack";
+    let refusal = if site.has_only_http {
+        "Raft's index could not be read"
+    } else {
+        "has writes that the others lack"
+    };
     let write = |site: &Site, prefix: &str, count: usize| {
         for number in 0..count {
             wait_until("a write", || {
@@ -116,13 +120,14 @@ pub(super) fn left_out(site: &mut Site) -> Option<Duration> {
     site.cluster.assert_serves(&REST);
     site.cluster["s3"].daemon().wait_for_rejoins(site.product.choose(2, 1));
     site.network.as_ref()?.set_links("up");
-    site.wait_for_line("s3", 0, |line| line.contains(REFUSAL));
+    site.wait_for_line("s3", 0, |line| line.contains(refusal));
 
     site.stop_guard("s3");
     write(site, "later", 150);
+    site.has_only_http = false;
     let before = site.guard_log("s3").len();
     site.start_guard("s3");
-    site.wait_for_line("s3", before, |line| line.contains(REFUSAL));
+    site.wait_for_line("s3", before, |line| line.contains(refusal));
     site.assert_alerts(&ALL.map(|name| (name, REFUSED_JOIN)));
     site.enter("s1");
     site.cluster["s1"].wait_alive(Pool::Lan, &REST);
@@ -132,6 +137,13 @@ pub(super) fn left_out(site: &mut Site) -> Option<Duration> {
     let doctor = serfsnap().arg("doctor").args(ALL.map(|name| &site.cluster[name].dir)).output();
     assert!(stdout(&doctor.unwrap()).contains("choose the side"), "doctor finds the fork");
     None
+}
+
+/// `s3` is left out, and its guard gets a certificate for the RPC ports only when the log of the leader is longer.
+pub(super) fn left_out_http(site: &mut Site) -> Option<Duration> {
+    site.cluster.tls(&["cert", "create", "-cli"]);
+    site.has_only_http = true;
+    left_out(site)
 }
 
 /// Autopilot removes `s3`, and then a new server replaces `s2`. To the guards, `s2` and `s3` could elect a leader.

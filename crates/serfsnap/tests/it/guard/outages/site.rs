@@ -50,6 +50,8 @@ pub(super) struct Site {
     strangers: Vec<(String, BTreeMap<String, usize>)>,
     pub(super) is_merged: bool,
     pub(super) is_skipped: bool,
+    /// Whether new guards get only what the product's own tool needs, which the RPC ports refuse.
+    pub(super) has_only_http: bool,
     security: Security,
     limit: Duration,
 }
@@ -68,6 +70,7 @@ impl Site {
             strangers: Vec::new(),
             is_merged: false,
             is_skipped: false,
+            has_only_http: false,
             security: scenario.security,
             limit,
         };
@@ -171,23 +174,32 @@ impl Site {
             return;
         }
         self.enter(name);
-        let agent = &self.cluster[name];
-        let mut flags = vec![format!("--{}={}", self.product.program(), agent.url())];
-        flags.push(format!("--config={}", agent.dir.join("etc").display()));
-        flags.push(format!("--metrics={}", agent.dir.join(METRICS).display()));
+        let (dir, flags) = (&self.cluster[name].dir, self.flags(name));
+        let metrics = format!("--metrics={}", dir.join(METRICS).display());
+        let flags: Vec<_> = flags.iter().chain([&metrics]).map(String::as_str).collect();
+        self.guards.insert(name.to_owned(), Guard::start_after(prefix, dir, &flags, options));
+    }
+
+    /// Returns the flags with which a guard reaches its agent and the servers.
+    fn flags(&self, name: &str) -> Vec<String> {
+        let (agent, root) = (&self.cluster[name], self.cluster.root());
+        let mut files = vec![("config", agent.dir.join("etc"))];
         if self.security == Security::Full {
-            flags.push(format!("--token-file={}", self.cluster.root().join("token").display()));
             let settings = agent.configuration();
             let tls = self.product.choose(&settings, &settings["tls"]);
-            for (flag, key) in
-                [("ca-file", "ca_file"), ("client-cert", "cert_file"), ("client-key", "key_file")]
-            {
-                flags.push(format!("--{flag}={}", tls[key].as_str().unwrap()));
+            let file = |key: &str| root.join(tls[key].as_str().unwrap());
+            let pair = ["client-cert", "client-key"].into_iter();
+            let of_tool = ["global-cli-nomad.pem", "global-cli-nomad-key.pem"];
+            match (self.has_only_http, self.product) {
+                (false, _) => files.extend(pair.zip(["cert_file", "key_file"].map(file))),
+                (true, Product::Nomad) => files.extend(pair.zip(of_tool.map(|it| root.join(it)))),
+                // The configuration names the certificate of the server.
+                (true, Product::Consul) => files.clear(),
             }
+            files.extend([("token-file", root.join("token")), ("ca-file", file("ca_file"))]);
         }
-        let flags: Vec<_> = flags.iter().map(String::as_str).collect();
-        self.guards
-            .insert(name.to_owned(), Guard::start_after(prefix, &agent.dir, &flags, options));
+        let flags = files.iter().map(|(flag, path)| format!("--{flag}={}", path.display()));
+        flags.chain([format!("--{}={}", self.product.program(), agent.url())]).collect()
     }
 
     pub(super) fn guard(&self, name: &str) -> &Guard {
