@@ -29,6 +29,12 @@ impl Guard {
         let outcome = target.outcome;
         let is_copy = matches!(reason, Reason::Conflict { .. })
             && *target.conflict_since.get_or_insert(now) + CONFLICT_SETTLES <= now;
+        // When its twin falls silent, the files of the agent must not pass for those of the original.
+        if is_copy
+            && matches!(&reason, Reason::Conflict { member, .. } if self.record.own() == Some(member))
+        {
+            self.is_changed |= self.record.note_twin();
+        }
         let is_final = match reason {
             // Without its servers, it would have nothing left to ask.
             _ if self.rate.role == Role::Stranded || self.run.dry_run => false,

@@ -61,6 +61,14 @@ impl Record {
         since.inspect(|since| self.life.address_since = *since).is_some()
     }
 
+    /// Notes that the agent also runs elsewhere, so that its files may have been copied when its address changed.
+    ///
+    /// Returns whether that changes the record.
+    pub(crate) fn note_twin(&mut self) -> bool {
+        let since = self.life.files_since.max(self.life.address_since);
+        core::mem::replace(&mut self.life.files_since, since) != since
+    }
+
     /// Notes that the agent has entries that the leader lacks. Returns whether that changes the record.
     pub(crate) fn note_ahead(&mut self) -> bool {
         let since = self.after_all_seen(self.life.ahead_since, UnixMillis(0));

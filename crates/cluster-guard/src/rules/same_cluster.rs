@@ -78,7 +78,10 @@ impl<'a> Sides<'a> {
     pub(super) fn check_files(self) -> Result<(), Reason> {
         let is_lone_client = self.pool == Pool::Consul && !self.list.members.has_servers();
         // Members dial a failed one by themselves, but only at its old address.
-        let entry = self.there.named(&self.list.name);
+        let is_own = |entry: &&Member| {
+            entry.id.is_none() || self.list.own().is_some_and(|own| own.id == entry.id)
+        };
+        let entry = self.there.named(&self.list.name).filter(is_own);
         let is_expected = entry
             .is_some_and(|own| matches!(own.state, State::Alive | State::Failed))
             && self.last_met().is_some_and(|met| met >= self.record.life.address_since);

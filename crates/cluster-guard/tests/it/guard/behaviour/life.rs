@@ -175,6 +175,7 @@ fn a_client_with_new_files_joins_only_a_cluster_that_expects_it() {
     for files in [Files::SnapshotLost, Files::Unreadable, Files::Kept { since: at(1).wall }] {
         assert!(joins(files, "s1 c7#:failed"));
         assert!(!joins(files, "s1") && !joins(files, "s1 c7:left"));
+        assert!(joins(files, "s1 c7:failed") && !joins(files, "s1 c7#9@9:failed"));
     }
 }
 
@@ -185,6 +186,20 @@ fn a_client_with_new_files_and_a_new_address_may_be_a_copy() {
     bench.guard.handle_files(Files::SnapshotLost);
     bench.run(60);
     assert_eq!(bench.guard.joins(), 0);
+}
+
+#[test]
+fn a_client_that_ran_beside_its_twin_stays_out_when_that_fails() {
+    // Members list a client that has only moved at its old address for a short time.
+    for (seconds, joins) in [(30, true), (300, false)] {
+        let mut bench = Bench::complete("c7 s1", "c7@9");
+        bench.guard.handle_files(KEPT);
+        for there in ["s1 c7", "s1 c7:failed"] {
+            bench.answers = [("1", there)].into();
+            bench.run(seconds);
+        }
+        assert_eq!(bench.guard.joins() > 0, joins, "{seconds}");
+    }
 }
 
 #[test]
