@@ -15,8 +15,6 @@ const TOMBSTONE: Duration = Duration::from_secs(30);
 /// The results of the calls for one question.
 #[derive(Clone, Debug)]
 pub(super) struct Answers {
-    /// The address of the node that was asked.
-    pub(super) addr: SocketAddr,
     pub(super) reports: Vec<Report>,
     pub(super) indexes: Vec<(SocketAddr, u64)>,
     pub(super) there: Option<Members>,

@@ -37,7 +37,13 @@ pub(crate) enum Call {
 impl Trials {
     /// Lets each call fail unless the guard joins with these answers: for each server alone, and for all together.
     pub(super) fn run(&mut self, guard: &Guard, now: Now, question: Question, answers: &Answers) {
-        if answers.there.is_none() || joins(guard.clone(), now, question, answers.clone()) {
+        if answers.there.is_none() {
+            return;
+        }
+        // Another node may wait for a list. Its join would postpone this one, which is no refusal.
+        let mut guard = guard.clone();
+        guard.handle_list(now, guard.list().cloned());
+        if joins(guard.clone(), now, question, answers.clone()) {
             return;
         }
         let all = guard.servers_to_ask(question);
@@ -61,7 +67,7 @@ impl Call {
         [Self::OwnList, Self::OwnFiles, Self::Members, Self::Gossip, Self::View, Self::Index];
 
     fn fail(self, servers: &[SocketAddr], guard: &mut Guard, now: Now, answers: &mut Answers) {
-        let Answers { reports, indexes, there, .. } = answers;
+        let Answers { reports, indexes, there } = answers;
         match self {
             Self::OwnList => guard.handle_list(now, None),
             Self::OwnFiles => guard.handle_files(Files::Unreadable),
@@ -81,15 +87,12 @@ impl Call {
     }
 }
 
-/// Returns whether the guard joins the node after these answers, if the list of its agent stays the same.
+/// Returns whether the guard joins a node after these answers, if the list of its agent stays the same.
 fn joins(mut guard: Guard, now: Now, question: Question, answers: Answers) -> bool {
-    let asked = answers.addr;
     answers.pass_to(&mut guard, now.instant, question);
-    // A list may be in progress, and a join waits for it.
-    guard.handle_list(now, guard.list().cloned());
     loop {
         match guard.poll(now.instant) {
-            Next::Join { addr } => return addr == asked,
+            Next::Join { .. } => return true,
             Next::List => guard.handle_list(now, guard.list().cloned()),
             Next::Ask { .. } | Next::SetAside => {}
             Next::Wait(_) | Next::Done => return false,

@@ -117,7 +117,7 @@ impl Network {
                 let indexes = servers.iter().filter_map(|addr| self.index(host, *addr)).collect();
                 let there = self.answer(host, addr);
                 let wait = if there.is_some() { self.latency() } else { TIMEOUT };
-                let answers = Answers { addr, reports, indexes, there };
+                let answers = Answers { reports, indexes, there };
                 return self.after(wait, Event::Answered { host, life, question, answers });
             }
             Event::Answered { question, answers, .. } => {
