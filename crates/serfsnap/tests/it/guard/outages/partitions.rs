@@ -49,10 +49,14 @@ pub(super) fn in_wan(site: &mut Site, hours: u64) -> Option<Duration> {
         site.start_agents(side);
         site.cluster.connect(side);
     }
-    if site.product == Product::Consul {
-        site.cluster["x1"].run(&["join", "-wan", &site.cluster["s1"].addr]);
-    } else {
-        site.join("x1", "s1");
+    // Gossip about a single join may miss a server, which then waits a minute for a full exchange.
+    for (near, far) in SIDES[0].iter().flat_map(|near| SIDES[1].iter().map(move |far| (near, far)))
+    {
+        if site.product == Product::Consul {
+            site.cluster[far].run(&["join", "-wan", &site.cluster[near].addr]);
+        } else {
+            site.join(far, near);
+        }
     }
     let pool = site.product.choose(Pool::Wan, Pool::Lan);
     let is_one_pool =
