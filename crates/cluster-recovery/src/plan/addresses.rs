@@ -94,6 +94,18 @@ pub(super) fn in_raft<'a>(draft: &Draft<'a>, at: usize) -> Option<&'a str> {
         })
         .map(|known| known.address.as_str())
         .or_else(|| agent.facts.details.raft.emptied.as_ref()?.address.as_deref())
+        .or_else(|| by_kept_name(draft, at))
+}
+
+/// Returns the RPC address of the server whose name an agent without a log has, as a recovery has noted it.
+///
+/// Without that, nothing shows that the snapshot of an agent without an id has moved, and an exchange would move it back.
+fn by_kept_name<'a>(draft: &Draft<'a>, at: usize) -> Option<&'a str> {
+    let agent = &draft.agents[at];
+    let owner = agent.facts.gossip.owner.as_ref().filter(|_| agent.lacks_log())?;
+    let names = &agent.facts.details.gossip.server_names;
+    let known = draft.ever_known().into_iter().find(|it| names.get(&it.id) == Some(&owner.name));
+    known.filter(|known| draft.holder(known).is_none()).map(|known| known.address.as_str())
 }
 
 /// Returns the RPC address that an earlier plan has given a server, if the server has not started since.

@@ -288,3 +288,17 @@ fn every_seed_of_the_configuration_is_listed_without_secrets() {
     let again = site.plan("--config node-0=own.json --lost node-1,node-2 old.json");
     assert_eq!(again["plan"], plan["plan"]);
 }
+
+#[test]
+fn a_server_without_a_log_and_an_id_exchanges_its_address_only_once() {
+    for choice in ["", "--any-order"] {
+        let site = Site::new(SERVERS);
+        fs::write(site.root.path().join("node-0/raft/raft.db"), [1; 16384]).unwrap();
+        fs::remove_file(site.root.path().join("node-0/node-id")).unwrap();
+        let flags =
+            format!("{choice} --lost node-0 --map 10.1.0.1=10.1.0.3 --map 10.1.0.3=10.1.0.1");
+        assert_code(&site.run(&format!("recover --yes --assume-stopped {flags}")), 0);
+        let plan = site.plan(&flags);
+        assert_eq!((&plan["refusal"], &plan["steps"]), (&Value::Null, &json!([])), "{choice}");
+    }
+}
