@@ -10,6 +10,7 @@ use super::attempt::start_too_early;
 use super::fault::Fault;
 use super::outage::{Feature, FlagMistake, Resume};
 use super::plan::{Plan, agent, list, text};
+use super::remains::Remains;
 use super::site::Site;
 use super::tool::run;
 use crate::common::stderr;
@@ -331,7 +332,17 @@ fn choose_side<'a>(site: &Site<'_>, plan: &'a Plan) -> Option<&'a Value> {
     list(&plan.0["sides"]).max_by_key(|side| {
         let servers: Vec<_> = list(&side["keep"]).map(agent).collect();
         let has_returned = servers.iter().any(|name| returned.contains(name));
-        (has_returned == site.outage.has(Feature::KeepsReturned), site.writes_of(&servers).len())
+        // Servers that were started too early have confirmed writes since the outage.
+        let now: Vec<_> =
+            servers.iter().map(|name| Remains::read(&site.cluster[name].raft_dir())).collect();
+        let mut writes = site.writes_of(&servers);
+        writes.extend(
+            site.load
+                .confirmed()
+                .into_iter()
+                .filter(|key| now.iter().any(|it| it.keys.contains(key))),
+        );
+        (has_returned == site.outage.has(Feature::KeepsReturned), writes.len())
     })
 }
 
