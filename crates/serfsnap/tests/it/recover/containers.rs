@@ -115,6 +115,13 @@ fn docker_starts_nothing_after_a_refusal() {
     let copy = shell("tar -tzf \"$0\"", &terminal.folder().join("s3.tar.gz"));
     assert!(copy.contains("./raft/raft.db\n"), "{copy}");
 
+    // One run seems to succeed, but changes nothing.
+    let definitions = terminal.definitions.clone();
+    terminal.definitions += r#"docker() { case "$*" in *s3*recover*) cat >/dev/null;; *) command docker "$@";; esac; }
+"#;
+    assert_refused(&terminal.paste(&mut servers, &["recover"]), "the new facts need more");
+    terminal.definitions = definitions;
+
     // The last volume changes after its facts were taken.
     let snapshot = servers.volume("s3").unwrap().join("serf/local.snapshot");
     let before = fs::read(&snapshot).unwrap();

@@ -42,7 +42,8 @@ pub(super) struct Terminal<R> {
     shell: &'static str,
     /// The number of the call that fails in each paste, from 0.
     pub(super) failing_call: Option<usize>,
-    definitions: String,
+    /// What is pasted before the steps.
+    pub(super) definitions: String,
     root: TempDir,
 }
 
