@@ -22,8 +22,8 @@ pub struct Refusal {
     pub reason: Reason,
     /// The command with which an operator can join the node, if that can make sense.
     pub command: Option<String>,
-    /// Whether the cluster stores data that a wrong join can lose, so that the advice needs a warning.
-    has_raft: bool,
+    /// The pool, which decides whether the advice has a condition.
+    pool: Pool,
 }
 
 /// A rule that prevents a join, in the order in which they are checked.
@@ -148,22 +148,22 @@ impl Refusal {
                 | Reason::Ahead
         );
         let command = can_help.then(|| pool.join_command(addr));
-        Self { name: name.to_vec(), addr, reason, command, has_raft: pool != Pool::Serf }
+        Self { name: name.to_vec(), addr, reason, command, pool }
     }
 }
 
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} at {} is not joined: {}", Shown(&self.name), self.addr, self.reason)?;
-        match &self.command {
+        let Some(command) = &self.command else { return Ok(()) };
+        match self.pool.join_condition() {
             // The reason is only the first rule that failed, so a `peers.json` is possible with each.
-            Some(command) if self.has_raft => write!(
+            Some(condition) => write!(
                 f,
                 "; if it belongs to this cluster and no server was recovered with peers.json, run `{command}`; \
-                 after such a recovery, {DOCTOR}"
+                 {condition}"
             ),
-            Some(command) => write!(f, "; if it belongs to this cluster, run `{command}`"),
-            None => Ok(()),
+            None => write!(f, "; if it belongs to this cluster, run `{command}`"),
         }
     }
 }

@@ -68,7 +68,33 @@ pub enum Encryption {
     KeyMissing,
 }
 
+macro_rules! join_condition {
+    ($group:literal, $program:literal) => {
+        concat!(
+            "connecting servers of one ",
+            $group,
+            " can lose data, so first check `",
+            $program,
+            " operator raft list-peers` on each side; ask `serfsnap doctor` instead if the leaders differ, if no side \
+             has one, or if a server was restored or recovered"
+        )
+    };
+}
+
 impl Pool {
+    /// Returns what must stand beside all advice that may bring servers into contact. Serf needs nothing.
+    ///
+    /// A leader adds each server that gossip shows, and makes its log equal to its own. So a join, a restored address
+    /// or a `retry_join` erases the data of one side if the sides are different groups of Raft.
+    #[must_use]
+    pub const fn join_condition(self) -> Option<&'static str> {
+        match self {
+            Self::Consul | Self::ConsulWan => Some(join_condition!("datacenter", "consul")),
+            Self::Nomad => Some(join_condition!("region", "nomad")),
+            Self::Serf => None,
+        }
+    }
+
     /// Returns the command that joins the agent at this address by hand.
     #[must_use]
     pub fn join_command(self, addr: SocketAddr) -> String {

@@ -5,7 +5,7 @@
 //! | find the files that an argument names | [`locate`], which chooses from a [`walk`] through the [`tree`] of disks and [`archive`]s, by the [`layout`] of agents |
 //! | read them | [`snapshot`], [`lists`], within [`limits`] |
 //! | change them | [`mod@write`], and nothing else |
-//! | print | [`output`], [`shell`] for commands to paste, and the [`join_rule`] beside any advice to connect agents |
+//! | print | [`output`], and [`shell`] for commands to paste |
 //! | fail | [`failure`] |
 //! | use what differs between Unix and Windows | [`system`] |
 #![forbid(unsafe_code)]
@@ -31,7 +31,6 @@ pub mod archive;
 pub mod failure;
 pub mod gossip;
 pub mod hash_seed;
-pub mod join_rule;
 pub mod layout;
 pub mod limits;
 pub mod lists;

@@ -138,6 +138,12 @@ impl Checker {
     }
 }
 
+/// Returns what follows the advice to join the agent by hand. A client brings no Raft data along, and needs nothing.
+pub(crate) fn join_condition(pool: Pool, is_server: bool) -> String {
+    let condition = pool.join_condition().filter(|_| is_server);
+    condition.map(|text| format!("; {text}")).unwrap_or_default()
+}
+
 /// Checks that the record has nodes that may be joined.
 pub(crate) fn ids(agent: &Agent, record: &Record, trusts: Trusts) -> Finding {
     let (pool, info) = (agent.api.pool(), agent.seen().info.unwrap_or_default());
@@ -146,8 +152,11 @@ pub(crate) fn ids(agent: &Agent, record: &Record, trusts: Trusts) -> Finding {
     let without_id = record.kept().filter(|node| node.id.is_none()).count() as u64;
     // The only server of a cluster needs no other.
     let needs_server = !info.is_server || info.raft_servers.len() > 1 || without_id > 0;
+    let condition = join_condition(pool, info.is_server);
     if record.has_left() && !info.gossip.rejoin_after_leave && !has_seeds {
-        Finding::Failed("nothing is joined after a leave: join the agent by hand once".to_owned())
+        Finding::Failed(format!(
+            "nothing is joined after a leave: join the agent by hand once{condition}"
+        ))
     } else if pool == Pool::Serf {
         if trusts.names || agent.keys.encryption(&info) != Encryption::Off {
             return Finding::Ok("Serf has no node ids; names and addresses decide".to_owned());
@@ -159,7 +168,7 @@ pub(crate) fn ids(agent: &Agent, record: &Record, trusts: Trusts) -> Finding {
     } else if servers == 0 && needs_server && !(has_seeds && trusts.seeds) {
         let advice = if info.is_server { "" } else { ", or with retry_join" };
         Finding::Failed(format!(
-            "the id of no other server is on record: join the agent by hand once{advice}"
+            "the id of no other server is on record: join the agent by hand once{advice}{condition}"
         ))
     } else if without_id > 0 {
         Finding::Warning(format!(

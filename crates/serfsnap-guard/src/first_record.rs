@@ -166,8 +166,9 @@ fn report_unknown_ids(record: &Record, knowledge: &AgentKnowledge) {
         "a guard beside such a node can join this agent; otherwise join it by hand once"
     };
     print_error(&format_args!(
-        "no id is known for {}, so no join is safe: {advice}",
-        names(&unknown)
+        "no id is known for {}, so no join is safe: {advice}{}",
+        names(&unknown),
+        crate::check::join_condition(knowledge.pool, !is_client)
     ));
 }
 

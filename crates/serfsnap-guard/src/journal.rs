@@ -75,9 +75,15 @@ impl cluster_guard::Journal for Journal {
                 refused.insert(refusal.name.clone());
             }
         }
-        // The host has said why.
-        if !matches!(notice, Notice::AgentSilent) {
-            print_error(notice);
+        match notice {
+            // The host has said why.
+            Notice::AgentSilent => {}
+            Notice::AgentLeft => {
+                let is_server = self.agent.seen().info.is_none_or(|info| info.is_server);
+                let condition = check::join_condition(self.agent.api.pool(), is_server);
+                print_error(&format_args!("{notice}{condition}"));
+            }
+            _ => print_error(notice),
         }
     }
 

@@ -6,8 +6,6 @@
 use std::fmt;
 use std::path::Path;
 
-use cluster_recovery::Product;
-use serfsnap_files::join_rule;
 use serfsnap_files::layout::{self, SnapshotKind};
 use serfsnap_files::output::escape::shown_name;
 use serfsnap_files::shell::Command;
@@ -106,9 +104,9 @@ impl Pool {
     pub const fn join_condition(&self) -> Option<&'static str> {
         match self {
             Self::Lan | Self::Datacenter(_) | Self::Segment(_) => {
-                Some(join_rule::condition(Product::Consul))
+                cluster_guard::Pool::Consul.join_condition()
             }
-            Self::Nomad => Some(join_rule::condition(Product::Nomad)),
+            Self::Nomad => cluster_guard::Pool::Nomad.join_condition(),
             Self::Wan | Self::Serf => None,
         }
     }

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | an [`Obstacle`] | no join, no `revive` and no start order |
 //! | a pool without Raft, or only clients outside one island | the plain advice |
-//! | anything else | the advice with its [condition](serfsnap_files::join_rule) |
+//! | anything else | the advice with its [condition](cluster_guard::Pool::join_condition) |
 
 use std::collections::{BTreeMap, HashSet};
 

@@ -65,7 +65,8 @@ fn every_guard_gives_the_same_advice_on_a_doubt_about_raft() {
         bench.run(60);
         assert!(bench.says(&format!(
             "; if it belongs to this cluster and no server was recovered with peers.json, run `consul join \
-             10.0.0.{asked}:8301`; after such a recovery, stop the servers and run `serfsnap doctor`"
+             10.0.0.{asked}:8301`; {}",
+cluster_guard::Pool::Consul.join_condition().unwrap()
         )));
     }
 }
