@@ -230,12 +230,8 @@ impl fmt::Display for Reason {
                 Shown(member)
             ),
             Self::Ahead => write!(f, "this server is no longer a Raft peer, and has writes that the others lack, as after a peers.json without it; a join would lose data, so {DOCTOR}"),
-            Self::IndexUnknown => f.write_str(
-                "this server is no longer a Raft peer, and may be ahead of the leader: Raft's index could not be read when they met",
-            ),
-            Self::NewAddress => f.write_str(
-                "this agent had another address when it last saw the node, so its disk may be a copy",
-            ),
+            Self::IndexUnknown => f.write_str("this server is no longer a Raft peer, and may be ahead of the leader: Raft's index could not be read when they met"),
+            Self::NewAddress => f.write_str("this agent had another address when it last saw the node, so its disk may be a copy"),
             Self::NewFiles => f.write_str(
                 "the files of this agent are new or unreadable, and no server confirms that it is still a member, so it may have been moved",
             ),
