@@ -72,8 +72,8 @@ pub(crate) fn load(path: &Path) -> Result<bool, Failure> {
     load_files(path, Wanted::Snapshots)
 }
 
-/// Reads an archive as [`load`] does, with all files that `doctor` needs.
-pub(crate) fn load_directories(path: &Path) -> Result<bool, Failure> {
+/// Reads an archive as `load` does, with all files that `doctor` needs.
+pub fn load_directories(path: &Path) -> Result<bool, Failure> {
     load_files(path, Wanted::Directories)
 }
 

@@ -7,11 +7,13 @@
 //! | anything else | the advice with its [condition](cluster_guard::Pool::join_condition) |
 
 use std::collections::{BTreeMap, HashSet};
+use std::path::PathBuf;
 
-use cluster_recovery::{Plan, read};
+use cluster_recovery::{Facts, Plan, read};
 use serfsnap_files::output::escape::{shown, shown_name};
+use serfsnap_files::output::stdio::print_error;
 use serfsnap_files::shell::{Command, Sentence};
-use serfsnap_files::tree;
+use serfsnap_files::{archive, tree};
 
 use crate::diagnosis::pool::Pool;
 use crate::diagnosis::raft_data::{data_directory, doctor_command, is_of_client};
@@ -90,8 +92,6 @@ pub(crate) fn adds_only_clients(agents: &[Agent], islands: &Islands, nodes: &Nod
 }
 
 /// Compares the logs of each datacenter or region as `doctor` does.
-///
-/// A log that cannot be read shows no fork. The advice then has its condition, as it has without any log.
 fn separate_raft(pool: &Pool, agents: &[Agent]) -> Option<Obstacle> {
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for agent in agents {
@@ -101,14 +101,29 @@ fn separate_raft(pool: &Pool, agents: &[Agent]) -> Option<Obstacle> {
         groups.entry(group).or_default().push((agent, directory));
     }
     groups.values().filter(|servers| servers.len() > 1).find_map(|servers| {
-        let all = servers.iter().filter_map(|(agent, path)| {
-            let facts = read::directory_in(tree::of(path), path, None).ok()?;
-            Some((String::from_utf8_lossy(&agent.name), facts))
-        });
-        let all: Vec<_> = all.collect();
+        let all = read_logs(servers);
         let why =
             Plan::fork(&all.iter().map(|(name, facts)| (&**name, facts)).collect::<Vec<_>>())?;
         let doctor = doctor_command(servers.iter().map(|(agent, _)| agent.path.as_path()))?;
         Some(Obstacle::SeparateRaft(shown(why.as_bytes()), doctor))
     })
+}
+
+/// Returns the names and facts of the servers whose directories can be read, and reports the first error.
+///
+/// The advice then has its condition, as it has without any log.
+fn read_logs(servers: &[(&Agent, PathBuf)]) -> Vec<(String, Facts)> {
+    // So far, only the snapshots of an archive were unpacked.
+    let loaded = servers.iter().try_for_each(|(_, path)| archive::load_directories(path).map(drop));
+    let (mut all, mut problem) = (Vec::new(), loaded.err().map(|failure| failure.to_string()));
+    for (agent, path) in servers {
+        match read::directory_in(tree::of(path), path, None) {
+            Ok(facts) => all.push((String::from_utf8_lossy(&agent.name).into_owned(), facts)),
+            Err(error) => _ = problem.get_or_insert_with(|| shown(error.to_string().as_bytes())),
+        }
+    }
+    if let Some(problem) = problem {
+        print_error(&format_args!("warning: not all Raft data was compared: {problem}"));
+    }
+    all
 }

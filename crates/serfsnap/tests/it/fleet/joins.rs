@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use test_support::{Agent, Cluster, Pool, Product, in_parallel, wait_until, write_file};
+use test_support::{Agent, Cluster, Pool, Product, command, in_parallel, wait_until, write_file};
 
 use crate::common::{check_in, run_in, stderr, stdout};
 
@@ -102,6 +102,18 @@ fn islands_of_clients_get_the_plain_advice() {
 }
 
 #[test]
+fn raft_data_that_cannot_be_read_is_named_and_leaves_the_condition() {
+    let root = agents("serf/local.snapshot", 8301, &["+1", "+2"]);
+    for server in ["s1", "s2"] {
+        fs::create_dir(root.path().join(server).join("raft")).unwrap();
+    }
+    // Not even root can read a link to itself.
+    std::os::unix::fs::symlink("raft.db", root.path().join("s2/raft/raft.db")).unwrap();
+    let line = "fleet s1/serf/local.snapshot s2/serf/local.snapshot";
+    check_in(&root, line, 1, &["not all Raft data was compared", "raft.db", CONDITION]);
+}
+
+#[test]
 fn clones_with_one_name_are_renamed_and_not_joined() {
     let root = tempfile::tempdir().unwrap();
     for number in 1..=3 {
@@ -147,6 +159,15 @@ fn the_sides_of_a_fork_are_not_joined() {
         cluster.stop(&SERVERS);
         check_in(cluster.root(), "doctor s1 s2", 2, &["do not start or join both sides"]);
         assert_no_advice(cluster.root(), "s1 s2", "separate-raft", "`serfsnap doctor s1 s2`");
+        let mut tar = command("tar");
+        tar.args(["-Sczf", "both.tgz", "s1", "s2"]).current_dir(cluster.root());
+        assert!(tar.status().unwrap().success());
+        assert_no_advice(
+            cluster.root(),
+            "both.tgz",
+            "separate-raft",
+            "serfsnap doctor both.tgz/s1",
+        );
         // With these files, a start is a join.
         for (name, bytes) in SERVERS.into_iter().zip(old) {
             fs::write(cluster[name].snapshot(Pool::Lan), bytes).unwrap();
