@@ -39,7 +39,7 @@ impl fmt::Debug for Replay {
 
 impl fmt::Debug for Rejoin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Rejoin").field("wanted", &self.wanted()).finish_non_exhaustive()
+        f.debug_struct("Rejoin").field("wanted", &self.remaining()).finish_non_exhaustive()
     }
 }
 

@@ -359,6 +359,7 @@ impl Rejoin {
     }
 
     /// The former name of [`remaining`](Self::remaining).
+    #[deprecated(since = "0.5.0", note = "use `remaining`")]
     #[must_use]
     pub fn wanted(&self) -> usize {
         self.remaining()

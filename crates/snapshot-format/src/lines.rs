@@ -43,6 +43,7 @@ impl<'a> Line<'a> {
     }
 
     /// Parses the line if it is of a common kind. `None` does not mean that it is invalid: use [`record`](Self::record).
+    #[deprecated(since = "0.5.0", note = "use `record`, which accepts every line")]
     #[must_use]
     #[inline]
     pub fn usual(&self) -> Option<CommonLine<'a>> {

@@ -253,6 +253,7 @@ impl<S: Storage + ?Sized> Storage for Arc<S> {
 }
 
 /// The old name of [`Comparison`].
+#[deprecated(since = "0.5.0", note = "use `Comparison`")]
 pub type Place = Comparison;
 
 /// Returns the error for opening something other than a regular file; `what` is a noun with its article.

@@ -15,5 +15,7 @@ pub use snapshot_format::{Block, Decoder, Line, Record, Trust};
 pub use crate::exclusive::Exclusive;
 pub use crate::offline::{read_blocks, read_document, replay};
 pub use crate::os::OsStorage;
-pub use crate::storage::{Access, Comparison, Place, Storage, StorageFile};
+#[expect(deprecated, reason = "the old name still works")]
+pub use crate::storage::Place;
+pub use crate::storage::{Access, Comparison, Storage, StorageFile};
 pub use crate::utf16::FromUtf16;

@@ -244,7 +244,7 @@ fn no_record_is_encoded_as_two_lines() {
         let refused = Err(ParseError { problem: Problem::Newline, span: at..at + 1 });
         assert_eq!(Record::parse(bytes), refused, "{text:?}");
         let line = Line { number: 1, offset: 0, len: bytes.len() as u64, bytes };
-        assert_eq!((line.record(), line.usual()), (refused, None), "{text:?}");
+        assert_eq!((line.record(), line.common()), (refused, None), "{text:?}");
         assert_eq!(intended(bytes).filter(|meant| meant.contains(&b'\n')), None, "{text:?}");
         for (offset, _) in salvage(format!("x{text}").as_bytes()) {
             assert!(offset > at + 1, "a record of {text:?} starts before the newline");

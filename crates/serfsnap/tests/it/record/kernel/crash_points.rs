@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use serde_json::Value;
 use snapshot_io::{
-    Access, Durability, Event, LamportTime, Member, Options, OsStorage, Place, Policy, Position,
-    Snapshotter, Storage, StorageFile,
+    Access, Comparison, Durability, Event, LamportTime, Member, Options, OsStorage, Policy,
+    Position, Snapshotter, Storage, StorageFile,
 };
 use snapshot_model::Model;
 
@@ -309,7 +309,7 @@ impl StorageFile for SteppedFile {
         self.file.size()
     }
 
-    fn compare(&self, at: &Path, len: u64) -> io::Result<Place> {
+    fn compare(&self, at: &Path, len: u64) -> io::Result<Comparison> {
         self.file.compare(at, len)
     }
 }
