@@ -37,7 +37,7 @@ impl State {
     /// Returns the nodes to contact after a restart, without `own`.
     ///
     /// Alive nodes come first, in random order so that agents do not all start with the same one. Failed nodes follow,
-    /// the newest first. This takes 4 bytes for each node.
+    /// the newest first. The shuffle takes time and 4 bytes for each alive node, however few the caller uses.
     pub fn rejoin_candidates(
         &self,
         own: Option<Name<'_>>,

@@ -75,7 +75,14 @@ impl From<&Report> for LogStart {
 /// [`handle_outcome`](Self::handle_outcome), and repeat until it returns `None`.
 ///
 /// Only one call is in progress at a time. Events may be handled meanwhile.
-/// No method except `clone` takes longer than it takes to encode 64 KiB of records.
+///
+/// An event or an effect usually takes a short time, because a rewrite encodes the nodes in slices. These take time in
+/// proportion to the number of nodes:
+///
+/// - `clone` and [`rejoin_candidates`](Self::rejoin_candidates);
+/// - a new node that makes the index grow, which is rare because the index at least doubles;
+/// - a leave that drops all nodes;
+/// - the start of a rewrite, which lists the nodes' memory in chunks of 64 KiB.
 ///
 /// A clone behaves exactly like the original, so a test can explore several futures from any point. It needs its own
 /// copy of the files, and of the [`Effect`] that is in progress.

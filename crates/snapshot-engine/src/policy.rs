@@ -39,7 +39,7 @@ pub struct Policy {
     /// The highest valid Lamport time. Default: 2^48, which is nine thousand years of a thousand events a second.
     pub max_clock: LamportTime,
     /// How long a failed node is kept as a last resort, once another node was seen alive. Default: 72 h, the
-    /// `reconnect_timeout` of Consul and Serf.
+    /// `reconnect_timeout` of Consul. Serf's is 24 h.
     pub failed_retention: Duration,
     /// Maximum number of failed nodes. The newest are kept. Default: 10,000.
     pub max_failed: usize,

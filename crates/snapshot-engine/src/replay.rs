@@ -1,7 +1,7 @@
 //! Replay: reads the records of a file into a state.
 //!
-//! There are two readers, which share only [`State::apply`]. One reads exactly as Serf does. The other is the default
-//! in `hardened`: it trusts less of a damaged file and recovers more of it.
+//! There are two readers, which share [`State::apply`] and the fast path for common lines. One reads exactly as Serf
+//! does. The other is the default in `hardened`: it trusts less of a damaged file and recovers more of it.
 //!
 //! | module | subject |
 //! |---|---|

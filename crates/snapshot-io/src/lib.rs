@@ -60,9 +60,11 @@
 //!
 //! # Scope
 //!
-//! This crate does no gossip, and runs on Unix and Windows. [snapshot-engine](snapshot_engine) decides what is written
-//! and what a file means, and [snapshot-format](snapshot_format) parses and encodes its lines. You need only this crate
-//! as a dependency: it has both as [`engine`] and [`format`](mod@format).
+//! This crate does no gossip. [snapshot-engine](snapshot_engine) decides what is written and what a file means, and
+//! [snapshot-format](snapshot_format) parses and encodes its lines. You need only this crate as a dependency: it has
+//! both as [`engine`] and [`format`](mod@format).
+//!
+//! It is tested on Linux, and in part for Windows under Wine. For macOS and FreeBSD, it is only compiled.
 //! A host should ignore SIGXFSZ: otherwise a file size limit ends the process instead of returning an error.
 #![forbid(unsafe_code)]
 

@@ -160,7 +160,7 @@ impl Snapshotter {
     /// Records events in order and returns a position that covers all of them. If one of them is
     /// [dropped](Position::dropped), it is never reached.
     ///
-    /// For many members, such as a join to a large cluster, this is several times faster than calling
+    /// For many members, such as a join to a large cluster, this is faster than calling
     /// [`record`](Self::record) for each.
     #[expect(clippy::must_use_candidate, reason = "most hosts need the position of few events")]
     pub fn record_all(&self, events: &[Event<'_>]) -> Position {
@@ -313,6 +313,8 @@ impl Snapshotter {
 
     /// Returns at most `max` nodes to contact after a restart: first the alive ones in random order, then the failed
     /// ones, most recent first. The owner is left out if [`Policy::identity`] names it.
+    ///
+    /// It shuffles all alive nodes even for a small `max`, and recording waits meanwhile.
     #[must_use]
     #[doc(alias = "AliveNodes")]
     pub fn rejoin_candidates(&self, max: usize) -> Vec<OwnedCandidate> {

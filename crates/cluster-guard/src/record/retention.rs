@@ -1,7 +1,7 @@
 //! How long the record keeps a node that the agent no longer lists.
 //!
-//! Agents forget a failed node after 72 hours, so only the record can heal a longer partition. Time alone therefore
-//! drops no node that may still be needed:
+//! By default, Consul and Nomad forget a failed node after 72 hours, and Serf after 24. Only the record can heal a
+//! longer partition. Time alone therefore drops no node that may still be needed:
 //!
 //! - a server of the agent's own datacenter or region, until the agent has had a leader without it,
 //! - the servers of another one, as long as none of them is a member,

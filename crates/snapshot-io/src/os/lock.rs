@@ -6,8 +6,8 @@ use std::path::Path;
 
 use super::system::{self, Status};
 
-/// Maximum number of attempts to lock. We never remove a lock file, and a clean-up by another program happens once. A
-/// name that changes more often is being replaced on purpose.
+/// Maximum number of attempts to lock. A failed `open` removes the lock file that it has created, and another program
+/// may clean up, but each does so once. A name that changes more often is being replaced on purpose.
 pub(super) const MAX_LOCK_ATTEMPTS: usize = 16;
 
 /// Locks the file that `open` opens or creates at `path`, and checks that the name still leads to it.
