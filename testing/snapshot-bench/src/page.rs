@@ -44,7 +44,12 @@ fn table(scores: &[&Score]) -> String {
         let [baseline, ratio] = [baseline, ratio].map(Option::unwrap_or_default);
         format!("| {what} | {ours} | {baseline} | {ratio} |\n")
     };
-    let rows: String = scores.iter().map(row).collect();
+    // A figure with two goals has two scores. The page shows no goals, so it needs only the one with the comparison.
+    let is_repeated = |score: &Score| {
+        score.baseline.is_none()
+            && scores.iter().any(|other| other.what == score.what && other.baseline.is_some())
+    };
+    let rows: String = scores.iter().filter(|score| !is_repeated(score)).map(row).collect();
     format!("| work | here | beside it | ratio |\n|---|---|---|---|\n{rows}")
 }
 
@@ -76,5 +81,19 @@ mod tests {
         assert!(met.is_met() && !missed.is_met());
         let row = "| work | 2.00 ms (1.00 ms to 4.00 ms) |  | 5.00× (1.00× to 9.00×) |\n";
         assert!(table(&[&met]).ends_with(row));
+    }
+
+    #[test]
+    fn a_figure_with_two_goals_has_one_row() {
+        let amount = || Unit::Bytes.of(Samples::new(vec![1.0]));
+        let score = |baseline| Score {
+            what: "memory".to_owned(),
+            ours: amount(),
+            baseline,
+            reached: amount(),
+            goal: Goal::AtMost(1.0),
+        };
+        let (alone, compared) = (score(None), score(Some(("Serf", amount()))));
+        assert_eq!(table(&[&alone, &compared]), table(&[&compared]));
     }
 }
