@@ -7,14 +7,16 @@ use std::ops::Range;
 use crate::Outcome;
 use crate::process::root;
 
-/// The first three `cargo` lines in the README's code fences, apart from `cargo install`.
+/// The first four `cargo` lines in the README's code fences.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Commands {
-    /// The arguments of the first command, which shows the library.
+    /// The arguments of the first command, which installs the tool.
+    pub(crate) install: Vec<String>,
+    /// The arguments of the second command, which shows the library.
     pub(crate) quickstart: Vec<String>,
-    /// The arguments of the second command, which shows the tool.
+    /// The arguments of the third command, which shows the tool.
     pub(crate) tour: Vec<String>,
-    /// The arguments of the third command, which tests the project.
+    /// The arguments of the fourth command, which tests the project.
     pub(crate) test: Vec<String>,
 }
 
@@ -95,12 +97,12 @@ fn difference(shown: &str, output: &str) -> String {
 }
 
 fn parse(readme: &str) -> Outcome<Commands> {
-    let lines = fenced_lines(readme).filter_map(|line| line.strip_prefix("cargo "));
-    let mut lines = lines.filter(|line| !line.starts_with("install "));
-    let quickstart = next_command(&mut lines, "first", "run -p quickstart")?;
-    let tour = next_command(&mut lines, "second", "xtask tour")?;
-    let test = next_command(&mut lines, "third", "test")?;
-    Ok(Commands { quickstart, tour, test })
+    let mut lines = fenced_lines(readme).filter_map(|line| line.strip_prefix("cargo "));
+    let install = next_command(&mut lines, "first", "install")?;
+    let quickstart = next_command(&mut lines, "second", "run -p quickstart")?;
+    let tour = next_command(&mut lines, "third", "xtask tour")?;
+    let test = next_command(&mut lines, "fourth", "test")?;
+    Ok(Commands { install, quickstart, tour, test })
 }
 
 /// Takes the next command and checks that it is the expected one.
@@ -143,13 +145,13 @@ mod tests {
     use super::{Commands, difference, find_block, parse};
 
     #[test]
-    fn the_first_three_cargo_lines_are_taken() {
+    fn the_first_four_cargo_lines_are_taken() {
         let readme = "Try `cargo run`.\n\n```sh\ncargo install x\ncargo run -p quickstart\n\
                       $ cargo xtask tour  # a minute\n```\ncargo build\n```\ncargo test --quiet\ncargo bench\n```\n";
         let words = |text: &str| text.split(' ').map(str::to_owned).collect::<Vec<_>>();
-        let [quickstart, tour, test] =
-            ["run -p quickstart", "xtask tour", "test --quiet"].map(words);
-        let expect = Commands { quickstart, tour, test };
+        let [install, quickstart, tour, test] =
+            ["install x", "run -p quickstart", "xtask tour", "test --quiet"].map(words);
+        let expect = Commands { install, quickstart, tour, test };
         assert_eq!(parse(readme).unwrap(), expect);
     }
 
@@ -157,12 +159,13 @@ mod tests {
     fn a_readme_with_other_commands_is_refused() {
         for (readme, message) in [
             ("", "shows no first"),
-            ("```\ncargo run -p quickstart\n```\n", "shows no second"),
-            ("```\ncargo run -p quickstart\ncargo xtask tour\n```\n", "shows no third"),
-            ("cargo run -p quickstart\ncargo xtask tour\ncargo test\n", "shows no first"),
+            ("```\ncargo install x\n```\n", "shows no second"),
+            ("```\ncargo install x\ncargo run -p quickstart\n```\n", "shows no third"),
+            ("```\ncargo install x\ncargo run -p quickstart\ncargo xtask tour\n```\n", "no fourth"),
+            ("cargo install x\ncargo run -p quickstart\n", "shows no first"),
             ("```\ncargo test\ncargo xtask tour\n```\n", "first command is `cargo test`"),
-            ("```\ncargo run -p quickstarter\n```\n", "`cargo run -p quickstarter`"),
-            ("```\ncargo run -p quickstart | head\n```\n", "needs a shell"),
+            ("```\ncargo installer\n```\n", "`cargo installer`"),
+            ("```\ncargo install x | head\n```\n", "needs a shell"),
         ] {
             let error = parse(readme).unwrap_err().to_string();
             assert!(error.contains(message), "{readme:?} gave {error:?}");
