@@ -3,6 +3,7 @@
 mod head_start;
 mod run;
 
+use std::path::PathBuf;
 use std::process;
 
 use clap::builder::PossibleValuesParser;
@@ -10,7 +11,7 @@ use clap::builder::PossibleValuesParser;
 use self::Scope::{Full, Gate};
 use self::head_start::HeadStart;
 use crate::process::{cargo, run, rustup};
-use crate::skip::skip_missing;
+use crate::skip::{is_strict, skip_missing};
 use crate::{
     Outcome, bench, crash, demo, dist, fuzz, instructions, interop, old_tests, package, readme,
     semver, soak, tidy, windows,
@@ -200,6 +201,10 @@ struct Step {
 
 struct Options {
     fuzz_seconds: u64,
+    /// The file to which tests and tasks write their skips.
+    skip_log: PathBuf,
+    /// Whether a skip that is not expected fails its step.
+    is_strict: bool,
 }
 
 fn steps() -> impl Iterator<Item = &'static Step> {
@@ -222,14 +227,15 @@ pub(crate) fn ci(flags: &Flags) -> Outcome {
         }
         return Ok(());
     }
+    let options = flags.options(run::skip_log()?);
     let _builds = HeadStart::new(flags.early_builds()?)?;
-    run::run(&flags.choose(ALONE), &flags.choose(BESIDE), &flags.options())
+    run::run(&flags.choose(ALONE), &flags.choose(BESIDE), &options)
 }
 
 impl Flags {
-    fn options(&self) -> Options {
+    fn options(&self, skip_log: PathBuf) -> Options {
         let default = if self.full { fuzz::SECONDS } else { GATE_FUZZ_SECONDS };
-        Options { fuzz_seconds: self.seconds.unwrap_or(default) }
+        Options { fuzz_seconds: self.seconds.unwrap_or(default), skip_log, is_strict: is_strict() }
     }
 
     fn choose(&self, steps: &'static [Step]) -> Vec<&'static Step> {
@@ -360,7 +366,7 @@ mod tests {
         let Some(Task::Ci(flags)) = parse(&format!("ci {line}")) else { panic!("{line}") };
         let chosen = [flags.choose(ALONE), flags.choose(BESIDE)].concat();
         assert_eq!(chosen.iter().map(|step| step.name).collect::<Vec<_>>().join(" "), names);
-        assert_eq!(flags.options().fuzz_seconds, seconds);
+        assert_eq!(flags.options(PathBuf::new()).fuzz_seconds, seconds);
         let is_package =
             |build: &process::Command| build.get_args().any(|word| word == dist::PROFILE);
         assert_eq!(flags.early_builds().unwrap().iter().any(is_package), builds_package);

@@ -1,7 +1,7 @@
 //! `snapshot-agent`: a gossip agent that rejoins its cluster after a crash.
 //!
 //! The `serf` crate does the gossip, and `snapshot-io` keeps the snapshot. Events go to stdout as lines of JSON, logs
-//! to stderr, and operators use HTTP on loopback. It runs on Linux and Windows.
+//! to stderr, and operators use HTTP on loopback. It is tested on Linux, and for Windows under Wine.
 #![forbid(unsafe_code)]
 
 mod agent;

@@ -58,7 +58,7 @@ fn measure(words: &[&str]) -> Outcome {
             _ => "",
         };
         if !missing.is_empty() {
-            println!("{}: skipped, because it needs {missing}", row.name);
+            test_support::skip(format_args!("{missing} for the row {}", row.name));
             continue;
         }
         let start = Instant::now();

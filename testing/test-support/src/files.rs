@@ -12,6 +12,11 @@ pub fn temporary(name: &str) -> (TempDir, PathBuf) {
     (directory, path)
 }
 
+/// Returns a path as one word for a shell. The paths of the checkout and of temporary files may have any character.
+pub fn quoted(path: impl AsRef<Path>) -> String {
+    format!("'{}'", path.as_ref().to_str().unwrap().replace('\'', r"'\''"))
+}
+
 /// Writes a file, and makes the directories above it.
 pub fn write_file(path: impl AsRef<Path>, bytes: impl AsRef<[u8]>) {
     fs::create_dir_all(path.as_ref().parent().unwrap()).unwrap();

@@ -3,7 +3,8 @@
 use std::net::Ipv4Addr;
 use std::rc::Rc;
 
-use crate::namespace::{Namespace, require};
+use crate::namespace::Namespace;
+use crate::skip::require;
 
 /// The number of addresses in each network.
 const HOSTS: u8 = 5;
@@ -19,19 +20,19 @@ impl Halves {
     /// Creates both networks.
     ///
     /// # Errors
-    /// The error message of the system's programs.
+    /// What this machine lacks. Any other error is a panic.
     pub fn new() -> Result<Self, String> {
         let networks = [Namespace::with_network()?, Namespace::with_network()?];
         require(&["tc"])?;
         let other = networks[1].id().to_string();
         let ends = ["cable", "type", "veth", "peer", "name", "cable", "netns", &other];
-        networks[0].run("ip", &[&["link", "add"], &ends[..]].concat())?;
+        networks[0].add_device(&ends)?;
         for (side, network) in networks.iter().enumerate() {
             for host in 1..=HOSTS {
                 let addr = format!("{}/16", Self::addr(side, host));
-                network.run("ip", &["addr", "add", &addr, "dev", "cable"])?;
+                network.run("ip", &["addr", "add", &addr, "dev", "cable"]).unwrap();
             }
-            network.run("ip", &["link", "set", "cable", "up"])?;
+            network.run("ip", &["link", "set", "cable", "up"]).unwrap();
         }
         Ok(Self { networks: networks.map(Rc::new) })
     }

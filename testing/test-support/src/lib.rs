@@ -44,13 +44,16 @@ mod wait;
 mod watchdog;
 
 pub use contained::contained;
-pub use files::{names_in, paths_in, paths_with, temporary, unhex, write_file};
+pub use files::{names_in, paths_in, paths_with, quoted, temporary, unhex, write_file};
 pub use loopback::{listen, listener, unused_host};
 pub use parallel::in_parallel;
-pub use process::{KillOnDrop, command, wait_for_exit, wait_with_output};
+pub use process::{KillOnDrop, command, this_program, wait_for_exit, wait_with_output};
 pub use random::Rng;
 pub use settings::{is_tried, number, rounds, seed, test_name};
-pub use skip::{REQUIRE_PROGRAMS, find_program, has_programs, skip, skip_missing};
+pub use skip::{
+    REQUIRE_PROGRAMS, SKIP_LOG, find_program, has_programs, refused, skip, skip_like_child,
+    skip_missing,
+};
 pub use turn::Turn;
 pub use wait::{TIMEOUT, holds_within, pause, spin_until, wait_until};
 pub use watchdog::{watch, watch_for};

@@ -1,15 +1,19 @@
 //! Machines that run real systemd, in namespaces of their own.
 
 use std::fs;
-use std::io::{BufRead, BufReader};
+use std::io::{BufRead, BufReader, ErrorKind};
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Output, Stdio};
 
 use tempfile::TempDir;
 
-use crate::namespace::{Namespace, require};
+use crate::namespace::Namespace;
+use crate::skip::require;
 use crate::{daemon, print_logs_on_failure, wait_for_exit, wait_until, wait_with_output};
+
+/// What systemd needs.
+const CGROUPS: &str = "writable control groups of version 2";
 
 /// A machine with its own disk, network and processes. It has the programs of the host, and changes nothing of it.
 ///
@@ -31,33 +35,39 @@ impl Machine {
     /// Creates a network to which machines can be connected. It leads nowhere else.
     ///
     /// # Errors
-    /// The reason why this is impossible here.
+    /// What this machine lacks. Any other error is a panic.
     pub fn switch() -> Result<Namespace, String> {
         let switch = Namespace::with_network()?;
-        switch.run("ip", &["link", "add", "name", "switch", "up", "type", "bridge"])?;
+        switch.add_device(&["name", "switch", "up", "type", "bridge"])?;
         Ok(switch)
     }
 
     /// Creates a machine that is off. Each one at a [`switch`](Self::switch) needs another number, from 1.
     ///
     /// # Errors
-    /// The reason why this is impossible here.
+    /// What this machine lacks. Any other error is a panic.
     pub fn new(switch: &Namespace, number: u8) -> Result<Self, String> {
         require(&["bash", "pivot_root", "setpriv", "systemctl"])?;
+        if !Path::new("/bin").is_symlink() {
+            return Err("a system whose /bin is a link into /usr".to_owned());
+        }
         let dir = tempfile::Builder::new().prefix(&format!("machine-{number}-")).tempdir().unwrap();
         let cgroup = own_cgroup()?.join(dir.path().file_name().unwrap());
-        fs::create_dir(&cgroup)
-            .and_then(|()| fs::remove_dir(&cgroup))
-            .map_err(|error| format!("{}: {error}", cgroup.display()))?;
+        match fs::create_dir(&cgroup).map_err(|error| error.kind()) {
+            Err(ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem) => {
+                return Err(CGROUPS.to_owned());
+            }
+            created => created.unwrap(),
+        }
+        fs::remove_dir(&cgroup).unwrap();
         fs::write(dir.path().join("disk.sh"), include_str!("machine/disk.sh")).unwrap();
         let disk = Namespace::with_mounts(r#"sh "$0/disk.sh" "$0""#, dir.path().to_str().unwrap())?;
         let (network, addr) = (Namespace::with_network()?, Ipv4Addr::new(10, 78, 0, number));
         let (port, other) = (format!("port{number}"), network.id().to_string());
         let peer = ["type", "veth", "peer", "name", "eth0", "netns", &other];
-        switch
-            .run("ip", &[&["link", "add", &port, "up", "master", "switch"], &peer[..]].concat())?;
-        network.run("ip", &["addr", "add", &format!("{addr}/24"), "dev", "eth0"])?;
-        network.run("ip", &["link", "set", "eth0", "up"])?;
+        switch.add_device(&[&[&port, "up", "master", "switch"], &peer[..]].concat())?;
+        network.run("ip", &["addr", "add", &format!("{addr}/24"), "dev", "eth0"]).unwrap();
+        network.run("ip", &["link", "set", "eth0", "up"]).unwrap();
         Ok(Self { addr, network, disk, dir, cgroup, running: None })
     }
 
@@ -178,5 +188,5 @@ fn own_cgroup() -> Result<PathBuf, String> {
     let places = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified"]
         .map(|mount| PathBuf::from(format!("{mount}{own}")));
     let found = places.into_iter().find(|place| place.join("cgroup.controllers").exists());
-    found.ok_or_else(|| "systemd needs control groups of version 2".to_owned())
+    found.ok_or_else(|| CGROUPS.to_owned())
 }

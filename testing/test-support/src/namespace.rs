@@ -9,7 +9,8 @@ use std::thread;
 
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
-use crate::{KillOnDrop, has_programs};
+use crate::KillOnDrop;
+use crate::skip::{refused, require};
 
 /// A namespace and everything created in it. It ends with the process that holds it, which ends with this one.
 #[derive(Debug)]
@@ -19,10 +20,13 @@ pub struct Namespace {
 }
 
 impl Namespace {
+    /// What a test needs to create one. Root in a container often lacks these rights.
+    pub const NEED: &str = "root with the rights to mount and to make namespaces";
+
     /// Creates a mount namespace and runs a line of shell code in it, with the argument as `$0`.
     ///
     /// # Errors
-    /// The reason why this is impossible here, as below.
+    /// What this machine lacks, for [`skip`](crate::skip()). Any other error is a panic.
     pub fn with_mounts(line: &str, argument: &str) -> Result<Self, String> {
         require(&["mount"])?;
         Self::new("mount", line, argument)
@@ -31,7 +35,7 @@ impl Namespace {
     /// Creates a network namespace with its own loopback.
     ///
     /// # Errors
-    /// The error message of the system's programs.
+    /// What this machine lacks, as above.
     pub fn with_network() -> Result<Self, String> {
         require(&["ip"])?;
         Self::new("net", "ip link set lo up", "")
@@ -43,14 +47,15 @@ impl Namespace {
         // It ends when its input ends, and so with this process.
         holder.args([&format!("--{kind}"), "sh", "-c", &format!("{line} && echo && exec cat")]);
         holder.arg(argument).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let holder = holder.spawn().map_err(|error| format!("unshare: {error}"))?;
+        let holder = holder.env("LC_ALL", "C").spawn().unwrap();
         let mut namespace = Self { holder: KillOnDrop(holder), kind };
         let (output, error_output) =
             (namespace.holder.0.stdout.as_mut(), namespace.holder.0.stderr.take());
         if output.unwrap().read_exact(&mut [0]).is_err() {
-            return Err(read_to_string(error_output.unwrap()).unwrap());
+            return Err(refused(Self::NEED, read_to_string(error_output.unwrap()).unwrap()));
         }
-        namespace.run("true", &[]).map(|()| namespace)
+        namespace.run("true", &[]).map_err(|error| refused(Self::NEED, error))?;
+        Ok(namespace)
     }
 
     /// Returns the words before a command line that runs it in this namespace.
@@ -65,10 +70,17 @@ impl Namespace {
     pub fn run(&self, program: &str, arguments: &[&str]) -> Result<(), String> {
         let mut command = Command::new("timeout");
         command.args(["--kill-after=5", "60"]).args(self.prefix()).arg(program).args(arguments);
-        let output = command.output().map_err(|error| format!("timeout: {error}"))?;
+        let output =
+            command.env("LC_ALL", "C").output().map_err(|error| format!("timeout: {error}"))?;
         let error_output = String::from_utf8_lossy(&output.stderr);
         let failed = || format!("{program} {arguments:?}: {}: {error_output}", output.status);
         output.status.success().then_some(()).ok_or_else(failed)
+    }
+
+    /// Adds a network device with `ip link add`; an error says what this machine lacks.
+    pub(crate) fn add_device(&self, arguments: &[&str]) -> Result<(), String> {
+        let added = self.run("ip", &[&["link", "add"], arguments].concat());
+        added.map_err(|error| refused("a kernel with veth and bridge devices", error))
     }
 
     /// Calls a function with this network, on its own thread.
@@ -96,9 +108,4 @@ impl Namespace {
         let name = if self.kind == "mount" { "mnt" } else { self.kind };
         format!("/proc/{}/ns/{name}", self.holder.0.id()).into()
     }
-}
-
-/// Tells a missing program, which fails in CI, from a missing privilege.
-pub(crate) fn require(programs: &[&str]) -> Result<(), String> {
-    has_programs(programs).then_some(()).ok_or_else(|| format!("needs {}", programs.join(", ")))
 }

@@ -37,6 +37,14 @@ pub fn command(program: impl AsRef<OsStr>) -> Command {
     Command::new(program)
 }
 
+/// Returns a [`command`] for the running test program, which also works for a user without access to the checkout.
+pub fn this_program() -> Command {
+    if cfg!(target_os = "linux") {
+        return command("/proc/self/exe");
+    }
+    command(std::env::current_exe().unwrap())
+}
+
 /// Closes the input of a process and waits until it exits. Kills it and panics after [`TIMEOUT`].
 #[track_caller]
 pub fn wait_for_exit(child: &mut Child) -> ExitStatus {

@@ -1,11 +1,14 @@
 //! Runs steps one after another or at the same time, and sums up their results.
 
+use std::collections::BTreeSet;
 use std::env;
 use std::fmt::Write as _;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::num::NonZero;
-use std::process::{Command, Stdio};
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{self, Command, Stdio};
 use std::sync::Mutex;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -13,6 +16,7 @@ use std::time::{Duration, Instant};
 use super::{Options, Step};
 use crate::Outcome;
 use crate::process::root;
+use crate::skip::{self, SKIP_LOG};
 
 /// Has the output of each step that runs beside others.
 const LOGS: &str = "target/ci";
@@ -21,6 +25,44 @@ const LOGS: &str = "target/ci";
 struct Done {
     took: Duration,
     failure: Option<String>,
+    /// How often a test or a task has left out some of its work.
+    skips: usize,
+}
+
+impl Done {
+    /// Does the work of a step, whose tests and tasks write their skips to `log`.
+    fn after(step: &Step, log: &Path, options: &Options, work: impl FnOnce() -> Outcome) -> Self {
+        let (start, mut skips) = (Instant::now(), BTreeSet::new());
+        let outcome = fs::write(log, "").map_err(Into::into).and_then(|()| {
+            let outcome = work();
+            skips = skip::read(log)?;
+            outcome?;
+            if options.is_strict { skip::require_expected(step.name, &skips) } else { Ok(()) }
+        });
+        let failure = outcome.err().map(|error| format!("step {} failed: {error}", step.name));
+        Self { took: start.elapsed(), failure, skips: skips.len() }
+    }
+
+    fn word(&self) -> &'static str {
+        match (&self.failure, self.skips) {
+            (Some(_), _) => "FAILED",
+            (None, 0) => "ok",
+            (None, _) => "SKIPS",
+        }
+    }
+}
+
+/// Returns the file to which tests and tasks write their skips.
+///
+/// They inherit its name in a variable. Setting one needs unsafe code, so this program starts again if it is not set.
+pub(super) fn skip_log() -> Outcome<PathBuf> {
+    fs::create_dir_all(root().join(LOGS))?;
+    if let Some(path) = env::var_os(SKIP_LOG) {
+        return Ok(path.into());
+    }
+    let log = root().join(LOGS).join(format!("{}.skips", process::id()));
+    let mut again = Command::new(env::current_exe()?);
+    Err(again.args(env::args_os().skip(1)).env(SKIP_LOG, log).exec().into())
 }
 
 /// Runs the steps that need the machine for themselves, then the others, several at once.
@@ -53,11 +95,9 @@ fn in_order(steps: &[&Step], options: &Options) -> Vec<Option<Done>> {
             return None;
         }
         println!("\n== {}: {}", step.name, step.about);
-        let start = Instant::now();
-        let failure = (step.run)(options).err();
-        is_over = failure.is_some();
-        let failure = failure.map(|error| format!("step {} failed: {error}", step.name));
-        Some(Done { took: start.elapsed(), failure })
+        let done = Done::after(step, &options.skip_log, options, || (step.run)(options));
+        is_over = done.failure.is_some();
+        Some(done)
     };
     steps.iter().map(&mut run).collect()
 }
@@ -74,12 +114,11 @@ fn at_once(steps: &[&Step], options: &Options) -> Outcome<Vec<Option<Done>>> {
             if failures(&done.lock().expect("no thread panics")) > 0 {
                 return;
             }
-            let start = Instant::now();
+            let log = root().join(LOGS).join(step.name).with_extension("skips");
             let mut command = Command::new(&program);
             command.args(["ci", step.name, "--seconds", &options.fuzz_seconds.to_string()]);
-            let failure = quietly(&mut command, step.name).err();
-            let failure = failure.map(|error| format!("step {} failed: {error}", step.name));
-            let result = Done { took: start.elapsed(), failure };
+            command.env(SKIP_LOG, &log);
+            let result = Done::after(step, &log, options, || quietly(&mut command, step.name));
             done.lock().expect("no thread panics")[index] = Some(result);
         }
     };
@@ -115,17 +154,27 @@ fn summary<'a>(steps: impl IntoIterator<Item = &'a &'a Step>, done: &[Option<Don
         // Writing to a string cannot fail.
         let _ = match done {
             None => writeln!(text, "{:<14}not run", step.name),
-            Some(Done { took, failure }) => {
-                let word = if failure.is_none() { "ok" } else { "FAILED" };
-                writeln!(text, "{:<14}{word:<8}{:>7.1} s", step.name, took.as_secs_f64())
+            Some(done) => {
+                let (word, took) = (done.word(), done.took.as_secs_f64());
+                let skips = (done.skips > 0).then(|| format!("  {} skipped", done.skips));
+                writeln!(
+                    text,
+                    "{:<14}{word:<8}{took:>7.1} s{}",
+                    step.name,
+                    skips.unwrap_or_default()
+                )
             }
         };
     }
     if done.len() > 1 {
-        let failed = failures(done);
-        let skipped = done.iter().filter(|done| done.is_none()).count();
-        let passed = done.len() - failed - skipped;
-        let _ = writeln!(text, "steps: {passed} passed, {failed} failed, {skipped} skipped");
+        let count = |word| done.iter().flatten().filter(|done| done.word() == word).count();
+        let [passed, partial, failed] = ["ok", "SKIPS", "FAILED"].map(count);
+        let not_run = done.len() - passed - partial - failed;
+        let skips: usize = done.iter().flatten().map(|done| done.skips).sum();
+        let _ = writeln!(
+            text,
+            "steps: {passed} passed, {partial} with skips, {failed} failed, {not_run} not run\nskips: {skips}"
+        );
     }
     text
 }
@@ -142,11 +191,28 @@ mod tests {
     fn no_step_starts_after_a_failure() {
         let good = step(|_| Ok(()));
         let bad = step(|_| Err("why".into()));
-        let options = Options { fuzz_seconds: 1 };
+        let (_directory, skip_log) = test_support::temporary("skips");
+        let options = Options { fuzz_seconds: 1, skip_log, is_strict: true };
         let done = in_order(&[&good, &bad, &good], &options);
         assert_eq!(done.iter().map(Option::is_some).collect::<Vec<_>>(), [true, true, false]);
         let error = run(&[&bad], &[&good, &good], &options).unwrap_err();
         assert_eq!(error.to_string(), "step fmt failed: why");
+    }
+
+    #[test]
+    fn a_skip_is_counted_for_its_step_and_fails_in_ci() {
+        let skips = step(|options| Ok(fs::write(&options.skip_log, "a::b needs root\n")?));
+        let steps = [&skips, &step(|_| Ok(()))];
+        let (_directory, skip_log) = test_support::temporary("skips");
+        let mut options = Options { fuzz_seconds: 1, skip_log, is_strict: false };
+        let text = summary(&steps, &in_order(&steps, &options));
+        assert!(text.starts_with("fmt           SKIPS"), "{text}");
+        assert!(
+            text.ends_with("1 passed, 1 with skips, 0 failed, 0 not run\nskips: 1\n"),
+            "{text}"
+        );
+        options.is_strict = true;
+        assert!(run(&steps, &[], &options).unwrap_err().to_string().contains("a::b needs root"));
     }
 
     #[test]
@@ -163,12 +229,13 @@ mod tests {
         let step = step(|_| Ok(()));
         let done = |millis, failure: Option<&str>| {
             let (took, failure) = (Duration::from_millis(millis), failure.map(str::to_owned));
-            Some(Done { took, failure })
+            Some(Done { took, failure, skips: 0 })
         };
         let expect = "fmt           ok          0.4 s\n\
                       fmt           FAILED     12.0 s\n\
                       fmt           not run\n\
-                      steps: 1 passed, 1 failed, 1 skipped\n";
+                      steps: 1 passed, 0 with skips, 1 failed, 1 not run\n\
+                      skips: 0\n";
         let all = [done(400, None), done(12_000, Some("why")), None];
         assert_eq!(summary(&[&step; 3], &all), expect);
         assert_eq!(summary(&[&step], &all[..1]), "fmt           ok          0.4 s\n");

@@ -12,7 +12,7 @@ use std::process::{self, Command};
 use crate::Outcome;
 use crate::dist::{directory, dist, has, service};
 use crate::process::{output, run};
-use crate::skip::skip_missing;
+use crate::skip::{skip, skip_missing};
 
 /// The installed files that are checked.
 const BINARY: &str = "usr/bin/serfsnap";
@@ -101,7 +101,7 @@ fn debian(package: &Path, system: &Path) -> Outcome {
     check_documents(&system.join(DOCUMENTS))?;
     check_links(system)?;
     let Some(why) = why_not_install() else { return install(package) };
-    println!("unpacked instead of installed: {why}");
+    skip(&format!("the Debian package is unpacked instead of installed: {why}"))?;
     check_binary(&system.join(BINARY))?;
     check_service(system)?;
     check_page(&system.join(PAGE))
@@ -109,16 +109,13 @@ fn debian(package: &Path, system: &Path) -> Outcome {
 
 /// Installs the package, checks it, and removes it even if a check failed. Its system user stays, as usual.
 fn install(package: &Path) -> Outcome {
-    let installed = run(Command::new("dpkg").arg("-i").arg(package)).and_then(|()| {
-        check_binary(&Path::new("/").join(BINARY))?;
-        check_service(Path::new("/"))?;
-        let page = Path::new("/").join(PAGE);
-        if page.exists() {
-            return check_page(&page);
-        }
-        println!("skipped: this system does not install manual pages");
-        Ok(())
-    });
+    // Images for containers tell dpkg to leave out manual pages.
+    let installed = run(Command::new("dpkg").args(["--path-include=*", "-i"]).arg(package))
+        .and_then(|()| {
+            check_binary(&Path::new("/").join(BINARY))?;
+            check_service(Path::new("/"))?;
+            check_page(&Path::new("/").join(PAGE))
+        });
     let removed = run(Command::new("dpkg").args(["-P", "serfsnap"]));
     installed.and(removed)?;
     if Path::new("/").join(BINARY).exists() {

@@ -31,7 +31,7 @@ pub(super) fn check_crates(
 /// Returns the real tree, or `None` if the test is skipped.
 fn real_tree() -> Option<Tree> {
     if !root().join(".git").exists() {
-        eprintln!("skipped: not a git work tree, so the files of the project are unknown");
+        test_support::skip("a git work tree, to know the files of the project");
         return None;
     }
     Some(Tree::read().unwrap())

@@ -10,7 +10,7 @@ use network::failed_calls::{Call, Trials};
 use network::operations::Operation;
 use network::operator::repair;
 use network::trouble::Trouble;
-use network::wrong_joins::WrongJoin;
+use network::wrong_joins::{Deception, WrongJoin};
 use network::{Calls, Merge, Network, Rule, Seeds};
 use rand::RngExt;
 use rand::seq::IndexedRandom;
@@ -266,7 +266,9 @@ fn every_wrong_join_is_one_that_the_manual_lists() {
             &seeds[..seeds.len().min(4)]
         );
     }
-    assert!(wrong.keys().all(|join| join.deception.is_some()));
+    assert!(wrong.keys().all(|join| join.deception.is_some_and(Deception::is_in_manual)));
+    let is_repeat = number::<u64>("SIMULATION_SEED").is_some();
+    assert!(is_repeat || !wrong.is_empty(), "no wrong join was judged; run seeds that have one");
     assert!(joins > 0, "the guards did nothing");
 }
 

@@ -394,12 +394,11 @@ impl Host {
         if !has_programs(&["unshare", "mount", "hostname"]) {
             return None;
         }
-        let host = Self(tempfile::tempdir().unwrap());
-        let trial = host.serfsnap().arg("--version").output().unwrap();
-        if !trial.status.success() {
-            skip(format_args!("no namespaces for a host name and a mount: {}", stderr(&trial)));
+        if !Self::unshare().arg("true").output().unwrap().status.success() {
+            skip("user namespaces, or root with the right to make namespaces");
             return None;
         }
+        let host = Self(tempfile::tempdir().unwrap());
         copy_tree(folder, host.0.path());
         Some(host)
     }
@@ -415,12 +414,17 @@ impl Host {
         // The program is opened first, because the mount may hide it.
         const ENTER: &str = r#"exec 3<"$0" && hostname example && mount --bind . /srv && cd /srv &&
             exec /proc/self/fd/3 "$@""#;
+        let mut unshare = Self::unshare();
+        unshare.args(["sh", "-c", ENTER, env!("CARGO_BIN_EXE_serfsnap")]).current_dir(&self.0);
+        unshare
+    }
+
+    fn unshare() -> Command {
         let mut unshare = command("unshare");
         if !rustix::process::geteuid().is_root() {
             unshare.arg("--map-root-user");
         }
-        unshare.args(["--mount", "--uts", "sh", "-c", ENTER, env!("CARGO_BIN_EXE_serfsnap")]);
-        unshare.current_dir(&self.0);
+        unshare.args(["--mount", "--uts"]);
         unshare
     }
 

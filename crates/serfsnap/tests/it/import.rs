@@ -68,7 +68,7 @@ fn the_new_file_and_its_lock_have_the_owner_of_the_old_file() {
     if is_root {
         chown(&file, Some(65_534), Some(65_533)).unwrap();
     } else {
-        test_support::skip("only root can give files to another user");
+        test_support::skip("root");
     }
     // The `serf` crate creates executable files.
     fs::set_permissions(&file, PermissionsExt::from_mode(0o750)).unwrap();

@@ -152,7 +152,7 @@ impl Loaded {
 /// Returns a directory for pages, or `None` if there is no browser.
 fn directory_for_pages() -> Option<TempDir> {
     if CHROMIUM.is_none() {
-        test_support::skip_missing("chromium is not installed");
+        test_support::skip_missing("`chromium-headless-shell` or `chromium` on the PATH");
         return None;
     }
     Some(tempfile::tempdir().unwrap())

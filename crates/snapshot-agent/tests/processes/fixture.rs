@@ -139,9 +139,10 @@ impl Drop for Fixture {
     }
 }
 
-/// Reports that a case cannot run here.
-pub(crate) fn skip(case: &str, why: &str) {
-    println!("proof: agents case={case} skipped=\"{}\"", why.trim().replace(['"', '\n'], " "));
+/// Reports that a case cannot run here, because it needs this.
+pub(crate) fn skip(case: &str, need: &str) {
+    println!("proof: agents case={case} skipped=\"needs {need}\"");
+    test_support::skip(need);
 }
 
 /// Returns the number in an environment variable, or the default.

@@ -14,7 +14,7 @@ pub fn given() -> Option<String> {
 
 /// Returns a command that runs only this test of this binary, as a child.
 pub fn command(test: &str, given: &str) -> Command {
-    let mut child = test_support::command(env::current_exe().unwrap());
+    let mut child = test_support::this_program();
     child.args(["--exact", test, "--nocapture"]).env(CHILD, given);
     child
 }

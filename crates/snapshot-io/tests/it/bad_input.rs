@@ -280,7 +280,7 @@ fn a_hundred_mebibytes_without_a_newline_take_little_memory() {
         return println!("grown by {}", child::peak_memory().unwrap() - before);
     }
     if child::peak_memory().is_none() {
-        return test_support::skip("this system does not report peak memory");
+        return test_support::skip("Linux, which reports peak memory");
     }
     let dir = tempfile::tempdir().unwrap();
     for (name, head) in [("torn", "alive: a 10.0.0.1:1\nalive: b"), ("document", "Dear all,")] {

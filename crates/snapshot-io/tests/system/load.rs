@@ -65,7 +65,7 @@ fn a_million_events_never_block_and_use_little_memory() {
         _ => {}
     }
     if child::peak_memory().is_none() {
-        return test_support::skip("this system does not report peak memory");
+        return test_support::skip("Linux, which reports peak memory");
     }
     let growth = |what: &str| {
         let said = child::passed(&child::command(TEST, what).output().unwrap());

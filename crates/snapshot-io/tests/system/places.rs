@@ -68,7 +68,7 @@ fn mode_and_owner_are_kept_through_rewrites() {
         )
     };
     if !is_root {
-        test_support::skip("other owners, only root may give files away");
+        test_support::skip("root");
     }
     for (before, after) in cases {
         let (_dir, path) = place();
@@ -127,7 +127,7 @@ fn appending_works_without_write_access_to_the_directory() {
     }
     let (dir, path) = place();
     if fs::metadata(dir.path()).unwrap().uid() != 0 {
-        return test_support::skip("only root can run this test as another user");
+        return test_support::skip("root");
     }
     let (log, _) = open(&path);
     log.record(join("a"));
@@ -139,7 +139,7 @@ fn appending_works_without_write_access_to_the_directory() {
     match child.uid(NOBODY).gid(NOBODY).output() {
         Ok(output) => drop(child::passed(&output)),
         Err(error) => {
-            return test_support::skip(format!("the user `nobody` cannot run this test: {error}"));
+            return test_support::skip(test_support::refused("root", error));
         }
     }
     let (log, recovery) = open(&path);

@@ -66,7 +66,7 @@ impl Release {
         let fits =
             found.strip_prefix(needed).is_some_and(|rest| !rest.starts_with(char::is_numeric));
         if !fits {
-            skip_missing(format_args!("{needed} is needed, but {} is {found:?}", self.program()));
+            skip_missing(format_args!("`{}` to be {needed}, not {found:?}", self.program()));
         }
         fits
     }

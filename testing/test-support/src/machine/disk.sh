@@ -9,12 +9,11 @@ mount --bind disk/root disk/root
 cd disk/root
 mkdir -p dev etc/default etc/systemd/system opt proc root run sys usr var/cache var/lib/dpkg var/log
 mkdir -m 1777 tmp var/tmp
-mount -t overlay -o "lowerdir=/usr,upperdir=$1/disk/changes,workdir=$1/disk/work" usr usr
+mount -t overlay -o lowerdir=/usr,upperdir=../changes,workdir=../work usr usr
 mount --bind "$1" var/log
 for name in bin sbin lib lib64; do
     if [ -L "/$name" ]; then cp -P "/$name" .; fi
 done
-[ -L bin ] || { echo "/bin is not a link into /usr" >&2 && exit 1; }
 for name in alternatives ld.so.cache; do
     if [ -e "/etc/$name" ]; then cp -a "/etc/$name" etc; fi
 done

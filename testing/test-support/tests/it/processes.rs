@@ -2,9 +2,12 @@
 
 use std::os::unix::process::ExitStatusExt;
 use std::time::Duration;
-use std::{env, thread};
+use std::{env, fs, thread};
 
-use test_support::{REQUIRE_PROGRAMS, command, has_programs, skip, watch_for};
+use test_support::{
+    REQUIRE_PROGRAMS, SKIP_LOG, command, has_programs, refused, skip, skip_like_child, temporary,
+    watch_for,
+};
 
 /// Set in the child process.
 const CHILD: &str = "TEST_SUPPORT_CHILD";
@@ -17,9 +20,10 @@ fn check(body: impl FnOnce(), cases: &[(&str, i32, &str)]) {
     }
     for (line, code, words) in cases {
         let mut shell = command("sh");
-        shell.args(["-c", &format!(r#"{line}; exec "$0" --nocapture --exact "$1" 2>&1"#)]);
+        shell.args(["-c", &format!(r#"{line}; exec "$0" --exact "$1" 2>&1"#)]);
         shell.arg(env::current_exe().unwrap()).arg(thread::current().name().unwrap());
-        let output = shell.env(CHILD, "1").env_remove(REQUIRE_PROGRAMS).output().unwrap();
+        shell.env(CHILD, "1").env_remove(REQUIRE_PROGRAMS).env_remove(SKIP_LOG);
+        let output = shell.output().unwrap();
         let printed = String::from_utf8_lossy(&output.stdout);
         assert!(
             output.status.code() == Some(*code) && printed.contains(words),
@@ -34,13 +38,40 @@ fn a_missing_program_fails_only_in_ci() {
     assert!(include_str!("../../../../.ci/run").lines().any(|found| found == line));
     check(
         || assert!(has_programs(&["sh"]) && !has_programs(&["sh", "no-such-program"])),
-        &[(":", 0, "skipped: "), (&line, 101, "no-such-program is not on the PATH; install it")],
+        &[
+            (":", 0, "1 needs `no-such-program` on the PATH: processes::"),
+            (&line, 101, "needs `no-such-program` on the PATH; unset"),
+        ],
     );
 }
 
 #[test]
-fn a_missing_privilege_never_fails() {
-    check(|| skip("needs root"), &[(&format!("export {REQUIRE_PROGRAMS}=1"), 0, "needs root")]);
+fn skips_are_shown_without_nocapture_and_logged_for_the_gate() {
+    let body = || {
+        for test in ["a::one", "a::one nomad", "b::c::two"] {
+            let test = thread::Builder::new().name(test.to_owned());
+            test.spawn(|| skip("root")).unwrap().join().unwrap();
+        }
+    };
+    let (_directory, log) = temporary("skips");
+    let line = format!("export {REQUIRE_PROGRAMS}=1 {SKIP_LOG}={}", test_support::quoted(&log));
+    check(body, &[(":", 0, "SKIPPED in whole or in part: 2"), (&line, 0, "2 need root: a, b\n")]);
+    if env::var_os(CHILD).is_none() {
+        assert_eq!(fs::read_to_string(log).unwrap(), "a::one needs root\nb::c::two needs root\n");
+    }
+}
+
+#[test]
+fn the_skips_of_a_child_are_those_of_its_test() {
+    let body = || skip_like_child("running 1 test\nskipped: a::one needs root\n");
+    check(body, &[(":", 0, "1 needs root: processes::the_skips_of_a_child")]);
+}
+
+#[test]
+#[should_panic = "bad option"]
+fn only_a_refusal_of_the_system_is_a_reason_to_skip() {
+    assert_eq!(refused("root", "unshare: Operation not permitted"), "root");
+    refused("root", "mount: bad option");
 }
 
 #[test]

@@ -8,7 +8,7 @@ use crate::Outcome;
 use crate::dist::try_out::{BINARY, PAGE, check_binary, check_page, check_service, is_root};
 use crate::dist::{has, service};
 use crate::process::{output, run};
-use crate::skip::skip_missing;
+use crate::skip::{skip, skip_missing};
 
 /// Installs the package, checks it and removes it.
 pub(super) fn try_out(package: &Path, system: &Path) -> Outcome {
@@ -32,7 +32,7 @@ pub(super) fn try_out(package: &Path, system: &Path) -> Outcome {
     }
     fs::create_dir_all(system)?;
     if !is_root() {
-        println!("unpacked instead of installed: only root can install");
+        skip("installing the RPM package needs root, so it is only unpacked")?;
         let unpack = "rpm2archive - <\"$1\" | tar -xz -C \"$2\"";
         run(Command::new("sh").args(["-c", unpack, "sh"]).arg(package).arg(system))?;
         return check(system);

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
-use test_support::{number, test_name};
+use test_support::{Namespace, number, refused, skip_like_child, test_name};
 
 use crate::common::{temporary, wait_until};
 
@@ -29,26 +29,24 @@ impl Case {
         println!("proof: kernel case={} {figures}", self.0);
     }
 
-    pub(crate) fn skip(&self, why: &str) {
-        println!(
-            "proof: kernel case={} skipped=\"{}\"",
-            self.0,
-            why.trim().replace(['"', '\n'], " ")
-        );
+    /// Skips the test, which needs this.
+    pub(crate) fn skip(&self, need: &str) {
+        self.proof(&format!("skipped=\"needs {need}\""));
+        test_support::skip(need);
     }
 
-    /// Returns what the system has set up, or prints why the test is skipped.
+    /// Returns what the system has set up, or skips the test, which needs what the error names.
     pub(crate) fn or_skip<T>(&self, result: Result<T, String>) -> Option<T> {
-        result.map_err(|why| self.skip(&why)).ok()
+        result.map_err(|need| self.skip(&need)).ok()
     }
 
     /// Returns whether all of these programs are installed; if not, prints that the test is skipped.
     pub(crate) fn has(&self, programs: &[&str]) -> bool {
         let lacks = programs.iter().find(|program| !is_program(program));
         if let Some(program) = lacks {
-            let why = format!("{program} is not installed");
-            test_support::skip_missing(&why);
-            self.skip(&why);
+            let need = format!("`{program}` on the PATH");
+            test_support::skip_missing(&need);
+            self.skip(&need);
         }
         lacks.is_none()
     }
@@ -57,7 +55,10 @@ impl Case {
     pub(crate) fn can_trace(&self) -> bool {
         // It may lack the permission, or be too old to inject errors.
         let trial = ["-f", "-qq", "-e", "inject=fsync:error=EIO:when=9", "true"];
-        self.has(&["timeout", "strace"]) && self.or_skip(run("strace", &trial)).is_some()
+        self.has(&["timeout", "strace"])
+            && run("strace", &trial)
+                .map_err(|_| self.skip("an strace that may inject errors"))
+                .is_ok()
     }
 
     /// Runs this test in its own mount namespace, as the only test of a child process.
@@ -66,13 +67,13 @@ impl Case {
             return body(self);
         }
         if !rustix::process::geteuid().is_root() {
-            return self.skip("only root may mount");
+            return self.skip(Namespace::NEED);
         }
         if !self.has(&["timeout", "unshare", "mount"]) || !self.has(programs) {
             return;
         }
-        if let Err(why) = run("unshare", &["--mount", "true"]) {
-            return self.skip(&why);
+        if let Err(error) = run("unshare", &["--mount", "true"]) {
+            return self.skip(&refused(Namespace::NEED, error));
         }
         let printed = tempfile::NamedTempFile::new().unwrap();
         let out = printed.reopen().unwrap();
@@ -84,6 +85,7 @@ impl Case {
         let status = child.status().unwrap();
         let printed = fs::read_to_string(&printed).unwrap();
         assert!(status.success() && printed.contains("1 passed"), "{status}\n{printed}");
+        skip_like_child(&printed);
         let figures = printed.lines().filter_map(|line| line.find("proof: ").map(|at| &line[at..]));
         for line in figures {
             println!("{line}");
@@ -103,13 +105,15 @@ impl Mount {
     /// Runs `mount ARGUMENTS… DIRECTORY` with a new directory.
     ///
     /// # Errors
-    /// Explains why it cannot be mounted here.
+    /// What this machine lacks. Any other error is a panic.
     pub(crate) fn new(arguments: &[&str]) -> Result<Self, String> {
         let (dir, at) = temporary("mounted");
         fs::create_dir(&at).unwrap();
         let what = arguments.iter().map(|&argument| argument.to_owned()).collect();
         let mount = Self { at, _dir: dir, what };
-        mount.mount()?;
+        mount.mount().map_err(|error| {
+            refused("a kernel that mounts tmpfs, and ext4 on a loop device", error)
+        })?;
         Ok(mount)
     }
 
@@ -155,7 +159,7 @@ pub(crate) fn fill(directory: &Path) {
 pub(crate) fn run(program: &str, arguments: &[&str]) -> Result<String, String> {
     let mut command = Command::new("timeout");
     command.args(["--kill-after=5", LIMIT_SECONDS, program]).args(arguments);
-    command.stdin(Stdio::null()).env("PATH", path());
+    command.stdin(Stdio::null()).env("PATH", path()).env("LC_ALL", "C");
     let output = command.output().map_err(|error| format!("timeout: {error}"))?;
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     if output.status.success() {

@@ -17,11 +17,11 @@ pub(crate) const NOBODY: u32 = 65_534;
 pub(crate) struct Nobody(TempDir);
 
 impl Nobody {
-    /// Creates the directory with this mode, or says why the test must be skipped.
+    /// Creates the directory with this mode, or says what the test needs.
     pub(crate) fn new(mode: u32) -> Result<Self, String> {
         let trial = test_support::command("true").uid(NOBODY).gid(NOBODY).status();
         if !rustix::process::geteuid().is_root() || trial.is_err() {
-            return Err("only root can become another user".to_owned());
+            return Err("root".to_owned());
         }
         let nobody = Self(tempfile::tempdir().unwrap());
         fs::set_permissions(&nobody.0, Permissions::from_mode(mode)).unwrap();

@@ -17,7 +17,7 @@ pub(crate) fn is_windows() -> bool {
 /// Returns whether a test needs a Unix program and must be skipped, and prints that.
 pub(crate) fn lacks(what: &str) -> bool {
     if is_windows() {
-        test_support::skip(format!("Windows has no {what}"));
+        test_support::skip(format!("a program for Unix, for {what}"));
     }
     is_windows()
 }
@@ -26,7 +26,7 @@ pub(crate) fn lacks(what: &str) -> bool {
 /// allow, or shows which process has a file open.
 pub(crate) fn needs_unix(command: &str) -> bool {
     const PARTS: [&str; 3] = [r#"'a "b\c'"#, r"'name\033[31m'", "s/$$/PID/"];
-    is_windows() && PARTS.iter().any(|part| command.contains(part))
+    PARTS.iter().any(|part| command.contains(part)) && lacks("some names and messages")
 }
 
 /// Returns whether two outputs are equal. On Windows, `\` and `/` are the same in paths, and JSON doubles the first.

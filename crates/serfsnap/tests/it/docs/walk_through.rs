@@ -176,8 +176,7 @@ impl Site {
             let machines = (1..=3).map(|number| Machine::new(&switch, number));
             Ok((machines.collect::<Result<Vec<_>, _>>()?, switch))
         });
-        let (mut machines, switch) =
-            created.map_err(|why| skip(format!("no machines with systemd: {why}"))).ok()?;
+        let (mut machines, switch) = created.map_err(skip).ok()?;
         for (at, machine) in machines.iter_mut().enumerate() {
             boot(machine, SERVERS[at], &address(1, at));
             for agent in clusters.iter_mut().map(|cluster| &mut cluster.agents[at]) {

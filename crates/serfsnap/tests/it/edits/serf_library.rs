@@ -116,14 +116,14 @@ impl SerfLibrary {
     }
 }
 
-/// Builds the program that calls the library, or explains why that is not possible here.
+/// Builds the program that calls the library, or says what this machine lacks.
 fn build() -> Result<PathBuf, &'static str> {
     let go = test_support::command("go").arg("version").stdout(Stdio::null()).status();
     if !go.is_ok_and(|status| status.success()) {
-        return Err("go is not installed");
+        return Err("`go` on the PATH");
     }
     if !Path::new(GOPATH).join(LIBRARY).is_file() {
-        return Err("golang-github-hashicorp-serf-dev is not installed");
+        return Err("the package golang-github-hashicorp-serf-dev");
     }
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize().unwrap();
     let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join("judge");
@@ -131,7 +131,12 @@ fn build() -> Result<PathBuf, &'static str> {
     build.args(["build", "-o"]).arg(&program).arg("./testing/snapshot-interop/judge");
     // Uses only the packages of the distribution, not the user's configuration or the network.
     build.env("GO111MODULE", "off").env("GOPATH", GOPATH).env("GOFLAGS", "");
-    build.env("GOCACHE", root.join("target/judge/cache")).current_dir(root);
+    build
+        .env(
+            "GOCACHE",
+            Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("judge").join("cache"),
+        )
+        .current_dir(root);
     assert!(build.status().unwrap().success(), "testing/snapshot-interop/judge does not build");
     Ok(program)
 }

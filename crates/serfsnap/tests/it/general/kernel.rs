@@ -10,6 +10,7 @@ use std::thread;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 use test_support::in_parallel;
+use test_support::{Namespace, refused};
 
 use crate::common::kernel::{Case, run};
 use crate::common::nobody::NOBODY;
@@ -42,7 +43,7 @@ impl Place {
             return None;
         }
         if let Err(why) = run("unshare", &["--pid", "--fork", "--mount-proc", "true"]) {
-            case.skip(&why);
+            case.skip(&refused(Namespace::NEED, why));
             return None;
         }
         let place = Self(tempfile::tempdir().unwrap());
@@ -267,7 +268,7 @@ fn a_replaced_file_keeps_its_owner_access_list_and_attributes() {
     };
     let plain = place.file("plain", SNAPSHOT);
     if let Err(why) = mark(&place.file("out", "")) {
-        return case.skip(&why.to_string());
+        return case.skip(&refused("a TMPDIR with access lists and extended attributes", why));
     }
     for (command, text) in [
         ("compact --yes", SNAPSHOT),

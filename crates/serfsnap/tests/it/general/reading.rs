@@ -181,9 +181,9 @@ fn the_progress_bar_is_only_for_terminals() {
     let line = format!("{program} check {} > /dev/null", path.display());
     let mut script = test_support::command("script");
     script.args(["-q", "-c", &line, "/dev/null"]).env("TERM", "xterm").stdin(Stdio::null());
-    match script.output() {
-        Err(error) => test_support::skip_missing(format!("no terminal without script(1): {error}")),
-        Ok(output) => assert!(bar(&stdout(&output)), "{}", stdout(&output)),
+    if test_support::has_programs(&["script"]) {
+        let output = script.output().unwrap();
+        assert!(bar(&stdout(&output)), "{}", stdout(&output));
     }
     let output = run(["check", path.to_str().unwrap()]);
     assert!(!bar(&stderr(&output)), "{}", stderr(&output));
@@ -207,10 +207,6 @@ fn a_permission_error_names_the_owner() {
 #[test]
 fn a_read_error_is_not_an_end_of_file() {
     // Reading the memory of a process at address 0 fails with EIO.
-    if File::open("/proc/self/mem").is_err() {
-        test_support::skip("no /proc/self/mem");
-        return;
-    }
     for command in COMMANDS {
         let output = serfsnap().args(command.split(' ')).arg("/proc/self/mem").output().unwrap();
         assert_code(&output, 2);

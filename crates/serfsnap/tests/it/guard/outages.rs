@@ -153,6 +153,7 @@ fn clusters_serve_without_an_operator() {
         cells.retain(|cell| FEW.contains(&cell.name.as_str()));
         assert_eq!(cells.len(), FEW.len());
     }
+    let chosen = cells.len();
     cells.retain(|cell| cell.release.can_run());
     let run = |cell: &Cell| {
         let few = FEW_LIMITS[usize::from(cell.scenario.expect == StaysOut)];
@@ -165,6 +166,8 @@ fn clusters_serve_without_an_operator() {
     let failed = outcomes.iter().filter(|outcome| outcome.failure.is_some());
     let failed: Vec<_> = failed.map(|Outcome { name, .. }| name).collect();
     assert!(failed.is_empty(), "these outages have failed: {failed:?}");
+    let run = outcomes.iter().filter(|outcome| outcome.result != "skipped").count();
+    assert!(selection.is_none() || run == chosen, "only {run} of {chosen} chosen outages have run");
 }
 
 const fn row(

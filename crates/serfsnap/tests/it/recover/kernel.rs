@@ -167,9 +167,6 @@ fn an_undo_exchanges_the_content_of_a_mount_point() {
         if !case.can_trace() {
             return;
         }
-        if !servers.shell("mkdir disk && mount -t tmpfs tmpfs disk && umount disk").status.success() {
-            return case.skip("no tmpfs");
-        }
         let mount = |what: &str| {
             format!("mv s1/server/raft s1/old; mkdir s1/server/raft s1/disk; mount {what} s1/server/raft
                 cp -R s1/old/. s1/server/raft")
@@ -343,9 +340,10 @@ fn an_undo_follows_no_link_of_the_agent_to_the_files_of_root() {
     let servers = Servers::new();
     servers.check(MOVED, 0);
     let link = "mv s1/server/raft disk && ln -s ../../disk s1/server/raft && chown -h 65534 s1/server/raft";
-    if !servers.shell(link).status.success() {
-        return Case("undo-owner").skip("only root can give files away");
+    if !rustix::process::geteuid().is_root() {
+        return Case("undo-owner").skip("root");
     }
+    servers.check(link, 0);
     servers.check_refusal(UNDO, "files of another user");
     servers.check(&format!("chown -R 65534 disk && {UNDO}"), 0);
 }
@@ -368,9 +366,7 @@ fn a_full_disk_leaves_no_copies() {
         // s1 gets all its copies, and s2 only the first few.
         let mount =
             "mkdir s2/serfsnap-recover && mount -t tmpfs -o size=16k tmpfs s2/serfsnap-recover";
-        if !servers.shell(mount).status.success() {
-            return case.skip("no tmpfs");
-        }
+        servers.check(mount, 0);
         servers.check_refusal(MOVED, "No space left on device");
         assert_eq!(servers.check("find s?/serfsnap-recover -mindepth 1 ! -name lock", 0), "");
         servers.check(&format!("umount s2/serfsnap-recover && {MOVED}"), 0);
@@ -417,9 +413,10 @@ fn no_recovery_begins_beside_a_running_agent() {
 fn new_files_belong_to_the_user_of_the_agent() {
     let servers = Servers::new();
     servers.reset(OUTAGE);
-    if !servers.shell(&format!("rm -r s3/server && chown -R {NOBODY} s?")).status.success() {
-        return Case("recover-owner").skip("only root can give files away");
+    if !rustix::process::geteuid().is_root() {
+        return Case("recover-owner").skip("root");
     }
+    servers.check(&format!("rm -r s3/server && chown -R {NOBODY} s?"), 0);
     servers.check("chown 0 s2/server/raft && chmod 777 s2/server/raft", 0);
     servers.check(RECOVER, 0);
     let others = format!("find s? ! -user {NOBODY} ! -name raft ! -name '*raft.bak'");
@@ -437,8 +434,8 @@ fn doctor_finds_the_agent_of_this_machine() {
     if !case.has(&["unshare", "mount"]) {
         return;
     }
-    if !alone("true").status.success() {
-        return case.skip("no mount namespace");
+    if case.or_skip(test_support::Namespace::with_mounts("true", "")).is_none() {
+        return;
     }
     let output = alone("./serfsnap doctor");
     assert!(stderr(&output).contains("found no data directory"), "{}", stderr(&output));

@@ -72,11 +72,9 @@ fn a_log_with_a_huge_hole_must_be_cut() {
 
 #[test]
 fn the_facts_have_a_configuration_that_cannot_be_read() {
-    Case("doctor-unread").in_namespace(&[], |case| {
+    Case("doctor-unread").in_namespace(&[], |_| {
         for folder in ["/etc", "/opt"] {
-            if case.or_skip(run("mount", &["-t", "tmpfs", "tmpfs", folder])).is_none() {
-                return;
-            }
+            run("mount", &["-t", "tmpfs", "tmpfs", folder]).unwrap();
         }
         let root = tempfile::tempdir().unwrap();
         let (root, file) = (&root.path().join("all"), "/etc/nomad.d/nomad.hcl");

@@ -51,9 +51,18 @@ fn clusters_serve_after_outages() {
     let started = Instant::now();
     let (mut outages, options) = selection();
     assert!(!outages.is_empty(), "no outage has such a name");
+    let chosen = outages.len();
     outages.retain(|outage| outage.release.can_run());
+    let is_campaign =
+        ["OUTAGES_RANDOM", "OUTAGES_NAMED"].iter().any(|name| env::var_os(name).is_some());
+    assert!(!is_campaign || outages.len() == chosen, "some of the chosen outages lack their agent");
+    if outages.is_empty() {
+        // `can_run` has reported the skip.
+        return;
+    }
     let reports = run_all(&outages, None, |outage| trial::run(outage, options));
     println!("\n{}in {} s", report::figures(&reports), started.elapsed().as_secs());
+    assert_eq!(reports.len(), outages.len());
     let failed = reports.iter().filter(|report| report.has_failed());
     let failed: Vec<_> = failed.map(|report| report.name.as_str()).collect();
     assert!(failed.is_empty(), "these outages have failed: {failed:?}");

@@ -43,7 +43,7 @@ fn special_files_are_refused_without_waiting() {
     if fifo(&dir.path().join("fifo")) {
         cases.push((dir.path().join("fifo"), "a FIFO"));
     } else {
-        test_support::skip_missing("mkfifo is not on the PATH");
+        test_support::skip_missing("`mkfifo` on the PATH");
     }
     for (path, noun) in cases {
         let read = OsStorage.open(&path, Access::Read).map(drop);
@@ -60,8 +60,7 @@ fn special_files_are_refused_without_waiting() {
 fn the_owner_is_kept() {
     let dir = tempfile::tempdir().unwrap();
     if !is_root(dir.path()) {
-        println!("skipped: only root may give files away");
-        return;
+        return test_support::skip("root");
     }
     let (log, next, lock) =
         (dir.path().join("log"), dir.path().join("next"), dir.path().join("log.lock"));
@@ -82,8 +81,7 @@ fn a_lost_owner_gives_no_new_access() {
     }
     let dir = tempfile::tempdir().unwrap();
     if !is_root(dir.path()) {
-        println!("skipped: only root has files of others to show");
-        return;
+        return test_support::skip("root");
     }
     fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o777)).unwrap();
     for mode in [0o600, 0o644, 0o664, 0o660, 0o666] {
@@ -95,14 +93,14 @@ fn a_lost_owner_gives_no_new_access() {
 /// Runs a test again as a user without privileges.
 fn run_as_nobody(test: &str, dir: &Path) {
     let test = format!("os::tests::unix::{test}");
-    let mut child = Command::new(std::env::current_exe().unwrap());
+    let mut child = test_support::this_program();
     child.args(["--exact", &test]).env(UNPRIVILEGED, dir).uid(NOBODY).gid(NOBODY);
     match child.output() {
         Ok(output) => {
             let said = String::from_utf8_lossy(&output.stdout);
             assert!(output.status.success() && said.contains("1 passed"), "{said}");
         }
-        Err(error) => println!("skipped: the user `nobody` cannot run this test: {error}"),
+        Err(error) => test_support::skip(test_support::refused("root", error)),
     }
 }
 
@@ -160,8 +158,7 @@ fn a_lock_file_is_opened_for_writing_if_possible() {
     // NFS grants an exclusive lock only on such a file. A file that is open for reading refuses even an empty write.
     assert_eq!(open_or_create(&path, &path, 0o644).unwrap().write(b"").unwrap(), 0);
     if !is_root(dir.path()) {
-        println!("skipped: only root has files of others to show");
-        return;
+        return test_support::skip("root");
     }
     fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o755)).unwrap();
     plant(&dir.path().join("read-only"), 0o444);
@@ -185,24 +182,22 @@ fn links_are_followed_as_far_as_by_the_system() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn missing_directory_syncs_are_not_an_error() {
     let unsupported = File::open("/proc/self").and_then(|dir| dir.sync_all());
     if unsupported.is_err_and(|error| error.raw_os_error() == Some(libc::EINVAL)) {
         OsStorage.sync_dir(Path::new("/proc/self")).unwrap();
     } else {
-        println!("skipped: no file system here refuses to sync a directory");
+        test_support::skip("a /proc that refuses to sync a directory");
     }
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn a_full_disk_is_reported() {
-    match OpenOptions::new().append(true).open("/dev/full") {
-        Ok(full) => {
-            let error = OsFile::new(full).write(b"x").unwrap_err();
-            assert_eq!(error.raw_os_error(), Some(libc::ENOSPC));
-        }
-        Err(error) => println!("skipped: no /dev/full: {error}"),
-    }
+    let full = OpenOptions::new().append(true).open("/dev/full").unwrap();
+    let error = OsFile::new(full).write(b"x").unwrap_err();
+    assert_eq!(error.raw_os_error(), Some(libc::ENOSPC));
 }
 
 #[test]

@@ -34,7 +34,7 @@ fn an_invalid_path_is_named_in_the_error() {
     {
         cases.push((at("fifo"), "a FIFO"));
     } else {
-        test_support::skip_missing("FIFOs, there is no mkfifo here");
+        test_support::skip_missing("`mkfifo` on the PATH");
     }
     for (path, says) in cases {
         // This would hang if opening waited for the other end of a FIFO.
@@ -74,7 +74,7 @@ fn an_unreadable_file_is_an_error_and_unchanged() {
     match child.output() {
         Ok(output) => drop(child::passed(&output)),
         Err(error) => {
-            return test_support::skip(format!("the user `nobody` cannot run this test: {error}"));
+            return test_support::skip(test_support::refused("root", error));
         }
     }
     fs::set_permissions(&path, Permissions::from_mode(0o600)).unwrap();

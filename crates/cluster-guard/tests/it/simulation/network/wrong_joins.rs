@@ -29,6 +29,24 @@ pub(crate) enum Deception {
     MissedOwnLeave,
 }
 
+impl Deception {
+    /// Returns whether the manual has the entries for this deception.
+    pub(crate) fn is_in_manual(self) -> bool {
+        let entries: &[&str] = match self {
+            Self::Race => &["A node joins another cluster"],
+            Self::SameFiles => {
+                &["A whole machine was copied", "A `peers.json` has left a server out"]
+            }
+            Self::MissedDeparture => &["A node was taken out while the guard was stopped"],
+            Self::MissedOwnLeave => &["A client has left and lost its snapshot"],
+        };
+        let mut sections = include_str!("../../../../../../docs/GUARD.md").split("\n## ");
+        let list =
+            sections.find(|section| section.starts_with("What can deceive a guard")).unwrap();
+        entries.iter().all(|entry| list.contains(&format!("\n- {entry}")))
+    }
+}
+
 /// When a guard was last shown a host.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Seen {

@@ -24,7 +24,7 @@ pub(super) struct Cell {
 pub(super) struct Outcome {
     pub(super) name: String,
     /// The text in the table.
-    result: String,
+    pub(super) result: String,
     /// The number of joins of another cluster that guards have asked for.
     wrong_joins: usize,
     pub(super) failure: Option<String>,

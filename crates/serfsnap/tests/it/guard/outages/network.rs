@@ -27,7 +27,7 @@ impl Network {
             {
                 script = format!("{script} && ip addr add {}/9 dev cable scope global", agent.addr);
             }
-            namespace.run("sh", &["-c", &script])?;
+            namespace.run("sh", &["-c", &script]).unwrap();
         }
         network.enter("s1");
         Ok(network)

@@ -82,11 +82,7 @@ pub(super) fn in_wan(site: &mut Site, hours: u64) -> Option<Duration> {
 }
 
 fn connect_networks(site: &mut Site, apart: &'static [&'static str]) -> Option<()> {
-    site.or_skip(if has_programs(&["cc"]) {
-        Ok(())
-    } else {
-        Err("there is no C compiler".into())
-    })?;
+    site.or_skip(if has_programs(&["cc"]) { Ok(()) } else { Err("`cc` on the PATH".into()) })?;
     let network = Network::new(&site.cluster, apart);
     site.network = Some(site.or_skip(network)?);
     Some(())

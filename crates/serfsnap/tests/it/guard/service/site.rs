@@ -33,8 +33,7 @@ impl Site {
             let machines = (1..=3).map(|number| Machine::new(&switch, number));
             Ok(Self { machines: machines.collect::<Result<_, _>>()?, cluster, _switch: switch })
         });
-        let mut site =
-            created.map_err(|why| skip(format!("no machines with systemd: {why}"))).ok()?;
+        let mut site = created.map_err(skip).ok()?;
         site.secure();
         for ((machine, agent), user) in
             site.machines.iter_mut().zip(&site.cluster.agents).zip(users)

@@ -104,9 +104,7 @@ fn recording_continues_after_a_file_size_limit_was_lifted() {
         // Keeps the hard limit, so that the soft one can be raised again.
         run("prlimit", &["--pid", &pid, &format!("--fsize={bytes}:")]).map(drop)
     };
-    if let Err(why) = limit("700") {
-        return case.skip(&why);
-    }
+    limit("700").unwrap();
     session.send_until_reported("stale: a write failed");
     session.check();
     limit("unlimited").unwrap();

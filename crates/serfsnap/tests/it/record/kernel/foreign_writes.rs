@@ -98,9 +98,8 @@ fn an_edit_in_the_clock_tick_of_our_write_is_noticed() {
         image.as_file().set_len(8 << 20).unwrap();
         let image = image.path().to_str().unwrap();
         // Inodes of 128 bytes store times in whole seconds.
-        let formatted = run("mkfs.ext4", &["-q", "-F", "-I", "128", image]);
-        let Some(disk) = case.or_skip(formatted.and_then(|_| Mount::new(&["-o", "loop", image])))
-        else {
+        run("mkfs.ext4", &["-q", "-F", "-I", "128", image]).unwrap();
+        let Some(disk) = case.or_skip(Mount::new(&["-o", "loop", image])) else {
             return;
         };
         for round in 0..ROUNDS {
@@ -185,9 +184,7 @@ fn a_bind_mounted_file_keeps_its_inode_and_its_events() {
         let (_mount_dir, at) = temporary("bound.snap");
         fs::write(&at, "").unwrap();
         let (from, to) = (path.to_str().unwrap(), at.to_str().unwrap());
-        if let Err(why) = run("mount", &["--bind", from, to]) {
-            return case.skip(&why);
-        }
+        run("mount", &["--bind", from, to]).unwrap();
         let bound = Bound(at.clone());
         // The file grows beyond the size at which it would be compacted.
         let workload = Workload::random(&Model::default(), 300, &mut rng);

@@ -158,7 +158,8 @@ fn recording_continues_in_an_immutable_directory() {
         recorder.wait_acked(20);
         let directory = disk.at().to_str().unwrap();
         if let Err(why) = run("chattr", &["+i", directory]) {
-            return case.skip(&why);
+            return case
+                .skip(&test_support::refused("root with the right to make files immutable", why));
         }
         // The recorder can still append to the file, but not replace it.
         let mut sent = 20;

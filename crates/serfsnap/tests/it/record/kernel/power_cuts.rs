@@ -205,10 +205,11 @@ impl Ext4 {
         let (dir, image) = temporary("image");
         fs::File::create(&image).unwrap().set_len(BYTES).unwrap();
         let image = image.to_str().unwrap();
-        run("mkfs.ext4", &["-q", "-F", image])?;
+        run("mkfs.ext4", &["-q", "-F", image]).unwrap();
         let disk = Self { mount: Mount::new(&["-t", "ext4", "-o", "loop", image])?, _image: dir };
         // Tries the ioctl, which ext4 has since Linux 4.15 and the kernel of a sandbox may lack.
-        run("perl", &["-e", SHUTDOWN, disk.mount.at.to_str().unwrap(), "1"])?;
+        run("perl", &["-e", SHUTDOWN, disk.mount.at.to_str().unwrap(), "1"])
+            .map_err(|error| test_support::refused("a kernel that can shut ext4 down", error))?;
         disk.mount.remount();
         Ok(disk)
     }
