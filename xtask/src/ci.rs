@@ -13,8 +13,8 @@ use self::head_start::HeadStart;
 use crate::process::{cargo, run, rustup};
 use crate::skip::{is_strict, skip_missing};
 use crate::{
-    Outcome, bench, crash, demo, dist, fuzz, instructions, interop, old_tests, package, readme,
-    semver, soak, tidy, windows,
+    Outcome, bench, crash, demo, dist, fuzz, instructions, interop, newcomer, old_tests, package,
+    readme, semver, soak, tidy, windows,
 };
 
 /// Run the gate of continuous integration, all steps, or only the named ones.
@@ -80,6 +80,12 @@ const BESIDE: &[Step] = &[
         run: |_| dist::try_out(),
     },
     Step {
+        name: "newcomer",
+        scope: Full,
+        about: "the commands of the README work without privileges, in paths with spaces and quotes",
+        run: |_| newcomer::check(),
+    },
+    Step {
         name: "semver",
         scope: Gate,
         about: "released programs still compile",
@@ -131,7 +137,7 @@ const BESIDE: &[Step] = &[
     Step {
         name: "platforms",
         scope: Gate,
-        about: "the crates compile for macOS and FreeBSD",
+        about: "the crates compile for macOS and FreeBSD, and the tests for macOS and Windows",
         run: |_| windows::platforms(),
     },
     Step {

@@ -15,6 +15,7 @@ mod fuzz;
 mod instructions;
 mod interop;
 mod judge;
+mod newcomer;
 mod old_tests;
 mod outages;
 mod package;

@@ -14,6 +14,7 @@ use crate::process::{cargo, root, run, run_in};
 use crate::workspace::{self, Crate};
 use outside::{Outside, TARGET};
 
+pub(crate) use self::sources::commit_to;
 pub(crate) use oldest_rust::oldest_rust;
 
 /// Packages the published crates, and installs and embeds them outside the checkout.
@@ -63,7 +64,7 @@ fn install_from_git(outside: &Outside) -> Outcome {
     // cargo keeps a copy of each repository that it has ever installed from, so this one is always at the same place.
     let repository = root().join(TARGET).join("serfsnap.git");
     let _ = fs::remove_dir_all(&repository);
-    sources::commit_to(&repository)?;
+    commit_to(&repository)?;
     let installed = outside.path.join("from-git");
     let mut install = cargo(["install", "--debug", "--locked", "serfsnap", "--git"]);
     install.arg(format!("file://{}", repository.display())).arg("--root").arg(&installed);

@@ -1,4 +1,4 @@
-//! Runs the tests of Windows under Wine, and compiles the published crates for macOS and FreeBSD.
+//! Runs the tests of Windows under Wine, and compiles for other systems.
 
 use std::process::Command as Process;
 
@@ -11,6 +11,8 @@ pub(crate) mod wine;
 use wine::Wine;
 
 pub(crate) const WINDOWS: &str = "x86_64-pc-windows-gnu";
+const MACOS: &str = "x86_64-apple-darwin";
+const FREEBSD: &str = "x86_64-unknown-freebsd";
 
 /// The packages whose tests run on Windows. All are always named together, so that dependencies are built once.
 const PACKAGES: [&str; 4] = ["snapshot-io", "agent-client", "serfsnap", "snapshot-agent"];
@@ -29,12 +31,6 @@ const SESSIONS: [&str; 3] = ["golden::", "record::events::", "guard::record::"];
 /// Crates that debug builds optimise for the tests on the simulated disk, which do not run here. Without that, they
 /// are built in a fraction of the time.
 const NOT_OPTIMISED: &[&str] = &["snapshot-engine", "snapshot-io", "snapshot-model"];
-
-/// Systems on which no test runs, and the variables that name their C compiler and archiver.
-const OTHERS: &[(&str, [&str; 2])] = &[
-    ("x86_64-apple-darwin", ["CC_x86_64_apple_darwin", "AR_x86_64_apple_darwin"]),
-    ("x86_64-unknown-freebsd", ["CC_x86_64_unknown_freebsd", "AR_x86_64_unknown_freebsd"]),
-];
 
 /// Runs the tests for Windows under Wine.
 pub(crate) fn test() -> Outcome {
@@ -66,7 +62,7 @@ pub(crate) fn test() -> Outcome {
     run(
         wine.environment(Process::new("wine").arg(programs.join("snapshot-agent.exe")).arg("demo"))
     )?;
-    let serfsnap = format!("wine {}", programs.join("serfsnap.exe").display());
+    let serfsnap = programs.join("serfsnap.exe");
     let sessions = || {
         // Without the name of the package, cargo uses the builds of the step `test`.
         let mut test = cargo(["test", "--no-fail-fast", "--test=it"]);
@@ -86,18 +82,25 @@ fn for_windows(command: &str) -> Process {
     cargo
 }
 
-/// Compiles the published crates for the systems on which no test runs.
+/// Compiles the published crates for the systems on which no test runs, and what `cargo test` builds for macOS and Windows.
+pub(crate) fn platforms() -> Outcome {
+    let published = workspace::published()?;
+    let packages = published.iter().flat_map(|found| ["--package", &found.name]);
+    check_for([MACOS, FREEBSD], packages)?;
+    check_for([MACOS, WINDOWS], ["--tests", "--examples"])
+}
+
+/// Runs clippy for two systems at once, because that uses all cores most of the time.
 ///
 /// Checking links nothing, so the C code of dependencies is not needed. `true` stands for the C compiler and archiver,
 /// because those of other systems are rarely installed.
-pub(crate) fn platforms() -> Outcome {
-    let published = workspace::published()?;
-    // Together, because that uses all cores most of the time.
-    let mut check = cargo(["clippy"]);
-    for (target, compilers) in OTHERS {
+fn check_for<'a>(targets: [&str; 2], arguments: impl IntoIterator<Item = &'a str>) -> Outcome {
+    // In a directory of its own: the step `windows` needs the real C code.
+    let mut check = cargo(["clippy", "--target-dir", "target/platforms"]);
+    for target in targets {
         rustup(["target", "add", target])?;
-        check.args(["--target", target]).envs(compilers.map(|variable| (variable, "true")));
+        let variables = ["CC", "AR"].map(|tool| format!("{tool}_{}", target.replace('-', "_")));
+        check.args(["--target", target]).envs(variables.map(|variable| (variable, "true")));
     }
-    check.args(published.iter().flat_map(|found| ["--package", &found.name]));
-    run(check.args(["--", "-D", "warnings"]))
+    run(check.args(arguments).args(["--", "-D", "warnings"]))
 }

@@ -83,6 +83,14 @@ impl Agent {
         config
     }
 
+    /// Lets Consul also serve HTTP at `http.sock` in its directory, from the next start on.
+    pub fn add_socket(&mut self) {
+        // Consul splits addresses at spaces, so the path begins at its working directory.
+        let http =
+            format!("{} unix://{}/http.sock", self.addr, self.dir.file_name().unwrap().display());
+        self.configure(&json!({ "addresses": { "http": http } }));
+    }
+
     /// Starts the agent, and waits until its API answers.
     #[track_caller]
     pub fn start(&mut self) {

@@ -23,6 +23,7 @@ impl Daemon {
         let file = File::create(log).unwrap();
         let mut command = isolated(&words[0]);
         command.args(&words[1..]).stderr(file.try_clone().unwrap()).stdout(file);
+        command.current_dir(log.parent().unwrap());
         Self { child: KillOnDrop(command.spawn().unwrap()), log: log.to_owned() }
     }
 

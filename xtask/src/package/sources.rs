@@ -14,7 +14,7 @@ pub(super) fn uncommitted() -> Outcome<String> {
 /// Commits the files of the working tree to a new repository, without those that git ignores.
 ///
 /// Neither the commits nor the index of the project change.
-pub(super) fn commit_to(path: &Path) -> Outcome {
+pub(crate) fn commit_to(path: &Path) -> Outcome {
     let git = |arguments: &[&str]| {
         let mut command = Command::new("git");
         command.arg("--git-dir").arg(path).arg("--work-tree").arg(root());

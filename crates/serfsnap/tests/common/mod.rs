@@ -6,16 +6,18 @@ use std::process::{Command, Output, Stdio};
 
 pub(crate) use test_support::KillOnDrop;
 
-/// Returns the beginning of the command line, for a shell.
-pub(crate) fn command_line() -> String {
-    env::var("SERFSNAP_PROGRAM").unwrap_or_else(|_| env!("CARGO_BIN_EXE_serfsnap").to_owned())
+/// Returns the words that begin a command line of the tool.
+pub(crate) fn words() -> Vec<String> {
+    let path =
+        env::var("SERFSNAP_PROGRAM").unwrap_or_else(|_| env!("CARGO_BIN_EXE_serfsnap").to_owned());
+    let is_for_windows = Path::new(&path).extension().is_some_and(|found| found == "exe");
+    is_for_windows.then(|| "wine".to_owned()).into_iter().chain([path]).collect()
 }
 
 pub(crate) fn serfsnap() -> Command {
-    let line = command_line();
-    let mut words = line.split(' ');
-    let mut command = test_support::command(words.next().unwrap());
-    command.args(words).env_remove("NO_COLOR");
+    let words = words();
+    let mut command = test_support::command(&words[0]);
+    command.args(&words[1..]).env_remove("NO_COLOR");
     command
 }
 

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use test_support::{command, contained, has_programs, paths_in, skip};
 
-use crate::common::{assert_code, corpus, inspect, nodes, serfsnap, stderr};
+use crate::common::{assert_code, corpus, inspect, nodes, serfsnap};
 use crate::session::copy_tree;
 
 const SERVERS: [&str; 3] = ["s1", "s2", "s3"];

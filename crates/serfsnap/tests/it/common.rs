@@ -65,10 +65,10 @@ pub(crate) fn contents(directory: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     paths_in(directory).into_iter().map(|path| (path.clone(), fs::read(path).unwrap())).collect()
 }
 
-/// Returns the tool in a directory, with arguments that spaces separate.
+/// Returns the tool in a directory, with arguments as for a shell. An absolute path must be quoted.
 pub(crate) fn command_in(directory: impl AsRef<Path>, line: &str) -> Command {
     let mut command = serfsnap();
-    command.args(line.split(' ')).current_dir(directory).stdin(Stdio::null());
+    command.args(shlex::split(line).unwrap()).current_dir(directory).stdin(Stdio::null());
     command
 }
 

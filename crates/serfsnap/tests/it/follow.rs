@@ -330,7 +330,7 @@ fn follow_refuses_other_files() {
 fn an_endless_line_needs_little_memory() {
     /// Far less than the input. The program itself needs less than 64 MiB of address space.
     const LIMIT_KIB: u32 = 96 * 1024;
-    let program = env!("CARGO_BIN_EXE_serfsnap");
+    let program = crate::common::program::command_line();
     for command in ["follow --format jsonl -", "history -", "export --to csv -", "diff /dev/null -"]
     {
         let script = format!(

@@ -134,7 +134,7 @@ fn files_of_100_mebibytes_need_little_memory() {
     /// The size of the record of a clock.
     const CLOCK_BYTES: u64 = 9;
     const MEBIBYTES: u64 = (100_u64 << 20).next_multiple_of(CLOCK_BYTES);
-    let program = env!("CARGO_BIN_EXE_serfsnap");
+    let program = crate::common::program::command_line();
     // After `begin`, the file repeats the byte `first` and eight times the byte `rest`.
     let check = |begin: &str, [first, rest]: [&str; 2], verdict: &str, records: u64| {
         let body = format!("yes abbbbbbb | head -c {MEBIBYTES} | tr 'ab\\n' '{first}{rest}{rest}'");

@@ -35,7 +35,7 @@ impl Guard {
         let mut command = serfsnap();
         if let Some((program, words)) = prefix.split_first() {
             command = test_support::command(program);
-            command.args(words).args(program::command_line().split(' '));
+            command.args(words).args(program::words());
         }
         command.arg("guard").args(agent).args(options).arg("--state").arg(state(directory));
         command.stdin(Stdio::null()).stderr(output.try_clone().unwrap()).stdout(output);

@@ -1,17 +1,22 @@
 //! The program under test.
 //!
-//! The variable `SERFSNAP_PROGRAM` replaces it by another one, with the arguments that begin its command line:
-//! `wine64 /absolute/path/serfsnap.exe` tests the Windows program with the shell and the signals of Unix.
+//! The variable `SERFSNAP_PROGRAM` has the absolute path of another one. A `serfsnap.exe` runs under Wine, which tests
+//! the Windows program with the shell and the signals of Unix.
 
 use std::path::Path;
 
 use tempfile::TempDir;
 
-pub(crate) use super::command_line;
+pub(crate) use super::words;
+
+/// Returns the beginning of the command line, for a shell.
+pub(crate) fn command_line() -> String {
+    words().iter().map(test_support::quoted).collect::<Vec<_>>().join(" ")
+}
 
 /// Returns whether the Windows program is tested.
 pub(crate) fn is_windows() -> bool {
-    command_line().contains(".exe")
+    words()[0] == "wine"
 }
 
 /// Returns whether a test needs a Unix program and must be skipped, and prints that.

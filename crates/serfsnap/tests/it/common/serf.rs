@@ -4,11 +4,11 @@ use std::net::{SocketAddrV4, TcpListener};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 pub(crate) use test_support::serf::{Addresses, Agent};
-use test_support::{Namespace, print_logs_on_failure, serf, test_name};
+use test_support::{Namespace, holds_within, print_logs_on_failure, serf, test_name};
 
 use crate::common::kernel::CHILD;
 use crate::common::{inspect, nodes, wait_until};
@@ -160,16 +160,19 @@ impl SnapshotState {
 
 /// Waits until no other run of these tests uses the fixed addresses, and reserves them.
 pub(crate) fn reserve_network() {
+    /// A run keeps the addresses until all its tests have ended.
+    const LONGEST_RUN: Duration = Duration::from_secs(1800);
     static NETWORK: OnceLock<TcpListener> = OnceLock::new();
     if std::env::var_os(CHILD).is_some() {
         return;
     }
     NETWORK.get_or_init(|| {
         let mut listener = None;
-        wait_until("no other run of these tests uses the fixed addresses", || {
+        let is_free = holds_within(LONGEST_RUN, || {
             listener = TcpListener::bind("127.0.65.254:7946").ok();
             listener.is_some()
         });
+        assert!(is_free, "another run of these tests uses the fixed addresses");
         listener.unwrap()
     });
 }

@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use test_support::quoted;
+
 use crate::common::operators::{check, check_text};
 use crate::common::temporary;
 
@@ -34,7 +36,7 @@ fn typing_mistakes_and_missing_ports_are_understood() {
 #[test]
 fn a_complete_last_line_without_a_newline_is_kept() {
     let (_dir, path) = temporary("typed");
-    let file = path.display();
+    let file = quoted(&path);
     let nodes = "alive: a 10.0.0.1:8301\nalive: b 10.0.0.2:8301\n";
     fs::write(&path, format!("{nodes}alive: c 10.0.0.3:8301")).unwrap();
     let note = "no agent reads it: `alive: c 10.0.0.3:8301`";
@@ -53,7 +55,7 @@ fn utf_16_is_read_and_repaired() {
     let (_dir, path) = temporary("notepad");
     let text = "\u{feff}alive: a 10.0.0.1:8301\r\nalive: b 10.0.0.2:8301\r\nclock: 7\r\n";
     fs::write(&path, text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>()).unwrap();
-    let file = path.display().to_string();
+    let file = quoted(&path);
     check(&format!("inspect {file}"), 0, "/alive/1/addr = \"10.0.0.2:8301\"\n/clock = 7");
     check_text(&format!("inspect {file}"), 0, &["not alive: a at 10.0.0.1:8301"]);
     let strict = ["this is UTF-16 text", "0 alive", "also alive: a at", "serfsnap repair"];

@@ -133,7 +133,7 @@ fn the_lease_needs_no_path_to_the_program() {
     let starts = [
         // The owner of the file may neither reach nor execute it.
         format!("{AS_CONTAINER_ROOT} private/serfsnap"),
-        format!("{WITHOUT_PROC} PATH=$PWD/private:$PATH {AS_CONTAINER_ROOT} serfsnap"),
+        format!("{WITHOUT_PROC} PATH=\"$PWD/private:$PATH\" {AS_CONTAINER_ROOT} serfsnap"),
         // An upgrade has removed it.
         format!("ln serfsnap old && exec 3<old && rm old && {AS_CONTAINER_ROOT} /proc/self/fd/3"),
     ];
@@ -213,8 +213,8 @@ fn a_record_that_appears_during_a_check_is_not_ruined() {
     // The check stops after one look at the missing record. Meanwhile a guard that has just started saves it.
     let is_stopped = |call: &str, when: usize| {
         let line = format!(
-            "strace -f -o trace -P $PWD/record -e inject={call}:signal=STOP:when={when} \
-             ./serfsnap guard --consul unix://$PWD/no-agent --state $PWD/record --check"
+            "strace -f -o trace -P \"$PWD\"/record -e inject={call}:signal=STOP:when={when} \
+             ./serfsnap guard --consul unix://\"$PWD\"/no-agent --state \"$PWD\"/record --check"
         );
         let (output, is_stopped) = thread::scope(|scope| {
             let check = scope.spawn(|| place.run(&line));

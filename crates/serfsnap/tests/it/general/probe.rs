@@ -3,6 +3,8 @@
 use std::fs;
 use std::net::TcpListener;
 
+use test_support::quoted;
+
 use crate::common::gossip_agent::{alone, closed, recorded, start, start_with};
 use crate::common::{assert_code, inspect, run_with_input, serfsnap, stderr, stdout, temporary};
 use serde_json::{Value, json};
@@ -71,8 +73,8 @@ fn inspect_names_the_command_against_a_node_that_was_replaced() {
     let text =
         format!("old-1 is outdated: its address {db} now belongs to db-1, and 1 more such node");
     assert_eq!(trouble["text"], text);
-    let fix = format!("serfsnap prune --name=old-1 --name=old-2 {}", path.display());
-    assert_eq!(trouble["fix"], fix);
+    let fix = format!("serfsnap prune --name=old-1 --name=old-2 {}", quoted(&path));
+    assert_eq!(shlex::split(trouble["fix"].as_str().unwrap()), shlex::split(&fix));
 
     let output = serfsnap().args(["inspect", "--probe"]).arg(&path).output().unwrap();
     let printed = stdout(&output);
@@ -112,9 +114,8 @@ fn fleet_reports_agents_that_answer_for_others() {
         "a and b know old at {old}, but the agent there is new now, possibly of another cluster: do not join them"
     );
     assert_eq!(trouble["text"], text);
-    let prune =
-        paths.each_ref().map(|path| format!("serfsnap prune --name=old {}", path.display()));
-    assert_eq!(trouble["fix"], prune.join(" && "));
+    let prune = paths.each_ref().map(|path| format!("serfsnap prune --name=old {}", quoted(path)));
+    assert_eq!(shlex::split(trouble["fix"].as_str().unwrap()), shlex::split(&prune.join(" && ")));
     let probed = object["probed"].as_array().unwrap();
     let found = probed.iter().map(|node| (&node["name"], &node["probe"]["agent"]));
     let found: Vec<_> =

@@ -1,7 +1,7 @@
 //! Tests the commands that read snapshots: they change nothing, need little memory, and exit quietly if their output is
 //! closed.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, OpenOptions};
 use std::io::Read;
 use std::os::unix::fs::PermissionsExt;
 use std::process::Stdio;
@@ -61,7 +61,7 @@ fn the_output_is_the_same_for_a_file_and_a_pipe() {
 fn a_line_of_100_mebibytes_needs_little_memory() {
     /// Far less than the input. The program itself needs less than 64 MiB of address space.
     const LIMIT_KIB: u32 = 96 * 1024;
-    let program = env!("CARGO_BIN_EXE_serfsnap");
+    let program = crate::common::program::command_line();
     for command in ["inspect", "check", "dump", "dump --format jsonl", "inspect --as serf"] {
         let script = format!(
             "ulimit -v {LIMIT_KIB} && head -c 104857600 /dev/zero | tr '\\0' x | {program} {command} -"
@@ -176,9 +176,9 @@ fn the_progress_bar_is_only_for_terminals() {
     let (_directory, path) = temporary("much.snap");
     // The file is larger than 16 MiB, which is the limit for a progress bar.
     fs::write(&path, "alive: a-name-of-some-length 10.0.0.1:7946\n".repeat(420_000)).unwrap();
-    let program = env!("CARGO_BIN_EXE_serfsnap");
+    let program = crate::common::program::command_line();
     let bar = |line: &str| line.contains(" of ") && line.contains("MiB");
-    let line = format!("{program} check {} > /dev/null", path.display());
+    let line = format!("{program} check {} > /dev/null", test_support::quoted(&path));
     let mut script = test_support::command("script");
     script.args(["-q", "-c", &line, "/dev/null"]).env("TERM", "xterm").stdin(Stdio::null());
     if test_support::has_programs(&["script"]) {

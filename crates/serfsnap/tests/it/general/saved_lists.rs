@@ -1,5 +1,7 @@
 //! Lists in the forms in which editors, Windows and spreadsheets save them.
 
+use test_support::quoted;
+
 use crate::common::operators::{check, check_text};
 
 #[test]
@@ -46,11 +48,7 @@ fn events_may_be_an_array_or_pretty_printed() {
     let mut record = test_support::command(env!("CARGO_BIN_EXE_serfsnap"));
     let record = record.arg("record").arg(&snapshot).stdin(std::fs::File::open(&events).unwrap());
     assert!(record.status().unwrap().success());
-    check(
-        &format!("inspect {}", snapshot.display()),
-        0,
-        "/alive/0/name = \"a\"\n/event_clock = 42",
-    );
+    check(&format!("inspect {}", quoted(&snapshot)), 0, "/alive/0/name = \"a\"\n/event_clock = 42");
 }
 
 #[test]
@@ -58,7 +56,7 @@ fn a_member_list_may_be_a_file() {
     let dir = tempfile::tempdir().unwrap();
     let [list, snapshot] = ["members", "snapshot"].map(|name| dir.path().join(name));
     std::fs::write(&list, "a 10.0.0.1:7946 alive\nb 10.0.0.2:7946 alive\n").unwrap();
-    let [list, snapshot] = [list, snapshot].map(|path| path.display().to_string());
+    let [list, snapshot] = [list, snapshot].map(quoted);
     check_text(&format!("record --members {list} {snapshot}"), 0, &[]);
     check_text(&format!("check --members {list} {snapshot}"), 0, &["ok"]);
     check_text(&format!("check --members {list}.old {snapshot}"), 2, &["there is no such file"]);

@@ -40,8 +40,7 @@ fn api(agent: &Agent) -> String {
 /// Lets guards of Consul use a unix socket. Then they cannot reach the HTTP API of others, as with Consul's defaults.
 fn hide_http(cluster: &mut Cluster) {
     for agent in cluster.agents.iter_mut().filter(|agent| agent.product == Product::Consul) {
-        let http = format!("{} unix://{}", agent.addr, agent.dir.join("http.sock").display());
-        agent.configure(&serde_json::json!({ "addresses": { "http": http } }));
+        agent.add_socket();
     }
 }
 

@@ -92,10 +92,9 @@ fn whatever_keeps_a_guard_of_consul_from_acting_is_reported() {
     follows_its_token(&cluster, &good, &token, &recovery);
 
     // Without certificates, and with an HTTP API that other hosts cannot reach, no server can be asked about Raft.
-    let http = format!("{} {socket}", agent.addr);
     cluster["s1"].kill();
     check(&cluster["s1"], &good, "failed api");
-    cluster["s1"].configure(&json!({ "addresses": { "http": http } }));
+    cluster["s1"].add_socket();
     cluster["s1"].start();
     cluster.assert_serves(&BOTH);
     check(&cluster["s1"], &[&format!("--consul={socket}"), "--token-file", &token], "failed raft");

@@ -85,10 +85,7 @@ fn a_recorder_under_nohup_survives_a_hangup() {
     }
     let (_directory, path) = temporary("nohup.snap");
     let mut command = test_support::command("nohup");
-    command
-        .arg(program::command_line())
-        .args(["record", "--ack", "--durability", "always"])
-        .arg(&path);
+    command.args(program::words()).args(["record", "--ack", "--durability", "always"]).arg(&path);
     let mut child = start(&mut command);
     let mut stdin = child.stdin.take().unwrap();
     let mut acks = BufReader::new(child.stdout.take().unwrap()).lines();

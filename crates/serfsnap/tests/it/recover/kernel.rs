@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Output;
 
 use tempfile::TempDir;
+use test_support::quoted;
 
 use crate::common::kernel::Case;
 use crate::common::nobody::NOBODY;
@@ -52,7 +53,7 @@ impl Servers {
 
     fn reset(&self, outage: &str) {
         let from = corpus("nomad-servers");
-        self.check(&format!("set -e; rm -rf s?; cp -R '{}'/s? .; {outage}", from.display()), 0);
+        self.check(&format!("set -e; rm -rf s?; cp -R {}/s? .; {outage}", quoted(from)), 0);
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -352,7 +353,7 @@ fn an_undo_follows_no_link_of_the_agent_to_the_files_of_root() {
 fn a_recovery_of_the_first_release_can_be_undone() {
     let servers = Servers::new();
     let (before, from) = (servers.files(), corpus("released/dc97166/interrupted"));
-    servers.reset(&format!("rm -r s?; cp -R '{}'/s? .", from.display()));
+    servers.reset(&format!("rm -r s?; cp -R {}/s? .", quoted(from)));
     assert!(servers.files() != before);
     let undo = "./serfsnap recover --yes --assume-stopped --undo $s/serfsnap-recover/0*";
     servers.check(&format!("for s in s?; do {undo} || exit; done"), 0);

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::path::Path;
 
 use serde_json::json;
-use test_support::{Cluster, Release, wait_until, write_file};
+use test_support::{Cluster, Release, quoted, wait_until, write_file};
 
 use crate::common::kernel::{Case, Mount, run};
 use crate::common::{check_in, copy_directory, corpus, run_in};
@@ -22,9 +22,9 @@ fn a_server_on_a_read_only_file_system_would_exit() {
             let remount = |how| run("mount", &["-o", how, disk.at.to_str().unwrap()]).unwrap();
             remount("remount,ro");
             check_in(&root, &doctor, 1, &["on a read-only file system, and would exit"]);
-            let unconfigured = format!("doctor {}/s1", disk.at.display());
+            let unconfigured = format!("doctor {}/s1", quoted(&disk.at));
             check_in(&root, &unconfigured, 0, &["read-only file system; unless that is a copy"]);
-            let copied = format!("facts {}/s1", disk.at.display());
+            let copied = format!("facts {}/s1", quoted(&disk.at));
             write_file(root.join("mounted.json"), run_in(&root, &copied).stdout);
             write_file(
                 root.join("own.json"),
@@ -184,7 +184,7 @@ fn lone_server(release: Release, disk: &Mount) -> Option<Cluster> {
 }
 
 fn doctor(disk: &Mount) -> String {
-    format!("doctor --config s1/etc {}/s1", disk.at.display())
+    format!("doctor --config s1/etc {}/s1", quoted(&disk.at))
 }
 
 #[track_caller]

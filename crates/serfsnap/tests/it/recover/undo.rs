@@ -1,6 +1,6 @@
 //! Undoes recoveries of real clusters after their agents have run.
 
-use test_support::{Cluster, Product, command, wait_until};
+use test_support::{Cluster, Product, command, quoted, wait_until};
 
 use crate::common::{assert_code, stderr, stdout};
 
@@ -21,7 +21,7 @@ fn check(product: Product) {
     let Some(mut cluster) = Cluster::running(product, 3, 0) else { return };
     cluster.stop(&ALL);
     let raft = cluster["s1"].raft_dir();
-    shell(&cluster, &format!("mv '{0}' disk && ln -s \"$PWD/disk\" '{0}'", raft.display()), 0);
+    shell(&cluster, &format!("mv {0} disk && ln -s \"$PWD/disk\" {0}", quoted(&raft)), 0);
     shell(&cluster, "rm -r s3 && mkdir s3 && cp -RL s1 old", 0);
     let config = cluster.write("s3-config.json", &cluster["s3"].configuration().to_string());
     let recover = format!("serfsnap recover --yes --assume-stopped --config s3={config}");
