@@ -58,3 +58,26 @@ pub(super) fn is_prompt(line: &str) -> bool {
         || (lists_members && !place.ends_with([' ', '\t']))
         || (place.get(1..3) == Some(":\\") && !place.contains(": "))
 }
+
+/// Returns whether a line is one that a program prints around a complete list.
+///
+/// Other errors do not count, because the list before them may be cut off.
+pub(super) fn is_remark(line: &str) -> bool {
+    // How each line begins and ends.
+    const REMARKS: [(&str, &str); 8] = [
+        // `nomad server members` prints these, the first two if a region has no leader.
+        ("Error determining leaders: ", ""),
+        ("* Region \"", ""),
+        ("==> View and manage Nomad ", ""),
+        // `kubectl exec` prints these, the second because Nomad exits with 1 without a leader.
+        ("Defaulted container \"", ""),
+        ("command terminated with exit code ", " 1"),
+        // `ssh -t` prints these at a normal end.
+        ("Connection to ", " closed."),
+        ("Shared connection to ", " closed."),
+        // This is the title of `ansible --list-hosts`.
+        ("hosts (", "):"),
+    ];
+    let line = line.trim();
+    REMARKS.iter().any(|(start, end)| line.starts_with(start) && line.ends_with(end))
+}

@@ -10,7 +10,7 @@ use super::json;
 use super::list::{MemberList, Problem, USE};
 use super::table::{self, Titles};
 use crate::limits::{self, DOCUMENT_BYTES, LINE_BYTES, MIB};
-use crate::lists::pasted::{has_colours, is_prompt, visible};
+use crate::lists::pasted::{has_colours, is_prompt, is_remark, visible};
 use crate::lists::source::Source;
 use crate::lists::stream::{Piece, Stream};
 use crate::output::escape::shown_start;
@@ -66,6 +66,7 @@ enum Step {
     Json(Result<MemberList, (u64, String)>),
     Titles(Titles),
     Row(usize, Member),
+    /// An empty line or a remark. It does not end a table, because standard error can arrive between the rows.
     Blank,
     /// The prompt of a shell, which was copied with the output of its command.
     Prompt,
@@ -245,7 +246,7 @@ impl Step {
         match (Titles::parse(line), table::row(line, titles)) {
             (_, Some(row)) => Self::Row(line.len(), row),
             (Some(titles), None) => Self::Titles(titles),
-            (None, None) if text.trim().is_empty() => Self::Blank,
+            (None, None) if text.trim().is_empty() || is_remark(text) => Self::Blank,
             (None, None) if is_prompt(text) => Self::Prompt,
             (None, None) => Self::Bad(None, why_no_member(line)),
         }

@@ -7,7 +7,7 @@ use super::nodes::Nodes;
 use crate::lists::cells::{Cells, Separator, is_layout};
 use crate::lists::list::{List, without_comment};
 use crate::lists::members::table::{self, Titles};
-use crate::lists::pasted::{is_prompt, unquoted, visible};
+use crate::lists::pasted::{is_prompt, is_remark, unquoted, visible};
 use crate::output::cell::restored;
 use crate::output::escape::shown_start;
 
@@ -72,6 +72,9 @@ impl<F: FnMut(Entry<'_>) -> Outcome> Reader<'_, F> {
         let text = String::from_utf8_lossy(without_comment(whole.as_bytes()));
         if let Some(node) = self.nodes.find(text.as_bytes())? {
             return (self.each)(Entry::Node(node));
+        }
+        if is_remark(&whole) {
+            return Ok(());
         }
         let title = Section::of_title(&text);
         self.section = title.or(self.section);
