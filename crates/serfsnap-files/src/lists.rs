@@ -19,3 +19,4 @@ pub mod stdin;
 pub mod stream;
 mod unique_keys;
 pub mod units;
+pub mod yaml;

@@ -103,7 +103,7 @@ impl List {
     }
 
     /// Returns whether the list begins like JSON, and not like `[fd00::1]`, `[web]` or a prompt.
-    fn is_json(&self) -> bool {
+    pub(super) fn is_json(&self) -> bool {
         let mut marks = self.0.iter().filter(|byte| !byte.is_ascii_whitespace());
         matches!(
             (marks.next(), marks.next()),

@@ -10,6 +10,7 @@ use serfsnap_files::address::Networks;
 use serfsnap_files::failure::{Failure, Outcome};
 use serfsnap_files::lists::list::List;
 use serfsnap_files::lists::names::{Nodes, Selection, refuse_doubts};
+use serfsnap_files::lists::yaml;
 use serfsnap_files::output::escape::count;
 use serfsnap_files::snapshot::rules::REJOIN_SETTINGS;
 use snapshot_engine::{Document, State};
@@ -153,7 +154,8 @@ impl Prune<'_> {
             addresses.remove(&shared);
         }
         refuse_doubts(list, nodes, &removed, &addresses).map_err(|why| {
-            format!("{why}; write the exact names, or ignore such entries with --trust-list")
+            let usual = "write the exact names, or ignore such entries with --trust-list";
+            format!("{why}; {}", yaml::advice_for_names(list).as_deref().unwrap_or(usual))
         })?;
         Ok(kept)
     }
@@ -219,7 +221,10 @@ impl Edit for Prune<'_> {
         let choice = self.choose(before)?;
         let keeps_none = choice.keep_names.as_ref().is_some_and(|kept| kept.names.is_empty());
         if keeps_none && !before.state(true).is_empty() && !self.args.target.allow_empty {
-            return Err("no name of --keep-names is in the file; check the list, or remove every node with --allow-empty".to_owned());
+            let advice = self.keep_names.as_ref().and_then(yaml::advice_for_names);
+            let usual = "check the list, or remove every node with --allow-empty";
+            let advice = advice.as_deref().unwrap_or(usual);
+            return Err(format!("no name of --keep-names is in the file; {advice}"));
         }
         let mut after = before.clone();
         for rejoins in REJOIN_SETTINGS {

@@ -10,6 +10,7 @@ use crate::lists::address_map::{Map, WANTED, doubt};
 use crate::lists::cells::{Cells, Separator, is_layout};
 use crate::lists::list::{List, without_comment};
 use crate::lists::pasted::{unquoted, visible};
+use crate::lists::yaml;
 use crate::output::escape::shown_start;
 
 /// The memory for an entry: in the list, in the index of all moves, and in a note.
@@ -33,7 +34,10 @@ pub(super) fn parse(list: &List, is_trusted: bool) -> Result<Vec<Map>, String> {
             reader.row(&visible(row))
         }),
     };
-    read.map_err(|why| format!("{}: {why}", reader.place))?;
+    let read = read.map_err(|why| format!("{}: {why}", reader.place));
+    read.map_err(|why| {
+        if yaml::is_structured(list) { format!("{why}; {}", yaml::CONVERT) } else { why }
+    })?;
     // A word among IP addresses is more often a remark than a host.
     let has_ips = reader.maps.iter().any(|map| map.new_name().is_none());
     reader.first_word.filter(|_| has_ips).map_or(Ok(reader.maps), Err)

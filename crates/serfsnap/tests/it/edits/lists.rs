@@ -213,6 +213,63 @@ fn prompts_around_a_member_list_are_skipped() {
 }
 
 #[test]
+fn remarks_around_a_complete_member_list_are_skipped() {
+    let webs = SNAPSHOT.split("alive: db-1").next().unwrap();
+    for remark in [
+        "\nError determining leaders: 2 errors occurred:\n\t* Region \"db-1\": No cluster leader\n\t* Region \"b\": EOF\n",
+        "\x1b[93m\x1b[1m\r\n==> View and manage Nomad servers in the Web UI:\x1b[0m http://s1:4646/ui/servers\r",
+        "Defaulted container \"consul\" out of: consul, locality-init (init)",
+        "command terminated with exit code 1",
+        "Connection to db-1 closed.",
+        "Shared connection to 10.0.0.4 closed.",
+    ] {
+        let between = MEMBERS.replace("web-2", &format!("{remark}\nweb-2"));
+        for list in [format!("{MEMBERS}{remark}\n"), format!("{remark}\n{MEMBERS}"), between] {
+            let stale = SNAPSHOT.replace("10.0.0.1", "10.9.0.1").replace("10.0.0.2", "10.9.0.2");
+            check(&stale, "readdress --yes --assume-stopped --members", &list, Ok(SNAPSHOT));
+            check(SNAPSHOT, PRUNE, &list, Ok(webs));
+        }
+    }
+    for cut in ["Connection to s1 closed by remote host.", "command terminated with exit code 141"]
+    {
+        check(SNAPSHOT, "check --members", &format!("{MEMBERS}{cut}\n"), Err("not a member"));
+    }
+}
+
+#[test]
+fn a_refusal_of_yaml_names_a_conversion_whose_output_is_read() {
+    let webs = SNAPSHOT.split("alive: db-1").next().unwrap();
+    let (ansible, yq) =
+        ("`ansible all --list-hosts -i FILE`", "YAML: convert it with `yq -r tojson FILE`");
+    let hosts = "  hosts (3):\n    web-1\n    web-2\n    web-3\n";
+    let inventory = "all:\n  hosts:\n    web-1:\n    web-2:\n    web-3:\n";
+    for (yaml, advice, converted) in [
+        (inventory, ansible, hosts),
+        (
+            "# prod\n---\nall:\n  children:\n    web:\n      hosts:\n        web-[1:3]:\n",
+            ansible,
+            hosts,
+        ),
+        ("{ all: { hosts: { web-1: {}, web-2: {}, web-3: {} } } }", ansible, hosts),
+        ("nodes:\n  - web-1\n  - web-2\n  - web-3\n", yq, r#"{"nodes":["web-1","web-2","web-3"]}"#),
+        (
+            "- name: web-1\n- name: web-2\n- name: web-3\n",
+            yq,
+            r#"[{"name":"web-1"},{"name":"web-2"},{"name":"web-3"}]"#,
+        ),
+        ("[web-1, web-2, web-3]", yq, r#"["web-1","web-2","web-3"]"#),
+    ] {
+        check(SNAPSHOT, PRUNE, yaml, Err(advice));
+        check(SNAPSHOT, PRUNE, converted, Ok(webs));
+    }
+    check(SNAPSHOT, "prune --trust-list --keep-names", inventory, Err(ansible));
+    check(SNAPSHOT, PRUNE, r#"{"names": ["db-1", "web-*"]}"#, Err("write the exact names"));
+    for moves in ["10.0.0.2: 10.9.0.2", "- old: 10.0.0.2\n  new: 10.9.0.2"] {
+        check(SNAPSHOT, READDRESS, moves, Err(yq));
+    }
+}
+
+#[test]
 fn a_token_is_sent_however_it_was_saved() {
     let text = "\u{feff}example-token\r\n";
     let utf16 =
