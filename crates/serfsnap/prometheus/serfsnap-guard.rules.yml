@@ -1,6 +1,7 @@
 # Alert rules for the metrics of `serfsnap guard`. Add this file to `rule_files` in the configuration of Prometheus.
 #
 # A host that is down has no series, so also alert on `up == 0` for its node_exporter.
+# The commands are for the service of the package, whose instances have the names of their pools.
 groups:
   - name: serfsnap-guard
     rules:
@@ -30,7 +31,7 @@ groups:
           severity: warning
         annotations:
           summary: The guard on {{ $labels.instance }} could not act in an outage.
-          description: The log of the guard and `serfsnap guard --check` name the cause.
+          description: The log of the guard names the cause. After a fix, `systemctl reload serfsnap-guard@{{ or $labels.pool "INSTANCE" }}` repeats the check.
 
       - alert: GuardSeesNoServer
         expr: serfsnap_guard_servers_alive == 0 and serfsnap_guard_agent_up == 1
@@ -48,7 +49,7 @@ groups:
           severity: critical
         annotations:
           summary: The servers of the agent on {{ $labels.instance }} have no leader.
-          description: If all servers run and see each other, stop them and run `serfsnap doctor`.
+          description: If all servers run and see each other, stop them and follow /usr/share/doc/serfsnap/docs/RECOVERY.md.
 
       # A healing can begin with a refusal. The range bridges a lost answer, and a restart of the guard.
       - alert: GuardRefusedJoin
@@ -67,4 +68,4 @@ groups:
           severity: critical
         annotations:
           summary: The agent on {{ $labels.instance }} sees no server of another datacenter or region.
-          description: Repair the network, and the guard joins them. If they are gone for good, run `serfsnap guard --forget` with the names in its log.
+          description: Repair the network, and the guard joins them. If they are gone for good, run `serfsnap guard --state /var/lib/serfsnap/{{ or $labels.pool "INSTANCE" }}/guard.snapshot --forget NAME` on every server, with the names in the guard's log.

@@ -63,3 +63,25 @@ tests:
       - expr: max_over_time(ALERTS{alertstate="firing", instance=~"healthy|restarted|healed"}[30m])
         eval_time: 30m
         exp_samples: []
+
+  # The commands name the service and the record of the guard that raises the alert.
+  - interval: 1m
+    input_series:
+      - { series: 'serfsnap_guard_missing_datacenters{instance="s1", pool="consul-wan"}', values: 1x10 }
+      - { series: 'serfsnap_guard_agent_up{instance="no-pool"}', values: 1x10 }
+      - { series: 'serfsnap_guard_able_to_join{instance="no-pool"}', values: 0x10 }
+    alert_rule_test:
+      - alertname: GuardMissesDatacenter
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { instance: s1, pool: consul-wan, severity: critical }
+            exp_annotations:
+              summary: The agent on s1 sees no server of another datacenter or region.
+              description: Repair the network, and the guard joins them. If they are gone for good, run `serfsnap guard --state /var/lib/serfsnap/consul-wan/guard.snapshot --forget NAME` on every server, with the names in the guard's log.
+      - alertname: GuardCannotJoin
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { instance: no-pool, severity: warning }
+            exp_annotations:
+              summary: The guard on no-pool could not act in an outage.
+              description: The log of the guard names the cause. After a fix, `systemctl reload serfsnap-guard@INSTANCE` repeats the check.

@@ -48,10 +48,13 @@ fn refusal(options: &Options, pool: Pool, record: Option<&Record>) -> Option<Str
 fn stale_service() -> Option<String> {
     env::var_os("GUARD_AGENT")?;
     let guard = env::var("MAINPID").ok()?;
+    // The unit names this directory after its instance. The pool can differ, because options override it.
+    let directory = env::var("STATE_DIRECTORY").unwrap_or_default();
+    let instance = directory.rsplit_once("/serfsnap/").map_or("INSTANCE", |(_, name)| name);
     match differences(&guard) {
         Ok(names) if names.is_empty() => None,
         Ok(names) => Some(format!(
-            "the running guard was started with other settings ({}): run `systemctl restart`",
+            "the running guard was started with other settings ({}): run `systemctl restart serfsnap-guard@{instance}`",
             Vec::from_iter(names).join(", ")
         )),
         Err(why) => Some(format!("the settings of the running guard are unknown: {why}")),

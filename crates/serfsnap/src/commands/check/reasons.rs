@@ -37,7 +37,7 @@ pub(super) fn reasons(
     {
         let (name, addr) = (shown_name(name.as_bytes()), shown_name(addr.as_bytes()));
         reasons.push(format!(
-            "{name} has a mistyped IP address, {addr}; correct it with `serfsnap readdress`"
+            "{name} has a mistyped IP address, {addr}; correct it with `serfsnap readdress --map OLD=NEW FILE`"
         ));
     }
     let report = &reading.report;

@@ -72,7 +72,7 @@ fn refuse_shared_addresses(before: &State, after: &State) -> Result<(), String> 
         };
         if let (Some(one), Some(other)) = (newcomer, others.into_iter().find(apart)) {
             return Err(format!(
-                "{one} and {other} would both be at {addr}; if one of them is stale, `serfsnap prune --name` it first"
+                "{one} and {other} would both be at {addr}; if one of them is stale, first remove it with `serfsnap prune --name NAME FILE`"
             ));
         }
     }

@@ -136,7 +136,9 @@ fn check_reload(machine: &Machine) {
     for line in ["GUARD_OPTIONS=--trust-names", "CONSUL_TLS_SERVER_NAME=localhost"] {
         machine.write("/etc/default/serfsnap-guard-consul", line);
         assert!(!machine.succeeds(reload), "{line}");
-        machine.run(&format!("systemctl restart serfsnap-guard@consul; {reload}"));
+        let log = machine.read("/var/log/serfsnap-guard@consul.log");
+        let advice = log.rsplit_once("other settings").unwrap().1.split('`').nth(1).unwrap();
+        machine.run(&format!("{advice}; {reload}"));
     }
 }
 
