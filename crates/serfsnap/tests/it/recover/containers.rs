@@ -9,7 +9,7 @@ mod terminal;
 use std::fs;
 
 use serde_json::{Value, json};
-use test_support::{Product, is_tried, unused_host};
+use test_support::{Product, Signal, is_tried, unused_host};
 
 pub(crate) use self::container::{container, has_containers};
 use self::docker::Docker;
@@ -58,18 +58,24 @@ fn kubernetes_recovers_the_only_replica_of_another_release() {
     };
     servers.write_newest_key();
     let mut terminal = Terminal::new(Kubernetes::new(&servers, "mesh", "blue"), "bash");
-    let names = [
-        ("NAMESPACE", "mesh"),
-        ("RELEASE", "blue"),
-        ("SET", "blue-consul-server"),
-        ("REPLICAS", "1"),
-    ];
+    let names = [("NAMESPACE", "mesh"), ("SET", "blue-consul-server"), ("REPLICAS", "1")];
     for (name, value) in names {
         terminal.set(name, value);
     }
     let pasted = terminal.paste(&mut servers, &["stop", "recover"]);
     assert_eq!(pasted.codes, [0, 0]);
     servers.assert_serve();
+}
+
+#[test]
+fn kubernetes_scales_up_although_a_helper_is_missing() {
+    let Some(mut servers) = Servers::running(Product::Consul, &PODS[..1]) else { return };
+    servers.stop(Signal::KILL);
+    let mut terminal = Terminal::new(Kubernetes::new(&servers, "consul", "consul"), "dash");
+    terminal.set("REPLICAS", "1");
+    terminal.definitions += "(set -eu; start_servers)\n";
+    terminal.paste(&mut servers, &[]);
+    assert!(servers.is_any_running());
 }
 
 /// The servers run at first, and leave at the same time when they are scaled down.
@@ -90,10 +96,12 @@ fn kubernetes_scales_up_only_after_all_mistakes_are_corrected() {
     terminal.set("REPLICAS", "4");
     refuse(&mut terminal, "claim data-consul-consul-server-3 not found", 3);
     terminal.set("REPLICAS", "3");
-    // Nothing waits for the pods of this release, so the servers still run.
-    terminal.set("RELEASE", "other");
+    // The wait seems to succeed, but the servers still run.
+    let definitions = terminal.definitions.clone();
+    terminal.definitions += r#"kubectl() { case "$*" in *"--for delete"*) ;; *) command kubectl "$@";; esac; }
+"#;
     refuse(&mut terminal, "an agent runs here", 0);
-    terminal.set("RELEASE", "consul");
+    terminal.definitions = definitions;
     terminal.set("REPLICAS", "2");
     refuse(&mut terminal, "there is no plan", 0);
     terminal.set("REPLICAS", "3");

@@ -1,4 +1,4 @@
-//! The stand-in for `docker`, with one network and a container for each server.
+//! The stand-in for `docker` 20.10, with one network and a container for each server.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -103,7 +103,13 @@ impl Runtime for Docker {
             {
                 (*policy).clone_into(&mut self.restart);
             }
-            ["stop", "--signal", "KILL", names @ ..] if servers.names == names => {
+            ["inspect", "-f", "{{if .State.Running}}{{.Id}}{{end}}", names @ ..]
+                if servers.names == names =>
+            {
+                return Ok(line(&running(servers).join("\n")));
+            }
+            // The real program fails without an argument, and for a container that does not run.
+            ["kill", ids @ ..] if !ids.is_empty() && running(servers) == ids => {
                 assert_eq!(self.restart, "no", "a restart of Docker would start the servers");
                 servers.stop(Signal::KILL);
             }
@@ -122,4 +128,10 @@ impl Runtime for Docker {
         }
         Ok(line("done"))
     }
+}
+
+/// Returns the ids of the containers that run.
+fn running(servers: &Servers) -> Vec<String> {
+    let agents = servers.cluster.agents.iter().filter(|agent| agent.is_running());
+    agents.map(|agent| format!("id-of-{}", agent.node_name)).collect()
 }

@@ -30,7 +30,15 @@ impl Kubernetes {
             "spec": {
                 "securityContext": { "runAsUser": 100, "runAsGroup": 1000, "fsGroup": 1000 },
                 "tolerations": [{ "key": "dedicated", "operator": "Exists" }],
-                "containers": [{ "name": "consul", "securityContext": restricted }],
+                "nodeSelector": { "pool": "consul" },
+                "serviceAccountName": name,
+                "imagePullSecrets": [{ "name": "registry" }],
+                "containers": [{
+                    "name": "consul",
+                    "image": "registry.example/consul",
+                    "resources": { "limits": { "cpu": "100m", "memory": "200Mi" } },
+                    "securityContext": restricted,
+                }],
                 "volumes": [{ "name": "tmp", "emptyDir": {} }, { "name": "config", "configMap": { "name": format!("{name}-config") } }],
             },
         });
@@ -58,11 +66,10 @@ impl Kubernetes {
         }
     }
 
-    fn wait_for_deletion(&self, servers: &mut Servers, selector: &str) {
-        let labels = &self.set["spec"]["template"]["metadata"]["labels"];
-        let mut terms = selector.split(',').map(|term| term.split_once('=').unwrap());
-        if terms.all(|(label, value)| labels[label] == value) {
-            assert_eq!(self.set["spec"]["replicas"], 0, "the pods would never end");
+    /// Ends the servers, which stop together. A wait for pods that do not exist succeeds at once.
+    fn wait_for_deletion(&self, servers: &mut Servers, pods: &[&str]) {
+        assert_eq!(self.set["spec"]["replicas"], 0, "the pods would never end");
+        if pods.iter().any(|pod| servers.volume(pod).is_some()) {
             servers.stop(Signal::TERM);
         }
     }
@@ -72,7 +79,7 @@ impl Kubernetes {
         server.and_then(|server| servers.volume(server)).ok_or(format!("claim {name} not found"))
     }
 
-    /// Creates a pod, if the webhook, the policy of the namespace and the taints of the nodes would let it run.
+    /// Creates a pod, if the webhook, the policy and quota of the namespace and the taints of the nodes would let it run.
     fn apply(&mut self, servers: &Servers, pod: &Value) -> Result<(), String> {
         let (spec, wanted) = (&pod["spec"], &self.set["spec"]["template"]["spec"]);
         let main = &spec["containers"][0];
@@ -80,18 +87,25 @@ impl Kubernetes {
         assert_fields(&pod["metadata"], "labels name");
         assert_fields(
             spec,
-            "containers hostname securityContext terminationGracePeriodSeconds tolerations volumes",
+            "containers hostname imagePullSecrets nodeSelector securityContext serviceAccountName \
+             terminationGracePeriodSeconds tolerations volumes",
         );
-        assert_fields(main, "command image name securityContext volumeMounts");
-        assert_eq!(
-            [&pod["apiVersion"], &pod["kind"], &main["image"], &main["command"][0]],
-            ["v1", "Pod", "busybox", "sleep"]
-        );
+        assert_fields(main, "command image name resources securityContext volumeMounts");
+        assert_eq!([&pod["apiVersion"], &pod["kind"], &main["command"][0]], ["v1", "Pod", "sleep"]);
         // With the other labels of the servers, their service would select the helper.
         assert_eq!(pod["metadata"]["labels"], json!({ "app": "consul" }));
-        assert_eq!(spec["tolerations"], wanted["tolerations"]);
-        assert_eq!(spec["securityContext"], wanted["securityContext"]);
-        assert_eq!(main["securityContext"], wanted["containers"][0]["securityContext"]);
+        for field in [
+            "imagePullSecrets",
+            "nodeSelector",
+            "securityContext",
+            "serviceAccountName",
+            "tolerations",
+        ] {
+            assert_eq!(spec[field], wanted[field]);
+        }
+        for field in ["image", "resources", "securityContext"] {
+            assert_eq!(main[field], wanted["containers"][0][field]);
+        }
 
         let name = pod["metadata"]["name"].as_str().unwrap();
         let base = servers.cluster.root().join(name);
@@ -159,8 +173,8 @@ impl Runtime for Kubernetes {
             ["scale", "statefulset", _, "--replicas", count] => {
                 self.scale(servers, count.parse().unwrap());
             }
-            ["wait", "--for", "delete", "pod", "-l", selector, "--timeout", "5m"] => {
-                self.wait_for_deletion(servers, selector);
+            ["wait", "--for", "delete", "pod", pods @ .., "--timeout", "5m"] => {
+                self.wait_for_deletion(servers, pods);
             }
             ["apply", "-f", "-"] => self.apply(servers, &serde_json::from_str(input).unwrap())?,
             ["wait", "--for", "condition=Ready", pod, "--timeout", "5m"] => {
@@ -173,9 +187,7 @@ impl Runtime for Kubernetes {
             ["exec", "-i", pod, "--", program @ ..] => {
                 return Ok(self.ready_helper(pod)?.command_line(program));
             }
-            ["delete", "pod", name] => {
-                drop(self.helpers.remove(*name).ok_or(format!("pod {name} not found"))?);
-            }
+            ["delete", "pod", name, "--ignore-not-found"] => drop(self.helpers.remove(*name)),
             _ => panic!("the stand-in does not know `kubectl {arguments:?}`"),
         }
         Ok(line("done"))
