@@ -1,5 +1,7 @@
 //! Tests that the pages in `docs/` say what the tool does.
 
+#[cfg(target_os = "linux")]
+mod instructions;
 mod json;
 #[cfg(target_os = "linux")]
 mod messages;

@@ -30,6 +30,12 @@ const CASES: &[Case] = &[
     (&[Consul], list_other_voter, &["not part of stable configuration"]),
     (&[Consul], join_with_other_key, &["No installed keys could decrypt"]),
     (&[Consul], confuse_ids, &["conflicting node ID", "Error while renaming Node ID"]),
+    (&[Consul], share_name, &["Node name conflicts"]),
+    (&[Consul], damage_keyring, &["Failed to configure keyring"]),
+    (&[Consul], ask_other_area, &["No path to datacenter"]),
+    (&[Nomad, CurrentNomad], ask_other_area, &["No path to region"]),
+    (&[Consul], bootstrap_twice, &["Two nodes are in bootstrap mode"]),
+    (&[Nomad, CurrentNomad], bootstrap_twice, &["peer is in bootstrap mode"]),
     (&[Consul], send_unknown_token, &["ACL not found"]),
     (&[Consul], take_port, &["address already in use"]),
     (EACH, |it| overwrite(it, "raft.db", &[1; 16384]), &["Failed to start Raft", "invalid database"]),
@@ -39,7 +45,12 @@ const CASES: &[Case] = &[
     (&[Consul], |it| damage_snapshots(it, |path| append(&path.join("state.bin"), "x")), &["failed to load any existing snapshots"]),
 ];
 /// These need the right to mount a disk.
-const OF_DISKS: [&str; 3] = ["no space left on device", "mmap too large", "read-only file system"];
+const OF_DISKS: [&str; 4] = [
+    "Failed to update snapshot",
+    "no space left on device",
+    "mmap too large",
+    "read-only file system",
+];
 /// This needs both versions of Nomad.
 const OF_VERSIONS: &str = "Unrecognized snapshot type";
 
@@ -75,7 +86,7 @@ fn the_agents_print_the_messages() {
     });
 }
 
-/// Starts the server with its log on a disk that is full, then with a huge log, then on a read-only disk.
+/// Starts the server with its snapshot or its log on a full disk, then with a huge log, then on a read-only disk.
 #[test]
 fn an_agent_prints_the_messages_of_a_bad_disk() {
     let Some(mut cluster) = Cluster::of(Consul, 1, 0) else { return };
@@ -88,6 +99,14 @@ fn an_agent_prints_the_messages_of_a_bad_disk() {
     if let Err(why) = mount("size=4k") {
         return skip(why);
     }
+    fs::write(mounts.path(&format!("{disk}/filler")), [0; 4096]).unwrap();
+    let snapshot = server.snapshot(Pool::Lan);
+    fs::remove_file(&snapshot).unwrap();
+    symlink(mounts.path(&format!("{disk}/snapshot")), &snapshot).unwrap();
+    server.start();
+    server.daemon().wait_for_log(OF_DISKS[0]);
+    server.stop();
+    server.remove_snapshots();
     let bytes = fs::read(&log).unwrap();
     fs::remove_file(&log).unwrap();
     symlink(mounts.path(&format!("{disk}/raft.db")), &log).unwrap();
@@ -251,6 +270,34 @@ fn confuse_ids(cluster: &mut Cluster) {
     });
     let node = json!({ "Node": "s1", "ID": token(1), "Address": cluster["c1"].addr });
     server.request("PUT", "/v1/catalog/register", &node.to_string()).unwrap();
+}
+
+fn share_name(cluster: &mut Cluster) {
+    "s1".clone_into(&mut cluster["c1"].node_name);
+    cluster.start(&["s1", "c1"]);
+    cluster["c1"].join(&cluster["s1"]);
+}
+
+fn damage_keyring(cluster: &mut Cluster) {
+    cluster["s1"].configure(&json!({ "encrypt": gossip_key() }));
+    overwrite(cluster, "../serf/local.keyring", b"[");
+}
+
+fn ask_other_area(cluster: &mut Cluster) {
+    let server = &mut cluster["s1"];
+    server.start();
+    let path = server.product.choose("/v1/kv/key?dc=other", "/v1/jobs?region=other");
+    assert_eq!(server.ask("GET", path), None);
+}
+
+/// A second server with `bootstrap_expect = 1` joins the leader.
+fn bootstrap_twice(cluster: &mut Cluster) {
+    let mut second = Agent::new(cluster["s1"].product, "s2", cluster.root().join("s2"), Some(1));
+    second.release = cluster["s1"].release;
+    second.start();
+    serve(&mut cluster["s1"]);
+    second.wait_join(&cluster["s1"]);
+    cluster.agents.push(second);
 }
 
 fn send_unknown_token(cluster: &mut Cluster) {

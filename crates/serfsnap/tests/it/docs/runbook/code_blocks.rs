@@ -245,6 +245,13 @@ fn every_command_of_the_runbook_is_in_a_transcript() {
     let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/RUNBOOK.md");
     let page = fs::read_to_string(page).unwrap();
     let blocks = page.split("```").skip(1).step_by(2);
+    // A block with a name is typed directly from the page.
+    let blocks = blocks.filter(|block| {
+        let name = block.lines().next().and_then(|head| head.strip_prefix("sh "));
+        !name.is_some_and(|name| {
+            include_str!("../instructions.rs").contains(&format!("block({name:?})"))
+        })
+    });
     let commands: Vec<_> = blocks.flat_map(|block| block.lines().skip(1)).collect();
     assert!(!commands.is_empty());
     for command in commands {

@@ -1,0 +1,164 @@
+//! Types instructions of docs/RUNBOOK.md and of the alerts on real agents, and checks their effect.
+
+use std::fs;
+
+use serde_json::json;
+use test_support::serf::{self, Addresses};
+use test_support::{
+    Agent, Cluster, Pool, Product, Release, Signal, command, in_parallel, wait_until,
+};
+
+use crate::common::guard::{Guard, alive_on_record, has_metrics};
+use crate::common::{assert_code, check_in, run_with_input, serfsnap, stdout};
+
+const RUNBOOK: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/RUNBOOK.md");
+const RULES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/prometheus/serfsnap-guard.rules.yml");
+/// How an alert names the instance of the service. The unit tests of the rules check that it becomes the pool.
+const INSTANCE: &str = r#"{{ or $labels.pool "INSTANCE" }}"#;
+
+#[test]
+fn the_runbook_and_the_alert_both_retire_a_datacenter() {
+    let alert = text_after(RULES, "alert: GuardMissesDatacenter");
+    let of_alert = alert.split('`').nth(1).unwrap().replace(INSTANCE, "consul-wan");
+    let lines = [of_alert, block("retire-datacenter").replace(".DATACENTER", "")];
+    let Some(mut cluster) = federation(Product::Consul, 3) else { return };
+    let records = cluster["s1"].dir.join("consul-wan");
+    fs::create_dir(&records).unwrap();
+    let options = ["--wan", "--metrics", records.to_str().unwrap()];
+    let guard = Guard::start(&records, &["--consul", &cluster["s1"].url()], &options);
+    let wait_for_missing = |count| {
+        wait_until(&format!("{count} datacenters are missing"), || {
+            let text = fs::read_to_string(records.join("serfsnap-guard-consul-wan.prom"));
+            has_metrics(&text.unwrap_or_default(), "consul-wan", &[("missing_datacenters", count)])
+        });
+    };
+    wait_until("the guard knows all servers", || alive_on_record(&records).len() == 3);
+    cluster.kill(&["s2", "s3"]);
+    wait_for_missing(2);
+
+    let server = &cluster["s1"];
+    let (_, refusal) = server.request("PUT", "/v1/agent/force-leave/s2.dc2?prune=1", "").unwrap();
+    assert!(refusal.contains("No node found"), "{refusal}");
+    for (line, (name, missing)) in lines.iter().zip([("s2.dc2", 1), ("s3.dc3", 0)]) {
+        guard.wait_for(&format!("forget {name}"));
+        type_on(server, &line.replace("/var/lib/serfsnap/", "").replace("NAME", name));
+        wait_for_missing(missing);
+    }
+}
+
+#[test]
+fn pruning_separates_datacenters_and_regions_with_their_data() {
+    let line = block("separate-datacenters");
+    in_parallel([Product::Consul, Product::Nomad], 2, |product| {
+        let mut cluster = federation(product, 2)?;
+        cluster.stop(&["s1", "s2"]);
+        for server in &cluster.agents {
+            let file = product.choose("serf/remote.snapshot", "server/serf/snapshot");
+            let line = line.replace("/opt/consul/serf/remote.snapshot", file);
+            type_on(server, &line.replace("NETWORK", &format!("{}/32", server.addr)));
+        }
+        cluster.agents.iter_mut().for_each(Agent::start);
+        for server in &cluster.agents {
+            server.daemon().wait_for_rejoins(product.choose(2, 1));
+            cluster.assert_serves(&[&server.node_name]);
+        }
+        assert!(cluster.agents.iter().all(|server| server.members(Pool::Wan).len() == 1));
+        Some(())
+    });
+}
+
+#[test]
+fn the_setting_of_the_runbook_prevents_old_events_after_a_leave() {
+    let entry = text_after(RUNBOOK, "\n## Events are handled again\n");
+    let setting = entry.split('`').nth(1).unwrap();
+    if !serf::can_run() {
+        return;
+    }
+    in_parallel([false, true], 2, |is_set| {
+        let root = tempfile::tempdir().unwrap();
+        let config = root.path().join("serf.json");
+        fs::write(&config, json!({ setting: is_set }).to_string()).unwrap();
+        let start = |name: &str, addresses, flags: &[String], log: &str| {
+            let [snapshot, log] = [name, log].map(|file| root.path().join(file));
+            serf::Agent::start(&[], name, &snapshot, addresses, flags, &log)
+        };
+        let peer = start("n1", Addresses::unused(), &[], "n1.log");
+        let agent = start("n2", Addresses::unused(), &[], "before.log");
+        let addr = agent.addresses.bind.to_string();
+        peer.serf("join", &[&addr]).unwrap();
+        peer.serf("event", &["-coalesce=false", "old"]).unwrap();
+        agent.daemon.wait_for_log("user-event: old");
+        let addresses = agent.end(Signal::INT);
+        peer.serf("event", &["-coalesce=false", "missed"]).unwrap();
+
+        let flags = [format!("-config-file={}", config.display())];
+        let agent = start("n2", addresses, &flags, "after.log");
+        peer.serf("join", &[&addr]).unwrap();
+        // A join delivers the events in their order.
+        agent.daemon.wait_for_log(if is_set { "user-event: missed" } else { "user-event: old" });
+        assert_eq!(agent.has_logged("user-event: old"), !is_set);
+    });
+}
+
+#[test]
+fn all_that_nomad_prints_without_a_leader_is_a_member_list() {
+    let releases = [(Release::Nomad, "nomad"), (Release::CurrentNomad, "nomad-1.11")];
+    in_parallel(releases, 2, |(release, program)| {
+        let mut cluster = Cluster::of(release, 3, 0)?;
+        cluster.start(&["s1"]);
+        let server = &cluster["s1"];
+        let mut shell = command("sh");
+        shell
+            .env_clear()
+            .env("PATH", std::env::var_os("PATH").unwrap())
+            .env("NOMAD_ADDR", server.url());
+        shell.args(["-c", r#"exec "$0" server members 2>&1"#, program]);
+        let screen = stdout(&run_with_input(&mut shell, b""));
+        assert!(screen.contains("Error determining leaders"), "{screen}");
+        let nodes = format!("alive: s1.global {}\nalive: s2.global h:1\n", server.gossip_addr());
+        let snapshot = cluster.write("snapshot", &nodes);
+        let mut check = serfsnap();
+        check.args(["check", "--members", "-", &snapshot]);
+        assert_code(&run_with_input(&mut check, screen.as_bytes()), 0);
+        Some(())
+    });
+}
+
+/// Returns federated servers with data: `s1` is the datacenter or region `dc1`, and so on.
+fn federation(product: Product, count: usize) -> Option<Cluster> {
+    let mut cluster = Cluster::new(product, count, 0)?;
+    for server in &mut cluster.agents {
+        let area = product.choose("datacenter", "region");
+        server.configure(&json!({ area: server.node_name.replace('s', "dc") }));
+        server.configure_server(&json!({ "bootstrap_expect": 1 }));
+        server.start();
+    }
+    for name in cluster.names() {
+        cluster.connect(&[&name]);
+    }
+    for server in &cluster.agents[1..] {
+        let [first, second] = product.choose(["join", "-wan"], ["server", "join"]);
+        server.run(&[first, second, &cluster["s1"].addr]);
+    }
+    wait_until("all servers know each other", || {
+        cluster.agents.iter().all(|server| server.alive(Pool::Wan).len() == count)
+    });
+    Some(cluster)
+}
+
+/// Returns the command in the runbook's code block of this name.
+#[track_caller]
+fn block(name: &str) -> String {
+    text_after(RUNBOOK, &format!("```sh {name}\n")).split_once("\n```").unwrap().0.to_owned()
+}
+
+#[track_caller]
+fn text_after(file: &str, mark: &str) -> String {
+    fs::read_to_string(file).unwrap().split_once(mark).expect(mark).1.to_owned()
+}
+
+/// Runs a command of the tool, with paths that are relative to the server's directory.
+#[track_caller]
+fn type_on(server: &Agent, line: &str) {
+    check_in(&server.dir, line.strip_prefix("serfsnap ").unwrap(), 0, &[]);
+}
