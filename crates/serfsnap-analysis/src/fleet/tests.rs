@@ -136,7 +136,9 @@ fn the_original_of_a_disk_image_keeps_its_file() {
     let text = object["troubles"][0]["text"].as_str().unwrap();
     assert!(text.starts_with("b is a clone of a: "), "{text}");
     let fix = object["troubles"][0]["fix"].as_str().unwrap();
-    assert!(fix.ends_with("/b") && !fix.contains("&&"), "{fix}");
+    // The path is in quotes if that of the temporary files needs them.
+    let path = std::path::Path::new(fix.trim_end_matches(['"', '\'']));
+    assert!(path.ends_with("b") && !fix.contains("&&"), "{fix}");
 }
 
 #[test]

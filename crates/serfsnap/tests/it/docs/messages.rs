@@ -96,9 +96,7 @@ fn an_agent_prints_the_messages_of_a_bad_disk() {
     fs::create_dir(&disk).unwrap();
     let disk = disk.to_str().unwrap();
     let mount = |options| mounts.run("mount", &["-t", "tmpfs", "-o", options, "tmpfs", disk]);
-    if let Err(why) = mount("size=4k") {
-        return skip(why);
-    }
+    mount("size=4k").unwrap();
     fs::write(mounts.path(&format!("{disk}/filler")), [0; 4096]).unwrap();
     let snapshot = server.snapshot(Pool::Lan);
     fs::remove_file(&snapshot).unwrap();

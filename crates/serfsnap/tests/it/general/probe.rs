@@ -73,8 +73,9 @@ fn inspect_names_the_command_against_a_node_that_was_replaced() {
     let text =
         format!("old-1 is outdated: its address {db} now belongs to db-1, and 1 more such node");
     assert_eq!(trouble["text"], text);
-    let fix = format!("serfsnap prune --name=old-1 --name=old-2 {}", quoted(&path));
-    assert_eq!(shlex::split(trouble["fix"].as_str().unwrap()), shlex::split(&fix));
+    let fix = trouble["fix"].as_str().unwrap();
+    let words = ["serfsnap", "prune", "--name=old-1", "--name=old-2", path.to_str().unwrap()];
+    assert_eq!(shlex::split(fix).unwrap(), words);
 
     let output = serfsnap().args(["inspect", "--probe"]).arg(&path).output().unwrap();
     let printed = stdout(&output);

@@ -45,10 +45,9 @@ fn the_output_is_the_same_for_a_file_and_a_pipe() {
     for name in ["05-c-events-queries.snap", "41-torn-tail-after-real-serf-appended.snap"] {
         let bytes = fs::read(corpus(name)).unwrap();
         for command in ["inspect", "dump"] {
-            let file = serfsnap().arg(command).arg(corpus(name)).output().unwrap();
+            let file = serfsnap().args([command, name]).current_dir(corpus("")).output().unwrap();
             let pipe = run_with_input(serfsnap().args([command, "-"]), &bytes);
-            let path = corpus(name);
-            let file = stdout(&file).replace(path.to_str().unwrap(), "-");
+            let file = stdout(&file).replace(name, "-");
             // A pipe cannot be repaired, and has no path that names its owner.
             let file = file.replace("repair -", "repair FILE");
             let file = file.replace("by its path", "which recorded itself first");

@@ -15,7 +15,8 @@ use crate::common::child;
 #[test]
 fn an_invalid_path_is_named_in_the_error() {
     let (dir, _) = place();
-    let at = |name: &str| dir.path().join(name);
+    // Errors name the path without links.
+    let at = |name: &str| dir.path().canonicalize().unwrap().join(name);
     fs::create_dir(at("directory")).unwrap();
     fs::write(at("file"), "alive: a 10.0.0.1:1\n").unwrap();
     symlink("loop", at("loop")).unwrap();

@@ -27,6 +27,14 @@ const PROGRAMS: &str = r#"journalctl() { sed -E 's|(.)(    [0-9/]{10} [0-9:]{8} 
                         scp() { cp $(echo "$*" | sed -E "s|([a-z0-9]+):($HOME_OF_AGENT)?|$ROOT/\1/|"); };
                         ssh() { machine=$1; shift; sh -c "$(echo "$*" | sed "s|$HOME_OF_AGENT|$ROOT/$machine|g")"; }"#;
 
+/// Creates a directory whose path needs no quotes, like the paths of the page that it replaces in commands and outputs.
+fn plain_directory() -> TempDir {
+    let chosen = std::env::temp_dir().canonicalize().unwrap();
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "/._-".contains(c);
+    let plain = chosen.to_str().filter(|path| path.chars().all(is_plain));
+    tempfile::tempdir_in(plain.unwrap_or("/tmp")).unwrap()
+}
+
 /// Creates the directory of a machine.
 ///
 /// As on a real machine, the path does not contain the machine's name. Only the link for copying files does.
@@ -158,7 +166,7 @@ impl Scenario {
 impl<M: Machine> Scenario<M> {
     /// Returns a scenario with the files of the corpus, to which the caller adds machines.
     pub(crate) fn begin(service: Service) -> Self {
-        let root = tempfile::tempdir().unwrap();
+        let root = plain_directory();
         let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../corpus");
         let copied =
             test_support::command("cp").arg("-r").arg(corpus).arg(root.path()).status().unwrap();
