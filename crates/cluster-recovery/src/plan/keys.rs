@@ -11,7 +11,7 @@ use crate::facts::{Config, Facts, Keyring, Product, key_id};
 type Pick = fn(&Facts) -> &Keyring;
 
 /// The way out if no server has a key of Nomad's variables.
-const WITHOUT_KEY: &str = "without one, the old variables are lost, and new ones need `nomad operator root keyring rotate`";
+const WITHOUT_KEY: &str = "without one, the old variables are lost, and new ones need `nomad operator root keyring rotate`, with `-now` if Nomad asks for it";
 
 /// Copies the keyring of most servers to the agents that cannot talk to them.
 pub(super) fn keyrings(draft: &mut Draft<'_>) -> Result<(), String> {
