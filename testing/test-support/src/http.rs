@@ -41,7 +41,7 @@ pub fn request(
 }
 
 /// Sends a request like [`request`], with a command line of `curl` whose last word is the URL of the agent.
-#[cfg(unix)]
+#[cfg(target_os = "linux")]
 pub(crate) fn request_with_curl(
     curl: &[String],
     method: &str,

@@ -223,6 +223,7 @@ fn a_thousand_members_are_decompressed() {
     agent.end();
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn a_port_without_a_program_refuses() {
     // Other tests use another address, so none of them can get this port.

@@ -1,7 +1,7 @@
 //! Tests of the plan, and of the readers of Raft directories and configurations.
 #![expect(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
-#[cfg(unix)]
+#[cfg(target_os = "linux")]
 mod agents;
 mod damage;
 mod details;
@@ -13,7 +13,7 @@ mod raft_db;
 #[path = "../released_api.rs"]
 mod released_api;
 mod settings;
-#[cfg(unix)]
+#[cfg(target_os = "linux")]
 mod startup;
 #[cfg(unix)]
 mod startup_plans;

@@ -226,5 +226,7 @@ fn connect(client: &Client, addrs: &[SocketAddr]) -> Answer {
     answer
 }
 
+// They need other loopback addresses than 127.0.0.1.
 #[cfg(test)]
+#[cfg(target_os = "linux")]
 mod tests;

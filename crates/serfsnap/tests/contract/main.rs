@@ -2,6 +2,8 @@
 //! unchanged.
 //!
 //! Each directory has the promises of one release, and is named by its commit; README.md describes the files.
+// Its sessions use GNU programs, and edit files, which needs the search for open files.
+#![cfg(target_os = "linux")]
 #![forbid(unsafe_code)]
 #![expect(clippy::unwrap_used, reason = "a panic is how a test fails, also in its helpers")]
 

@@ -2,15 +2,21 @@
 
 pub(crate) mod changes;
 pub(crate) mod gossip_agent;
+#[cfg(target_os = "linux")]
 pub(crate) mod guard;
+#[cfg(target_os = "linux")]
 pub(crate) mod kernel;
+#[cfg(target_os = "linux")]
 pub(crate) mod nobody;
 pub(crate) mod operators;
 pub(crate) mod program;
+#[cfg(target_os = "linux")]
 pub(crate) mod recorder;
+#[cfg(target_os = "linux")]
 pub(crate) mod serf;
 #[path = "../common/mod.rs"]
 mod tool;
+#[cfg(target_os = "linux")]
 pub(crate) mod workload;
 
 use std::fs::{self, File};

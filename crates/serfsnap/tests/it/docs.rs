@@ -5,6 +5,7 @@ mod instructions;
 mod json;
 #[cfg(target_os = "linux")]
 mod messages;
+#[cfg(target_os = "linux")]
 pub(crate) mod runbook;
 #[cfg(target_os = "linux")]
 mod walk_through;

@@ -3,17 +3,27 @@
 mod archives;
 mod consul_files;
 mod hand_edits;
+#[cfg(target_os = "linux")]
 mod kernel;
+#[cfg(target_os = "linux")]
 mod large_inputs;
+#[cfg(target_os = "linux")]
 mod limits;
+#[cfg(target_os = "linux")]
 mod overwriting;
 mod peers;
+#[cfg(target_os = "linux")]
 mod probe;
+#[cfg(target_os = "linux")]
 mod reading;
 mod same_verdict;
 mod saved_lists;
+#[cfg(target_os = "linux")]
 mod serf;
 mod spellings;
+#[cfg(target_os = "linux")]
 mod suggestions;
+#[cfg(target_os = "linux")]
 mod terminal;
+#[cfg(target_os = "linux")]
 mod writing;

@@ -9,5 +9,4 @@ mod record;
 mod removals;
 mod self_check;
 mod serf;
-#[cfg(target_os = "linux")]
 pub(crate) mod service;

@@ -1,14 +1,21 @@
 //! Tests of `facts`, `doctor` and `recover`.
 
+#[cfg(target_os = "linux")]
 mod client;
 #[cfg(target_os = "linux")]
 pub(crate) mod containers;
+#[cfg(target_os = "linux")]
 mod copies;
 mod gossip;
+#[cfg(target_os = "linux")]
 mod kernel;
+#[cfg(target_os = "linux")]
 mod machine;
 mod old_facts;
+#[cfg(target_os = "linux")]
 pub(crate) mod outages;
+#[cfg(target_os = "linux")]
 mod peer_first;
 mod stored_plans;
+#[cfg(target_os = "linux")]
 mod undo;

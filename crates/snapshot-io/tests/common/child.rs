@@ -1,7 +1,6 @@
 //! Runs a test again in its own process, for things that a process has only once: working directory, user, peak memory.
 
 use std::env;
-use std::fs;
 use std::process::{Command, Output};
 
 /// Set in the child process.
@@ -32,13 +31,10 @@ pub fn passed(output: &Output) -> String {
     said
 }
 
-/// Returns the peak memory of this process in bytes, or `None` if the system does not report it.
-pub fn peak_memory() -> Option<u64> {
-    // Wine shows the files of Linux, but tests for Windows are not optimised, and those of memory would take minutes.
-    if cfg!(windows) {
-        return None;
-    }
-    let status = fs::read_to_string("/proc/self/status").ok()?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
-    line.split_whitespace().next()?.parse::<u64>().ok().map(|kib| kib * 1024)
+/// Returns the peak memory of this process in bytes.
+#[cfg(target_os = "linux")]
+pub fn peak_memory() -> u64 {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap();
+    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
+    line.split_whitespace().next().unwrap().parse::<u64>().unwrap() * 1024
 }

@@ -14,6 +14,8 @@ mod incarnations;
 mod life;
 mod load;
 mod locks;
+#[cfg(target_os = "linux")]
+mod memory;
 mod panics;
 // Links, modes and owners.
 #[cfg(unix)]

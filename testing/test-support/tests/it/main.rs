@@ -1,5 +1,5 @@
 //! Checks that the helpers can fail a test, and only when they should.
-#![cfg(unix)]
+#![cfg(target_os = "linux")]
 #![forbid(unsafe_code)]
 #![expect(clippy::unwrap_used, reason = "a panic is how a test fails, also in its helpers")]
 

@@ -14,6 +14,7 @@ pub struct Growing {
 }
 
 impl Growing {
+    #[expect(clippy::needless_pass_by_value, reason = "other systems keep the file open")]
     pub fn new(file: File, _metadata: &Metadata, path: &Path) -> io::Result<Self> {
         Ok(Self { id: Identity::of(&file)?, path: path.to_owned() })
     }
@@ -27,7 +28,6 @@ impl Growing {
         if Identity::of(&file)? == self.id { file.seek_read(space, position) } else { Ok(0) }
     }
 
-    #[expect(clippy::unnecessary_wraps, reason = "other systems duplicate an open file")]
     pub fn try_clone(&self) -> io::Result<Self> {
         Ok(Self { path: self.path.clone(), id: self.id })
     }

@@ -166,7 +166,6 @@ impl Signals {
 }
 
 /// Does nothing, because Windows has no systemd.
-#[expect(clippy::unnecessary_wraps, reason = "it can fail on Unix")]
 pub const fn announce_start() -> io::Result<()> {
     Ok(())
 }

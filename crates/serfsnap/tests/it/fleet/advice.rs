@@ -106,6 +106,7 @@ fn kinds(fleet: &Value) -> Vec<&str> {
     faults.map(|fault| fault["kind"].as_str().unwrap()).collect()
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn peers_that_left_are_joined_and_those_that_failed_are_revived() {
     for (event, step) in [("leave", "join"), ("failed", "revive")] {
@@ -119,6 +120,7 @@ fn peers_that_left_are_joined_and_those_that_failed_are_revived() {
     }
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn revive_is_suggested_only_if_it_restores_the_peer() {
     let check =

@@ -55,7 +55,6 @@ fn a_compressed_snapshot_is_a_backup_only_beside_the_original() {
     copy.check("fleet all", 2, &[&packed]);
 }
 
-#[cfg(unix)]
 #[test]
 fn symbolic_links_to_data_directories_are_followed() {
     use std::os::unix::fs::symlink;

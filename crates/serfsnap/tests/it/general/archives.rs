@@ -261,6 +261,7 @@ fn nomad_servers() -> Files {
     ["s1", "s2", "s3"].into_iter().flat_map(of).map(read).collect()
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn doctor_judges_an_archive_as_it_judges_the_directories() {
     let check = |change: &dyn Fn(&TempDir, &Path), options: &str, code| {
@@ -314,7 +315,6 @@ fn only_doctor_takes_an_archive_of_data_directories() {
     check(&directory, "doctor all.zip/s9", 2, &["no data directory"]);
 }
 
-#[cfg(unix)]
 #[test]
 fn a_link_in_an_archive_is_not_taken_for_missing_data() {
     let directory = packed(&nomad_servers());

@@ -50,6 +50,7 @@ fn a_complete_last_line_without_a_newline_is_kept() {
     check_text(&format!("repair {file}"), 1, &["2 alive, 0 failed"]);
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn utf_16_is_read_and_repaired() {
     let (_dir, path) = temporary("notepad");

@@ -1,5 +1,4 @@
 //! Endless input is refused, also if there is little memory.
-#![cfg(target_os = "linux")]
 
 use std::fs;
 use std::process::Command;

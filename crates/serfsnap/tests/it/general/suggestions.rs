@@ -1,5 +1,4 @@
 //! Gives the commands that the tool suggests to real shells, and compares the arguments that arrive.
-#![cfg(unix)]
 
 use std::fs;
 use std::path::Path;

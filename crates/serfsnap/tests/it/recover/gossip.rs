@@ -71,6 +71,7 @@ fn says(plan: &Value, field: &str, part: &str) -> bool {
     plan[field].to_string().contains(part)
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn snapshots_in_utf_16_are_converted_without_a_loss() {
     type Encode = fn(u16) -> [u8; 2];
@@ -164,9 +165,10 @@ fn the_join_of_a_server_or_in_a_client_is_no_new_name() {
     }
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn a_large_fleet_is_judged_in_little_memory() {
-    if !cfg!(target_os = "linux") || program::lacks("ulimit") {
+    if program::lacks("ulimit") {
         return;
     }
     // Its 500,000 entries alone would take 56 MB as nodes.

@@ -70,7 +70,6 @@ fn a_data_directory_is_an_argument_of_each_command_that_reads_one_snapshot() {
     check_alike(&directory, "fleet s1=ALL/s1", lan_and_wan, code);
 }
 
-#[cfg(unix)]
 #[test]
 fn follow_takes_a_data_directory() {
     use std::io::{BufRead, BufReader};
@@ -122,6 +121,7 @@ fn a_folder_with_one_snapshot_gives_the_report_of_that_file() {
     }
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn doctor_and_recover_take_the_folder_above_the_servers() {
     let directory = packed(&below("monday/data", nomad_servers()));

@@ -80,7 +80,6 @@ fn an_api_with_tls_is_found_in_the_configuration() {
     }
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn the_usual_place_counts_unless_an_address_is_given() {
     let Some(mut cluster) = Cluster::new(Product::Consul, 1, 0) else { return };
