@@ -165,6 +165,12 @@ fn record_joins(recorder: &mut process::Child, file: &Path) -> Outcome {
     input.write_all(JOINS.as_bytes())?;
     input.flush()?;
     thread::sleep(IDLE_TIME);
+    // On a busy machine, the recorder may not have run yet. If it never writes, the output of the tour shows that.
+    while fs::read_to_string(file)?.matches("alive: ").count() < JOINS.lines().count()
+        && started.elapsed() < TIME_LIMIT
+    {
+        thread::sleep(POLL);
+    }
     Ok(())
 }
 

@@ -362,7 +362,7 @@ fn a_port_without_tls_is_reported() {
 
 #[test]
 fn a_closed_port_is_reported() {
-    let addr = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let addr = test_support::closed_port();
     let cause = consul::Client::new(&options(&addr)).unwrap().nodes().unwrap_err().cause;
     assert!(matches!(cause, Cause::Refused), "{cause:?}");
 }

@@ -48,7 +48,7 @@ mod watchdog;
 
 pub use contained::contained;
 pub use files::{names_in, paths_in, paths_with, quoted, temporary, unhex, write_file};
-pub use loopback::{listen, listener};
+pub use loopback::{closed_port, listen, listener};
 pub use parallel::in_parallel;
 pub use process::{KillOnDrop, command, this_program, wait_for_exit, wait_with_output};
 pub use random::Rng;

@@ -223,11 +223,9 @@ fn a_thousand_members_are_decompressed() {
     agent.end();
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn a_port_without_a_program_refuses() {
-    // Other tests use another address, so none of them can get this port.
-    let addr = TcpListener::bind("127.0.0.2:0").unwrap().local_addr().unwrap();
+    let addr = test_support::closed_port();
     let error = client().timeout(Duration::MAX).members(addr).unwrap_err();
     let expect = "connection refused: check that the agent runs and that this is its gossip port";
     assert_eq!(error.to_string(), format!("{addr}: {expect}"));

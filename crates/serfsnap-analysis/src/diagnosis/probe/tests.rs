@@ -30,16 +30,16 @@ fn only_itself(name: u8, addr: SocketAddr) -> Vec<u8> {
     [header, &b"\xa4Port\xcd"[..], &port, rest, &[name]].concat()
 }
 
-/// Returns a client whose time limit is reached at once if nothing answers.
+/// Returns a client whose time limit is soon reached, but not before it has connected on a busy machine.
 fn client() -> Client {
-    Client::new().timeout(Duration::from_millis(50))
+    Client::new().timeout(Duration::from_secs(2))
 }
 
 #[test]
 fn each_address_is_asked_once_and_has_its_own_result() {
     let (listener, open) = listener();
-    let closed = TcpListener::bind((Ipv4Addr::new(127, 0, 63, 2), 0)).unwrap().local_addr();
-    let (open, closed) = (open.to_string(), closed.unwrap().to_string());
+    let closed = test_support::closed_port();
+    let (open, closed) = (open.to_string(), closed.to_string());
     let texts = [&*open, &closed, "x", "no-such-host.invalid:1", &open];
     let addrs = texts.map(|text| Addr::new(text.as_bytes()).unwrap());
     let answers = ask_all(&client(), addrs);
@@ -85,7 +85,7 @@ fn more_addresses_than_concurrent_questions_are_asked() {
 #[test]
 fn a_host_is_asked_at_the_first_address_that_accepts() {
     let open = server(|addr| only_itself(b'a', addr));
-    let closed = TcpListener::bind((Ipv4Addr::new(127, 0, 63, 3), 0)).unwrap().local_addr();
-    assert_eq!(connect(&Client::new(), &[closed.unwrap(), open]).agent(), Some(&b"a"[..]));
+    let closed = test_support::closed_port();
+    assert_eq!(connect(&Client::new(), &[closed, open]).agent(), Some(&b"a"[..]));
     assert_eq!(connect(&Client::new(), &[]), Answer::TimedOut);
 }

@@ -214,7 +214,7 @@ fn the_recorder_reconnects_after_a_lost_connection() {
 #[test]
 fn the_recorder_waits_for_an_agent() {
     let (_directory, path) = temporary("rpc.snap");
-    let addr = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let addr = SocketAddr::from((test_support::unused_host(), 7373));
     let recorder = Recorder::of_agent(&path, &addr.to_string(), &[]);
     recorder.wait_for_message("Connection refused");
     let server = Server::start_at(addr, vec![Reply::Send(captured(), 100_000)]);
