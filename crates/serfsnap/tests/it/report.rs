@@ -64,10 +64,17 @@ frame.addEventListener('load', async () => {
             const own = [arrow.dataset.from, arrow.dataset.to];
             const foreign = boxes.filter((box) => !own.includes(box.dataset.island)).map((box) => box.getBBox());
             const total = arrow.getTotalLength();
-            const places = Array.from({ length: 501 }, (_, at) => arrow.getPointAtLength(total * at / 500));
-            const isIn = (box) => places.some(({ x, y }) =>
-                x > box.x && x < box.x + box.width && y > box.y && y < box.y + box.height);
-            if (foreign.some(isIn)) wrong.push(own.join());
+            // Finding a point is slow, so each step is as long as the way to the nearest box.
+            for (let at = 0; at <= total; ) {
+                const { x, y } = arrow.getPointAtLength(at);
+                const gap = Math.min(...foreign.map((box) =>
+                    Math.max(box.x - x, x - box.x - box.width, box.y - y, y - box.y - box.height)));
+                if (gap < 0) {
+                    wrong.push(own.join());
+                    break;
+                }
+                at += Math.max(gap, total / 500);
+            }
         }
     }
     results.arrows = arrows.length;
@@ -111,7 +118,7 @@ impl Loaded {
         chromium.arg(format!("--user-data-dir={}", profile.path().display()));
         let output = chromium.arg(format!("file://{}#{hash}", page.display())).output().unwrap();
         let printed = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert!(output.status.success(), "{printed}");
+        assert!(output.status.success(), "{}: {printed}", output.status);
         let dom = String::from_utf8_lossy(&output.stdout).into_owned();
         let console = printed.lines().filter(|line| line.contains("CONSOLE")).map(str::to_owned);
         Self { dom, console: console.collect() }
@@ -161,7 +168,7 @@ fn directory_for_pages() -> Option<TempDir> {
 fn report(directory: &TempDir, files: &[&Path]) -> std::path::PathBuf {
     let page = directory.path().join("report.html");
     let mut command = serfsnap();
-    command.arg("report").args(files).arg("-o").arg(&page);
+    command.arg("report").args(files).arg("-o").arg(&page).current_dir(directory);
     assert_code(&run_with_input(&mut command, b""), 0);
     page
 }
@@ -174,6 +181,17 @@ fn script_errors_are_detected() {
     let loaded = Loaded::new(&page, "");
     assert!(loaded.console.iter().any(|line| line.contains("missing is not defined")));
     assert!(!loaded.dom.contains("data-ready"));
+}
+
+#[test]
+fn an_arrow_through_a_box_is_detected() {
+    let Some(directory) = directory_for_pages() else { return };
+    let page = directory.path().join("crossed.html");
+    let arrows = ["M0 52 H300", "M0 56 H300"].map(|way| format!("<path data-from=a d='{way}'/>"));
+    let other = "<rect data-island=b x=200 y=50 width=2 height=5 />";
+    fs::write(&page, format!("<svg class=graph>{other}{}</svg>", arrows.concat())).unwrap();
+    let loaded = Loaded::framed(&page);
+    assert_eq!((loaded.attribute("arrows"), loaded.attribute("crossing")), ("2", "1"));
 }
 
 #[test]
@@ -226,12 +244,12 @@ fn the_page_of_a_fleet_has_graphs_and_a_search() {
 fn a_narrow_page_does_not_scroll_sideways() {
     let Some(directory) = directory_for_pages() else { return };
     let files = ["amsterdam", "frankfurt", "stockholm"].map(|place| {
-        let path = directory.path().join(format!("database-{place}.snap"));
-        fs::write(
-            &path,
+        // The height of a row depends on the length of its path.
+        let path = Path::new("collected/files").join(format!("database-{place}.snap"));
+        test_support::write_file(
+            directory.path().join(&path),
             format!("alive: database-{place} {place}.rack-17.internal.example:17946\n"),
-        )
-        .unwrap();
+        );
         path
     });
     let page = report(&directory, &files.each_ref().map(std::path::PathBuf::as_path));

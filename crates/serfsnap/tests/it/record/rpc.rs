@@ -275,8 +275,9 @@ fn an_endless_answer_needs_limited_memory() {
     let (_directory, path) = temporary("rpc.snap");
     let ready = [header(0, ""), header(1, ""), header(2, "")].concat();
     let replies = vec![
-        // Endlessly nested lists.
-        Reply::SendForever(ready.clone(), 0x91),
+        // A string of 31 MiB, and then endlessly nested lists. Scanning 32 MiB of lists without optimisation can take
+        // longer than the recorder waits for an answer.
+        Reply::SendForever([&ready[..], b"\x92\xdb\x01\xf0\0\0"].concat(), 0x91),
         // A string that is too long according to its header, so it is refused at once.
         Reply::Send([&ready[..], b"\xdb\xff\xff\xff\xff"].concat(), 100_000),
         Reply::Send(captured(), 100_000),

@@ -309,7 +309,10 @@ fn an_undo_is_refused_before_its_first_change() {
         "cannot be used with",
     );
     // Each of these changes the folder, which is then restored.
-    let renamed = |name: &str| format!("sed -i 's,\"server/node-id\",\"{name}\",' journal.json");
+    let renamed = |name: &str| {
+        let name = serde_json::json!(name).to_string().replace('\\', r"\\");
+        format!("sed -i {} journal.json", quoted(format!("s|\"server/node-id\"|{name}|")))
+    };
     let above = "rm server-node-id.bak; ln -s ../../.. server-node-id.bak";
     for (change, reason) in [
         (renamed("../s2/server/node-id"), "no name of an agent's file"),

@@ -80,7 +80,7 @@ fn the_facts_have_a_configuration_that_cannot_be_read() {
         let (root, file) = (&root.path().join("all"), "/etc/nomad.d/nomad.hcl");
         copy_directory(&corpus("nomad-servers"), root);
         let fatal = "s1.global would exit: /etc/nomad.d/nomad.hcl, line 1: a string needs quotes";
-        let check = |config: &str, code, piece: &str| {
+        let check = |config: &dyn AsRef<[u8]>, code, piece: &str| {
             write_file(file, config);
             let text = check_in(root, "doctor s1 s2 s3", code, &[piece]);
             assert_eq!(text.matches(file).count(), 1, "{text}");
@@ -96,11 +96,11 @@ fn the_facts_have_a_configuration_that_cannot_be_read() {
         let own = format!("data_dir = {:?}", root.join("s1"));
         let text = check(&format!("name = s1\n{own}"), 1, fatal);
         assert!(!text.contains("s2.global would exit"), "{text}");
-        let text = check("name = s1", 0, "a configuration on the machine of s1.global");
+        let text = check(&"name = s1", 0, "a configuration on the machine of s1.global");
         assert!(text.contains("s1.global, s2.global and s3.global was not read"), "{text}");
-        let text = check("name = s1\ndata_dir = \"/other\"", 0, SERVES);
+        let text = check(&"name = s1\ndata_dir = \"/other\"", 0, SERVES);
         assert!(!text.contains("was not read"), "{text}");
-        let utf16: String = own.chars().flat_map(|letter| [letter, '\0']).collect();
+        let utf16: Vec<u8> = own.encode_utf16().flat_map(u16::to_le_bytes).collect();
         check(
             &utf16,
             1,

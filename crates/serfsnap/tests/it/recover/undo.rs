@@ -24,7 +24,7 @@ fn check(product: Product) {
     shell(&cluster, &format!("mv {0} disk && ln -s \"$PWD/disk\" {0}", quoted(&raft)), 0);
     shell(&cluster, "rm -r s3 && mkdir s3 && cp -RL s1 old", 0);
     let config = cluster.write("s3-config.json", &cluster["s3"].configuration().to_string());
-    let recover = format!("serfsnap recover --yes --assume-stopped --config s3={config}");
+    let recover = format!("serfsnap recover --yes --assume-stopped --config s3={}", quoted(config));
     shell(&cluster, &format!("{recover} --lost s2,s3 s1 s3"), 0);
     start(&mut cluster, &["s1"]);
     cluster.assert_serves(&["s1", "s3"]);

@@ -95,7 +95,10 @@ fn start_guards(site: &mut Site, options: &[&str]) {
     let built = command("cc").args(["-shared", "-fPIC", "-o", &library, &source, "-ldl"]).status();
     assert!(built.unwrap().success(), "cc builds the library");
     let clock = site.cluster.write("clock", "");
-    let prefix = ["env".to_owned(), format!("LD_PRELOAD={library}"), format!("CLOCK_FILE={clock}")];
+    // `LD_PRELOAD` is split at spaces, so the folder has its own variable.
+    let folder = format!("LD_LIBRARY_PATH={}", site.cluster.root().display());
+    let prefix = ["env", &folder, "LD_PRELOAD=clock.c.so", &format!("CLOCK_FILE={clock}")]
+        .map(str::to_owned);
     for name in site.cluster.names() {
         site.start_guard_with(&name, &prefix, options);
     }
