@@ -44,6 +44,13 @@ pub(crate) fn copy_directory(from: &Path, to: &Path) {
     assert!(test_support::command("cp").arg("-a").arg(from).arg(to).status().unwrap().success());
 }
 
+/// Copies a file of the corpus for a command that refuses open files. Other tests may be reading the original.
+pub(crate) fn own_copy(original: &Path) -> (tempfile::TempDir, PathBuf) {
+    let (directory, path) = temporary("copy");
+    fs::copy(original, &path).unwrap();
+    (directory, path)
+}
+
 /// Runs the tool without input and waits for it.
 pub(crate) fn run<const N: usize>(args: [&str; N]) -> Output {
     serfsnap().args(args).stdin(Stdio::null()).output().unwrap()

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 
 use crate::common::{
-    KillOnDrop, assert_code, contents, corpus, inspect, serfsnap, start, stderr, stdout, temporary,
-    wait_until,
+    KillOnDrop, assert_code, contents, corpus, inspect, own_copy, serfsnap, start, stderr, stdout,
+    temporary, wait_until,
 };
 use serde_json::Value;
 use test_support::paths_with;
@@ -34,6 +34,7 @@ fn every_reader_recovers_the_reported_state() {
     let (mut files, mut nodes) = (0, 0);
     for file in paths_with(corpus("serf-crate"), "bin") {
         let out = directory.path().join(file.with_extension("snap").file_name().unwrap());
+        let (_copy, file) = own_copy(&file);
         let before = fs::read(&file).unwrap();
         let output = import(&file, &out, &["--format", "json"]);
         assert_code(&output, 0);
@@ -95,7 +96,7 @@ fn an_existing_file_is_only_replaced_with_yes() {
     let old = fs::read(corpus("05-a-events-queries.snap")).unwrap();
     fs::write(&out, &old).unwrap();
     let before = contents(directory.path());
-    let file = corpus("serf-crate/a-b-moved.bin");
+    let (_copy, file) = own_copy(&corpus("serf-crate/a-b-moved.bin"));
     for format in ["table", "json"] {
         let output = import(&file, &out, &["--format", format]);
         assert_code(&output, 1);
@@ -117,7 +118,7 @@ fn a_file_with_a_running_recorder_is_refused() {
     let (_directory, out) = temporary("snapshot");
     let recorder = KillOnDrop(start(serfsnap().arg("record").arg(&out)));
     wait_until("the recorder has the lock", || with_suffix(&out, ".lock").exists() && out.exists());
-    let file = corpus("serf-crate/a-b-moved.bin");
+    let (_copy, file) = own_copy(&corpus("serf-crate/a-b-moved.bin"));
     let output = import(&file, &out, &["--yes"]);
     assert_code(&output, 2);
     let who = format!("process {} (serfsnap) has it open", recorder.0.id());

@@ -185,7 +185,8 @@ fn the_library_recovers_the_result_of_every_import() {
     for file in paths_with(corpus("serf-crate"), "bin") {
         let out = dir.path().join(file.file_name().unwrap());
         let mut command = serfsnap();
-        command.arg("import").arg(&file).args(["--format", "json", "-o"]).arg(&out);
+        let (_directory, copy) = crate::common::own_copy(&file);
+        command.arg("import").arg(copy).args(["--format", "json", "-o"]).arg(&out);
         let output = command.stdin(Stdio::null()).output().unwrap();
         assert_code(&output, 0);
         let shown: Value = serde_json::from_slice(&output.stdout).unwrap();
