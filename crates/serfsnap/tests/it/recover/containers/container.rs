@@ -39,7 +39,8 @@ impl Container {
 
 /// Returns whether containers can run here; if not, the test is skipped.
 pub(crate) fn has_containers() -> bool {
-    has_programs(&["chroot", "setpriv"]) && Namespace::with_mounts("true", "").map_err(skip).is_ok()
+    // The privilege comes first, because only root has `chroot` on its PATH.
+    Namespace::with_mounts("true", "").map_err(skip).is_ok() && has_programs(&["chroot", "setpriv"])
 }
 
 /// Returns a command that runs a line as user 100, with the tool, a data directory at `/agent`, and a volume at `/state`.
