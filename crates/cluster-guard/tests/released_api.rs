@@ -346,3 +346,14 @@ mod threads_with_indexes {
         handle.report_leader(true);
     }
 }
+
+fn index_rule_and_conditions(guard: Guard, pool: Pool) {
+    gives::<Guard>(guard.with_index_rule());
+    gives::<Reason>(Reason::IndexUnknown);
+    gives::<Option<&'static str>>(pool.join_condition());
+}
+
+#[cfg(feature = "std")]
+fn threads_with_the_index_rule(runner: cluster_guard::Runner) {
+    gives::<cluster_guard::Runner>(runner.with_index_rule());
+}

@@ -367,3 +367,22 @@ fn traits_of_choices_and_faults() {
     is_word::<Restored>();
     is_plain::<Choices>();
 }
+
+fn other_addresses(plan: Plan, outside: cluster_recovery::Outside, config: ConfigDetails) {
+    use cluster_recovery::{Outside, Source};
+    gives::<Vec<Outside>>(plan.outside);
+    gives::<(Source, String, Option<String>)>((outside.source, outside.address, outside.name));
+    gives::<[Source; 4]>([Source::Gossip, Source::Wan, Source::Raft, Source::Configuration]);
+    gives::<Vec<String>>(config.other_seeds);
+}
+
+fn names_of_servers(plan: Plan, gossip: GossipDetails, choices: cluster_recovery::Choices) {
+    use std::collections::BTreeMap;
+    gives::<[BTreeMap<String, String>; 2]>([plan.server_names, gossip.server_names]);
+    gives::<Option<Node>>(gossip.owner_by_raft);
+    gives::<bool>(choices.keeps_lost_nodes);
+}
+
+fn forks(agents: &[(&str, &Facts)]) {
+    gives::<Option<String>>(Plan::fork(agents));
+}

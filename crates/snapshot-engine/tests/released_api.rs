@@ -385,3 +385,10 @@ fn rejoin_in_a_loop(rejoin: &mut Rejoin, shared: &Rejoin, now: Instant, event: &
 fn last_messages(state: &State) {
     gives::<[Option<LamportTime>; 2]>([state.last_event(), state.last_query()]);
 }
+
+fn samples_and_paced_retries(engine: &mut Engine, now: Now, value: Event<'_>, is_paced: bool) {
+    gives::<Position>(engine.handle_sample(now, value));
+    engine.pace_requests(is_paced);
+    engine.request_cheap_retry();
+    gives::<Cause>(Cause::Superseded);
+}

@@ -545,3 +545,7 @@ fn rejoining_in_a_loop(rejoiner: &Rejoiner, contact: snapshot_io::Contact) {
     contact.finish(true);
     moves_between_threads::<snapshot_io::Contact>();
 }
+
+fn errors_of_the_system(options: Options, call: impl Fn(&io::Error) + Send + Sync + 'static) {
+    gives::<Options>(options.on_error(call));
+}

@@ -282,7 +282,17 @@ fn new_facts_after_a_released_recovery_for_any_order_need_no_step() {
 /// That release has left the lost servers in the snapshot, so its plan has other steps than a new one.
 #[test]
 fn a_released_recovery_with_lost_servers_is_repeated_and_continued() {
-    let Some(host) = Host::with(&corpus(ANY_ORDER).join("lost")) else { return };
+    check_recovery_with_lost_servers(ANY_ORDER, &json!([{ "name": "s2.global" }, {}]));
+}
+
+/// Only the journal still has the names that `--lost` gives.
+#[test]
+fn a_released_recovery_that_has_removed_lost_servers_is_repeated_and_continued() {
+    check_recovery_with_lost_servers("released/e65f74b", &json!([]));
+}
+
+fn check_recovery_with_lost_servers(release: &str, outside: &Value) {
+    let Some(host) = Host::with(&corpus(release).join("lost")) else { return };
     let (path, server) =
         (host.undo_folder("s1").join("journal.json"), host.0.path().join("s1/server"));
     let (mut journal, finished) = (read_json(&path), contents(&server));
@@ -291,7 +301,7 @@ fn a_released_recovery_with_lost_servers_is_repeated_and_continued() {
         plan(&host.serfsnap().args(words).args(flags).output().unwrap(), 0)
     };
     assert_eq!(run(&["recover", "--yes"])["plan"], journal["plan"]);
-    assert_eq!(run(&["doctor"])["outside"][0]["name"], "s2.global");
+    contained(outside, &run(&["doctor"])["outside"]).unwrap();
 
     // This is what an interruption before the last step leaves.
     journal["after"] = Value::Null;
