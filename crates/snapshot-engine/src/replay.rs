@@ -10,8 +10,8 @@
 //! | `report` | what was found besides the state |
 
 use snapshot_format::{
-    Block, CommonLine, Line, LineSorter, Lines, ParseError, Problem, Record, Trust, intended,
-    salvage,
+    Block, CommonLine, KEYWORDS, Line, LineSorter, Lines, ParseError, Problem, Record, Trust,
+    intended, salvage,
 };
 
 use crate::nodes::{Change, Queue};
@@ -342,18 +342,6 @@ impl Replay {
         self.report.left_at = Some(line.number);
     }
 }
-
-/// The starts of all lines that have a meaning.
-const KEYWORDS: [&[u8]; 8] = [
-    b"alive: ",
-    b"not-alive: ",
-    b"clock: ",
-    b"event-clock: ",
-    b"query-clock: ",
-    b"coordinate: ",
-    b"leave",
-    b"#@",
-];
 
 /// Returns whether this may be the rest of a record or comment that was cut off, or lost a disk block.
 ///

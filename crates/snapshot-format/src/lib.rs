@@ -25,7 +25,7 @@
 //! | parse a file in memory and check its seals | [`Blocks`] |
 //! | parse a file in pieces and check its seals | [`Decoder`] |
 //! | pass blocks to another thread | [`BlockCopies`] |
-//! | write lines and seals | [`Record::encode`], [`Sealer`] |
+//! | write lines and seals | [`Record::encode`], [`seal_batch`], [`Sealer`] |
 //! | recover records from damaged lines | [`salvage()`] |
 //! | correct lines that were typed by hand | [`intended`] |
 //!
@@ -85,11 +85,15 @@ pub use error::{ParseError, Problem};
 #[doc(hidden)]
 pub use grammar::PARSED_LINES;
 pub use lines::{Line, Lines, MAX_LINE};
+#[doc(hidden)]
+pub use record::KEYWORDS;
 pub use record::{FORMAT, MAX_NAME, Record};
 pub use salvage::salvage;
-pub use seal::{MAX_BATCH, MAX_SEAL_LINE, Seal, SealFault, Sealer};
+pub use seal::{MAX_BATCH, MAX_SEAL_LINE, Seal, SealFault, Sealer, seal_batch};
 pub use text::{Addr, InvalidText, Name, Text, Verbatim};
 pub use time::{LamportTime, UnixMillis};
 pub use typos::intended;
+#[doc(hidden)]
+pub use typos::may_be_mistyped;
 #[doc(hidden)]
 pub use utf16::Utf16;

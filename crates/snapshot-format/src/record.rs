@@ -77,6 +77,18 @@ pub enum Record<'a> {
     ),
 }
 
+/// The starts of all lines that have a meaning.
+pub const KEYWORDS: [&[u8]; 8] = [
+    b"alive: ",
+    b"not-alive: ",
+    b"clock: ",
+    b"event-clock: ",
+    b"query-clock: ",
+    b"coordinate: ",
+    b"leave",
+    b"#@",
+];
+
 impl<'a> Record<'a> {
     /// Parses one line, given without its newline.
     ///

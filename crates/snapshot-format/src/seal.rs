@@ -78,6 +78,15 @@ impl Seal {
     }
 }
 
+/// Appends the seal to the lines of a batch, each of which ends with its newline.
+#[must_use]
+pub fn seal_batch(mut batch: Vec<u8>, at: UnixMillis) -> Vec<u8> {
+    let mut sealer = Sealer::new();
+    sealer.update(&batch);
+    sealer.seal(at).encode(&mut batch);
+    batch
+}
+
 /// Computes the seal of a batch while it is written.
 #[derive(Clone, Debug, Default)]
 pub struct Sealer {

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use core::net::{Ipv4Addr, Ipv6Addr};
 
-use crate::{Addr, Record};
+use crate::{Addr, KEYWORDS, Name, ParseError, Problem, Record};
 
 /// Returns the intended line, without its newline, for one with typing mistakes.
 ///
@@ -28,7 +28,9 @@ pub fn intended(line: &[u8]) -> Option<Vec<u8>> {
     }
     let (word, body) = line.split_at(memchr::memchr(b':', line)?);
     let (word, body) = (word.trim_ascii(), body[1..].trim_ascii());
-    let keyword = KEYWORDS.into_iter().find(|keyword| keyword.eq_ignore_ascii_case(word))?;
+    let mut words = KEYWORDS.into_iter().filter_map(|keyword| keyword.strip_suffix(b": "));
+    // No person types a coordinate.
+    let keyword = words.find(|it| it.eq_ignore_ascii_case(word) && *it != b"coordinate")?;
     if keyword != b"alive" {
         let meant = [keyword, b": ", body].concat();
         return (!body.is_empty() && Record::parse(&meant).is_ok()).then_some(meant);
@@ -43,13 +45,27 @@ pub fn intended(line: &[u8]) -> Option<Vec<u8>> {
     is_whole.then(|| [b"alive: ", name, b" ", addr].concat())
 }
 
+/// Returns whether a line has no effect as it is written, so that a reader may correct it.
+///
+/// `parsed` is the result for that line, and `knows` returns whether the previous lines have a node. A line that is too
+/// long is not corrected, because a reader has only its first bytes.
+pub fn may_be_mistyped(
+    parsed: &Result<Record<'_>, ParseError>,
+    knows: impl FnOnce(Name<'_>) -> bool,
+) -> bool {
+    match parsed {
+        Err(error) => error.problem != Problem::TooLong,
+        Ok(Record::Alive { addr, .. }) => !addr.is_dialable(),
+        Ok(Record::NotAlive { name }) => !knows(*name),
+        Ok(_) => false,
+    }
+}
+
 /// Returns whether the last group of an IPv6 address can also be a port, as in `::1:7946`.
 fn may_have_port(addr: &str) -> bool {
     addr.rsplit_once(':')
         .is_some_and(|(host, port)| host.parse::<Ipv6Addr>().is_ok() && port.parse::<u16>().is_ok())
 }
-
-const KEYWORDS: [&[u8]; 5] = [b"alive", b"not-alive", b"clock", b"event-clock", b"query-clock"];
 
 #[cfg(test)]
 mod tests {

@@ -3,7 +3,7 @@
 use std::io::{self, Read};
 
 use snapshot_engine::{FindingKind, Mode, Policy, Replay, Report, State};
-use snapshot_format::{Line, Record, Seal, Trust};
+use snapshot_format::{KEYWORDS, Line, Problem, Record, Seal, Trust};
 
 use crate::offline::read_blocks;
 use crate::time;
@@ -51,13 +51,15 @@ fn has_invalid_line(report: &Report) -> bool {
 
 /// Returns whether a crash can leave this end: the start of a record, and perhaps the zeros of lost blocks.
 fn is_torn_record(end: &Line<'_>) -> bool {
-    const BEFORE_TEXT: [&[u8]; 4] = [b"alive: ", b"not-alive: ", b"coordinate: {", b"#@"];
-    const OTHERS: [&[u8]; 4] = [b"clock: ", b"event-clock: ", b"query-clock: ", b"leave"];
     let zeros = end.bytes.iter().rev().take_while(|byte| **byte == 0).count();
     let text = &end.bytes[..end.bytes.len() - zeros];
-    let is_start = BEFORE_TEXT.iter().chain(&OTHERS).any(|keyword| keyword.starts_with(text))
-        || BEFORE_TEXT.iter().any(|keyword| text.starts_with(keyword))
-        || Record::parse(text).is_ok_and(|record| !matches!(record, Record::Comment(_)));
+    let is_start = match Record::parse(text) {
+        _ if KEYWORDS.iter().any(|keyword| keyword.starts_with(text)) => true,
+        Ok(record) => !matches!(record, Record::Comment(_)),
+        Err(error) => {
+            error.problem == Problem::MissingAddress || text.starts_with(b"coordinate: {")
+        }
+    };
     // Of a line that is too long, only the first bytes are here.
     is_start && end.len == end.bytes.len() as u64
 }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use snapshot_engine::{Document, DocumentReader, Report};
-use snapshot_format::{Record, Sealer};
+use snapshot_format::seal_batch;
 
 use crate::aside::keep_aside;
 use crate::disk::{Disk, Left, Lock, OpenFile, partial_write};
@@ -204,9 +204,6 @@ fn sealed(lines: impl IntoIterator<Item = Vec<u8>>) -> impl Iterator<Item = Vec<
         {
             batch.extend(more);
         }
-        let mut sealer = Sealer::new();
-        sealer.update(&batch);
-        Record::Seal(sealer.seal(wall)).encode(&mut batch);
-        Some(batch)
+        Some(seal_batch(batch, wall))
     })
 }

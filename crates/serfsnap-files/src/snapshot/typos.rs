@@ -1,6 +1,6 @@
 //! Corrects typing mistakes for commands that process single lines.
 
-use snapshot_format::{Line, Name, ParseError, Record, intended};
+use snapshot_format::{Line, Name, ParseError, Record, intended, may_be_mistyped};
 
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
@@ -16,10 +16,5 @@ pub fn meant(
     if let Some(bytes) = line.bytes.strip_prefix(mark).filter(|_| !mark.is_empty()) {
         return intended(bytes).or_else(|| Some(bytes.to_vec()));
     }
-    let has_effect = match record {
-        Ok(Record::NotAlive { name }) => knows(*name),
-        Ok(Record::Alive { addr, .. }) => addr.is_dialable(),
-        record => record.is_ok(),
-    };
-    if has_effect { None } else { intended(line.bytes) }
+    if may_be_mistyped(record, knows) { intended(line.bytes) } else { None }
 }

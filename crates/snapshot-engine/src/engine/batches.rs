@@ -2,9 +2,9 @@
 
 use alloc::vec::Vec;
 
-use snapshot_format::{FORMAT, MAX_SEAL_LINE, Record, UnixMillis};
+use snapshot_format::{FORMAT, MAX_SEAL_LINE, Record, UnixMillis, seal_batch};
 
-use super::pending::{PIECE, seal};
+use super::pending::PIECE;
 use crate::{Identity, State};
 
 /// Maximum length of the lines in a batch, in bytes. A longer write would delay others that wait for the file.
@@ -19,7 +19,7 @@ pub(crate) fn header(identity: &Identity, wall: UnixMillis) -> Vec<u8> {
     {
         record.encode(&mut lines);
     }
-    seal(lines, wall)
+    seal_batch(lines, wall)
 }
 
 /// Returns a batch with the clocks and the coordinate, if there are any.
@@ -28,7 +28,7 @@ pub(crate) fn clocks(state: &State, wall: UnixMillis) -> Option<Vec<u8>> {
     for record in state.clock_records().chain(state.coordinate().map(Record::Coordinate)) {
         record.encode(&mut lines);
     }
-    (!lines.is_empty()).then(|| seal(lines, wall))
+    (!lines.is_empty()).then(|| seal_batch(lines, wall))
 }
 
 /// Returns the last batch of the file of a node that has left: `leave` and the clock.
@@ -39,7 +39,7 @@ pub(super) fn leave(state: &State, wall: UnixMillis) -> Vec<u8> {
     if clock.0 > 0 {
         Record::Clock(clock).encode(&mut lines);
     }
-    seal(lines, wall)
+    seal_batch(lines, wall)
 }
 
 /// Returns the records in sealed batches of at most 64 KiB.
@@ -54,7 +54,7 @@ pub(crate) fn batches<'a>(
         while let Some(record) = records.next_if(|_| next.is_empty()) {
             add(&mut lines, &mut next, &record);
         }
-        (!lines.is_empty()).then(|| seal(lines, wall))
+        (!lines.is_empty()).then(|| seal_batch(lines, wall))
     })
 }
 

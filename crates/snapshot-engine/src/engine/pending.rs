@@ -3,7 +3,7 @@
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-use snapshot_format::{MAX_SEAL_LINE, Record, Sealer, UnixMillis};
+use snapshot_format::{MAX_SEAL_LINE, Record, UnixMillis, seal_batch};
 
 use crate::Position;
 
@@ -70,7 +70,7 @@ impl Pending {
     pub(super) fn seal(&mut self, wall: UnixMillis) {
         if !self.open.is_empty() {
             let next = self.spare.pop().unwrap_or_default();
-            let bytes = seal(core::mem::replace(&mut self.open, next), wall);
+            let bytes = seal_batch(core::mem::replace(&mut self.open, next), wall);
             self.put_back(Piece { bytes, end: self.open_end }, false);
         }
     }
@@ -116,12 +116,4 @@ impl Pending {
     pub(super) fn has_sealed(&self) -> bool {
         !self.sealed.is_empty()
     }
-}
-
-/// Appends the seal to a batch.
-pub(super) fn seal(mut batch: Vec<u8>, wall: UnixMillis) -> Vec<u8> {
-    let mut sealer = Sealer::new();
-    sealer.update(&batch);
-    Record::Seal(sealer.seal(wall)).encode(&mut batch);
-    batch
 }

@@ -4,7 +4,7 @@
 
 use snapshot_format::{
     Addr, CommonLine, FORMAT, LamportTime, Line, MAX_NAME, Name, ParseError, Problem, Record,
-    SealFault, Trust, intended, salvage,
+    SealFault, Trust, intended, may_be_mistyped, salvage,
 };
 
 use super::kind_of;
@@ -90,8 +90,6 @@ impl Replay {
     ) -> bool {
         let Some(trimmed) = bytes.strip_suffix(b"\r") else { return false };
         match parsed {
-            Err(error) => error.problem != Problem::TooLong,
-            Ok(Record::Alive { addr, .. }) => !addr.is_dialable(),
             // A name may end with a carriage return, so prefer the node that exists.
             Ok(Record::NotAlive { name }) => {
                 let trimmed = Record::parse(trimmed);
@@ -99,7 +97,7 @@ impl Replay {
                     && matches!(trimmed, Ok(Record::NotAlive { name }) if self.knows(name))
             }
             Ok(Record::Extension(_)) => true,
-            _ => false,
+            _ => may_be_mistyped(parsed, |name| self.knows(name)),
         }
     }
 
@@ -111,13 +109,10 @@ impl Replay {
         parsed: &Result<Record<'_>, ParseError>,
         trust: Trust,
     ) -> Option<FindingKind> {
-        let says_nothing = match parsed {
-            Err(error) => error.problem != Problem::TooLong,
-            Ok(Record::Alive { addr, .. }) => !addr.is_dialable(),
-            Ok(Record::NotAlive { name }) => !self.knows(*name),
-            _ => false,
-        };
-        let meant = if says_nothing { intended(bytes)? } else { return None };
+        if !may_be_mistyped(parsed, |name| self.knows(name)) {
+            return None;
+        }
+        let meant = intended(bytes)?;
         let record = Record::parse(&meant).ok()?;
         match record {
             Record::Alive { name, addr } => {

@@ -75,9 +75,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "seal-before-its-records",
         about: "The seal of a batch is written before the records that it covers.",
         test: "-p snapshot-engine --test it flush::",
-        old: "Record::Seal(sealer.seal(wall)).encode(&mut batch);\nbatch",
+        old: "sealer.seal(at).encode(&mut batch);\nbatch",
         new: "let mut sealed = Vec::new();
-              Record::Seal(sealer.seal(wall)).encode(&mut sealed);
+              sealer.seal(at).encode(&mut sealed);
               sealed.append(&mut batch);
               sealed",
     },
