@@ -11,11 +11,13 @@ use snapshot_format::Seal;
 use crate::aside::{KeptFiles, UNKNOWN_TEXT, exists};
 use crate::storage::{Comparison, Storage, StorageFile};
 
+mod any_file;
 mod directory;
 mod lock;
 mod open_file;
 mod own_seals;
 
+pub use any_file::{NotReplaced, replace_file};
 use directory::Directory;
 pub(crate) use directory::{Companion, Refused, Turn};
 pub(crate) use lock::{Lock, lock_path};
@@ -146,7 +148,13 @@ impl Disk {
         mut self,
         pieces: impl Iterator<Item = io::Result<Vec<u8>>>,
     ) -> io::Result<u64> {
-        let replaced = self.write_next(pieces).and_then(|bytes| self.commit().map(|()| bytes));
+        self.replace_by(|disk| disk.write_next(pieces))
+    }
+
+    /// Does what [`replace`](Self::replace) does, with the bytes that `write` gives to the new file.
+    fn replace_by<T>(&mut self, write: impl FnOnce(&mut Self) -> io::Result<T>) -> io::Result<T> {
+        let written = self.call(&Effect::Create).and_then(|()| write(self));
+        let replaced = written.and_then(|value| self.commit().map(|()| value));
         if replaced.is_err() {
             // The leftover would use space that other programs need.
             let _ = self.call(&Effect::Discard);
@@ -168,7 +176,6 @@ impl Disk {
     }
 
     fn write_next(&mut self, pieces: impl Iterator<Item = io::Result<Vec<u8>>>) -> io::Result<u64> {
-        self.call(&Effect::Create)?;
         let mut bytes = 0;
         for piece in pieces {
             let piece = piece?;

@@ -109,6 +109,8 @@ mod writer;
 
 pub use candidate::OwnedCandidate;
 pub use clock::LamportClock;
+#[doc(hidden)]
+pub use disk::{NotReplaced, replace_file};
 pub use durable::Durable;
 pub use error::{NotDurable, OpenError};
 pub use incarnation::{IncarnationError, NextIncarnation};

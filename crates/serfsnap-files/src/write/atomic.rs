@@ -1,10 +1,10 @@
 //! Replaces a file of any content in one step, and keeps a backup of it.
 
 use std::fs::{self, File};
-use std::io::{self, BufWriter, Write};
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use snapshot_io::{OsStorage, Storage, StorageFile};
+use snapshot_io::{OsStorage, Storage, replace_file};
 
 use super::is_same;
 use crate::failure::Failure;
@@ -25,22 +25,15 @@ pub(super) fn replace(
     model: &Path,
     body: impl FnOnce(&mut dyn Write) -> io::Result<()>,
 ) -> io::Result<()> {
-    // A process id would not be unique: in a container it is the same after every crash.
-    let next = beside(path, &format!(".tmp-{:x}", random_seed()));
-    let mut out = BufWriter::new(Writer(OsStorage.create(&next, model, MODE)?));
-    let written = body(&mut out).and_then(|()| out.flush()).and_then(|()| out.get_mut().0.sync());
-    drop(out);
-    if let Err(error) = written.and_then(|()| fs::rename(&next, path)) {
-        // The disk may be full, so the space is freed.
-        let _ = fs::remove_file(&next);
-        return Err(error);
+    match replace_file(OsStorage, path, &temporary(path), model, MODE, body) {
+        Err(failure) if failure.is_renamed && is_unlistable(&failure.error) => Ok(()),
+        replaced => replaced.map_err(|failure| failure.error),
     }
-    sync_name(path)
 }
 
 /// Creates, writes and removes a file as [`replace`] would for the resolved `path`, which does not change.
 pub(super) fn try_beside(path: &Path) -> io::Result<()> {
-    let next = beside(path, &format!(".tmp-{:x}", random_seed()));
+    let next = temporary(path);
     // A full disk refuses the byte, even if it accepts the name.
     let written = OsStorage.create(&next, path, MODE).and_then(|mut file| file.write(b"\n"));
     written.and(fs::remove_file(&next))
@@ -111,8 +104,7 @@ fn back_up(path: &Path) -> io::Result<PathBuf> {
 
 pub(super) fn sync_name(path: &Path) -> io::Result<()> {
     match path.parent().map_or(Ok(()), |directory| OsStorage.sync_dir(directory)) {
-        // A directory that may be written but not listed cannot be opened for a sync.
-        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
+        Err(error) if is_unlistable(&error) => Ok(()),
         synced => synced,
     }
 }
@@ -123,14 +115,13 @@ pub(super) fn beside(path: &Path, suffix: &str) -> PathBuf {
     name.into()
 }
 
-struct Writer(Box<dyn StorageFile>);
+/// Returns an unused name for the new file at `path`.
+fn temporary(path: &Path) -> PathBuf {
+    // A process id would not be unique: in a container it is the same after every crash.
+    beside(path, &format!(".tmp-{:x}", random_seed()))
+}
 
-impl Write for Writer {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.write(bytes)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
+/// Returns whether the sync of a directory has failed because it may be written but not listed, and so not opened.
+fn is_unlistable(error: &io::Error) -> bool {
+    error.kind() == io::ErrorKind::PermissionDenied
 }

@@ -114,6 +114,32 @@ fn a_recovery_continues_after_a_crash_or_an_error_at_any_change() {
     case.proof(&format!("stops={}", stops + more));
 }
 
+/// Some systems report a failed write only with the next call, as `docs/DURABILITY.md` says.
+#[test]
+fn a_recovery_syncs_each_new_file_twice_before_its_rename() {
+    let case = Case("recover-syncs");
+    if !case.can_trace() {
+        return;
+    }
+    let servers = Servers::new();
+    servers.reset(OUTAGE);
+    let calls = "fsync,?rename,?renameat,renameat2";
+    servers.check(&format!("strace -o trace -y -e 'trace={calls}' {RECOVER}"), 0);
+    let trace = fs::read_to_string(servers.path("trace")).unwrap();
+    let calls: Vec<_> = trace.lines().collect();
+    let is_new = |call: &str| call.contains(".tmp-") || call.contains(".rewrite");
+    let mut files = 0;
+    for (number, call) in calls.iter().enumerate() {
+        if call.starts_with("rename") && is_new(call) {
+            let syncs = &calls[number - 2..number];
+            assert!(syncs[0] == syncs[1] && syncs[0].starts_with("fsync"), "{syncs:?}, {call}");
+            files += 1;
+        }
+    }
+    assert!(files > 10, "only {files} files:\n{trace}");
+    case.proof(&format!("files={files}"));
+}
+
 /// Stops a recovery with these kinds of steps at each change in turn, repeats it, and undoes it.
 fn interrupt_recovery(outage: &str, recover: &str, kinds: &[&str]) -> usize {
     let servers = Servers::new();
