@@ -10,7 +10,8 @@ use crate::stretch;
 /// * A record is encoded as one line, which parses to the same record and is encoded the same again.
 /// * A common line has the same record.
 /// * The span of an error is within its line.
-/// * Salvaging returns every `alive` record that starts inside a line, the innermost first.
+/// * Salvaging returns every `alive` record that starts inside a line, the innermost first. The end of `not-alive`
+///   is no such record, in any letter case.
 ///
 /// # Panics
 /// If a property is violated.
@@ -80,7 +81,8 @@ fn check_encoding(record: &Record<'_>) {
 
 fn check_salvage(line: &[u8]) {
     const ALIVE: &[u8] = b"alive: ";
-    let inner = |at: &usize| line[*at..].starts_with(ALIVE) && !line[..*at].ends_with(b"not-");
+    let removes = |at: usize| at >= 4 && line[at - 4..at].eq_ignore_ascii_case(b"not-");
+    let inner = |at: &usize| line[*at..].starts_with(ALIVE) && !removes(*at);
     let expected = (1..line.len()).rev().filter(inner);
     let expected = expected.filter_map(|at| Some((at, Record::parse(&line[at..]).ok()?)));
     assert!(salvage(line).eq(expected), "{}", line.escape_ascii());

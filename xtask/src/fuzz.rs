@@ -17,6 +17,11 @@ const TARGETS: &str = "fuzz/fuzz_targets";
 /// The directory for generated seeds, and for the inputs that a fuzzer finds.
 const GENERATED: &str = "target/fuzz-corpus";
 
+/// The keywords of snapshots.
+const DICTIONARY: &str = "fuzz/snapshot.dict";
+/// The targets that read other files than snapshots.
+const WITHOUT_DICTIONARY: [&str; 3] = ["raft_db", "raft_wal", "settings"];
+
 /// Runs the named targets, or all if `names` is empty, for `seconds` each.
 pub(crate) fn fuzz(names: &[String], seconds: u64) -> Outcome {
     let known = targets(&root().join(TARGETS))?;
@@ -81,9 +86,11 @@ fn fuzz_one(target: &str, seconds: u64) -> Outcome {
     let found = format!("{GENERATED}/{target}");
     let committed = corpus_of(target)?;
     let limit = format!("-max_total_time={seconds}");
+    let dictionary = (!WITHOUT_DICTIONARY.contains(&target)).then(|| format!("-dict={DICTIONARY}"));
     run(cargo_fuzz("run")
         .args([target, &found, &committed, "--"])
-        .args([limit.as_str(), "-print_final_stats=1"]))
+        .args([limit.as_str(), "-print_final_stats=1"])
+        .args(dictionary))
 }
 
 /// Returns the directory of a target's committed inputs.

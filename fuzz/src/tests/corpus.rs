@@ -65,6 +65,17 @@ fn every_target_has_a_binary_and_a_corpus() {
     }
 }
 
+#[test]
+fn the_dictionary_has_every_keyword_in_several_letter_cases() {
+    let dictionary = include_str!("../../snapshot.dict");
+    for keyword in snapshot_format::KEYWORDS.map(|keyword| str::from_utf8(keyword).unwrap()) {
+        let (first, rest) = keyword.split_at(1);
+        for word in [keyword.to_owned(), first.to_uppercase() + rest, keyword.to_uppercase()] {
+            assert!(dictionary.lines().any(|line| line == format!("\"{word}\"")), "{word}");
+        }
+    }
+}
+
 fn check(target: &str) {
     let (_, property) = TARGETS.into_iter().find(|(name, _)| *name == target).unwrap();
     let corpus = corpus(target);
