@@ -30,6 +30,8 @@ const MAX_TEXT: usize = 32 * 1024 * 1024;
 pub struct Departures {
     leaving: Known,
     rejoining: Known,
+    /// The port for removed nodes that were typed without one.
+    port: Option<String>,
 }
 
 #[derive(Default)]
@@ -106,10 +108,8 @@ impl Departures {
         let record = meant.as_deref().map_or(record, Record::parse);
         let places = match record {
             Ok(Record::NotAlive { name }) => REJOIN_SETTINGS.map(|rejoin_after_leave| {
-                reader
-                    .state(rejoin_after_leave)
-                    .addr_of(name)
-                    .map(|addr| Box::from(addr.as_bytes()))
+                let addr = reader.state(rejoin_after_leave).addr_of(name)?;
+                Some(self.with_port(addr, reader))
             }),
             _ => [None, None],
         };
@@ -128,6 +128,17 @@ impl Departures {
                 Ok(Record::Leave) if !rejoin_after_leave => departed.clear(),
                 _ => {}
             }
+        }
+    }
+
+    /// Returns an address of the reader, which adds a missing port only at the end of the file.
+    fn with_port(&mut self, addr: Addr<'_>, reader: &DocumentReader) -> Box<[u8]> {
+        match addr.as_bytes().strip_suffix(b":0").filter(|_| reader.mode() == Mode::Hardened) {
+            Some(host) => {
+                let port = self.port.get_or_insert_with(|| reader.port_so_far());
+                [host, b":", port.as_bytes()].concat().into()
+            }
+            None => addr.as_bytes().into(),
         }
     }
 

@@ -1,6 +1,7 @@
 //! A complete file in memory, for tools that change one offline.
 
 use alloc::boxed::Box;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 
@@ -96,6 +97,12 @@ impl DocumentReader {
     #[must_use]
     pub const fn state(&self, rejoin_after_leave: bool) -> &State {
         if rejoin_after_leave { self.rejoining.state() } else { self.leaving.state() }
+    }
+
+    /// Returns [`Replay::port_so_far`] for an agent that rejoins after a leave, which knows the most nodes.
+    #[must_use]
+    pub fn port_so_far(&self) -> String {
+        self.rejoining.port_so_far()
     }
 
     /// Ends the file. `torn` has the bytes after the last newline.

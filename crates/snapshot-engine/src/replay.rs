@@ -23,6 +23,7 @@ mod report;
 
 pub(crate) use hardened::{BYTE_ORDER_MARK, has_nul_run};
 use hardened::{is_lost, is_valid_node};
+use ports::MissingPort;
 pub use report::{FoundIdentity, MAX_FINDINGS, Report, Verdict};
 
 /// The agent whose rules are used to read a file.
@@ -70,8 +71,7 @@ pub struct Replay {
     /// The offset after the last seal, whether it is valid or not.
     run_start: u64,
     sorter: LineSorter,
-    /// Whether any address still needs its port.
-    pub(crate) lacks_ports: bool,
+    missing_port: MissingPort,
 }
 
 impl Replay {
@@ -90,7 +90,7 @@ impl Replay {
             report: Report::default(),
             run_start: 0,
             sorter: LineSorter::default(),
-            lacks_ports: false,
+            missing_port: MissingPort::default(),
         }
     }
 
@@ -218,7 +218,7 @@ impl Replay {
             self.report.unrecognized += u64::from(!is_remainder(torn.bytes));
             self.judge_zeros(&torn);
         }
-        self.add_ports();
+        self.add_ports(Self::port_so_far);
         self.report.failed_dropped = self.state.failed.limit(self.policy.max_failed) as u64;
         (self.state, self.report)
     }

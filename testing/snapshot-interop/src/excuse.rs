@@ -71,7 +71,8 @@ pub(crate) fn excuse(file: &[u8], rejoin: bool) -> Outcome<Excuse> {
     })?;
     // Both readers ignore a last line without a newline, so it stays.
     excuse.mended.extend(decoder.torn().into_iter().flat_map(|torn| torn.bytes));
-    excuse.add_ports(&replay.finish(None).0);
+    let (state, report) = replay.finish(None);
+    excuse.add_ports(&state, report.identity.node.as_deref());
     Ok(excuse)
 }
 
@@ -116,17 +117,18 @@ impl Excuse {
 }
 
 impl Excuse {
-    /// Replaces port 0 by the port that most nodes have.
-    fn add_ports(&mut self, state: &State) {
-        let mut counts = BTreeMap::<_, usize>::new();
-        for (_, addr) in state.alive() {
+    /// Replaces port 0 by the port of the owner, or else by the one that most nodes have.
+    fn add_ports(&mut self, state: &State, owner: Option<&[u8]>) {
+        let (mut counts, mut own) = (BTreeMap::<_, usize>::new(), None);
+        for (name, addr) in state.alive() {
             let port = addr.as_bytes().rsplit(|byte| *byte == b':').next().unwrap_or_default();
             *counts.entry(port).or_default() += 1;
+            own = own.or((Some(name.as_bytes()) == owner).then_some(port));
         }
         let usual = counts.into_iter().max_by_key(|(_, count)| *count);
-        let usual = usual.map_or(&b"7946"[..], |(port, _)| port);
+        let added = own.or(usual.map(|(port, _)| port)).unwrap_or(b"7946");
         for at in self.without_port.drain(..).rev() {
-            self.mended.splice(at..=at, usual.iter().copied());
+            self.mended.splice(at..=at, added.iter().copied());
         }
     }
 }

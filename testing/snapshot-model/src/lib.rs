@@ -57,15 +57,17 @@ pub struct Model {
 
 /// Reads a whole file.
 pub fn replay(file: &[u8], rules: &Rules) -> Model {
-    let mut model = Model::default();
+    let (mut model, mut owner) = (Model::default(), &b""[..]);
     for (index, (line, seal)) in lines(file).into_iter().enumerate() {
         let bom: &[u8] = if rules.hardened && index == 0 { b"\xef\xbb\xbf" } else { b"" };
+        let named = line.strip_prefix(b"#@node: ").filter(|_| seal == Some(true));
+        owner = named.filter(|name| !name.is_empty()).unwrap_or(owner);
         // Serf knows no seals and believes every line.
         let seal = if rules.hardened { seal } else { Some(true) };
         model.read(line.strip_prefix(bom).unwrap_or(line), seal, rules);
     }
     if rules.hardened {
-        model.add_ports();
+        model.add_ports(owner);
     }
     model.limit(rules.max_failed);
     model
@@ -172,8 +174,8 @@ impl Model {
         meant.filter(|line| line.strip_prefix(b"not-alive: ").is_none_or(knows))
     }
 
-    /// Gives the port that most nodes have to those that were typed without one.
-    fn add_ports(&mut self) {
+    /// Gives the owner's port, or else the one that most nodes have, to those that were typed without one.
+    fn add_ports(&mut self, owner: &[u8]) {
         let port =
             |addr: &[u8]| addr.rsplit(|byte| *byte == b':').next().unwrap_or_default().to_vec();
         let mut counts = BTreeMap::<_, usize>::new();
@@ -181,9 +183,11 @@ impl Model {
         counts.remove(&b"0"[..]);
         let usual = counts.into_iter().max_by_key(|(_, count)| *count);
         let usual = usual.map_or_else(|| b"7946".to_vec(), |(port, _)| port);
+        let own = self.alive.get(owner).map(|addr| port(addr)).filter(|port| port != b"0");
+        let added = own.unwrap_or(usual);
         for addr in self.alive.values_mut().filter(|addr| port(addr) == b"0") {
             addr.truncate(addr.len() - 1);
-            addr.extend_from_slice(&usual);
+            addr.extend_from_slice(&added);
         }
     }
 

@@ -1,9 +1,13 @@
 //! Reports what each line of a file changes.
 
+use std::ffi::{OsStr, OsString};
+
 use serfsnap_files::hash_seed::random_seed;
+use serfsnap_files::snapshot::blocks::for_each_block;
+use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::rules::Rules;
 use snapshot_engine::{Finding, FindingKind, Replay, State};
-use snapshot_format::{Addr, Line, Name, Record, Trust, UnixMillis, salvage};
+use snapshot_format::{Addr, Line, Name, Record, Trust, UnixMillis, intended, salvage};
 
 use crate::state::node_status::{Change, NodeStatus};
 
@@ -12,6 +16,11 @@ use crate::state::node_status::{Change, NodeStatus};
 /// It compares the state before and after the line, so it needs no rules of its own.
 pub struct Tracker {
     replay: Replay,
+    rules: Rules,
+    /// The file, if it can be read a second time.
+    file: Option<OsString>,
+    /// The last line without its typing mistakes, if it has any.
+    corrected: Option<Vec<u8>>,
     /// The previous status of the node that the last line changed.
     before: Option<OwnedStatus>,
 }
@@ -39,9 +48,10 @@ struct OwnedStatus {
 }
 
 impl Tracker {
-    pub fn new(rules: Rules) -> Self {
-        let replay = Replay::new(rules.reader.mode(), &rules.policy(), random_seed());
-        Self { replay, before: None }
+    /// Creates a tracker. `file` has the lines that it will get, unless they come from a pipe.
+    pub fn new(rules: Rules, file: Option<&OsStr>) -> Self {
+        let file = file.map(OsStr::to_owned);
+        Self { replay: new_replay(rules), rules, file, corrected: None, before: None }
     }
 
     pub const fn state(&self) -> &State {
@@ -51,13 +61,26 @@ impl Tracker {
     /// Reads the next line.
     pub fn line<'a>(&'a mut self, line: &Line<'a>, trust: Trust) -> Step<'a> {
         let parsed = line.record().ok();
-        let names = concerned(line, parsed);
+        let is_common = line.common().is_some();
+        self.corrected = if is_common { None } else { intended(unmarked(line)) };
+        let corrected = self.corrected.as_deref().and_then(|line| Record::parse(line).ok());
+        // Nearly every line names the only node that it can change.
+        let names = if is_common {
+            parsed.iter().filter_map(name).collect()
+        } else {
+            concerned(line, [parsed, corrected])
+        };
         let state = self.replay.state();
         let alive = state.len() as u64;
         let before: Vec<_> =
             names.iter().map(|name| NodeStatus::of(state, *name).map(OwnedStatus::from)).collect();
         let finding = self.replay.line(line, trust);
-        let left = matches!(parsed, Some(Record::Leave)) || is_odd_leave(line, finding.as_ref());
+        let (file, rules) = (self.file.as_deref(), self.rules);
+        self.replay.add_ports(|so_far| {
+            file.and_then(|file| final_port(file, rules)).unwrap_or_else(|| so_far.port_so_far())
+        });
+        let is_accepted = finding.as_ref().is_some_and(|finding| is_forgiven(finding.kind));
+        let left = parsed == Some(Record::Leave) || is_accepted && corrected == Some(Record::Leave);
         let state = self.replay.state();
         if left {
             let forgotten = alive.saturating_sub(state.len() as u64);
@@ -90,18 +113,35 @@ impl From<NodeStatus<'_>> for OwnedStatus {
     }
 }
 
-/// Returns the nodes that the line may change; it changes at most one of them.
-fn concerned<'a>(line: &Line<'a>, parsed: Option<Record<'a>>) -> Vec<Name<'a>> {
-    // Nearly every line names the only node that it can change.
-    if line.common().is_some() {
-        return parsed.iter().filter_map(name).collect();
-    }
-    let trimmed = line.bytes.strip_suffix(b"\r").unwrap_or(line.bytes);
-    let unmarked = trimmed.strip_prefix(b"\xef\xbb\xbf".as_slice()).filter(|_| line.number == 1);
-    let odd = [Some(trimmed).filter(|_| trimmed.len() < line.bytes.len()), unmarked];
+fn new_replay(rules: Rules) -> Replay {
+    Replay::new(rules.reader.mode(), &rules.policy(), random_seed())
+}
+
+/// Returns the port for addresses without one, which may depend on the last line of the file.
+///
+/// Returns `None` if the file cannot be read to its end, which the first reading reports when it gets there.
+fn final_port(file: &OsStr, rules: Rules) -> Option<String> {
+    let (mut input, mut replay) = (Input::open(file, rules.reader).ok()?, new_replay(rules));
+    input.silence();
+    let read = for_each_block(&mut input, |block| {
+        replay.block(block);
+        Ok(())
+    });
+    read.is_ok().then(|| replay.port_so_far())
+}
+
+/// Returns the nodes that an unusual line may change, beside those of `records`. It changes at most one of them.
+fn concerned<'a>(line: &Line<'a>, records: [Option<Record<'a>>; 2]) -> Vec<Name<'a>> {
+    let trimmed = unmarked(line).strip_suffix(b"\r").unwrap_or(unmarked(line));
     let hidden = salvage(line.bytes).map(|(_, record)| record);
-    let read = odd.into_iter().flatten().filter_map(|bytes| Record::parse(bytes).ok());
-    parsed.into_iter().chain(read).chain(hidden).filter_map(|record| name(&record)).collect()
+    let read = records.into_iter().chain([Record::parse(trimmed).ok()]).flatten();
+    read.chain(hidden).filter_map(|record| name(&record)).collect()
+}
+
+/// Returns the line without the byte order mark of its file.
+fn unmarked<'a>(line: &Line<'a>) -> &'a [u8] {
+    let rest = line.bytes.strip_prefix("\u{feff}".as_bytes());
+    rest.filter(|_| line.number == 1).unwrap_or(line.bytes)
 }
 
 fn name<'a>(record: &Record<'a>) -> Option<Name<'a>> {
@@ -113,15 +153,11 @@ fn name<'a>(record: &Record<'a>) -> Option<Name<'a>> {
     }
 }
 
-/// Returns whether this is a `leave` with a carriage return or a byte order mark, which the reader has accepted.
-fn is_odd_leave(line: &Line<'_>, finding: Option<&Finding>) -> bool {
-    let forgiven = finding.is_some_and(|finding| {
-        matches!(finding.kind, FindingKind::CarriageReturn | FindingKind::ByteOrderMark)
-    });
-    forgiven && line.bytes.trim_ascii_end().ends_with(b"leave") && line.bytes.len() <= LONGEST_LEAVE
+/// Returns whether the reader has applied a line with this finding.
+const fn is_forgiven(kind: FindingKind) -> bool {
+    use FindingKind::{ByteOrderMark, CarriageReturn, Interpreted};
+    matches!(kind, ByteOrderMark | CarriageReturn | Interpreted)
 }
-
-const LONGEST_LEAVE: usize = "\u{feff}leave\r".len();
 
 #[cfg(test)]
 mod tests {
@@ -133,7 +169,7 @@ mod tests {
 
     /// Checks the changes, and that they lead to the same nodes as the state of the tracker.
     fn check(rules: Rules, file: &str, expect: &[&str]) {
-        let mut tracker = Tracker::new(rules);
+        let mut tracker = Tracker::new(rules, None);
         let mut expected = std::collections::BTreeMap::new();
         let mut found = Vec::new();
         for line in Lines::new(file.as_bytes()) {
@@ -189,6 +225,8 @@ mod tests {
         check(OURS, edited, &["alive a h:1", "not-alive a h:1", "alive c h:1", "left 1"]);
         check(Rules::new(Reader::Serf, false), edited, &["alive c h:1\\r"]);
         check(OURS, "\u{feff}leave\n", &["left 0"]);
+        let typed = "Alive:a h:1\nalive: b\t10.0.0.2\nalive: b 10.0.0.2:1\n not-alive: a\nLeave\n";
+        check(OURS, typed, &["alive a h:1", "alive b 10.0.0.2:1", "not-alive a h:1", "left 1"]);
         check(
             Rules::new(Reader::Serf, false),
             "alive: b x\0\0\0\0\0\0\0\0alive: b h:1\n",

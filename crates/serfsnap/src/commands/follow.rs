@@ -73,7 +73,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let source = Source::open(&file, args.read.reader, &signals)?;
     let mut follow = Follow {
         args,
-        tail: Tail::new(args.read.rules()),
+        tail: Tail::new(args.read.rules(), &source),
         printer: Printer::new(args.format, file),
         source,
         missing: 0,
@@ -164,7 +164,8 @@ impl Follow<'_> {
         }
         let bytes = self.source.position();
         self.source = next;
-        let old = std::mem::replace(&mut self.tail, Tail::new(self.args.read.rules()));
+        let old =
+            std::mem::replace(&mut self.tail, Tail::new(self.args.read.rules(), &self.source));
         self.read_silently(wait)?;
         let (old, new) = (old.state(), self.tail.state());
         self.printer.rewritten(bytes, self.source.position()).map_err(Failure::output)?;

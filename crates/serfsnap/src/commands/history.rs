@@ -84,7 +84,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
         gone: None,
         times: false,
     };
-    let mut tracker = Tracker::new(args.read.rules());
+    let mut tracker = Tracker::new(args.read.rules(), input.is_regular().then_some(&file));
     for_each_block(&mut input, |block| {
         let trust = block.trust;
         block.lines.into_iter().try_for_each(|line| history.line(&mut tracker, &line, trust))

@@ -1,6 +1,7 @@
 //! Addresses without a port, as people type them. Serf's agents add their own gossip port.
 
 use alloc::collections::BTreeMap;
+use alloc::string::String;
 use alloc::vec::Vec;
 
 use snapshot_format::{Addr, Name, Record};
@@ -8,56 +9,85 @@ use snapshot_format::{Addr, Name, Record};
 use super::hardened::check_node;
 use crate::{FindingKind, Replay};
 
-/// Replaces the port until the whole file is read. No other address in the state ends with it.
-const UNKNOWN: &[u8] = b":0";
+/// Replaces the port until it is known. No other address in the state has it.
+const UNKNOWN: &str = "0";
 /// Serf's default port, for a file without any port.
-const DEFAULT: &[u8] = b":7946";
+const DEFAULT: &str = "7946";
+
+/// What a replay knows of the port for addresses without one.
+#[derive(Clone, Debug, Default)]
+pub(super) enum MissingPort {
+    #[default]
+    NotNeeded,
+    /// The state has addresses with the port [`UNKNOWN`].
+    Needed,
+    Chosen(String),
+}
 
 impl Replay {
+    /// Returns the port that an address without one gets if the file ends here.
+    ///
+    /// That is the port of the owner, whom the policy or else the file names. Otherwise it is the most frequent one, or
+    /// 7946. This may look at every node.
+    #[must_use]
+    pub fn port_so_far(&self) -> String {
+        let of_file = self.report.identity.node.as_deref().and_then(|name| Name::new(name).ok());
+        let mut owners = self.policy.identity.node().into_iter().chain(of_file);
+        let own = owners.find_map(|name| port(self.state.addr_of(name)?));
+        let usual = || {
+            let mut ports = BTreeMap::<_, u64>::new();
+            for port in self.state.alive().filter_map(|(_, addr)| port(addr)) {
+                *ports.entry(port).or_default() += 1;
+            }
+            ports.into_iter().max_by_key(|(_, count)| *count).map(|(port, _)| port)
+        };
+        own.or_else(usual).unwrap_or(DEFAULT).into()
+    }
+
+    /// Gives a port to the addresses that lack one, and to all later ones. It calls `choose` only if it needs that port.
+    ///
+    /// Until then or until [`finish`](Self::finish), such an address has port 0 in the [`state`](Self::state). So call this
+    /// after each line if you show its result.
+    pub fn add_ports(&mut self, choose: impl FnOnce(&Self) -> String) {
+        if !matches!(self.missing_port, MissingPort::Needed) {
+            return;
+        }
+        let added = choose(self);
+        let without = self.state.alive().filter(|(_, addr)| port(*addr).is_none());
+        let with = without.filter_map(|(name, addr)| {
+            let host = addr.as_bytes().strip_suffix(UNKNOWN.as_bytes())?;
+            Some((name.as_bytes().to_vec(), [host, added.as_bytes()].concat()))
+        });
+        for (name, addr) in with.collect::<Vec<_>>() {
+            if let (Ok(name), Ok(addr)) = (Name::new(&name), Addr::new(&addr)) {
+                self.state.apply(&Record::Alive { name, addr });
+            }
+        }
+        self.missing_port = MissingPort::Chosen(added);
+    }
+
     /// Reads a node with an IP address that has no port.
     pub(crate) fn without_port(&mut self, name: Name<'_>, ip: Addr<'_>) -> FindingKind {
-        let with = |port| [ip.as_bytes(), port].concat();
-        let (dialable, unknown) = (with(DEFAULT), with(UNKNOWN));
-        let (Ok(dialable), Ok(addr)) = (Addr::new(&dialable), Addr::new(&unknown)) else {
+        let chosen =
+            if let MissingPort::Chosen(port) = &self.missing_port { port } else { UNKNOWN };
+        let with = |port: &str| [ip.as_bytes(), b":", port.as_bytes()].concat();
+        let (dialable, addr) = (with(DEFAULT), with(chosen));
+        let (Ok(dialable), Ok(addr)) = (Addr::new(&dialable), Addr::new(&addr)) else {
             return FindingKind::InvalidAddress;
         };
         if let Some(kind) = check_node(name, dialable) {
             return kind;
         }
+        if chosen == UNKNOWN {
+            self.missing_port = MissingPort::Needed;
+        }
         self.state.apply(&Record::Alive { name, addr });
-        self.lacks_ports = true;
         FindingKind::Interpreted
-    }
-
-    /// Adds the missing ports: that of the owner, or else the most frequent one.
-    pub(crate) fn add_ports(&mut self) {
-        if !self.lacks_ports {
-            return;
-        }
-        let owner = self.policy.identity.node().and_then(|name| self.state.addr_of(name));
-        let own = owner.map(|addr| port(addr)).filter(|port| *port != UNKNOWN);
-        let usual = || {
-            let mut ports = BTreeMap::<_, u64>::new();
-            for (_, addr) in self.state.alive().filter(|(_, addr)| port(*addr) != UNKNOWN) {
-                *ports.entry(port(addr)).or_default() += 1;
-            }
-            ports.into_iter().max_by_key(|(_, count)| *count).map(|(port, _)| port)
-        };
-        let added = own.or_else(usual).unwrap_or(DEFAULT);
-        let without = self.state.alive().filter_map(|(name, addr)| {
-            let ip = addr.as_bytes().strip_suffix(UNKNOWN)?;
-            Some((name.as_bytes().to_vec(), [ip, added].concat()))
-        });
-        for (name, addr) in without.collect::<Vec<_>>() {
-            if let (Ok(name), Ok(addr)) = (Name::new(&name), Addr::new(&addr)) {
-                self.state.apply(&Record::Alive { name, addr });
-            }
-        }
     }
 }
 
-/// Returns the last colon and everything after it.
-fn port(addr: Addr<'_>) -> &[u8] {
-    let bytes: &[u8] = addr.as_bytes();
-    bytes.iter().rposition(|&byte| byte == b':').map_or(b"", |at| &bytes[at..])
+/// Returns the text after the last colon, unless that is [`UNKNOWN`].
+fn port(addr: Addr<'_>) -> Option<&str> {
+    let bytes = addr.as_bytes().rsplit(|&byte| byte == b':').next()?;
+    str::from_utf8(bytes).ok().filter(|port| *port != UNKNOWN)
 }

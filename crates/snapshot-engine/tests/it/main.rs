@@ -19,6 +19,7 @@ mod failures;
 mod findings;
 mod flush;
 mod life;
+mod ports;
 mod rejoin;
 #[path = "../released_api.rs"]
 mod released_api;

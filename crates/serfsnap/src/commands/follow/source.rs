@@ -122,6 +122,11 @@ impl Source {
         matches!(self.from, From::File(_))
     }
 
+    /// Returns the path, unless this is a pipe.
+    pub(crate) fn file(&self) -> Option<&OsStr> {
+        self.is_file().then_some(&self.path)
+    }
+
     /// Returns the number of bytes that were read.
     pub(crate) const fn position(&self) -> u64 {
         self.position

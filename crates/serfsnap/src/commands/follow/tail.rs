@@ -29,8 +29,8 @@ pub(crate) struct Tail {
 }
 
 impl Tail {
-    pub(crate) fn new(rules: Rules) -> Self {
-        let (tracker, decoder) = (Tracker::new(rules), Decoder::new());
+    pub(crate) fn new(rules: Rules, source: &Source) -> Self {
+        let (tracker, decoder) = (Tracker::new(rules, source.file()), Decoder::new());
         Self { tracker, decoder, lines: 0, bytes: 0, sealed: false, quiet: false }
     }
 
