@@ -11,9 +11,7 @@ use std::sync::mpsc::channel;
 use std::thread;
 use std::time::Duration;
 
-use snapshot_io::{
-    Coordinate, Event, Identity, LamportClock, Member, Options, Snapshotter, State, tee,
-};
+use snapshot_io::{Coordinate, Event, Identity, LamportClock, Member, Options, Snapshotter, tee};
 
 const PATIENCE: Duration = Duration::from_secs(5);
 
@@ -62,8 +60,9 @@ fn start(path: &Path, out: &mut impl Write) -> Outcome<(Snapshotter, Arc<Lamport
     for node in log.rejoin_candidates(usize::MAX) {
         writeln!(out, "  knows {} at {}", node.name.escape_ascii(), node.addr)?;
     }
-    if let Some(height) = log.with_state(State::coordinate).map(|last| last.height()) {
-        writeln!(out, "  has a coordinate of height {height}")?;
+    // Up to 0.8.1, `replay` gives this to `coordClient`. Give it to your engine before that starts.
+    if let Some(coordinate) = recovery.coordinate {
+        writeln!(out, "  has a coordinate of height {}", coordinate.height())?;
     }
     Ok((log, clock))
 }

@@ -42,7 +42,7 @@
 //! | [`Options`] | open the snapshot |
 //! | [`Identity`] | name the node and its cluster |
 //! | [`Durability`] | choose how much a power cut can lose |
-//! | [`Recovery`] | learn the clocks of the last run, and what was wrong with the file |
+//! | [`Recovery`] | learn the clocks and the coordinate of the last run, and what was wrong with the file |
 //! | [`Snapshotter`] | record events, recognise old ones, get an incarnation number, leave and close |
 //! | [`Event`] | say what has happened in the cluster |
 //! | [`Durable`] | wait until an event is stored, on a thread or in a task |
@@ -90,6 +90,7 @@ mod metrics;
 mod offline;
 mod open;
 mod options;
+mod orphan;
 mod os;
 mod readings;
 mod rejoin;

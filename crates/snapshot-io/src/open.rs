@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use snapshot_engine::{Clocks, Engine, LogStart, Now, Outcome, Policy, Report, State};
-use snapshot_format::{Record, Text, UnixMillis};
+use snapshot_format::{Coordinate, Text, UnixMillis};
 
 use crate::aside::{KeptFiles, UNKNOWN_TEXT, exists};
 use crate::contents::Contents;
 use crate::disk::{Disk, beside, lock_path, parent};
-use crate::offline::read_blocks;
 use crate::options::{OnForeignCluster, Options};
+use crate::orphan::Orphan;
 use crate::storage::{Access, Storage, StorageFile};
 use crate::{OpenError, time};
 
@@ -27,6 +27,9 @@ pub struct Recovery {
     pub report: Report,
     /// The Lamport times to restore. Set the clocks past them before the first message is sent or handled.
     pub clocks: Clocks,
+    /// The network coordinate to restore, if the file has one. Give it to the gossip engine before the first event is
+    /// recorded: from then on, the value of the [`coordinate_source`](Options::coordinate_source) may replace it.
+    pub coordinate: Option<Coordinate>,
     /// Number of nodes that were alive.
     pub alive: usize,
     /// The path at which the file is kept as it was: `NAME.foreign` if it belongs to another cluster, `NAME.newer` if it
@@ -40,6 +43,9 @@ pub struct Recovery {
     /// Whether there was no file but one of Serf's own interrupted compactions, which was adopted. On a read-only disk
     /// it was only read.
     pub adopted_orphan: bool,
+    /// The path of `NAME.compact`, if there was no snapshot and that file is not a complete compaction of Serf, as after
+    /// a power cut. The snapshot has started without nodes and clocks, and that file is unchanged.
+    pub ignored_orphan: Option<PathBuf>,
 }
 
 /// A snapshot that is open but has no writer thread yet.
@@ -150,6 +156,7 @@ fn read_locked(
     };
     let is_unwritable = matches!(start, LogStart::Sealed { .. }) && log.is_none();
     recovery.clocks = state.clocks();
+    recovery.coordinate = state.coordinate();
     recovery.alive = state.len();
     let disk = Disk::new(Arc::clone(storage), path, options.file_mode, log, lock.take());
     let disk = disk.after(last_seal).lacking_copy(lacks_copy);
@@ -214,8 +221,13 @@ fn read_or_adopt(
         return Ok(Some(found));
     }
     let orphan = beside(path, ".compact");
-    if !is_complete_orphan(storage, &orphan).map_err(failed("read", &orphan))? {
-        return Ok(None);
+    match Orphan::at(storage, &orphan).map_err(failed("read", &orphan))? {
+        Orphan::Missing => return Ok(None),
+        Orphan::Incomplete => {
+            recovery.ignored_orphan = Some(orphan);
+            return Ok(None);
+        }
+        Orphan::Complete => {}
     }
     recovery.adopted_orphan = true;
     let Some(file) = open_if_writable(storage, &orphan).map_err(failed("adopt", &orphan))? else {
@@ -223,39 +235,10 @@ fn read_or_adopt(
         let found = read(&orphan).map_err(failed("read", &orphan))?;
         return Ok(found.map(|found| Contents { has_unknown_text: false, ..found }));
     };
-    // Serf syncs it before it removes the old file, but another program may have created it.
+    // Up to 0.8.1, Serf does not sync it.
     let disk = Disk::new(Arc::clone(storage), path.to_owned(), options.file_mode, None, None);
     disk.next_at(orphan.clone()).adopt(file).map_err(failed("adopt", &orphan))?;
     read(path).map_err(failed("read", path))
-}
-
-/// Returns whether this is a complete compaction of Serf: no line of ours, and the three clocks at the end.
-fn is_complete_orphan(storage: &Arc<dyn Storage>, orphan: &Path) -> io::Result<bool> {
-    let file = match storage.open(orphan, Access::Read) {
-        Ok(file) => file,
-        // The file is missing or is not a regular file.
-        Err(error)
-            if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::InvalidInput) =>
-        {
-            return Ok(false);
-        }
-        Err(error) => return Err(error),
-    };
-    let mut ours = false;
-    let mut last = [0_u8; 3];
-    let decoder = read_blocks(Reader(file), |block| {
-        for line in block.lines {
-            ours |= line.bytes.starts_with(b"#@");
-            let kind = match line.record() {
-                Ok(Record::Clock(_)) => 1,
-                Ok(Record::EventClock(_)) => 2,
-                Ok(Record::QueryClock(_)) => 3,
-                _ => 0,
-            };
-            last = [last[1], last[2], kind];
-        }
-    })?;
-    Ok(!ours && decoder.torn().is_none() && last == [1, 2, 3])
 }
 
 /// Creates the file by carrying out the first rewrite of the engine. Calls `discard_lock` if that fails.

@@ -70,7 +70,7 @@ pub(crate) fn of_paths(sources: &Sources) -> Vec<Finding> {
     let orphans = sources.orphans.iter().map(|path| {
         let owner = shown_path(path.with_extension("").as_os_str());
         let text = format!(
-            "{owner} is missing, but an interrupted compaction left this complete copy: stop the agent, then rename the \
+            "{owner} is missing, but an interrupted compaction left this copy: stop the agent, then rename the \
              copy to {owner}"
         );
         Finding::new(Kind::InterruptedCompaction, path, None, text)

@@ -6,7 +6,9 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use snapshot_engine::{Sample, Sampler};
-use snapshot_io::{Coordinate, Event, LamportClock, LamportTime, Options, Snapshotter, State};
+use snapshot_io::{
+    Coordinate, Event, Identity, LamportClock, LamportTime, Options, Record, Snapshotter, State,
+};
 use test_support::{holds_within, wait_until};
 
 use crate::common::{ADDR, DEADLINE, join, member, read_at};
@@ -262,4 +264,33 @@ fn the_last_coordinate_stays_until_the_host_has_one() {
         (log.stats().rewrites, log.with_state(State::coordinate)),
         (1, Some(coordinate(0.5)))
     );
+}
+
+#[test]
+fn the_stored_coordinate_reaches_the_host_although_the_first_rewrite_replaces_it() {
+    let (_dir, path) = place();
+    let (log, recovery) = Options::new().open(&path).unwrap();
+    assert_eq!(recovery.coordinate, None);
+    drop(log);
+    let mut line = Vec::new();
+    Record::Coordinate(coordinate(0.5)).encode(&mut line);
+    std::fs::write(&path, line).unwrap();
+    let (log, recovery) = Options::new().coordinate_source(|| coordinate(0.1)).open(&path).unwrap();
+    log.record(join("own"));
+    log.compact().wait(DEADLINE).unwrap();
+    assert_eq!(recovery.coordinate, Some(coordinate(0.5)));
+    drop(log);
+    assert_eq!(Options::new().open(&path).unwrap().1.coordinate, Some(coordinate(0.1)));
+}
+
+#[test]
+fn the_coordinate_of_another_cluster_is_not_restored() {
+    let (_dir, path) = place();
+    let open = |cluster: &str| {
+        let identity = Identity::default().in_cluster(cluster).unwrap();
+        Options::new().identity(identity).open(&path).unwrap()
+    };
+    open("blue").0.record(Event::Coordinate(coordinate(0.5)));
+    assert_eq!(open("blue").1.coordinate, Some(coordinate(0.5)));
+    assert_eq!(open("green").1.coordinate, None);
 }

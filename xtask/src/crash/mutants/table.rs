@@ -190,8 +190,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "own-file-adopted",
         about: "A leftover file in our own format is adopted as a complete compaction of Serf.",
         test: "-p snapshot-io --test it serfs_faults::",
-        old: "Ok(!ours && decoder.torn().is_none() && last == [1, 2, 3])",
-        new: "Ok(decoder.torn().is_none() && last == [1, 2, 3])",
+        old: "_ if is_ours => Self::Incomplete,",
+        new: "_ if is_ours && false => Self::Incomplete,",
     },
     Mutant {
         name: "unsealed-file-continued",

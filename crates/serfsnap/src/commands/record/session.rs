@@ -264,6 +264,12 @@ fn report_recovery(path: &Path, recovery: &Recovery, policy: &Policy) {
             "{path}: an interrupted compaction of Serf has left only {path}.compact; it is used instead"
         ));
     }
+    if recovery.ignored_orphan.is_some() {
+        print_error(&format_args!(
+            "{path}: it starts empty, because {path}.compact is not a complete compaction of Serf; look at that file \
+             with `serfsnap inspect`"
+        ));
+    }
     if let Some(aside) = &recovery.kept_aside {
         // The copy is beside the target of a link. Otherwise it is named as the user has named the file.
         let name = aside.file_name().filter(|_| !given.is_symlink());

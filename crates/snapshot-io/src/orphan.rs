@@ -1,0 +1,79 @@
+//! Recognises the new file of a compaction that Serf has not finished.
+//!
+//! Serf writes `PATH.compact`, removes PATH, and then renames the new file. A crash in between leaves only that *orphan*.
+//! It has the alive nodes and then the three clocks. From 0.7.0 to 0.8.1, a coordinate may follow, and Serf does not sync
+//! the file, so a power cut can also cut it off.
+
+use std::io;
+use std::path::Path;
+
+use snapshot_format::Record;
+
+use crate::offline::read_blocks;
+use crate::open::Reader;
+use crate::storage::{Access, Storage};
+
+const COORDINATE: &[u8] = b"coordinate: ";
+
+/// What is at the path of an orphan.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Orphan {
+    /// No file, or not a regular one.
+    Missing,
+    /// A file that lacks a clock, or that Serf has not written.
+    Incomplete,
+    /// It has all nodes and clocks. Its coordinate may be torn, which an agent finds again.
+    Complete,
+}
+
+/// The lines with which a compaction ends.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Clock,
+    EventClock,
+    QueryClock,
+    Coordinate,
+    Other,
+}
+
+impl Orphan {
+    pub(crate) fn at(storage: &dyn Storage, path: &Path) -> io::Result<Self> {
+        use Kind::{Clock, Coordinate, EventClock, Other, QueryClock};
+        use io::ErrorKind::{InvalidInput, NotFound};
+        let file = match storage.open(path, Access::Read) {
+            Err(error) if matches!(error.kind(), NotFound | InvalidInput) => {
+                return Ok(Self::Missing);
+            }
+            opened => opened?,
+        };
+        let (mut is_ours, mut last) = (false, [Other; 4]);
+        let mut push = |kind| last = [last[1], last[2], last[3], kind];
+        let decoder = read_blocks(Reader(file), |block| {
+            for line in block.lines {
+                is_ours |= line.bytes.starts_with(b"#@");
+                push(match line.record() {
+                    Ok(Record::Clock(_)) => Clock,
+                    Ok(Record::EventClock(_)) => EventClock,
+                    Ok(Record::QueryClock(_)) => QueryClock,
+                    _ if may_be_coordinate(line.bytes) && !line.bytes.is_empty() => Coordinate,
+                    _ => Other,
+                });
+            }
+        })?;
+        if let Some(torn) = decoder.torn() {
+            push(if may_be_coordinate(torn.bytes) { Coordinate } else { Other });
+        }
+        Ok(match last {
+            _ if is_ours => Self::Incomplete,
+            [_, Clock, EventClock, QueryClock] | [Clock, EventClock, QueryClock, Coordinate] => {
+                Self::Complete
+            }
+            _ => Self::Incomplete,
+        })
+    }
+}
+
+/// Returns whether a line begins as a coordinate does, as far as it was not cut off or lost in zeros.
+fn may_be_coordinate(line: &[u8]) -> bool {
+    line.iter().zip(COORDINATE).all(|(found, expected)| found == expected || *found == 0)
+}
