@@ -181,8 +181,9 @@ impl Options {
     /// [`Event::Clock`](crate::Event::Clock) together with the event.
     ///
     /// For [`leave`](Snapshotter::leave), [`compact`](Snapshotter::compact), [`close`](Snapshotter::close) and dropping
-    /// the last handle, a call may take 500 ms. Only a longer one can still run after the close has resolved. After 30 s
-    /// without an answer, the health has [`Warning::Stalled`](crate::Warning::Stalled).
+    /// the last handle, a call may take 500 ms. Only a longer one can still run after the close has resolved. If it takes
+    /// less than 50 ms, it has ended when these methods return. After 30 s without an answer, the health has
+    /// [`Warning::Stalled`](crate::Warning::Stalled).
     ///
     /// If it panics, that value is skipped, and the health gets
     /// [`Warning::CallbackPanicked`](crate::Warning::CallbackPanicked).
@@ -198,6 +199,8 @@ impl Options {
 
     /// Sets the function that reads the coordinate: every 60 s, and for a leave, a close and a compaction. The rules of
     /// [`clock_source`](Self::clock_source) apply.
+    ///
+    /// Its value replaces the stored one, so give [`Recovery::coordinate`] to your engine before you record an event.
     #[must_use]
     #[doc(alias("updateCoordinate", "coordClient", "coordinateUpdateInterval"))]
     pub fn coordinate_source(

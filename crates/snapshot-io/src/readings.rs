@@ -9,9 +9,10 @@ use std::time::Duration;
 
 use snapshot_engine::{Event, Instant, Position, Sample, Sampler};
 
-/// How long a call of a source may delay a wait for an event. The source may need a lock that the waiter holds.
+/// How long a call of a source may delay a wait for an event, or block the caller of a leave, a close or a compaction.
+/// The source may need a lock that this thread holds.
 const WAIT_LIMIT: Duration = Duration::from_millis(50);
-/// How long a call may delay a leave, a close or a requested compaction. These are rare, and a host that waits a second
+/// How long a call may delay the result of a leave, a close or a requested compaction. These are rare, and a host that waits a second
 /// for them still gets their result.
 const LONG_LIMIT: Duration = Duration::from_millis(500);
 
@@ -141,19 +142,24 @@ impl Readings {
 
     /// Returns when to look at a hold again, or `None` if it is over.
     pub(crate) fn poll_hold(&mut self, now: Instant, hold: Hold) -> Option<Instant> {
-        if self.ended >= hold.reading || self.is_over() {
-            return None;
-        }
-        let Some(running) = &mut self.running else { return Some(now + hold.limit) };
-        // The host may have released a lock just before its request, so an older call gets the whole limit, too.
-        let deadline = running.since.max(hold.since) + hold.limit;
+        let deadline = self.deadline(now, hold)?;
         if now < deadline {
             return Some(deadline);
         }
+        let running = self.running.as_mut()?;
         if !std::mem::replace(&mut running.is_late, true) {
             self.late = [self.late[1], Some(LateCall { at: now, waits: self.waits })];
         }
         None
+    }
+
+    /// Returns until when the thread that made a request at `since` waits for the sources itself, or `None` if it returns.
+    ///
+    /// The host may drop what its sources read as soon as the request returns. A late call is left to the long hold.
+    pub(crate) fn poll_caller(&self, now: Instant, hold: Hold, since: Instant) -> Option<Instant> {
+        let deadline = self.deadline(now, Hold { since, limit: WAIT_LIMIT, ..hold })?;
+        // The reading never begins in a forked process, which lacks the thread.
+        Some(deadline.min(since + LONG_LIMIT)).filter(|deadline| now < *deadline)
     }
 
     /// Returns the earliest time at which the last hold can reach its limit.
@@ -181,6 +187,16 @@ impl Readings {
     /// Returns when the running call began.
     pub(crate) fn running_since(&self) -> Option<Instant> {
         self.running.as_ref().map(|running| running.since)
+    }
+
+    /// Returns when the current call exceeds the limit of a hold, or `None` if the hold needs no more calls.
+    fn deadline(&self, now: Instant, hold: Hold) -> Option<Instant> {
+        if self.ended >= hold.reading || self.is_over() {
+            return None;
+        }
+        // The host may have released a lock just before its request, so an older call gets the whole limit, too.
+        let since = self.running.as_ref().map_or(now, |running| running.since.max(hold.since));
+        Some(since + hold.limit)
     }
 
     /// Makes all sources due. Returns the reading that will have them, unless the host has no source.

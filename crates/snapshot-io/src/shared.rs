@@ -23,6 +23,8 @@ pub(crate) struct Shared {
     pub(crate) wake: Condvar,
     /// Notified if a source must be read before its planned time, and when the sources are no longer needed.
     pub(crate) source_due: Condvar,
+    /// Notified when a reading has ended that a request waits for.
+    pub(crate) sources_read: Condvar,
     /// Notified when the writer has closed the files.
     pub(crate) files_closed: Condvar,
     pub(crate) callbacks: Callbacks,
@@ -90,6 +92,7 @@ impl Shared {
             inner: YieldingMutex::new(inner),
             wake: Condvar::new(),
             source_due: Condvar::new(),
+            sources_read: Condvar::new(),
             files_closed: Condvar::new(),
             callbacks: Callbacks::new(sources),
             clocks: Clocks::new(),
@@ -262,11 +265,23 @@ impl Shared {
         inner
     }
 
-    /// Advances the time of the model checker, and wakes the writer if that ends its sleep.
+    /// Blocks the caller of a request that was made at `since` until the sources have answered, or are late.
+    pub(crate) fn await_sources(&self, hold: Option<Hold>, since: snapshot_engine::Instant) {
+        let Some(hold) = hold else { return };
+        let mut inner = self.lock();
+        while let Some(due) = inner.readings.poll_caller(self.now().instant, hold, since)
+            && let Some(due) = self.instant(due)
+        {
+            self.sources_read.wait_until(&mut inner, due);
+        }
+    }
+
+    /// Advances the time of the model checker, and wakes the threads whose sleep that may end.
     #[cfg(loom)]
     pub(crate) fn advance(&self, by: Duration) {
         let inner = self.lock();
         self.clocks.advance(by);
+        self.sources_read.notify_all();
         if matches!(inner.sleep, Sleep::Until(until) if until <= self.now().instant) {
             self.wake.notify_one();
         }

@@ -218,7 +218,7 @@ impl Snapshotter {
     /// durable.
     ///
     /// It also stores the clock and the coordinate, and ends every [`Rejoiner`](crate::Rejoiner). All later events are
-    /// dropped, apart from [`Event::Clock`].
+    /// dropped, apart from [`Event::Clock`]. It waits for the sources as [`close`](Self::close) does.
     pub fn leave(&self) -> Durable {
         let shared = &self.0.shared;
         self.0.rejoiners.end(self.callbacks());
@@ -229,22 +229,29 @@ impl Snapshotter {
             shared.announce(&mut inner, now, &[Event::Leave]);
         }
         let hold = inner.readings.hold_long(now.instant);
-        match &inner.phase {
+        if let Phase::InMemory(result) = &inner.phase {
             // No file brings the host back.
-            Phase::InMemory(result) => Durable::ended(result.clone()),
-            _ => shared.request_sync(inner, hold),
+            return Durable::ended(result.clone());
         }
+        let left = shared.request_sync(inner, hold);
+        shared.await_sources(hold, now.instant);
+        left
     }
 
-    /// Compacts the log as soon as possible, and stores the clock and the coordinate.
+    /// Compacts the log as soon as possible, and stores the clock and the coordinate. It waits for their sources as
+    /// [`close`](Self::close) does.
     #[doc(alias("snapshotMaxSize", "snapshotBytesPerNode", "snapshotCompactionThreshold"))]
     pub fn compact(&self) -> Durable {
         let shared = &self.0.shared;
         let mut inner = shared.lock();
         let count = inner.engine.request_rewrite();
-        let hold = inner.readings.hold_long(shared.now().instant);
+        let now = shared.now();
+        let hold = inner.readings.hold_long(now.instant);
         shared.wake_source_reader();
-        shared.request(inner, Until::Rewritten { count, synced: Position::default() }, hold)
+        let until = Until::Rewritten { count, synced: Position::default() };
+        let compacted = shared.request(inner, until, hold);
+        shared.await_sources(hold, now.instant);
+        compacted
     }
 
     /// Makes all accepted events durable and closes the files. Resolves once the lock is released.
@@ -252,11 +259,18 @@ impl Snapshotter {
     /// It also stores the clock and the coordinate, and ends every [`Rejoiner`](crate::Rejoiner). This closes the
     /// snapshot for every clone: later events are dropped. If the one attempt to make everything durable fails, the
     /// files are closed nevertheless.
+    ///
+    /// It returns when the [`clock_source`](Options::clock_source) and the
+    /// [`coordinate_source`](Options::coordinate_source) have answered, so you may drop your gossip engine before you wait
+    /// for the result. It blocks at most 50 ms for each call of a source, and never for the disk.
     #[doc(alias("Wait", "shutdownCh", "shutdownFlushTimeout"))]
     pub fn close(self) -> Durable {
         self.0.rejoiners.end(self.callbacks());
-        let inner = &mut *self.0.shared.begin_close();
-        match &inner.phase {
+        let shared = &self.0.shared;
+        let now = shared.now();
+        let mut guard = shared.begin_close();
+        let inner = &mut *guard;
+        let closed = match &inner.phase {
             Phase::InMemory(result) | Phase::Closed(result) => Durable::ended(result.clone()),
             Phase::Open | Phase::Closing(_) | Phase::Stopped => {
                 match inner.phase.why_nothing_is_written() {
@@ -264,7 +278,11 @@ impl Snapshotter {
                     None => inner.closers.add(Until::Closed, None, &mut inner.engine),
                 }
             }
-        }
+        };
+        let hold = inner.close_hold;
+        drop(guard);
+        shared.await_sources(hold, now.instant);
+        closed
     }
 
     /// Returns whether a user event is older than this run: the file had this Lamport time or a later one when it was

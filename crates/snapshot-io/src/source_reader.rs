@@ -62,6 +62,7 @@ fn read<'a>(
     let (values, settled) = (inner.engine.progress().accepted, inner.engine.settled());
     if inner.readings.end(values, settled) || may_have_panicked {
         shared.wake.notify_one();
+        shared.sources_read.notify_all();
     }
     inner
 }

@@ -12,13 +12,14 @@ use crate::handoff::{after_power_cut, explore, join};
 type Request = fn(&Snapshotter, Position) -> Durable;
 
 /// Each request, with the milliseconds for which it waits for a source.
-const REQUESTS: [(&str, u64, Request); 5] = [
+const WAITS: [(&str, u64, Request); 3] = [
     ("durable", 50, Snapshotter::durable),
     ("sync", 50, |log, _| log.sync()),
     ("leave-event", 50, |log, _| log.durable(log.record(Event::Leave))),
-    ("leave", 500, |log, _| log.leave()),
-    ("close", 500, |log, _| log.clone().close()),
 ];
+/// These also block their caller, for 50 ms.
+const ENDINGS: [(&str, u64, Request); 2] =
+    [("leave", 500, |log, _| log.leave()), ("close", 500, |log, _| log.clone().close())];
 
 fn open(source: impl Fn() -> u64 + Send + Sync + 'static) -> (SimStorage, Snapshotter) {
     let storage = SimStorage::new();
@@ -29,7 +30,7 @@ fn open(source: impl Fn() -> u64 + Send + Sync + 'static) -> (SimStorage, Snapsh
 
 #[test]
 fn a_wait_covers_the_clock_and_no_source_runs_after_the_close() {
-    for (name, _, request) in REQUESTS {
+    for (name, _, request) in WAITS.into_iter().chain(ENDINGS) {
         explore(&format!("source-{name}"), move || {
             let clock = Arc::new(Mutex::new(Some(8)));
             let theirs = Arc::clone(&clock);
@@ -51,7 +52,7 @@ fn a_wait_covers_the_clock_and_no_source_runs_after_the_close() {
 #[test]
 fn a_wait_ends_at_its_limit_if_the_source_is_blocked_or_answers_just_then() {
     for ((name, limit_ms, request), answers) in
-        REQUESTS.into_iter().flat_map(|request| [(request, false), (request, true)])
+        WAITS.into_iter().flat_map(|request| [(request, false), (request, true)])
     {
         explore(&format!("late-source-{name}-{answers}"), move || {
             let (host, (enter, entered)) = (Arc::new(Mutex::new(8)), mpsc::channel());
@@ -68,6 +69,48 @@ fn a_wait_ends_at_its_limit_if_the_source_is_blocked_or_answers_just_then() {
             let held = (!answers).then_some(held);
             wait.wait(Duration::MAX).unwrap();
             assert_eq!(after_power_cut(&storage).alive.len(), 1);
+            drop(held);
+        });
+    }
+}
+
+#[test]
+fn an_ending_has_read_the_clock_when_it_returns() {
+    for (name, _, request) in ENDINGS {
+        explore(&format!("source-before-{name}-returns"), move || {
+            let clock = Arc::new(Mutex::new(43));
+            let theirs = Arc::clone(&clock);
+            let (storage, log) = open(move || *theirs.lock().unwrap());
+            let ended = request(&log, Position::default());
+            *clock.lock().unwrap() = 0;
+            ended.wait(Duration::MAX).unwrap();
+            assert_eq!(after_power_cut(&storage).clock, 42);
+        });
+    }
+}
+
+#[test]
+fn an_ending_returns_and_resolves_at_its_limits_if_the_source_is_blocked_or_answers_just_then() {
+    for ((name, limit_ms, request), answers) in
+        ENDINGS.into_iter().flat_map(|request| [(request, false), (request, true)])
+    {
+        explore(&format!("late-source-{name}-{answers}"), move || {
+            let (host, handle) = (Arc::new(Mutex::new(8)), Arc::new(std::sync::Mutex::new(None)));
+            let (theirs, their_handle) = (Arc::clone(&host), Arc::clone(&handle));
+            let (storage, log) = open(move || {
+                // The caller is blocked, so the first 50 ms must pass here.
+                let first: Option<Snapshotter> = their_handle.lock().unwrap().take();
+                first.inspect(|log| log.advance(Duration::from_millis(50)));
+                *theirs.lock().unwrap()
+            });
+            *handle.lock().unwrap() = Some(log.clone());
+            let held = host.lock().unwrap();
+            // Unlike a member event, this one does not call the source.
+            let wait = request(&log, log.record(Event::User(7.into())));
+            log.advance(Duration::from_millis(limit_ms - 50));
+            let held = (!answers).then_some(held);
+            wait.wait(Duration::MAX).unwrap();
+            assert_eq!(after_power_cut(&storage).event_clock, 7);
             drop(held);
         });
     }

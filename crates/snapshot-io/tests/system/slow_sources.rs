@@ -1,7 +1,7 @@
 //! Sources that are slow or blocked: what a wait covers, and that every request ends.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -60,6 +60,57 @@ fn a_wait_covers_the_values_of_sources_that_answer_in_time() {
             assert_eq!((state.clocks().clock.0, state.coordinate()), expect, "{event:?}");
             true
         });
+    }
+}
+
+#[test]
+fn the_host_may_drop_its_engine_as_soon_as_an_ending_has_returned() {
+    type End = fn(&Snapshotter) -> Durable;
+    let ends: [End; 3] = [|log| log.clone().close(), Snapshotter::leave, Snapshotter::compact];
+    for (end, takes_ms) in ends.into_iter().flat_map(|end| [(end, 0), (end, 10)]) {
+        test_support::wait_until("a round within the limit", || {
+            let engine = Arc::new(());
+            let weak = Arc::downgrade(&engine);
+            let is_running = move || {
+                thread::park_timeout(Duration::from_millis(takes_ms));
+                weak.strong_count() > 0
+            };
+            let (disk, same) = (SimStorage::new(), is_running.clone());
+            let options = Options::new().storage(disk.clone());
+            let options = options.clock_source(move || LamportTime(556 * u64::from(is_running())));
+            let options = options.optional_coordinate_source(move || same().then(coordinate));
+            let (log, _) = options.open(PATH).unwrap();
+            let start = Instant::now();
+            let ended = end(&log);
+            drop(engine);
+            if start.elapsed() >= WAIT_LIMIT {
+                return false;
+            }
+            ended.wait(DEADLINE).unwrap();
+            let state = after_kill(&disk);
+            assert_eq!((state.clocks().clock.0, state.coordinate()), (555, Some(coordinate())));
+            true
+        });
+    }
+}
+
+#[test]
+fn a_source_may_end_the_snapshot() {
+    type End = fn(Snapshotter) -> Durable;
+    let ends: [End; 3] = [Snapshotter::close, |log| log.leave(), |log| log.compact()];
+    for end in ends {
+        let (handle, (sender, ended)) = (Arc::new(Mutex::new(None)), mpsc::channel());
+        let theirs = Arc::clone(&handle);
+        let (disk, log) = open(move || {
+            let log = theirs.lock().unwrap().take();
+            if let Some(log) = log {
+                sender.send(end(log)).unwrap();
+            }
+        });
+        log.record(join("a"));
+        *handle.lock().unwrap() = Some(log.clone());
+        ended.recv_timeout(DEADLINE).unwrap().wait(DEADLINE).unwrap();
+        assert_eq!(after_kill(&disk).len(), 1);
     }
 }
 

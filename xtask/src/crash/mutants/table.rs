@@ -180,6 +180,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
         new: "let _ = position;",
     },
     Mutant {
+        name: "close-before-the-sources",
+        about: "A close or a leave returns before the sources are read, so the host may have dropped its engine by then.",
+        test: "-p snapshot-io --test system slow_sources::",
+        old: "let Some(hold) = hold else { return };\nlet mut inner = self.lock();",
+        new: "let Some(hold) = hold.filter(|_| false) else { return }; let mut inner = self.lock();",
+    },
+    Mutant {
         name: "replaced-without-its-copy",
         about: "A file with unknown text is replaced although the disk has refused its copy.",
         test: "-p snapshot-io --test it kept::",
