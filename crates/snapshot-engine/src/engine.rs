@@ -18,8 +18,8 @@ use core::fmt;
 
 use crate::nodes::GROUP;
 use crate::{
-    Candidate, Cause, Durability, Event, Health, Instant, Now, Policy, Position, Progress, Report,
-    State, Stats,
+    Candidate, Cause, Durability, Event, Health, Instant, Now, Policy, Position, Progress, Rejoin,
+    Report, State, Stats,
 };
 
 mod batches;
@@ -286,6 +286,19 @@ impl Engine {
         self.catch_up();
         let Recorder { state, policy, .. } = &self.recorder;
         state.rejoin_candidates(policy.identity.node(), seed)
+    }
+
+    /// Returns a [`Rejoin`] for the [`rejoin_candidates`](Self::rejoin_candidates), with the owner and the limits for failed
+    /// nodes of the policy. Its times continue from `now`.
+    #[must_use]
+    pub fn rejoin(&mut self, now: Now, seed: u64) -> Rejoin {
+        self.catch_up();
+        let Recorder { state, policy, failure_clock, .. } = &mut self.recorder;
+        let with_age = state.rejoin_candidates(policy.identity.node(), seed).map(|candidate| {
+            let failed = state.failed.of(candidate.name);
+            (candidate, failed.map(|node| failure_clock.age(now, node.failure)))
+        });
+        Rejoin::with_ages(with_age, policy, seed, now.instant)
     }
 
     /// Returns the settings.

@@ -6,18 +6,21 @@
 //! down but does not end them.
 
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 
-use self::newcomers::Newcomers;
+use self::groups::{Group, LastAlive, Turns};
+use self::targets::{Phase, Target, Targets};
 use crate::acquaintance::Acquaintance;
-use crate::{Candidate, Event, Instant};
+use crate::{Candidate, Event, Instant, Policy, UnixMillis};
 
-mod newcomers;
+mod groups;
+mod targets;
 
 /// Maximum number of attempts in progress: enough that a dead host costs no time, few enough for any network.
 const AT_ONCE: usize = 4;
@@ -71,10 +74,17 @@ pub enum Membership {
 /// Call [`poll`](Self::poll) after each `handle_*` and when the time that it returned is reached, until it returns
 /// [`Wait`](Next::Wait) or [`Done`](Next::Done).
 ///
-/// While both are due, nodes and seeds take turns, so that dead ones of either kind do not delay the other. With `s`
-/// seeds, fewer than `2s` other attempts begin between the time at which a seed is due and its own attempt, however
-/// many nodes there are. The same holds for `n` nodes and any number of seeds. A target is due again at most 30 s after
-/// its attempt has ended.
+/// A target is due again at most 30 s after its attempt has ended. The targets that are due take turns, so that dead
+/// ones do not delay the others:
+///
+/// - Seeds alternate with nodes. With `s` seeds, fewer than `2s` other attempts begin between the time at which a seed is
+///   due and its own attempt, however many nodes there are.
+/// - The nodes are in up to three groups, which share the turns of the nodes: the four that were alive last, or all
+///   alive candidates; the others that were alive within five minutes before the newest failure; and the rest.
+///   A group begins when each node of the groups before it has had one attempt.
+///
+/// A failed node is forgotten as in a snapshot: if more than [`Policy::max_failed`] have failed, or after
+/// [`Policy::failed_retention`] while another node is a member.
 ///
 /// ```
 /// use snapshot_engine::{Instant, Membership, Next, Policy, Rejoin, State};
@@ -95,21 +105,19 @@ pub enum Membership {
 /// ```
 #[derive(Clone)]
 pub struct Rejoin {
-    /// The nodes in the order of the candidates, and then seeds and newcomers.
-    targets: Vec<Target>,
-    by_name: BTreeMap<Box<[u8]>, usize>,
-    /// The indices of the seeds, by their address.
-    seeds: BTreeMap<Box<[u8]>, usize>,
-    /// The number of candidates. Nodes with a higher index are newcomers.
+    /// The candidates in their order, and then the seeds and the nodes that were first met in this run.
+    targets: Targets,
+    /// The number of candidates.
     candidates: usize,
-    newcomers: Newcomers,
-    /// The indices of forgotten newcomers, which are used again.
-    unused: Vec<usize>,
-    /// For each [`Kind`], when its waiting targets are due. Of those due at the same time, the lowest index is first.
-    queues: [BTreeSet<(Instant, usize)>; 2],
-    /// The kind that comes first if both are due.
-    turn: Kind,
-    in_progress: usize,
+    /// The indices of the nodes by their name, and of the seeds by their address.
+    nodes: BTreeMap<Arc<[u8]>, usize>,
+    seeds: BTreeMap<Box<[u8]>, usize>,
+    turns: Turns,
+    failed_retention: Duration,
+    max_failed: usize,
+    /// Counts the times that nodes have gone missing, which orders them.
+    losses: i64,
+    owner: Option<Owner>,
     start: Instant,
     random: SmallRng,
     acquaintance: Acquaintance,
@@ -117,19 +125,11 @@ pub struct Rejoin {
     cancelled: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
-    Node,
-    Seed,
-}
-
-impl Kind {
-    const fn other(self) -> Self {
-        match self {
-            Self::Node => Self::Seed,
-            Self::Seed => Self::Node,
-        }
-    }
+/// The host itself, which is no target.
+#[derive(Clone)]
+struct Owner {
+    name: Box<[u8]>,
+    addr: Option<Box<[u8]>>,
 }
 
 /// What shows whether the host has reached its cluster.
@@ -142,62 +142,69 @@ enum Evidence {
     Members,
 }
 
-#[derive(Clone, Debug)]
-struct Target {
-    name: Box<[u8]>,
-    addr: Box<[u8]>,
-    kind: Kind,
-    phase: Phase,
-    /// The back-off after the next failure.
-    wait: Duration,
-    /// When the attempts began, not counting the time before the host knew another member.
-    since: Option<Instant>,
-    /// Whether the last attempt succeeded.
-    has_answered: bool,
-    /// Whether a member was recorded at the address of this seed, which counts as its answer.
-    has_member: bool,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Phase {
-    Due(Instant),
-    InProgress,
-    /// The node is a member, or the seed has answered and the host has met another node.
-    Found,
-    /// The node left or was reaped. It is not tried even if the host is isolated.
-    Gone,
-    GivenUp,
-}
-
 impl Rejoin {
-    /// Creates a rejoin that tries these nodes in their order. It takes their names and addresses and about 200 bytes
-    /// for each node.
+    /// Creates a rejoin for these [candidates](crate::State::rejoin_candidates). It takes the name, the address and about
+    /// 350 bytes for each node.
+    ///
+    /// It forgets failed nodes by the default [`Policy`], and counts their ages from the newest failure.
+    /// [`Engine::rejoin`](crate::Engine::rejoin) knows the policy of the host and the real ages.
     pub fn new<'a>(
         candidates: impl Iterator<Item = Candidate<'a>>,
         seed: u64,
         now: Instant,
     ) -> Self {
+        let mut newest = None;
+        let with_age = candidates.map(|candidate| {
+            let age = |at: UnixMillis| newest.get_or_insert(at).0.saturating_sub(at.0);
+            (candidate, candidate.failed.map(age).map(Duration::from_millis))
+        });
+        Self::with_ages(with_age, &Policy::default(), seed, now)
+    }
+
+    /// Creates a rejoin for candidates, of which the failed ones come with the time since their failure.
+    pub(crate) fn with_ages<'a>(
+        candidates: impl Iterator<Item = (Candidate<'a>, Option<Duration>)>,
+        policy: &Policy,
+        seed: u64,
+        now: Instant,
+    ) -> Self {
         let mut rejoin = Self {
-            targets: Vec::new(),
-            by_name: BTreeMap::new(),
-            seeds: BTreeMap::new(),
+            targets: Targets::default(),
             candidates: 0,
-            newcomers: Newcomers::new(seed),
-            unused: Vec::new(),
-            queues: Default::default(),
-            turn: Kind::Node,
-            in_progress: 0,
+            nodes: BTreeMap::new(),
+            seeds: BTreeMap::new(),
+            turns: Turns::default(),
+            failed_retention: policy.failed_retention,
+            max_failed: policy.max_failed,
+            losses: 0,
+            owner: None,
             start: now,
             random: SmallRng::seed_from_u64(seed),
             acquaintance: Acquaintance::default(),
             evidence: Evidence::None,
             cancelled: false,
         };
-        for Candidate { name, addr, .. } in candidates {
-            rejoin.add(now, name.as_bytes(), addr.as_bytes(), Kind::Node);
+        let (mut oldest, mut order) = (Duration::ZERO, 0);
+        for (Candidate { name, addr, .. }, age) in candidates {
+            // The order of the failures counts, even if a wrong wall clock has given one of them a lower age.
+            let failure = age.map(|age| {
+                (oldest, order) = (oldest.max(age), order - 1);
+                LastAlive::new(now, oldest, order)
+            });
+            let last_alive = failure.unwrap_or(LastAlive::new(now, Duration::ZERO, 0));
+            let index = rejoin.add_node(name.as_bytes(), addr.as_bytes());
+            rejoin.targets.change(index, |target| {
+                (target.phase, target.is_sought) = (Phase::Due(now), true);
+                target.miss(last_alive, failure.is_some());
+            });
         }
         rejoin.candidates = rejoin.targets.len();
-        rejoin
+        // The caller of `new` may have a higher limit than the default.
+        rejoin.max_failed = rejoin.max_failed.max(rejoin.targets.failed_len());
+        match policy.identity.node() {
+            Some(owner) => rejoin.with_owner(owner.as_bytes()),
+            None => rejoin,
+        }
     }
 
     /// Names the host, so that its own join does not count as meeting another node.
@@ -206,9 +213,9 @@ impl Rejoin {
     #[must_use]
     pub fn with_owner(mut self, name: &[u8]) -> Self {
         self.acquaintance = Acquaintance::new(Some(name));
-        self.newcomers.set_owner(name);
-        if let Some(index) = self.by_name.remove(name) {
-            self.enter(index, Phase::Gone);
+        self.owner = Some(Owner { name: name.into(), addr: None });
+        if let Some(&index) = self.nodes.get(name) {
+            self.forget(index);
         }
         self
     }
@@ -221,26 +228,31 @@ impl Rejoin {
         if self.seeds.contains_key(addr) {
             return;
         }
-        self.add(self.start, b"", addr, Kind::Seed);
+        let index = self.targets.add(Target::new(Arc::default(), addr, Group::Seed));
+        self.seeds.insert(addr.into(), index);
+        self.enter(index, Phase::Due(self.start));
         let is_there = |target: &Target| target.phase == Phase::Found && *target.addr == *addr;
-        if self.targets.iter().any(is_there) || self.newcomers.has_member_at(addr) {
+        let is_own = self.owner.as_ref().is_some_and(|owner| owner.addr.as_deref() == Some(addr));
+        if is_own || self.targets.iter().any(is_there) {
             self.handle_member_at(addr);
         }
     }
 
     /// Returns what to do next.
     pub fn poll(&mut self, now: Instant) -> Next<'_> {
-        if self.cancelled || self.open_targets() == 0 {
+        self.forget_old(now);
+        if self.cancelled || self.targets.open() == 0 {
             return Next::Done;
         }
-        let first_due = |kind: Kind| {
-            let &(due, index) = self.queues[kind as usize].first()?;
-            (due <= now && self.in_progress < AT_ONCE).then_some(index)
-        };
-        let Some(index) = first_due(self.turn).or_else(|| first_due(self.turn.other())) else {
+        if self.poll_timeout().is_none_or(|due| now < due) {
+            return Next::Wait(self.poll_timeout());
+        }
+        self.targets.assign_groups();
+        let Self { targets, turns, .. } = self;
+        let due = |group| targets.first_due(group, now).map(|index| targets[index].is_untried());
+        let Some(index) = turns.take(due).and_then(|group| targets.first_due(group, now)) else {
             return Next::Wait(self.poll_timeout());
         };
-        self.turn = self.targets[index].kind.other();
         self.enter(index, Phase::InProgress);
         let target = &self.targets[index];
         Next::Try { attempt: Attempt(index), name: &target.name, addr: &target.addr }
@@ -249,8 +261,8 @@ impl Rejoin {
     /// Returns when [`poll`](Self::poll) has the next attempt, or `None` if that needs a result or an event first.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Instant> {
-        let firsts = self.queues.iter().filter_map(BTreeSet::first).map(|&(due, _)| due);
-        firsts.min().filter(|_| !self.cancelled && self.in_progress < AT_ONCE)
+        let has_room = self.targets.in_progress() < AT_ONCE;
+        self.targets.earliest_due().filter(|_| has_room && !self.cancelled)
     }
 
     /// Handles the result of an attempt.
@@ -261,23 +273,25 @@ impl Rejoin {
         if self.targets.get(index).is_none_or(|target| target.phase != Phase::InProgress) {
             return;
         }
-        let is_seed = self.targets[index].kind == Kind::Seed;
+        let is_seed = self.targets[index].group == Group::Seed;
         if success && !is_seed && self.evidence == Evidence::None {
             self.evidence = Evidence::Answer;
         }
         let is_connected = self.is_connected();
-        let target = &mut self.targets[index];
-        target.has_answered = success;
-        if is_seed && success && is_connected {
-            return self.enter(index, Phase::Found);
-        }
-        // Once connected, retry slowly: only other partitions are left to find.
-        let wait = if is_connected { LAST_WAIT } else { target.wait };
-        target.wait = (target.wait * 2).min(LAST_WAIT);
-        target.since = is_connected.then(|| target.since.unwrap_or(now));
-        let in_vain = target.since.is_some_and(|since| since + GIVE_UP_AFTER <= now);
-        let wait = wait.mul_f64(self.random.random_range(0.5..=1.0));
-        self.enter(index, if in_vain { Phase::GivenUp } else { Phase::Due(now + wait) });
+        self.targets.change(index, |target| {
+            target.has_answered = success;
+            if is_seed && success && is_connected {
+                target.phase = Phase::Found;
+                return;
+            }
+            // Once connected, retry slowly: only other partitions are left to find.
+            let wait = if is_connected { LAST_WAIT } else { target.wait };
+            target.wait = (target.wait * 2).min(LAST_WAIT);
+            target.since = is_connected.then(|| target.since.unwrap_or(now));
+            let in_vain = target.since.is_some_and(|since| since + GIVE_UP_AFTER <= now);
+            let wait = wait.mul_f64(self.random.random_range(0.5..=1.0));
+            target.phase = if in_vain { Phase::Resting } else { Phase::Due(now + wait) };
+        });
     }
 
     /// Handles an event that the host records: does what [`handle_member`](Self::handle_member) does, and follows a
@@ -291,22 +305,8 @@ impl Rejoin {
             _ => return,
         };
         let (name, addr) = (member.name().as_bytes(), member.addr().as_bytes());
-        if let Some(&index) = self.by_name.get(name) {
-            let target = &mut self.targets[index];
-            let is_current = match membership {
-                Membership::Alive => true,
-                // As in the snapshot, a failed node keeps the address that has worked, unless it was forgotten.
-                Membership::Failed => target.phase == Phase::Gone,
-                Membership::Gone => false,
-            };
-            if is_current && *target.addr != *addr {
-                target.addr = addr.into();
-            }
-        }
-        if self.is_newcomer(name) {
-            self.newcomers.handle(now, name, Some(member.addr()), membership);
-        }
-        self.update_target(now, name, membership);
+        self.note_address(name, addr, membership);
+        self.handle_member(now, name, membership);
         if membership == Membership::Alive {
             self.handle_member_at(addr);
         }
@@ -315,27 +315,52 @@ impl Rejoin {
     /// Handles a change of the host's membership. Nodes that are not in the snapshot count, too, but the host itself
     /// does not: see [`with_owner`](Self::with_owner).
     pub fn handle_member(&mut self, now: Instant, name: &[u8], membership: Membership) {
-        if self.is_newcomer(name) {
-            self.newcomers.handle(now, name, None, membership);
+        if membership == Membership::Alive && !self.acquaintance.has_met_another() {
+            self.meet(name);
         }
-        self.update_target(now, name, membership);
+        if membership != Membership::Alive {
+            // This may be the last member.
+            self.forget_old(now);
+        }
+        let Some(&index) = self.nodes.get(name).filter(|_| !self.is_owner(name)) else { return };
+        match membership {
+            Membership::Alive => self.end_search(index, Phase::Found),
+            Membership::Failed => self.fail(now, index),
+            Membership::Gone => self.forget(index),
+        }
+        self.forget_old(now);
     }
 
-    /// Handles that the host is the only member left. Every node is tried again unless it has left.
+    /// Handles that the host is the only member left. Every node is tried again unless it has left or is forgotten.
     ///
     /// That includes the nodes that were no candidates, if [`handle_event`](Self::handle_event) has had their address.
     pub fn handle_alone(&mut self, now: Instant) {
-        self.add_newcomers(now);
+        self.forget_old(now);
         self.acquaintance.forget_others();
         self.evidence = Evidence::None;
+        let last_alive = self.next_loss(now);
+        // Untried nodes go to the front of their queues. The others keep their places, so that each is reached even if
+        // the host calls this often.
+        let front = self.targets.earliest_due().map_or(now, |due| due.min(now));
         for index in 0..self.targets.len() {
-            if matches!(self.targets[index].phase, Phase::Found | Phase::GivenUp) {
-                self.targets[index].wait = FIRST_WAIT;
-                self.enter(index, Phase::Due(now));
-            }
-            self.targets[index].since = None;
-            self.targets[index].has_answered = false;
-            self.targets[index].has_member = false;
+            self.targets.change(index, |target| {
+                let is_node = target.group != Group::Seed;
+                if is_node && target.phase == Phase::Found {
+                    target.miss(last_alive, false);
+                }
+                match target.phase {
+                    Phase::Found | Phase::Resting => {
+                        target.wait = FIRST_WAIT;
+                        target.phase = Phase::Due(if is_node { front } else { now });
+                    }
+                    Phase::Due(_) if is_node && target.is_untried() => {
+                        target.phase = Phase::Due(front);
+                    }
+                    Phase::Due(_) | Phase::InProgress | Phase::Gone => {}
+                }
+                (target.is_sought, target.since) = (true, None);
+                (target.has_answered, target.has_member) = (false, false);
+            });
         }
     }
 
@@ -355,7 +380,7 @@ impl Rejoin {
     pub fn remaining(&self) -> usize {
         let is_open =
             |index: &usize| matches!(self.targets[*index].phase, Phase::Due(_) | Phase::InProgress);
-        self.open_targets() - self.seeds.values().copied().filter(is_open).count()
+        self.targets.open() - self.seeds.values().copied().filter(is_open).count()
     }
 
     /// The former name of [`remaining`](Self::remaining).
@@ -365,77 +390,92 @@ impl Rejoin {
         self.remaining()
     }
 
-    /// Returns the number of targets that wait or are in progress.
-    fn open_targets(&self) -> usize {
-        self.queues.iter().map(BTreeSet::len).sum::<usize>() + self.in_progress
+    fn add_node(&mut self, name: &[u8], addr: &[u8]) -> usize {
+        let name = Arc::<[u8]>::from(name);
+        let index = self.targets.add(Target::new(Arc::clone(&name), addr, Group::Latest));
+        self.nodes.insert(name, index);
+        index
     }
 
-    fn add(&mut self, due: Instant, name: &[u8], addr: &[u8], kind: Kind) {
-        let target = Target {
-            name: name.into(),
-            addr: addr.into(),
-            kind,
-            phase: Phase::Due(due),
-            wait: FIRST_WAIT,
-            since: None,
-            has_answered: false,
-            has_member: false,
-        };
-        let index = self.unused.pop().unwrap_or(self.targets.len());
-        match self.targets.get_mut(index) {
-            Some(unused) => *unused = target,
-            None => self.targets.push(target),
+    /// Keeps the address in an event, and adds its node if that is new.
+    fn note_address(&mut self, name: &[u8], addr: &[u8], membership: Membership) {
+        if let Some(owner) = self.owner.as_mut().filter(|owner| *owner.name == *name) {
+            owner.addr = (membership == Membership::Alive).then(|| addr.into());
+            return;
         }
-        self.queues[kind as usize].insert((due, index));
-        match kind {
-            Kind::Node => self.by_name.insert(name.into(), index),
-            Kind::Seed => self.seeds.insert(addr.into(), index),
-        };
-    }
-
-    /// Makes targets of the newcomers. Earlier ones that are forgotten make room, so that memory stays bounded.
-    fn add_newcomers(&mut self, now: Instant) {
-        for index in self.candidates..self.targets.len() {
-            let name = &self.targets[index].name;
-            if self.by_name.get(name) == Some(&index) && !self.newcomers.contains(name) {
-                self.by_name.remove(name);
-                self.enter(index, Phase::Gone);
-                self.unused.push(index);
+        let Some(&index) = self.nodes.get(name) else {
+            if membership != Membership::Gone {
+                self.add_node(name, addr);
             }
-        }
-        let all = self.newcomers.candidates(self.random.random());
-        let new: Vec<_> = all
-            .filter(|node| !self.by_name.contains_key(node.name.as_bytes()))
-            .map(|node| (node.name.as_bytes().to_vec(), node.addr.as_bytes().to_vec()))
-            .collect();
-        for (name, addr) in new {
-            self.add(now, &name, &addr, Kind::Node);
-        }
-    }
-
-    fn is_newcomer(&self, name: &[u8]) -> bool {
-        self.by_name.get(name).is_none_or(|&index| index >= self.candidates)
-    }
-
-    fn update_target(&mut self, now: Instant, name: &[u8], membership: Membership) {
-        if membership == Membership::Alive && !self.acquaintance.has_met_another() {
-            self.meet(name);
-        }
-        let Some(&index) = self.by_name.get(name) else { return };
-        self.targets[index].wait = FIRST_WAIT;
-        self.targets[index].since = None;
-        let phase = match membership {
-            Membership::Alive => Phase::Found,
-            Membership::Failed => Phase::Due(now + FIRST_WAIT),
-            Membership::Gone => Phase::Gone,
+            return;
         };
-        self.enter(index, phase);
+        let is_current = match membership {
+            Membership::Alive => true,
+            // As in the snapshot, a failed node keeps the address that has worked, unless it was forgotten.
+            Membership::Failed => self.targets[index].phase == Phase::Gone,
+            Membership::Gone => false,
+        };
+        if is_current && *self.targets[index].addr != *addr {
+            self.targets.change(index, |target| target.addr = addr.into());
+        }
+    }
+
+    fn fail(&mut self, now: Instant, index: usize) {
+        let last_alive = self.next_loss(now);
+        self.targets.change(index, |target| {
+            if !target.has_failed {
+                target.miss(last_alive, true);
+            }
+            (target.wait, target.since) = (FIRST_WAIT, None);
+            target.phase =
+                if target.is_sought { Phase::Due(now + FIRST_WAIT) } else { Phase::Resting };
+        });
+    }
+
+    /// Returns the time of nodes that go missing now, which is after that of all others.
+    fn next_loss(&mut self, now: Instant) -> LastAlive {
+        self.losses += 1;
+        LastAlive::new(now, Duration::ZERO, self.losses)
+    }
+
+    /// Forgets the oldest failed nodes while there are too many, or while their retention is over.
+    ///
+    /// The retention applies only while another node is a member, so that no outage removes a node, however long it is.
+    fn forget_old(&mut self, now: Instant) {
+        // Without the name of the host, one of the members may be the host.
+        let has_other_member = self.targets.members() > usize::from(self.owner.is_none());
+        while let Some((last_alive, index)) = self.targets.oldest_failure()
+            && (self.targets.failed_len() > self.max_failed
+                || has_other_member && last_alive.is_older(self.failed_retention, now))
+        {
+            self.forget(index);
+        }
+    }
+
+    /// Ends the attempts of a node. A candidate keeps its place, so that it is sought again if it returns and fails.
+    fn forget(&mut self, index: usize) {
+        self.end_search(index, Phase::Gone);
+        if index >= self.candidates {
+            self.nodes.remove(&self.targets[index].name);
+            self.targets.remove(index);
+        }
+    }
+
+    fn end_search(&mut self, index: usize, phase: Phase) {
+        self.targets.change(index, |target| {
+            (target.phase, target.last_alive, target.has_failed) = (phase, None, false);
+            (target.wait, target.since) = (FIRST_WAIT, None);
+        });
+    }
+
+    fn is_owner(&self, name: &[u8]) -> bool {
+        self.owner.as_ref().is_some_and(|owner| *owner.name == *name)
     }
 
     /// Handles a member at this address, which may be that of a seed.
     fn handle_member_at(&mut self, addr: &[u8]) {
         let Some(&index) = self.seeds.get(addr) else { return };
-        self.targets[index].has_member = true;
+        self.targets.change(index, |seed| seed.has_member = true);
         if self.is_connected() {
             self.enter(index, Phase::Found);
         }
@@ -459,16 +499,6 @@ impl Rejoin {
     }
 
     fn enter(&mut self, index: usize, phase: Phase) {
-        let queue = &mut self.queues[self.targets[index].kind as usize];
-        match core::mem::replace(&mut self.targets[index].phase, phase) {
-            Phase::Due(at) => _ = queue.remove(&(at, index)),
-            Phase::InProgress => self.in_progress -= 1,
-            Phase::Found | Phase::Gone | Phase::GivenUp => {}
-        }
-        match phase {
-            Phase::Due(at) => _ = queue.insert((at, index)),
-            Phase::InProgress => self.in_progress += 1,
-            Phase::Found | Phase::Gone | Phase::GivenUp => {}
-        }
+        self.targets.change(index, |target| target.phase = phase);
     }
 }

@@ -22,8 +22,10 @@ pub(crate) use rejoiners::Rejoiners;
 /// the events that its [`Snapshotter`] records, and ends when that leaves or closes. Use [`run`](Self::run) on a
 /// thread, [`run_async`](Self::run_async) in a task, or [`poll_contact`](Self::poll_contact) in an event loop.
 ///
-/// A contact is repeated at most 30 s after its end. Seeds and nodes take turns, so with `s` seeds, fewer than `2s`
-/// other contacts begin before a seed that is due, however many nodes are dead. The same holds for the nodes.
+/// A contact is due again at most 30 s after its end. The nodes that were alive last come first. Then they take turns with
+/// the seeds and with the nodes that failed earlier, so that dead nodes delay neither; [`Rejoin`] has the rules.
+/// Failed nodes are forgotten by [`failed_retention`](crate::Options::failed_retention) and
+/// [`max_failed`](crate::Options::max_failed).
 ///
 /// ```
 /// use snapshot_io::Snapshotter;
@@ -53,7 +55,8 @@ struct Shared {
 struct Schedule {
     rejoin: Rejoin,
     origin: Instant,
-    /// How far the timers of the host are ahead of the system's clock, as in tests with virtual time.
+    /// The time of the rejoin at `origin`. It grows if the timers of the host are ahead of the system's clock, as in tests
+    /// with virtual time.
     lead: Duration,
     /// The tasks that wait for a change.
     wakers: Vec<Waker>,
@@ -74,17 +77,10 @@ impl Snapshotter {
     /// the first member that is recorded does not count as another node.
     #[must_use]
     pub fn rejoin(&self) -> Rejoiner {
-        let seed = time::seed();
-        let rejoin = self.with_engine(|engine| {
-            let start = snapshot_engine::Instant::default();
-            let rejoin = Rejoin::new(engine.rejoin_candidates(seed), seed, start);
-            match engine.policy().identity.node() {
-                Some(owner) => rejoin.with_owner(owner.as_bytes()),
-                None => rejoin,
-            }
-        });
+        let now = self.now();
+        let rejoin = self.with_engine(|engine| engine.rejoin(now, time::seed()));
         let schedule =
-            Schedule { rejoin, origin: Instant::now(), lead: Duration::ZERO, wakers: Vec::new() };
+            Schedule { rejoin, origin: Instant::now(), lead: now.instant.0, wakers: Vec::new() };
         let rejoiner =
             Rejoiner(Arc::new(Shared { schedule: Mutex::new(schedule), changed: Condvar::new() }));
         self.rejoiners().add(&rejoiner);
@@ -174,7 +170,8 @@ impl Rejoiner {
 
     /// Reports that the host is the only member left. Start another run if the last one has ended.
     ///
-    /// All seeds and nodes are tried again, including the nodes that were first recorded in this run, unless they have left.
+    /// All seeds and nodes are tried again, including the nodes that were first recorded in this run, unless they have left
+    /// or are forgotten.
     pub fn alone(&self) {
         self.change(Rejoin::handle_alone);
     }

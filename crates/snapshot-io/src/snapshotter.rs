@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use snapshot_engine::{
-    Clocks, Durability, Engine, Event, Health, LamportTime, LogStart, Member, Name, Policy,
+    Clocks, Durability, Engine, Event, Health, LamportTime, LogStart, Member, Name, Now, Policy,
     Position, State, Stats,
 };
 
@@ -350,6 +350,10 @@ impl Snapshotter {
     #[cfg(loom)]
     pub fn advance(&self, by: Duration) {
         self.0.shared.advance(by);
+    }
+
+    pub(crate) fn now(&self) -> Now {
+        self.0.shared.now()
     }
 
     pub(crate) fn callbacks(&self) -> &Callbacks {

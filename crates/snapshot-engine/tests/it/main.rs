@@ -8,6 +8,7 @@ mod common;
 mod burst;
 mod candidates;
 mod check;
+mod churn;
 mod clones;
 mod damage;
 mod document;

@@ -165,6 +165,33 @@ fn an_agent_that_is_alone_in_its_first_run_looks_for_the_members_that_it_has_met
     assert_eq!(dialled, ["failed:1"]);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_rejoiner_keeps_the_limits_of_its_snapshot_and_dials_the_lost_peer_first() {
+    let limits = [
+        (Options::new(), 301),
+        (Options::new().max_failed(7), 7),
+        (Options::new().failed_retention(Duration::from_secs(3600)), 1),
+    ];
+    for (options, wanted) in limits {
+        let options = options.identity(Identity::of_node("own").unwrap());
+        let (log, _) = options.storage(SimStorage::new()).open("/snapshot").unwrap();
+        let rejoiner = log.rejoin().with_seeds(["seed:1"]);
+        log.record_alive("peer", "peer:1").unwrap();
+        for name in (0..300).map(|number| format!("worker-{number}")) {
+            log.record_alive(&name, "worker:1").unwrap();
+            log.record_failed(&name).unwrap();
+        }
+        // The timers for the dead seed let the virtual time of the rejoiner pass.
+        let run = rejoiner.run_async(|_, _| ready(false), sleep);
+        timeout(Duration::from_secs(7200), run).await.unwrap_err();
+        log.record_failed("peer").unwrap();
+        rejoiner.alone();
+        assert_eq!(rejoiner.wanted(), wanted);
+        let first = iter::from_fn(|| rejoiner.poll_contact()).find(|it| it.addr() != "seed:1");
+        assert_eq!(first.unwrap().addr(), "peer:1");
+    }
+}
+
 /// Opens the file of `own`, which has these nodes.
 fn restarted(nodes: &[&str]) -> Snapshotter {
     let options = Options::new().identity(Identity::of_node("own").unwrap());

@@ -1,0 +1,108 @@
+//! Divides the missing nodes into groups that take turns, so that many dead nodes do not delay a few live ones.
+//!
+//! For example, a host has seen 10,000 workers fail, and then a partition cuts it off from its two peers. In a single
+//! queue, with a timeout of 10 s, each peer would be dialled once in 28 hours.
+//!
+//! Only its history suggests that a node is alive, and two rules are needed for that. The order finds the peers if the
+//! workers have all failed just before them. The time finds them if the partition has taken other nodes after them.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use crate::Instant;
+
+/// The size of [`Group::Latest`]. Each of its nodes waits for up to six attempts per node in it, if all groups are due.
+/// With a timeout of 10 s and the longest back-off, four keep that below five minutes.
+const LATEST: usize = 4;
+
+/// The time within which the failures of one outage are reported. A host that is cut off probes its members one after
+/// another, and takes some seconds for each.
+const OUTAGE_SPAN: Duration = Duration::from_secs(300);
+
+/// Targets that share one turn.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Group {
+    /// The [`LATEST`] nodes that were alive last, and all that share a place with them, as the alive nodes of a file do.
+    Latest,
+    /// The other nodes that were alive within [`OUTAGE_SPAN`] before the newest failure, or later.
+    Recent,
+    /// The nodes that have been missing for longer.
+    Earlier,
+    Seed,
+}
+
+/// The groups of nodes, in the order of their first attempts.
+const OF_NODES: [Group; 3] = [Group::Latest, Group::Recent, Group::Earlier];
+
+/// When a node was last alive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct LastAlive {
+    /// Since the origin of [`Instant`]. A failure in the file may be before it.
+    ms: i64,
+    /// Orders the failures of one millisecond.
+    order: i64,
+}
+
+/// Which group is next.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Turns {
+    is_turn_of_seeds: bool,
+    /// A position in [`OF_NODES`].
+    next_of_nodes: usize,
+}
+
+impl LastAlive {
+    pub(super) fn new(now: Instant, age: Duration, order: i64) -> Self {
+        let ms = |time: Duration| i64::try_from(time.as_millis()).unwrap_or(i64::MAX);
+        Self { ms: ms(now.0) - ms(age), order }
+    }
+
+    /// Returns whether this is more than `age` before `now`.
+    pub(super) fn is_older(self, age: Duration, now: Instant) -> bool {
+        self.ms < Self::new(now, age, 0).ms
+    }
+}
+
+impl Turns {
+    /// Returns the group of the next attempt. `due` returns whether the first target of a group is untried, if it is due.
+    ///
+    /// Seeds and nodes alternate, and the groups of nodes share the turns of the nodes. A group waits until those before
+    /// it have no untried node.
+    pub(super) fn take(&mut self, due: impl Fn(Group) -> Option<bool>) -> Option<Group> {
+        let first_untried = OF_NODES.iter().position(|group| due(*group) == Some(true));
+        let allowed = first_untried.map_or(OF_NODES.len(), |position| position + 1);
+        let mut in_turn = (self.next_of_nodes..OF_NODES.len()).chain(0..self.next_of_nodes);
+        let of_nodes =
+            in_turn.find(|&position| position < allowed && due(OF_NODES[position]).is_some());
+        if due(Group::Seed).is_some() && (self.is_turn_of_seeds || of_nodes.is_none()) {
+            self.is_turn_of_seeds = false;
+            return Some(Group::Seed);
+        }
+        let position = of_nodes?;
+        *self = Self { is_turn_of_seeds: true, next_of_nodes: (position + 1) % OF_NODES.len() };
+        Some(OF_NODES[position])
+    }
+}
+
+/// Returns the index and the new group of each node that must move. `missing` begins with the node that was alive last.
+pub(super) fn regroup(
+    missing: impl Iterator<Item = (LastAlive, usize, Group)> + Clone,
+    newest_failure: Option<LastAlive>,
+) -> Vec<(usize, Group)> {
+    let last_of_latest = missing.clone().nth(LATEST - 1).map(|(at, ..)| at);
+    let is_earlier = |at: LastAlive| {
+        let before = |newest: LastAlive| u128::from(newest.ms.abs_diff(at.ms));
+        newest_failure.is_some_and(|newest| at < newest && before(newest) > OUTAGE_SPAN.as_millis())
+    };
+    let group_of = |at| match at {
+        _ if Some(at) >= last_of_latest => Group::Latest,
+        _ if is_earlier(at) => Group::Earlier,
+        _ => Group::Recent,
+    };
+    missing
+        .map(|(at, index, old)| (index, old, group_of(at)))
+        // All nodes after one that stays in the last group are in that group, too.
+        .take_while(|&(_, old, new)| old != Group::Earlier || new != Group::Earlier)
+        .filter_map(|(index, old, new)| (old != new).then_some((index, new)))
+        .collect()
+}

@@ -1,0 +1,215 @@
+//! The nodes and seeds of a rejoin, in queues by their group and in the order in which they were last alive.
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::cmp::Reverse;
+use core::ops::Index;
+use core::time::Duration;
+
+use super::FIRST_WAIT;
+use super::groups::{Group, LastAlive, regroup};
+use crate::Instant;
+
+/// A node or a seed.
+#[derive(Clone, Debug)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "they are independent: two for nodes, two for seeds"
+)]
+pub(super) struct Target {
+    /// It is empty for a seed.
+    pub(super) name: Arc<[u8]>,
+    pub(super) addr: Box<[u8]>,
+    pub(super) group: Group,
+    pub(super) phase: Phase,
+    /// When a missing node was last alive. It is `None` for a member, a node that is gone, and a seed.
+    pub(super) last_alive: Option<LastAlive>,
+    /// Whether the node was reported as failed. Only such a node is forgotten for its age.
+    pub(super) has_failed: bool,
+    /// Whether the node is dialled as soon as it fails. One that was first met in this run waits until the host is alone.
+    pub(super) is_sought: bool,
+    /// The back-off after the next failure.
+    pub(super) wait: Duration,
+    /// When the attempts began, not counting the time before the host knew another member.
+    pub(super) since: Option<Instant>,
+    /// Whether the last attempt succeeded.
+    pub(super) has_answered: bool,
+    /// Whether a member was recorded at the address of this seed, which counts as its answer.
+    pub(super) has_member: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Phase {
+    Due(Instant),
+    InProgress,
+    /// The node is a member, or the seed has answered and the host has met another node.
+    Found,
+    /// The node has left or is forgotten. It is not tried even if the host is alone.
+    Gone,
+    /// It was given up or is not sought yet, and is tried when the host is alone.
+    Resting,
+}
+
+/// A place in a queue. Of the targets that are due at the same time, the one that was alive last is first.
+type Waiting = (Instant, Reverse<Option<LastAlive>>, usize);
+
+/// All targets by their index. They change only through [`change`](Self::change), which keeps the sets up to date.
+#[derive(Clone, Default)]
+pub(super) struct Targets {
+    all: Vec<Target>,
+    /// The indices of removed targets, which are used again.
+    unused: Vec<usize>,
+    /// The waiting targets of each [`Group`].
+    queues: [BTreeSet<Waiting>; 4],
+    /// The nodes that are missing, and those of them that have failed.
+    missing: BTreeSet<(LastAlive, usize)>,
+    failed: BTreeSet<(LastAlive, usize)>,
+    /// Whether a node has gone missing since the groups were assigned.
+    has_new_missing: bool,
+    in_progress: usize,
+    members: usize,
+}
+
+impl Target {
+    /// Creates a target that is not tried until its phase changes.
+    pub(super) fn new(name: Arc<[u8]>, addr: &[u8], group: Group) -> Self {
+        Self {
+            name,
+            addr: addr.into(),
+            group,
+            phase: Phase::Gone,
+            last_alive: None,
+            has_failed: false,
+            is_sought: false,
+            wait: FIRST_WAIT,
+            since: None,
+            has_answered: false,
+            has_member: false,
+        }
+    }
+
+    /// Returns whether no attempt has ended since the target was added, went missing or was resumed.
+    pub(super) fn is_untried(&self) -> bool {
+        self.wait == FIRST_WAIT
+    }
+
+    /// Marks a node as missing. It is in the first group until [`Targets::assign_groups`] moves it.
+    pub(super) const fn miss(&mut self, last_alive: LastAlive, has_failed: bool) {
+        (self.last_alive, self.has_failed) = (Some(last_alive), has_failed);
+        self.group = Group::Latest;
+    }
+}
+
+impl Targets {
+    /// Adds a [new](Target::new) target, and returns its index.
+    pub(super) fn add(&mut self, target: Target) -> usize {
+        let Some(index) = self.unused.pop() else {
+            self.all.push(target);
+            return self.all.len() - 1;
+        };
+        self.all[index] = target;
+        index
+    }
+
+    /// Lets a new target take the place of one that is [gone](Phase::Gone).
+    pub(super) fn remove(&mut self, index: usize) {
+        self.unused.push(index);
+    }
+
+    pub(super) fn change(&mut self, index: usize, change: impl FnOnce(&mut Target)) {
+        let before = self.all[index].last_alive;
+        self.set_listed(index, false);
+        change(&mut self.all[index]);
+        self.set_listed(index, true);
+        self.has_new_missing |= self.all[index].last_alive > before;
+    }
+
+    /// Moves the missing nodes to the groups that their order gives them now.
+    pub(super) fn assign_groups(&mut self) {
+        if !core::mem::take(&mut self.has_new_missing) {
+            return;
+        }
+        let missing = self.missing.iter().rev().map(|&(at, index)| (at, index, self[index].group));
+        for (index, group) in regroup(missing, self.failed.last().map(|&(at, _)| at)) {
+            self.change(index, |target| target.group = group);
+        }
+    }
+
+    pub(super) fn get(&self, index: usize) -> Option<&Target> {
+        self.all.get(index)
+    }
+
+    pub(super) const fn len(&self) -> usize {
+        self.all.len()
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Target> {
+        self.all.iter()
+    }
+
+    /// Returns the first target in the queue of a group, if it is due.
+    pub(super) fn first_due(&self, group: Group, now: Instant) -> Option<usize> {
+        let &(due, _, index) = self.queues[group as usize].first()?;
+        (due <= now).then_some(index)
+    }
+
+    /// Returns the earliest time at which a target is due.
+    pub(super) fn earliest_due(&self) -> Option<Instant> {
+        self.queues.iter().filter_map(BTreeSet::first).map(|&(due, ..)| due).min()
+    }
+
+    /// Returns the number of targets that wait or are in progress.
+    pub(super) fn open(&self) -> usize {
+        self.queues.iter().map(BTreeSet::len).sum::<usize>() + self.in_progress
+    }
+
+    pub(super) const fn in_progress(&self) -> usize {
+        self.in_progress
+    }
+
+    /// Returns the number of nodes that are members.
+    pub(super) const fn members(&self) -> usize {
+        self.members
+    }
+
+    pub(super) fn failed_len(&self) -> usize {
+        self.failed.len()
+    }
+
+    /// Returns when the node that failed first was last alive, and its index.
+    pub(super) fn oldest_failure(&self) -> Option<(LastAlive, usize)> {
+        self.failed.first().copied()
+    }
+
+    /// Enters a target into the sets and counts to which it belongs, or takes it out of them.
+    fn set_listed(&mut self, index: usize, is_listed: bool) {
+        fn set<T: Ord>(set: &mut BTreeSet<T>, item: T, is_listed: bool) {
+            _ = if is_listed { set.insert(item) } else { set.remove(&item) };
+        }
+        let count = |count: &mut usize| if is_listed { *count += 1 } else { *count -= 1 };
+        let Target { group, phase, last_alive, has_failed, .. } = self.all[index];
+        match phase {
+            Phase::Due(at) => {
+                set(&mut self.queues[group as usize], (at, Reverse(last_alive), index), is_listed);
+            }
+            Phase::InProgress => count(&mut self.in_progress),
+            Phase::Found if group != Group::Seed => count(&mut self.members),
+            Phase::Found | Phase::Gone | Phase::Resting => {}
+        }
+        let Some(last_alive) = last_alive else { return };
+        set(&mut self.missing, (last_alive, index), is_listed);
+        if has_failed {
+            set(&mut self.failed, (last_alive, index), is_listed);
+        }
+    }
+}
+
+impl Index<usize> for Targets {
+    type Output = Target;
+
+    fn index(&self, index: usize) -> &Target {
+        &self.all[index]
+    }
+}
