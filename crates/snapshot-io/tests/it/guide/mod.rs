@@ -15,6 +15,7 @@ mod agent {
     }
 }
 mod asynchronous;
+mod coordinate;
 /// Lets `cargo fmt` see the included file.
 #[cfg(rustfmt)]
 #[path = "agent.rs"]
@@ -34,14 +35,15 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use snapshot_io::sim::SimStorage;
-use snapshot_io::{Durability, LamportTime, Member, Options, Snapshotter};
+use snapshot_io::{Coordinate, Durability, LamportTime, Member, Options, Snapshotter};
 use test_support::temporary;
 
 use crate::common::{DEADLINE, child};
 
 /// The files with the blocks of the page.
-const BLOCKS: [&str; 9] = [
+const BLOCKS: [&str; 10] = [
     include_str!("asynchronous.rs"),
+    include_str!("coordinate.rs"),
     include_str!("ids.rs"),
     include_str!("leave.rs"),
     include_str!("metrics.rs"),
@@ -96,6 +98,18 @@ fn the_page_names_other_files_by_paths_that_exist() {
     assert!(paths.len() > 5, "{paths:?}");
     for path in paths {
         assert!(root().join(path).is_file(), "{path}");
+    }
+}
+
+#[test]
+fn an_engine_keeps_its_coordinate_over_restarts() {
+    let (_dir, path) = temporary("serf.snapshot");
+    let [default, settled] = [0.0, 0.25].map(|it| Coordinate::new([it; 8], 1.5, 0.0, 0.5).unwrap());
+    for at_start in [settled, default, default] {
+        let current = Arc::new(Mutex::new(at_start));
+        let log = coordinate::open(Options::new(), &path, &current).unwrap();
+        assert_eq!(*current.lock().unwrap(), settled);
+        log.close().wait(DEADLINE).unwrap();
     }
 }
 
