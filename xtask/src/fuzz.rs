@@ -90,6 +90,8 @@ fn fuzz_one(target: &str, seconds: u64) -> Outcome {
     run(cargo_fuzz("run")
         .args([target, &found, &committed, "--"])
         .args([limit.as_str(), "-print_final_stats=1"])
+        // Otherwise most of the time goes to the few inputs with lines of a megabyte.
+        .arg("-entropic_scale_per_exec_time=1")
         .args(dictionary))
 }
 
