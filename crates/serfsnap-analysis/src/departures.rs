@@ -30,8 +30,6 @@ const MAX_TEXT: usize = 32 * 1024 * 1024;
 pub struct Departures {
     leaving: Known,
     rejoining: Known,
-    /// The port for removed nodes that were typed without one.
-    port: Option<String>,
 }
 
 #[derive(Default)]
@@ -78,6 +76,7 @@ impl Departures {
             }
             Ok(())
         })?;
+        departures.add_ports(&reader);
         let (document, report) = reader.finish(decoder.torn());
         Ok((departures, document, report))
     }
@@ -108,8 +107,10 @@ impl Departures {
         let record = meant.as_deref().map_or(record, Record::parse);
         let places = match record {
             Ok(Record::NotAlive { name }) => REJOIN_SETTINGS.map(|rejoin_after_leave| {
-                let addr = reader.state(rejoin_after_leave).addr_of(name)?;
-                Some(self.with_port(addr, reader))
+                reader
+                    .state(rejoin_after_leave)
+                    .addr_of(name)
+                    .map(|addr| Box::from(addr.as_bytes()))
             }),
             _ => [None, None],
         };
@@ -131,14 +132,17 @@ impl Departures {
         }
     }
 
-    /// Returns an address of the reader, which adds a missing port only at the end of the file.
-    fn with_port(&mut self, addr: Addr<'_>, reader: &DocumentReader) -> Box<[u8]> {
-        match addr.as_bytes().strip_suffix(b":0").filter(|_| reader.mode() == Mode::Hardened) {
-            Some(host) => {
-                let port = self.port.get_or_insert_with(|| reader.port_so_far());
-                [host, b":", port.as_bytes()].concat().into()
+    /// Gives a port to the removed nodes that were typed without one. Call it after the last line.
+    pub fn add_ports(&mut self, reader: &DocumentReader) {
+        let mut port = None;
+        for known in [&mut self.leaving, &mut self.rejoining] {
+            for departure in known.nodes.values_mut() {
+                // The reader has port 0 in place of a missing one.
+                let Some(host) = departure.addr.strip_suffix(b":0") else { continue };
+                let port = port.get_or_insert_with(|| reader.port_so_far());
+                departure.addr = [host, b":", port.as_bytes()].concat().into();
+                known.text += port.len() - 1;
             }
-            None => addr.as_bytes().into(),
         }
     }
 

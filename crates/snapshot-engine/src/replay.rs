@@ -9,6 +9,8 @@
 //! | `ports` | addresses without a port |
 //! | `report` | what was found besides the state |
 
+use alloc::string::String;
+
 use snapshot_format::{
     Block, CommonLine, KEYWORDS, Line, LineSorter, Lines, ParseError, Problem, Record, Trust,
     intended, salvage,
@@ -72,6 +74,8 @@ pub struct Replay {
     run_start: u64,
     sorter: LineSorter,
     missing_port: MissingPort,
+    /// The port that the owner had before the last leave.
+    port_before_leave: Option<String>,
 }
 
 impl Replay {
@@ -91,6 +95,7 @@ impl Replay {
             run_start: 0,
             sorter: LineSorter::default(),
             missing_port: MissingPort::default(),
+            port_before_leave: None,
         }
     }
 

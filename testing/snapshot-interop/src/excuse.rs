@@ -9,13 +9,13 @@
 //! 2. Serf reads the mended file as we read the damaged one. In the mended file, each line with a finding is removed, or
 //!    replaced by the line that we have read it as: here `alive: a 1.1.1.1:1`. The caller asks Serf for that.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, Ipv6Addr};
 
 use snapshot_engine::{FindingKind, Mode, Replay, State};
 use snapshot_format::{MAX_LINE, MAX_NAME, Name, Trust};
 use snapshot_io::read_blocks;
-use snapshot_model::meant;
+use snapshot_model::{Rules, meant};
 
 use crate::Outcome;
 use crate::view::policy;
@@ -71,8 +71,7 @@ pub(crate) fn excuse(file: &[u8], rejoin: bool) -> Outcome<Excuse> {
     })?;
     // Both readers ignore a last line without a newline, so it stays.
     excuse.mended.extend(decoder.torn().into_iter().flat_map(|torn| torn.bytes));
-    let (state, report) = replay.finish(None);
-    excuse.add_ports(&state, report.identity.node.as_deref());
+    excuse.add_ports(file, rejoin);
     Ok(excuse)
 }
 
@@ -117,18 +116,18 @@ impl Excuse {
 }
 
 impl Excuse {
-    /// Replaces port 0 by the port of the owner, or else by the one that most nodes have.
-    fn add_ports(&mut self, state: &State, owner: Option<&[u8]>) {
-        let (mut counts, mut own) = (BTreeMap::<_, usize>::new(), None);
-        for (name, addr) in state.alive() {
-            let port = addr.as_bytes().rsplit(|byte| *byte == b':').next().unwrap_or_default();
-            *counts.entry(port).or_default() += 1;
-            own = own.or((Some(name.as_bytes()) == owner).then_some(port));
+    /// Replaces port 0 by the port that the oracle gives the node. For one that a later line changes, any port will do.
+    fn add_ports(&mut self, file: &[u8], rejoin: bool) {
+        if self.without_port.is_empty() {
+            return;
         }
-        let usual = counts.into_iter().max_by_key(|(_, count)| *count);
-        let added = own.or(usual.map(|(port, _)| port)).unwrap_or(b"7946");
+        let oracle = snapshot_model::replay(file, &Rules::hardened(rejoin));
         for at in self.without_port.drain(..).rev() {
-            self.mended.splice(at..=at, added.iter().copied());
+            let line = self.mended[..at].rsplit(|byte| *byte == b'\n').next().unwrap_or_default();
+            let name_end = line.iter().rposition(|byte| *byte == b' ').unwrap_or_default();
+            let addr = line.get("alive: ".len()..name_end).and_then(|name| oracle.alive.get(name));
+            let port = addr.and_then(|addr| addr.rsplit(|byte| *byte == b':').next());
+            self.mended.splice(at..=at, port.unwrap_or(b"7946").iter().copied());
         }
     }
 }

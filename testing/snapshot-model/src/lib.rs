@@ -57,17 +57,22 @@ pub struct Model {
 
 /// Reads a whole file.
 pub fn replay(file: &[u8], rules: &Rules) -> Model {
-    let (mut model, mut owner) = (Model::default(), &b""[..]);
+    let (mut model, mut owner, mut before_leave) = (Model::default(), &b""[..], None);
     for (index, (line, seal)) in lines(file).into_iter().enumerate() {
         let bom: &[u8] = if rules.hardened && index == 0 { b"\xef\xbb\xbf" } else { b"" };
         let named = line.strip_prefix(b"#@node: ").filter(|_| seal == Some(true));
         owner = named.filter(|name| !name.is_empty()).unwrap_or(owner);
         // Serf knows no seals and believes every line.
         let seal = if rules.hardened { seal } else { Some(true) };
-        model.read(line.strip_prefix(bom).unwrap_or(line), seal, rules);
+        let line = line.strip_prefix(bom).unwrap_or(line);
+        let is_typed_leave = seal != Some(true) && line.trim_ascii().eq_ignore_ascii_case(b"leave");
+        if (line == b"leave" || is_typed_leave) && !rules.rejoin_after_leave {
+            before_leave = model.port_of(owner).or(before_leave);
+        }
+        model.read(line, seal, rules);
     }
     if rules.hardened {
-        model.add_ports(owner);
+        model.add_ports(model.port_of(owner).or(before_leave));
     }
     model.limit(rules.max_failed);
     model
@@ -174,16 +179,18 @@ impl Model {
         meant.filter(|line| line.strip_prefix(b"not-alive: ").is_none_or(knows))
     }
 
+    /// The port of an alive node, unless it was typed without one.
+    fn port_of(&self, name: &[u8]) -> Option<Vec<u8>> {
+        self.alive.get(name).map(|addr| port(addr)).filter(|port| port != b"0")
+    }
+
     /// Gives the owner's port, or else the one that most nodes have, to those that were typed without one.
-    fn add_ports(&mut self, owner: &[u8]) {
-        let port =
-            |addr: &[u8]| addr.rsplit(|byte| *byte == b':').next().unwrap_or_default().to_vec();
+    fn add_ports(&mut self, own: Option<Vec<u8>>) {
         let mut counts = BTreeMap::<_, usize>::new();
         self.alive.values().for_each(|addr| *counts.entry(port(addr)).or_default() += 1);
         counts.remove(&b"0"[..]);
         let usual = counts.into_iter().max_by_key(|(_, count)| *count);
         let usual = usual.map_or_else(|| b"7946".to_vec(), |(port, _)| port);
-        let own = self.alive.get(owner).map(|addr| port(addr)).filter(|port| port != b"0");
         let added = own.unwrap_or(usual);
         for addr in self.alive.values_mut().filter(|addr| port(addr) == b"0") {
             addr.truncate(addr.len() - 1);
@@ -297,6 +304,10 @@ fn is_node(name: &[u8], addr: &[u8]) -> bool {
     });
     let hole = name.windows(8).any(|window| window == [0; 8]);
     (1..=16 << 10).contains(&name.len()) && !hole && host_fits && port_fits
+}
+
+fn port(addr: &[u8]) -> Vec<u8> {
+    addr.rsplit(|byte| *byte == b':').next().unwrap_or_default().to_vec()
 }
 
 fn split_last(text: &[u8]) -> Option<(&[u8], &[u8])> {

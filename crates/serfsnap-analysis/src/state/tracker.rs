@@ -119,7 +119,8 @@ fn new_replay(rules: Rules) -> Replay {
 
 /// Returns the port for addresses without one, which may depend on the last line of the file.
 ///
-/// Returns `None` if the file cannot be read to its end, which the first reading reports when it gets there.
+/// Returns `None` if no node is left there, as after a leave. It also does if the file cannot be read to its end, which
+/// the first reading reports when it gets there.
 fn final_port(file: &OsStr, rules: Rules) -> Option<String> {
     let (mut input, mut replay) = (Input::open(file, rules.reader).ok()?, new_replay(rules));
     input.silence();
@@ -127,7 +128,7 @@ fn final_port(file: &OsStr, rules: Rules) -> Option<String> {
         replay.block(block);
         Ok(())
     });
-    read.is_ok().then(|| replay.port_so_far())
+    (read.is_ok() && !replay.state().is_empty()).then(|| replay.port_so_far())
 }
 
 /// Returns the nodes that an unusual line may change, beside those of `records`. It changes at most one of them.

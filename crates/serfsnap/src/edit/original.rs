@@ -70,6 +70,7 @@ impl Original {
             }
             Ok(())
         })?;
+        departures.add_ports(&hardened);
         let (document, report) = hardened.finish(decoder.torn());
         refuse(path, &report, takes_damage)?;
         let is_damaged = report.verdict() == Verdict::Damaged;

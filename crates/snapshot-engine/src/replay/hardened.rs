@@ -167,6 +167,10 @@ impl Replay {
                 damaged.or((time > self.policy.max_clock).then_some(FindingKind::ClockTooHigh))
             }
             Record::Leave if self.policy.rejoin_after_leave => return None,
+            Record::Leave => {
+                self.keep_own_port();
+                None
+            }
             Record::Seal(_) => match trust {
                 Trust::Damaged(SealFault::Length) => Some(FindingKind::SealLength),
                 Trust::Damaged(SealFault::Checksum) => Some(FindingKind::SealMismatch),

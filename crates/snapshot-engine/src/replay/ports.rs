@@ -27,13 +27,10 @@ pub(super) enum MissingPort {
 impl Replay {
     /// Returns the port that an address without one gets if the file ends here.
     ///
-    /// That is the port of the owner, whom the policy or else the file names. Otherwise it is the most frequent one, or
+    /// That is the port of the owner, which the policy or else the file names. Otherwise it is the most frequent one, or
     /// 7946. This may look at every node.
     #[must_use]
     pub fn port_so_far(&self) -> String {
-        let of_file = self.report.identity.node.as_deref().and_then(|name| Name::new(name).ok());
-        let mut owners = self.policy.identity.node().into_iter().chain(of_file);
-        let own = owners.find_map(|name| port(self.state.addr_of(name)?));
         let usual = || {
             let mut ports = BTreeMap::<_, u64>::new();
             for port in self.state.alive().filter_map(|(_, addr)| port(addr)) {
@@ -41,7 +38,7 @@ impl Replay {
             }
             ports.into_iter().max_by_key(|(_, count)| *count).map(|(port, _)| port)
         };
-        own.or_else(usual).unwrap_or(DEFAULT).into()
+        self.own_port().or_else(usual).unwrap_or(DEFAULT).into()
     }
 
     /// Gives a port to the addresses that lack one, and to all later ones. It calls `choose` only if it needs that port.
@@ -64,6 +61,18 @@ impl Replay {
             }
         }
         self.missing_port = MissingPort::Chosen(added);
+    }
+
+    /// Keeps the port of the owner before a leave removes all nodes. People add peers by hand to just such a file.
+    pub(super) fn keep_own_port(&mut self) {
+        self.port_before_leave = self.own_port().map(String::from);
+    }
+
+    fn own_port(&self) -> Option<&str> {
+        let of_file = self.report.identity.node.as_deref().and_then(|name| Name::new(name).ok());
+        let mut owners = self.policy.identity.node().into_iter().chain(of_file);
+        let now = owners.find_map(|name| port(self.state.addr_of(name)?));
+        now.or(self.port_before_leave.as_deref())
     }
 
     /// Reads a node with an IP address that has no port.

@@ -34,4 +34,9 @@ fn it_is_that_of_the_owner_or_else_the_most_frequent_one() {
     check(&named("missing"), NODES, None, 8301);
     check(&named("typed"), NODES, None, 8301);
     check(&named("own"), "alive: typed 10.0.0.9\n", None, 7946);
+    for leave in ["leave\n", "Leave\r\nleave\n"] {
+        let after_leave = format!("{NODES}{leave}alive: typed 10.0.0.9\n");
+        check(&named("own"), &after_leave, None, 1000);
+        check(b"", &after_leave, None, 7946);
+    }
 }
