@@ -79,12 +79,12 @@ pub enum Membership {
 ///
 /// - Seeds alternate with nodes. With `s` seeds, fewer than `2s` other attempts begin between the time at which a seed is
 ///   due and its own attempt, however many nodes there are.
-/// - The nodes are in up to three groups, which share the turns of the nodes: the four that were alive last, or all
-///   alive candidates; the others that were alive within five minutes before the newest failure; and the rest.
-///   A group begins when each node of the groups before it has had one attempt.
+/// - The nodes are in up to three groups, which share the turns of the nodes. The first has the four that were alive
+///   last, or all alive candidates. The second has the rest of the last 32, and all that failed within five minutes before
+///   the newest failure. No node comes before one of an earlier group that has been due at least as long.
 ///
-/// A failed node is forgotten as in a snapshot: if more than [`Policy::max_failed`] have failed, or after
-/// [`Policy::failed_retention`] while another node is a member.
+/// A failed node is forgotten if more than [`Policy::max_failed`] have failed, or after [`Policy::failed_retention`].
+/// Time during which the host has no other member does not count for the retention.
 ///
 /// ```
 /// use snapshot_engine::{Instant, Membership, Next, Policy, Rejoin, State};
@@ -115,6 +115,9 @@ pub struct Rejoin {
     turns: Turns,
     failed_retention: Duration,
     max_failed: usize,
+    /// For how long the host has had another member, up to the time `updated`. It measures the ages of failures.
+    in_cluster: Duration,
+    updated: Instant,
     /// Counts the times that nodes have gone missing, which orders them.
     losses: i64,
     owner: Option<Owner>,
@@ -176,6 +179,8 @@ impl Rejoin {
             turns: Turns::default(),
             failed_retention: policy.failed_retention,
             max_failed: policy.max_failed,
+            in_cluster: Duration::ZERO,
+            updated: now,
             losses: 0,
             owner: None,
             start: now,
@@ -184,14 +189,19 @@ impl Rejoin {
             evidence: Evidence::None,
             cancelled: false,
         };
-        let (mut oldest, mut order) = (Duration::ZERO, 0);
+        let (mut alive, mut isolated, mut oldest, mut order) = (0, None, Duration::ZERO, 0);
         for (Candidate { name, addr, .. }, age) in candidates {
-            // The order of the failures counts, even if a wrong wall clock has given one of them a lower age.
+            alive += usize::from(age.is_none());
             let failure = age.map(|age| {
-                (oldest, order) = (oldest.max(age), order - 1);
-                LastAlive::new(now, oldest, order)
+                // A host without other members has been isolated since the newest failure.
+                let had_member = alive > usize::from(policy.identity.node().is_none());
+                let isolated =
+                    *isolated.get_or_insert(if had_member { Duration::ZERO } else { age });
+                // The order of the failures counts, even if a wrong wall clock has given one of them a lower age.
+                (oldest, order) = (oldest.max(age.saturating_sub(isolated)), order - 1);
+                LastAlive::new(Duration::ZERO, oldest, order)
             });
-            let last_alive = failure.unwrap_or(LastAlive::new(now, Duration::ZERO, 0));
+            let last_alive = failure.unwrap_or(LastAlive::new(Duration::ZERO, Duration::ZERO, 0));
             let index = rejoin.add_node(name.as_bytes(), addr.as_bytes());
             rejoin.targets.change(index, |target| {
                 (target.phase, target.is_sought) = (Phase::Due(now), true);
@@ -249,8 +259,8 @@ impl Rejoin {
         }
         self.targets.assign_groups();
         let Self { targets, turns, .. } = self;
-        let due = |group| targets.first_due(group, now).map(|index| targets[index].is_untried());
-        let Some(index) = turns.take(due).and_then(|group| targets.first_due(group, now)) else {
+        let due = |group| targets.first(group).map(|(due, _)| due).filter(|due| *due <= now);
+        let Some((_, index)) = turns.take(due).and_then(|group| targets.first(group)) else {
             return Next::Wait(self.poll_timeout());
         };
         self.enter(index, Phase::InProgress);
@@ -315,12 +325,9 @@ impl Rejoin {
     /// Handles a change of the host's membership. Nodes that are not in the snapshot count, too, but the host itself
     /// does not: see [`with_owner`](Self::with_owner).
     pub fn handle_member(&mut self, now: Instant, name: &[u8], membership: Membership) {
+        self.forget_old(now);
         if membership == Membership::Alive && !self.acquaintance.has_met_another() {
             self.meet(name);
-        }
-        if membership != Membership::Alive {
-            // This may be the last member.
-            self.forget_old(now);
         }
         let Some(&index) = self.nodes.get(name).filter(|_| !self.is_owner(name)) else { return };
         match membership {
@@ -338,7 +345,7 @@ impl Rejoin {
         self.forget_old(now);
         self.acquaintance.forget_others();
         self.evidence = Evidence::None;
-        let last_alive = self.next_loss(now);
+        let last_alive = self.next_loss();
         // Untried nodes go to the front of their queues. The others keep their places, so that each is reached even if
         // the host calls this often.
         let front = self.targets.earliest_due().map_or(now, |due| due.min(now));
@@ -421,7 +428,7 @@ impl Rejoin {
     }
 
     fn fail(&mut self, now: Instant, index: usize) {
-        let last_alive = self.next_loss(now);
+        let last_alive = self.next_loss();
         self.targets.change(index, |target| {
             if !target.has_failed {
                 target.miss(last_alive, true);
@@ -433,20 +440,26 @@ impl Rejoin {
     }
 
     /// Returns the time of nodes that go missing now, which is after that of all others.
-    fn next_loss(&mut self, now: Instant) -> LastAlive {
+    fn next_loss(&mut self) -> LastAlive {
         self.losses += 1;
-        LastAlive::new(now, Duration::ZERO, self.losses)
+        LastAlive::new(self.in_cluster, Duration::ZERO, self.losses)
     }
 
-    /// Forgets the oldest failed nodes while there are too many, or while their retention is over.
+    /// Advances the ages of the failed nodes, and forgets the oldest while there are too many or their retention is over.
+    /// Call it before and after each change of the members.
     ///
-    /// The retention applies only while another node is a member, so that no outage removes a node, however long it is.
+    /// Time without another member does not count. Otherwise, after a long outage, the first nodes that meet would
+    /// forget all others, and the cluster could stay split.
     fn forget_old(&mut self, now: Instant) {
         // Without the name of the host, one of the members may be the host.
         let has_other_member = self.targets.members() > usize::from(self.owner.is_none());
+        if has_other_member {
+            self.in_cluster = self.in_cluster.saturating_add(now.0.saturating_sub(self.updated.0));
+        }
+        self.updated = self.updated.max(now);
         while let Some((last_alive, index)) = self.targets.oldest_failure()
             && (self.targets.failed_len() > self.max_failed
-                || has_other_member && last_alive.is_older(self.failed_retention, now))
+                || has_other_member && last_alive.is_older(self.failed_retention, self.in_cluster))
         {
             self.forget(index);
         }

@@ -15,6 +15,10 @@ use crate::Instant;
 /// With a timeout of 10 s and the longest back-off, four keep that below five minutes.
 const LATEST: usize = 4;
 
+/// The minimum number of nodes in the first two groups together. Nodes on this side of a partition may outlive the peers
+/// on the other side. With a timeout of 10 s, a round through this many takes a quarter of an hour.
+const RECENT: usize = 32;
+
 /// The time within which the failures of one outage are reported. A host that is cut off probes its members one after
 /// another, and takes some seconds for each.
 const OUTAGE_SPAN: Duration = Duration::from_secs(300);
@@ -24,7 +28,8 @@ const OUTAGE_SPAN: Duration = Duration::from_secs(300);
 pub(super) enum Group {
     /// The [`LATEST`] nodes that were alive last, and all that share a place with them, as the alive nodes of a file do.
     Latest,
-    /// The other nodes that were alive within [`OUTAGE_SPAN`] before the newest failure, or later.
+    /// The rest of the [`RECENT`] nodes that were alive last, and all that were alive [`OUTAGE_SPAN`] before the newest
+    /// failure.
     Recent,
     /// The nodes that have been missing for longer.
     Earlier,
@@ -34,10 +39,10 @@ pub(super) enum Group {
 /// The groups of nodes, in the order of their first attempts.
 const OF_NODES: [Group; 3] = [Group::Latest, Group::Recent, Group::Earlier];
 
-/// When a node was last alive.
+/// When a node was last alive, on a clock that runs only while the host has another member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct LastAlive {
-    /// Since the origin of [`Instant`]. A failure in the file may be before it.
+    /// A failure in the file is before the start of that clock.
     ms: i64,
     /// Orders the failures of one millisecond.
     order: i64,
@@ -52,28 +57,30 @@ pub(super) struct Turns {
 }
 
 impl LastAlive {
-    pub(super) fn new(now: Instant, age: Duration, order: i64) -> Self {
+    pub(super) fn new(now: Duration, age: Duration, order: i64) -> Self {
         let ms = |time: Duration| i64::try_from(time.as_millis()).unwrap_or(i64::MAX);
-        Self { ms: ms(now.0) - ms(age), order }
+        Self { ms: ms(now) - ms(age), order }
     }
 
     /// Returns whether this is more than `age` before `now`.
-    pub(super) fn is_older(self, age: Duration, now: Instant) -> bool {
+    pub(super) fn is_older(self, age: Duration, now: Duration) -> bool {
         self.ms < Self::new(now, age, 0).ms
     }
 }
 
 impl Turns {
-    /// Returns the group of the next attempt. `due` returns whether the first target of a group is untried, if it is due.
+    /// Returns the group of the next attempt. `due` returns since when the first target of a group is due, if it is.
     ///
-    /// Seeds and nodes alternate, and the groups of nodes share the turns of the nodes. A group waits until those before
-    /// it have no untried node.
-    pub(super) fn take(&mut self, due: impl Fn(Group) -> Option<bool>) -> Option<Group> {
-        let first_untried = OF_NODES.iter().position(|group| due(*group) == Some(true));
-        let allowed = first_untried.map_or(OF_NODES.len(), |position| position + 1);
-        let mut in_turn = (self.next_of_nodes..OF_NODES.len()).chain(0..self.next_of_nodes);
+    /// Seeds and nodes alternate, and the groups of nodes share the turns of the nodes. A group skips its turn while an
+    /// earlier group has a node that has waited at least as long. So live nodes come first, and are dialled no less often.
+    pub(super) fn take(&mut self, due: impl Fn(Group) -> Option<Instant>) -> Option<Group> {
+        let dues = OF_NODES.map(&due);
+        let may_take = |&position: &usize| {
+            dues[position]
+                .is_some_and(|at| dues[..position].iter().flatten().all(|other| at < *other))
+        };
         let of_nodes =
-            in_turn.find(|&position| position < allowed && due(OF_NODES[position]).is_some());
+            (self.next_of_nodes..OF_NODES.len()).chain(0..self.next_of_nodes).find(may_take);
         if due(Group::Seed).is_some() && (self.is_turn_of_seeds || of_nodes.is_none()) {
             self.is_turn_of_seeds = false;
             return Some(Group::Seed);
@@ -89,14 +96,15 @@ pub(super) fn regroup(
     missing: impl Iterator<Item = (LastAlive, usize, Group)> + Clone,
     newest_failure: Option<LastAlive>,
 ) -> Vec<(usize, Group)> {
-    let last_of_latest = missing.clone().nth(LATEST - 1).map(|(at, ..)| at);
+    let last_of = |count: usize| missing.clone().nth(count - 1).map(|(at, ..)| at);
+    let (last_of_latest, last_of_recent) = (last_of(LATEST), last_of(RECENT));
     let is_earlier = |at: LastAlive| {
         let before = |newest: LastAlive| u128::from(newest.ms.abs_diff(at.ms));
         newest_failure.is_some_and(|newest| at < newest && before(newest) > OUTAGE_SPAN.as_millis())
     };
     let group_of = |at| match at {
         _ if Some(at) >= last_of_latest => Group::Latest,
-        _ if is_earlier(at) => Group::Earlier,
+        _ if Some(at) < last_of_recent && is_earlier(at) => Group::Earlier,
         _ => Group::Recent,
     };
     missing

@@ -149,10 +149,9 @@ impl Targets {
         self.all.iter()
     }
 
-    /// Returns the first target in the queue of a group, if it is due.
-    pub(super) fn first_due(&self, group: Group, now: Instant) -> Option<usize> {
-        let &(due, _, index) = self.queues[group as usize].first()?;
-        (due <= now).then_some(index)
+    /// Returns when the first target in the queue of a group is due, and its index.
+    pub(super) fn first(&self, group: Group) -> Option<(Instant, usize)> {
+        self.queues[group as usize].first().map(|&(due, _, index)| (due, index))
     }
 
     /// Returns the earliest time at which a target is due.

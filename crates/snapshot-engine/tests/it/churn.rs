@@ -27,7 +27,9 @@ struct Host {
     /// The time since the first start, and that of the last start.
     time: Duration,
     started: Duration,
-    /// When each worker failed.
+    /// The total time without a peer, which does not count for the retention.
+    isolated: Duration,
+    /// When each worker failed, without that time.
     failures: BTreeMap<String, Duration>,
 }
 
@@ -53,8 +55,8 @@ impl Host {
         policy.identity = Identity::of_node("own").unwrap();
         let mut engine = Engine::new(policy.clone(), State::new(&policy, 7), LogStart::Disabled);
         let rejoin = engine.rejoin(Now::default(), 7);
-        let (time, started, failures) = Default::default();
-        let mut host = Self { engine, rejoin, seeds, time, started, failures };
+        let (time, started, isolated, failures) = Default::default();
+        let mut host = Self { engine, rejoin, seeds, time, started, isolated, failures };
         host.restart();
         host.join_peers();
         host
@@ -104,7 +106,7 @@ impl Host {
             self.record(&name, true);
             self.time += span / workers;
             self.record(&name, false);
-            self.failures.insert(name, self.time);
+            self.failures.insert(name, self.time.saturating_sub(self.isolated));
         }
     }
 
@@ -205,24 +207,55 @@ fn peers_are_not_delayed_for_long_by_the_nodes_that_were_lost_with_them() {
             first.push(host.dial().0);
         }
         assert!(first.iter().all(|name| !name.starts_with("worker")), "{loss:?}: {first:?}");
-        // Each of the 22 nodes may wait for the turns of two other groups.
-        host.assert_finds(&PEERS, [DAY, 22 * 3 * TIMEOUT], |_, _| {});
+        host.assert_finds(&PEERS, [DAY, 15 * MINUTE], |_, _| {});
     }
 }
 
 #[test]
-fn peers_are_not_delayed_by_two_nodes_that_outlive_them_on_this_side_of_a_partition() {
-    let mut host = Host::new(Policy::default(), 0);
-    host.churn(10_000, DAY);
-    let others = host.join_others(2);
-    for name in PEERS.into_iter().chain(others.iter().map(String::as_str)) {
-        host.record(name, false);
-        host.time += 60 * MINUTE;
+fn peers_are_not_delayed_for_long_by_nodes_that_outlive_them_on_this_side_of_a_partition() {
+    let mut before = Host::new(Policy::default(), 0);
+    before.churn(10_000, DAY);
+    for (count, limit) in [(2, 5 * MINUTE), (4, 15 * MINUTE), (30, 15 * MINUTE)] {
+        let mut host = before.clone();
+        let others = host.join_others(count);
+        for name in PEERS.into_iter().chain(others.iter().map(String::as_str)) {
+            host.record(name, false);
+            host.time += 60 * MINUTE;
+        }
+        host.alone();
+        host.assert_finds(&PEERS, [60 * MINUTE, limit], |_, _| {});
+        host.restart();
+        host.assert_finds(&PEERS, [60 * MINUTE, limit], |_, _| {});
     }
-    host.alone();
-    host.assert_finds(&PEERS, [60 * MINUTE, 5 * MINUTE], |_, _| {});
+}
+
+/// Nothing in the file tells the peers from the workers that died while the host was down.
+#[test]
+fn a_few_failed_nodes_get_no_more_contacts_than_the_many_alive_ones_of_the_file() {
+    let mut host = Host::new(Policy::default(), 0);
+    host.churn(10, DAY);
+    host.join_others(300);
     host.restart();
-    host.assert_finds(&PEERS, [60 * MINUTE, 5 * MINUTE], |_, _| {});
+    for outage in [MINUTE, DAY] {
+        host.assert_finds(&PEERS[..1], [outage, 320 * TIMEOUT], |_, _| {});
+    }
+}
+
+/// Otherwise two pairs of nodes that each meet first would stay apart.
+#[test]
+fn the_first_peer_after_a_long_outage_does_not_end_the_search_for_the_other() {
+    for loss in LOSSES {
+        for restarts in [false, true] {
+            let mut host = Host::new(Policy::default(), 0);
+            host.lose_network(loss, &[]);
+            host.time += 30 * DAY;
+            if restarts {
+                host.restart();
+            }
+            host.record(PEERS[0], true);
+            host.assert_finds(&PEERS[1..], [DAY / 2, MINUTE], |_, _| {});
+        }
+    }
 }
 
 #[test]
@@ -288,7 +321,7 @@ fn check_period(host: &mut Host, period: &Period, repeats_alone: bool) {
     host.churn(period.workers, period.churn);
     host.time += period.quiet;
     let others = host.join_others(period.others);
-    let lost_at = host.time;
+    let lost_at = host.time.saturating_sub(host.isolated);
     host.lose_network(period.loss, &others);
     assert!(host.rejoin.remaining() <= max_failed + PEERS.len() + 2, "too many nodes are wanted");
 
@@ -308,6 +341,7 @@ fn check_period(host: &mut Host, period: &Period, repeats_alone: bool) {
             host.alone();
         }
     });
+    host.isolated = host.time.saturating_sub(lost_at);
     host.join_peers();
     for name in &others {
         host.record(name, false);
