@@ -315,6 +315,8 @@ impl Rejoin {
             _ => return,
         };
         let (name, addr) = (member.name().as_bytes(), member.addr().as_bytes());
+        // First, because the retention of this very node may be over.
+        self.forget_old(now);
         self.note_address(name, addr, membership);
         self.handle_member(now, name, membership);
         if membership == Membership::Alive {

@@ -285,6 +285,16 @@ fn failures_in_the_file_expire_when_a_peer_is_found_and_not_before() {
     assert_eq!(host.rejoin.remaining(), 1, "only the other peer is missing");
 }
 
+#[test]
+fn a_node_that_returns_after_its_retention_is_a_member_like_any_other() {
+    let mut host = Host::new(Policy::default(), 0);
+    host.record(PEERS[1], false);
+    host.time += 4 * DAY;
+    host.record(PEERS[1], true);
+    host.lose_network(Loss::Alone, &[]);
+    assert_eq!(host.rejoin.remaining(), 2);
+}
+
 fn policies() -> impl Strategy<Value = Policy> {
     let retention = select(vec![10 * MINUTE, 3 * DAY, 365 * DAY]);
     (retention, select(vec![4, 100, 10_000])).prop_map(|(retention, max_failed)| {
