@@ -7,7 +7,7 @@ use core::net::SocketAddr;
 
 use crate::Pool;
 
-/// Where an operator learns which logs are of one history. A guard cannot know that, so it never says to give one up.
+/// Where an operator learns which logs are of one history. A guard cannot know that.
 const DOCTOR: &str = "stop the servers and run `serfsnap doctor`";
 
 /// Why a node is not joined. Displays a sentence with the reason, and the command that joins the node nevertheless.
@@ -116,7 +116,8 @@ pub enum Reason {
         /// The name of the server.
         member: Vec<u8>,
     },
-    /// The agent is no longer a Raft peer, and has applied entries beyond the log of the other servers, now or earlier.
+    /// The agent is no longer a Raft peer, and may have applied entries beyond the log of the other servers, now or
+    /// earlier. A host that knows only the end of the agent's log also counts entries that were never confirmed.
     Ahead,
     /// The agent is no longer a Raft peer, and its log could not be compared with the others, now or earlier.
     IndexUnknown,
@@ -155,6 +156,15 @@ impl Refusal {
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} at {} is not joined: {}", Shown(&self.name), self.addr, self.reason)?;
+        if self.reason == Reason::Ahead {
+            // Without a restore or a `peers.json`, the leader has every confirmed write.
+            return write!(
+                f,
+                "; if none was and the others serve, leave them running: stop only this agent, move its raft and \
+                 node-id away, start it without bootstrap or bootstrap_expect = 1, and run `{}`",
+                self.pool.join_command(self.addr)
+            );
+        }
         let Some(command) = &self.command else { return Ok(()) };
         match self.pool.join_condition() {
             // The reason is only the first rule that failed, so a `peers.json` is possible with each.
@@ -229,7 +239,7 @@ impl fmt::Display for Reason {
                 "its cluster has the new server {}, and lists too few known ids to prove that it is this one",
                 Shown(member)
             ),
-            Self::Ahead => write!(f, "this server is no longer a Raft peer, and has writes that the others lack, as after a peers.json without it; a join would lose data, so {DOCTOR}"),
+            Self::Ahead => write!(f, "this server is no longer a Raft peer, and may be ahead of the others: its last entries are either unconfirmed, or writes that the others lack; if a server was restored or recovered with peers.json, {DOCTOR}"),
             Self::IndexUnknown => f.write_str("this server is no longer a Raft peer, and may be ahead of the leader: Raft's index could not be read when they met"),
             Self::NewAddress => f.write_str("this agent had another address when it last saw the node, so its disk may be a copy"),
             Self::NewFiles => f.write_str(

@@ -73,10 +73,10 @@ macro_rules! join_condition {
         concat!(
             "connecting servers of one ",
             $group,
-            " can lose data, so first check `",
+            " can lose data, so first check them: if they are stopped, ask `serfsnap doctor`; if they run, compare `",
             $program,
-            " operator raft list-peers` on each side; ask `serfsnap doctor` instead if the leaders differ, if no side \
-             has one, or if a server was restored or recovered"
+            " operator raft list-peers` on each side, and stop them for `doctor` if the leaders differ, if no side has \
+             one, or if a server was restored or recovered"
         )
     };
 }

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use cluster_guard::{Record, Status};
 use serfsnap_files::failure::{Failure, Outcome};
 use serfsnap_files::output::stdio::print_error;
+use serfsnap_files::shell::Command;
 use serfsnap_files::system::signals::Signals;
 use serfsnap_files::write::Request;
 
@@ -30,7 +31,7 @@ pub(crate) fn run(state: &Path, names: &[String], signals: &Signals) -> Outcome 
         return Err(failure.advice("give the same --state as the guard has"));
     }
     let record = store.take_record();
-    if let Some(why) = names.iter().find_map(|name| why_not(&record, name)) {
+    if let Some(why) = names.iter().find_map(|name| why_not(&record, state, name)) {
         return Err(Failure::at(state, format!("{why}; nothing was forgotten")));
     }
     let request = Request::beside(state)?;
@@ -56,7 +57,7 @@ pub(crate) fn run(state: &Path, names: &[String], signals: &Signals) -> Outcome 
     Err(Failure::at(state, format!("not forgotten: {members:?}")).advice(advice))
 }
 
-fn why_not(record: &Record, name: &str) -> Option<String> {
+fn why_not(record: &Record, state: &Path, name: &str) -> Option<String> {
     if record.own() == Some(name.as_bytes()) {
         return Some(format!("{name:?} is the guarded agent itself"));
     }
@@ -67,7 +68,10 @@ fn why_not(record: &Record, name: &str) -> Option<String> {
                 "no node is called {name:?}, but one is {:?}",
                 String::from_utf8_lossy(&node.name)
             ),
-            None => format!("no node is called {name:?}, see `serfsnap inspect`"),
+            None => format!(
+                "no node is called {name:?}, see `{}`",
+                Command::new("serfsnap inspect").file(state)
+            ),
         }
     })
 }

@@ -64,10 +64,12 @@ impl Guard {
     }
 
     fn report_refusal(&mut self, key: &Key, reason: Reason, there: &Members) {
-        // Several nodes of one cluster are refused for the same reason.
+        // Several nodes of one cluster are refused for the same reason. The report about one of them stands for the
+        // others only while that node still has the reason.
         let targets = &self.targets;
-        self.shared_reasons.retain(|(key, reason)| {
-            targets.get(key).is_some_and(|target| target.has_reported(reason))
+        self.shared_reasons.retain(|(other, old)| {
+            (other != key || *old == reason)
+                && targets.get(other).is_some_and(|target| target.is_refused_for(old))
         });
         if reason == Reason::AlreadyMember
             || self.shared_reasons.iter().any(|(_, old)| *old == reason)

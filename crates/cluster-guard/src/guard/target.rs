@@ -95,9 +95,10 @@ impl Target {
         wait
     }
 
-    /// Returns whether the last notice had this reason.
-    pub(super) fn has_reported(&self, reason: &Reason) -> bool {
-        matches!(self.reported.as_deref(), Some(Notice::Refused(refusal)) if refusal.reason == *reason)
+    /// Returns whether the last notice had this reason, and the node has not fallen silent since.
+    pub(super) fn is_refused_for(&self, reason: &Reason) -> bool {
+        !matches!(self.outcome, Outcome::Silent(_))
+            && matches!(self.reported.as_deref(), Some(Notice::Refused(refusal)) if refusal.reason == *reason)
     }
 
     /// Adds a notice unless it is the last one about this node.

@@ -74,6 +74,7 @@ const TABLE: &[Scenario] = &[
     row("clients_cut_off",       &[Consul], [3, 1], Encrypted, Serves,      clients::cut_off),
     row("left_out",              EACH,      [3, 0], Full,      Refuses,     lookalikes::left_out),
     row("left_out_http",         EACH,      [3, 0], Full,      Refuses,     lookalikes::left_out_http),
+    row("busy_leader",           NOMADS,    [3, 0], Full,      Refuses,     lookalikes::busy_leader),
     row("lan_73_hours",          &[Consul], [3, 1], Encrypted, Serves,      |site| partitions::in_lan(site, 73)),
     row("lan_30_days",           &[Consul], [3, 1], Encrypted, Serves,      |site| partitions::in_lan(site, 30 * 24)),
     row("wan_73_hours",          EACH,      [2, 0], Encrypted, Serves,      |site| partitions::in_wan(site, 73)),

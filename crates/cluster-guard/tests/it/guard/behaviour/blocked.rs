@@ -72,6 +72,25 @@ cluster_guard::Pool::Consul.join_condition().unwrap()
 }
 
 #[test]
+fn a_shared_reason_is_given_again_when_the_node_that_it_named_is_gone() {
+    let mut bench = Bench::complete("c7 s1 s2 s3", "c7");
+    let there = "s1 s2 s3 c7@8";
+    (bench.answers, bench.raft) =
+        ([("1", there), ("2", there)].into(), "s1=123>1 s2=123>1 s3=123>1");
+    bench.run(40);
+    let refused = |bench: &mut Bench| {
+        let notices =
+            bench.notices().into_iter().filter(|notice| notice.contains("has another c7"));
+        notices.map(|notice| notice[1..2].to_owned()).collect::<Vec<_>>()
+    };
+    let first = refused(&mut bench);
+    assert_eq!(first.len(), 1);
+    bench.answers.remove(first[0].as_str());
+    bench.run(70);
+    assert_eq!(refused(&mut bench), bench.answers.keys().copied().collect::<Vec<_>>());
+}
+
+#[test]
 fn an_error_does_not_erase_a_split() {
     let mut bench = Bench::complete("c7 s1 s2", "c7");
     bench.answers = [("1", "s1 s2:failed")].into();

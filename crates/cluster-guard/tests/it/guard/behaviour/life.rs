@@ -80,10 +80,11 @@ fn a_removed_server_that_was_ahead_of_the_leader_stays_out() {
     for (raft, lasts) in [(led, true), ("s1=123 s2=23 s3=23", false)] {
         let mut bench = removed(raft, &[("1", 90), ("2", 89), ("3", 89)]);
         let notices = bench.notices();
-        assert!(
-            notices[1].ends_with("so stop the servers and run `serfsnap doctor`"),
-            "{notices:?}"
-        );
+        for advice in
+            ["may be ahead", "stop the servers and run `serfsnap doctor`", "leave them running"]
+        {
+            assert!(notices[1].contains(advice), "{notices:?}");
+        }
         assert_eq!((bench.guard.joins(), bench.guard.counts().blocked), (0, 1));
         (bench.raft, bench.indexes) = (led, &[("1", 90), ("2", 500)]);
         bench.restart();

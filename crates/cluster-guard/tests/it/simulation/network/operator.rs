@@ -22,7 +22,15 @@ pub(crate) fn repair(network: &mut Network, home: usize) -> Vec<&'static str> {
         let advice =
             advice.or_else(|| hosts.iter().find_map(|host| search(network, *host, &hosts)));
         let Some((one, other, reason)) = advice else {
-            panic!("no guard says why {islands:?} are apart");
+            let said = |host: &usize| {
+                let own = &network.hosts[*host];
+                let mut lines: Vec<_> = own.notices.iter().map(ToString::to_string).collect();
+                lines.dedup();
+                let name = String::from_utf8_lossy(&own.name);
+                format!("host {host}, {name} at {}: {lines:#?}", own.addr)
+            };
+            let said: Vec<_> = hosts.iter().map(said).collect();
+            panic!("no guard says why {islands:?} are apart\n{}", said.join("\n"));
         };
         reasons.push(reason);
         network.join(one, other);

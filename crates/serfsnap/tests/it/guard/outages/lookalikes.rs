@@ -6,12 +6,13 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use test_support::{Pool, Signal, holds_within, wait_until, write_old_keys};
+use test_support::{Pool, Signal, holds_within, in_parallel, wait_until, write_old_keys};
 
 use super::Site;
 use super::clients::{NEW, behind_a_name, form_servers, point_name_at};
 use super::servers::{
-    ALL, form_in_two_networks, rejoin_after_leave, restart_removed_s3, wait_for_removal_of_s3,
+    ALL, form_in_two_networks, rejoin_after_leave, restart_removed_s3, wait_for_last_messages,
+    wait_for_removal_of_s3,
 };
 use super::site::REFUSED_JOIN;
 use crate::common::guard::state;
@@ -81,7 +82,7 @@ pub(super) fn left_out(site: &mut Site) -> Option<Duration> {
     let refusal = if site.has_only_http {
         "Raft's index could not be read"
     } else {
-        "has writes that the others lack"
+        "may be ahead of the others"
     };
     let write = |site: &Site, prefix: &str, count: usize| {
         for number in 0..count {
@@ -146,6 +147,66 @@ pub(super) fn left_out_http(site: &mut Site) -> Option<Duration> {
     left_out(site)
 }
 
+/// The leader `s3` loses the others in a burst of writes, and is removed. Its log is the longest, but no write is missing.
+///
+/// Without a leader, Nomad refuses the guard's token, so the guard knows only where the log ends.
+pub(super) fn busy_leader(site: &mut Site) -> Option<Duration> {
+    /// Nomad accepts 100 connections from one address.
+    const WRITES: usize = 90;
+    let set_timeouts = |site: &mut Site, name: &str, factor: u8| {
+        site.cluster[name].configure_server(&json!({ "raft_multiplier": factor }));
+    };
+    // So s3 is mostly the first to stand for election, and leads for two more seconds without the others.
+    for (name, factor) in [("s1", 10), ("s2", 10), ("s3", 4)] {
+        set_timeouts(site, name, factor);
+    }
+    form_in_two_networks(site, &["s3"])?;
+    let leads = (0..5).any(|_| {
+        let leader = site.cluster.leader(&ALL);
+        if leader != "s3" {
+            site.cluster.stop(&[leader]);
+            site.start_agents(&[leader]);
+            site.cluster.wait_alive(&ALL);
+        }
+        leader == "s3"
+    });
+    assert!(leads, "s3 becomes the leader");
+    site.power_off(&REST);
+    let leader = &site.cluster["s3"];
+    let written =
+        in_parallel(0..WRITES, WRITES, |number| leader.put(&format!("burst/{number}"), "value"));
+    assert!(!written.contains(&true));
+    site.stop_guard("s3");
+    site.cluster.stop(&["s3"]);
+    for name in ALL {
+        set_timeouts(site, name, 1);
+    }
+    site.boot(&REST);
+    site.enter("s1");
+    let leader = &site.cluster[site.cluster.leader(&REST)];
+    let peer = format!("-peer-id={}", site.cluster["s3"].node_id());
+    leader.run(&["operator", "raft", "remove-peer", &peer]);
+    wait_for_last_messages(site);
+    site.network.as_ref()?.set_links("down");
+    site.boot(&["s3"]);
+    site.cluster["s3"].daemon().wait_for_rejoins(1);
+    site.network.as_ref()?.set_links("up");
+    site.wait_for_line("s3", 0, |line| {
+        line.contains("may be ahead") && line.contains("leave them running")
+    });
+
+    site.cluster.stop(&["s3"]);
+    let server = &site.cluster["s3"];
+    for path in [server.raft_dir(), server.node_id_file()] {
+        fs::rename(&path, path.with_extension("old")).unwrap();
+    }
+    site.start_agents(&["s3"]);
+    site.join("s3", "s1");
+    site.servers_serve(&ALL, Instant::now()).expect("the way back works");
+    assert_eq!(site.cluster["s3"].own_keys("burst/"), Some(Vec::new()));
+    None
+}
+
 /// Autopilot removes `s3`, and then a new server replaces `s2`. To the guards, `s2` and `s3` could elect a leader.
 pub(super) fn two_changes(site: &mut Site) -> Option<Duration> {
     const SERVERS: [&str; 3] = ["s1", "n1", "s3"];
@@ -160,7 +221,8 @@ pub(super) fn two_changes(site: &mut Site) -> Option<Duration> {
     site.network.as_ref()?.set_links("up");
     for (name, other) in [("s1", "s3"), ("s3", "s1")] {
         site.wait_for_refusal(name, &[other]);
-        let advice = |line: &str| line.contains("run `consul join") && line.ends_with("doctor`");
+        let advice =
+            |line: &str| line.contains("run `consul join") && line.contains("`serfsnap doctor`");
         let log = site.guard_log(name);
         assert!(log.lines().filter(|line| line.contains("not joined")).all(advice), "{log}");
     }

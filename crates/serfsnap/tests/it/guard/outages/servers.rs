@@ -221,6 +221,11 @@ pub(super) fn rejoin_after_leave(site: &mut Site) {
 /// Waits until autopilot has removed the stopped `s3`, and the others no longer send it gossip.
 pub(super) fn wait_for_removal_of_s3(site: &Site) {
     site.cluster.wait_for_removal("s3", &ALL[..2]);
+    wait_for_last_messages(site);
+}
+
+/// Waits until the cluster has sent its last messages to a server that was just removed.
+pub(super) fn wait_for_last_messages(site: &Site) {
     let (removed, time) = (Instant::now(), site.product.choose(LAST_GOSSIP, LAST_GOSSIP_OF_NOMAD));
     assert!(holds_within(2 * time, || removed.elapsed() > time));
 }
