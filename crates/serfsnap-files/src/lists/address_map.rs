@@ -35,7 +35,7 @@ pub enum Map {
 }
 
 /// All entries, without contradictions.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Moves {
     addresses: HashMap<(Host, u16), (Host, u16)>,
     hosts: HashMap<Host, Host>,
@@ -157,7 +157,12 @@ impl Side {
 impl Moves {
     /// Combines the entries; refuses to move one OLD to two addresses.
     pub fn new(maps: Vec<Map>) -> Result<Self, String> {
-        let mut moves = Self::default();
+        Self::default().with(maps)
+    }
+
+    /// Adds entries; refuses to move one OLD to two addresses.
+    pub fn with(self, maps: Vec<Map>) -> Result<Self, String> {
+        let mut moves = self;
         for map in maps {
             let old = map.old();
             let conflict = match map {

@@ -59,25 +59,38 @@ pub(super) fn is_prompt(line: &str) -> bool {
         || (place.get(1..3) == Some(":\\") && !place.contains(": "))
 }
 
-/// Returns whether a line is one that a program prints around a complete list.
+/// Recognises the lines that programs print around a complete list.
 ///
 /// Other errors do not count, because the list before them may be cut off.
-pub(super) fn is_remark(line: &str) -> bool {
-    // How each line begins and ends.
-    const REMARKS: [(&str, &str); 8] = [
-        // `nomad server members` prints these, the first two if a region has no leader.
-        ("Error determining leaders: ", ""),
-        ("* Region \"", ""),
-        ("==> View and manage Nomad ", ""),
-        // `kubectl exec` prints these, the second because Nomad exits with 1 without a leader.
-        ("Defaulted container \"", ""),
-        ("command terminated with exit code ", " 1"),
-        // `ssh -t` prints these at a normal end.
-        ("Connection to ", " closed."),
-        ("Shared connection to ", " closed."),
-        // This is the title of `ansible --list-hosts`.
-        ("hosts (", "):"),
-    ];
-    let line = line.trim();
-    REMARKS.iter().any(|(start, end)| line.starts_with(start) && line.ends_with(end))
+#[derive(Debug, Default)]
+pub(super) struct Remarks {
+    /// Whether Nomad has said that it lacks a leader. It then exits with 1, although its list is complete.
+    explains_exit: bool,
+}
+
+impl Remarks {
+    /// Returns whether the next line of a list is such a remark.
+    pub(super) fn is_remark(&mut self, line: &str) -> bool {
+        const NO_LEADER: &str = "Error determining leaders: ";
+        // How each line begins and ends.
+        const REMARKS: [(&str, &str); 7] = [
+            // `nomad server members` prints these, the first two if a region has no leader.
+            (NO_LEADER, ""),
+            ("* Region \"", ""),
+            ("==> View and manage Nomad ", ""),
+            // `kubectl exec` prints this.
+            ("Defaulted container \"", ""),
+            // `ssh -t` prints these at a normal end.
+            ("Connection to ", " closed."),
+            ("Shared connection to ", " closed."),
+            // This is the title of `ansible --list-hosts`.
+            ("hosts (", "):"),
+        ];
+        let line = line.trim();
+        self.explains_exit |= line.starts_with(NO_LEADER);
+        if line == "command terminated with exit code 1" {
+            return std::mem::take(&mut self.explains_exit);
+        }
+        REMARKS.iter().any(|(start, end)| line.starts_with(start) && line.ends_with(end))
+    }
 }

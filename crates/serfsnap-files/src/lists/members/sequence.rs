@@ -10,7 +10,7 @@ use super::json;
 use super::list::{MemberList, Problem, USE};
 use super::table::{self, Titles};
 use crate::limits::{self, DOCUMENT_BYTES, LINE_BYTES, MIB};
-use crate::lists::pasted::{has_colours, is_prompt, is_remark, visible};
+use crate::lists::pasted::{Remarks, has_colours, is_prompt, visible};
 use crate::lists::source::Source;
 use crate::lists::stream::{Piece, Stream};
 use crate::output::escape::shown_start;
@@ -35,6 +35,7 @@ pub struct MemberLists<S> {
     is_lost: bool,
     /// The tables of this text have titles, so rows without titles continue a table.
     has_titles: bool,
+    remarks: Remarks,
 }
 
 /// What comes next in a text.
@@ -85,6 +86,7 @@ impl<S: Source> MemberLists<S> {
             settled: 0,
             is_lost: false,
             has_titles: false,
+            remarks: Remarks::default(),
         }
     }
 
@@ -134,7 +136,7 @@ impl<S: Source> MemberLists<S> {
                     Some(row) if !has_colours(&String::from_utf8_lossy(line)) => {
                         Step::Row(line.len(), row)
                     }
-                    _ => Step::of_text(&visible(line), titles),
+                    _ => Step::of_text(&visible(line), titles, &mut self.remarks),
                 }
             }
         })
@@ -241,12 +243,12 @@ impl<S: Source> MemberLists<S> {
 }
 
 impl Step {
-    fn of_text(text: &str, titles: &Titles) -> Self {
+    fn of_text(text: &str, titles: &Titles, remarks: &mut Remarks) -> Self {
         let line = text.as_bytes();
         match (Titles::parse(line), table::row(line, titles)) {
             (_, Some(row)) => Self::Row(line.len(), row),
             (Some(titles), None) => Self::Titles(titles),
-            (None, None) if text.trim().is_empty() || is_remark(text) => Self::Blank,
+            (None, None) if text.trim().is_empty() || remarks.is_remark(text) => Self::Blank,
             (None, None) if is_prompt(text) => Self::Prompt,
             (None, None) => Self::Bad(None, why_no_member(line)),
         }

@@ -7,7 +7,7 @@ use super::nodes::Nodes;
 use crate::lists::cells::{Cells, Separator, is_layout};
 use crate::lists::list::{List, without_comment};
 use crate::lists::members::table::{self, Titles};
-use crate::lists::pasted::{is_prompt, is_remark, unquoted, visible};
+use crate::lists::pasted::{Remarks, is_prompt, unquoted, visible};
 use crate::output::cell::restored;
 use crate::output::escape::shown_start;
 
@@ -37,7 +37,8 @@ pub(super) fn for_each(
     nodes: &Nodes<'_>,
     each: impl FnMut(Entry<'_>) -> Outcome,
 ) -> Outcome {
-    let mut reader = Reader { nodes, each, cells: Cells::default(), section: None };
+    let mut reader =
+        Reader { nodes, each, cells: Cells::default(), remarks: Remarks::default(), section: None };
     let begins_with_node = list.rows().next().is_some_and(|(_, row)| nodes.has(row));
     if !begins_with_node && let Some(documents) = list.json()? {
         return documents.iter().try_for_each(|document| reader.json(document));
@@ -52,6 +53,7 @@ struct Reader<'a, F> {
     nodes: &'a Nodes<'a>,
     each: F,
     cells: Cells,
+    remarks: Remarks,
     /// `None` until a title shows that the list is an inventory.
     section: Option<Section>,
 }
@@ -73,7 +75,7 @@ impl<F: FnMut(Entry<'_>) -> Outcome> Reader<'_, F> {
         if let Some(node) = self.nodes.find(text.as_bytes())? {
             return (self.each)(Entry::Node(node));
         }
-        if is_remark(&whole) {
+        if self.remarks.is_remark(&whole) {
             return Ok(());
         }
         let title = Section::of_title(&text);

@@ -219,7 +219,7 @@ fn remarks_around_a_complete_member_list_are_skipped() {
         "\nError determining leaders: 2 errors occurred:\n\t* Region \"db-1\": No cluster leader\n\t* Region \"b\": EOF\n",
         "\x1b[93m\x1b[1m\r\n==> View and manage Nomad servers in the Web UI:\x1b[0m http://s1:4646/ui/servers\r",
         "Defaulted container \"consul\" out of: consul, locality-init (init)",
-        "command terminated with exit code 1",
+        "Error determining leaders: 1 error occurred:\ncommand terminated with exit code 1",
         "Connection to db-1 closed.",
         "Shared connection to 10.0.0.4 closed.",
     ] {
@@ -230,8 +230,12 @@ fn remarks_around_a_complete_member_list_are_skipped() {
             check(SNAPSHOT, PRUNE, &list, Ok(webs));
         }
     }
-    for cut in ["Connection to s1 closed by remote host.", "command terminated with exit code 141"]
-    {
+    for cut in [
+        "Connection to s1 closed by remote host.",
+        "command terminated with exit code 141",
+        "command terminated with exit code 1",
+    ] {
+        check(SNAPSHOT, PRUNE, &format!("{MEMBERS}{cut}\n"), Err("would be removed"));
         check(SNAPSHOT, "check --members", &format!("{MEMBERS}{cut}\n"), Err("not a member"));
     }
 }
