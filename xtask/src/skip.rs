@@ -17,6 +17,9 @@ pub(crate) const SKIP_LOG: &str = "SERFSNAP_SKIP_LOG";
 const EXPECTED: &[(&str, &str)] = &[
     // The program for Windows is tested.
     ("windows", " needs a program for Unix"),
+    // Only `.ci/run --full` installs Vault.
+    ("test", " needs `vault`"),
+    ("newcomer", " needs `vault`"),
     // This step has no privileges on purpose, and not the programs that `.ci/run` unpacks. The step `test` has both.
     ("newcomer", " needs root"),
     ("newcomer", " needs user namespaces"),

@@ -238,6 +238,7 @@ impl Facts {
         self.details.gossip.server_names.clear();
         if let Some(config) = &mut self.config {
             config.details.other_seeds.clear();
+            config.details.bootstrap_expect = None;
         }
     }
 

@@ -26,6 +26,7 @@ mod lists;
 mod logs;
 mod lost;
 mod lost_nodes;
+mod new_cluster;
 mod order;
 mod outcome;
 mod outside;
@@ -88,6 +89,8 @@ pub struct Plan {
     pub outside: Vec<Outside>,
     /// What later facts need as [`GossipDetails::server_names`](crate::GossipDetails::server_names).
     pub server_names: BTreeMap<String, String>,
+    /// Whether the refusal may end with the opposite value of [`Choices::any_order`].
+    pub needs_other_start: bool,
 }
 
 /// What the operator has decided. The default is the smallest fix, which gives up nothing.
@@ -100,6 +103,8 @@ pub struct Choices {
     pub back_to: Option<u64>,
     /// Whether lost servers stay in the gossip snapshots. This is only to continue a recovery of version 0.4.0 or older.
     pub keeps_lost_nodes: bool,
+    /// Whether Raft may keep the old address of a leader. This is only to continue a recovery of version 0.5.0 or older.
+    pub keeps_old_address: bool,
 }
 
 /// Whether a server was restored, copied, rolled back, wiped or damaged. Without that, Raft is safe in any order.
@@ -356,8 +361,9 @@ impl Plan {
         agents: &[(&str, &Facts)],
         circumstances: Circumstances<'_>,
     ) -> Self {
-        let Choices { any_order, back_to, keeps_lost_nodes } = choices;
-        let rules = Rules { may_empty: true, any_order, back_to, keeps_lost_nodes };
+        let Choices { any_order, back_to, keeps_lost_nodes, keeps_old_address } = choices;
+        let rules =
+            Rules { may_empty: true, any_order, back_to, keeps_lost_nodes, keeps_old_address };
         let mut warning = None;
         // A recovery for any order still holds without the choice, unless it would have to give up a further log.
         if !any_order && agents.iter().any(|(_, facts)| emptying::is_for_any_order(facts)) {
@@ -398,7 +404,7 @@ impl Plan {
     /// Refuses the plan for this reason, and withdraws its steps and the choices that it has offered.
     pub fn withdraw(&mut self, why: String) {
         self.refuse(why);
-        self.fallback = None;
+        (self.fallback, self.needs_other_start) = (None, false);
         self.sides.clear();
         self.kept_logs.clear();
         self.unconfirmed_losses.clear();

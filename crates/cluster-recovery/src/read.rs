@@ -9,6 +9,7 @@ mod directory;
 mod entry;
 mod files;
 mod hcl;
+mod hole;
 mod key_search;
 mod keystore;
 mod owners;

@@ -36,6 +36,10 @@ pub struct ConfigDetails {
     /// of a Nomad client. A cloud query can have secrets, so only a description stands for it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub other_seeds: Vec<String>,
+    /// The number of servers for which the first election waits: 1 with `bootstrap`, and 0 if neither that nor
+    /// `bootstrap_expect` is set. Facts of version 0.5.0 or older have none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bootstrap_expect: Option<u64>,
 }
 
 /// A configuration of an agent that has a syntax error, or that cannot be read.

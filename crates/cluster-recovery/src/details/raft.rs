@@ -126,4 +126,7 @@ pub struct WalFaults {
     pub missing_tail: Option<String>,
     /// Whether the last segment has its index, but no successor. The server then cannot add entries.
     pub is_tail_sealed: bool,
+    /// The last entry before a hole in the last segment. A start without a recovery drops all later ones.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub before_hole: Option<u64>,
 }

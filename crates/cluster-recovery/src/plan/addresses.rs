@@ -7,9 +7,21 @@
 //!
 //! In both products, the address in Raft is the host of the gossip address with the RPC port.
 
-use super::draft::Draft;
+mod moves;
+
+use self::moves::Moves;
+use super::draft::{Agent, Draft};
 use super::{Action, Kind, lists};
 use crate::facts::{PeersFile, at_host_of, host_of};
+
+/// What the files of an agent say about its addresses.
+struct Traces {
+    /// The RPC address that Raft has for it.
+    listed: Option<String>,
+    /// Where it last ran, or where an earlier plan has put it.
+    recorded: Place,
+    configured: Place,
+}
 
 /// The addresses of an agent, as far as they are known.
 #[derive(Clone, Default, PartialEq)]
@@ -28,28 +40,22 @@ pub(super) fn locate(draft: &mut Draft<'_>) -> Result<(), String> {
 }
 
 fn place_all(draft: &mut Draft<'_>) -> Result<(), String> {
-    let mut doubts = Vec::new();
-    for at in 0..draft.agents.len() {
-        let old =
-            in_raft(draft, at).map(|listed| lists::with_rpc_port(draft, at, listed)).transpose()?;
-        let old = old.as_deref();
-        let planned = planned(draft, at);
-        let recorded = recorded(draft, at, old, planned);
-        let mapped = mapped(draft, at, old, &recorded)?;
-        let config = draft.agents[at].config();
-        let configured = config.map_or_else(Place::default, |config| Place {
-            rpc: config.rpc_address.clone(),
-            gossip: config.gossip_address.clone(),
-        });
+    let all = (0..draft.agents.len()).map(|at| Traces::of(draft, at));
+    let all = all.collect::<Result<Vec<_>, _>>()?;
+    let (moves, mut doubts) = (Moves::new(draft, &all), Vec::new());
+    for (at, traces) in all.iter().enumerate() {
+        let Traces { listed, recorded, configured } = traces;
+        let mapped = moves.place(draft, at)?;
         if let Some(mapped) = &mapped {
-            compare_with_map(draft, at, &configured, &recorded, mapped)?;
-        } else if let Some(doubt) = ask_for_map(draft, at, &configured, &recorded) {
+            compare_with_map(draft, at, configured, recorded, mapped)?;
+            draft.plan.warnings.extend(moves.doubt(draft, at));
+        } else if let Some(doubt) = ask_for_map(draft, at, traces, moves.is_tangled) {
             doubts.push(doubt);
-        } else if planned.is_none() && configured.rpc.is_none() {
-            require_trace(draft, at, old, &recorded)?;
-            draft.agents[at].is_rpc_inferred = recorded.rpc.as_deref() != old;
+        } else if planned(draft, at).is_none() && configured.rpc.is_none() {
+            require_trace(draft, at, listed.as_deref(), recorded)?;
+            draft.agents[at].is_rpc_inferred = recorded.rpc != *listed;
         }
-        let place = mapped.unwrap_or(recorded);
+        let (place, configured) = (mapped.unwrap_or_else(|| recorded.clone()), configured.clone());
         let usual = format!(":{}", draft.product.gossip_port());
         let agent = &mut draft.agents[at];
         agent.rpc = place.rpc.or(configured.rpc);
@@ -60,9 +66,15 @@ fn place_all(draft: &mut Draft<'_>) -> Result<(), String> {
         for text in doubts {
             draft.cause(Kind::Configuration, text);
         }
-        return Err("a configuration has another address than the last run, and a flag may override it; confirm a \
-                    move with --map OLD=NEW, or that there was none with --map OLD=OLD"
-            .into());
+        // Among exchanged addresses, OLD=OLD for one server is NEW=NEW for another.
+        let advice = if moves.is_tangled {
+            "confirm each configured address with --map NEW=NEW, or correct a configuration that a flag overrides"
+        } else {
+            "confirm a move with --map OLD=NEW, or that there was none with --map OLD=OLD"
+        };
+        return Err(format!(
+            "a configuration has another address than the last run, and a flag may override it; {advice}"
+        ));
     }
     require_distinct(draft)
 }
@@ -74,11 +86,23 @@ pub(super) fn require_confirmed(draft: &mut Draft<'_>) -> Result<(), String> {
         let (old, new) = (in_raft(draft, at)?, draft.agents[at].rpc.as_ref()?);
         Some((host_of(old).to_owned(), host_of(new).to_owned()))
     });
-    draft.plan.unconfirmed_moves = moves.collect();
-    if draft.plan.unconfirmed_moves.is_empty() {
+    let mut moves: Vec<_> = moves.collect();
+    if moves.is_empty() {
         return Ok(());
     }
-    Err("servers gossip at other addresses than Raft has for them, and if they have moved, none can stay the leader; \
+    // A map has one entry for each host. If another server needs the old one, NEW=NEW confirms the new one.
+    let is_ambiguous = |(old, new): &(String, String)| {
+        let address = format!("{old}:{}", draft.product.rpc_port());
+        (draft.circumstances.moved)(&address).is_some()
+            || moves.iter().any(|other| other.0 == *old && other.1 != *new)
+    };
+    if moves.iter().any(is_ambiguous) {
+        for (old, new) in &mut moves {
+            old.clone_from(new);
+        }
+    }
+    draft.plan.unconfirmed_moves = moves;
+    Err("servers last ran at other addresses than Raft has for them, and the plan would write those into Raft; \
          confirm the moves with --map or --config"
         .into())
 }
@@ -127,48 +151,6 @@ fn recorded(draft: &mut Draft<'_>, at: usize, old: Option<&str>, planned: Option
     Place { rpc: planned.map(str::to_owned).or(inferred), gossip }
 }
 
-/// Returns the addresses after the operator's moves, if one of them applies. A host takes all its ports along.
-fn mapped(
-    draft: &Draft<'_>,
-    at: usize,
-    old: Option<&str>,
-    recorded: &Place,
-) -> Result<Option<Place>, String> {
-    let moved = |address: Option<&str>| address.and_then(draft.circumstances.moved);
-    let from_raft = moved(old);
-    let has_left_raft = old.map(host_of) != recorded.host();
-    // The files already have the move. If two servers have exchanged their addresses, a second move would undo it.
-    if has_left_raft && from_raft.as_deref().map(host_of) == recorded.host() && from_raft.is_some()
-    {
-        return Ok(Some(Place { rpc: from_raft, gossip: recorded.gossip.clone() }));
-    }
-    let mut new =
-        Place { rpc: moved(recorded.rpc.as_deref()), gossip: moved(recorded.gossip.as_deref()) };
-    // A second run corrects the first one by Raft's address, unless another agent has run there since.
-    let mut others = draft.agents.iter().filter(|other| other.number != draft.agents[at].number);
-    let is_taken = others.any(|other| {
-        other.facts.gossip.owner.as_ref().map(|own| host_of(&own.address)) == old.map(host_of)
-    });
-    if new == Place::default() && !is_taken {
-        new.rpc = from_raft;
-    }
-    if let Place { rpc: Some(rpc), gossip: Some(gossip) } = &new
-        && host_of(rpc) != host_of(gossip)
-    {
-        return Err(format!(
-            "--map puts {} at {rpc} and at {gossip}, but Raft and gossip share one host; correct it",
-            draft.title(at)
-        ));
-    }
-    let Some(host) = new.rpc.clone().or_else(|| new.gossip.clone()) else { return Ok(None) };
-    let along =
-        |address: &Option<String>| address.as_ref().map(|address| at_host_of(address, &host));
-    Ok(Some(Place {
-        rpc: new.rpc.or_else(|| along(&recorded.rpc)),
-        gossip: new.gossip.or_else(|| along(&recorded.gossip)),
-    }))
-}
-
 /// Asks to change a configuration that is from before a move, and refuses one that has a third address.
 fn compare_with_map(
     draft: &mut Draft<'_>,
@@ -202,12 +184,14 @@ fn compare_with_map(
 fn ask_for_map(
     draft: &mut Draft<'_>,
     at: usize,
-    configured: &Place,
-    recorded: &Place,
+    traces: &Traces,
+    is_tangled: bool,
 ) -> Option<String> {
+    let Traces { recorded, configured, .. } = traces;
     for (new, old) in configured.differences(recorded) {
         let has_same_port = at_host_of(old, new) == new;
         let (old, new) = if has_same_port { (host_of(old), host_of(new)) } else { (old, new) };
+        let old = if is_tangled { new } else { old };
         let entry = (old.to_owned(), new.to_owned());
         if !draft.plan.unconfirmed_moves.contains(&entry) {
             draft.plan.unconfirmed_moves.push(entry);
@@ -261,30 +245,74 @@ fn shared_owner(draft: &Draft<'_>) -> Option<String> {
 }
 
 fn require_distinct(draft: &Draft<'_>) -> Result<(), String> {
-    let servers: Vec<_> = draft.agents.iter().filter(|agent| agent.log.is_some()).collect();
+    let is_configured =
+        |agent: &Agent<'_>| agent.config().is_some_and(|it| it.rpc_address == agent.rpc);
+    let is_recorded = |agent: &Agent<'_>| {
+        agent
+            .facts
+            .gossip
+            .owner
+            .as_ref()
+            .is_some_and(|own| Some(&own.address) == agent.gossip.as_ref())
+    };
+    // An agent without a log may be a copy, whose files have the address of its original.
+    let has_place = |agent: &&Agent<'_>| {
+        let owner = agent.facts.gossip.owner.as_ref().map(|own| &own.name);
+        let mut others = draft.agents.iter().filter(|other| other.number != agent.number);
+        let is_copy = owner.is_none() || others.any(|other| other.name.as_ref() == owner);
+        agent.log.is_some() || (agent.is_discarded && !is_copy)
+    };
+    let servers: Vec<_> = draft.agents.iter().filter(has_place).collect();
     for (count, agent) in servers.iter().enumerate() {
-        if let Some(address) = agent.rpc.as_ref().filter(|_| agent.rpc == agent.gossip) {
+        let Some(address) = &agent.rpc else { continue };
+        if agent.rpc == agent.gossip {
             return Err(format!(
                 "{} would serve both Raft and gossip at {address}; correct --map, which a wrong port in Raft does \
                  not need",
                 agent.title()
             ));
         }
-        if let Some(address) = &agent.rpc
-            && let Some(other) = servers[..count].iter().find(|other| other.is_at(address))
-        {
-            return Err(format!(
-                "{} and {} would both be at {address}; correct --map, or the addresses that they advertise; if the \
-                 servers have already run at their new addresses, leave out --map",
-                other.title(),
-                agent.title()
-            ));
-        }
+        let Some(other) = servers[..count].iter().find(|other| other.is_at(address)) else {
+            continue;
+        };
+        let advice = if [agent, other].iter().all(|it| is_recorded(it) || is_configured(it)) {
+            "one of them has moved, so name its move with --map OLD=NEW, where OLD is its address in Raft"
+        } else {
+            "correct --map, or the addresses that they advertise; if the servers have already run at their new \
+             addresses, leave out --map"
+        };
+        return Err(format!(
+            "{} and {} would both be at {address}; {advice}",
+            other.title(),
+            agent.title()
+        ));
     }
     Ok(())
 }
 
+impl Traces {
+    /// Reads the traces of an agent, and gives it the name that they have unless it has one.
+    fn of(draft: &mut Draft<'_>, at: usize) -> Result<Self, String> {
+        let listed =
+            in_raft(draft, at).map(|listed| lists::with_rpc_port(draft, at, listed)).transpose()?;
+        let recorded = recorded(draft, at, listed.as_deref(), planned(draft, at));
+        let configured = draft.agents[at].config().map_or_else(Place::default, |config| Place {
+            rpc: config.rpc_address.clone(),
+            gossip: config.gossip_address.clone(),
+        });
+        Ok(Self { listed, recorded, configured })
+    }
+
+    fn listed_host(&self) -> Option<&str> {
+        self.listed.as_deref().map(host_of)
+    }
+}
+
 impl Place {
+    fn addresses(&self) -> impl Iterator<Item = &String> {
+        self.rpc.iter().chain(&self.gossip)
+    }
+
     fn host(&self) -> Option<&str> {
         self.gossip.as_deref().or(self.rpc.as_deref()).map(host_of)
     }

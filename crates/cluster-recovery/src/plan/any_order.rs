@@ -40,7 +40,10 @@ pub(super) fn decide(
     let reasons = match obstacle {
         Some(obstacle) => vec![obstacle],
         None if could_outvote(draft, newest) => vec![(Kind::RaftData, danger.to_owned())],
-        None if can_lead => return Ok(None),
+        None if can_lead => match election::old_address(draft, newest) {
+            Some(reason) => vec![reason],
+            None => return Ok(None),
+        },
         None if 2 * fresh.len() <= newest.voters().count() => {
             vec![(Kind::RaftData, "the servers with the newest log are no majority".to_owned())]
         }

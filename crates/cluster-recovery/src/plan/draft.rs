@@ -40,6 +40,7 @@ pub(super) struct Draft<'a> {
 
 /// What a plan may do.
 #[derive(Clone, Copy, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a choice of its own")]
 pub(super) struct Rules {
     /// Whether the caller can write an empty log in place of a `raft` that moves away.
     pub(super) may_empty: bool,
@@ -47,6 +48,7 @@ pub(super) struct Rules {
     /// The entry after which the operator gives up all writes.
     pub(super) back_to: Option<u64>,
     pub(super) keeps_lost_nodes: bool,
+    pub(super) keeps_old_address: bool,
 }
 
 /// For each agent, the log that the plan judges in place of the one in its facts, if there is one.
@@ -135,6 +137,12 @@ impl<'a> Draft<'a> {
         self.plan.causes.sort_by_key(|cause| cause.kind);
         let agents = self.agents.iter().map(|agent| self.member(agent)).collect();
         Plan { id: self.id(), agents, ..self.plan }
+    }
+
+    /// Notes that a refusal may end with or without `--any-order`, whichever this plan lacks, and returns the refusal.
+    pub(super) fn with_other_start(&mut self, refusal: String) -> String {
+        self.plan.needs_other_start = true;
+        refusal
     }
 
     pub(super) fn cause(&mut self, kind: Kind, text: String) {
@@ -282,13 +290,18 @@ impl<'a> Draft<'a> {
         }
     }
 
-    /// Returns whether a server with a log, other than `own`, has recorded this node as itself.
+    /// Returns whether a server of Raft, other than `own`, has recorded this node as itself.
     fn is_claimed(&self, node: &Node, own: Option<usize>) -> bool {
+        // An agent without a log may have copied its id from one that has.
+        let is_known = |agent: &Agent<'_>| {
+            let mut known = self.ever_known().into_iter();
+            known.any(|server| agent.has_id(&server.id) && self.holder(server).is_none())
+        };
         self.agents.iter().enumerate().any(|(at, agent)| {
             let owner = agent.facts.gossip.owner.as_ref();
             Some(at) != own
-                && agent.log.is_some()
                 && owner.is_some_and(|owner| owner.name == node.name)
+                && (agent.log.is_some() || is_known(agent))
         })
     }
 

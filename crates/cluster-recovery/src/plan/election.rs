@@ -15,6 +15,9 @@ use super::{Kind, addresses, files, lists, restored};
 use crate::facts::{PeersFile, Product};
 use crate::log::{Log, Position, Server};
 
+/// The number of servers that Raft must list before a leader corrects its own address.
+const MIN_SERVERS_TO_MOVE: usize = 3;
+
 /// Gives each server its turn, and returns the servers for a `peers.json` if no start order is enough.
 ///
 /// The file is the last resort, because it commits unconfirmed entries, empties the log and drops voters.
@@ -31,9 +34,10 @@ pub(super) fn decide(
     }
     let (obstacle, fresh) = (obstacle(draft, newest), draft.fresh());
     let has_leader = |first: &Group| fresh.iter().any(|at| can_lead(draft, *at, first));
-    if obstacle.is_none()
-        && let Some(order) = order::find(draft, has_leader)?
-    {
+    let order = if obstacle.is_none() { order::find(draft, has_leader) } else { Ok(None) };
+    let order = order.map_err(|why| draft.with_other_start(why))?;
+    let old_address = order.as_ref().and_then(|_| old_address(draft, newest));
+    if let Some(order) = order.filter(|_| old_address.is_none()) {
         let winner = order::stale_winner(draft);
         // A voter that was not given has no turn in the plan, but could vote for the stale log.
         let mut voters = draft.logs().into_iter().flat_map(|(_, log)| log.voters());
@@ -45,11 +49,12 @@ pub(super) fn decide(
     }
     // The file drops the missing voters, so they may not be a guess.
     lost::require_named(draft, lost)?;
-    let reasons =
-        obstacle.map_or_else(|| lacking_votes(draft, newest), |text| vec![(Kind::NoQuorum, text)]);
+    let reason = obstacle.map(|text| (Kind::NoQuorum, text)).or(old_address);
+    let reasons = reason.map_or_else(|| lacking_votes(draft, newest), |reason| vec![reason]);
     let peers = peers_file(draft, reasons)?;
     lost::warn_of_losses(draft, newest);
-    follow(draft, &order::after_peers_file(draft)?);
+    let order = order::after_peers_file(draft).map_err(|why| draft.with_other_start(why))?;
+    follow(draft, &order);
     for at in draft.stale() {
         let text =
             format!("{} has a stale log, so it must join after the election", draft.title(at));
@@ -137,6 +142,42 @@ fn double_vote(draft: &Draft<'_>, newest: &Log) -> Option<String> {
             ));
         }
     }
+    None
+}
+
+/// Describes a moved voter that could become the leader, and would then keep its old address in Raft for ever.
+///
+/// A leader corrects its own address by removing itself, which it does only if Raft lists three servers. A server at
+/// that old address does not count, because Raft cannot add it. Such a cluster takes writes, but `list-peers` shows no
+/// leader. So if the `peers.json` that mends this is not safe, this function only warns.
+pub(super) fn old_address(draft: &mut Draft<'_>, newest: &Log) -> Option<(Kind, String)> {
+    let fresh = draft.fresh();
+    let may_lead = |voter: &&Server| draft.holder(voter).is_some_and(|at| fresh.contains(&at));
+    let moved = newest.voters().filter(may_lead).filter(|voter| has_moved(draft, voter));
+    let moved: Vec<_> = moved.collect();
+    let can_be_listed = |agent: &&Agent<'_>| {
+        agent.facts.is_server && moved.iter().all(|voter| !agent.is_at(&voter.address))
+    };
+    if moved.is_empty()
+        || draft.rules.keeps_old_address
+        || draft.agents.iter().filter(can_be_listed).count() >= MIN_SERVERS_TO_MOVE
+    {
+        return None;
+    }
+    let text = format!(
+        "Raft has the old address of {}, and a leader of fewer than three servers never corrects its own: \
+         `list-peers` then shows no leader, and no other server can use that address",
+        draft.titles(
+            |agent| agent.log.is_some() && moved.iter().any(|voter| agent.has_id(&voter.id))
+        )
+    );
+    if large_value(draft).is_none() && order::after_peers_file(draft).is_ok() {
+        return Some((Kind::RaftData, text));
+    }
+    draft.plan.warnings.push(format!(
+        "{text}; a peers.json would mend that, but is not safe with these logs, so start the servers, run `consul \
+         snapshot save -stale FILE` on each, stop them, and ask again"
+    ));
     None
 }
 
@@ -263,8 +304,19 @@ pub(super) fn peers_file(
             draft.cause(kind, text);
         }
     }
-    refuse_chunks(draft)?;
-    Ok(peers)
+    let Some(fault) = large_value(draft) else { return Ok(peers) };
+    if draft.rules.any_order {
+        let why = format!(
+            "--any-order needs a peers.json, but {fault}; these servers need a start order"
+        );
+        return Err(draft.with_other_start(why));
+    }
+    Err(format!(
+        "a leader needs a peers.json, but {fault}; give the servers their old addresses, and start an empty server with \
+         the node id and the address of each lost voter, without bootstrap_expect, beside only the servers with the \
+         newest log; copy their raft folders first, because the empty servers can erase them if the leader stops before \
+         they have caught up"
+    ))
 }
 
 /// Returns the content of the `peers.json`: only the newest logs, because two stale ones would outvote a good one.
@@ -281,29 +333,19 @@ fn peers(draft: &Draft<'_>) -> Result<Vec<Server>, String> {
     Ok(peers)
 }
 
-/// Refuses a `peers.json` that would crash Consul.
+/// Describes an entry at which a `peers.json` would crash Consul.
 ///
 /// It stores a large value, such as one of 512 KiB, as several entries. To apply the file, it replays the entries after
 /// its snapshot without joining them, and panics.
-fn refuse_chunks(draft: &Draft<'_>) -> Result<(), String> {
-    let way_out = if draft.rules.any_order {
-        "leave out --any-order, and keep the start order"
-    } else {
-        "give the servers their old addresses, and start an empty server with the node id and the address of each \
-         lost voter, without bootstrap_expect, beside only the servers with the newest log; copy their raft folders \
-         first, because the empty servers can erase them if the leader stops before they have caught up"
-    };
-    for agent in draft.fresh_agents() {
+fn large_value(draft: &Draft<'_>) -> Option<String> {
+    draft.fresh_agents().find_map(|agent| {
         let applied = agent.log.and_then(|log| log.snapshot).map_or(0, |end| end.index);
-        if let Some(index) = agent.facts.details.raft.last_chunk.filter(|index| *index > applied) {
-            return Err(format!(
-                "a leader needs a peers.json, but entry {index} of {} is a part of a large value, at which Consul \
-                 would crash when it applies the file; {way_out}",
-                agent.title()
-            ));
-        }
-    }
-    Ok(())
+        let index = agent.facts.details.raft.last_chunk.filter(|index| *index > applied)?;
+        Some(format!(
+            "entry {index} of {} is a part of a large value, at which Consul would crash when it applies the file",
+            agent.title()
+        ))
+    })
 }
 
 /// Lists the reasons why no server with the newest log can lead.

@@ -69,10 +69,10 @@ pub(super) fn give_empty_logs(draft: &mut Draft<'_>) -> Result<(), String> {
         }
         if !is_possible(draft, at) {
             if is_any_order {
-                return Err(format!(
+                return Err(draft.with_other_start(format!(
                     "{title} needs an empty log, but Nomad with raft/wal does not use the one that `recover` can \
-                     write; leave out --any-order, and keep the start order"
-                ));
+                     write; these servers need a start order"
+                )));
             }
             continue;
         }

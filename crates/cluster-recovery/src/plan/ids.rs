@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::draft::{Agent, Draft};
 use super::{Action, Kind, any_order, emptying};
-use crate::facts::{host_of, is_id};
+use crate::facts::{Raft, host_of, is_id};
 use crate::log::{Log, Server};
 
 /// The minimum number of characters that identify an id: its first group, 32 random bits.
@@ -38,7 +38,8 @@ pub(super) fn restore(draft: &mut Draft<'_>) -> Result<(), String> {
         };
         let right = right_id(draft, agent, log).or_else(former);
         // A server that left long ago is in no configuration, and may now have the address of another one.
-        let is_taken = |right: &str| before.iter().any(|it| it.log.is_some() && it.has_id(right));
+        let is_taken =
+            |right: &str| before.iter().any(|it| it.facts.raft != Raft::Empty && it.has_id(right));
         let is_own = twin.is_none() && is_id(id);
         if right == Some(id) || (is_own && right.is_none_or(is_taken)) {
             continue;
@@ -168,9 +169,14 @@ fn fitting_id<'a>(
     let unclaimed: BTreeSet<_> =
         log.ever_known().map(|server| server.id.as_str()).filter(|id| !is_claimed(id)).collect();
     let has_no_id = agent.id.as_deref().is_none_or(|id| !is_claimed(id));
+    // After a shift, the configured address is the one that Raft has for another server.
+    let by_configuration = || {
+        let id = only(&|_, address| Some(draft.after_move(address).as_str()) == configured);
+        id.filter(|id| agent.has_id(id) || !is_claimed(id))
+    };
     cut.filter(|cut| cut.len() >= MIN_PREFIX)
         .and_then(|cut| only(&|id, _| id.starts_with(cut)))
-        .or_else(|| only(&|_, address| Some(draft.after_move(address).as_str()) == configured))
+        .or_else(by_configuration)
         .or_else(|| at(&agent.facts.gossip.owner.as_ref()?.address))
         .or_else(|| at(configured?))
         .or_else(by_name)

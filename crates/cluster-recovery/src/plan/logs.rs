@@ -1,7 +1,7 @@
 //! Decides which logs a server can start with, and gives up the smallest damaged piece of the others.
 
 use super::draft::Draft;
-use super::{Action, Kind, emptying, salvage};
+use super::{Action, Kind, emptying, new_cluster, salvage};
 use crate::facts::Raft;
 
 /// Refuses an unknown layout, and sets damaged logs aside.
@@ -9,6 +9,7 @@ use crate::facts::Raft;
 /// A server whose log is damaged loses its whole `raft`, also an intact snapshot: with the snapshot alone it would vote
 /// for logs that lack writes which it has confirmed.
 pub(super) fn check_readable(draft: &mut Draft<'_>) -> Result<(), String> {
+    new_cluster::refuse(draft)?;
     let salvage = salvage::consider(draft);
     for at in 0..draft.agents.len() {
         let (facts, title) = (draft.agents[at].facts, draft.title(at));
@@ -53,7 +54,8 @@ pub(super) fn check_readable(draft: &mut Draft<'_>) -> Result<(), String> {
         "no server here has Raft data"
     };
     Err(format!(
-        "{fault}; only if no other server has a log or a snapshot either, begin a new cluster and restore a backup"
+        "{fault}; only if no other server has a log or a snapshot either, begin a new cluster and restore a backup{}",
+        salvage::plain_start(draft, 0)
     ))
 }
 

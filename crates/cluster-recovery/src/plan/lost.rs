@@ -145,8 +145,16 @@ pub(super) fn missing(draft: &Draft<'_>, voter: &Server) -> Missing {
 
 /// Lists voters for a sentence.
 pub(super) fn described(voters: &[Missing]) -> String {
-    let describe = |voter: &Missing| {
-        format!("{} at {}", voter.name.as_deref().unwrap_or("the voter"), voter.address)
+    let describe = |voter: &Missing| match &voter.name {
+        // The name is that of the node at its address, which two servers can have had.
+        Some(_) if voters.iter().any(|other| other.id != voter.id && other.name == voter.name) => {
+            format!(
+                "the voter {} at {}",
+                voter.id.chars().take(MIN_PREFIX).collect::<String>(),
+                voter.address
+            )
+        }
+        name => format!("{} at {}", name.as_deref().unwrap_or("the voter"), voter.address),
     };
     let mut names: Vec<_> = voters.iter().map(describe).collect();
     names.sort_unstable();
@@ -201,7 +209,9 @@ pub(super) fn names_without_log(draft: &Draft<'_>) -> BTreeMap<String, String> {
 
 /// Returns the node name of a server of Raft, as the snapshots have it, or had it before a recovery.
 pub(super) fn name_of<'a>(draft: &Draft<'a>, server: &Server) -> Option<&'a str> {
-    let holder = draft.holder(server);
+    // After an exchange of addresses, only the id shows whose log was given up or is damaged.
+    let has_id = |agent: &Agent<'_>| agent.facts.is_server && agent.has_id(&server.id);
+    let holder = draft.holder(server).or_else(|| draft.agents.iter().position(has_id));
     let recorded = holder.and_then(|at| draft.agents[at].facts.gossip.owner.as_ref());
     let mut kept = draft.agents.iter().map(|agent| &agent.facts.details.gossip.server_names);
     let name = recorded.map(|node| &node.name).or_else(|| kept.find_map(|it| it.get(&server.id)));

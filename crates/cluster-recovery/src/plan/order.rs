@@ -230,12 +230,12 @@ fn refusal(draft: &Draft<'_>) -> String {
     if draft.agents.iter().any(has_no_ballot) {
         format!(
             "these facts do not show the stored votes, with which the older log of {stale} could win in every start \
-             order; run `serfsnap facts` again with this version, or add --any-order"
+             order; run `serfsnap facts` again with this version"
         )
     } else {
         format!(
-            "no start order is safe, because a server would repeat its last vote for the older log of {stale}; add \
-             --any-order"
+            "no start order is safe, because a server would repeat its last vote for the older log of {stale}; move \
+             the folder raft of {stale} out of the data directory, and ask again"
         )
     }
 }

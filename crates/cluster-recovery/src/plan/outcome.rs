@@ -45,7 +45,7 @@ pub(super) fn check(draft: &Draft<'_>, after: &[Cow<'_, Facts>], lost: Lost) -> 
         Some(format!("{} would need a further step ({})", given[step.agent].0, step.text))
     });
     fault.map_or(Ok(()), |fault| {
-        Err(format!("the steps that would mend these faults leave a cluster that is not ready; after them, {fault}"))
+        Err(format!("the steps that would mend these faults leave a cluster that is not ready; after them, {fault}; check the names and addresses of the servers, and correct them with --map or --config"))
     })
 }
 

@@ -48,10 +48,10 @@ pub(super) fn consider(draft: &mut Draft<'_>) -> Result<(), String> {
             draft.plan.warnings.push(text);
         }
         (Some(_), ..) => draft.agents.iter_mut().for_each(|agent| agent.log = agent.stored),
-        // After a salvage, the same command finds the snapshot in an intact log.
-        (None, _, Some(index)) if !draft.logs().iter().any(|(_, log)| has_end_at(log, index)) => {
+        (None, _, Some(index)) if !ends_at(draft, index) => {
             return Err(format!(
-                "--back-to {index} has no effect, because no snapshot reaches beyond the intact logs; leave it out"
+                "--back-to {index} has no effect, because no snapshot reaches beyond the intact logs; leave it out; to \
+                 replace the data with that of a backup, use `snapshot restore` once the cluster serves"
             ));
         }
         (None, ..) => {}
@@ -82,13 +82,15 @@ pub(super) fn go_back(draft: &mut Draft<'_>, lost: &mut Lost) -> Result<(), Stri
     if kept.is_empty() {
         return Err(format!(
             "no log is intact, and `recover` cannot write a new raft/wal for Nomad; restore the snapshot of entry {index} into \
-             a new cluster"
+             a new cluster{}",
+            plain_start(draft, index)
         ));
     }
     if draft.rules.back_to != Some(index) {
         return Err(format!(
             "no log is intact, but a snapshot has the data up to entry {index}; to go back to it and lose all later \
-             writes, use --back-to {index}"
+             writes, use --back-to {index}{}",
+            plain_start(draft, index)
         ));
     }
     for (at, log) in draft.logs() {
@@ -104,6 +106,20 @@ pub(super) fn go_back(draft: &mut Draft<'_>, lost: &mut Lost) -> Result<(), Stri
     emptying::warn_of_new_store(draft, &kept);
     draft.plan.warnings.push(format!("all writes after entry {index} are lost"));
     Ok(())
+}
+
+/// Returns the advice for a single server that keeps more than the entry `index` if it just starts. Otherwise it is empty.
+pub(super) fn plain_start(draft: &Draft<'_>, index: u64) -> String {
+    let servers: Vec<_> = draft.agents.iter().filter(|agent| agent.facts.is_server).collect();
+    let [server] = servers.as_slice() else { return String::new() };
+    let kept = server.facts.details.raft.wal.before_hole.filter(|kept| *kept > index);
+    kept.map_or_else(String::new, |kept| {
+        format!(
+            "; if {} is the only server, a plain start loses less, because it keeps the entries up to {kept}: for \
+             that, make a copy of its data directory, and start it",
+            server.title()
+        )
+    })
 }
 
 /// Stops the plan if intact logs end before the snapshot, unless the operator has named them all as lost.
@@ -155,6 +171,8 @@ fn fallback(agent: &Agent<'_>) -> Option<Fallback> {
     })
 }
 
-fn has_end_at(log: &Log, index: u64) -> bool {
-    log.last.index == index || log.configurations.iter().any(|listed| listed.at.index == index)
+/// Returns whether the intact logs end at an entry, as they do if the same command has already gone back to it.
+fn ends_at(draft: &Draft<'_>, index: u64) -> bool {
+    let longest = draft.logs().into_iter().map(|(_, log)| log.last.index).max();
+    longest == Some(index) || draft.newest().is_some_and(|newest| newest.last.index == index)
 }

@@ -45,7 +45,13 @@ impl Settings {
         let rpc =
             gossip.and_then(|gossip| Some(SocketAddr::new(gossip.ip(), self.rpc_port(product)?)));
         let max_age = self.text("server_rejoin_age_max").map(humantime::parse_duration);
-        let (retry_join, details) = self.seeds(product, self.details(product));
+        let (retry_join, mut details) = self.seeds(product, self.details(product));
+        let expected = self.value(product, &own("bootstrap_expect"));
+        details.bootstrap_expect = if is_on("bootstrap") {
+            Some(1)
+        } else {
+            expected.map_or(Some(0), |text| text.parse().ok())
+        };
         Config {
             name,
             id: self.value(product, "node_id").map(str::to_ascii_lowercase),
@@ -54,8 +60,7 @@ impl Settings {
             retry_join,
             rejoin_after_leave: is_on("rejoin_after_leave"),
             key: self.value(product, &own("encrypt")).and_then(fingerprint),
-            bootstraps_alone: is_on("bootstrap")
-                || self.value(product, &own("bootstrap_expect")) == Some("1"),
+            bootstraps_alone: details.bootstrap_expect == Some(1),
             max_age_seconds: max_age.and_then(Result::ok).map(|age| age.as_secs()),
             details,
         }

@@ -90,6 +90,12 @@ impl<'a> Entry<'a> {
         Some(Self { at: Position { term, index }, kind, data, extensions, appended_at: bytes })
     }
 
+    /// Decodes only the beginning of an entry of a write-ahead log.
+    pub(super) fn position_in_varints(mut bytes: &[u8]) -> Option<Position> {
+        let (index, term) = (varint(&mut bytes)?, varint(&mut bytes)?);
+        Some(Position { term, index })
+    }
+
     /// Returns whether the entry has only a part of a large value.
     ///
     /// Consul takes each command with extensions for a chunk, unless it is a checkpoint.

@@ -69,7 +69,10 @@ pub enum RaftError {
 pub fn raft(raft_dir: &Path) -> Result<Option<Log>, RaftError> {
     match Snapshots::read(&Disk, raft_dir)? {
         Snapshots { obstacle: Some(obstacle), unknown: None, .. } => Err(obstacle),
-        snapshots => Ok(complete_log(&Disk, raft_dir, snapshots, None)?.map(|summed| summed.log)),
+        snapshots => {
+            let summed = complete_log(&Disk, raft_dir, snapshots, None, &mut WalFaults::default())?;
+            Ok(summed.map(|summed| summed.log))
+        }
     }
 }
 
@@ -93,14 +96,18 @@ pub(super) fn facts(
         let folders = snapshots.damaged.iter().filter(|damage| damage.end.index > 0);
         details.damaged_snapshots =
             folders.filter_map(|it| it.path.parent().map(folder_name)).collect();
-        let Some(summed) = complete_log(files, &raft_dir, snapshots, search)? else {
+        let mut faults = WalFaults::default();
+        let summed = complete_log(files, &raft_dir, snapshots, search, &mut faults);
+        // The other faults matter only in a log that can be used.
+        details.wal.before_hole = faults.before_hole;
+        let Some(summed) = summed? else {
             return Ok(Raft::Empty);
         };
         details.damaged_snapshots = in_the_way;
         details.term_heads = summed.term_heads;
         details.last_time = summed.last_time;
         details.last_chunk = summed.last_chunk;
-        details.wal = summed.wal;
+        details.wal = faults;
         Ok(Raft::Log(summed.log))
     };
     // The facts must not depend on how the path was typed.
@@ -151,11 +158,13 @@ fn complete_log(
     raft_dir: &Path,
     snapshots: Snapshots,
     search: Option<&KeySearch>,
+    faults: &mut WalFaults,
 ) -> Result<Option<SummedLog>, RaftError> {
     if let Some(error) = snapshots.unknown {
         return Err(error);
     }
-    let summed = match (log(files, raft_dir, snapshots.usable, search), snapshots.obstacle) {
+    let summed = match (log(files, raft_dir, snapshots.usable, search, faults), snapshots.obstacle)
+    {
         // The log seems to lack its beginning, but the cause is the snapshot that had it.
         (Err(RaftError::Damaged { .. }) | Ok(None), Some(obstacle)) => return Err(obstacle),
         (summed, _) => summed?,
@@ -188,6 +197,7 @@ fn log(
     raft_dir: &Path,
     snapshots: Vec<Configuration>,
     search: Option<&KeySearch>,
+    faults: &mut WalFaults,
 ) -> Result<Option<SummedLog>, RaftError> {
     let (bolt_path, wal_dir) = (raft_dir.join("raft.db"), raft_dir.join("wal"));
     let has_snapshot = !snapshots.is_empty();
@@ -197,7 +207,7 @@ fn log(
     // Consul ignores `wal` if `raft.db` exists, but the newer entries may be in either.
     if bolt.is_some() && list(files, &wal_dir)?.iter().any(|path| has_extension(path, &["wal"])) {
         let mut other = Summary::new(Vec::new());
-        match wal(files, &wal_dir, &mut other) {
+        match wal(files, &wal_dir, &mut other, &mut WalFaults::default()) {
             Ok(_) if !other.has_entries() => {}
             Err(error @ RaftError::Io { .. }) => return Err(error),
             _ => return Err(at(raft_dir)(unknown("it has both raft.db and a log in wal"))),
@@ -205,9 +215,8 @@ fn log(
     }
     if let Some(file) = bolt {
         Window::new(&*file).and_then(|file| raft_db::read(file, summary)).map_err(at(&bolt_path))
-    } else if let Some((term, wal)) = wal(files, &wal_dir, &mut summary)? {
-        let summed = summary.finish(Store::Wal, term).map_err(at(&wal_dir))?;
-        Ok(summed.map(|summed| SummedLog { wal, ..summed }))
+    } else if let Some(term) = wal(files, &wal_dir, &mut summary, faults)? {
+        summary.finish(Store::Wal, term).map_err(at(&wal_dir))
     } else if let Some(path) = list(files, raft_dir)?.iter().find(|path| may_be_store(files, path))
     {
         Err(at(path)(unknown("it may be a log, and there is neither raft.db nor wal")))
@@ -238,12 +247,13 @@ pub fn wal_bytes(list: &[u8], file: &[u8]) -> Result<Option<Log>, RaftError> {
     Ok(read().map_err(at(Path::new("wal")))?.map(|summed| summed.log))
 }
 
-/// Adds the entries of a write-ahead log. Returns the current term and the lesser faults, or `None` without such a log.
+/// Adds the entries of a write-ahead log, and notes its faults. Returns the current term, or `None` without such a log.
 fn wal(
     files: &dyn Files,
     wal_dir: &Path,
     summary: &mut Summary<'_>,
-) -> Result<Option<(u64, WalFaults)>, RaftError> {
+    faults: &mut WalFaults,
+) -> Result<Option<u64>, RaftError> {
     let meta_path = wal_dir.join("wal-meta.db");
     let Some(meta) = open(files, &meta_path)? else {
         let paths = list(files, wal_dir)?;
@@ -257,12 +267,11 @@ fn wal(
         };
     };
     let wal = Window::new(&*meta).and_then(Wal::open).map_err(at(&meta_path))?;
-    let mut faults = WalFaults::default();
     for segment in &wal.segments {
         let path = wal_dir.join(segment.file_name());
         match open(files, &path)? {
             Some(file) => Window::new(&*file)
-                .and_then(|file| segment.read(file, summary, &mut faults))
+                .and_then(|file| segment.read(file, summary, faults))
                 .map_err(at(&path))?,
             None if segment.has_had_entries() => return Err(at(&path)(damaged("it is missing"))),
             None => faults.missing_tail = Some(segment.file_name()),
@@ -274,7 +283,7 @@ fn wal(
         let cause = format!("the batch with the last entry, {last}, has a wrong checksum");
         return Err(at(wal_dir)(damaged(cause)));
     }
-    Ok(Some((wal.current_term, faults)))
+    Ok(Some(wal.current_term))
 }
 
 /// The snapshots of a server.

@@ -6,7 +6,7 @@ use std::num::NonZeroU16;
 use super::entry::{Entry, Servers};
 use super::key_search::KeySearch;
 use super::window::{Fault, damaged, unknown};
-use crate::{Block, Configuration, Log, Position, Store, TermHead, WalFaults};
+use crate::{Block, Configuration, Log, Position, Store, TermHead};
 
 /// The number of configurations that are kept. It covers the replacement of five servers, and keeps facts small.
 const MAX_CONFIGURATIONS: usize = 16;
@@ -41,7 +41,6 @@ pub(super) struct SummedLog {
     pub(super) term_heads: Vec<TermHead>,
     pub(super) last_time: Option<u64>,
     pub(super) last_chunk: Option<u64>,
-    pub(super) wal: WalFaults,
 }
 
 /// Consecutive entries of one term, none of which changes the servers.
@@ -89,6 +88,11 @@ impl Summary<'_> {
     /// Returns the index of the last entry so far, or 0.
     pub(super) fn last_index(&self) -> u64 {
         self.last.index
+    }
+
+    /// Returns the term of the last entry so far, or 0.
+    pub(super) fn last_term(&self) -> u64 {
+        self.last.term
     }
 
     /// Returns the index of the last entry of the snapshot that the server loads, or 0.
@@ -206,7 +210,6 @@ impl Summary<'_> {
             term_heads: run.heads.into(),
             last_time,
             last_chunk: self.last_chunk,
-            wal: WalFaults::default(),
         }))
     }
 }

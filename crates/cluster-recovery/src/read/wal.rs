@@ -6,12 +6,12 @@ use std::ops::Range;
 
 use serde::Deserialize;
 
-use super::ballot;
 use super::batches::{Batch, ENTRY, FILE_HEADER_BYTES, FRAME_BYTES, Frame, next_in_index};
 use super::bolt::Bolt;
 use super::entry::Entry;
 use super::summary::Summary;
 use super::window::{Fault, Window, damaged, number, unknown};
+use super::{ballot, hole};
 use crate::{Store, WalFaults};
 
 const MAGIC: u64 = 0x58EB_6B0D;
@@ -119,6 +119,10 @@ impl Segment {
             // The library stops appending at any index frame, also at that of a torn batch.
             faults.is_tail_sealed |= batch.has_index && !self.is_sealed();
             if !batch.is_intact && self.may_be_torn(&mut file, &batch)? {
+                if let Some(hole) = hole::find(&mut file, at, index, summary)? {
+                    faults.before_hole = Some(index.saturating_sub(1));
+                    return Err(damaged(hole));
+                }
                 break;
             }
             if header != expected.as_flattened() {

@@ -17,4 +17,6 @@ mod settings;
 mod startup;
 #[cfg(unix)]
 mod startup_plans;
+#[cfg(target_os = "linux")]
+mod vault;
 mod wal;

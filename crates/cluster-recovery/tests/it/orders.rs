@@ -296,5 +296,5 @@ impl World {
 }
 
 fn lacks_safe_order(plan: &Plan) -> bool {
-    !plan.is_any_order && plan.refusal.as_ref().is_some_and(|why| why.ends_with("add --any-order"))
+    !plan.is_any_order && plan.refusal.is_some() && plan.needs_other_start
 }

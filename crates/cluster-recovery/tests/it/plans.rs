@@ -1,6 +1,8 @@
 //! The plan for made-up facts: each safety rule, and outages that the agents of the tests cannot cause.
 
 mod any_order;
+mod moves;
+mod new_cluster;
 mod outside;
 mod peers_by_hand;
 mod votes;
@@ -288,11 +290,6 @@ fn no_peers_file_is_written_if_an_election_can_be_won() {
     for product in [Consul, Nomad] {
         cluster(product, 3).check_gossip("");
         cluster(product, 1).check_gossip("");
-        cluster(product, 1).moved(&[1]).check_gossip(if product == Nomad {
-            "s1 peers=1"
-        } else {
-            ""
-        });
         cluster(product, 3).moved(&[3]).check("");
         cluster(product, 5).moved(&[4, 5]).check("");
         cluster(product, 3).without(&[3]).lost(&["s3"]).check("");
@@ -723,6 +720,24 @@ fn backups_that_have_run_replace_no_entry_unasked() {
 }
 
 #[test]
+fn the_only_server_learns_that_a_plain_start_keeps_more_than_its_snapshot() {
+    let advice = "a plain start loses less, because it keeps the entries up to 45";
+    let is_advised = |outage: Outage| {
+        let holed = outage.with(&[1], |facts| facts.details.raft.wal.before_hole = Some(45));
+        holed.plan().refusal.unwrap().contains(advice)
+    };
+    for product in [Consul, Nomad] {
+        assert!(is_advised(cluster(product, 1).with(&[1], only_snapshot(40))));
+        assert!(is_advised(cluster(product, 1).with(&[1], |facts| {
+            damage(facts);
+            facts.details.is_gathered = true;
+        })));
+        assert!(!is_advised(cluster(product, 1).with(&[1], only_snapshot(45))));
+        assert!(!is_advised(cluster(product, 3).with(ALL, only_snapshot(40))));
+    }
+}
+
+#[test]
 fn only_the_newest_snapshots_get_an_empty_log() {
     let solo = cluster(Consul, 1).with(&[1], only_snapshot(40));
     solo.check("!use --back-to 40");
@@ -742,6 +757,12 @@ fn only_the_newest_snapshots_get_an_empty_log() {
     ages.clone().back_to(20).check("!use --back-to 40");
     ages.back_to(40).check("s1 -raft, s2 -raft, s3 term=2, s3 peers=3, s1 later, s2 later");
     cluster(Consul, 3).back_to(40).check("!has no effect");
+    let older = cluster(Consul, 3).with(ALL, |facts| {
+        let list = Configuration { at: at(2, 40), servers: servers(ALL) };
+        (log(facts).snapshot, log(facts).configurations) = (Some(list.at), vec![list]);
+    });
+    older.back_to(40).check("!has no effect");
+    cluster(Consul, 3).with(&[1], ending(2, 40)).back_to(40).check("!has no effect");
 }
 
 #[test]

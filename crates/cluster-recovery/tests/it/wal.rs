@@ -98,6 +98,42 @@ fn only_the_last_batch_may_be_torn() {
     );
 }
 
+/// The batches of the last segment begin at the bytes 32, 216, 392 and 816.
+#[test]
+fn a_hole_before_a_whole_batch_is_damage_and_a_torn_end_is_none() {
+    let id = "00000000-0000-0000-0000-000000000001";
+    for byte in [0, 1, 0xA5, 0xFF] {
+        let filled =
+            |range: std::ops::Range<usize>| [changed(TAIL, |bytes| bytes[range].fill(byte))];
+        check(
+            &filled(216..224),
+            "the log goes on to entry 44; a plain start would keep only the entries up to 38",
+        );
+        check(
+            &filled(0..816),
+            "up to 35, and entries 36 to 44 are lost unless another server has them",
+        );
+        // The commit frame before the last batch is gone, too.
+        check(&filled(400..816), "up to 41, and entries 42 to 44 are lost");
+        for torn in [816..824, 816..848, 848..904] {
+            check(&filled(torn), &format!("42 {id}"));
+        }
+    }
+    let covered = changed(TAIL, |bytes| bytes[216..224].fill(0));
+    assert_eq!(facts(std::slice::from_ref(&covered)).1.wal.before_hole, Some(38));
+    check(&[covered.clone(), snapshot(42, 3)], "up to 42, and entries 43 to 44 are lost");
+    check(&[covered, snapshot(44, 4)], "its snapshot has all these entries");
+}
+
+#[test]
+fn a_whole_batch_with_older_entries_proves_no_hole() {
+    let leftover = changed(TAIL, |bytes| {
+        bytes.resize(1024, 0);
+        bytes.extend_from_within(216..392);
+    });
+    assert_eq!(facts(&[leftover]), facts(&[files("truncated")]));
+}
+
 /// The sealed segment has these batches: 24 to 26, 27 to 29, 30 and 31, 32 to 34, 35, and 36 to 38 with the index.
 #[test]
 fn a_flipped_bit_matters_only_if_raft_reads_the_entry() {

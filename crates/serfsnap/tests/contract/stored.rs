@@ -312,6 +312,28 @@ fn check_recovery_with_lost_servers(release: &str, outside: &Value) {
     assert!(is_equal, "the files differ from those of the release");
 }
 
+/// That release has left the old addresses in Raft, so a new plan has a `peers.json`, and its plan has none.
+#[test]
+fn a_released_recovery_of_two_moved_servers_is_continued_and_then_completed() {
+    let Some(host) = Host::with(&corpus("released/e65f74b/pair")) else { return };
+    let run = |words: &[&str], code| {
+        plan(&host.serfsnap().args(words).args(["--json", MAP, "s1", "s2"]).output().unwrap(), code)
+    };
+    let (folder, file) = (host.undo_folder("s2"), host.0.path().join("s2/serf/local.snapshot"));
+    let (mut journal, finished) =
+        (read_json(&folder.join("journal.json")), fs::read(&file).unwrap());
+    journal["after"] = Value::Null;
+    fs::write(folder.join("journal.json"), journal.to_string()).unwrap();
+    fs::copy(folder.join("serf-local.snapshot.bak"), &file).unwrap();
+    assert_eq!(run(&["recover", "--yes"], 0)["plan"], journal["plan"]);
+    assert_eq!(fs::read(&file).unwrap(), finished);
+
+    let peers = json!([{ "action": "write-peers" }, { "action": "write-peers" }]);
+    contained(&peers, &run(&["doctor"], 1)["steps"]).unwrap();
+    contained(&peers, &run(&["recover", "--yes"], 0)["steps"]).unwrap();
+    assert_eq!(run(&["doctor"], 0)["steps"], json!([]));
+}
+
 #[test]
 fn a_released_journal_shows_the_log_that_was_emptied() {
     let Some(host) = Host::after_any_order() else { return };

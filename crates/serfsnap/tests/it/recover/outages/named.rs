@@ -14,8 +14,8 @@ use super::fault::Fault::{
 use super::outage::Expect::{self, Any, Healthy, Names, Order, Peers, Salvage, Sides, Steps};
 use super::outage::Feature::{
     self, Advertises, AnyOrder, AtOnce, Client, Compaction, Config, ExpectsThree, Facts,
-    IgnoresOrder, KeepsDead, KeepsReturned, LeaderCrashes, NamesLost, NoMap, Overlooks, Repeats,
-    Secured, Snapshots, StaleAsksFirst, StalestFirst, StopsHalfWay, WrongFlags,
+    IgnoresOrder, KeepsDead, KeepsReturned, LeaderCrashes, NamesLost, NoMap, Overlooks, Pastes,
+    Repeats, Secured, Snapshots, StaleAsksFirst, StalestFirst, StopsHalfWay, WrongFlags,
 };
 use super::outage::FlagMistake::{Mistyped, RaftPort, Reversed};
 use super::outage::Resume::{AfterStart, NewFacts, OldFacts};
@@ -34,7 +34,7 @@ const TABLE: &[Row] = &[
     ("all_moved_facts",   3, &[(Move, ALL)],                                &[Facts],     [Steps, Peers]),
     ("two_moved",         3, &[(Move, "s2 s3")],                            &[Config],    [Steps, Peers]),
     ("one_moved",         3, &[(Move, "s3")],                               &[],          [Steps, Steps]),
-    ("solo_moved",        1, &[(Move, "s1")],                               &[Config],    [Any, Peers]),
+    ("solo_moved",        1, &[(Move, "s1")],                               &[Config],    [Peers, Peers]),
     ("forked_moved",      3, &[(Fork, ""), (Move, ALL)],                    &[],          [Sides, Sides]),
     ("stranded_client",   3, &[(Move, ALL)],                                &[Client],    [Steps, Peers]),
     ("two_lost",          3, &[(Crash, "s2 s3"), (Lose, "s2 s3")],          &[],          [Peers, Peers]),
@@ -114,6 +114,12 @@ const TABLE: &[Row] = &[
     ("peers_after_move",  3, &[(Shift, ALL), (WrongPeers(Ids), ALL)],       &[],          [Peers, Peers]),
     ("left_and_shifted",  5, &[(Leave, "s3 s5"), (Shift, "s5 s3 s4 s1")],   &[Compaction, Config, AnyOrder], [Any, Any]),
     ("wiped_moved",       3, &[(Wipe, "s2"), (Move, ALL)],                  &[Config, AnyOrder], [Peers, Peers]),
+
+    ("solo_moved_ran",    1, &[(Move, "s1"), (Restart, "")],                &[Pastes],    [Peers, Peers]),
+    ("pair_moved",        2, &[(Move, "s1 s2")],                            &[],          [Peers, Peers]),
+    ("rotated_ran",       3, &[(Rotate, ALL), (Restart, "")],               &[Pastes, AnyOrder], [Any, Any]),
+    ("rotated_ran_map",   3, &[(Rotate, ALL), (Restart, "")],               &[],          [Any, Any]),
+    ("shifted_ran",       3, &[(Shift, ALL), (Restart, "")],                &[Pastes, Facts], [Any, Any]),
 ];
 
 const RESTORED: (Fault, &str) = (ColdBackup, "s1 s2");

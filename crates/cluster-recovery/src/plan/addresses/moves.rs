@@ -1,0 +1,157 @@
+//! Decides which entry of `--map` is meant for which agent.
+//!
+//! An entry names an address, and after an exchange two agents have had that address. For example, s1 has moved from A
+//! to B, and s3 from C to A, and both have run since. The entry A=B is then about s1, and must not move s3 as well.
+//!
+//! So one rule holds: if the files show which server an entry has moved, the entry puts no other agent at that place.
+//!
+//! If such servers move once more, no old address names one of them clearly. The entry NEW=NEW then confirms the address
+//! in a configuration.
+
+use std::collections::BTreeMap;
+
+use super::super::draft::Draft;
+use super::{Place, Traces};
+use crate::facts::{at_host_of, host_of};
+
+/// The operator's moves, and what the files show of them.
+pub(super) struct Moves<'t> {
+    traces: &'t [Traces],
+    /// The servers whose last run or configuration shows where the map has put them, each with that place.
+    settled: BTreeMap<usize, &'t Place>,
+    /// Whether a server has left its address in Raft, and its old or its new address is also one of another server.
+    pub(super) is_tangled: bool,
+}
+
+impl<'t> Moves<'t> {
+    pub(super) fn new(draft: &Draft<'_>, traces: &'t [Traces]) -> Self {
+        let servers = || (0..traces.len()).filter(|at| draft.agents[*at].facts.is_server);
+        let shares_address = |at: usize| {
+            let of = |at: usize| traces[at].listed.iter().chain(&traces[at].recorded.rpc);
+            let mut others = servers().filter(|other| *other != at).flat_map(of);
+            traces[at].recorded.rpc != traces[at].listed
+                && others.any(|other| of(at).any(|own| own == other))
+        };
+        let mut moves =
+            Self { traces, settled: BTreeMap::new(), is_tangled: servers().any(shares_address) };
+        let shown = |at: usize| {
+            let Traces { listed, recorded, configured } = &traces[at];
+            let mut old = listed.iter().chain(recorded.addresses());
+            if moves.is_confirmed(draft, at) {
+                Some((at, configured))
+            } else if has_arrived(draft, &traces[at]) {
+                Some((at, recorded))
+            } else {
+                old.any(|old| leads_to(draft, old, configured)).then_some((at, configured))
+            }
+        };
+        moves.settled = servers().filter_map(shown).collect();
+        // A server at the address that a settled one has left is settled, too: it has come there with the same move.
+        while let Some(at) = servers().find(|at| {
+            !moves.settled.contains_key(at)
+                && traces[*at].recorded.addresses().any(|own| moves.is_for_other(draft, *at, own))
+        }) {
+            moves.settled.insert(at, &traces[at].recorded);
+        }
+        moves
+    }
+
+    /// Returns the addresses of an agent after the moves, if one of them applies. A host takes all its ports along.
+    pub(super) fn place(&self, draft: &Draft<'_>, at: usize) -> Result<Option<Place>, String> {
+        let traces = &self.traces[at];
+        let Traces { listed, recorded, configured } = traces;
+        let moved = |address: &Option<String>| {
+            let own = address.as_ref().filter(|address| !self.is_for_other(draft, at, address));
+            (draft.circumstances.moved)(own?)
+        };
+        if self.is_confirmed(draft, at) {
+            return Ok(Some(traces.completed(configured.clone())));
+        }
+        // If two servers have exchanged their addresses, a second move would undo the first.
+        if has_arrived(draft, traces) {
+            let rpc = listed.as_deref().and_then(draft.circumstances.moved);
+            return Ok(Some(Place { rpc, gossip: recorded.gossip.clone() }));
+        }
+        let mut new = Place { rpc: moved(&recorded.rpc), gossip: moved(&recorded.gossip) };
+        if recorded.addresses().any(|own| self.is_for_other(draft, at, own)) {
+            new = Place::default();
+        }
+        // A second run corrects the first one by Raft's address, unless another agent has run there since.
+        let mut others =
+            draft.agents.iter().filter(|other| other.number != draft.agents[at].number);
+        let is_taken = others.any(|other| {
+            other.facts.gossip.owner.as_ref().map(|own| host_of(&own.address))
+                == traces.listed_host()
+        });
+        if new == Place::default() && !is_taken {
+            new.rpc = moved(listed);
+        }
+        if let Place { rpc: Some(rpc), gossip: Some(gossip) } = &new
+            && host_of(rpc) != host_of(gossip)
+        {
+            return Err(format!(
+                "--map puts {} at {rpc} and at {gossip}, but Raft and gossip share one host; correct it",
+                draft.title(at)
+            ));
+        }
+        Ok((new != Place::default()).then(|| traces.completed(new)))
+    }
+
+    /// Warns if an entry NEW=NEW moves an agent, although the operator may have meant that another one stays there.
+    pub(super) fn doubt(&self, draft: &Draft<'_>, at: usize) -> Option<String> {
+        let (old, new) = (self.traces[at].recorded.host()?, self.traces[at].configured.host()?);
+        let is_shared = self.traces.iter().any(|other| other.recorded.host() == Some(new));
+        (old != new && is_shared && self.is_confirmed(draft, at)).then(|| {
+            format!(
+                "{} last ran at {old}, and starts at {new} by its configuration and --map; if a flag keeps it at \
+                 {old}, correct its configuration, and ask again without --map",
+                draft.title(at)
+            )
+        })
+    }
+
+    /// Returns whether an entry NEW=NEW confirms the address in the configuration of an agent.
+    fn is_confirmed(&self, draft: &Draft<'_>, at: usize) -> bool {
+        let configured = &self.traces[at].configured;
+        self.is_tangled && configured.addresses().any(|own| leads_to(draft, own, configured))
+    }
+
+    /// Returns whether the entry for an address has moved another server than the agent `at`.
+    fn is_for_other(&self, draft: &Draft<'_>, at: usize, address: &str) -> bool {
+        let was_there = |other: usize| {
+            let (agent, traces) = (&draft.agents[other], &self.traces[other]);
+            let own = draft.ever_known().into_iter().filter(|server| agent.has_id(&server.id));
+            let mut all = own.map(|server| &server.address).chain(&traces.listed);
+            all.any(|old| host_of(old) == host_of(address))
+                || [traces.recorded.host(), traces.configured.host()]
+                    .contains(&Some(host_of(address)))
+        };
+        self.settled.iter().any(|(other, place)| {
+            *other != at && leads_to(draft, address, place) && was_there(*other)
+        })
+    }
+}
+
+impl Traces {
+    /// Adds the address that a new place lacks, with the port of the last run.
+    fn completed(&self, new: Place) -> Place {
+        let host = new.addresses().next().cloned().unwrap_or_default();
+        let along = |address: &Option<String>| Some(at_host_of(address.as_ref()?, &host));
+        Place {
+            rpc: new.rpc.or_else(|| along(&self.recorded.rpc)),
+            gossip: new.gossip.or_else(|| along(&self.recorded.gossip)),
+        }
+    }
+}
+
+/// Returns whether the files of an agent already have its move: it has left Raft's address for the one in the map.
+fn has_arrived(draft: &Draft<'_>, traces: &Traces) -> bool {
+    let new = traces.listed.as_deref().and_then(draft.circumstances.moved);
+    let host = traces.recorded.host();
+    traces.listed_host() != host && new.is_some_and(|new| Some(host_of(&new)) == host)
+}
+
+/// Returns whether the map turns an address into one of this place.
+fn leads_to(draft: &Draft<'_>, address: &str, place: &Place) -> bool {
+    (draft.circumstances.moved)(address).is_some_and(|new| place.addresses().any(|own| *own == new))
+}

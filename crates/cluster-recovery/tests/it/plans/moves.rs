@@ -1,0 +1,83 @@
+//! Servers that have moved in a small cluster, or that have run at each other's addresses.
+
+use super::*;
+
+/// Lets the servers have run at these hosts, in the order of their numbers.
+fn ran_at(outage: Outage, hosts: &'static [usize]) -> Outage {
+    outage.with(ALL, move |facts| {
+        for known in facts.gossip.alive.iter_mut().chain(&mut facts.gossip.owner) {
+            known.address = node(hosts[known.name[1..].parse::<usize>().unwrap() - 1]).address;
+        }
+    })
+}
+
+#[track_caller]
+fn check_hosts(outage: &Outage, hosts: &[usize]) {
+    let plan = outage.plan();
+    let found: Vec<_> = plan.agents.iter().map(|member| member.address.clone().unwrap()).collect();
+    let hosts = hosts.iter().map(|host| format!("10.0.1.{host}:8300"));
+    assert_eq!((plan.refusal, found), (None, hosts.collect()));
+}
+
+#[test]
+fn a_leader_of_fewer_than_three_servers_gets_its_new_address() {
+    for product in [Consul, Nomad] {
+        for any_order in [false, true] {
+            let outage = |size| cluster(product, size).with_empty_logs(any_order);
+            outage(1).moved(&[1]).check("s1 peers=1");
+            outage(2).moved(&[2]).check("s1 peers=12, s2 peers=12");
+            ran_at(outage(1), &[7]).check("!confirm the moves");
+        }
+    }
+    // The leader corrects the address of a follower.
+    cluster(Consul, 2).with(&[2], ending(2, 40)).moved(&[2]).check("");
+    let solo = cluster(Consul, 1).moved(&[1]);
+    let large = solo.clone().with(&[1], |facts| facts.details.raft.last_chunk = Some(45));
+    large.check("");
+    large.check_warning("a peers.json would mend that, but is not safe");
+    let mut begun = solo;
+    begun.choices.get_or_insert_default().keeps_old_address = true;
+    begun.check("");
+}
+
+#[test]
+fn an_entry_that_has_moved_one_server_moves_no_other() {
+    // The leader s1 has removed both others, and has added s2 at its new address.
+    let corrected = |facts: &mut Facts| {
+        let mut list = servers(&[1, 2]);
+        list[1].address = "10.0.1.3:8300".into();
+        log(facts).configurations.insert(0, Configuration { at: at(2, 51), servers: list });
+        ending(2, 60)(facts);
+    };
+    let rotated =
+        ran_at(cluster(Consul, 3), &[2, 3, 1]).with(&[1, 2], corrected).with_empty_logs(true);
+    for map in [&[(1, 2)][..], &[(1, 2), (3, 1)], &[(1, 2), (2, 3), (3, 1)]] {
+        check_hosts(&rotated.clone().map(map), &[2, 3, 1]);
+    }
+    // No file shows that s3 was at the address of s1, so this entry is a mistake.
+    ran_at(cluster(Consul, 3), &[7, 2, 3]).map(&[(1, 7), (3, 7)]).check("!would both be at");
+}
+
+#[test]
+fn servers_that_get_their_old_addresses_back_are_offered_that_map() {
+    let back = ran_at(cluster(Nomad, 3), &[2, 1, 3]).with(ALL, |facts| {
+        let own = facts.host[1..].parse().unwrap();
+        config(facts).rpc_address = Some(servers(&[own]).remove(0).address);
+    });
+    let own = |host: &str| (host.to_owned(), host.to_owned());
+    assert_eq!(back.plan().unconfirmed_moves, [own("10.0.1.1"), own("10.0.1.2")]);
+    back.check("!correct a configuration that a flag overrides");
+    let confirmed = back.map(&[(1, 1), (2, 2)]);
+    check_hosts(&confirmed, ALL);
+    confirmed.check("");
+    confirmed.check_warning("if a flag keeps it at 10.0.1.2");
+}
+
+#[test]
+fn a_server_without_an_id_does_not_get_that_of_the_one_whose_address_it_takes() {
+    let shifted = ran_at(cluster(Consul, 3), &[1, 2, 7]).with(&[2], |facts| {
+        facts.id = Some("?".into());
+        config(facts).rpc_address = Some(servers(&[3]).remove(0).address);
+    });
+    assert_eq!(shifted.plan().agents[1].id, Some(servers(&[2]).remove(0).id));
+}

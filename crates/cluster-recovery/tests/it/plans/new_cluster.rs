@@ -1,0 +1,51 @@
+//! Servers that have run, and have no Raft data.
+
+use super::*;
+
+fn new(size: usize) -> Outage {
+    cluster(Consul, size).with(ALL, |facts| {
+        (facts.raft, facts.details.raft.store) = (Raft::Empty, Some(Store::Bolt));
+    })
+}
+
+fn expecting(servers: u64) -> impl Fn(&mut Facts) {
+    move |facts| config(facts).details.bootstrap_expect = Some(servers)
+}
+
+#[track_caller]
+fn check(outage: &Outage, causes: &[&str]) {
+    outage.check("!restore a backup");
+    let found = outage.plan().causes;
+    let is_each = found.iter().zip(causes).all(|(cause, part)| cause.text.contains(part));
+    assert!(is_each && found.len() == causes.len(), "{found:?}");
+}
+
+#[test]
+fn the_likely_cause_is_named() {
+    check(&new(1), &["may be missing or too high, which --config would show"]);
+    check(&new(3).with(ALL, expecting(0)), &["no configuration has bootstrap_expect"]);
+    check(&new(2).with(ALL, expecting(3)), &["bootstrap_expect is 3"]);
+    let three = new(3).with(ALL, expecting(3));
+    check(&three, &["no file shows a cause"]);
+    check(&three.clone().with(&[2], expecting(2)), &["the values 2 and 3"]);
+    let alone =
+        three.clone().with(ALL, |facts| facts.gossip.alive.retain(|known| known.name != "s3"));
+    let alone = alone.with(&[3], |facts| facts.gossip.alive.clear());
+    check(&alone, &["s3 may never have met another server; put all servers into retry_join"]);
+    check(&alone.with(&[3], |facts| facts.keyring = keys(&["b"])), &["their gossip keys differ"]);
+    check(
+        &three.with(&[1, 3], |facts| config(facts).name = Some("vm".into())),
+        &["s1 and s3 have the same name"],
+    );
+}
+
+#[test]
+fn a_trace_of_a_leader_rules_out_a_new_cluster() {
+    let traces: [fn(&mut Facts); 2] = [
+        |facts| facts.details.raft.ballot.get_or_insert_default().term = 4,
+        |facts| facts.keystore = vec!["key".into()],
+    ];
+    for trace in traces {
+        check(&new(2).with(&[2], trace), &["s1 has no Raft data", "s2 has no Raft data"]);
+    }
+}
