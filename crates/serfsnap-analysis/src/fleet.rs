@@ -51,7 +51,6 @@ pub use self::sentences::{
 };
 
 use std::ffi::OsString;
-use std::path::PathBuf;
 
 use agent_client::gossip::Client;
 use serfsnap_files::failure::Failure;
@@ -62,11 +61,11 @@ use self::agents::agents;
 use self::faults::probe_peers;
 use self::findings::{Finding, Kind};
 use self::paths::Sources;
-use self::pools::{StartOrder, group, start_order};
+use self::pools::{StartOrder, area, group, start_order};
 use self::safety::Obstacle;
 use crate::diagnosis::fault::Fault;
 use crate::diagnosis::owner::SharedByPool;
-use crate::diagnosis::raft_data::doctor_command;
+use crate::diagnosis::raft_data::doctor_commands;
 
 /// The result for a fleet, with at least one pool.
 pub struct Fleet {
@@ -155,11 +154,16 @@ impl Fleet {
         self.findings.iter().filter(|finding| is_missing(finding.kind)).count()
     }
 
-    /// Returns the command that judges the Raft data beside the files, if there is any.
-    pub fn doctor_command(&self) -> Option<Command> {
-        let agents = self.pools.iter().flat_map(|pool| &pool.agents).map(|agent| &agent.path);
-        let left_out = self.findings.iter().map(|finding| &finding.path);
-        doctor_command(agents.chain(left_out).map(PathBuf::as_path))
+    /// Returns the commands that judge the Raft data beside the files: one for each product and datacenter or region.
+    pub fn doctor_commands(&self) -> Vec<Command> {
+        let agents = self.pools.iter().flat_map(|comparison| {
+            comparison
+                .agents
+                .iter()
+                .map(|agent| (agent.path.as_path(), area(&comparison.pool, agent)))
+        });
+        let left_out = self.findings.iter().map(|finding| (finding.path.as_path(), None));
+        doctor_commands(agents.chain(left_out))
     }
 
     pub fn files(&self) -> usize {

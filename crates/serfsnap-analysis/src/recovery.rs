@@ -8,6 +8,7 @@ pub mod gather;
 pub mod input_summary;
 pub mod journal;
 mod long_lists;
+pub mod offers;
 pub mod old_facts;
 pub mod outside;
 pub mod page;

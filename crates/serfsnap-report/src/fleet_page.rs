@@ -34,11 +34,13 @@ pub fn report(fleet: &Fleet, judged: Option<Verdict>) -> Report {
         let of =
             if fleet.pools.len() > 1 { format!("{}: ", comparison.pool) } else { String::new() };
         said.push(format!("{of}{}", sentence(comparison)).into());
-        said.extend(advice(comparison));
+        said.extend(advice(fleet, comparison));
     }
-    let unchecked =
-        |rest: Sentence| Sentence { before: format!("Not checked: {}", rest.before), ..rest };
-    said.extend(not_checked(fleet).map(unchecked));
+    let mut unchecked = not_checked(fleet);
+    if let Some(first) = unchecked.first_mut() {
+        first.before.insert_str(0, "Not checked: ");
+    }
+    said.extend(unchecked);
     let agents = fleet.pools.iter().flat_map(|pool| &pool.agents);
     let dates: Vec<_> = agents.filter_map(|owner| changed(&owner.path)).collect();
     let mut page = if let Some(judged) = judged {

@@ -2,7 +2,7 @@
 //!
 //! A snapshot shows only whether servers find each other. Whether they elect a leader depends on this data.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
 use serfsnap_files::shell::Command;
@@ -23,6 +23,32 @@ pub fn doctor_command<'a>(snapshots: impl Iterator<Item = &'a Path>) -> Option<C
         }
         _ => Some(Command::new("serfsnap doctor DIR...")),
     }
+}
+
+/// Returns a command for each cluster among these files, each given with its datacenter or region if that is known.
+///
+/// `doctor` judges one cluster at a time. A server without such a name belongs to the only cluster of its product.
+pub(crate) fn doctor_commands<'a>(
+    snapshots: impl Iterator<Item = (&'a Path, Option<String>)>,
+) -> Vec<Command> {
+    let servers = snapshots.filter_map(|(path, area)| Some((path, data_directory(path)?, area)));
+    let servers: Vec<_> = servers.collect();
+    // Consul has two snapshots in a directory, and often only one shows the datacenter.
+    let known = servers
+        .iter()
+        .filter_map(|(path, data, area)| Some(((layout::is_consuls(path), data), area.as_ref()?)));
+    let areas: HashMap<_, _> = known.collect();
+    let only_area = |is_consul: bool| {
+        let mut all = areas.iter().filter(|((own, _), _)| *own == is_consul).map(|(_, area)| *area);
+        all.next().filter(|first| all.all(|other| other == *first))
+    };
+    let mut clusters: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for (path, data, _) in &servers {
+        let is_consul = layout::is_consuls(path);
+        let area = areas.get(&(is_consul, data)).copied().or_else(|| only_area(is_consul));
+        clusters.entry((!is_consul, area)).or_default().push(*path);
+    }
+    clusters.into_values().filter_map(|paths| doctor_command(paths.into_iter())).collect()
 }
 
 /// Returns the data directory of a server, from `DIR/serf/local.snapshot` or `DIR/server/serf/snapshot`.

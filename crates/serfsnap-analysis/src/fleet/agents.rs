@@ -12,7 +12,7 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::mem;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serfsnap_files::address;
 use serfsnap_files::failure::Failure;
@@ -118,7 +118,7 @@ fn agent(
         }
     }
     let name = owner.is_known().then(|| owner.name.clone());
-    if let Some(text) = damage(&facts.report) {
+    if let Some(text) = damage(&facts.report, &source.path) {
         findings.push(Finding::new(Kind::Damaged, &source.path, name.clone(), text));
     }
     if let Some(line) = facts.left_at {
@@ -158,12 +158,13 @@ fn agent(
     })
 }
 
-fn damage(report: &Report) -> Option<Sentence> {
+fn damage(report: &Report, path: &Path) -> Option<Sentence> {
     let first = report.findings.first()?;
     let (line, kind) = (first.line, first.kind);
     let total = count(report.findings_total, "finding");
     let is_listed = report.findings_total == report.findings.len() as u64;
-    let command = Command::new(if is_listed { "serfsnap inspect" } else { "serfsnap dump" });
+    let command =
+        Command::new(if is_listed { "serfsnap inspect" } else { "serfsnap dump" }).file(path);
     Some(Sentence::new(format!("{total}, first at line {line}: {kind}; "), command, " shows all"))
 }
 

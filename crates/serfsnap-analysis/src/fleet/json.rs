@@ -58,9 +58,12 @@ struct Whole<'a> {
     /// Joins that are needed after the agents have started in this order.
     joins: Vec<Join<'a>>,
     pools: Vec<Pool<'a>>,
-    /// The command that judges the Raft data beside the files.
+    /// The first of `doctors`.
     #[serde(skip_serializing_if = "Option::is_none")]
     doctor: Option<Command>,
+    /// The commands that judge the Raft data beside the files, one for each cluster.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    doctors: Vec<Command>,
     /// Why the headline calls a fleet that is whole only "partly checked".
     #[serde(skip_serializing_if = "Vec::is_empty")]
     gaps: Vec<String>,
@@ -151,13 +154,15 @@ pub fn print<'a>(out: &mut impl Write, fleet: &'a Fleet) -> io::Result<()> {
         command: join_command(fleet, join),
         condition: fleet.pools[join.pool].condition,
     });
+    let doctors = fleet.doctor_commands();
     json::line(
         out,
         &Whole {
             all: all(fleet),
             joins: joins.collect(),
             pools,
-            doctor: fleet.doctor_command(),
+            doctor: doctors.first().cloned(),
+            doctors,
             gaps: gaps(fleet),
         },
     )

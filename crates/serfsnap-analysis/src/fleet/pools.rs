@@ -9,10 +9,13 @@ use std::collections::{BTreeMap, BTreeSet, BinaryHeap, HashMap};
 use std::ffi::OsStr;
 use std::path::Path;
 
+use serfsnap_files::snapshot::file_argument::FileArgument;
+use serfsnap_files::snapshot::self_records::LogOwner;
 use serfsnap_files::{address, layout};
 
 use crate::diagnosis::owner::is_same_node;
 use crate::diagnosis::pool::Pool;
+use crate::diagnosis::raft_data::data_directory;
 use crate::fleet::agents::Agent;
 use crate::fleet::comparison::Comparison;
 use crate::fleet::graph::Graph;
@@ -74,13 +77,35 @@ fn with(mut bits: Bits, ids: &Ids) -> Bits {
 
 /// Returns the datacenter of each data directory, from the name of its server in the WAN, such as `srv1.dc1`.
 fn datacenters(agents: &[Agent]) -> HashMap<Box<OsStr>, String> {
-    let wan = agents.iter().filter(|agent| agent.pool == Some(Pool::Wan));
-    let datacenter = |agent: &Agent| {
-        let name = str::from_utf8(&agent.node).ok()?;
-        let (_, datacenter) = name.rsplit_once('.')?;
-        Some((agent.path.parent()?.as_os_str().into(), datacenter.to_owned()))
+    let in_pool =
+        |pool: Pool| agents.iter().filter(move |agent| agent.pool.as_ref() == Some(&pool));
+    let entry = |agent: &Agent, name: &[u8]| {
+        Some((agent.path.parent()?.as_os_str().into(), area_in(name)?))
     };
-    wan.filter_map(datacenter).collect()
+    let mut found: HashMap<_, _> =
+        in_pool(Pool::Wan).filter_map(|agent| entry(agent, &agent.node)).collect();
+    // A pattern such as `*/serf/local.snapshot` leaves out the files of the WAN.
+    let beside = |agent: &Agent| {
+        agent.path.parent().filter(|folder| !found.contains_key(folder.as_os_str()))?;
+        let file = data_directory(&agent.path)?.join(layout::WAN_SNAPSHOT);
+        entry(agent, &LogOwner::read(FileArgument { node: None, path: &file })?.name)
+    };
+    let others: Vec<_> = in_pool(Pool::Lan).filter_map(beside).collect();
+    found.extend(others);
+    found
+}
+
+/// Returns the datacenter or region of an agent, if its pool or its name shows it.
+pub(crate) fn area(pool: &Pool, agent: &Agent) -> Option<String> {
+    match pool {
+        Pool::Datacenter(name) => Some(name.clone()),
+        Pool::Wan | Pool::Nomad => area_in(&agent.node),
+        _ => None,
+    }
+}
+
+fn area_in(name: &[u8]) -> Option<String> {
+    Some(str::from_utf8(name).ok()?.rsplit_once('.')?.1.to_owned())
 }
 
 /// Splits LAN files without common nodes into several pools, if their datacenters or otherwise their ports differ.

@@ -20,6 +20,7 @@ use crate::diagnosis::raft_data::{data_directory, doctor_command, is_of_client};
 use crate::fleet::agents::{Advertised, Agent};
 use crate::fleet::graph::Islands;
 use crate::fleet::nodes::{Bits, Nodes};
+use crate::fleet::pools::area;
 
 /// Why contact between the agents would do harm, or would not help.
 pub enum Obstacle {
@@ -96,9 +97,7 @@ fn separate_raft(pool: &Pool, agents: &[Agent]) -> Option<Obstacle> {
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for agent in agents {
         let Some(directory) = data_directory(&agent.path) else { continue };
-        let suffix = memchr::memrchr(b'.', &agent.node).map(|dot| &agent.node[dot..]);
-        let group = suffix.filter(|_| matches!(pool, Pool::Wan | Pool::Nomad));
-        groups.entry(group).or_default().push((agent, directory));
+        groups.entry(area(pool, agent)).or_default().push((agent, directory));
     }
     groups.values().filter(|servers| servers.len() > 1).find_map(|servers| {
         let all = read_logs(servers);

@@ -57,17 +57,23 @@ pub fn gaps(fleet: &Fleet) -> Vec<String> {
 }
 
 /// Says that the result is about gossip only, if the files are of Consul or Nomad.
-pub fn not_checked(fleet: &Fleet) -> Option<Sentence> {
+pub fn not_checked(fleet: &Fleet) -> Vec<Sentence> {
     const GOSSIP: &str = "Raft, because this command judges gossip only";
-    if let Some(doctor) = fleet.doctor_command() {
+    let commands = fleet.doctor_commands();
+    if let [doctor] = &commands[..] {
         let after = " says whether the servers will elect a leader";
-        return Some(Sentence::new(format!("{GOSSIP}; "), doctor, after));
+        return vec![Sentence::new(format!("{GOSSIP}; "), doctor.clone(), after)];
+    } else if !commands.is_empty() {
+        let first =
+            format!("{GOSSIP}; these commands say for each cluster whether it will elect a leader");
+        let each = commands.into_iter().map(|doctor| Sentence::new("", doctor, ""));
+        return std::iter::once(first.into()).chain(each).collect();
     }
     let has_raft = |comparison: &Comparison| {
         comparison.pool.clone().or_of(comparison.assumptions.rules.reader) != Pool::Serf
     };
     let text = format!("{GOSSIP}; servers that find each other may still elect no leader");
-    fleet.pools.iter().any(has_raft).then(|| text.into())
+    Vec::from_iter(fleet.pools.iter().any(has_raft).then(|| text.into()))
 }
 
 /// Returns a sentence about how many clusters the agents of a pool would form.
@@ -111,7 +117,7 @@ pub fn sentence(comparison: &Comparison) -> String {
 }
 
 /// Returns what to know before starting or joining agents, one sentence per line.
-pub fn advice(comparison: &Comparison) -> Vec<Sentence> {
+pub fn advice(fleet: &Fleet, comparison: &Comparison) -> Vec<Sentence> {
     if let Some(obstacle) = &comparison.obstacle {
         return vec![obstacle.sentence()];
     }
@@ -141,7 +147,7 @@ pub fn advice(comparison: &Comparison) -> Vec<Sentence> {
             .into(),
         );
     }
-    lines.extend(caution(comparison).filter(|_| comparison.verdict() != Connectivity::Whole));
+    lines.extend(caution(comparison).filter(|_| is_first_with_caution(fleet, comparison)));
     if comparison.is_mixed && comparison.verdict() != Connectivity::Whole {
         lines.push(
             "These files seem to belong to several clusters, so no join is suggested."
@@ -161,6 +167,21 @@ pub fn advice(comparison: &Comparison) -> Vec<Sentence> {
 /// Returns the sentence that must stand beside the joins and hints of a pool, if they may connect servers.
 pub fn caution(comparison: &Comparison) -> Option<Sentence> {
     Some(Sentence { before: "Caution: ".to_owned(), command: None, after: comparison.condition? })
+}
+
+/// Returns whether a pool is the first whose advice needs its caution. Consul's pools have the same one.
+fn is_first_with_caution(fleet: &Fleet, comparison: &Comparison) -> bool {
+    let needs_it = |(at, pool): &(usize, &Comparison)| {
+        let has_join = fleet.start_order.joins.iter().any(|join| join.pool == *at);
+        let connects = pool.verdict() != Connectivity::Whole || !pool.hints.is_empty() || has_join;
+        connects && pool.obstacle.is_none() && pool.condition == comparison.condition
+    };
+    fleet
+        .pools
+        .iter()
+        .enumerate()
+        .find(needs_it)
+        .is_some_and(|(_, pool)| pool.pool == comparison.pool)
 }
 
 /// Returns whether each agent knows all others, so that any start order gives one cluster.

@@ -18,6 +18,7 @@ use super::undo_record::undo_command;
 const MAX_SPREAD_SECONDS: u64 = 24 * 3600;
 
 /// The moves of a command line.
+#[derive(Clone)]
 pub(super) struct Mapping {
     /// The entries of `--map` and of `--map-file`.
     pub moves: Moves,
@@ -110,7 +111,12 @@ fn check_map(
     let journals = given.iter().flat_map(|given| given.journal.iter().chain(&given.past));
     let facts = given.iter().map(|given| &given.facts).chain(journals.map(|it| &it.before));
     let packed = lists.packed_nodes(facts.clone());
-    let addresses = facts.flat_map(addresses).chain(packed.iter().map(|node| &node.address));
+    // An entry NEW=NEW may be for the address of a configuration.
+    let configured =
+        given.iter().filter_map(|given| given.facts.config.as_ref()?.gossip_address.as_ref());
+    let confirmed = configured.filter(|own| mapping.apply(own).as_ref() == Some(own));
+    let addresses =
+        facts.flat_map(addresses).chain(packed.iter().map(|node| &node.address)).chain(confirmed);
     let addresses = addresses.filter_map(|it| Addr::new(it.as_bytes()).ok());
     let unused: Vec<_> = mapping.moves.unused(addresses).collect();
     let advice = "check that OLD comes first, and that a network has its /length";
@@ -188,7 +194,10 @@ fn check_repetition(
     };
     let (before, facts) = (lists.unpacked(&journal.before), lists.unpacked(facts));
     let has_arrived = old != own && pairs(&before.gossip, &facts.gossip).all(is_as_mapped);
-    match mapping.apply(&own.address).filter(|next| has_arrived && *next != own.address) {
+    // A configuration with the next address confirms that the server has moved again.
+    let configured = facts.config.as_ref().and_then(|config| config.gossip_address.as_ref());
+    let is_doubtful = |next: &String| *next != own.address && Some(next) != configured;
+    match mapping.apply(&own.address).filter(|next| has_arrived && is_doubtful(next)) {
         Some(next) => Err(format!(
             "an earlier recovery has moved {} to {} by this map, which would now move it on to {next}; leave out the \
              map, or, if it has moved again, first move {} out of the data directory",

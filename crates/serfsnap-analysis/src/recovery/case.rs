@@ -4,7 +4,6 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use cluster_recovery::{Action, Choices, Circumstances, Facts, Member, Plan, Step, Verdict};
-use serfsnap_files::archive;
 use serfsnap_files::failure::{CODE, Failure};
 use serfsnap_files::lists::address_map::{Map, moves};
 use serfsnap_files::output::time::now;
@@ -14,15 +13,18 @@ use super::argument_checks::{self, Mapping};
 use super::gather::{Inputs, NamedAgent, gather};
 use super::journal::Journal;
 use super::long_lists::LongLists;
+use super::offers::{Flags, Offer, Search};
 use super::old_facts;
 use super::places::Configs;
 use super::undo_record::undo_command;
 use super::view::{self, OmittedMoves};
 use crate::fleet;
 
+const DOCTOR: &str = "serfsnap doctor";
 const RECOVER: &str = "serfsnap recover --yes";
 
 /// What the operator knows beyond the files. Each field has the value of the flag with its name.
+#[derive(Clone, PartialEq, Eq)]
 pub struct Options {
     /// Each entry has the text that was typed, for the suggested commands.
     pub map: Vec<(String, Map)>,
@@ -47,16 +49,14 @@ pub struct Case {
     pub(super) has_map: bool,
     /// Whether the operator has named lost servers.
     pub(super) has_lost: bool,
-    /// The command that carries out the plan, without `--back-to`.
+    /// The command that carries out the plan.
     pub recover: Command,
-    /// The command for other machines, without `--back-to` and the paths of this one.
+    /// The command for other machines, without the paths of this one.
     pub(super) recover_elsewhere: Command,
-    /// The command that shows it, without `--back-to`.
+    /// The command that shows the plan.
     pub doctor: Command,
-    /// The command with which to go on if the start order cannot be kept, without `--back-to`.
-    pub(super) any_order: Command,
-    /// The entry of `--back-to`.
-    pub back_to: Option<u64>,
+    /// What may end a refusal, or else what makes a start order needless.
+    pub offers: Vec<Offer>,
 }
 
 impl Options {
@@ -101,16 +101,20 @@ impl Options {
             let lists = LongLists::default();
             let given = gather(inputs, configs, &lists, continues)?;
             let (plan, omitted_moves, is_begun) = self.plan(&given, &lists, &mapping, continues);
-            let (doctor, recover) =
-                (self.command("serfsnap doctor", paths), self.recover_command(paths, inputs));
             let recover_elsewhere =
                 inputs.arguments_with_facts.iter().fold(self.with_choices(RECOVER), Command::file);
             // On several machines, the operator must first see in which order to change them.
-            let is_here = given.iter().all(|given| given.directory.is_some());
-            let is_whole = is_here && plan.missing.is_empty();
-            let any_order = if is_whole { &recover } else { &doctor }.clone().flag("any-order");
+            let is_here =
+                given.iter().all(|given| given.directory.is_some()) && !inputs.has_archive();
+            let search = Search {
+                plan: &|flags| flags.options.plan(&given, &lists, &flags.mapping, continues).0,
+                command: &|options, is_last| {
+                    options.command(if is_last && is_here { RECOVER } else { DOCTOR }, paths)
+                },
+            };
+            let flags = Flags { options: self.clone(), mapping: mapping.clone() };
             Ok(Case {
-                any_order,
+                offers: search.offers(&flags, &plan),
                 given,
                 lists,
                 plan,
@@ -118,10 +122,9 @@ impl Options {
                 omitted_moves,
                 has_map,
                 has_lost: !self.lost.is_empty(),
-                recover,
+                recover: self.recover_command(paths, inputs),
                 recover_elsewhere,
-                doctor,
-                back_to: self.back_to,
+                doctor: self.command(DOCTOR, paths),
             })
         };
         let cases: Vec<_> = groups.iter().map(case).collect::<Result<_, Failure>>()?;
@@ -144,10 +147,9 @@ impl Options {
         let (now, moved) = (now().0 / 1000, |address: &str| mapping.apply(address));
         let circumstances =
             Circumstances { lost: &self.lost, now, moved: &moved, reach: &fleet::reach };
-        let plan_for = |keeps_lost_nodes: bool, facts: &dyn Fn(&NamedAgent) -> &Facts| {
-            let mut choices = Choices::default();
-            (choices.any_order, choices.back_to) = (self.any_order, self.back_to);
-            choices.keeps_lost_nodes = keeps_lost_nodes;
+        let mut choices = Choices::default();
+        (choices.any_order, choices.back_to) = (self.any_order, self.back_to);
+        let plan_for = |choices: Choices, facts: &dyn Fn(&NamedAgent) -> &Facts| {
             let agents: Vec<_> =
                 given.iter().map(|given| (given.label.as_str(), facts(given))).collect();
             view::plan(&agents, lists, &moved, |agents| {
@@ -160,14 +162,22 @@ impl Options {
         let newest = journals().max_by_key(|journal| journal.folder.file_name());
         let repeats = continues && given.iter().all(|given| !given.has_later_facts_file);
         let begun = unfinished.or(newest.filter(|_| repeats)).and_then(|begun| {
-            let plan = plan_for(!begun.removes_lost_nodes, &|given| {
-                given.journal_of(&begun.plan).map_or(&given.facts, |journal| &journal.before)
+            // A recovery that an older version has begun must end with the plan of that version.
+            let versions =
+                [false, true].into_iter().filter(|is_old| !is_old || begun.after.is_none());
+            let mut plans = versions.map(|keeps_old_address| {
+                let mut choices = choices;
+                choices.keeps_lost_nodes = !begun.removes_lost_nodes;
+                choices.keeps_old_address = keeps_old_address;
+                plan_for(choices, &|given| {
+                    given.journal_of(&begun.plan).map_or(&given.facts, |journal| &journal.before)
+                })
             });
-            (plan.0.id == begun.plan).then_some(plan)
+            plans.find(|(plan, _)| plan.id == begun.plan)
         });
         let is_begun = begun.is_some();
         let (mut plan, omitted_moves) =
-            begun.unwrap_or_else(|| plan_for(false, &|given| &given.facts));
+            begun.unwrap_or_else(|| plan_for(choices, &|given| &given.facts));
         let interrupted = unfinished.filter(|_| !is_begun).map(|journal| {
             format!(
                 "an earlier recovery was interrupted; run it again with the same arguments and version, or undo it \
@@ -188,7 +198,7 @@ impl Options {
 
     /// Returns the command that carries out the plan. It needs the real directories in place of an archive.
     fn recover_command(&self, paths: &[OsString], inputs: &Inputs) -> Command {
-        if inputs.directories.iter().any(|directory| archive::contains(directory)) {
+        if inputs.has_archive() {
             return self.command(RECOVER, &[]).directories();
         }
         self.command(RECOVER, paths)
@@ -205,7 +215,9 @@ impl Options {
         let maps = self.map.iter().map(|(text, _)| ("map", text.as_bytes()));
         let file = self.map_file.iter().map(|path| ("map-file", path.as_encoded_bytes()));
         let lost = self.lost.iter().map(|word| ("lost", word.as_bytes()));
-        let options = maps.chain(file).chain(lost);
+        let index = self.back_to.map(|index| index.to_string());
+        let back_to = index.iter().map(|index| ("back-to", index.as_bytes()));
+        let options = maps.chain(file).chain(lost).chain(back_to);
         let command = Command::new(words);
         let command = if self.any_order { command.flag("any-order") } else { command };
         options.fold(command, |command, (name, value)| command.option(name, value))

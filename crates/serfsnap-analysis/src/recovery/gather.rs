@@ -74,6 +74,11 @@ impl Inputs {
         Ok(inputs)
     }
 
+    /// Returns whether a directory is in an archive, which cannot be changed.
+    pub(super) fn has_archive(&self) -> bool {
+        self.directories.iter().any(|directory| archive::contains(directory))
+    }
+
     pub(super) fn of_directory(directory: PathBuf) -> Self {
         Self { directories: vec![directory], ..Self::default() }
     }

@@ -10,11 +10,8 @@ const MAX_ADDRESSES: usize = 5;
 
 /// Returns the warning for a plan that may be for a copy: one with `--map` or `--lost`.
 pub fn warning(case: &Case) -> Option<&'static str> {
-    let text = if case.plan.outside.is_empty() {
-        "A copy of a running cluster must not be able to reach that cluster, or it can erase its data."
-    } else {
-        "A copy of a running cluster must not be able to reach these addresses, or it can erase that cluster's data."
-    };
+    let text = "Are these directories a copy of a cluster that still runs? Then keep them from reaching that cluster, or \
+        they can erase its data. If they are no copy, there is nothing to block.";
     ((case.has_map || case.has_lost) && case.plan.refusal.is_none()).then_some(text)
 }
 
@@ -29,10 +26,11 @@ pub(super) fn lines(case: &Case) -> Vec<String> {
         if case.plan.product == Some(Product::Nomad) { ", or through Consul" } else { "" };
     let some =
         if lines.is_empty() { "none in these files, but perhaps some" } else { "perhaps more" };
-    lines.extend([format!("{some} from {settings}{or_consul}"), warning.to_owned()]);
+    lines.push(format!("{some} from {settings}{or_consul}"));
     let has_nodes = case.plan.outside.iter().any(|outside| outside.name.is_some());
     let also_moved = "If these nodes have moved, too, add them to --map.";
     lines.extend((case.has_map && has_nodes).then(|| also_moved.to_owned()));
+    lines.push(warning.to_owned());
     lines
 }
 

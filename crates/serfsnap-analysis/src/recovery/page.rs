@@ -3,14 +3,12 @@
 use std::collections::HashMap;
 use std::path::PathBuf;
 
-use cluster_recovery::{
-    Action, Fallback, Kind, Member, Product, Restored, Side, Step, Store, Turn, Verdict,
-};
+use cluster_recovery::{Action, Fallback, Kind, Member, Product, Restored, Step, Turn, Verdict};
 use serfsnap_files::output::escape::{count, shown, shown_path};
 use serfsnap_files::shell::{Command, Sentence};
 
 use super::case::Case;
-use super::input_summary::time_text;
+use super::offers::{self, Offer};
 use super::outside;
 use super::undo_record::undo_command;
 use crate::diagnosis::pool::Pool;
@@ -80,7 +78,7 @@ fn on_other_machines(case: &Case) -> Section {
     } else {
         "Copy the output of `serfsnap facts` of this machine to each other one, and run this there with that file added"
     };
-    let command = with_back_to(case.recover_elsewhere.clone(), case.back_to);
+    let command = case.recover_elsewhere.clone();
     let order = if case.plan.is_any_order { "; keep the order below" } else { "" };
     section(&format!("{title}{order}"), is_elsewhere(case).then_some(command))
 }
@@ -126,23 +124,25 @@ pub fn advice(case: &Case) -> Vec<Section> {
 
 /// Asks what the files cannot tell, or offers the plan for any order if this one has an order.
 pub fn question(case: &Case) -> Section {
-    let command = Line::from(with_back_to(case.any_order.clone(), case.back_to));
+    let leading = case.offers.iter().filter(|offer| offer.command.is_ok());
+    let offers: Vec<_> = leading.filter(|_| case.plan.refusal.is_none()).collect();
+    let commands = offers.iter().flat_map(|offer| offer_lines(offer));
     if !asks(case) {
-        let is_offered = has_order(case) && !case.plan.is_any_order && case.plan.refusal.is_none();
-        let title = "If a reboot or a playbook could break the start order, run this instead";
-        return section(title, is_offered.then_some(command));
+        return section(offers.first().map_or("", |offer| &offer.condition), commands);
     }
     let after = if case.plan.steps.is_empty() { "" } else { "make the changes, and " };
     let mut lines = vec![Line::from(format!("No: {after}start the servers as you like."))];
     let unseen =
         case.plan.missing.iter().map(|voter| voter.name.as_ref().unwrap_or(&voter.address));
-    let yes = match listed(unseen.map(String::as_str)).as_str() {
-        "" => "Yes, or unsure: run".to_owned(),
-        unseen => format!(
-            "Yes, or unsure: start nothing, run `serfsnap facts` on {unseen}, and add its output to"
-        ),
+    let unseen = listed(unseen.map(String::as_str));
+    let yes = match unseen.as_str() {
+        "" if offers.is_empty() => "keep the start order below.".to_owned(),
+        "" => "run".to_owned(),
+        _ => format!("start nothing, run `serfsnap facts` on {unseen}, and add its output to"),
     };
-    lines.extend([yes.into(), command]);
+    lines.push(format!("Yes, or unsure: {yes}").into());
+    lines.extend(commands);
+    lines.extend((offers.is_empty() && !unseen.is_empty()).then(|| case.doctor.clone().into()));
     section("Was any server restored, copied, rolled back, wiped or damaged?", lines)
 }
 
@@ -164,7 +164,7 @@ pub fn suggestion(case: &Case) -> Section {
     } else {
         String::new()
     };
-    let command = is_automatic.then(|| with_back_to(case.recover.clone(), case.back_to));
+    let command = is_automatic.then(|| case.recover.clone());
     // Only a machine on which `recover` has run can recognise old facts.
     let note = "If it has already run, these facts are outdated: run `serfsnap facts` again on every machine.";
     let is_unknown = is_automatic && case.given.iter().all(|given| given.directory.is_none());
@@ -172,12 +172,12 @@ pub fn suggestion(case: &Case) -> Section {
     section(&format!("To make the changes{place}"), command.map(Line::from).into_iter().chain(note))
 }
 
-/// Returns where else the agents can dial, the warnings, and what was not checked.
+/// Returns the warnings, where else the agents can dial, and what was not checked.
 pub fn limits(case: &Case) -> [Section; 3] {
     let escaped = |text: &String| shown(text.as_bytes());
     [
-        section("Other addresses that these agents can dial", outside::lines(case)),
         section("Warnings", case.plan.warnings.iter().map(escaped)),
+        section("Other addresses that these agents can dial", outside::lines(case)),
         section("Not checked", case.plan.not_checked.iter().map(escaped)),
     ]
 }
@@ -191,27 +191,21 @@ pub fn ways_on(case: &Case) -> Vec<Section> {
     if !plan.kept_logs.is_empty() {
         return plan.kept_logs.iter().map(|agent| way_to_kept_log(case, *agent)).collect();
     }
-    if !plan.sides.is_empty() {
-        let way = |side: &Side| {
-            let members = plan.agents.iter().filter(|member| side.keep.contains(&member.agent));
-            let title =
-                format!("To keep the data of {}", listed(members.map(|it| it.title.as_str())));
-            let command = with_all(case.doctor.clone(), "lost", &side.lost);
-            section(&title, [with_back_to(command, side.back_to.or(case.back_to))])
-        };
-        return plan.sides.iter().map(way).collect();
-    }
-    let doctor = with_back_to(case.doctor.clone(), case.back_to);
-    if !plan.unconfirmed_moves.is_empty() {
-        let moves = plan.unconfirmed_moves.iter().map(|(old, new)| format!("{old}={new}"));
-        return vec![section("If they have moved", [with_all(doctor, "map", moves)])];
-    }
-    if !plan.unconfirmed_losses.is_empty() {
-        let command = with_all(doctor, "lost", &plan.unconfirmed_losses);
-        let title = "Only if that data is gone for good; a server that is just down is not lost";
-        return vec![section(title, [command])];
-    }
-    plan.fallback.iter().map(|fallback| way_back(case, fallback)).collect()
+    let offers = case.offers.iter().map(|offer| section(&offer.condition, offer_lines(offer)));
+    offers.chain(offers::restore(plan).map(|fallback| restore(case, fallback))).collect()
+}
+
+/// Returns the further conditions of an offer, and its command or the reason why it has none.
+fn offer_lines(offer: &Offer) -> Vec<Line> {
+    let further = offer.further.iter().flat_map(|(refusal, condition)| {
+        let fault = in_two_lines(refusal).next().unwrap_or_default();
+        [format!("Then {}.", shown(fault.as_bytes())), format!("{condition}:")]
+    });
+    let last = match &offer.command {
+        Ok(command) => Line::from(command.clone()),
+        Err(why) => format!("There is no safe plan then: {}", shown(why.as_bytes())).into(),
+    };
+    further.map(Line::from).chain([last]).collect()
 }
 
 /// Says how an emptied server gets its old log back.
@@ -222,14 +216,9 @@ fn way_to_kept_log(case: &Case, agent: usize) -> Section {
     section(&format!("To get back the log of {place}"), folder.map(|folder| undo_command(&folder)))
 }
 
-/// Says how to go back to a snapshot.
-fn way_back(case: &Case, fallback: &Fallback) -> Section {
-    let index = fallback.at.index;
-    let time = fallback.time.map(|time| format!(" of {}", time_text(time))).unwrap_or_default();
-    let title = format!("To go back to entry {index}{time}, and lose all later writes");
-    if fallback.store == Store::Bolt || case.plan.product == Some(Product::Consul) {
-        return section(&title, [with_back_to(case.recover.clone(), Some(index))]);
-    }
+/// Says how to go back to a snapshot by hand.
+fn restore(case: &Case, fallback: &Fallback) -> Section {
+    let title = offers::way_back(fallback);
     let given = &case.given[fallback.agent];
     let folder =
         format!("{}/{}", given.facts.directory, case.path(fallback.agent, &fallback.folder));
@@ -250,31 +239,12 @@ fn way_back(case: &Case, fallback: &Fallback) -> Section {
     section(&format!("{title} (these steps were not run on a server with raft/wal)"), steps)
 }
 
-fn with_back_to(command: Command, index: Option<u64>) -> Command {
-    with_all(command, "back-to", index.map(|index| index.to_string()))
-}
-
-fn with_all(
-    command: Command,
-    name: &'static str,
-    values: impl IntoIterator<Item = impl AsRef<str>>,
-) -> Command {
-    values
-        .into_iter()
-        .fold(command, |command, value| command.option(name, value.as_ref().as_bytes()))
-}
-
 fn causes(case: &Case) -> impl Iterator<Item = String> {
     case.plan.causes.iter().map(|cause| shown(cause.text.as_bytes()))
 }
 
 fn asks(case: &Case) -> bool {
     case.plan.restored == Some(Restored::Ask)
-}
-
-fn has_order(case: &Case) -> bool {
-    case.plan.missing_start_later
-        || case.plan.agents.iter().any(|member| member.turn == Turn::Later)
 }
 
 fn steps_title(case: &Case) -> &'static str {
@@ -387,7 +357,7 @@ fn start(case: &Case) -> Vec<String> {
 }
 
 /// Joins all names as in "a, b and c".
-fn listed<'a>(names: impl Iterator<Item = &'a str>) -> String {
+pub(super) fn listed<'a>(names: impl Iterator<Item = &'a str>) -> String {
     let names: Vec<_> = names.map(|name| shown(name.as_bytes())).collect();
     match names.split_last() {
         Some((last, others)) if !others.is_empty() => format!("{} and {last}", others.join(", ")),

@@ -10,9 +10,11 @@ use cluster_recovery::{
 use serde::Serialize;
 use serfsnap_analysis::recovery::case::Case;
 use serfsnap_analysis::recovery::input_summary::time_text;
+use serfsnap_analysis::recovery::offers::Offer;
 use serfsnap_analysis::recovery::outside;
 use serfsnap_analysis::recovery::page::headline;
 use serfsnap_files::output::json;
+use serfsnap_files::shell::Command;
 
 #[derive(Serialize)]
 struct Row<'a> {
@@ -32,6 +34,7 @@ struct Row<'a> {
     sides: Vec<SideRow<'a>>,
     fallback: Option<FallbackRow<'a>>,
     moves: Vec<String>,
+    offers: Vec<OfferRow<'a>>,
     outside: &'a [Outside],
     outside_warning: Option<&'static str>,
     warnings: &'a [String],
@@ -67,6 +70,13 @@ struct SideRow<'a> {
     keep: Vec<&'a str>,
     lost: &'a [String],
     back_to: Option<u64>,
+}
+
+#[derive(Serialize)]
+struct OfferRow<'a> {
+    conditions: Vec<&'a str>,
+    command: Option<&'a Command>,
+    refusal: Option<&'a String>,
 }
 
 #[derive(Serialize)]
@@ -157,6 +167,7 @@ pub(crate) fn print<'a>(
         sides: plan.sides.iter().map(side).collect(),
         fallback,
         moves: plan.unconfirmed_moves.iter().map(|(old, new)| format!("{old}={new}")).collect(),
+        offers: case.offers.iter().map(offer_row).collect(),
         outside: &plan.outside,
         outside_warning: outside::warning(case),
         warnings: &plan.warnings,
@@ -164,6 +175,15 @@ pub(crate) fn print<'a>(
         undo: folders.map(|folder| folder.to_string_lossy().into()).collect(),
     };
     json::line(out, &row)
+}
+
+fn offer_row(offer: &Offer) -> OfferRow<'_> {
+    let further = offer.further.iter().map(|(_, condition)| condition);
+    OfferRow {
+        conditions: [&offer.condition].into_iter().chain(further).map(String::as_str).collect(),
+        command: offer.command.as_ref().ok(),
+        refusal: offer.command.as_ref().err(),
+    }
 }
 
 fn step_row<'a>(case: &'a Case, step: &'a Step, is_carried_out: bool) -> StepRow<'a> {

@@ -8,6 +8,7 @@ use serfsnap_analysis::diagnosis::pool::Pool;
 use serfsnap_files::failure::{self, Failure};
 use serfsnap_files::hash_seed::random_seed;
 use serfsnap_files::output::escape::{count, shown_path};
+use serfsnap_files::shell::Command;
 use serfsnap_files::snapshot::blocks::for_each_block;
 use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::input::Input;
@@ -105,13 +106,13 @@ fn refuse(
     if report.verdict() != Verdict::Damaged || takes_damage(report) {
         return Ok(());
     }
-    let path = shown_path(path);
+    let (repair, path) = (Command::new("serfsnap repair").file(path), shown_path(path));
     let findings = count(report.findings_total, "finding");
     let place = report.findings.first().map_or_else(String::new, |first| {
         format!(", the first in line {} at byte {} ({})", first.line, first.offset, first.kind)
     });
     Err(Failure::new(format!(
-        "{path}: the file is damaged: {findings}{place}; run `serfsnap repair` first, which shows and repairs the damage"
+        "{path}: the file is damaged: {findings}{place}; run `{repair}` first, which shows and repairs the damage"
     )))
 }
 

@@ -8,6 +8,7 @@ pub(crate) mod guard;
 pub(crate) mod kernel;
 #[cfg(target_os = "linux")]
 pub(crate) mod nobody;
+pub(crate) mod offers;
 pub(crate) mod operators;
 pub(crate) mod program;
 #[cfg(target_os = "linux")]

@@ -9,6 +9,8 @@ mod kernel;
 mod large_inputs;
 #[cfg(target_os = "linux")]
 mod limits;
+#[cfg(unix)]
+mod offered_commands;
 #[cfg(target_os = "linux")]
 mod overwriting;
 mod peers;

@@ -6,16 +6,21 @@ mod client;
 pub(crate) mod containers;
 #[cfg(target_os = "linux")]
 mod copies;
+#[cfg(target_os = "linux")]
+mod first_start;
 mod gossip;
 #[cfg(target_os = "linux")]
 mod kernel;
 #[cfg(target_os = "linux")]
 mod machine;
+mod offers;
 mod old_facts;
 #[cfg(target_os = "linux")]
 pub(crate) mod outages;
 #[cfg(target_os = "linux")]
 mod peer_first;
+#[cfg(target_os = "linux")]
+mod small_clusters;
 mod stored_plans;
 #[cfg(target_os = "linux")]
 mod undo;

@@ -9,7 +9,7 @@ use serfsnap_analysis::fleet::faults::Probed;
 use serfsnap_analysis::fleet::findings::Kind;
 use serfsnap_analysis::fleet::nodes::Bits;
 use serfsnap_analysis::fleet::sentences::{
-    MAX_NAMES, advice, caution, finds, gaps, headline, hint_text, join_command, knows_all, names,
+    MAX_NAMES, advice, finds, gaps, headline, hint_text, join_command, knows_all, names,
     not_checked, revive_command, sentence,
 };
 use serfsnap_files::output::escape::{count, listed, shown_name, shown_path};
@@ -42,19 +42,22 @@ pub(crate) fn print(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
     }
     more(out, fleet.faults().count(), ".troubles")?;
     if let [comparison] = &fleet.pools[..] {
-        single_pool(out, comparison)?;
+        single_pool(out, fleet, comparison)?;
     } else {
         several_pools(out, fleet)?;
     }
     probed(out, fleet)?;
     findings(out, fleet)?;
     footer(out, fleet)?;
-    not_checked(fleet).map_or(Ok(()), |sentence| section(out, "Not checked", &sentence))
+    let lines = not_checked(fleet);
+    let Some((first, commands)) = lines.split_first() else { return Ok(()) };
+    section(out, "Not checked", first)?;
+    commands.iter().try_for_each(|command| out.say(&format!("  {command}")))
 }
 
-fn single_pool(out: &mut Out, comparison: &Comparison) -> io::Result<()> {
+fn single_pool(out: &mut Out, fleet: &Fleet, comparison: &Comparison) -> io::Result<()> {
     out.say(&sentence(comparison))?;
-    for line in advice(comparison) {
+    for line in advice(fleet, comparison) {
         out.say(&line.to_string())?;
     }
     if comparison.verdict() == Connectivity::Split {
@@ -71,7 +74,7 @@ fn single_pool(out: &mut Out, comparison: &Comparison) -> io::Result<()> {
 fn several_pools(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
     for comparison in &fleet.pools {
         out.say(&format!("{}: {}", comparison.pool, sentence(comparison)))?;
-        for line in advice(comparison) {
+        for line in advice(fleet, comparison) {
             out.say(&format!("  {line}"))?;
         }
     }
@@ -133,7 +136,6 @@ fn common_order(out: &mut Out, fleet: &Fleet) -> io::Result<()> {
     for join in fleet.start_order.joins.iter().take(MAX_LISTED) {
         let node = shown_name(&fleet.pools[join.pool].agents[join.agent].name);
         out.say(&format!("  then on {node}: `{}`", join_command(fleet, join)))?;
-        caution(&fleet.pools[join.pool]).map_or(Ok(()), |text| out.say(&format!("    {text}")))?;
     }
     more(out, fleet.start_order.joins.len(), ".joins")
 }
@@ -181,7 +183,6 @@ fn hints(out: &mut Out, comparison: &Comparison) -> io::Result<()> {
     let edits_a_file = comparison.hints.iter().any(|hint| hint.revive.is_some());
     let stop = if edits_a_file { "; stop an agent before you edit its file" } else { "" };
     section(out, "Fixes", &format_args!("{why}{stop}"))?;
-    caution(comparison).map_or(Ok(()), |text| out.say(&format!("  {text}")))?;
     for hint in comparison.hints.iter().take(MAX_LISTED) {
         out.say(&format!("  {}", hint_text(comparison, hint)))?;
         if let Some(command) = revive_command(comparison, hint) {

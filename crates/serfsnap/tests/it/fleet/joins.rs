@@ -78,10 +78,24 @@ fn every_advice_that_may_connect_servers_has_the_condition() {
                 product.is_none_or(|it| text.contains(&format!("{it} operator raft list-peers")))
             );
         }
+        let text = said(root.path(), "fleet s1 s2");
+        assert_eq!(text.matches(CONDITION).count(), usize::from(product.is_some()), "{text}");
+        assert_eq!(text.contains("if they are stopped, ask `serfsnap doctor`"), product.is_some());
         for line in ["check", "prune --name s1", "compact"] {
             assert!(!said(root.path(), &format!("{line} s4/{file}")).contains(CONDITION), "{line}");
         }
     }
+}
+
+#[test]
+fn the_pools_of_consul_share_one_caution() {
+    let root = agents("serf/local.snapshot", 8301, &["+1", "+2"]);
+    for number in 1..=2 {
+        let log = format!("alive: s{number}.dc1 10.0.0.{number}:8302\n");
+        write_file(root.path().join(format!("s{number}/serf/remote.snapshot")), log);
+    }
+    let text = check_in(&root, "fleet s1 s2", 1, &["consul join 10", "consul join -wan 10"]);
+    assert_eq!(text.matches(CONDITION).count(), 1, "{text}");
 }
 
 #[test]
@@ -192,6 +206,16 @@ fn separate_clusters_are_joined_only_if_they_are_different_datacenters() {
         assert_no_advice(cluster.root(), "s1 s3", "separate-raft", "two clusters");
 
         let text = said(cluster.root(), "fleet s1 s2");
+        let lan =
+            cluster["s1"].snapshot(Pool::Lan).strip_prefix(&cluster["s1"].dir).unwrap().to_owned();
+        let of_files = said(cluster.root(), &format!("fleet s1/{0} s2/{0}", lan.display()));
+        for text in [&text, &of_files] {
+            let commands = text.split('`').filter_map(|it| it.strip_prefix("serfsnap doctor "));
+            assert_eq!(commands.collect::<Vec<_>>(), ["s1", "s2"], "{text}");
+        }
+        for name in ["s1", "s2"] {
+            check_in(cluster.root(), &format!("doctor {name}"), 0, &["will serve"]);
+        }
         let hint = text.lines().find(|line| line.contains("s2.west does not know")).expect(&text);
         let last_word = |text: &str| text.rsplit(' ').next().unwrap().to_owned();
         let (address, setting) = (last_word(hint.split('`').nth(1).unwrap()), last_word(hint));

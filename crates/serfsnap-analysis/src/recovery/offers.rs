@@ -1,0 +1,230 @@
+//! The commands that are offered in place of a plan, or beside it.
+//!
+//! A refusal names only the first open question, and its answer can raise another. So each command is tried before it is
+//! offered, and so is each one that it would offer in turn:
+//!
+//! - A command that leads to no plan is not offered. The output has the last refusal in its place.
+//! - A command that leads to a plan only after [`MAX_COMMANDS`] is replaced by those that it would offer.
+
+use cluster_recovery::{Fallback, Plan, Product, Restored, Side, Store, Turn};
+use serfsnap_files::lists::address_map::Map;
+use serfsnap_files::shell::Command;
+
+use super::argument_checks::Mapping;
+use super::case::Options;
+use super::input_summary::time_text;
+use super::page::listed;
+
+/// The maximum number of offered commands that an operator pastes before there is a plan.
+const MAX_COMMANDS: usize = 3;
+/// The maximum number of plans that are tried, which bounds the time. Seven forked logs need about half as many.
+const MAX_TRIES: usize = 256;
+const TOO_MANY: &str =
+    "there are too many choices to try them all; name the lost servers with --lost, and ask again";
+
+/// A command with the conditions under which it is right.
+pub struct Offer {
+    /// The condition for the open question of this output.
+    pub condition: String,
+    /// The later questions that the command answers as well: each a refusal, and the condition of its answer.
+    pub further: Vec<(String, String)>,
+    /// The command, or else the refusal at which it would end.
+    pub command: Result<Command, String>,
+    /// The number of commands to paste until there is a plan, with this one.
+    commands: usize,
+}
+
+/// The flags of a command line, with the moves that they name.
+#[derive(Clone)]
+pub(super) struct Flags {
+    pub(super) options: Options,
+    pub(super) mapping: Mapping,
+}
+
+/// An answer to the open question of a plan.
+struct Answer {
+    condition: String,
+    /// The flags with the answer, unless it contradicts them.
+    flags: Result<Flags, String>,
+    /// Whether nothing is left to ask, so that the command may be `recover`.
+    is_last: bool,
+}
+
+/// Tries commands on the agents of one case.
+pub(super) struct Search<'a> {
+    pub(super) plan: &'a dyn Fn(&Flags) -> Plan,
+    /// Returns the command line. The second argument says whether it may be `recover`.
+    pub(super) command: &'a dyn Fn(&Options, bool) -> Command,
+}
+
+/// The state of one search.
+struct Walk {
+    /// The options that have led here.
+    path: Vec<Options>,
+    tries: usize,
+    /// Whether the first options have a plan, so that only one without a start order is worth an offer.
+    has_plan: bool,
+}
+
+impl Search<'_> {
+    /// Returns what may end the refusal of a plan, or else what makes its start order needless.
+    pub(super) fn offers(&self, flags: &Flags, plan: &Plan) -> Vec<Offer> {
+        let has_plan = plan.refusal.is_none();
+        self.follow(flags, plan, &mut Walk { path: Vec::new(), tries: 0, has_plan })
+    }
+
+    fn follow(&self, flags: &Flags, plan: &Plan, walk: &mut Walk) -> Vec<Offer> {
+        walk.path.push(flags.options.clone());
+        let mut offers = Vec::new();
+        for Answer { condition, flags, is_last } in answers(flags, plan) {
+            let offer = |command, commands| Offer {
+                condition: condition.clone(),
+                further: Vec::new(),
+                command,
+                commands,
+            };
+            let next = match flags {
+                Ok(next) if walk.returns_to(&next.options) => continue,
+                Ok(_) if walk.tries == MAX_TRIES => Err(TOO_MANY.to_owned()),
+                next => next,
+            };
+            let next = match next {
+                Ok(next) => next,
+                Err(why) => {
+                    offers.push(offer(Err(why), 0));
+                    continue;
+                }
+            };
+            walk.tries += 1;
+            let after = (self.plan)(&next);
+            let Some(refusal) = after.refusal.as_ref().filter(|_| !has_steps_by_hand(&after))
+            else {
+                offers.push(offer(Ok((self.command)(&next.options, is_last)), 1));
+                continue;
+            };
+            let later = self.follow(&next, &after, walk);
+            let leading = later.iter().filter(|later| later.command.is_ok());
+            match leading.map(|later| later.commands).max() {
+                Some(commands) if commands < MAX_COMMANDS => {
+                    offers.push(offer(Ok((self.command)(&next.options, false)), commands + 1));
+                }
+                None if later.is_empty() => offers.push(offer(Err(refusal.clone()), 0)),
+                _ => offers.extend(later.into_iter().map(|later| later.after(&condition, refusal))),
+            }
+        }
+        walk.path.pop();
+        offers
+    }
+}
+
+impl Walk {
+    /// Returns whether these options would bring the operator back to an earlier output.
+    fn returns_to(&self, options: &Options) -> bool {
+        self.path.contains(options) || (self.has_plan && !options.any_order)
+    }
+}
+
+impl Offer {
+    /// Returns the offer as one of the output before, whose answer has this condition and leads to this refusal.
+    fn after(mut self, condition: &str, refusal: &str) -> Self {
+        let own = std::mem::replace(&mut self.condition, condition.to_owned());
+        self.further.insert(0, (refusal.to_owned(), own));
+        self
+    }
+}
+
+/// Returns whether the output of a refusal has numbered steps or an undo in place of another `doctor`.
+fn has_steps_by_hand(plan: &Plan) -> bool {
+    !plan.kept_logs.is_empty() || restore(plan).is_some()
+}
+
+/// Returns the snapshot that must be restored by hand, if that is all that is left. Nomad's `raft/wal` needs that.
+pub(super) fn restore(plan: &Plan) -> Option<&Fallback> {
+    let is_settled = plan.sides.is_empty()
+        && plan.unconfirmed_moves.is_empty()
+        && plan.unconfirmed_losses.is_empty();
+    let is_nomad = plan.product != Some(Product::Consul);
+    let fallback = plan.fallback.as_ref().filter(|_| plan.refusal.is_some() && is_settled);
+    fallback.filter(|fallback| is_nomad && fallback.store != Store::Bolt)
+}
+
+/// Returns whether some servers must wait for a write.
+fn has_order(plan: &Plan) -> bool {
+    plan.missing_start_later || plan.agents.iter().any(|member| member.turn == Turn::Later)
+}
+
+/// Returns the title of a return to a snapshot.
+pub(super) fn way_back(fallback: &Fallback) -> String {
+    let time = fallback.time.map(|time| format!(" of {}", time_text(time))).unwrap_or_default();
+    format!("To go back to entry {}{time}, and lose all later writes", fallback.at.index)
+}
+
+fn answers(flags: &Flags, plan: &Plan) -> Vec<Answer> {
+    let answer = |condition: &str, is_last: bool, change: &dyn Fn(&mut Options)| {
+        let mut flags = flags.clone();
+        change(&mut flags.options);
+        Answer { condition: condition.to_owned(), flags: Ok(flags), is_last }
+    };
+    let other_start = |options: &mut Options| options.any_order = !options.any_order;
+    if plan.refusal.is_none() {
+        let is_open =
+            !plan.is_any_order && (has_order(plan) || plan.restored == Some(Restored::Ask));
+        let condition = "If a reboot or a playbook could break the start order, run this instead";
+        return Vec::from_iter(
+            is_open.then(|| answer(condition, plan.missing.is_empty(), &other_start)),
+        );
+    }
+    if has_steps_by_hand(plan) {
+        Vec::new()
+    } else if !plan.sides.is_empty() {
+        let choose = |side: &Side| {
+            let members = plan.agents.iter().filter(|member| side.keep.contains(&member.agent));
+            let names = listed(members.map(|member| member.title.as_str()));
+            answer(&format!("To keep the data of {names}"), false, &|options| {
+                options.lose(&side.lost);
+                options.back_to = side.back_to.or(options.back_to);
+            })
+        };
+        plan.sides.iter().map(choose).collect()
+    } else if !plan.unconfirmed_moves.is_empty() {
+        let flags = flags.clone().with_moves(&plan.unconfirmed_moves);
+        vec![Answer { condition: "If they have moved".to_owned(), flags, is_last: false }]
+    } else if !plan.unconfirmed_losses.is_empty() {
+        let condition =
+            "Only if that data is gone for good; a server that is just down is not lost";
+        vec![answer(condition, false, &|options| options.lose(&plan.unconfirmed_losses))]
+    } else if plan.needs_other_start && flags.options.any_order {
+        vec![answer("To get a start order", false, &other_start)]
+    } else if plan.needs_other_start {
+        vec![answer("To let `recover` set the older logs aside", false, &other_start)]
+    } else {
+        let go_back = |fallback: &Fallback| {
+            answer(&way_back(fallback), true, &|options| options.back_to = Some(fallback.at.index))
+        };
+        plan.fallback.iter().map(go_back).collect()
+    }
+}
+
+impl Flags {
+    fn with_moves(mut self, moves: &[(String, String)]) -> Result<Self, String> {
+        for (old, new) in moves {
+            let map = Map::new(old, new)?;
+            if !self.mapping.flags.contains(&map) {
+                self.mapping.moves = self.mapping.moves.with(vec![map.clone()])?;
+                self.mapping.flags.push(map.clone());
+                self.options.map.push((format!("{old}={new}"), map));
+            }
+        }
+        Ok(self)
+    }
+}
+
+impl Options {
+    fn lose(&mut self, words: &[String]) {
+        for word in words {
+            if !self.lost.contains(word) {
+                self.lost.push(word.clone());
+            }
+        }
+    }
+}
