@@ -13,6 +13,7 @@ use super::plan::{Plan, agent, list, text};
 use super::remains::Remains;
 use super::site::Site;
 use super::tool::run;
+use crate::common::offers::{follow_all, offered};
 use crate::common::stderr;
 
 #[derive(Clone, Debug)]
@@ -53,7 +54,7 @@ impl Operator {
             overlooked: stale.first().copied().filter(|_| outage.has(Feature::Overlooks)),
             machines: Vec::new(),
             gives_config: outage.has(Feature::Config),
-            moves: moves(site, |_| !outage.has(Feature::NoMap)),
+            moves: moves(site, |_| outage.knows_moves()),
             lost: lost.into_iter().map(word).collect(),
             back_to: None,
             kept: None,
@@ -132,12 +133,49 @@ impl Operator {
         }
     }
 
+    /// Pastes each command that `doctor` offers to an operator who names no move and no loss, and so on to the end.
+    pub(super) fn try_offers(&self, site: &Site<'_>) -> Result<(), String> {
+        let unaware = Self { moves: Vec::new(), lost: Vec::new(), ..self.clone() };
+        let doctor = |arguments: &[String]| {
+            let (code, output) = run(site, &["doctor"], arguments);
+            (code.try_into().unwrap(), output)
+        };
+        follow_all(&doctor, &unaware.arguments(site)).map(drop)
+    }
+
+    /// Takes the flags of an offered command. Without one, adds `--config` if the refusal names that.
+    fn paste(&mut self, site: &Site<'_>, plan: &Plan) -> Option<&'static str> {
+        let mut offers = offered(&run(site, &["doctor"], &self.arguments(site)).1);
+        // Whose data counts is the one thing that no output can tell.
+        let chosen = choose_side(site, plan);
+        for word in chosen.into_iter().flat_map(|side| list(&side["lost"])) {
+            offers.retain(|offer| offer.contains(&format!("--lost={}", text(word))));
+        }
+        let Some(offer) = offers.first() else {
+            let adds_config = !self.gives_config && plan.refusal().contains("--config");
+            self.gives_config |= adds_config;
+            return adds_config.then_some("--config");
+        };
+        let values = |flag: &str| -> Vec<String> {
+            offer.iter().filter_map(|word| word.strip_prefix(flag)).map(str::to_owned).collect()
+        };
+        (self.moves, self.lost) = (values("--map="), values("--lost="));
+        self.back_to = values("--back-to=").first().map(|index| index.parse().unwrap());
+        self.gives_any_order = !values("--any-order").is_empty();
+        self.kept =
+            chosen.map(|side| list(&side["keep"]).map(agent).collect()).or(self.kept.take());
+        Some("an offer")
+    }
+
     /// Changes the flags as a refusal asks, and returns a word for that change, or `None` if nothing is left to try.
     ///
     /// Of the voters that the tool misses, the operator names only those whose logs are really gone.
     fn answer(&mut self, site: &Site<'_>, plan: &Plan) -> Option<&'static str> {
         if plan.asks_for_undo() {
             return None;
+        }
+        if site.outage.has(Feature::Pastes) {
+            return self.paste(site, plan);
         }
         if self.overlooked.take().is_some() {
             return Some("all servers");

@@ -55,6 +55,8 @@ pub(super) enum Feature {
     NamesLost,
     /// The operator passes `--map` only when asked for it.
     NoMap,
+    /// The operator knows nothing but what the tool prints, and only pastes the commands that it offers.
+    Pastes,
     /// The operator passes `--any-order`, if the tool has that flag.
     AnyOrder,
     /// The operator leaves out the files of a stale server until `doctor` refuses.
@@ -137,6 +139,11 @@ impl Outage {
         self.has(Feature::Snapshots) || self.has(Feature::Compaction)
     }
 
+    /// Returns whether the operator names moves without being asked for them.
+    pub(super) fn knows_moves(&self) -> bool {
+        !self.has(Feature::NoMap) && !self.has(Feature::Pastes)
+    }
+
     pub(super) fn flag_mistake(&self) -> Option<FlagMistake> {
         self.features.iter().find_map(|feature| match feature {
             Feature::WrongFlags(mistake) => Some(*mistake),
@@ -173,6 +180,10 @@ pub(super) struct Round<'a>(pub(super) &'a [Hit]);
 impl Round<'_> {
     pub(super) fn has(self, counts: impl Fn(Fault) -> bool) -> bool {
         self.0.iter().any(|(fault, _)| counts(*fault))
+    }
+
+    pub(super) fn has_run_exchanged(self) -> bool {
+        self.has(Fault::exchanges_addresses) && self.has(|fault| fault == Fault::Restart)
     }
 
     /// Returns the servers that are hit by a fault of some kind.

@@ -22,7 +22,7 @@ use super::outage::{Feature, FlagMistake, Hit, Outage, RELEASES, Resume, Round, 
 /// The harm of a damage and the mistake in a `peers.json` are drawn afterwards.
 #[rustfmt::skip]
 const FAULTS: [(Fault, usize); 31] = [
-    (Move, 6), (Rotate, 4), (Shift, 3), (Lose, 6), (Wipe, 2), (Backup, 4), (ColdBackup, 2),
+    (Move, 12), (Rotate, 10), (Shift, 8), (Lose, 6), (Wipe, 2), (Backup, 4), (ColdBackup, 2),
     (Stale, 5), (Crash, 2), (Fork, 1), (Leave, 1), (LeaveWriting, 1),
     (Damage(Log, Cut), 6), (Damage(State, Cut), 2), (Damage(Meta, Cut), 1), (Damage(KeyFiles, Cut), 3),
     (Damage(Id, Cut), 2), (Damage(Keyring, Cut), 2), (Damage(Gossip, Cut), 1), (Damage(AnyFile, Cut), 4),
@@ -35,7 +35,7 @@ const FLAG_MISTAKES: [FlagMistake; 4] =
     [FlagMistake::Mistyped, FlagMistake::Reversed, FlagMistake::RaftPort, FlagMistake::Omitted];
 
 /// The features, each with the number of outages of which one has it.
-const FEATURES: [(Feature, u64); 16] = [
+const FEATURES: [(Feature, u64); 17] = [
     (Feature::Secured, 4),
     (Feature::Client, 3),
     (Feature::Snapshots, 3),
@@ -46,6 +46,7 @@ const FEATURES: [(Feature, u64); 16] = [
     (Feature::Config, 2),
     (Feature::NamesLost, 2),
     (Feature::NoMap, 4),
+    (Feature::Pastes, 3),
     (Feature::Facts, 4),
     (Feature::Repeats, 4),
     (Feature::AsksAgain, 4),
@@ -58,12 +59,14 @@ const FEATURES: [(Feature, u64); 16] = [
 pub(super) fn outage(seed: u64) -> Outage {
     let mut rng = Rng::new(seed);
     let release = RELEASES[rng.index(RELEASES.len())];
-    let servers = [1, 3, 3, 3, 3, 3, 5][rng.index(7)];
+    let servers = [1, 1, 2, 2, 3, 3, 3, 3, 3, 5][rng.index(10)];
     let mut features = vec![Feature::Load];
     features.extend(FEATURES.iter().filter(|(_, many)| rng.one_in(*many)).map(|pair| pair.0));
     // Only a configuration can show a move to the tool.
     let has_config = features.contains(&Feature::Config);
+    let pastes = features.contains(&Feature::Pastes);
     features.retain(|feature| match feature {
+        Feature::NamesLost => !pastes,
         Feature::Client => release == Release::Consul,
         Feature::NoMap => has_config,
         _ => true,
@@ -95,7 +98,10 @@ pub(super) fn outage(seed: u64) -> Outage {
         outage.features.retain(|feature| !matches!(feature, Feature::StopsHalfWay(_)));
         outage.features.push(Feature::StopsHalfWay(Resume::AfterStart));
     }
-    if all.has(Fault::moves) && rng.one_in(2) {
+    if pastes {
+        let needs_config = outage.rounds().into_iter().any(hides_move) && !has_config;
+        outage.features.extend(needs_config.then_some(Feature::Config));
+    } else if all.has(Fault::moves) && rng.one_in(2) {
         outage.features.push(Feature::WrongFlags(FLAG_MISTAKES[rng.index(FLAG_MISTAKES.len())]));
     } else if all.has(|fault| fault == Lose) && rng.one_in(3) {
         outage.features.push(Feature::WrongFlags(FlagMistake::Omitted));
@@ -104,6 +110,13 @@ pub(super) fn outage(seed: u64) -> Outage {
         outage.features.retain(|feature| *feature != Feature::KeepsReturned);
     }
     outage
+}
+
+/// Returns whether a server may have moved without running there, so that only its configuration shows the move.
+fn hides_move(round: Round<'_>) -> bool {
+    let may_keep_down =
+        |fault: Fault| !fault.needs_running_agents() && !fault.moves() && fault != Restart;
+    round.has(Fault::moves) && (!round.has(|fault| fault == Restart) || round.has(may_keep_down))
 }
 
 /// Adds the ways in which the operator runs `recover` and starts the servers.
@@ -186,6 +199,13 @@ fn draw_round(
             hits.pop();
         }
     }
+    // Containers and hosts with DHCP start at their new addresses before anyone notices the move.
+    if Round(&hits).has(Fault::moves) && !Round(&hits).has(|it| it == Restart) && !rng.one_in(3) {
+        hits.push((Restart, Vec::new()));
+        if !can_be_recovered(outage, servers, Round(&hits)) {
+            hits.pop();
+        }
+    }
     hits.sort();
     hits
 }
@@ -204,7 +224,8 @@ fn draw(rng: &mut Rng, outage: &Outage, servers: &[&'static str], round: Round<'
     }
     let all = servers.len();
     let (least, most) = match fault {
-        Fork | LeaderAhead => return (all > 1).then_some((fault, Vec::new())),
+        Fork => return (all > 2).then_some((fault, Vec::new())),
+        LeaderAhead => return (all > 1).then_some((fault, Vec::new())),
         Restart | Interrupt => return (!round.0.is_empty()).then_some((fault, Vec::new())),
         RunAlone | Bootstrap if round.0.is_empty() || all == 1 => return None,
         // The mode matters on a server that has lost its log, or from which the tool may take it.
@@ -246,10 +267,10 @@ fn can_be_recovered(outage: &Outage, servers: &[&str], round: Round<'_>) -> bool
 
 /// Returns whether agents that the operator starts before asking the tool may overwrite the newest log.
 fn may_lose_data_by_hand(servers: &[&str], round: Round<'_>) -> bool {
-    // Such agents have forgotten a part of their log, or have the address of another voter.
+    // Such agents have forgotten a part of their log.
     let misleads = |fault: Fault| {
         let is_silent = matches!(fault, Damage(Log | AnyFile, Empty | Remove | Flip));
-        is_silent || fault.restores_backup() || fault.exchanges_addresses()
+        is_silent || fault.restores_backup()
     };
     let has_peers = round.has(|fault| matches!(fault, WrongPeers(_)));
     let without_ids = round.hit(|fault| matches!(fault, WrongPeers(it) if it.is_in_ids()));
@@ -260,7 +281,10 @@ fn may_lose_data_by_hand(servers: &[&str], round: Round<'_>) -> bool {
     // A shorter list of voters may give the stale ones a majority.
     let has_stale = round.has(|fault| matches!(fault, Fork | Stale | Crash | Leave | LeaveWriting));
     let is_shorter = lacks_logs || round.has(|fault| fault == WrongPeers(Short));
+    // A server at the address of another voter can elect itself, which does harm if its log is stale or empty.
+    let votes_twice = round.has(Fault::exchanges_addresses);
     (restarts || peers_may_elect) && round.has(misleads)
+        || votes_twice && (peers_may_elect || restarts && (has_stale || lacks_logs))
         || (restarts || has_peers) && begins_anew
         || peers_may_elect && has_stale && is_shorter
 }

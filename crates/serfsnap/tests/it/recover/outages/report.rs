@@ -31,8 +31,6 @@ pub(super) struct Report {
     /// Whether no plan can help, and the tool has said why.
     pub(super) is_beyond_help: bool,
     pub(super) control: Option<Control>,
-    /// Whether the cluster serves, but some server has not become a voter.
-    pub(super) lacks_voters: bool,
     /// The numbers of confirmed writes, of those that an intact log or snapshot had, and of those among them that are lost.
     pub(super) writes: [usize; 3],
     /// Whether servers that take writes have different keys in their own copies.
@@ -65,8 +63,10 @@ pub(super) type Failed = (Failure, String);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Failure {
     Refused,
+    Circle,
     FalseVerdict,
     NotServing,
+    LacksVoters,
     LostWrites,
     CopiesDiffer,
     Exits,
@@ -75,10 +75,12 @@ pub(super) enum Failure {
     Test,
 }
 
-const FAILURES: [(Failure, &str); 9] = [
+const FAILURES: [(Failure, &str); 11] = [
     (Failure::Refused, "refused with a cause"),
+    (Failure::Circle, "an offered command leads to no plan"),
     (Failure::FalseVerdict, "\"will serve\", but does not"),
     (Failure::NotServing, "plan carried out, but does not serve"),
+    (Failure::LacksVoters, "takes writes, but a server is no voter at its present address"),
     (Failure::LostWrites, "a leader lacks writes that an intact log or snapshot had"),
     (Failure::CopiesDiffer, "takes writes, but the copies differ"),
     (Failure::Exits, "an agent exits because of recover"),
@@ -98,7 +100,6 @@ impl Report {
             added: Vec::new(),
             is_beyond_help: false,
             control: None,
-            lacks_voters: false,
             writes: [0; 3],
             copies_differ: false,
             broken_agents: Vec::new(),
@@ -147,7 +148,6 @@ impl fmt::Display for Report {
         let remarks = [
             (self.leader_has_crashed, "the leader has crashed"),
             (self.was_apart, "joined by hand"),
-            (self.lacks_voters, "not all servers vote"),
             (self.copies_differ, "the copies differ"),
             (!self.broken_agents.is_empty(), "an agent exits"),
         ];
@@ -182,9 +182,15 @@ pub(super) fn figures(reports: &[Report]) -> String {
         (count(&|r| r.outage.release == Release::Nomad), "  on Nomad 1.6.3"),
         (count(&|r| r.outage.release == Release::CurrentNomad), "  on Nomad 1.11.3"),
         (count(&|r| r.outage.servers == 1), "  with one server"),
+        (count(&|r| r.outage.servers == 2), "  with two servers"),
         (count(&|r| r.outage.servers == 5), "  with five servers"),
         (count(&|r| r.outage.faults.len() > 1), "  with several faults"),
         (with(Fault::exchanges_addresses), "  with exchanged addresses"),
+        (
+            count(&|r| r.outage.rounds().iter().any(|it| it.has_run_exchanged())),
+            "    at which the agents ran",
+        ),
+        (has(Feature::Pastes), "  with an operator who only pastes"),
         (with(Fault::restores_backup), "  with restored backups"),
         (with(|fault| fault == Fault::TermBackup), "  with backups of one term ago"),
         (with(|fault| matches!(fault, Fault::WrongPeers(_))), "  with a wrong peers.json"),
@@ -210,7 +216,6 @@ pub(super) fn figures(reports: &[Report]) -> String {
         (after("a side"), "  after the choice of a side"),
         (after("undo.sh"), "  after undo.sh"),
         (count(&|r| r.serves() && r.was_apart), "  after a join by hand"),
-        (count(&|r| r.failure.is_none() && r.lacks_voters), "  but not all servers vote"),
         (count(&|r| has_control(r, Control::Fails)), "controls fail without the steps"),
         (
             count(&|r| has_control(r, Control::LacksVoters)),
@@ -238,6 +243,7 @@ fn goal(reports: &[Report]) -> String {
         row_with_names(reports, "lose confirmed writes that an intact log had", |r| {
             r.writes[2] > 0
         }),
+        row_with_names(reports, "have an offer that leads to no plan", |r| r.is(Failure::Circle)),
         row_with_names(reports, "have copies that differ", |r| r.copies_differ),
         row_with_names(reports, "have an agent that ran before recover and exits after it", |r| {
             !r.broken_agents.is_empty()

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use serde_json::json;
+use serde_json::{Value, json};
 use test_support::{
     Agent, Cluster, Product, Rng, Signal, TIMEOUT, command, holds_within, http, unused_host,
     wait_until,
@@ -431,19 +431,18 @@ impl<'a> Site<'a> {
         keys.ok_or_else(|| fails("the servers do not list their keys".to_owned()))
     }
 
-    /// Returns whether every server counts all as voters, so that no leader will remove one of them any more.
+    /// Returns whether every server counts each as a voter at its present address, as step 7 of the recovery asks.
     pub(super) fn all_vote(&self) -> bool {
         let servers: Vec<_> = self.servers().iter().map(|name| &self.cluster[name]).collect();
         servers.iter().all(|server| {
             let group = server.ask("GET", "/v1/operator/raft/configuration?stale");
             let group = &group.unwrap_or_default()["Servers"];
-            let ids = http::names(group, "ID", |voter| voter["Voter"] == true);
-            let addresses = http::names(group, "Address", |voter| voter["Voter"] == true);
-            let moved =
-                servers.iter().filter(|it| !addresses.contains(&it.raft_addr().to_string()));
-            // A leader of fewer than three servers keeps its old address in the configuration.
-            servers.iter().all(|server| ids.contains(&server.node_id()))
-                && moved.count() <= usize::from(servers.len() < 3)
+            servers.iter().all(|other| {
+                let is_there = |it: &Value| {
+                    it["Voter"] == true && it["Address"] == other.raft_addr().to_string()
+                };
+                http::names(group, "ID", is_there) == [other.node_id()]
+            })
         })
     }
 

@@ -90,6 +90,7 @@ fn recover(
         operator.undo(site).map_err(wrong)?;
     }
     site.save();
+    operator.try_offers(site).map_err(|why| (Failure::Circle, why))?;
     let plan = operator.consult(site);
     report.set_plan(site, &plan, &operator);
     if !site.is_unchanged() {
@@ -207,8 +208,8 @@ fn start_and_judge(
         Failure::NotServing if plan.verdict() == "serves" => (Failure::FalseVerdict, why),
         _ => (failure, why),
     })?;
-    report.lacks_voters = !served.all_vote;
-    Ok(())
+    let why = "a server is no voter at its present address";
+    served.all_vote.then_some(()).ok_or_else(|| (Failure::LacksVoters, why.to_owned()))
 }
 
 /// Compares the own copies of the servers that take writes, and returns the confirmed keys that a leader lacks.
@@ -295,7 +296,10 @@ fn can_elect(site: &Site<'_>) -> bool {
     let is_risky =
         round.has(Fault::exchanges_addresses) || round.has(Fault::moves) && site.has_unequal_logs();
     // Nomad dials the old address of a voter. Consul finds it, but removes it for a moment, and then needs the others.
-    let minds_moves = outage.release != Release::Consul || round.has(Fault::may_destroy_log);
+    // A leader of fewer than three servers would keep its old address.
+    let minds_moves = outage.release != Release::Consul
+        || round.has(Fault::may_destroy_log)
+        || outage.servers < 3;
     let hit = round.hit(|fault| fault.may_destroy_log() || fault.moves() && minds_moves).len();
     let spares_quorum =
         hit == 0 || 2 * hit < outage.servers && !round.has(Fault::may_change_voters);
