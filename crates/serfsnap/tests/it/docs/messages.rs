@@ -9,7 +9,8 @@ use std::path::Path;
 use serde_json::json;
 use test_support::Release::{self, Consul, CurrentNomad, Nomad};
 use test_support::{
-    Agent, Cluster, Namespace, Pool, gossip_key, in_parallel, paths_in, skip, token, wait_until,
+    Agent, Cluster, Namespace, Pool, command, gossip_key, has_programs, in_parallel, paths_in,
+    skip, token, wait_until,
 };
 
 use crate::common::{append, check_in, serfsnap, stdout};
@@ -37,6 +38,9 @@ const CASES: &[Case] = &[
     (&[Consul], bootstrap_twice, &["Two nodes are in bootstrap mode"]),
     (&[Nomad, CurrentNomad], bootstrap_twice, &["peer is in bootstrap mode"]),
     (&[Consul], send_unknown_token, &["ACL not found"]),
+    (EACH, |it| change_certificate(it, "0", true), &["x509: certificate has expired", "tls: bad certificate"]),
+    (&[Consul, CurrentNomad], |it| change_certificate(it, "1", false), &["x509: certificate is valid for"]),
+    (&[Consul, CurrentNomad], change_authority, &["x509: certificate signed by unknown authority"]),
     (&[Consul], take_port, &["address already in use"]),
     (EACH, |it| overwrite(it, "raft.db", &[1; 16384]), &["Failed to start Raft", "invalid database"]),
     (EACH, |it| overwrite(it, "peers.json", b"[{"), &["failed to parse peers.json"]),
@@ -75,6 +79,9 @@ fn every_message_is_provoked_or_marked_as_read() {
 
 #[test]
 fn the_agents_print_the_messages() {
+    if !has_programs(&["openssl"]) {
+        return;
+    }
     let runs = CASES.iter().flat_map(|case| case.0.iter().map(move |release| (*release, case)));
     in_parallel(runs.collect::<Vec<_>>(), 4, |(release, (_, provoke, messages))| {
         let mut cluster = Cluster::of(release, 1, usize::from(release == Consul))?;
@@ -304,4 +311,54 @@ fn send_unknown_token(cluster: &mut Cluster) {
     serve(server);
     server.token = Some(token(1));
     assert!(!server.put("key", "value"));
+}
+
+/// Lets a second server meet the first one over TLS, after `change` has replaced certificates.
+fn meet_with_tls(cluster: &mut Cluster, change: impl FnOnce(&Cluster)) {
+    let mut second = Agent::new(cluster["s1"].product, "s2", cluster.root().join("s2"), Some(2));
+    second.release = cluster["s1"].release;
+    cluster.agents.push(second);
+    cluster["s1"].configure_server(&json!({ "bootstrap_expect": 2 }));
+    cluster.secure();
+    change(cluster);
+    let first = cluster["s1"].gossip_addr();
+    cluster["s2"].configure_retry_join(&json!([first]));
+    cluster.start(&["s1", "s2"]);
+}
+
+/// Replaces the certificate of the servers by one that lasts so many days, and that has their own name or another.
+fn change_certificate(cluster: &mut Cluster, days: &str, has_own_name: bool) {
+    meet_with_tls(cluster, |cluster| {
+        let product = cluster["s1"].product;
+        let ca = format!("{}-agent-ca", product.program());
+        let own = product.choose("dc1-server-consul-0", "global-server-nomad");
+        let name = product.choose("server.dc1.consul", "server.global.nomad");
+        let name = if has_own_name { name } else { "other" };
+        cluster.write("names", &format!("subjectAltName=DNS:{name}\n"));
+        for line in [
+            format!("-in {own}.pem -noout -pubkey -out public"),
+            format!(
+                "-new -subj /CN=server -force_pubkey public -CA {ca}.pem -CAkey {ca}-key.pem -days {days} -extfile names -out {own}.pem"
+            ),
+        ] {
+            let mut openssl = command("openssl");
+            let output = openssl
+                .arg("x509")
+                .args(line.split(' '))
+                .current_dir(cluster.root())
+                .output()
+                .unwrap();
+            assert!(output.status.success(), "{output:?}");
+        }
+    });
+}
+
+fn change_authority(cluster: &mut Cluster) {
+    meet_with_tls(cluster, |cluster| {
+        for end in ["", "-key"] {
+            let name = format!("{}-agent-ca{end}.pem", cluster["s1"].product.program());
+            fs::remove_file(cluster.root().join(name)).unwrap();
+        }
+        cluster.tls(&["ca", "create"]);
+    });
 }

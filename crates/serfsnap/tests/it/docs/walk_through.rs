@@ -129,7 +129,12 @@ fn a_drill_leaves_the_running_original_its_keys_and_members() {
         // No plan changes this setting, so only the network keeps the copy apart.
         site.clusters[at].agents[0].configure_retry_join(&json!([address(1, 1)]));
         let cluster = &site.clusters[at];
-        configure_agent(&spare, &cluster["s1"]);
+        // Many configurations take their address from an interface.
+        let mut copy = cluster["s1"].remote();
+        let own = "{{ GetInterfaceIP \"eth0\" }}";
+        let advertised = json!({ "advertise": { "http": own, "rpc": own, "serf": own } });
+        copy.configure(&product.choose(json!({ "bind_addr": own }), advertised));
+        configure_agent(&spare, &copy);
         site.start(cluster, 0..3);
         cluster.connect(&SERVERS);
         wait_until("the original takes a write", || cluster["s1"].put("newer", "value"));
