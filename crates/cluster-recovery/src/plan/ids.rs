@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::draft::{Agent, Draft};
 use super::{Action, Kind, any_order, emptying};
-use crate::facts::{Raft, host_of, is_id};
+use crate::facts::{PeersFile, Raft, host_of, is_id};
 use crate::log::{Log, Server};
 
 /// The minimum number of characters that identify an id: its first group, 32 random bits.
@@ -18,7 +18,13 @@ pub(super) fn restore(draft: &mut Draft<'_>) -> Result<(), String> {
         let id = agent.id.as_deref().unwrap_or_default();
         let is_twin = |other: &&Agent<'_>| other.number != agent.number && other.has_id(id);
         let twin = before.iter().filter(|other| other.log.is_some() && is_id(id)).find(is_twin);
-        if twin.is_none() && is_id(id) && known.iter().any(|server| server.id == id) {
+        // After a recovery, the only log that knew the id may be set aside.
+        let planned = match &agent.facts.peers_file {
+            Some(PeersFile::Planned(servers)) => servers.as_slice(),
+            _ => &[],
+        };
+        let is_known = known.iter().copied().chain(planned).any(|server| server.id == id);
+        if twin.is_none() && is_id(id) && is_known {
             continue;
         }
         let fault = match (twin, &agent.id) {

@@ -157,7 +157,7 @@ fn real_id<'a>(listed: &Server, servers: &[&'a Facts]) -> Option<&'a str> {
 }
 
 /// Returns whether the list in force may be from a `peers.json` under which no leader was elected.
-fn is_untried(facts: &Facts, all: &[&Facts]) -> bool {
+pub(super) fn is_untried(facts: &Facts, all: &[&Facts]) -> bool {
     let snapshot =
         facts.details.raft.snapshot.as_ref().filter(|snapshot| snapshot.servers_index == 1);
     let Some((log, snapshot)) = facts.log().zip(snapshot) else { return false };

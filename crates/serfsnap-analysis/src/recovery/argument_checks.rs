@@ -63,6 +63,7 @@ pub(super) fn check(
             _ if given.past.is_some() => check_repetition(&given.facts, journal, lists, mapping)?,
             _ => {}
         }
+        check_old_move(agent, &given.facts, journal, mapping, plan)?;
     }
     Ok(())
 }
@@ -199,14 +200,49 @@ fn check_repetition(
     let is_doubtful = |next: &String| *next != own.address && Some(next) != configured;
     match mapping.apply(&own.address).filter(|next| has_arrived && is_doubtful(next)) {
         Some(next) => Err(format!(
-            "an earlier recovery has moved {} to {} by this map, which would now move it on to {next}; leave out the \
-             map, or, if it has moved again, first move {} out of the data directory",
+            "an earlier recovery has moved {} to {} by this map, which would now move it on to {next}; leave out \
+             --map, or, if it has moved again, first move {} out of the data directory",
             own.name,
             own.address,
             journal.folder.display()
         )),
         None => Ok(()),
     }
+}
+
+/// Refuses a map that a server had followed before a recovery, if the plan would move the server once more.
+///
+/// The recovery has dropped the old address from Raft and from the gossip snapshot, so only its journal shows the move.
+fn check_old_move(
+    agent: usize,
+    facts: &Facts,
+    journal: &Journal,
+    mapping: &Mapping,
+    plan: &Plan,
+) -> Result<(), String> {
+    let before = &journal.before.gossip;
+    let member = plan.agents.iter().find(|member| member.agent == agent);
+    let (Some(own), Some(next)) = (&before.owner, member.and_then(|it| it.address.as_ref())) else {
+        return Ok(());
+    };
+    let has_followed = |old: &Node| {
+        old.name == own.name && mapping.apply(&old.address).as_ref() == Some(&own.address)
+    };
+    let configured = facts.config.as_ref().and_then(|config| config.rpc_address.as_ref());
+    let is_moved_on = facts.gossip.owner.as_ref().is_none_or(|now| now == own)
+        && host_of(next) != host_of(&own.address)
+        && Some(next) != configured;
+    if is_moved_on && before.former.iter().any(has_followed) {
+        return Err(format!(
+            "{} had already followed this map to {} before an earlier recovery, and would now move on to {}; leave out \
+             --map, or, if it has moved again, first move {} out of the data directory",
+            own.name,
+            host_of(&own.address),
+            host_of(next),
+            journal.folder.display()
+        ));
+    }
+    Ok(())
 }
 
 /// Returns the nodes that a recovery has given another host, each before and after it.

@@ -11,6 +11,7 @@
 use std::collections::BTreeMap;
 
 use super::super::draft::Draft;
+use super::super::lists;
 use super::{Place, Traces};
 use crate::facts::{at_host_of, host_of};
 
@@ -72,6 +73,7 @@ impl<'t> Moves<'t> {
             let rpc = listed.as_deref().and_then(draft.circumstances.moved);
             return Ok(Some(Place { rpc, gossip: recorded.gossip.clone() }));
         }
+        refuse_second_move(draft, at, configured)?;
         let mut new = Place { rpc: moved(&recorded.rpc), gossip: moved(&recorded.gossip) };
         if recorded.addresses().any(|own| self.is_for_other(draft, at, own)) {
             new = Place::default();
@@ -149,6 +151,32 @@ fn has_arrived(draft: &Draft<'_>, traces: &Traces) -> bool {
     let new = traces.listed.as_deref().and_then(draft.circumstances.moved);
     let host = traces.recorded.host();
     traces.listed_host() != host && new.is_some_and(|new| Some(host_of(&new)) == host)
+}
+
+/// Refuses a map that a server has already followed, if it would move that server on.
+///
+/// Usually Raft's old address shows that. A `peers.json` by hand has replaced that address, and only gossip remembers it.
+fn refuse_second_move(draft: &Draft<'_>, at: usize, configured: &Place) -> Result<(), String> {
+    let (facts, moved) = (draft.agents[at].facts, draft.circumstances.moved);
+    let Some(own) = &facts.gossip.owner else { return Ok(()) };
+    let Some(next) = moved(&own.address).filter(|next| *next != own.address) else {
+        return Ok(());
+    };
+    let all: Vec<_> = draft.agents.iter().map(|agent| agent.facts).collect();
+    if !lists::is_untried(facts, &all) || leads_to(draft, &own.address, configured) {
+        return Ok(());
+    }
+    let former = all.iter().flat_map(|facts| &facts.gossip.former);
+    let mut earlier = former.filter(|node| node.name == own.name);
+    earlier.find(|node| moved(&node.address).as_ref() == Some(&own.address)).map_or(Ok(()), |old| {
+        Err(format!(
+            "{} has already moved from {} to {}, and this map would move it on to {next}; leave out --map, or, if it \
+             has moved again, confirm that with --config",
+            draft.title(at),
+            old.address,
+            own.address
+        ))
+    })
 }
 
 /// Returns whether the map turns an address into one of this place.

@@ -103,3 +103,37 @@ fn a_mended_node_id_leaves_no_step_for_the_next_run() {
     assert_eq!(edits(&behind).len(), 2);
     assert_eq!(edits(&behind.clone().with(&[1], |facts| facts.id = None)), edits(&behind));
 }
+
+#[test]
+fn an_exchange_before_a_peers_file_is_not_carried_out_again() {
+    let exchanged = |number: usize| [2, 1, 3][number - 1];
+    let wrong = applied(|number, server| {
+        (server.id, server.address) =
+            (format!("s{number}"), format!("10.0.1.{}:8300", exchanged(number)));
+    });
+    let outage = cluster(Consul, 3).with(ALL, wrong).with(&[1, 2], |facts| {
+        let own = facts.gossip.owner.as_mut().unwrap();
+        facts.gossip.former.push(own.clone());
+        own.address = node(exchanged(facts.host[1..].parse().unwrap())).address;
+    });
+    assert_eq!(outage.plan().refusal, None);
+    let again = outage.map(&[(1, 2), (2, 1)]);
+    again.check("!s1 has already moved from 10.0.1.1:8301 to 10.0.1.2:8301");
+    let confirmed = again.with(&[1, 2], |facts| {
+        config(facts).gossip_address = Some(node(facts.host[1..].parse().unwrap()).address);
+    });
+    assert_eq!(confirmed.plan().agents[0].address.as_deref(), Some("10.0.1.1:8300"));
+}
+
+#[test]
+fn a_server_that_has_left_itself_out_keeps_its_id() {
+    let only_s1 = |facts: &mut Facts| {
+        ending(2, 60)(facts);
+        applied(|_, _| {})(facts);
+        log(facts).configurations[0].servers = servers(&[1]);
+        facts.details.raft.snapshot.as_mut().unwrap().servers = servers(&[1]);
+    };
+    let outage = cluster(Nomad, 2).with(&[2], only_s1).with_empty_logs(true);
+    let plan = outage.plan();
+    assert_eq!((plan.refusal, plan.agents[1].id.clone()), (None, Some(id(2))));
+}

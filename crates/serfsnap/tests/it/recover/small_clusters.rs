@@ -1,7 +1,7 @@
-//! Clusters of one server that has moved. Raft must list it at its new address, or the cluster cannot grow.
+//! Clusters of one or two servers that have moved. Raft must list each at its new address, or the cluster cannot grow.
 
 use serde_json::json;
-use test_support::{Cluster, Release, in_parallel, unused_host, wait_until};
+use test_support::{Cluster, Product, Release, in_parallel, unused_host, wait_until};
 
 use crate::common::offers::offered;
 use crate::common::{check_in, run_in, stdout};
@@ -69,4 +69,25 @@ fn a_large_value_delays_the_new_address_until_a_snapshot() {
     verify_and_grow(&mut cluster);
     let large = cluster["s2"].request("GET", "/v1/kv/large?stale&raw", "").unwrap();
     assert!(large == (200, value), "s2 lacks the large value");
+}
+
+#[test]
+fn an_exchange_that_a_peers_file_has_followed_is_not_carried_out_again() {
+    const BOTH: [&str; 2] = ["s1", "s2"];
+    let Some(mut cluster) = Cluster::running(Product::Consul, 2, 0) else { return };
+    cluster.stop(&BOTH);
+    let [first, second] = BOTH.map(|name| cluster[name].addr.clone());
+    let map = format!("--map {first}={second} --map {second}={first}");
+    (cluster["s1"].addr, cluster["s2"].addr) = (second, first);
+    cluster.write_peers(&BOTH);
+    for name in BOTH {
+        cluster.start(&[name]);
+        cluster.stop(&[name]);
+    }
+    let doctor = format!("doctor {map} s1 s2");
+    check_in(cluster.root(), &doctor, 2, &["has already moved", "leave out --map"]);
+    check_in(cluster.root(), "recover --yes --assume-stopped --any-order s1 s2", 0, &["Done"]);
+    check_in(cluster.root(), &doctor, 2, &["leave out --map"]);
+    cluster.start(&BOTH);
+    cluster.assert_serves(&BOTH);
 }

@@ -116,6 +116,7 @@ const TABLE: &[Row] = &[
     ("wiped_moved",       3, &[(Wipe, "s2"), (Move, ALL)],                  &[Config, AnyOrder], [Peers, Peers]),
 
     ("solo_moved_ran",    1, &[(Move, "s1"), (Restart, "")],                &[Pastes],    [Peers, Peers]),
+    ("peers_after_swap",  2, &[(Rotate, "s1 s2"), (WrongPeers(Ids), "s1 s2")], &[],       [Peers, Peers]),
     ("pair_moved",        2, &[(Move, "s1 s2")],                            &[],          [Peers, Peers]),
     ("rotated_ran",       3, &[(Rotate, ALL), (Restart, "")],               &[Pastes, AnyOrder], [Any, Any]),
     ("rotated_ran_map",   3, &[(Rotate, ALL), (Restart, "")],               &[],          [Any, Any]),

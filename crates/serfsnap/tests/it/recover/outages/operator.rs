@@ -224,7 +224,7 @@ impl Operator {
             return Some("--map");
         }
         // No file may know the address of a server that has left and lost its directory, or that has run since.
-        let has_run = site.round.has(Fault::runs_agents);
+        let has_run = site.round.has(Fault::runs_agents) || site.round.has(Fault::runs_tool);
         let emptied = site.round.hit(Fault::removes_directory);
         let needless = moves(site, |name| has_run || emptied.contains(&name));
         let refusal = plan.refusal();
