@@ -170,3 +170,13 @@ impl Vault {
         Some(serde_json::from_str(&body).unwrap_or_default())
     }
 }
+
+impl Drop for Vault {
+    #[expect(clippy::print_stdout, reason = "the folder with the log is about to be removed")]
+    fn drop(&mut self) {
+        if thread::panicking() {
+            let log = fs::read_to_string(self.folder.path().join("log"));
+            println!("the log of Vault:\n{}", log.unwrap_or_default());
+        }
+    }
+}
