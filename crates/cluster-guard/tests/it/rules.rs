@@ -219,8 +219,9 @@ fn a_refusal_gives_the_command_for_the_operator() {
         "s3 at 10.0.0.3:8301 is not joined: its cluster has the member s9, which does not belong \
          to this one; if it belongs to this cluster and no server was recovered with peers.json, \
          run `consul join 10.0.0.3:8301`; connecting servers of one datacenter can lose data, so first check \
-         `consul operator raft list-peers` on each side; ask `serfsnap doctor` instead if the leaders differ, if no \
-         side has one, or if a server was restored or recovered"
+         them: if they are stopped, ask `serfsnap doctor`; if they run, compare `consul operator raft list-peers` on \
+         each side, and stop them for `doctor` if the leaders differ, if no side has one, or if a server was restored \
+         or recovered"
     );
 }
 

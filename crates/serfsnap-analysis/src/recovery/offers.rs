@@ -4,7 +4,7 @@
 //! offered, and so is each one that it would offer in turn:
 //!
 //! - A command that leads to no plan is not offered. The output has the last refusal in its place.
-//! - A command that leads to a plan only after [`MAX_COMMANDS`] is replaced by those that it would offer.
+//! - A command that leads to a plan only after more than three is replaced by those that it would offer.
 
 use cluster_recovery::{Fallback, Plan, Product, Restored, Side, Store, Turn};
 use serfsnap_files::lists::address_map::Map;
