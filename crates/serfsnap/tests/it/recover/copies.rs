@@ -26,7 +26,7 @@ fn the_copy_of_a_server_does_not_contact_those_that_are_named_as_lost() {
         cluster.assert_serves(&SERVERS);
 
         let flags = format!("--map {}={} --lost s2,s3 copy", cluster["s1"].addr, copy.addr);
-        let said = ["none in these files", "A copy of a running cluster"];
+        let said = ["none in these files", "a copy of a cluster that still runs"];
         check_in(cluster.root(), &format!("recover --yes --assume-stopped {flags}"), 0, &said);
         copy.configure_server(
             &product.choose(json!({ "performance": { "raft_multiplier": 1 } }), json!({})),

@@ -279,7 +279,7 @@ fn every_seed_of_the_configuration_is_listed_without_secrets() {
         found,
         ["10.1.0.2:8301", "10.7.0.1:8302", "a cloud query or template", "consul.example"]
     );
-    assert!(says(&plan, "outside_warning", "must not be able to reach"));
+    assert!(says(&plan, "outside_warning", "keep them from reaching"));
     let facts = stdout(&site.run("facts --config node-0=own.json"));
     assert!(facts.contains("consul.example") && !facts.contains("hidden"), "{facts}");
 
