@@ -10,7 +10,7 @@
 mod moves;
 
 use self::moves::Moves;
-use super::draft::{Agent, Draft};
+use super::draft::{Agent, Draft, listed};
 use super::{Action, Kind, lists};
 use crate::facts::{PeersFile, at_host_of, host_of};
 
@@ -275,19 +275,37 @@ fn require_distinct(draft: &Draft<'_>) -> Result<(), String> {
         let Some(other) = servers[..count].iter().find(|other| other.is_at(address)) else {
             continue;
         };
-        let advice = if [agent, other].iter().all(|it| is_recorded(it) || is_configured(it)) {
-            "one of them has moved, so name its move with --map OLD=NEW, where OLD is its address in Raft"
+        let is_listed_here = |it: &&Agent<'_>| {
+            let at = draft.agents.iter().position(|found| found.number == it.number);
+            at.and_then(|at| in_raft(draft, at)) == Some(address.as_str())
+        };
+        let advice = if agent.facts.id != other.facts.id
+            && [agent, other].into_iter().all(is_listed_here)
+        {
+            "Raft has given the address of a removed server to another one, and no --map can tell them apart: leave out \
+             the removed server, name its id with --lost, and add it later as a returning machine"
+        } else if [agent, other].iter().all(|it| is_recorded(it) || is_configured(it)) {
+            "one of them has moved, so give each server its own address with --map OLD=NEW, where OLD is its address in \
+             Raft"
         } else {
             "correct --map, or the addresses that they advertise; if the servers have already run at their new \
              addresses, leave out --map"
         };
         return Err(format!(
-            "{} and {} would both be at {address}; {advice}",
+            "{} and {} would both be at {address}; {advice}{}",
             other.title(),
-            agent.title()
+            agent.title(),
+            addresses_in_raft(draft)
         ));
     }
     Ok(())
+}
+
+/// Returns a clause with the host that Raft has for each server, which no other output of a refusal shows.
+fn addresses_in_raft(draft: &Draft<'_>) -> String {
+    let entry = |at| Some(format!("{} at {}", draft.title(at), host_of(in_raft(draft, at)?)));
+    let all: Vec<_> = (0..draft.agents.len()).filter_map(entry).collect();
+    if all.is_empty() { String::new() } else { format!("; Raft has {}", listed(all)) }
 }
 
 impl Traces {

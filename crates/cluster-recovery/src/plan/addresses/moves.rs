@@ -7,6 +7,9 @@
 //!
 //! If such servers move once more, no old address names one of them clearly. The entry NEW=NEW then confirms the address
 //! in a configuration.
+//!
+//! If a server has run at the address of one that was down, both last ran there. Only their addresses in Raft still tell
+//! them apart, so an entry for such an address moves the server that Raft has there.
 
 use std::collections::BTreeMap;
 
@@ -73,6 +76,10 @@ impl<'t> Moves<'t> {
             let rpc = listed.as_deref().and_then(draft.circumstances.moved);
             return Ok(Some(Place { rpc, gossip: recorded.gossip.clone() }));
         }
+        if traces.has_left_raft_address() && self.names_raft_addresses(draft) {
+            let rpc = listed.as_deref().and_then(draft.circumstances.moved);
+            return Ok(Some(traces.completed(Place { rpc, gossip: None })));
+        }
         refuse_second_move(draft, at, configured)?;
         let mut new = Place { rpc: moved(&recorded.rpc), gossip: moved(&recorded.gossip) };
         if recorded.addresses().any(|own| self.is_for_other(draft, at, own)) {
@@ -112,6 +119,21 @@ impl<'t> Moves<'t> {
         })
     }
 
+    /// Returns whether two servers last ran at one address, and the map has Raft's address of each that has left it.
+    fn names_raft_addresses(&self, draft: &Draft<'_>) -> bool {
+        let servers =
+            || self.traces.iter().zip(&draft.agents).filter(|(it, _)| it.listed.is_some());
+        // With one name, the snapshot of one server is a copy, and does not show where that server has run.
+        let is_shared = servers().any(|(one, agent)| {
+            servers().any(|(other, peer)| {
+                peer.name != agent.name && other.recorded.rpc == one.recorded.rpc
+            })
+        });
+        let is_mapped =
+            |it: &Traces| it.listed.as_deref().and_then(draft.circumstances.moved).is_some();
+        is_shared && self.traces.iter().filter(|it| it.has_left_raft_address()).all(is_mapped)
+    }
+
     /// Returns whether an entry NEW=NEW confirms the address in the configuration of an agent.
     fn is_confirmed(&self, draft: &Draft<'_>, at: usize) -> bool {
         let configured = &self.traces[at].configured;
@@ -135,6 +157,11 @@ impl<'t> Moves<'t> {
 }
 
 impl Traces {
+    /// Returns whether the server last ran at another host than Raft has for it.
+    fn has_left_raft_address(&self) -> bool {
+        self.listed_host().zip(self.recorded.host()).is_some_and(|(listed, own)| listed != own)
+    }
+
     /// Adds the address that a new place lacks, with the port of the last run.
     fn completed(&self, new: Place) -> Place {
         let host = new.addresses().next().cloned().unwrap_or_default();

@@ -81,3 +81,30 @@ fn a_server_without_an_id_does_not_get_that_of_the_one_whose_address_it_takes() 
     });
     assert_eq!(shifted.plan().agents[1].id, Some(servers(&[2]).remove(0).id));
 }
+
+#[test]
+fn servers_that_last_ran_at_one_address_are_named_by_their_addresses_in_raft() {
+    // While s1 was down, the others have got the lowest free addresses.
+    for hosts in [&[1, 2, 1], &[1, 1, 2]] {
+        let taken = ran_at(cluster(Consul, 3), hosts).with_empty_logs(true);
+        taken.check("!Raft has s1 at 10.0.1.1, s2 at 10.0.1.2 and s3 at 10.0.1.3");
+        check_hosts(&taken.clone().map(&[(1, 7), (2, 8), (3, 9)]), &[7, 8, 9]);
+        check_hosts(&taken.clone().map(&[(1, 1), (2, 2), (3, 3)]), ALL);
+        // This entry could be meant for either server.
+        taken.map(&[(1, 7)]).check("!would both be at");
+    }
+}
+
+#[test]
+fn a_removed_server_whose_address_another_one_has_is_left_out() {
+    let corrected = |facts: &mut Facts| {
+        let mut list = servers(&[2, 3]);
+        (list[0].address, list[1].address) = ("10.0.1.1:8300".into(), "10.0.1.2:8300".into());
+        log(facts).configurations.insert(0, Configuration { at: at(2, 51), servers: list });
+        ending(2, 60)(facts);
+    };
+    let shifted =
+        ran_at(cluster(Consul, 3), &[1, 1, 2]).with(&[2, 3], corrected).with_empty_logs(true);
+    shifted.check("!leave out the removed server, name its id with --lost");
+    check_hosts(&shifted.without(&[1]).lost(&[&id(1)]), &[1, 2]);
+}
