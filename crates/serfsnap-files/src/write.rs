@@ -24,7 +24,7 @@ pub use agent_file::AgentFile;
 pub use data_directory::{DataDirectory, Kept};
 pub use existing::is_same;
 pub use generated::Generated;
-pub use holders::refuse_if_open;
+pub use holders::{appending, refuse_if_open};
 pub use output::Output;
 pub use record_file::{Found, Kind};
 pub use request::Request;

@@ -19,6 +19,7 @@ use super::connection::{Clients, Source, missing_token_file};
 use super::health::{Finding, Health, Item};
 use super::keys::Keys;
 use super::leaderless;
+use super::network::Network;
 use super::pruned::{Change, Watch};
 use super::raft::Server;
 use super::sync::{Replaceable, lock};
@@ -30,6 +31,7 @@ pub(crate) struct Agent {
     pub(crate) servers: Option<Replaceable<raft::Client>>,
     pub(crate) keys: Keys,
     pub(crate) health: Health,
+    pub(crate) network: Network,
     watch: Option<Mutex<Watch>>,
     source: Option<Mutex<Source>>,
     /// Held while the configuration is read again. It has the last reason why a new one is not used.
@@ -73,8 +75,21 @@ impl Agent {
     ) -> Self {
         let Clients { api, watch, servers, source } = clients;
         let (watch, source) = (watch.map(Mutex::new), source.map(Mutex::new));
-        let (renewal, seen) = (Mutex::default(), Mutex::default());
-        Self { api, servers, keys, health, watch, source, renewal, snapshot, seeds, recorded, seen }
+        let (network, renewal, seen) = Default::default();
+        Self {
+            api,
+            servers,
+            keys,
+            health,
+            network,
+            watch,
+            source,
+            renewal,
+            snapshot,
+            seeds,
+            recorded,
+            seen,
+        }
     }
 
     /// Reads the configuration of the agent again, and takes the address, the certificates and the key from it.
@@ -162,6 +177,7 @@ impl Agent {
     }
 
     fn ask_info(&self, watch: Option<&Watch>) -> Result<Arc<AgentInfo>, Fault> {
+        self.network.observe();
         let locate = |info: &mut AgentInfo| {
             if let Some(given) = &self.snapshot {
                 locate_files(info, given, self.api.pool());
@@ -260,6 +276,12 @@ impl Agent {
         let (text, cause) = (format!("{fault}{advice}"), fault.cause() + &advice);
         self.health.report_with_cause(Item::Api, Finding::Failed(text), cause);
         self.health.update(|values| values.is_agent_up = fault.is_refusal());
+        let reported = self.seen().info.and_then(|info| info.snapshot.clone());
+        if let Some(snapshot) = reported.as_ref().or(self.snapshot.as_ref())
+            && fault.is_unreachable()
+        {
+            self.network.look_for_agent(snapshot);
+        }
     }
 
     fn watch(&self) -> Option<MutexGuard<'_, Watch>> {

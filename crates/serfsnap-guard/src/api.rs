@@ -2,6 +2,7 @@
 
 use std::error::Error;
 use std::fmt;
+use std::io::ErrorKind;
 use std::net::SocketAddr;
 
 use agent_client::http::{self, Cause};
@@ -124,6 +125,15 @@ impl Fault {
             Self::Http(error) => matches!(error.cause, Cause::Forbidden { .. } | Cause::NoMembers),
             Self::Leaderless(_) => true,
             Self::Other(_) => false,
+        }
+    }
+
+    /// Returns whether no connection to Consul or Nomad could be made. An agent that is only slow accepts one.
+    pub(crate) fn is_unreachable(&self) -> bool {
+        let Self::Http(error) = self else { return false };
+        match &error.cause {
+            Cause::Io(error) => error.kind() == ErrorKind::NetworkUnreachable,
+            cause => matches!(cause, Cause::Refused),
         }
     }
 

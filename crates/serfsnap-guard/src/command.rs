@@ -75,7 +75,7 @@ pub fn run(options: &Options) -> Outcome {
     if let Err(error) = announce_start() {
         print_error(&format_args!("cannot report the start to systemd at NOTIFY_SOCKET: {error}"));
     }
-    let Some(info) = options.wait_for(&agent, &mut store, &signals) else {
+    let Some(info) = options.wait_for(&agent, &mut store, &signals)? else {
         // The reason has been printed.
         let is_stopped = signals.wait(None, Some(Duration::ZERO)).is_ok_and(|ready| ready.signal);
         return Ok(if is_stopped { 0 } else { failure::CODE });
@@ -113,17 +113,18 @@ impl Options {
         agent: &Agent,
         store: &mut Store,
         signals: &Signals,
-    ) -> Option<Arc<AgentInfo>> {
+    ) -> Result<Option<Arc<AgentInfo>>, Failure> {
         let start = Instant::now();
         loop {
             if let Some(info) = agent.info() {
-                return Some(info);
+                return Ok(Some(info));
             }
+            agent.network.require_shared()?;
             store.forget_requested();
             let has_waited_enough = self.once && start.elapsed() > PATIENCE;
             if has_waited_enough || signals.wait(None, Some(RETRY)).is_ok_and(|ready| ready.signal)
             {
-                return None;
+                return Ok(None);
             }
         }
     }
@@ -172,6 +173,7 @@ impl Options {
         }
         let mut journal = Journal::new(store, Arc::clone(agent), self.trusts(), self.once);
         runner.run(Host::new(Arc::clone(agent), handle, check), &mut journal);
+        agent.network.require_shared()?;
         if !self.once {
             return Ok(0);
         }

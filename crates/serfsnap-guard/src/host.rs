@@ -122,6 +122,9 @@ impl Agents for Host {
             if let Some(info) = self.agent.seen().info {
                 self.report_files(&info, None);
             }
+            if self.agent.network.require_shared().is_err() {
+                self.guard.stop();
+            }
             return None;
         };
         if self.configure(&info) || is_first {

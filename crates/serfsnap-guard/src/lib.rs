@@ -7,7 +7,7 @@
 //! | job | modules |
 //! |---|---|
 //! | the options and the start | `command`; `connection` and `config` find the agent's API; `forget` is `--forget` |
-//! | the own agent | `agent` has its last answers; `api`, `agent_info` and `serf` hide the differences of the products |
+//! | the own agent | `agent` has its last answers; `api`, `agent_info` and `serf` hide the differences of the products; `network` notices that it has left a sidecar behind |
 //! | what its API does not say | `pruned`: which nodes an operator has removed; `files`: whether it has left; `leaderless`: the members of a Nomad without a leader |
 //! | other agents | `host` asks their gossip ports with `keys`, and `raft` their RPC ports; `retry_join` has more addresses |
 //! | the record of the members | `store` is its file, which `journal` keeps up to date; `first_record` makes it from the agent's files |
@@ -46,6 +46,7 @@ mod journal;
 mod keys;
 mod leaderless;
 mod metrics;
+mod network;
 mod pruned;
 mod raft;
 mod retry_join;

@@ -62,7 +62,7 @@ pub(super) fn refuse_log(path: &Path, is_ours: bool) -> Result<(), Failure> {
 }
 
 /// Describes the processes that may be appending to the file, or says why they cannot be found.
-pub(super) fn appending(path: &Path) -> Result<Option<String>, Cause> {
+pub fn appending(path: &Path) -> Result<Option<String>, Cause> {
     lasting(path, true).map(|holders| (!holders.is_empty()).then(|| holders.join(" and ")))
 }
 

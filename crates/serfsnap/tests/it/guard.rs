@@ -4,6 +4,7 @@ mod clusters;
 mod consul;
 mod halves;
 pub(crate) mod joins;
+mod left_behind;
 mod outages;
 mod record;
 mod removals;
