@@ -27,6 +27,7 @@ pub mod ledger;
 mod loopback;
 #[cfg(target_os = "linux")]
 mod machine;
+pub mod manual;
 #[cfg(target_os = "linux")]
 mod namespace;
 mod parallel;

@@ -38,7 +38,7 @@ impl Release {
     }
 
     /// Returns the name on the `PATH`.
-    pub(crate) fn program(self) -> &'static str {
+    pub fn program(self) -> &'static str {
         match self {
             Self::Consul | Self::Nomad => self.product().program(),
             Self::CurrentNomad => "nomad-1.11",
@@ -72,7 +72,7 @@ impl Release {
     }
 
     /// Returns the settings that keep an agent from contacting anything but its cluster. Tests cannot change them.
-    pub(super) fn isolation(self) -> Value {
+    pub fn isolation(self) -> Value {
         let mut settings = self.product().isolation();
         if self == Self::CurrentNomad {
             settings["reporting"] =

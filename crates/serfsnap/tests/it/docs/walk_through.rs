@@ -4,12 +4,12 @@ use std::fs;
 use std::path::Path;
 
 use serde_json::json;
+use test_support::manual::block;
 use test_support::{
     Cluster, Machine, Namespace, Pool, Product, find_program, has_programs, skip, wait_until,
 };
 
 use crate::common::stdout;
-use crate::guard::service::block;
 use crate::guard::service::site::{SERVERS, configure_agent, install_agent};
 
 /// The products of each machine, in the order in which the page recovers them.

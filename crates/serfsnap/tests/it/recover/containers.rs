@@ -1,7 +1,8 @@
-//! The recipes of docs/CONTAINERS.md, pasted into a shell whose `docker` and `kubectl` are stand-ins with real servers.
+//! The recipe of docs/CONTAINERS.md for Kubernetes, pasted into a shell whose `kubectl` is a stand-in with real servers.
+//!
+//! The program `tests/docker` has the recipes for Docker.
 
 mod container;
-mod docker;
 mod kubernetes;
 mod servers;
 mod terminal;
@@ -9,39 +10,15 @@ mod terminal;
 use std::fs;
 
 use serde_json::{Value, json};
-use test_support::{Product, Signal, is_tried, unused_host};
+use test_support::{Product, Signal, is_tried};
 
 pub(crate) use self::container::{container, has_containers};
-use self::docker::Docker;
 use self::kubernetes::Kubernetes;
 use self::servers::{Servers, shell};
-use self::terminal::{Pasted, Runtime, Terminal};
+use self::terminal::{Pasted, Terminal};
 
 const ALL_STEPS: [&str; 3] = ["stop", "doctor", "recover"];
-const CONTAINERS: [&str; 3] = ["s1", "s2", "s3"];
 const PODS: [&str; 3] = ["consul-server-0", "consul-server-1", "consul-server-2"];
-
-#[test]
-fn docker_recovers_restored_servers_of_consul_at_new_addresses() {
-    let Some(mut servers) = Servers::running(Product::Consul, &CONTAINERS) else { return };
-    servers.restore_all_but_last();
-    let (mut terminal, addresses) = docker(&servers, "bash");
-    fail_each_call(&mut terminal, &mut servers);
-    assert_pinned(&terminal, &servers, &addresses);
-}
-
-#[test]
-fn docker_recovers_restored_servers_of_nomad_at_new_addresses() {
-    let Some(mut servers) = Servers::running(Product::Nomad, &CONTAINERS) else { return };
-    servers.restore_all_but_last();
-    // Its container has gone on running.
-    servers.cluster.start(&["s3"]);
-    let (mut terminal, addresses) = docker(&servers, "dash");
-    terminal.set("DATA", "/nomad/data");
-    assert_eq!(terminal.paste(&mut servers, &ALL_STEPS).codes, [0, 1, 0]);
-    servers.assert_serve();
-    assert_pinned(&terminal, &servers, &addresses);
-}
 
 #[test]
 fn kubernetes_recovers_restored_volumes_with_the_names_of_the_page() {
@@ -84,7 +61,7 @@ fn kubernetes_scales_up_only_after_all_mistakes_are_corrected() {
     let Some(mut servers) = Servers::running(Product::Consul, &PODS) else { return };
     servers.write_newest_key();
     let mut terminal = Terminal::new(Kubernetes::new(&servers, "consul", "consul"), "bash");
-    let mut refuse = |terminal: &mut Terminal<Kubernetes>, why, replicas| {
+    let mut refuse = |terminal: &mut Terminal, why, replicas| {
         assert_refused(&terminal.paste(&mut servers, &ALL_STEPS), why);
         assert_eq!(terminal.runtime.set["spec"]["replicas"], replicas, "{why}");
         terminal.begin_again();
@@ -111,58 +88,41 @@ fn kubernetes_scales_up_only_after_all_mistakes_are_corrected() {
 }
 
 #[test]
-fn docker_starts_nothing_after_a_refusal() {
-    let Some(mut servers) = Servers::running(Product::Consul, &CONTAINERS) else { return };
+fn nothing_starts_after_a_refusal() {
+    let Some(mut servers) = Servers::running(Product::Consul, &PODS) else { return };
     servers.restore_all_but_last();
-    let (mut terminal, _) = docker(&servers, "bash");
+    let mut terminal = Terminal::new(Kubernetes::new(&servers, "consul", "consul"), "bash");
     assert_eq!(terminal.paste(&mut servers, &["stop"]).codes, [0]);
 
     // A second paste must keep the first copies.
     let pasted = terminal.paste(&mut servers, &["stop"]);
     assert_eq!((pasted.codes, pasted.calls), (vec![1], vec![]));
-    let copy = shell("tar -tzf \"$0\"", &terminal.folder().join("s3.tar.gz"));
+    let copy = shell("tar -tzf \"$0\"", &terminal.folder().join("consul-server-2.tar.gz"));
     assert!(copy.contains("./raft/raft.db\n"), "{copy}");
 
     // One run seems to succeed, but changes nothing.
     let definitions = terminal.definitions.clone();
-    terminal.definitions += r#"docker() { case "$*" in *s3*recover*) cat >/dev/null;; *) command docker "$@";; esac; }
+    terminal.definitions += r#"kubectl() { case "$*" in *server-2*recover*) cat >/dev/null;; *) command kubectl "$@";; esac; }
 "#;
     assert_refused(&terminal.paste(&mut servers, &["recover"]), "the new facts need more");
     terminal.definitions = definitions;
 
     // The last volume changes after its facts were taken.
-    let snapshot = servers.volume("s3").unwrap().join("serf/local.snapshot");
+    let snapshot = servers.volume(PODS[2]).unwrap().join("serf/local.snapshot");
     let before = fs::read(&snapshot).unwrap();
     fs::write(&snapshot, "").unwrap();
     assert_refused(&terminal.paste(&mut servers, &["recover"]), "no longer match");
     fs::write(&snapshot, before).unwrap();
 
     // Facts have no keys, so a keyring must be copied by hand.
-    fs::write(servers.volume("s3").unwrap().join("serf/local.keyring"), "[").unwrap();
+    fs::write(servers.volume(PODS[2]).unwrap().join("serf/local.keyring"), "[").unwrap();
     terminal.begin_again();
     assert_refused(&terminal.paste(&mut servers, &ALL_STEPS), "Not started: do the rest");
     assert!(!servers.is_any_running());
 }
 
-/// Returns a terminal for Docker that moves all servers, and their new addresses.
-fn docker(servers: &Servers, shell: &'static str) -> (Terminal<Docker>, [String; 3]) {
-    let addresses = CONTAINERS.map(|_| unused_host().to_string());
-    let moves = servers.cluster.agents.iter().zip(&addresses);
-    let moves: Vec<_> = moves.map(|(agent, new)| format!("--map {}={new}", agent.addr)).collect();
-    let mut terminal = Terminal::new(Docker::new(servers), shell);
-    terminal.set("ADDRESSES", &addresses.join(" "));
-    terminal.set("FLAGS", &moves.join(" "));
-    (terminal, addresses)
-}
-
-#[track_caller]
-fn assert_pinned(terminal: &Terminal<Docker>, servers: &Servers, addresses: &[String]) {
-    assert!(servers.cluster.agents.iter().map(|agent| &agent.addr).eq(addresses));
-    assert_eq!(terminal.runtime.restart, "unless-stopped");
-}
-
 /// Lets each call of each step fail in turn, which must end the step. The last attempt must recover the restored servers.
-fn fail_each_call<R: Runtime>(terminal: &mut Terminal<R>, servers: &mut Servers) {
+fn fail_each_call(terminal: &mut Terminal, servers: &mut Servers) {
     let mut calls = Vec::new();
     for step in ["stop", "recover"] {
         let before = terminal.runtime.clone();

@@ -3,9 +3,9 @@
 use std::fs;
 
 use serde_json::json;
+use test_support::manual::block;
 use test_support::{Agent, Machine, Pool, Product, gossip_key, has_programs, wait_until};
 
-use super::block;
 use super::package::Package;
 use super::site::{Site, check_exporter, install_agent, put_in_home, wait_for_metrics};
 

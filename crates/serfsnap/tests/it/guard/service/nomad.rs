@@ -1,8 +1,8 @@
 //! The recipe for Nomad, with the RPM package.
 
+use test_support::manual::block;
 use test_support::{Machine, Product, has_programs, wait_until};
 
-use super::block;
 use super::package::Package;
 use super::site::{Site, check_exporter, wait_for_metrics};
 

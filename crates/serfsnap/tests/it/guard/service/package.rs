@@ -4,8 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use test_support::Machine;
-
-use super::block;
+use test_support::manual::block;
 
 /// Builds version `$version` of the package from `tree` and `scripts`, in place of the previous one.
 const BUILD_DEB: &str = r"

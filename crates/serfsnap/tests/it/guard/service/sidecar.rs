@@ -6,9 +6,9 @@ use std::process::{Command, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
+use test_support::manual::block;
 use test_support::{Agent, Cluster, KillOnDrop, Pool, Product, Release, wait_for_exit, wait_until};
 
-use super::block;
 use crate::common::{assert_code, stdout};
 use crate::guard::clusters::{on_each_nomad, strand};
 use crate::recover::containers::{container, has_containers};

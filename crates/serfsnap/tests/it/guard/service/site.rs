@@ -4,11 +4,11 @@ use std::fs;
 use std::path::Path;
 
 use serde_json::json;
+use test_support::manual::block;
 use test_support::{
     Agent, Cluster, Machine, Namespace, Product, find_program, has_programs, skip, wait_until,
 };
 
-use super::block;
 use crate::common::guard::has_metrics;
 
 pub(crate) const SERVERS: [&str; 3] = ["s1", "s2", "s3"];

@@ -8,7 +8,7 @@ use test_support::{Signal, command, unused_host};
 
 use super::container::Container;
 use super::servers::{Servers, shell};
-use super::terminal::{Answer, Runtime, line};
+use super::terminal::{Answer, line};
 
 #[derive(Clone)]
 pub(super) struct Kubernetes {
@@ -151,13 +151,14 @@ impl Kubernetes {
         assert!(copy.arg(env!("CARGO_BIN_EXE_serfsnap")).arg(tmp).status().unwrap().success());
         Ok(())
     }
-}
 
-impl Runtime for Kubernetes {
-    const PROGRAM: &'static str = "kubectl";
-    const BLOCK: &'static str = "containers-kubernetes";
-
-    fn call(&mut self, servers: &mut Servers, arguments: &[&str], input: &str) -> Answer {
+    /// Does what the arguments say. It panics at any that it does not know, and returns the errors of the real program.
+    pub(super) fn call(
+        &mut self,
+        servers: &mut Servers,
+        arguments: &[&str],
+        input: &str,
+    ) -> Answer {
         let ["-n", namespace, arguments @ ..] = arguments else {
             panic!("no namespace: {arguments:?}")
         };

@@ -1,4 +1,4 @@
-//! The real servers and the volumes that the stand-ins manage.
+//! The real servers and the volumes that the stand-in manages.
 
 use std::fs;
 use std::os::unix::fs::symlink;

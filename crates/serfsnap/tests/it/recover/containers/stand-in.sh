@@ -1,5 +1,5 @@
 #!/bin/sh
-# Stands in for `docker` or `kubectl`: gives its command line to the test, and runs the shell code of the answer.
+# Stands in for `kubectl`: gives its command line to the test, and runs the shell code of the answer.
 set -e
 : >"$CALLS/input"
 case " $* " in *" -f - "*) cat >"$CALLS/input" ;; esac

@@ -6,26 +6,16 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
+use test_support::manual::{block, set_variable};
 use test_support::{KillOnDrop, command, find_program, wait_until};
 
+use super::kubernetes::Kubernetes;
 use super::servers::Servers;
 use crate::common::copy_program;
-use crate::guard::service::block;
 
 /// The only programs on the shell's `PATH` beside the tool and the stand-in, so it cannot reach a real runtime.
 pub(super) const PROGRAMS: [&str; 9] =
     ["bash", "dash", "cat", "env", "jq", "mkdir", "mv", "seq", "timeout"];
-
-/// A stand-in for `docker` or `kubectl`.
-pub(super) trait Runtime: Clone {
-    /// The name of the program.
-    const PROGRAM: &'static str;
-    /// The block of the page that defines its variables and functions.
-    const BLOCK: &'static str;
-
-    /// Does what the arguments say. It panics at any that it does not know, and returns the errors of the real program.
-    fn call(&mut self, servers: &mut Servers, arguments: &[&str], input: &str) -> Answer;
-}
 
 /// The command line that the stand-in runs at its end, or its error message.
 pub(super) type Answer = Result<Vec<String>, String>;
@@ -36,8 +26,8 @@ pub(super) fn line(text: &str) -> Vec<String> {
 }
 
 /// A working directory with the tool, and the runtime that its shells reach.
-pub(super) struct Terminal<R> {
-    pub(super) runtime: R,
+pub(super) struct Terminal {
+    pub(super) runtime: Kubernetes,
     /// `bash` or `dash`.
     shell: &'static str,
     /// The number of the call that fails in each paste, from 0.
@@ -57,8 +47,8 @@ pub(super) struct Pasted {
     pub(super) screen: String,
 }
 
-impl<R: Runtime> Terminal<R> {
-    pub(super) fn new(runtime: R, shell: &'static str) -> Self {
+impl Terminal {
+    pub(super) fn new(runtime: Kubernetes, shell: &'static str) -> Self {
         let root = tempfile::tempdir().unwrap();
         let path = |name: &str| root.path().join(name);
         for name in ["bin", "calls", "operator"] {
@@ -71,18 +61,22 @@ impl<R: Runtime> Terminal<R> {
         symlink(path("operator/serfsnap"), path("bin/serfsnap")).unwrap();
         let stand_in =
             Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it/recover/containers/stand-in.sh");
-        let installed = command("install").arg(stand_in).arg(path("bin").join(R::PROGRAM)).status();
+        let installed = command("install").arg(stand_in).arg(path("bin/kubectl")).status();
         assert!(installed.unwrap().success());
         assert!(command("mkfifo").arg(path("calls/answer")).status().unwrap().success());
-        Self { runtime, shell, failing_call: None, definitions: block(R::BLOCK), root }
+        Self {
+            runtime,
+            shell,
+            failing_call: None,
+            definitions: block("containers-kubernetes"),
+            root,
+        }
     }
 
     /// Changes the value of a variable in the block of the runtime, as an operator would.
     #[track_caller]
     pub(super) fn set(&mut self, name: &str, value: &str) {
-        let old = self.definitions.lines().find(|line| line.starts_with(&format!("{name}=")));
-        let old = format!("{}\n", old.expect("the page has this variable"));
-        self.definitions = self.definitions.replacen(&old, &format!("{name}='{value}'\n"), 1);
+        set_variable(&mut self.definitions, name, value);
     }
 
     /// Returns the folder that step 1 creates.
