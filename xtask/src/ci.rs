@@ -13,8 +13,8 @@ use self::head_start::HeadStart;
 use crate::process::{cargo, run, rustup};
 use crate::skip::{is_strict, skip_missing};
 use crate::{
-    Outcome, bench, crash, demo, dist, fuzz, instructions, interop, newcomer, old_tests, package,
-    readme, semver, soak, tidy, windows,
+    Outcome, bench, crash, demo, dist, docker, fuzz, instructions, interop, newcomer, old_tests,
+    package, readme, semver, soak, tidy, windows,
 };
 
 /// Run the gate of continuous integration, all steps, or only the named ones.
@@ -66,6 +66,12 @@ const ALONE: &[Step] = &[
         scope: Gate,
         about: "the quickstart and the tour of the README run",
         run: tour,
+    },
+    Step {
+        name: "docker",
+        scope: Full,
+        about: "the recipes for Docker bring real containers back",
+        run: |_| docker::test(),
     },
 ];
 
@@ -273,6 +279,7 @@ fn clippy(_: &Options) -> Outcome {
     let workspace = ["clippy", "--workspace"];
     let deny_warnings = ["--", "-D", "warnings"];
     run(cargo(workspace).args(["--all-targets", "--all-features"]).args(deny_warnings))?;
+    run(cargo(workspace).args(docker::TESTS).arg("--all-features").args(deny_warnings))?;
     // Code that only a feature uses is dead code in a build without features. Tests use some of it, too.
     run(cargo(workspace).args(deny_warnings))
 }

@@ -11,6 +11,7 @@ mod command;
 mod crash;
 mod demo;
 mod dist;
+mod docker;
 mod fuzz;
 mod instructions;
 mod interop;

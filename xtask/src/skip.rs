@@ -17,6 +17,8 @@ pub(crate) const SKIP_LOG: &str = "SERFSNAP_SKIP_LOG";
 const EXPECTED: &[(&str, &str)] = &[
     // The program for Windows is tested.
     ("windows", " needs a program for Unix"),
+    // No script can install an engine on every machine.
+    ("docker", " need an engine"),
     // Only `.ci/run --full` installs Vault.
     ("test", " needs `vault`"),
     ("newcomer", " needs `vault`"),
@@ -89,6 +91,7 @@ mod tests {
         let passes = |step, line: &str| require_expected(step, &[line.to_owned()].into()).is_ok();
         assert!(passes("newcomer", "a::b needs root"));
         assert!(!passes("test", "a::b needs root"));
+        assert!(!passes("docker", "a::b needs `busybox` on the PATH"));
         assert!(!passes("newcomer", "a::b needs `jq` on the PATH"));
         assert!(EXPECTED.iter().all(|(step, _)| crate::ci::has_step(step)));
     }
