@@ -35,9 +35,7 @@ fn assert_nothing_stops(stack: &Stack, terminal: &Terminal, why: &str) {
 /// Saves the data as the page says, with one interruption, and recovers it in new containers.
 fn save_and_recover(mut stack: Stack, mut terminal: Terminal) {
     let addresses = stack.addresses();
-    let once = r#""$REAL" "$@" || exit; [ "$1" != run ] || [ -e ~/interrupted ] || { touch ~/interrupted; kill -KILL 0; }"#;
-    terminal.wrap("docker", once);
-    terminal.definitions += "set +m\n";
+    terminal.interrupt_once("run");
     assert_eq!(terminal.step("save").code, None);
     terminal.set_aside("saved");
     terminal.step("save").assert_refused("was not empty");

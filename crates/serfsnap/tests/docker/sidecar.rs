@@ -73,7 +73,7 @@ struct Sidecar {
 }
 
 impl Sidecar {
-    /// Pastes the blocks of the page.
+    /// Pastes the blocks of the page, with one interruption.
     fn start(stack: &Stack) -> Self {
         let (agent, mut start) = (stack.names[2].clone(), block("sidecar-docker"));
         set_variable(&mut start, "AGENT", &agent);
@@ -86,6 +86,9 @@ impl Sidecar {
         let mut terminal = Terminal::new(stack);
         let (variables, commands) = start.split_once("\n\n").unwrap();
         terminal.definitions = format!("{variables}\n");
+        terminal.interrupt_once("run -d");
+        assert_eq!(terminal.paste(commands).code, None);
+        docker(&["rm", "--force", &format!("{agent}-guard")]);
         terminal.paste(commands).assert_ok();
         let sidecar = Self { guard: format!("{agent}-guard"), agent, terminal };
         wait_until("the guard knows all servers", || sidecar.metric("known") == Some(3));

@@ -80,6 +80,17 @@ impl Terminal {
             .unwrap();
     }
 
+    /// Ends the shell after the first call of `docker` that begins with these words.
+    pub(crate) fn interrupt_once(&mut self, words: &str) {
+        let end = "[ -e ~/interrupted ] || { touch ~/interrupted; kill -KILL 0; }";
+        self.wrap(
+            "docker",
+            &format!(r#""$REAL" "$@" || exit; case "$*" in "{words} "*) {end} ;; esac"#),
+        );
+        // Without job control, the shell and its children are one process group.
+        self.definitions += "set +m\n";
+    }
+
     /// Pastes the three steps, each of which must succeed.
     #[track_caller]
     pub(crate) fn recover(&mut self) {
