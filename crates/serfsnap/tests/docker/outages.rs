@@ -36,6 +36,8 @@ outages! {
     ran_exchanged_nomad_compose: ran_exchanged, 3, Nomad, Compose, Named;
     renamed_consul_compose: renamed, 3, Consul, Compose, Named;
     renamed_nomad_compose: renamed, 3, Nomad, Compose, Anonymous;
+    renamed_misread_consul_compose: renamed_and_misread, 3, Consul, Compose, Anonymous;
+    renamed_misread_nomad_compose: renamed_and_misread, 3, Nomad, Compose, Named;
     took_address_consul_run: took_address, 3, Consul, Run, Named;
     took_address_nomad_compose: took_address_and_returns, 3, CurrentNomad, Compose, Named;
     two_lost_consul_run: two_lost, 3, Consul, Run, Bind;
@@ -122,8 +124,22 @@ fn ran_exchanged(stack: &mut Stack) {
 
 /// Compose has replaced all containers, so the servers have new names, and have also run at each other's addresses.
 fn renamed(stack: &mut Stack) {
+    rename(stack, false);
+}
+
+/// The last server was killed before it had recorded its peers, so after the renaming its snapshot suggests another owner.
+fn renamed_and_misread(stack: &mut Stack) {
+    rename(stack, true);
+}
+
+fn rename(stack: &mut Stack, is_cut: bool) {
     stack.form();
     stack.kill();
+    if is_cut {
+        let volume = stack.data_mount(2)["Source"].take();
+        let cut = r#"find "$0" -type f -name '*snapshot' -exec sed -i 1q {} +"#;
+        printed(local("sh").args(["-ec", cut, volume.as_str().unwrap()])).unwrap();
+    }
     stack.compose(&["up", "--no-start", "--force-recreate"]);
     stack.start(&[1, 2, 0]);
     run_in_vain(stack);

@@ -99,7 +99,7 @@ impl Terminal {
         self.step("recover").assert_ok();
     }
 
-    /// Pastes step 2 until it has a plan, and takes the flags of the commands that it offers.
+    /// Pastes step 2 until it has a plan, and follows the advice of each refusal.
     ///
     /// Returns the addresses in the plan's table.
     #[track_caller]
@@ -119,6 +119,18 @@ impl Terminal {
                     .map(str::to_owned)
                     .collect();
                 self.map(&old, &old);
+                continue;
+            }
+            if let Some((_, advice)) = screen.split_once("if Raft is right, move ") {
+                let [file, _, server] = advice.split(' ').take(3).collect::<Vec<_>>()[..] else {
+                    panic!("{advice}")
+                };
+                self.paste(&format!(
+                    r#"helper {server} mv "$DATA/{file}" "$DATA/{file}.old" </dev/null"#
+                ))
+                .assert_ok();
+                self.set_aside("recovery");
+                self.step("stop").assert_ok();
                 continue;
             }
             let offer =
