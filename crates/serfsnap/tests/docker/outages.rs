@@ -1,7 +1,10 @@
 //! Outages from which the recipe must bring the servers back.
 
+use std::fs;
+use std::path::PathBuf;
 use std::time::Duration;
 
+use serde_json::Value;
 use test_support::Release::{self, Consul, CurrentNomad, Nomad};
 use test_support::{holds_within, wait_until};
 
@@ -36,7 +39,6 @@ outages! {
     ran_exchanged_nomad_compose: ran_exchanged, 3, Nomad, Compose, Named;
     renamed_consul_compose: renamed, 3, Consul, Compose, Named;
     renamed_nomad_compose: renamed, 3, Nomad, Compose, Anonymous;
-    renamed_misread_consul_compose: renamed_and_misread, 3, Consul, Compose, Anonymous;
     renamed_misread_nomad_compose: renamed_and_misread, 3, Nomad, Compose, Named;
     took_address_consul_run: took_address, 3, Consul, Run, Named;
     took_address_nomad_compose: took_address_and_returns, 3, CurrentNomad, Compose, Named;
@@ -124,26 +126,40 @@ fn ran_exchanged(stack: &mut Stack) {
 
 /// Compose has replaced all containers, so the servers have new names, and have also run at each other's addresses.
 fn renamed(stack: &mut Stack) {
-    rename(stack, false);
-}
-
-/// The last server was killed before it had recorded its peers, so after the renaming its snapshot suggests another owner.
-fn renamed_and_misread(stack: &mut Stack) {
-    rename(stack, true);
-}
-
-fn rename(stack: &mut Stack, is_cut: bool) {
     stack.form();
+    rename(stack);
+    recover_as_planned(stack);
+}
+
+/// What a killed agent has flushed is a matter of chance. With these lines of Nomad, two snapshots seem to have one owner.
+fn renamed_and_misread(stack: &mut Stack) {
+    stack.form();
+    let lines = |stack: &Stack| {
+        let line = |at| {
+            format!("alive: {}.global {}:4648\n", stack.container(at), stack.server(at).address)
+        };
+        [0, 1, 2].map(line)
+    };
+    let [old1, old2, old3] = &lines(stack);
+    rename(stack);
+    let [new1, new2, new3] = &lines(stack);
     stack.kill();
-    if is_cut {
-        let volume = stack.data_mount(2)["Source"].take();
-        let cut = r#"find "$0" -type f -name '*snapshot' -exec sed -i 1q {} +"#;
-        printed(local("sh").args(["-ec", cut, volume.as_str().unwrap()])).unwrap();
+    for (at, lines) in
+        [(0, vec![old1, old2, old3, new1, new3, new2]), (2, vec![old3, new3, new2, new1])]
+    {
+        let volume = PathBuf::from(stack.data_mount(at)["Source"].as_str().unwrap());
+        let snapshot = volume.join("server/serf/snapshot");
+        fs::write(snapshot, lines.into_iter().map(String::as_str).collect::<String>()).unwrap();
     }
+    recover_as_planned(stack);
+    assert!(stack.directory().join("recovery1").exists(), "the operator has begun again");
+}
+
+fn rename(stack: &Stack) {
+    stack.kill();
     stack.compose(&["up", "--no-start", "--force-recreate"]);
     stack.start(&[1, 2, 0]);
     run_in_vain(stack);
-    recover_as_planned(stack);
 }
 
 /// Recovers without choosing addresses: the servers get those of the plan.
@@ -153,9 +169,37 @@ fn recover_as_planned(stack: &mut Stack) {
     terminal.step("stop").assert_ok();
     let addresses = terminal.read_plan();
     stack.prepare_pins(&addresses);
-    terminal.step("recover").assert_ok();
+    let pasted = terminal.step("recover");
+    if pasted.code != Some(0) {
+        pasted.assert_refused("do the rest of the plan by hand");
+        start_and_join(stack, &terminal);
+    }
     assert_eq!(stack.settings(), settings);
     stack.assert_serve_at(&addresses);
+}
+
+/// Does the rest of a plan by hand. It has joins if no snapshot shows the name of a server.
+fn start_and_join(stack: &Stack, terminal: &Terminal) {
+    let plan = fs::read(terminal.directory.join("recovery/plan.json")).unwrap();
+    let plan: Value = serde_json::from_slice(&plan).unwrap();
+    let position = |agent: &Value| stack.names.iter().position(|name| agent == name).unwrap();
+    let by_hand = plan["steps"].as_array().unwrap().iter().filter(|step| step["by_hand"] == true);
+    assert!(by_hand.clone().all(|step| step["action"] == "join"), "{plan}");
+    let path = stack.product().choose("/v1/agent/join/", "/v1/agent/join?address=");
+    terminal.paste("restore_policies").assert_ok();
+    let mut running = Vec::new();
+    for group in ["first", "later"] {
+        let group: Vec<_> = plan["start"][group].as_array().unwrap().iter().map(position).collect();
+        stack.start(&group);
+        running.extend(group);
+        // A join of a server that does not run yet fails, and is repeated with the next group.
+        for step in by_hand.clone().filter(|step| running.contains(&position(&step["agent"]))) {
+            let path = format!("{path}{}", step["address"].as_str().unwrap());
+            stack.server(position(&step["agent"])).ask("PUT", &path, "");
+        }
+        let first = stack.server(running[0]);
+        wait_until("a write succeeds", || first.put("probe"));
+    }
 }
 
 /// Only the last server has started again, with the address of the first. So both last ran at the same address.

@@ -104,7 +104,8 @@ impl Terminal {
     /// Returns the addresses in the plan's table.
     #[track_caller]
     pub(crate) fn read_plan(&mut self) -> Vec<String> {
-        for _ in 0..=3 {
+        // It may ask to move a file and for a map, and then offer three commands.
+        for _ in 0..=5 {
             let Pasted { code, screen } = self.step("doctor");
             if matches!(code, Some(0 | 1)) {
                 let rows = screen.lines().skip_while(|line| *line != "Servers").skip(2);
