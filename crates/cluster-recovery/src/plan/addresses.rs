@@ -285,8 +285,7 @@ fn require_distinct(draft: &Draft<'_>) -> Result<(), String> {
             "Raft has given the address of a removed server to another one, and no --map can tell them apart: leave out \
              the removed server, name its id with --lost, and add it later as a returning machine"
         } else if [agent, other].iter().all(|it| is_recorded(it) || is_configured(it)) {
-            "one of them has moved, so give each server its own address with --map OLD=NEW, where OLD is its address in \
-             Raft"
+            "one of them has moved, so name its move with --map OLD=NEW, where OLD is its address in Raft"
         } else {
             "correct --map, or the addresses that they advertise; if the servers have already run at their new \
              addresses, leave out --map"

@@ -131,7 +131,11 @@ impl<'t> Moves<'t> {
         });
         let is_mapped =
             |it: &Traces| it.listed.as_deref().and_then(draft.circumstances.moved).is_some();
-        is_shared && self.traces.iter().filter(|it| it.has_left_raft_address()).all(is_mapped)
+        // If a configuration has an address, an entry NEW=NEW confirms that one instead.
+        let is_configured = self.traces.iter().any(|it| it.configured.host().is_some());
+        is_shared
+            && !is_configured
+            && self.traces.iter().filter(|it| it.has_left_raft_address()).all(is_mapped)
     }
 
     /// Returns whether an entry NEW=NEW confirms the address in the configuration of an agent.
