@@ -26,6 +26,7 @@ const RULES: &[fn(&Tree) -> Vec<Finding>] = &[
     sources::sleepers_exist,
     sources::assertions_are_on,
     sources::no_modules_of_other_crates,
+    sources::examples_need_no_tempfile,
     sources::storage_only,
     sources::small_oracle,
     manifests::design_packages_are_used,

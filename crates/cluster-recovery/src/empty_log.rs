@@ -19,9 +19,12 @@ const PAGES: u64 = 4;
 /// and the file is safe only if no server has newer data.
 ///
 /// ```
-/// let raft_dir = tempfile::tempdir()?;
-/// std::fs::write(raft_dir.path().join("raft.db"), cluster_recovery::empty_log(7))?;
-/// assert_eq!(cluster_recovery::read::raft(raft_dir.path())?, None);
+/// # let dir = tempfile::tempdir()?;
+/// # std::env::set_current_dir(&dir)?;
+/// let raft_dir = std::path::Path::new("new-raft");
+/// std::fs::create_dir(raft_dir)?;
+/// std::fs::write(raft_dir.join("raft.db"), cluster_recovery::empty_log(7))?;
+/// assert_eq!(cluster_recovery::read::raft(raft_dir)?, None);
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[must_use]

@@ -16,10 +16,14 @@
 //! | get the plan of `serfsnap`, also that of `--any-order` | [`Plan::with_empty_logs`] |
 //!
 //! ```
+//! use std::path::Path;
 //! use cluster_recovery::{Circumstances, Plan, Verdict, read};
 //!
-//! let wiped = tempfile::tempdir()?;
-//! let facts = read::directory(wiped.path(), None)?;
+//! # let dir = tempfile::tempdir()?;
+//! # std::env::set_current_dir(&dir)?;
+//! let wiped = Path::new("wiped-server");
+//! std::fs::create_dir_all(wiped)?;
+//! let facts = read::directory(wiped, None)?;
 //! let circumstances = Circumstances {
 //!     lost: &[],
 //!     now: 1_800_000_000,

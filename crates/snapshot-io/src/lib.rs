@@ -7,28 +7,30 @@
 //! use std::time::Duration;
 //! use snapshot_io::{Event, Identity, Options};
 //!
-//! let dir = tempfile::tempdir()?;
-//! let path = dir.path().join("serf.snapshot");
-//! let limit = Duration::from_secs(5);
-//! let options = Options::new().identity(Identity::of_node("web-1")?.in_cluster("prod")?);
+//! fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! #   let dir = tempfile::tempdir()?;
+//! #   std::env::set_current_dir(&dir)?;
+//!     let limit = Duration::from_secs(5);
+//!     let options = Options::new().identity(Identity::of_node("web-1")?.in_cluster("prod")?);
 //!
-//! // Open the snapshot, and record what your gossip engine reports.
-//! let (log, _) = options.clone().open(&path)?;
-//! log.record_alive("web-2", "10.0.0.2:7946")?;
-//! let position = log.record(Event::User(41.into()));
-//! log.durable(position).wait(limit)?; // From here on, no crash can forget event 41.
-//! log.close().wait(limit)?;
+//!     // Open the snapshot, and record what your gossip engine reports.
+//!     let (log, _) = options.clone().open("serf.snapshot")?;
+//!     log.record_alive("web-2", "10.0.0.2:7946")?;
+//!     let position = log.record(Event::User(41.into()));
+//!     log.durable(position).wait(limit)?; // From here on, no crash can forget event 41.
+//!     log.close().wait(limit)?;
 //!
-//! // After a restart, the agent recognises old events and rejoins its cluster.
-//! let (log, _) = options.open(&path)?;
-//! assert!(log.is_old_event(41));
-//! log.rejoin().run(|name, addr| {
-//!     assert_eq!(addr, "10.0.0.2:7946");
-//!     // Your engine contacts the address, and then reports the member.
-//!     log.record_alive(name, addr).is_ok()
-//! });
-//! log.close().wait(limit)?;
-//! # Ok::<(), Box<dyn std::error::Error>>(())
+//!     // After a restart, the agent recognises old events and rejoins its cluster.
+//!     let (log, _) = options.open("serf.snapshot")?;
+//!     assert!(log.is_old_event(41));
+//!     log.rejoin().run(|name, addr| {
+//!         assert_eq!(addr, "10.0.0.2:7946");
+//!         // Your engine contacts the address, and then reports the member.
+//!         log.record_alive(name, addr).is_ok()
+//!     });
+//!     log.close().wait(limit)?;
+//!     Ok(())
+//! }
 //! ```
 //!
 //! [`Snapshotter::record`] keeps an event in memory and returns at once. A writer thread writes the file, syncs it

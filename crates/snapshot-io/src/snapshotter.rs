@@ -31,12 +31,13 @@ const DROP_WAIT: Duration = Duration::from_secs(5);
 /// use std::time::Duration;
 /// use snapshot_io::Options;
 ///
-/// let dir = tempfile::tempdir()?;
-/// let (log, _) = Options::new().open(dir.path().join("serf.snapshot"))?;
+/// # let dir = tempfile::tempdir()?;
+/// # std::env::set_current_dir(&dir)?;
+/// let (log, _) = Options::new().open("serf.snapshot")?;
 /// log.record_alive("web-1", "10.0.0.1:7946")?;
 /// log.close().wait(Duration::from_secs(5))?;
 ///
-/// let (log, recovery) = Options::new().open(dir.path().join("serf.snapshot"))?;
+/// let (log, recovery) = Options::new().open("serf.snapshot")?;
 /// assert_eq!((recovery.alive, log.rejoin_candidates(8)[0].addr.as_str()), (1, "10.0.0.1:7946"));
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
@@ -60,13 +61,16 @@ impl Snapshotter {
     ///
     /// [`leave`](Self::leave) and [`close`](Self::close) succeed at once, so the host can leave its cluster and stop as
     /// with a disk. Requests to make events durable fail at once, because nothing is kept.
+    ///
+    /// Take this one, unless you need the failures of [`disabled`](Self::disabled).
     #[must_use]
     pub fn in_memory() -> Self {
         Self::without_disk(Phase::InMemory(Ok(())))
     }
 
-    /// Does what [`in_memory`](Self::in_memory) does, except that [`leave`](Self::leave) and [`close`](Self::close)
-    /// fail, too.
+    /// Creates a snapshot that is only in memory, and whose [`leave`](Self::leave) and [`close`](Self::close) fail.
+    ///
+    /// Take [`in_memory`](Self::in_memory), unless your host must report a leave or a close without a disk as an error.
     #[must_use]
     pub fn disabled() -> Self {
         Self::without_disk(Phase::InMemory(Err(no_disk())))

@@ -61,6 +61,21 @@ pub(super) fn assertions_are_on(tree: &Tree) -> Vec<Finding> {
     search(files, File::code, concat!("debug_", "assert"), message)
 }
 
+/// Finds visible lines of rustdoc examples that use tempfile. A reader who pastes the example lacks that crate.
+pub(super) fn examples_need_no_tempfile(tree: &Tree) -> Vec<Finding> {
+    let shows_tempfile = |line: &str| {
+        let doc = ["///", "//!"].iter().find_map(|mark| line.trim_start().strip_prefix(mark));
+        doc.is_some_and(|doc| doc.contains("tempfile::") && !doc.trim_start().starts_with("# "))
+    };
+    let mut findings = Vec::new();
+    for file in tree.with_extension("rs").filter(|file| file.path.starts_with("crates/")) {
+        for (line, _) in file.lines().filter(|(_, text)| shows_tempfile(text)) {
+            findings.push(file.finding(line, "this does not compile as pasted: hide it with `#`"));
+        }
+    }
+    findings
+}
+
 /// Finds `#[path]` attributes that leave their crate, and so hide a dependency from Cargo.
 pub(super) fn no_modules_of_other_crates(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
@@ -159,6 +174,14 @@ mod tests {
         let sleeping = concat!("fn a() {\n    std::thread::", "sleep(b);\n}\n");
         check(no_sleeping, &[("a.rs", sleeping)], &[("a.rs:2", "sleep")]);
         check(no_sleeping, &[("xtask/src/tour.rs", sleeping)], &[]);
+    }
+
+    #[test]
+    fn examples_that_show_tempfile_are_found() {
+        let text =
+            "//! tempfile::a();\n    /// tempfile::b();\n/// # tempfile::c();\ntempfile::d();\n";
+        let expect = [("crates/a.rs:1", "as pasted"), ("crates/a.rs:2", "as pasted")];
+        check(examples_need_no_tempfile, &[("crates/a.rs", text), ("testing/b.rs", text)], &expect);
     }
 
     #[test]
