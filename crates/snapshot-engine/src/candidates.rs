@@ -12,6 +12,8 @@ use snapshot_format::{Addr, Name, UnixMillis};
 use crate::State;
 
 /// A node to contact after a restart.
+///
+/// It borrows from a [`State`]. With the `Snapshotter` of snapshot-io, take that crate's `OwnedCandidate` instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "serde", serde(bound(deserialize = "'de: 'a")))]

@@ -23,6 +23,9 @@ pub struct Name<'a>(&'a [u8]);
 /// The address of a node as in the file: any bytes except newlines and spaces. It may be empty.
 ///
 /// [`Addr::is_dialable`] checks whether a node can be contacted at it.
+///
+/// Take this type to read or build records. To record a member with snapshot-io, pass text or a `SocketAddr`, which
+/// becomes that crate's `Address`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Addr<'a>(&'a [u8]);
 

@@ -8,6 +8,9 @@ use snapshot_format::formatting::{Escaped, pad};
 use crate::Address;
 
 /// A node to contact after a restart, with owned strings.
+///
+/// Take this type with a [`Snapshotter`](crate::Snapshotter). [`Candidate`] is for code that borrows a
+/// [`State`](crate::State) itself.
 #[derive(Clone, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]

@@ -13,6 +13,9 @@ use crate::Snapshotter;
 const IGNORED: &[u8] = b"0.0.0.0:1";
 
 /// An address as `host:port`, from text, bytes or a [`SocketAddr`].
+///
+/// This is the type to pass in, and [`record_alive`](Snapshotter::record_alive) converts to it by itself.
+/// [`Addr`](crate::Addr) is the type that you get back from a record or from the state.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Address<'a>(Cow<'a, [u8]>);
 
@@ -51,6 +54,9 @@ impl Snapshotter {
     /// Records that a node cannot be reached. Its last address is kept as a last resort.
     ///
     /// Has no effect if the node is not recorded as alive, because its address is unknown.
+    ///
+    /// If your engine reports a leave and a failure with the same event, as the crate `memberlist` does, call this method
+    /// for both. [`record_gone`](Self::record_gone) would make the host forget all its peers during an outage.
     ///
     /// # Errors
     /// As [`record_alive`](Self::record_alive).

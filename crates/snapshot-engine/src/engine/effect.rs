@@ -1,10 +1,12 @@
-//! System calls as values.
+//! File operations as values.
 
 use alloc::vec::Vec;
 
-/// A system call to make. Pass its result to [`Engine::handle_outcome`](crate::Engine::handle_outcome).
+/// A file operation to carry out. Pass its result to [`Engine::handle_outcome`](crate::Engine::handle_outcome).
 ///
-/// Make each call exactly once. A clone is for a clone of the [`Engine`](crate::Engine), which waits for the same result.
+/// A host may need several system calls for it: after a write, snapshot-io also sets the file's modification time.
+///
+/// Carry out each effect exactly once. A clone is for a clone of the [`Engine`](crate::Engine), which waits for the same result.
 #[derive(Clone, PartialEq, Eq, Hash)]
 #[must_use = "the engine waits for the result of this call"]
 #[expect(clippy::exhaustive_enums, reason = "a host must make each of these calls")]
@@ -47,7 +49,7 @@ pub enum LogFile {
     Next,
 }
 
-/// The result of a system call.
+/// The result of an [`Effect`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[expect(clippy::exhaustive_enums, reason = "a host must report one of these")]
 pub enum Outcome {
