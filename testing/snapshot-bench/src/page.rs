@@ -7,7 +7,7 @@ use std::path::Path;
 use crate::Outcome;
 use crate::machine;
 use crate::plot;
-use crate::score::{Results, Score, Unit};
+use crate::score::{Amount, Results, Score, Unit};
 
 const PAGE: &str = "docs/PERFORMANCE.md";
 const PLOTS: &str = "docs/performance";
@@ -39,8 +39,9 @@ fn block(page: &str, name: &str) -> Option<Range<usize>> {
 fn table(scores: &[&Score]) -> String {
     let row = |score: &&Score| {
         let Score { what, ours, baseline, reached, .. } = score;
+        let compared = baseline.as_ref().filter(|_| reached.unit == Unit::Times);
+        let ratio = compared.map(|(_, other)| advantage(ours, other).to_string());
         let baseline = baseline.as_ref().map(|(name, amount)| format!("{name}: {amount}"));
-        let ratio = (reached.unit == Unit::Times).then(|| reached.to_string());
         let [baseline, ratio] = [baseline, ratio].map(Option::unwrap_or_default);
         format!("| {what} | {ours} | {baseline} | {ratio} |\n")
     };
@@ -50,7 +51,14 @@ fn table(scores: &[&Score]) -> String {
             && scores.iter().any(|other| other.what == score.what && other.baseline.is_some())
     };
     let rows: String = scores.iter().filter(|score| !is_repeated(score)).map(row).collect();
-    format!("| work | here | beside it | ratio |\n|---|---|---|---|\n{rows}")
+    format!("| work | this library | compared with | ratio |\n|---|---|---|---|\n{rows}")
+}
+
+/// Returns the ratio that is above 1 if our figure is the better one: a higher rate, or less time or memory.
+fn advantage(ours: &Amount, other: &Amount) -> Amount {
+    let (dividend, divisor) =
+        if ours.unit == Unit::PerSecond { (ours, other) } else { (other, ours) };
+    Unit::Times.of(dividend.samples.over(&divisor.samples))
 }
 
 #[cfg(test)]
@@ -79,8 +87,30 @@ mod tests {
         };
         let (met, missed) = (score(Goal::AtLeast(5.0)), score(Goal::AtMost(4.9)));
         assert!(met.is_met() && !missed.is_met());
-        let row = "| work | 2.00 ms (1.00 ms to 4.00 ms) |  | 5.00× (1.00× to 9.00×) |\n";
-        assert!(table(&[&met]).ends_with(row));
+        assert!(table(&[&met]).ends_with("| work | 2.00 ms (1.00 ms to 4.00 ms) |  |  |\n"));
+    }
+
+    #[test]
+    fn a_ratio_above_1_always_means_that_our_figure_is_better() {
+        for (unit, ours, other, ratio) in [
+            (Unit::Seconds, [1.0, 2.0, 4.0], 8.0, "4.00× (2.00× to 8.00×)"),
+            (Unit::Seconds, [2.0, 4.0, 5.0], 1.0, "0.25× (0.20× to 0.50×)"),
+            (Unit::Bytes, [1.0, 2.0, 4.0], 8.0, "4.00× (2.00× to 8.00×)"),
+            (Unit::PerSecond, [2.0, 4.0, 5.0], 1.0, "4.00× (2.00× to 5.00×)"),
+        ] {
+            let (ours, other) = (Samples::new(ours.into()), Samples::new(vec![other; 3]));
+            // The goal of a row may be for either direction.
+            for reached in [ours.over(&other), other.over(&ours)] {
+                let score = Score {
+                    what: "work".to_owned(),
+                    ours: unit.of(ours.clone()),
+                    baseline: Some(("other", unit.of(other.clone()))),
+                    reached: Unit::Times.of(reached),
+                    goal: Goal::AtMost(1.0),
+                };
+                assert!(table(&[&score]).ends_with(&format!("| {ratio} |\n")), "{score}");
+            }
+        }
     }
 
     #[test]
