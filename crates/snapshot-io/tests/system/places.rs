@@ -5,7 +5,7 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown, symlink};
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 
-use snapshot_io::{Options, Warning};
+use snapshot_io::{Cause, Options, Warning};
 
 use crate::common::{DEADLINE, alive, child, join, read_at};
 use crate::{open, place};
@@ -145,6 +145,32 @@ fn appending_works_without_write_access_to_the_directory() {
     let (log, recovery) = open(&path);
     assert_eq!(recovery.alive, 2);
     drop(log);
+}
+
+#[test]
+fn a_file_of_serf_gets_no_records_without_write_access_to_the_directory() {
+    const TEST: &str =
+        "places::a_file_of_serf_gets_no_records_without_write_access_to_the_directory";
+    const OF_SERF: &str = "alive: a 10.0.0.1:7946\n";
+    if let Some(path) = child::given() {
+        let (log, recovery) = open(Path::new(&path));
+        assert_eq!(recovery.alive, 1);
+        let error = log.written(log.record(join("b"))).wait(DEADLINE).unwrap_err();
+        assert_eq!(error.source.kind(), std::io::ErrorKind::PermissionDenied);
+        return assert_eq!(log.health().stale, Some(Cause::NotSealed));
+    }
+    let (dir, path) = place();
+    if fs::metadata(dir.path()).unwrap().uid() != 0 {
+        return test_support::skip("root");
+    }
+    fs::write(&path, OF_SERF).unwrap();
+    chown(&path, Some(NOBODY), Some(NOBODY)).unwrap();
+    fs::set_permissions(dir.path(), Permissions::from_mode(0o755)).unwrap();
+    match child::command(TEST, path.to_str().unwrap()).uid(NOBODY).gid(NOBODY).output() {
+        Ok(output) => drop(child::passed(&output)),
+        Err(error) => return test_support::skip(test_support::refused("root", error)),
+    }
+    assert_eq!(fs::read_to_string(&path).unwrap(), OF_SERF);
 }
 
 fn append_only(path: &Path) {
