@@ -22,8 +22,8 @@ pub(crate) fn check() -> Outcome {
     fs::set_permissions(&directory, Permissions::from_mode(0o755))?;
     let user = Newcomer::new(directory.path())?;
     let checkout = user.home.join("my project");
-    let readme::Commands { install, quickstart, tour, test } = readme::commands()?;
-    for arguments in [install, quickstart, tour, test] {
+    let readme::Commands { quickstart, test, install, tour } = readme::commands()?;
+    for arguments in [quickstart, test, install, tour] {
         let start = Instant::now();
         run_in(&checkout, user.command("cargo").args(&arguments))?;
         println!("`cargo {}` took {} s", arguments.join(" "), start.elapsed().as_secs());

@@ -10,14 +10,14 @@ use crate::process::root;
 /// The first four `cargo` lines in the README's code fences.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Commands {
-    /// The arguments of the first command, which installs the tool.
-    pub(crate) install: Vec<String>,
-    /// The arguments of the second command, which shows the library.
+    /// The arguments of the first command, which shows the library.
     pub(crate) quickstart: Vec<String>,
-    /// The arguments of the third command, which shows the tool.
-    pub(crate) tour: Vec<String>,
-    /// The arguments of the fourth command, which tests the project.
+    /// The arguments of the second command, which tests the project.
     pub(crate) test: Vec<String>,
+    /// The arguments of the third command, which installs the tool.
+    pub(crate) install: Vec<String>,
+    /// The arguments of the fourth command, which shows the tool.
+    pub(crate) tour: Vec<String>,
 }
 
 /// Reads the commands from README.md.
@@ -98,11 +98,11 @@ fn difference(shown: &str, output: &str) -> String {
 
 fn parse(readme: &str) -> Outcome<Commands> {
     let mut lines = fenced_lines(readme).filter_map(|line| line.strip_prefix("cargo "));
-    let install = next_command(&mut lines, "first", "install")?;
-    let quickstart = next_command(&mut lines, "second", "run -p quickstart")?;
-    let tour = next_command(&mut lines, "third", "xtask tour")?;
-    let test = next_command(&mut lines, "fourth", "test")?;
-    Ok(Commands { install, quickstart, tour, test })
+    let quickstart = next_command(&mut lines, "first", "run -p quickstart")?;
+    let test = next_command(&mut lines, "second", "test")?;
+    let install = next_command(&mut lines, "third", "install")?;
+    let tour = next_command(&mut lines, "fourth", "xtask tour")?;
+    Ok(Commands { quickstart, test, install, tour })
 }
 
 /// Takes the next command and checks that it is the expected one.
@@ -146,12 +146,12 @@ mod tests {
 
     #[test]
     fn the_first_four_cargo_lines_are_taken() {
-        let readme = "Try `cargo run`.\n\n```sh\ncargo install x\ncargo run -p quickstart\n\
-                      $ cargo xtask tour  # a minute\n```\ncargo build\n```\ncargo test --quiet\ncargo bench\n```\n";
+        let readme = "Try `cargo run`.\n\n```sh\ncargo run -p quickstart\ncargo test --quiet\n```\ncargo build\n\
+                      ```\ncargo install x\n$ cargo xtask tour  # a minute\ncargo bench\n```\n";
         let words = |text: &str| text.split(' ').map(str::to_owned).collect::<Vec<_>>();
-        let [install, quickstart, tour, test] =
-            ["install x", "run -p quickstart", "xtask tour", "test --quiet"].map(words);
-        let expect = Commands { install, quickstart, tour, test };
+        let [quickstart, test, install, tour] =
+            ["run -p quickstart", "test --quiet", "install x", "xtask tour"].map(words);
+        let expect = Commands { quickstart, test, install, tour };
         assert_eq!(parse(readme).unwrap(), expect);
     }
 
@@ -159,13 +159,13 @@ mod tests {
     fn a_readme_with_other_commands_is_refused() {
         for (readme, message) in [
             ("", "shows no first"),
-            ("```\ncargo install x\n```\n", "shows no second"),
-            ("```\ncargo install x\ncargo run -p quickstart\n```\n", "shows no third"),
-            ("```\ncargo install x\ncargo run -p quickstart\ncargo xtask tour\n```\n", "no fourth"),
-            ("cargo install x\ncargo run -p quickstart\n", "shows no first"),
-            ("```\ncargo test\ncargo xtask tour\n```\n", "first command is `cargo test`"),
-            ("```\ncargo installer\n```\n", "`cargo installer`"),
-            ("```\ncargo install x | head\n```\n", "needs a shell"),
+            ("```\ncargo run -p quickstart\n```\n", "shows no second"),
+            ("```\ncargo run -p quickstart\ncargo test\n```\n", "shows no third"),
+            ("```\ncargo run -p quickstart\ncargo test\ncargo install x\n```\n", "no fourth"),
+            ("cargo run -p quickstart\ncargo test\n", "shows no first"),
+            ("```\ncargo install x\ncargo test\n```\n", "first command is `cargo install x`"),
+            ("```\ncargo run -p quickstarter\n```\n", "`cargo run -p quickstarter`"),
+            ("```\ncargo run -p quickstart | head\n```\n", "needs a shell"),
         ] {
             let error = parse(readme).unwrap_err().to_string();
             assert!(error.contains(message), "{readme:?} gave {error:?}");

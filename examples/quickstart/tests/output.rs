@@ -1,4 +1,4 @@
-//! Runs the quickstart, and compares its output with what the README shows and with the rest.
+//! Runs the quickstart, and checks its output.
 #![forbid(unsafe_code)]
 #![expect(clippy::unwrap_used, reason = "a panic is how a test fails, also in its helpers")]
 
@@ -8,8 +8,21 @@ use std::{fs, io};
 
 use test_support::{command, wait_with_output};
 
-/// What follows the part in the README, without seals: they have times, and a busy machine writes more batches.
-const REST: &str = "
+/// The output without seals: they have times, and a busy machine writes more batches.
+const OUTPUT: &str = "\
+1. An agent records what it learns, and its process is killed.
+   web-2, web-3 and web-4 join, web-4 leaves, and events 39 to 41 arrive
+   the process ends with signal: 9 (SIGKILL)
+
+2. Its next start recovers the peers to rejoin, and the Lamport clocks.
+   web-2 at 10.0.0.2:7946
+   web-3 at 10.0.0.3:7946
+   member clock 4, event clock 41, query clock 7
+
+3. A peer sends two events, and the agent handles none twice.
+   event 41 is refused: it is from before the crash
+   event 42 is new
+
 4. The file is a log in Serf's format, with checksums that Serf skips.
    | #@format: 1
    | alive: web-2 10.0.0.2:7946
@@ -41,10 +54,8 @@ crates/snapshot-io/EMBEDDING.md is the guide for your own agent.
 ";
 
 #[test]
-fn the_quickstart_prints_what_the_readme_shows() {
-    let readme = include_str!("../../../README.md").replace('\r', "");
-    let (_, shown) = readme.split_once("<!-- quickstart -->\n```text\n").unwrap();
-    let mut expect = shown.split_once("```").unwrap().0.to_owned() + REST;
+fn the_quickstart_prints_what_it_has_recovered() {
+    let mut expect = OUTPUT.to_owned();
     if cfg!(windows) {
         expect = expect.replace("signal: 9 (SIGKILL)", "exit code: 1");
     }

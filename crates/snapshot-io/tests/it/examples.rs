@@ -113,7 +113,22 @@ fn the_readme_shows_the_example() {
     assert_eq!(readme_block("restart"), example.split_once("\n\n").unwrap().1);
     let dir = tempfile::tempdir().unwrap();
     child::run("examples::the_readme_shows_the_example", dir.path().to_str().unwrap());
-    assert_eq!(read_back(&dir.path().join("serf.snapshot")).alive, 1);
+    let recovery = read_back(&dir.path().join("serf.snapshot"));
+    assert_eq!(recovery.alive, 1);
+    assert_eq!(recovery.report.identity.node.as_deref(), Some(&b"web-1"[..]));
+    assert_eq!(recovery.report.identity.cluster.as_deref(), Some(&b"prod"[..]));
+}
+
+#[test]
+fn the_readme_begins_with_a_real_snapshot_and_the_present_version() {
+    let (readme, shown) = (read("../../README.md"), readme_block("snapshot"));
+    let real = read("../../corpus/72-c1-consul-lan-autopilot-removed-s4.snap");
+    assert!(shown.lines().count() >= 3 && real.contains(&shown), "{shown}");
+    let first_screen: String = readme.split_inclusive('\n').take(40).collect();
+    let version = concat!("version ", env!("CARGO_PKG_VERSION"));
+    for part in [&shown, version, "\ncargo run -p quickstart ", "\ncargo test "] {
+        assert!(first_screen.contains(part), "the first 40 lines lack {part}");
+    }
 }
 
 #[test]
