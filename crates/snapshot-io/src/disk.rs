@@ -9,7 +9,7 @@ use snapshot_engine::{Cause, Effect, Health, LogFile, Outcome, Warning};
 use snapshot_format::Seal;
 
 use crate::aside::{KeptFiles, UNKNOWN_TEXT, exists};
-use crate::storage::{Comparison, Storage, StorageFile};
+use crate::storage::{Access, Comparison, Storage, StorageFile};
 
 mod any_file;
 mod directory;
@@ -197,7 +197,22 @@ impl Disk {
         match self.call(effect) {
             Ok(()) if self.is_gone_after(effect) => (Outcome::Gone, None),
             Ok(()) => (Outcome::Done, None),
-            Err(error) => (outcome_of(effect, &error), Some(error)),
+            Err(error) => (self.outcome_of(effect, &error), Some(error)),
+        }
+    }
+
+    /// Returns what an error means for the engine.
+    fn outcome_of(&self, effect: &Effect, error: &io::Error) -> Outcome {
+        // After `Busy`, the engine keeps trusting the old log. That needs evidence that the rename has not happened.
+        let is_not_renamed = || self.storage.open(&self.next_path, Access::Read).is_ok();
+        match error.kind() {
+            io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Outcome::NoSpace,
+            io::ErrorKind::ResourceBusy | io::ErrorKind::CrossesDevices
+                if *effect == Effect::Replace && is_not_renamed() =>
+            {
+                Outcome::Busy
+            }
+            _ => Outcome::Failed,
         }
     }
 
@@ -416,16 +431,4 @@ pub(crate) fn partial_write() -> io::Error {
 
 fn not_ours() -> io::Error {
     io::Error::other("the file at the path is not ours any more")
-}
-
-fn outcome_of(effect: &Effect, error: &io::Error) -> Outcome {
-    match error.kind() {
-        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Outcome::NoSpace,
-        io::ErrorKind::ResourceBusy | io::ErrorKind::CrossesDevices
-            if *effect == Effect::Replace =>
-        {
-            Outcome::Busy
-        }
-        _ => Outcome::Failed,
-    }
 }

@@ -84,6 +84,21 @@ fn a_failed_rename_leaves_the_old_handle_in_use() {
 }
 
 #[test]
+fn no_record_counts_as_stored_in_a_log_that_a_failed_rename_may_have_replaced() {
+    for error in [errno::EIO, errno::ENOSPC, errno::EBUSY, errno::EXDEV] {
+        let (storage, mut stepper) = simulated(Options::new());
+        record_durably(&mut stepper, &[join("a")]);
+        fail_next(&storage, Call::Rename, Fault::error(error).although_done());
+        // So no comparison can show that the path has another file.
+        fail_next(&storage, Call::Compare, Fault::error(errno::EIO).lasting());
+        stepper.engine().request_rewrite();
+        stepper.run();
+        record_durably(&mut stepper, &[join("b")]);
+        assert_eq!(alive(&read(&storage.contents(PATH).unwrap())), ["a", "b"], "error {error}");
+    }
+}
+
+#[test]
 fn a_leftover_that_cannot_be_unlinked_stops_only_the_compaction() {
     let (storage, mut stepper) = simulated(Options::new());
     record_durably(&mut stepper, &[join("a")]);
