@@ -63,17 +63,8 @@ pub(super) fn assertions_are_on(tree: &Tree) -> Vec<Finding> {
 
 /// Finds visible lines of rustdoc examples that use tempfile. A reader who pastes the example lacks that crate.
 pub(super) fn examples_need_no_tempfile(tree: &Tree) -> Vec<Finding> {
-    let shows_tempfile = |line: &str| {
-        let doc = ["///", "//!"].iter().find_map(|mark| line.trim_start().strip_prefix(mark));
-        doc.is_some_and(|doc| doc.contains("tempfile::") && !doc.trim_start().starts_with("# "))
-    };
-    let mut findings = Vec::new();
-    for file in tree.with_extension("rs").filter(|file| file.path.starts_with("crates/")) {
-        for (line, _) in file.lines().filter(|(_, text)| shows_tempfile(text)) {
-            findings.push(file.finding(line, "this does not compile as pasted: hide it with `#`"));
-        }
-    }
-    findings
+    let files = tree.with_extension("rs").filter(|file| file.path.starts_with("crates/"));
+    search(files, visible_docs, "tempfile::", "this does not compile as pasted: hide it with `#`")
 }
 
 /// Finds `#[path]` attributes that leave their crate, and so hide a dependency from Cargo.
@@ -151,6 +142,14 @@ fn sources<'a>(tree: &'a Tree, directory: &'a str) -> impl Iterator<Item = &'a F
 
 fn before_tests(file: &File) -> impl Iterator<Item = (usize, &str)> {
     file.code().take_while(|(_, line)| *line != "mod tests {")
+}
+
+/// Returns the lines of documentation that rustdoc shows.
+fn visible_docs(file: &File) -> impl Iterator<Item = (usize, &str)> {
+    file.lines().filter(|(_, line)| {
+        let doc = ["///", "//!"].iter().find_map(|mark| line.trim_start().strip_prefix(mark));
+        doc.is_some_and(|doc| !doc.trim_start().starts_with("# "))
+    })
 }
 
 /// Returns whether a file contains only tests, according to its path.
