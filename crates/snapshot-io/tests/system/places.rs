@@ -125,26 +125,14 @@ fn appending_works_without_write_access_to_the_directory() {
     if let Some(path) = child::given() {
         return append_only(Path::new(&path));
     }
-    let (dir, path) = place();
-    if fs::metadata(dir.path()).unwrap().uid() != 0 {
-        return test_support::skip("root");
-    }
+    let (_dir, path) = place();
     let (log, _) = open(&path);
     log.record(join("a"));
     log.close().wait(DEADLINE).unwrap();
     fs::remove_file(lock_of(&path)).unwrap();
-    chown(&path, Some(NOBODY), Some(NOBODY)).unwrap();
-    fs::set_permissions(dir.path(), Permissions::from_mode(0o755)).unwrap();
-    let mut child = child::command(TEST, path.to_str().unwrap());
-    match child.uid(NOBODY).gid(NOBODY).output() {
-        Ok(output) => drop(child::passed(&output)),
-        Err(error) => {
-            return test_support::skip(test_support::refused("root", error));
-        }
+    if runs_as_owner_of_the_file_alone(TEST, &path) {
+        assert_eq!(open(&path).1.alive, 2);
     }
-    let (log, recovery) = open(&path);
-    assert_eq!(recovery.alive, 2);
-    drop(log);
 }
 
 #[test]
@@ -159,18 +147,33 @@ fn a_file_of_serf_gets_no_records_without_write_access_to_the_directory() {
         assert_eq!(error.source.kind(), std::io::ErrorKind::PermissionDenied);
         return assert_eq!(log.health().stale, Some(Cause::NotSealed));
     }
-    let (dir, path) = place();
-    if fs::metadata(dir.path()).unwrap().uid() != 0 {
-        return test_support::skip("root");
-    }
+    let (_dir, path) = place();
     fs::write(&path, OF_SERF).unwrap();
-    chown(&path, Some(NOBODY), Some(NOBODY)).unwrap();
-    fs::set_permissions(dir.path(), Permissions::from_mode(0o755)).unwrap();
-    match child::command(TEST, path.to_str().unwrap()).uid(NOBODY).gid(NOBODY).output() {
-        Ok(output) => drop(child::passed(&output)),
-        Err(error) => return test_support::skip(test_support::refused("root", error)),
+    if runs_as_owner_of_the_file_alone(TEST, &path) {
+        assert_eq!(fs::read_to_string(&path).unwrap(), OF_SERF);
     }
-    assert_eq!(fs::read_to_string(&path).unwrap(), OF_SERF);
+}
+
+/// Runs the test as a user who may write the file, but not its directory. Reports a skip if that cannot be done.
+fn runs_as_owner_of_the_file_alone(test: &str, path: &Path) -> bool {
+    let directory = path.parent().unwrap();
+    if fs::metadata(directory).unwrap().uid() != 0 {
+        test_support::skip("root");
+        return false;
+    }
+    chown(path, Some(NOBODY), Some(NOBODY)).unwrap();
+    fs::set_permissions(directory, Permissions::from_mode(0o755)).unwrap();
+    let output = child::command(test, path.to_str().unwrap()).uid(NOBODY).gid(NOBODY).output();
+    match output {
+        Ok(output) => {
+            child::passed(&output);
+            true
+        }
+        Err(error) => {
+            test_support::skip(test_support::refused("root", error));
+            false
+        }
+    }
 }
 
 fn append_only(path: &Path) {
