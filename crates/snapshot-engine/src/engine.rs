@@ -1,4 +1,4 @@
-//! The state machine of one snapshot: events in, system calls out.
+//! The state machine of one snapshot: events in, file operations out.
 //!
 //! [`Engine`] is the entry point. It defers the members of a burst and leaves everything else to the recorder.
 //!
@@ -8,11 +8,11 @@
 //! | `recorder` | events become changes of the state, and records |
 //! | `failure_clock` | the age of failures, whatever the wall clock shows |
 //! | `pending` | the write buffer |
-//! | `schedule` | which system call comes next |
-//! | `outcome` | what follows from the result of a call |
+//! | `schedule` | which file operation comes next |
+//! | `outcome` | what follows from the result of an operation |
 //! | `log`, `rewrite`, `retry` | the log, the new file that replaces it, and the back-off if that fails |
 //! | `batches`, `scan` | the contents of a new file |
-//! | `effect` | system calls as values |
+//! | `effect` | file operations as values |
 
 use core::fmt;
 
@@ -71,10 +71,10 @@ impl From<&Report> for LogStart {
 /// The state machine of one snapshot.
 ///
 /// Call [`poll_effect`](Self::poll_effect) after each `handle_*` and `request_*`, and when
-/// [`poll_timeout`](Self::poll_timeout) is reached. Make the system call that it returns, pass the result to
+/// [`poll_timeout`](Self::poll_timeout) is reached. Carry out the file operation that it returns, pass the result to
 /// [`handle_outcome`](Self::handle_outcome), and repeat until it returns `None`.
 ///
-/// Only one call is in progress at a time. Events may be handled meanwhile.
+/// Only one operation is in progress at a time. Events may be handled meanwhile.
 ///
 /// An event or an effect usually takes a short time, because a rewrite encodes the nodes in slices. These take time in
 /// proportion to the number of nodes:
@@ -165,13 +165,13 @@ impl Engine {
         position
     }
 
-    /// Handles the result of a system call. The effect is returned with its bytes.
+    /// Handles the result of a file operation. The effect is returned with its bytes.
     pub fn handle_outcome(&mut self, now: Now, effect: Effect, outcome: Outcome) {
         self.catch_up_at(now);
         self.recorder.handle_outcome(now, effect, outcome);
     }
 
-    /// Returns the next system call, if one is due and none is in progress.
+    /// Returns the next file operation, if one is due and none is in progress.
     ///
     /// Call it after each `handle_*` and `request_*`, and when [`poll_timeout`](Self::poll_timeout) is reached, until
     /// it returns `None`.
@@ -186,7 +186,7 @@ impl Engine {
 
     /// Returns when to call [`poll_effect`](Self::poll_effect) again if nothing happens before. Zero means at once.
     ///
-    /// Returns `None` while a system call is in progress: its result comes next.
+    /// Returns `None` while a file operation is in progress: its result comes next.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Instant> {
         self.recorder.poll_timeout()

@@ -6,7 +6,7 @@
 //! |---|---|
 //! | keep a snapshot in an agent | [snapshot-io](https://docs.rs/snapshot-io), which makes the calls |
 //! | read a snapshot | [`Replay`]: records become a [`State`], and a [`Report`] lists what was damaged |
-//! | decide what to write | [`Engine`]: events in, system calls out |
+//! | decide what to write | [`Engine`]: events in, file operations out |
 //! | change a file offline | [`Document`] |
 //! | find the cluster again | [`Rejoin`]: which node to contact, and when |
 //! | parse single lines | [snapshot-format](snapshot_format) |
@@ -20,7 +20,7 @@
 //! engine.handle_event(now, Event::MemberJoin(Member::new(b"web-1", b"10.0.0.1:7946")?));
 //! let position = engine.request_sync();
 //! while let Some(effect) = engine.poll_effect(now) {
-//!     // Make this system call here, and report how it ended.
+//!     // Carry out this file operation here, and report how it ended.
 //!     engine.handle_outcome(now, effect, Outcome::Done);
 //! }
 //! assert!(engine.progress().durable >= position);

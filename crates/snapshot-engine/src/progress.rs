@@ -91,7 +91,7 @@ pub struct Stats {
     pub rewrites: u64,
     /// Total duration of the rewrites, from the creation of the new file until it was in place.
     pub rewriting: Duration,
-    /// System calls that failed.
+    /// File operations that failed.
     pub failures: u64,
     /// How often the write buffer overflowed.
     pub overflows: u64,

@@ -1,4 +1,4 @@
-//! The results of system calls, and how the log recovers from failed ones.
+//! The results of file operations, and how the log recovers from failed ones.
 //!
 //! All failures are handled in one way. A log that may have a gap, or may belong to another program, becomes *stale*:
 //! it holds a prefix of the accepted records and gets no more writes. A new file, written from memory, then replaces

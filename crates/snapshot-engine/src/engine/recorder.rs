@@ -19,7 +19,7 @@ use crate::{
 
 /// The state machine that [`Engine`](crate::Engine) drives. It handles each event at once.
 ///
-/// This module handles events. `schedule` chooses the next system call, and `outcome` handles its result.
+/// This module handles events. `schedule` chooses the next file operation, and `outcome` handles its result.
 #[derive(Clone, Debug)]
 pub(super) struct Recorder {
     pub(super) policy: Policy,

@@ -1,4 +1,4 @@
-//! The next system call: when to write, sync, compare the path, and rewrite.
+//! The next file operation: when to write, sync, compare the path, and rewrite.
 
 use core::time::Duration;
 
@@ -13,12 +13,12 @@ use crate::health::{Cause, Warning};
 use crate::{Durability, Instant, Now, Position};
 
 impl Recorder {
-    /// Returns whether a system call may be made: there is a disk, and no call is in progress.
+    /// Returns whether a file operation may start: there is a disk, and no operation is in progress.
     pub(super) fn may_call(&self) -> bool {
         self.running_call.is_none() && self.health.stale != Some(Cause::Disabled)
     }
 
-    /// Returns the next system call, if one is due. Only valid while [`may_call`](Self::may_call) holds.
+    /// Returns the next file operation, if one is due. Only valid while [`may_call`](Self::may_call) holds.
     pub(super) fn poll_effect(&mut self, now: Now) -> Option<Effect> {
         self.correct_failures(now);
         self.bound_loss(now);
@@ -31,7 +31,7 @@ impl Recorder {
         Some(effect)
     }
 
-    /// Returns when a system call will be due if nothing happens before.
+    /// Returns when a file operation will be due if nothing happens before.
     pub(super) fn poll_timeout(&self) -> Option<Instant> {
         const AT_ONCE: Option<Instant> = Some(Instant(Duration::ZERO));
         if !self.may_call() {
