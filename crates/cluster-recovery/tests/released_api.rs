@@ -386,3 +386,11 @@ fn names_of_servers(plan: Plan, gossip: GossipDetails, choices: cluster_recovery
 fn forks(agents: &[(&str, &Facts)]) {
     gives::<Option<String>>(Plan::fork(agents));
 }
+
+fn first_elections_and_holes(config: &ConfigDetails, raft: &RaftDetails) {
+    gives::<[Option<u64>; 2]>([config.bootstrap_expect, raft.wal.before_hole]);
+}
+
+fn other_starts_and_old_addresses(plan: &Plan, choices: cluster_recovery::Choices) {
+    gives::<[bool; 2]>([plan.needs_other_start, choices.keeps_old_address]);
+}

@@ -392,3 +392,12 @@ fn samples_and_paced_retries(engine: &mut Engine, now: Now, value: Event<'_>, is
     engine.request_cheap_retry();
     gives::<Cause>(Cause::Superseded);
 }
+
+fn rejoin_with_the_policy(engine: &mut Engine, now: Now, seed: u64) {
+    gives::<Rejoin>(engine.rejoin(now, seed));
+}
+
+fn ports(replay: &mut Replay, reader: &DocumentReader, choose: impl FnOnce(&Replay) -> String) {
+    gives::<[String; 2]>([replay.port_so_far(), reader.port_so_far()]);
+    replay.add_ports(choose);
+}

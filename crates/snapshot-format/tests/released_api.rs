@@ -264,3 +264,12 @@ fn utf16(order: snapshot_format::Utf16, bytes: &[u8], pair: [u8; 2]) {
     }
     is_plain::<Utf16>();
 }
+
+fn sealed_batches(batch: Vec<u8>, at: UnixMillis) {
+    gives::<Vec<u8>>(snapshot_format::seal_batch(batch, at));
+}
+
+fn lines_to_correct(parsed: &Result<Record<'_>, ParseError>, knows: impl FnOnce(Name<'_>) -> bool) {
+    gives::<bool>(snapshot_format::may_be_mistyped(parsed, knows));
+    gives::<[&[u8]; 8]>(snapshot_format::KEYWORDS);
+}

@@ -549,3 +549,18 @@ fn rejoining_in_a_loop(rejoiner: &Rejoiner, contact: snapshot_io::Contact) {
 fn errors_of_the_system(options: Options, call: impl Fn(&io::Error) + Send + Sync + 'static) {
     gives::<Options>(options.on_error(call));
 }
+
+fn coordinates_and_ignored_orphans(recovery: Recovery) {
+    gives::<(Option<Coordinate>, Option<PathBuf>)>((recovery.coordinate, recovery.ignored_orphan));
+}
+
+fn replacing_any_file(
+    storage: impl Storage + 'static,
+    [path, next, model]: [&Path; 3],
+    mode: u32,
+    body: impl FnOnce(&mut dyn io::Write) -> io::Result<()>,
+) {
+    use snapshot_io::{NotReplaced, replace_file};
+    let replaced: Result<(), NotReplaced> = replace_file(storage, path, next, model, mode, body);
+    gives::<Result<(), (io::Error, bool)>>(replaced.map_err(|it| (it.error, it.is_renamed)));
+}

@@ -258,6 +258,18 @@ fn released_details_of_faults_keep_every_field() {
 }
 
 #[test]
+fn a_released_hole_and_bootstrap_expect_are_kept() {
+    let mut stored = facts_before_any_order("s1");
+    stored["details"]["raft"]["wal"]["before_hole"] = json!(38);
+    let facts: Facts = serde_json::from_value(stored.clone()).unwrap();
+    contained(&stored, &json!(facts)).unwrap();
+
+    let stored = json!({ "bootstrap_expect": 3 });
+    let config: cluster_recovery::ConfigDetails = serde_json::from_value(stored.clone()).unwrap();
+    contained(&stored, &json!(config)).unwrap();
+}
+
+#[test]
 fn repeating_a_released_recovery_for_any_order_changes_nothing() {
     let Some(host) = Host::after_any_order() else { return };
     let before = contents(host.0.path());
