@@ -40,6 +40,9 @@ pub struct Policy {
     pub max_clock: LamportTime,
     /// How long a failed node is kept as a last resort, once another node was seen alive. Default: 72 h, the
     /// `reconnect_timeout` of Consul. Serf's is 24 h.
+    ///
+    /// The file measures this time by the wall clock. A [`Rejoin`](crate::Rejoin) counts only the time of this run in
+    /// which the host has had another member.
     pub failed_retention: Duration,
     /// Maximum number of failed nodes. The newest are kept. Default: 10,000.
     pub max_failed: usize,

@@ -84,7 +84,8 @@ pub enum Membership {
 ///   the newest failure. No node comes before one of an earlier group that has been due at least as long.
 ///
 /// A failed node is forgotten if more than [`Policy::max_failed`] have failed, or after [`Policy::failed_retention`].
-/// Time during which the host has no other member does not count for the retention.
+/// Only the time in which the host has had another member since its start counts for the retention. So the ages of the
+/// candidates only order them, and their retention begins anew.
 ///
 /// ```
 /// use snapshot_engine::{Instant, Membership, Next, Policy, Rejoin, State};
@@ -459,9 +460,11 @@ impl Rejoin {
             self.in_cluster = self.in_cluster.saturating_add(now.0.saturating_sub(self.updated.0));
         }
         self.updated = self.updated.max(now);
+        // The ages from the file include the time in which the host did not run, so they only order the nodes.
+        let may_expire = has_other_member && self.in_cluster > self.failed_retention;
         while let Some((last_alive, index)) = self.targets.oldest_failure()
             && (self.targets.failed_len() > self.max_failed
-                || has_other_member && last_alive.is_older(self.failed_retention, self.in_cluster))
+                || may_expire && last_alive.is_older(self.failed_retention, self.in_cluster))
         {
             self.forget(index);
         }

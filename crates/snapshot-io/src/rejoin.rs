@@ -25,7 +25,8 @@ pub(crate) use rejoiners::Rejoiners;
 /// A contact is due again at most 30 s after its end. The nodes that were alive last come first. Then they take turns with
 /// the seeds and with the nodes that failed earlier, so that dead nodes delay neither; [`Rejoin`] has the rules.
 /// Failed nodes are forgotten by [`failed_retention`](crate::Options::failed_retention) and
-/// [`max_failed`](crate::Options::max_failed).
+/// [`max_failed`](crate::Options::max_failed). Only the time of this run in which the host has had another member counts
+/// for the retention.
 ///
 /// ```
 /// use snapshot_io::Snapshotter;

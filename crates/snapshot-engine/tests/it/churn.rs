@@ -29,7 +29,7 @@ struct Host {
     started: Duration,
     /// The total time without a peer, which does not count for the retention.
     isolated: Duration,
-    /// When each worker failed, without that time.
+    /// When the retention of each worker began, without that time: at its failure, or at the last start.
     failures: BTreeMap<String, Duration>,
 }
 
@@ -274,7 +274,7 @@ fn the_oldest_failed_node_is_reached_if_it_is_the_only_survivor() {
 }
 
 #[test]
-fn failures_in_the_file_expire_when_a_peer_is_found_and_not_before() {
+fn failures_in_the_file_expire_when_the_host_has_had_a_peer_for_the_retention() {
     let mut host = Host::new(Policy::default(), 0);
     host.churn(300, DAY);
     host.time += 90 * DAY;
@@ -282,7 +282,16 @@ fn failures_in_the_file_expire_when_a_peer_is_found_and_not_before() {
     host.assert_finds(&["worker-0"], [DAY, DAY], |_, _| {});
     assert_eq!(host.rejoin.remaining(), 302);
     host.record(PEERS[0], true);
-    assert_eq!(host.rejoin.remaining(), 1, "only the other peer is missing");
+    assert_eq!(host.rejoin.remaining(), 301);
+    // The time without a peer between the two periods does not count.
+    for (with_peer, remaining) in [(2 * DAY, 302), (DAY, 302), (Duration::from_secs(1), 2)] {
+        host.record(PEERS[0], true);
+        host.time += with_peer;
+        host.record(PEERS[0], false);
+        host.alone();
+        assert_eq!(host.rejoin.remaining(), remaining, "after {with_peer:?} more");
+        host.time += 4 * DAY;
+    }
 }
 
 #[test]
@@ -337,12 +346,16 @@ fn check_period(host: &mut Host, period: &Period, repeats_alone: bool) {
 
     let first = std::iter::repeat_with(|| host.dial().0).find(|name| !name.is_empty()).unwrap();
     assert!(!first.starts_with("worker"), "{first} comes before the nodes that were alive last");
-    // After a restart, nothing shows that old failures are for good until a peer is found.
-    let knows_ages = matches!(period.loss, Loss::Alone | Loss::AloneWithoutFailures);
+    if matches!(period.loss, Loss::Restart | Loss::LateRestart) {
+        // The retention begins anew for the workers that the file still has.
+        for (name, ..) in host.engine.state().failed() {
+            host.failures.entry(name.to_string()).and_modify(|since| *since = lost_at);
+        }
+    }
     let mut since_seed = 0;
     host.assert_finds(&PEERS, [period.outage, 5 * MINUTE], |host, name| {
-        if let Some(&failed) = host.failures.get(name).filter(|_| knows_ages) {
-            assert!(failed + failed_retention >= lost_at, "{name} is dialled after the retention");
+        if let Some(&since) = host.failures.get(name) {
+            assert!(since + failed_retention >= lost_at, "{name} is dialled after the retention");
         }
         since_seed = if name.is_empty() { 0 } else { since_seed + 1 };
         // Its back-off of at most 30 s, and one contact that begins just before it is due.

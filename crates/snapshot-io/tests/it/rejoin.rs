@@ -3,10 +3,10 @@
 use std::future::{pending, ready};
 use std::iter;
 use std::sync::mpsc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use snapshot_io::sim::SimStorage;
-use snapshot_io::{Event, Identity, Member, Membership, Options, Snapshotter};
+use snapshot_io::{Event, Identity, Member, Membership, Options, Snapshotter, State};
 use tokio::task::yield_now;
 use tokio::time::{sleep, timeout};
 
@@ -190,6 +190,22 @@ async fn a_rejoiner_keeps_the_limits_of_its_snapshot_and_dials_the_lost_peer_fir
         let first = iter::from_fn(|| rejoiner.poll_contact()).find(|it| it.addr() != "seed:1");
         assert_eq!(first.unwrap().addr(), "peer:1");
     }
+}
+
+#[test]
+fn nodes_that_failed_before_days_without_power_are_dialled_although_the_file_forgets_them() {
+    let (_dir, path) = test_support::temporary("serf.snapshot");
+    let four_days_ago = SystemTime::now() - Duration::from_secs(4 * 24 * 3600);
+    let then = four_days_ago.duration_since(UNIX_EPOCH).unwrap().as_millis();
+    let failed = format!("#@failed: c c:1 {then}\n#@failed: d d:1 {then}\n");
+    std::fs::write(&path, format!("alive: a a:1\nalive: b b:1\n{failed}")).unwrap();
+    let (log, _) = Options::new().identity(Identity::of_node("a").unwrap()).open(&path).unwrap();
+    let mut dialled = Vec::new();
+    log.rejoin().run(|name, addr| {
+        dialled.push((addr.to_owned(), log.with_state(State::failed_len)));
+        log.record_alive(name, addr).is_ok()
+    });
+    assert_eq!(dialled, [("b:1".into(), 2), ("d:1".into(), 0), ("c:1".into(), 0)]);
 }
 
 /// Opens the file of `own`, which has these nodes.
