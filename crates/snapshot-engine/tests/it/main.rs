@@ -10,6 +10,7 @@ mod candidates;
 mod check;
 mod churn;
 mod clones;
+mod clusters;
 mod damage;
 mod document;
 mod edited;

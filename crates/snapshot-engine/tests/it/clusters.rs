@@ -1,0 +1,210 @@
+//! Whole clusters go through partitions, stops and pauses, and must then become one cluster again.
+//!
+//! Each agent has the real engine, its file and its rejoin. Clusters may stay apart only by a limit that EMBEDDING.md
+//! states.
+
+mod agent;
+mod network;
+mod promises;
+
+use std::cell::Cell;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use proptest::collection::vec;
+use proptest::prelude::{Just, ProptestConfig, Strategy, any, prop_oneof};
+use proptest::sample::select;
+use proptest::test_runner::{RngSeed, TestCaseError, TestRunner};
+use snapshot_engine::Policy;
+
+use self::Step::{CutOffAll, Heal, Partition, Pause, Restart, Start, Stop, Workers};
+use self::network::Network;
+use self::promises::Limit;
+
+const MINUTE: Duration = Duration::from_secs(60);
+const HOUR: Duration = Duration::from_secs(3600);
+const DAY: Duration = Duration::from_secs(24 * 3600);
+
+/// The time within which the guide promises a contact with one of the last 32 nodes. No history has more.
+const PATIENCE: Duration = Duration::from_secs(1800);
+const MAX_WORKERS: usize = 24;
+
+const ALL: Group = Group(u8::MAX);
+const RACKS: [Group; 2] = [Group(0b0011), Group(0b1100)];
+
+/// The number of an agent, or of a worker after them.
+type Node = usize;
+
+/// Some of the agents, with one bit for each.
+#[derive(Clone, Copy, Debug)]
+struct Group(u8);
+
+/// What all agents of a history have in common.
+#[derive(Clone, Copy, Debug)]
+struct Settings {
+    agents: usize,
+    /// The number of agents that are seeds, from the first one.
+    seeds: usize,
+    retention: Duration,
+    max_failed: usize,
+    /// The number of contacts at a time: one for `run`, and four for `run_async`.
+    contacts: usize,
+    /// Whether the gossip reports the agent's own join, as Serf does.
+    reports_own_join: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Step {
+    Stop(Group),
+    Start(Group),
+    Restart(Group),
+    /// These agents can reach each other, and so can the others.
+    Partition(Group),
+    /// No agent can reach another one.
+    CutOffAll,
+    Heal,
+    /// This many nodes join and fail for good.
+    Workers(usize),
+    Pause(Duration),
+}
+
+impl Group {
+    const fn has(self, node: Node) -> bool {
+        self.0 >> node & 1 == 1
+    }
+}
+
+/// Two racks of two agents, without seeds and with the default policy.
+impl Default for Settings {
+    fn default() -> Self {
+        let Policy { failed_retention: retention, max_failed, .. } = Policy::default();
+        Self { agents: 4, seeds: 0, retention, max_failed, contacts: 1, reports_own_join: true }
+    }
+}
+
+fn network_after(settings: Settings, steps: &[Step]) -> Network {
+    let mut network = Network::new(settings);
+    for step in steps {
+        network.apply(*step);
+    }
+    network
+}
+
+/// Checks that the agents are one cluster within a minute after they all run on a whole network.
+#[track_caller]
+fn check_reunion(settings: Settings, steps: &[Step]) {
+    let mut network = network_after(settings, steps);
+    assert_eq!(network.reunite(Duration::ZERO), None, "the history has not split the cluster");
+    assert!(network.limits().is_err(), "the oracle would excuse a split");
+    assert!(network.reunite(MINUTE).is_some(), "the agents stay apart");
+}
+
+/// Checks that this limit keeps the agents apart, and that they reunite after a restart if they have seeds.
+#[track_caller]
+fn check_limit(settings: Settings, steps: &[Step], limit: Limit) {
+    let mut network = network_after(settings, steps);
+    assert_eq!(network.reunite(PATIENCE), None);
+    assert_eq!(network.limits(), Ok(BTreeSet::from([limit])));
+    check_reunion(Settings { seeds: 1, ..settings }, &[steps, &[Restart(ALL)]].concat());
+}
+
+#[test]
+fn racks_reunite_after_a_partition_and_four_days_without_power() {
+    let steps = [Partition(RACKS[0]), Pause(5 * MINUTE), Stop(ALL), Pause(4 * DAY)];
+    check_reunion(Settings::default(), &steps);
+}
+
+#[test]
+fn racks_reunite_after_an_outage_that_is_longer_than_a_short_retention() {
+    let steps = [Partition(RACKS[0]), Pause(5 * MINUTE), Stop(ALL), Pause(2 * HOUR)];
+    check_reunion(Settings { retention: HOUR, ..Settings::default() }, &steps);
+}
+
+#[test]
+fn racks_reunite_if_they_stop_and_return_one_after_the_other() {
+    let outage = [Stop(RACKS[0]), Pause(5 * MINUTE), Stop(RACKS[1]), Pause(2 * DAY)];
+    let steps = [&outage[..], &[Start(RACKS[0]), Pause(2 * DAY)]].concat();
+    check_reunion(Settings::default(), &steps);
+}
+
+#[test]
+fn racks_reunite_if_each_file_has_a_stale_alive_line() {
+    // At the first restart, each agent has lost the other rack, and not yet the agent in its own.
+    let outage = [CutOffAll, Pause(MINUTE / 3), Restart(ALL), Pause(4 * DAY), Restart(ALL)];
+    let steps = [&outage[..], &[Partition(RACKS[0]), Pause(5 * MINUTE)]].concat();
+    check_reunion(Settings::default(), &steps);
+}
+
+#[test]
+fn racks_reunite_if_one_agent_restarts_after_a_partition_of_four_days() {
+    let steps = [Partition(RACKS[0]), Pause(4 * DAY), Heal, Restart(Group(1))];
+    check_reunion(Settings::default(), &steps);
+}
+
+#[test]
+fn each_limit_of_the_guide_can_keep_racks_apart_until_they_restart_with_seeds() {
+    let (usual, split) = (Settings::default(), Partition(RACKS[0]));
+    check_limit(usual, &[split, Pause(5 * MINUTE)], Limit::MetInThisRun);
+    let restarted = |then: &[Step]| [&[split, Pause(MINUTE), Restart(ALL)], then].concat();
+    check_limit(usual, &restarted(&[Pause(25 * HOUR)]), Limit::GivenUp);
+    let short = Settings { retention: HOUR, ..usual };
+    check_limit(short, &restarted(&[Pause(2 * HOUR)]), Limit::Retention);
+    check_limit(Settings { max_failed: 0, ..usual }, &restarted(&[]), Limit::MaxFailed);
+    let twice = [Stop(ALL), Pause(4 * DAY), Start(ALL), Pause(MINUTE), Restart(ALL)];
+    check_limit(usual, &restarted(&twice), Limit::ForgottenByFile);
+}
+
+fn settings() -> impl Strategy<Value = Settings> {
+    let Settings { retention, max_failed, .. } = Settings::default();
+    let retention = select(vec![retention, retention, HOUR, 10 * MINUTE]);
+    let max_failed = prop_oneof![9 => Just(max_failed), 1 => 1..8_usize];
+    let (agents, seeds) = (prop_oneof![1 => 1..4_usize, 9 => 4..7_usize], select(&[0, 0, 0, 1, 3]));
+    (agents, seeds, retention, max_failed, select(&[1, 4]), any::<bool>()).prop_map(
+        |(agents, seeds, retention, max_failed, contacts, reports_own_join)| Settings {
+            agents,
+            seeds: agents.min(seeds),
+            retention,
+            max_failed,
+            contacts,
+            reports_own_join,
+        },
+    )
+}
+
+/// Draws changes, each with the pause after it.
+fn histories() -> impl Strategy<Value = Vec<Step>> {
+    let some = || prop_oneof![select(&RACKS), any::<u8>().prop_map(Group)];
+    let group = || prop_oneof![Just(ALL), some()];
+    let change = prop_oneof![
+        3 => group().prop_map(Stop),
+        2 => group().prop_map(Start),
+        3 => group().prop_map(Restart),
+        4 => some().prop_map(Partition),
+        1 => Just(CutOffAll),
+        1 => Just(Heal),
+        1 => (1..=MAX_WORKERS / 8).prop_map(Workers),
+    ];
+    let seconds = prop_oneof![0..60_u64, 60..3600_u64, 3600..86_400_u64, 86_400..6 * 86_400_u64];
+    let step = (change, seconds).prop_map(|(change, it)| [change, Pause(Duration::from_secs(it))]);
+    vec(step, 1..=8).prop_map(|steps| steps.concat())
+}
+
+#[test]
+fn agents_become_one_cluster_unless_a_limit_of_the_guide_applies() {
+    let (cases, apart) = (test_support::rounds(5000), Cell::new(0));
+    let config = ProptestConfig {
+        cases,
+        rng_seed: RngSeed::Fixed(1),
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    };
+    let result = TestRunner::new(config).run(&(settings(), histories()), |(settings, steps)| {
+        let mut network = network_after(settings, &steps);
+        apart.set(apart.get() + u32::from(network.reunite(PATIENCE).is_none()));
+        let fault = |[own, node]: [Node; 2]| format!("agent {own} has not found agent {node}");
+        network.limits().map(drop).map_err(|pair| TestCaseError::fail(fault(pair)))
+    });
+    result.unwrap_or_else(|error| panic!("{error}"));
+    // Histories that end at a limit prove little, so they must be few.
+    assert!(apart.get() < cases / 4, "{} of {cases} histories end apart", apart.get());
+}
