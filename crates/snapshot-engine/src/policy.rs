@@ -27,7 +27,8 @@ pub enum Durability {
 pub struct Policy {
     /// Default: [`Durability::Interval`] of 5 s. A node list changes little in 5 s, and an idle disk stays idle.
     pub durability: Durability,
-    /// Maximum time that a record stays in the write buffer. Default: 500 ms, as in Serf.
+    /// Maximum time that a record stays in the write buffer, unless a sync or another file operation delays its write.
+    /// Default: 500 ms, as in Serf.
     pub flush_interval: Duration,
     /// Logs below this size are not rewritten for their size. Default: 128 KiB, as in Serf.
     pub min_compact_size: u64,

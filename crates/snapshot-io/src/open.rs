@@ -27,8 +27,8 @@ pub struct Recovery {
     pub report: Report,
     /// The Lamport times to restore. Set the clocks past them before the first message is sent or handled.
     pub clocks: Clocks,
-    /// The network coordinate to restore, if the file has one. Give it to the gossip engine before the first event is
-    /// recorded: from then on, the value of the [`coordinate_source`](Options::coordinate_source) may replace it.
+    /// The network coordinate to restore, if the file has one. Give it to the gossip engine at once, because the value
+    /// of the [`coordinate_source`](Options::coordinate_source) replaces it, even at a drop without any event.
     pub coordinate: Option<Coordinate>,
     /// Number of nodes that were alive.
     pub alive: usize,

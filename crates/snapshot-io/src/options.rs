@@ -200,7 +200,8 @@ impl Options {
     /// Sets the function that reads the coordinate: every 60 s, and for a leave, a close and a compaction. The rules of
     /// [`clock_source`](Self::clock_source) apply.
     ///
-    /// Its value replaces the stored one, so give [`Recovery::coordinate`] to your engine before you record an event.
+    /// Its value replaces the stored one, even if the snapshot is dropped without any event. So give
+    /// [`Recovery::coordinate`] to your engine right after [`open`](Self::open).
     #[must_use]
     #[doc(alias("updateCoordinate", "coordClient", "coordinateUpdateInterval"))]
     pub fn coordinate_source(

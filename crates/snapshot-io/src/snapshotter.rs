@@ -264,9 +264,10 @@ impl Snapshotter {
     /// snapshot for every clone: later events are dropped. If the one attempt to make everything durable fails, the
     /// files are closed nevertheless.
     ///
-    /// It returns when the [`clock_source`](Options::clock_source) and the
-    /// [`coordinate_source`](Options::coordinate_source) have answered, so you may drop your gossip engine before you wait
-    /// for the result. It blocks at most 50 ms for each call of a source, and never for the disk.
+    /// It blocks until the [`clock_source`](Options::clock_source) and the
+    /// [`coordinate_source`](Options::coordinate_source) have answered, but at most 50 ms for each call, and never for the
+    /// disk. So you may drop your gossip engine before you wait for the result only if both answer within 50 ms.
+    /// Otherwise keep the engine until that wait has ended, which gives each source up to 500 ms.
     #[doc(alias("Wait", "shutdownCh", "shutdownFlushTimeout"))]
     pub fn close(self) -> Durable {
         self.0.rejoiners.end(self.callbacks());

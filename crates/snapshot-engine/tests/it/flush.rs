@@ -340,6 +340,20 @@ fn waiters_share_a_write_and_a_sync() {
 }
 
 #[test]
+fn a_slow_sync_delays_the_next_write_beyond_the_flush_interval() {
+    let mut driver = Driver::new(&Policy::default());
+    driver.join("a", "1.1.1.1:1");
+    driver.engine.request_sync();
+    driver.run_to(SyncLog);
+    driver.join("b", "2.2.2.2:2");
+    driver.wait(Duration::from_secs(2));
+    assert_eq!((driver.engine.poll_effect(driver.now), driver.reopened().len()), (None, 1));
+    driver.end();
+    driver.run();
+    assert_eq!(driver.reopened().len(), 2);
+}
+
+#[test]
 fn later_requests_do_not_postpone_a_sync() {
     for durability in [Durability::Os, Durability::Interval(3_600_000 * MS), Durability::Always] {
         let mut driver = fresh(&at(durability));

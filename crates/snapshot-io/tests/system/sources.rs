@@ -284,6 +284,14 @@ fn the_stored_coordinate_reaches_the_host_although_the_first_rewrite_replaces_it
 }
 
 #[test]
+fn a_drop_without_any_event_replaces_the_stored_coordinate() {
+    let (_dir, path) = place();
+    Options::new().open(&path).unwrap().0.record(Event::Coordinate(coordinate(0.5)));
+    drop(Options::new().coordinate_source(|| coordinate(0.1)).open(&path).unwrap());
+    assert_eq!(Options::new().open(&path).unwrap().1.coordinate, Some(coordinate(0.1)));
+}
+
+#[test]
 fn the_coordinate_of_another_cluster_is_not_restored() {
     let (_dir, path) = place();
     let open = |cluster: &str| {
