@@ -102,6 +102,15 @@ fn the_page_names_other_files_by_paths_that_exist() {
 }
 
 #[test]
+fn the_page_adds_each_crate_before_it_uses_it() {
+    let page = page();
+    for (at, _) in page.match_indices("\nuse ") {
+        let name = page[at + "\nuse ".len()..].split("::").next().unwrap().replace('_', "-");
+        assert!(name == "std" || page[..at].contains(&format!("\ncargo add {name} ")), "{name}");
+    }
+}
+
+#[test]
 fn an_engine_keeps_its_coordinate_over_restarts() {
     let (_dir, path) = temporary("serf.snapshot");
     let [default, settled] = [0.0, 0.25].map(|it| Coordinate::new([it; 8], 1.5, 0.0, 0.5).unwrap());
@@ -180,13 +189,16 @@ fn the_program_finds_its_cluster_again() {
         let child =
             child::command("guide::the_program_finds_its_cluster_again", path.to_str().unwrap());
         let said = child::passed(&{ child }.output().unwrap());
-        let of_agent = |line: &&str| line.starts_with("joins") || line.starts_with("handles");
+        let of_agent =
+            |line: &&str| ["joins", "handles", "finds"].iter().any(|it| line.starts_with(it));
         said.lines().filter(of_agent).map(str::to_owned).collect::<Vec<_>>()
     };
-    assert_eq!(life(), ["joins at 10.0.0.9:7946, at Lamport time 2", "handles event 41"]);
+    // The first life has met web-2 after its start, so only `alone` makes it look for that node.
+    let found = "finds web-2 again";
+    assert_eq!(life(), ["joins at 10.0.0.9:7946, at Lamport time 2", "handles event 41", found]);
     let again = life();
     assert!(again[0].starts_with("joins at 10.0.0.2:7946, at Lamport time "), "{again:?}");
-    assert_eq!(again.len(), 1, "it has handled the event: {again:?}");
+    assert_eq!(again[1..], [found], "it has handled the event");
     let (log, recovery) = Options::new().open(&path).unwrap();
     assert_eq!((recovery.alive, log.rejoin_candidates(9).len()), (1, 2));
     drop(log);
