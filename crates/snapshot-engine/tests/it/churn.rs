@@ -283,7 +283,7 @@ fn failures_in_the_file_expire_when_the_host_has_had_a_peer_for_the_retention() 
     assert_eq!(host.rejoin.remaining(), 302);
     host.record(PEERS[0], true);
     assert_eq!(host.rejoin.remaining(), 301);
-    // The time without a peer between the two periods does not count.
+    // The time without a peer between these periods does not count.
     for (with_peer, remaining) in [(2 * DAY, 302), (DAY, 302), (Duration::from_secs(1), 2)] {
         host.record(PEERS[0], true);
         host.time += with_peer;

@@ -25,9 +25,11 @@ const MINUTE: Duration = Duration::from_secs(60);
 const HOUR: Duration = Duration::from_secs(3600);
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
-/// The time within which the guide promises a contact with one of the last 32 nodes. No history has more.
+/// The time within which the guide promises a contact with one of the last 32 nodes.
 const PATIENCE: Duration = Duration::from_secs(1800);
-const MAX_WORKERS: usize = 24;
+/// The maximum number of changes in a random history, and of workers in one change. They keep an agent below 32 nodes.
+const MAX_CHANGES: usize = 8;
+const MAX_WORKERS: usize = 3;
 
 const ALL: Group = Group(u8::MAX);
 const RACKS: [Group; 2] = [Group(0b0011), Group(0b1100)];
@@ -182,11 +184,11 @@ fn histories() -> impl Strategy<Value = Vec<Step>> {
         4 => some().prop_map(Partition),
         1 => Just(CutOffAll),
         1 => Just(Heal),
-        1 => (1..=MAX_WORKERS / 8).prop_map(Workers),
+        1 => (1..=MAX_WORKERS).prop_map(Workers),
     ];
     let seconds = prop_oneof![0..60_u64, 60..3600_u64, 3600..86_400_u64, 86_400..6 * 86_400_u64];
     let step = (change, seconds).prop_map(|(change, it)| [change, Pause(Duration::from_secs(it))]);
-    vec(step, 1..=8).prop_map(|steps| steps.concat())
+    vec(step, 1..=MAX_CHANGES).prop_map(|steps| steps.concat())
 }
 
 #[test]
