@@ -12,9 +12,11 @@ use serde::{Deserialize, Serialize};
 
 pub use self::config::{ConfigDetails, UnreadConfig};
 pub use self::file_access::{ClientState, Owners, ReadOnly, Unusable};
-pub use self::gossip::GossipDetails;
+pub use self::gossip::{AppliedMap, GossipDetails};
 pub use self::keys::{KeysInRaft, Keystore, OutsideKeyring};
-pub use self::raft::{Ballot, Emptied, Oversized, RaftDetails, Snapshot, TermHead, WalFaults};
+pub use self::raft::{
+    Ballot, Emptied, Hole, Oversized, RaftDetails, Snapshot, TermHead, WalFaults,
+};
 
 /// Further facts of an agent. Those that version 0.2.0 has stored have the default value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -234,11 +234,15 @@ impl Facts {
 
     /// Drops the details that version 0.4.0 did not gather.
     fn drop_optional_details(&mut self) {
-        self.details.gossip.owner_by_raft = None;
-        self.details.gossip.server_names.clear();
+        self.details.raft.wal.hole = None;
+        let gossip = &mut self.details.gossip;
+        (gossip.owner_by_raft, gossip.arrivals, gossip.applied_map) = (None, None, None);
+        gossip.server_names.clear();
+        gossip.successors.clear();
         if let Some(config) = &mut self.config {
             config.details.other_seeds.clear();
             config.details.bootstrap_expect = None;
+            config.details.start_join.clear();
         }
     }
 

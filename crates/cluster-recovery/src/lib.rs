@@ -43,9 +43,9 @@ mod plan;
 pub mod read;
 
 pub use crate::details::{
-    Ballot, ClientState, ConfigDetails, Details, Emptied, GossipDetails, KeysInRaft, Keystore,
-    OutsideKeyring, Oversized, Owners, RaftDetails, ReadOnly, Snapshot, TermHead, UnreadConfig,
-    Unusable, WalFaults,
+    AppliedMap, Ballot, ClientState, ConfigDetails, Details, Emptied, GossipDetails, Hole,
+    KeysInRaft, Keystore, OutsideKeyring, Oversized, Owners, RaftDetails, ReadOnly, Snapshot,
+    TermHead, UnreadConfig, Unusable, WalFaults,
 };
 pub use crate::empty_log::empty_log;
 pub use crate::facts::{
@@ -53,6 +53,6 @@ pub use crate::facts::{
 };
 pub use crate::log::{Block, Configuration, Log, Position, Server, Store};
 pub use crate::plan::{
-    Action, Cause, Choices, Circumstances, Contacts, Fallback, Kind, Member, Missing, Outside,
-    Plan, Reach, Restored, Role, Side, Source, Step, Turn, Verdict,
+    Action, Cause, Choices, Circumstances, Contacts, Fallback, Kind, Member, Missing, MoveAnswer,
+    Outside, Plan, Reach, Restored, Role, Side, Source, Step, Turn, Verdict,
 };

@@ -91,6 +91,22 @@ pub struct Plan {
     pub server_names: BTreeMap<String, String>,
     /// Whether the refusal may end with the opposite value of [`Choices::any_order`].
     pub needs_other_start: bool,
+    /// The answers to the question where the agents will start. The first has the `unconfirmed_moves`.
+    pub move_answers: Vec<MoveAnswer>,
+    /// If only the operator knows where the servers will start: the number of each, and the old host for its move.
+    ///
+    /// That is its host in Raft, or its node id if Raft has another server there, too.
+    pub open_moves: Vec<(usize, String)>,
+}
+
+/// Moves that would end a refusal, and the case in which they are right.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct MoveAnswer {
+    /// A sentence for people, which names the addresses. It quotes names from files, so escape it for a terminal.
+    pub condition: String,
+    /// The old and new hosts. An old one may be a node id; see [`Circumstances::moved`].
+    pub moves: Vec<(String, String)>,
 }
 
 /// What the operator has decided. The default is the smallest fix, which gives up nothing.
@@ -154,6 +170,8 @@ pub struct Circumstances<'a> {
     /// The Unix time, in seconds.
     pub now: u64,
     /// Returns the new form of `host:port`, if it has moved.
+    ///
+    /// A plan also asks for each server with its node id as the host. An IP address in that answer counts first.
     pub moved: &'a dyn Fn(&str) -> Option<String>,
     /// Judges gossip.
     pub reach: Reach<'a>,
@@ -289,6 +307,10 @@ pub struct Member {
     ///
     /// The folder is empty if the steps of this plan move the log away.
     pub emptied: Option<Emptied>,
+    /// The RPC address that Raft has for it.
+    pub raft_address: Option<String>,
+    /// Whether one of the operator's moves has given it its address.
+    pub is_mapped: bool,
 }
 
 /// What an agent is in the newest log.
@@ -408,7 +430,7 @@ impl Plan {
         self.sides.clear();
         self.kept_logs.clear();
         self.unconfirmed_losses.clear();
-        self.unconfirmed_moves.clear();
+        self.withdraw_moves();
     }
 
     /// Returns the short answer.
@@ -424,6 +446,12 @@ impl Plan {
         } else {
             Verdict::Starts
         }
+    }
+
+    fn withdraw_moves(&mut self) {
+        self.unconfirmed_moves.clear();
+        self.move_answers.clear();
+        self.open_moves.clear();
     }
 
     /// Refuses the plan for this reason, but keeps the choices that would end the refusal.
@@ -512,6 +540,7 @@ fn run_stages(draft: &mut Draft<'_>) -> Result<Lost, String> {
     logs::forbid_bootstrap(draft);
     keys::keystore(draft);
     gossip::connect(draft, &lost)?;
+    startup::start_join(draft, &lost);
     startup::owners(draft);
     Ok(lost)
 }

@@ -40,6 +40,10 @@ pub struct ConfigDetails {
     /// `bootstrap_expect` is set. Facts of version 0.5.0 or older have none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bootstrap_expect: Option<u64>,
+    /// The entries of `start_join`, of which one must answer, or the agent exits. Facts of version 0.6.0 or older
+    /// have none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub start_join: Vec<String>,
 }
 
 /// A configuration of an agent that has a syntax error, or that cannot be read.

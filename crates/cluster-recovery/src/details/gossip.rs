@@ -24,4 +24,34 @@ pub struct GossipDetails {
     /// The node names that servers had in the snapshot before a recovery edited it, by node id.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub server_names: BTreeMap<String, String>,
+    /// The servers whose names have first appeared since the last start that the log clearly shows, in that order.
+    ///
+    /// Each is a peer, or the agent itself under a new name. Facts of version 0.6.0 or older have `None`, and so have
+    /// those of a log that does not show this.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub arrivals: Option<Vec<crate::Node>>,
+    /// The names of the servers that were recorded last at an address which another node had before.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub successors: Vec<String>,
+    /// Whether the facts of all agents leave open where this server last ran. It is not stored.
+    ///
+    /// A plan then needs a move from the server's address in Raft, and reads all moves of servers in that way.
+    #[serde(skip)]
+    pub is_owner_doubtful: bool,
+    /// What the map of a recovery has done, if this server has not run since.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub applied_map: Option<AppliedMap>,
+}
+
+/// A map that a recovery has carried out. The edited files may give its entries another meaning, so this keeps theirs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct AppliedMap {
+    /// What the map makes of each address and node id of the servers. Maps that agree in this are the same.
+    pub entries: BTreeMap<String, Option<String>>,
+    /// The RPC address that each server has got, by node id.
+    pub addresses: BTreeMap<String, String>,
+    /// The node name that the plan has had for each server, by node id.
+    pub names: BTreeMap<String, String>,
 }

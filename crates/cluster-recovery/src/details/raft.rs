@@ -129,4 +129,20 @@ pub struct WalFaults {
     /// The last entry before a hole in the last segment. A start without a recovery drops all later ones.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub before_hole: Option<u64>,
+    /// Where that hole is. Facts of version 0.6.0 lack this.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hole: Option<Hole>,
+}
+
+/// The place of a hole in the last segment of a write-ahead log.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Hole {
+    /// The name of the segment's file.
+    pub file: String,
+    /// The end of the last batch before the hole.
+    pub kept_bytes: u64,
+    /// The size of the file.
+    pub size_bytes: u64,
 }

@@ -8,9 +8,11 @@
 //! In both products, the address in Raft is the host of the gossip address with the RPC port.
 
 mod moves;
+mod questions;
 
 use self::moves::Moves;
-use super::draft::{Agent, Draft, listed};
+pub(super) use self::questions::require_confirmed;
+use super::draft::{Agent, Draft};
 use super::{Action, Kind, lists};
 use crate::facts::{PeersFile, at_host_of, host_of};
 
@@ -35,22 +37,33 @@ pub(super) fn locate(draft: &mut Draft<'_>) -> Result<(), String> {
     let Err(refusal) = place_all(draft) else { return Ok(()) };
     let Some(cause) = shared_owner(draft) else { return Err(refusal) };
     // A map would move both servers.
-    draft.plan.unconfirmed_moves.clear();
+    draft.plan.withdraw_moves();
     Err(cause)
 }
 
 fn place_all(draft: &mut Draft<'_>) -> Result<(), String> {
     let all = (0..draft.agents.len()).map(|at| Traces::of(draft, at));
     let all = all.collect::<Result<Vec<_>, _>>()?;
-    let (moves, mut doubts) = (Moves::new(draft, &all), Vec::new());
+    let (moves, mut contradicted) = (Moves::new(draft, &all), Vec::new());
+    let is_open = |at: &usize| {
+        draft.agents[*at].facts.details.gossip.is_owner_doubtful
+            && all[*at].listed.is_some()
+            && planned(draft, *at).is_none()
+            && !moves.names(draft, *at)
+    };
+    let open: Vec<_> = (0..all.len()).filter(is_open).map(|at| draft.title(at)).collect();
+    if !open.is_empty() {
+        return Err(questions::about_owners(draft, &open));
+    }
     for (at, traces) in all.iter().enumerate() {
         let Traces { listed, recorded, configured } = traces;
         let mapped = moves.place(draft, at)?;
         if let Some(mapped) = &mapped {
             compare_with_map(draft, at, configured, recorded, mapped)?;
             draft.plan.warnings.extend(moves.doubt(draft, at));
-        } else if let Some(doubt) = ask_for_map(draft, at, traces, moves.is_tangled) {
-            doubts.push(doubt);
+            draft.agents[at].is_mapped = true;
+        } else if configured.differences(recorded).next().is_some() {
+            contradicted.push(at);
         } else if planned(draft, at).is_none() && configured.rpc.is_none() {
             require_trace(draft, at, listed.as_deref(), recorded)?;
             draft.agents[at].is_rpc_inferred = recorded.rpc != *listed;
@@ -62,49 +75,10 @@ fn place_all(draft: &mut Draft<'_>) -> Result<(), String> {
         agent.gossip = (place.gossip.or(configured.gossip))
             .or_else(|| Some(at_host_of(&usual, agent.rpc.as_ref()?)));
     }
-    if !doubts.is_empty() {
-        for text in doubts {
-            draft.cause(Kind::Configuration, text);
-        }
-        // Among exchanged addresses, OLD=OLD for one server is NEW=NEW for another.
-        let advice = if moves.is_tangled {
-            "confirm each configured address with --map NEW=NEW, or correct a configuration that a flag overrides"
-        } else {
-            "confirm a move with --map OLD=NEW, or that there was none with --map OLD=OLD"
-        };
-        return Err(format!(
-            "a configuration has another address than the last run, and a flag may override it; {advice}"
-        ));
+    if !contradicted.is_empty() {
+        return Err(questions::about_configurations(draft, &all, &contradicted, moves.is_tangled));
     }
     require_distinct(draft)
-}
-
-/// Refuses a `peers.json` with an address that only a gossip snapshot suggests. That run may have been a mistake.
-pub(super) fn require_confirmed(draft: &mut Draft<'_>) -> Result<(), String> {
-    let doubtful = draft.logs().into_iter().filter(|(at, _)| draft.agents[*at].is_rpc_inferred);
-    let moves = doubtful.filter_map(|(at, _)| {
-        let (old, new) = (in_raft(draft, at)?, draft.agents[at].rpc.as_ref()?);
-        Some((host_of(old).to_owned(), host_of(new).to_owned()))
-    });
-    let mut moves: Vec<_> = moves.collect();
-    if moves.is_empty() {
-        return Ok(());
-    }
-    // A map has one entry for each host. If another server needs the old one, NEW=NEW confirms the new one.
-    let is_ambiguous = |(old, new): &(String, String)| {
-        let address = format!("{old}:{}", draft.product.rpc_port());
-        (draft.circumstances.moved)(&address).is_some()
-            || moves.iter().any(|other| other.0 == *old && other.1 != *new)
-    };
-    if moves.iter().any(is_ambiguous) {
-        for (old, new) in &mut moves {
-            old.clone_from(new);
-        }
-    }
-    draft.plan.unconfirmed_moves = moves;
-    Err("servers last ran at other addresses than Raft has for them, and the plan would write those into Raft; \
-         confirm the moves with --map or --config"
-        .into())
 }
 
 /// Returns the RPC address that the newest log has for an agent, or that a log had before a recovery set it aside.
@@ -180,30 +154,9 @@ fn compare_with_map(
     Ok(())
 }
 
-/// Names both addresses if the configuration contradicts the last run, and notes the move that would confirm it.
-fn ask_for_map(
-    draft: &mut Draft<'_>,
-    at: usize,
-    traces: &Traces,
-    is_tangled: bool,
-) -> Option<String> {
-    let Traces { recorded, configured, .. } = traces;
-    for (new, old) in configured.differences(recorded) {
-        let has_same_port = at_host_of(old, new) == new;
-        let (old, new) = if has_same_port { (host_of(old), host_of(new)) } else { (old, new) };
-        let old = if is_tangled { new } else { old };
-        let entry = (old.to_owned(), new.to_owned());
-        if !draft.plan.unconfirmed_moves.contains(&entry) {
-            draft.plan.unconfirmed_moves.push(entry);
-        }
-    }
-    let (new, old) = configured.differences(recorded).next()?;
-    Some(format!("{} last ran at {old}, but its configuration has {new}", draft.title(at)))
-}
-
 /// Refuses a server whose snapshot shows neither its owner nor any node at the address that Raft has.
 fn require_trace(
-    draft: &Draft<'_>,
+    draft: &mut Draft<'_>,
     at: usize,
     old: Option<&str>,
     recorded: &Place,
@@ -212,9 +165,10 @@ fn require_trace(
     let nodes = &agent.facts.gossip.alive;
     match old.filter(|_| agent.log.is_some() && recorded.gossip.is_none() && !nodes.is_empty()) {
         Some(old) if nodes.iter().all(|node| host_of(&node.address) != host_of(old)) => {
+            questions::for_whole_map(draft);
             Err(format!(
                 "Raft has {} at {old}, but its snapshot has no node there; if it has moved, add --map",
-                agent.title()
+                draft.title(at)
             ))
         }
         _ => Ok(()),
@@ -244,7 +198,7 @@ fn shared_owner(draft: &Draft<'_>) -> Option<String> {
     })
 }
 
-fn require_distinct(draft: &Draft<'_>) -> Result<(), String> {
+fn require_distinct(draft: &mut Draft<'_>) -> Result<(), String> {
     let is_configured =
         |agent: &Agent<'_>| agent.config().is_some_and(|it| it.rpc_address == agent.rpc);
     let is_recorded = |agent: &Agent<'_>| {
@@ -279,32 +233,30 @@ fn require_distinct(draft: &Draft<'_>) -> Result<(), String> {
             let at = draft.agents.iter().position(|found| found.number == it.number);
             at.and_then(|at| in_raft(draft, at)) == Some(address.as_str())
         };
-        let advice = if agent.facts.id != other.facts.id
-            && [agent, other].into_iter().all(is_listed_here)
-        {
-            "Raft has given the address of a removed server to another one, and no --map can tell them apart: leave out \
-             the removed server, name its id with --lost, and add it later as a returning machine"
-        } else if [agent, other].iter().all(|it| is_recorded(it) || is_configured(it)) {
+        let is_reused =
+            agent.facts.id != other.facts.id && [agent, other].into_iter().all(is_listed_here);
+        let has_moved = [agent, other].iter().all(|it| is_recorded(it) || is_configured(it));
+        let advice = if is_reused {
+            "Raft has given the address of a removed server to another one: give each its own address with --map, or \
+             leave out the removed server, name its id with --lost, and add it later as a returning machine"
+        } else if has_moved {
             "one of them has moved, so name its move with --map OLD=NEW, where OLD is its address in Raft"
         } else {
             "correct --map, or the addresses that they advertise; if the servers have already run at their new \
              addresses, leave out --map"
         };
-        return Err(format!(
+        let refusal = format!(
             "{} and {} would both be at {address}; {advice}{}",
             other.title(),
             agent.title(),
-            addresses_in_raft(draft)
-        ));
+            questions::addresses_in_raft(draft)
+        );
+        if is_reused || has_moved {
+            questions::for_whole_map(draft);
+        }
+        return Err(refusal);
     }
     Ok(())
-}
-
-/// Returns a clause with the host that Raft has for each server, which no other output of a refusal shows.
-fn addresses_in_raft(draft: &Draft<'_>) -> String {
-    let entry = |at| Some(format!("{} at {}", draft.title(at), host_of(in_raft(draft, at)?)));
-    let all: Vec<_> = (0..draft.agents.len()).filter_map(entry).collect();
-    if all.is_empty() { String::new() } else { format!("; Raft has {}", listed(all)) }
 }
 
 impl Traces {

@@ -21,7 +21,8 @@ pub(super) fn decide(
     newest: &Log,
 ) -> Result<Option<Vec<Server>>, String> {
     let absent = lost::require_every_server(draft, lost)?;
-    if !has_seen_majority(draft, newest) {
+    let lacks_majority = !has_seen_majority(draft, newest);
+    if lacks_majority {
         lost::require_named(draft, lost)?;
         lost::warn_of_lost_writes(draft, newest);
     }
@@ -39,6 +40,7 @@ pub(super) fn decide(
     let danger = "servers without the newest log could elect each other while they catch up";
     let reasons = match obstacle {
         Some(obstacle) => vec![obstacle],
+        None if lacks_majority => election::lacking_votes(draft, newest),
         None if could_outvote(draft, newest) => vec![(Kind::RaftData, danger.to_owned())],
         None if can_lead => match election::old_address(draft, newest) {
             Some(reason) => vec![reason],
@@ -133,8 +135,9 @@ fn has_seen_majority(draft: &Draft<'_>, newest: &Log) -> bool {
 fn explain(draft: &mut Draft<'_>, newest: &Log, absent: &[&Server]) {
     if !absent.is_empty() {
         let absent: Vec<_> = absent.iter().map(|server| lost::missing(draft, server)).collect();
+        let (its, it) = if absent.len() == 1 { ("its", "it") } else { ("their", "they") };
         draft.plan.warnings.push(format!(
-            "{} must stay off until its raft folder and its node-id are gone, or it can erase newer writes",
+            "{} must stay off until {its} raft folder and {its} node-id are gone, or {it} can erase newer writes",
             lost::described(&absent)
         ));
     }

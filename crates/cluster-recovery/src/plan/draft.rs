@@ -18,7 +18,8 @@ use std::collections::HashSet;
 use super::order::Group;
 use super::outcome::FirstJudgement;
 use super::{
-    Action, Cause, Circumstances, Kind, Member, Plan, Role, Step, Turn, any_order, lists, salvage,
+    Action, Cause, Circumstances, Kind, Member, Plan, Role, Step, Turn, addresses, any_order,
+    lists, salvage,
 };
 use crate::details::Emptied;
 use crate::facts::{Config, Facts, Gossip, Node, Product, host_of, short_hash};
@@ -71,6 +72,8 @@ pub(super) struct Agent<'a> {
     pub(super) rpc: Option<String>,
     /// Whether only its gossip address suggests that the RPC address has changed.
     pub(super) is_rpc_inferred: bool,
+    /// Whether one of the operator's moves has given it its addresses.
+    pub(super) is_mapped: bool,
     /// The gossip address with which it will start.
     pub(super) gossip: Option<String>,
     /// Whether it starts only after an election, although it has a log.
@@ -135,7 +138,7 @@ impl<'a> Draft<'a> {
         }
         self.plan.steps.sort_by_key(|step| phase(&step.action));
         self.plan.causes.sort_by_key(|cause| cause.kind);
-        let agents = self.agents.iter().map(|agent| self.member(agent)).collect();
+        let agents = (0..self.agents.len()).map(|at| self.member(at)).collect();
         Plan { id: self.id(), agents, ..self.plan }
     }
 
@@ -339,7 +342,8 @@ impl<'a> Draft<'a> {
         short_hash(text.as_bytes())
     }
 
-    fn member(&self, agent: &Agent<'_>) -> Member {
+    fn member(&self, at: usize) -> Member {
+        let agent = &self.agents[at];
         Member {
             agent: agent.number,
             title: agent.title().to_owned(),
@@ -348,6 +352,8 @@ impl<'a> Draft<'a> {
             id: agent.id.clone(),
             role: self.role(agent),
             emptied: agent.emptied.clone(),
+            raft_address: addresses::in_raft(self, at).map(str::to_owned),
+            is_mapped: agent.is_mapped,
         }
     }
 
@@ -400,6 +406,7 @@ impl<'a> Agent<'a> {
             log: facts.log().filter(|_| facts.is_server),
             rpc: None,
             is_rpc_inferred: false,
+            is_mapped: false,
             gossip: None,
             waits: false,
             is_early: false,

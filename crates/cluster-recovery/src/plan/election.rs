@@ -17,6 +17,9 @@ use crate::log::{Log, Position, Server};
 
 /// The number of servers that Raft must list before a leader corrects its own address.
 const MIN_SERVERS_TO_MOVE: usize = 3;
+/// Continues each cause that rests on how Consul 1.8 corrects an address. Newer versions were only read.
+const NEWER_CONSUL: &str =
+    "; newer versions change the address in place, so for them the peers.json is only a precaution";
 
 /// Gives each server its turn, and returns the servers for a `peers.json` if no start order is enough.
 ///
@@ -165,14 +168,15 @@ pub(super) fn old_address(draft: &mut Draft<'_>, newest: &Log) -> Option<(Kind, 
         return None;
     }
     let text = format!(
-        "Raft has the old address of {}, and a leader of fewer than three servers never corrects its own: \
+        "Raft has the old address of {}, and with fewer than three servers a leader of {} never corrects its own: \
          `list-peers` then shows no leader, and no other server can use that address",
         draft.titles(
             |agent| agent.log.is_some() && moved.iter().any(|voter| agent.has_id(&voter.id))
-        )
+        ),
+        draft.product.choose("Consul 1.8", "Nomad")
     );
     if large_value(draft).is_none() && order::after_peers_file(draft).is_ok() {
-        return Some((Kind::RaftData, text));
+        return Some((Kind::RaftData, text + draft.product.choose(NEWER_CONSUL, "")));
     }
     draft.plan.warnings.push(format!(
         "{text}; a peers.json would mend that, but is not safe with these logs, so start the servers, run `consul \
@@ -371,8 +375,7 @@ pub(super) fn lacking_votes(draft: &Draft<'_>, newest: &Log) -> Vec<(Kind, Strin
                 format!("{needs}, but it has old addresses for {moved}, and Nomad dials only those")
             }
             Product::Consul => format!(
-                "Raft has old addresses for {moved}, and a leader of Consul 1.8 removes such servers first; newer \
-                 versions change the address in place, so for them the peers.json is only a precaution"
+                "Raft has old addresses for {moved}, and a leader of Consul 1.8 removes such servers first{NEWER_CONSUL}"
             ),
         });
     }

@@ -13,6 +13,7 @@
 use super::draft::{Agent, Draft};
 use super::lost::{self, Lost};
 use super::{Fallback, Kind, Side, emptying, history};
+use crate::details::Hole;
 use crate::facts::{Facts, Raft};
 use crate::log::{Configuration, Log, Store};
 
@@ -112,14 +113,28 @@ pub(super) fn go_back(draft: &mut Draft<'_>, lost: &mut Lost) -> Result<(), Stri
 pub(super) fn plain_start(draft: &Draft<'_>, index: u64) -> String {
     let servers: Vec<_> = draft.agents.iter().filter(|agent| agent.facts.is_server).collect();
     let [server] = servers.as_slice() else { return String::new() };
-    let kept = server.facts.details.raft.wal.before_hole.filter(|kept| *kept > index);
-    kept.map_or_else(String::new, |kept| {
-        format!(
-            "; if {} is the only server, a plain start loses less, because it keeps the entries up to {kept}: for \
-             that, make a copy of its data directory, and start it",
-            server.title()
-        )
-    })
+    let wal = &server.facts.details.raft.wal;
+    let Some(kept) = wal.before_hole.filter(|kept| *kept > index) else { return String::new() };
+    // The name may come from another machine, and is pasted into a shell.
+    let is_plain = |name: &str| name.bytes().all(|it| it.is_ascii_hexdigit() || it == b'-');
+    let hole =
+        wal.hole.as_ref().filter(|hole| hole.file.strip_suffix(".wal").is_some_and(is_plain));
+    // raft-wal leaves the dropped batches in the file, and revives them if a later end of the log falls on one.
+    let how = match hole {
+        Some(Hole { file, kept_bytes, size_bytes }) => {
+            let file = server.facts.path(draft.product, &format!("raft/wal/{file}"));
+            format!(
+                "make a copy of its data directory, zero the rest of the file there with `truncate -s {kept_bytes} \
+                 {file} && truncate -s {size_bytes} {file} && sync`, and ask again"
+            )
+        }
+        None => "run `serfsnap facts` again with this version, and ask again".to_owned(),
+    };
+    format!(
+        "; if {} is the only server, a plain start loses less, because it keeps the entries up to {kept}, but the \
+         dropped entries can later damage the new ones: so first {how}",
+        server.title()
+    )
 }
 
 /// Stops the plan if intact logs end before the snapshot, unless the operator has named them all as lost.

@@ -5,6 +5,7 @@ mod storage;
 
 use self::Access::{Read, Unchecked, Write};
 use self::Who::{All, Clients, Nobody, Servers};
+pub(super) use self::configuration::start_join;
 use super::draft::{Agent, Draft, listed};
 use super::{Action, Kind, keys};
 use crate::details::{ClientState, Owners, Unusable};

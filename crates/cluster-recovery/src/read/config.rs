@@ -139,6 +139,7 @@ impl Settings {
     ///
     /// Lists grow from file to file, apart from those in `server_join`. An entry without a port has the agent's own.
     fn seeds(&self, product: Product, mut details: ConfigDetails) -> (Vec<String>, ConfigDetails) {
+        // Each list for retries is followed by the one for the start.
         let lists = match product {
             Product::Consul => vec![self.list("retry_join"), self.list("start_join")],
             Product::Nomad => vec![
@@ -148,6 +149,8 @@ impl Settings {
                 self.list("server.start_join"),
             ],
         };
+        let at_start = lists.iter().skip(1).step_by(2).copied().flatten();
+        details.start_join = at_start.map(|text| shown(text, self.gossip_port(product))).collect();
         let mut seeds = Vec::new();
         for text in lists.into_iter().flatten() {
             let Some(usual) = literal(text, product.gossip_port()) else {
@@ -168,9 +171,8 @@ impl Settings {
                 (&["client.servers", "client.server_join.retry_join"], product.rpc_port())
             }
         };
-        details.other_seeds.extend(keys.iter().flat_map(|key| self.list(key)).map(|text| {
-            literal(text, port).map_or_else(|| without_secrets(text), |seed| seed.to_string())
-        }));
+        let others = keys.iter().flat_map(|key| self.list(key));
+        details.other_seeds.extend(others.map(|text| shown(text, port)));
         (seeds, details)
     }
 
@@ -196,6 +198,11 @@ impl Settings {
             Product::Nomad => values.max()?,
         }
     }
+}
+
+/// Returns a seed as the facts have it.
+fn shown(seed: &str, port: &str) -> String {
+    literal(seed, port).map_or_else(|| without_secrets(seed), |seed| seed.to_string())
 }
 
 /// Returns a host name as it is, and a description of anything else.

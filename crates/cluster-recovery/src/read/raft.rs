@@ -99,7 +99,7 @@ pub(super) fn facts(
         let mut faults = WalFaults::default();
         let summed = complete_log(files, &raft_dir, snapshots, search, &mut faults);
         // The other faults matter only in a log that can be used.
-        details.wal.before_hole = faults.before_hole;
+        (details.wal.before_hole, details.wal.hole) = (faults.before_hole, faults.hole.take());
         let Some(summed) = summed? else {
             return Ok(Raft::Empty);
         };

@@ -12,7 +12,7 @@ use super::entry::Entry;
 use super::summary::Summary;
 use super::window::{Fault, Window, damaged, number, unknown};
 use super::{ballot, hole};
-use crate::{Store, WalFaults};
+use crate::{Hole, Store, WalFaults};
 
 const MAGIC: u64 = 0x58EB_6B0D;
 const CODEC: u64 = 1;
@@ -121,6 +121,8 @@ impl Segment {
             if !batch.is_intact && self.may_be_torn(&mut file, &batch)? {
                 if let Some(hole) = hole::find(&mut file, at, index, summary)? {
                     faults.before_hole = Some(index.saturating_sub(1));
+                    let size_bytes = file.file_bytes();
+                    faults.hole = Some(Hole { file: self.file_name(), kept_bytes: at, size_bytes });
                     return Err(damaged(hole));
                 }
                 break;

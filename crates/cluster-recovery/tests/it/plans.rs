@@ -738,6 +738,59 @@ fn the_only_server_learns_that_a_plain_start_keeps_more_than_its_snapshot() {
 }
 
 #[test]
+fn the_advice_for_a_hole_zeroes_the_rest_of_the_file_before_any_start() {
+    let advice = |file: Option<&str>| {
+        let holed = cluster(Consul, 1).with(&[1], only_snapshot(40)).with(&[1], |facts| {
+            facts.details.raft.wal.before_hole = Some(45);
+            facts.details.raft.wal.hole = file.map(|file| {
+                let mut hole = cluster_recovery::Hole::default();
+                (hole.file, hole.kept_bytes, hole.size_bytes) = (file.into(), 216, 4096);
+                hole
+            });
+        });
+        holed.plan().refusal.unwrap()
+    };
+    let command = "`truncate -s 216 raft/wal/1-a.wal && truncate -s 4096 raft/wal/1-a.wal && sync`";
+    assert!(advice(Some("1-a.wal")).contains(command));
+    for unusable in [None, Some("$(x).wal")] {
+        assert!(
+            advice(unusable).ends_with("`serfsnap facts` again with this version, and ask again")
+        );
+    }
+}
+
+#[test]
+fn a_start_join_at_which_nothing_will_answer_is_a_step_by_hand() {
+    let joins = |outage: Outage, hosts: &'static [usize]| {
+        let seeds: Vec<_> = hosts.iter().map(|host| node(*host).address).collect();
+        let plan =
+            outage.with(&[2], |facts| config(facts).details.start_join = seeds.clone()).plan();
+        let steps = plan.steps.iter().filter(|step| step.action == Action::Configure);
+        let warns = plan.warnings.iter().any(|text| text.contains("start_join"));
+        (steps.filter(|step| step.agent < 2 && step.text.contains("start_join")).count(), warns)
+    };
+    for product in [Consul, Nomad] {
+        let whole = || cluster(product, 3);
+        assert_eq!(joins(whole().without(&[1]).lost(&["s1"]), &[1]), (1, false));
+        assert_eq!(joins(whole().moved(&[1]), &[1]), (1, false));
+        // The wiped server waits for a write, which needs s2.
+        assert_eq!(joins(whole().with(&[1], |facts| facts.raft = Raft::Empty), &[1]), (1, false));
+        assert_eq!(joins(whole().without(&[1]).lost(&["s1"]), &[1, 3]), (0, true));
+        assert_eq!(joins(whole().without(&[1]), &[1]), (0, true));
+        assert_eq!(joins(whole(), &[1, 2]), (0, false));
+    }
+}
+
+#[test]
+fn lost_servers_are_the_cause_with_any_order_too() {
+    let outage = |any_order| {
+        cluster(Nomad, 3).without(&[2, 3]).lost(&["s2", "s3"]).with_empty_logs(any_order)
+    };
+    assert_eq!(outage(true).plan().causes, outage(false).plan().causes);
+    outage(true).check_warning("until their raft folder and their node-id are gone, or they can");
+}
+
+#[test]
 fn only_the_newest_snapshots_get_an_empty_log() {
     let solo = cluster(Consul, 1).with(&[1], only_snapshot(40));
     solo.check("!use --back-to 40");

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 
-use cluster_recovery::read;
+use cluster_recovery::{Circumstances, Plan, Product, read};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use test_support::{
@@ -21,6 +21,8 @@ use test_support::{
 const KILLS: u16 = 20;
 /// The number of writes in flight, so that a batch has several entries.
 const WRITERS: u64 = 4;
+/// The number of writes after a hole. Their batches reach beyond those of all later starts.
+const DROPPED_WRITES: usize = 500;
 /// The size of a block of a disk.
 const BLOCK_BYTES: usize = 4096;
 
@@ -49,6 +51,48 @@ fn a_kill_leaves_no_hole_and_an_overwritten_block_is_one() {
     let segments = segments(&vault.raft()).len();
     println!("{kills} kills, {last} entries in {segments} segments, {holes} holes");
     assert!(holes > 0);
+}
+
+#[test]
+fn after_the_advice_for_a_hole_no_restart_loses_a_write() {
+    if find_program("vault").is_none() {
+        return skip("`vault` on the PATH");
+    }
+    let mut vault = Vault::new();
+    let last = |vault: &Vault| read::raft(&vault.raft()).unwrap().unwrap().last.index;
+    drop(vault.start());
+    // Vault also keeps its state in a file, where Consul would build it from the log.
+    let state_file = vault.folder.path().join("vault.db");
+    let state = fs::read(&state_file).unwrap();
+    let path = segments(&vault.raft()).pop().unwrap();
+    let hole = *commits(&fs::read(&path).unwrap()).last().unwrap();
+    let mut server = vault.start();
+    assert!((0..DROPPED_WRITES).all(|_| vault.put(16)));
+    drop(server);
+    fs::write(state_file, state).unwrap();
+    File::options().write(true).open(&path).unwrap().write_all_at(&[0; 8], hole as u64).unwrap();
+
+    let mut facts = read::directory(vault.folder.path(), None).unwrap();
+    (facts.product, facts.has_peers_info) = (Some(Product::Consul), true);
+    let nothing = Circumstances { lost: &[], now: 0, moved: &|_| None, reach: &|_, _| Vec::new() };
+    let refusal = Plan::new(&[("s1", &facts)], nothing).refusal.unwrap();
+    let advice = refusal.split('`').find(|part| part.starts_with("truncate")).expect(&refusal);
+    let size = fs::metadata(&path).unwrap().len();
+    assert!(
+        command("sh").args(["-c", advice]).current_dir(&vault.folder).status().unwrap().success()
+    );
+    let bytes = fs::read(&path).unwrap();
+    assert!(bytes.len() as u64 == size && bytes[hole..].iter().all(|byte| *byte == 0));
+    assert_eq!(Some(last(&vault)), facts.details.raft.wal.before_hole);
+
+    let restarts = number("VAULT_KILLS").unwrap_or(rounds(KILLS));
+    for restart in 0..=restarts {
+        server = vault.start();
+        assert!((0..restart).all(|key| vault.has(&format!("restart-{key}"))), "restart {restart}");
+        vault.send(&format!("cubbyhole/restart-{restart}"), &json!({ "value": "v" })).unwrap();
+        drop(server);
+        assert!(Some(last(&vault)) > facts.details.raft.wal.before_hole);
+    }
 }
 
 /// Overwrites a part of the last batch, and then blocks before it, one at a time. Returns the number of these holes.
@@ -113,8 +157,8 @@ impl Vault {
         self.folder.path().join("raft")
     }
 
-    /// Starts the server, and kills it during further writes once it has confirmed so many. Returns all that it has.
-    fn write_until_killed(&mut self, seed: u64, writes: u64) -> u64 {
+    /// Returns the server when it takes writes.
+    fn start(&mut self) -> KillOnDrop {
         let log = File::create(self.folder.path().join("log")).unwrap();
         let mut start = command("setpriv");
         start.args(["--pdeathsig", "KILL", "vault", "server", "-config=vault.json"]);
@@ -125,6 +169,12 @@ impl Vault {
         start.current_dir(&self.folder).stderr(log.try_clone().unwrap()).stdout(log);
         let server = KillOnDrop(start.spawn().unwrap());
         self.unseal();
+        server
+    }
+
+    /// Starts the server, and kills it during further writes once it has confirmed so many. Returns all that it has.
+    fn write_until_killed(&mut self, seed: u64, writes: u64) -> u64 {
+        let server = self.start();
         let confirmed = AtomicU64::new(0);
         let write = |writer| {
             let mut rng = Rng::new(seed * WRITERS + writer);
@@ -160,6 +210,12 @@ impl Vault {
     fn put(&self, bytes: usize) -> bool {
         self.send(&format!("cubbyhole/{}", bytes % 16), &json!({ "value": "v".repeat(bytes) }))
             .is_some()
+    }
+
+    fn has(&self, key: &str) -> bool {
+        let token = self.secrets.as_ref().and_then(|secrets| secrets["root_token"].as_str());
+        let answer = http::request(self.addr, "GET", &format!("/v1/cubbyhole/{key}"), token, "");
+        answer.unwrap().0 == 200
     }
 
     fn send(&self, path: &str, body: &Value) -> Option<Value> {

@@ -120,7 +120,8 @@ fn a_hole_before_a_whole_batch_is_damage_and_a_torn_end_is_none() {
         }
     }
     let covered = changed(TAIL, |bytes| bytes[216..224].fill(0));
-    assert_eq!(facts(std::slice::from_ref(&covered)).1.wal.before_hole, Some(38));
+    let faults = facts(std::slice::from_ref(&covered)).1.wal;
+    assert_eq!((faults.before_hole, faults.hole.unwrap().kept_bytes), (Some(38), 216));
     check(&[covered.clone(), snapshot(42, 3)], "up to 42, and entries 43 to 44 are lost");
     check(&[covered, snapshot(44, 4)], "its snapshot has all these entries");
 }

@@ -8,10 +8,11 @@
 //! If such servers move once more, no old address names one of them clearly. The entry NEW=NEW then confirms the address
 //! in a configuration.
 //!
-//! If a server has run at the address of one that was down, both last ran there. Only their addresses in Raft still tell
-//! them apart, so an entry for such an address moves the server that Raft has there.
+//! If the files do not show where each server last ran, or show one address for two, only Raft still tells them apart.
+//! An entry then moves the server that Raft has at its address. An entry for a node id always moves that server.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 use super::super::draft::Draft;
 use super::super::lists;
@@ -25,6 +26,8 @@ pub(super) struct Moves<'t> {
     settled: BTreeMap<usize, &'t Place>,
     /// Whether a server has left its address in Raft, and its old or its new address is also one of another server.
     pub(super) is_tangled: bool,
+    /// Whether the entries name the addresses in Raft, and not those of the last run.
+    follows_raft: bool,
 }
 
 impl<'t> Moves<'t> {
@@ -36,8 +39,9 @@ impl<'t> Moves<'t> {
             traces[at].recorded.rpc != traces[at].listed
                 && others.any(|other| of(at).any(|own| own == other))
         };
-        let mut moves =
-            Self { traces, settled: BTreeMap::new(), is_tangled: servers().any(shares_address) };
+        let is_tangled = servers().any(shares_address);
+        let follows_raft = names_raft_addresses(draft, traces);
+        let mut moves = Self { traces, settled: BTreeMap::new(), is_tangled, follows_raft };
         let shown = |at: usize| {
             let Traces { listed, recorded, configured } = &traces[at];
             let mut old = listed.iter().chain(recorded.addresses());
@@ -60,8 +64,27 @@ impl<'t> Moves<'t> {
         moves
     }
 
+    /// Returns whether an entry names a server in a way that needs nothing from its gossip snapshot.
+    pub(super) fn names(&self, draft: &Draft<'_>, at: usize) -> bool {
+        let traces = &self.traces[at];
+        traces.by_id(draft, at).is_some()
+            || traces.by_raft(draft).is_some()
+            || self.is_confirmed(draft, at)
+    }
+
     /// Returns the addresses of an agent after the moves, if one of them applies. A host takes all its ports along.
     pub(super) fn place(&self, draft: &Draft<'_>, at: usize) -> Result<Option<Place>, String> {
+        let (traces, place) = (&self.traces[at], self.by_address(draft, at));
+        // An entry for an address that agrees may also have a new gossip port.
+        let differs =
+            |rpc: &String| !matches!(&place, Ok(Some(it)) if it.rpc.as_ref() == Some(rpc));
+        match traces.by_id(draft, at).filter(differs) {
+            None => place,
+            rpc => Ok(Some(traces.completed(Place { rpc, gossip: None }))),
+        }
+    }
+
+    fn by_address(&self, draft: &Draft<'_>, at: usize) -> Result<Option<Place>, String> {
         let traces = &self.traces[at];
         let Traces { listed, recorded, configured } = traces;
         let moved = |address: &Option<String>| {
@@ -72,15 +95,11 @@ impl<'t> Moves<'t> {
             return Ok(Some(traces.completed(configured.clone())));
         }
         // If two servers have exchanged their addresses, a second move would undo the first.
-        if has_arrived(draft, traces) {
-            let rpc = listed.as_deref().and_then(draft.circumstances.moved);
-            return Ok(Some(Place { rpc, gossip: recorded.gossip.clone() }));
+        let by_raft =
+            traces.by_raft(draft).filter(|_| self.follows_raft || has_arrived(draft, traces));
+        if by_raft.is_some() {
+            return Ok(Some(traces.completed(Place { rpc: by_raft, gossip: None })));
         }
-        if traces.has_left_raft_address() && self.names_raft_addresses(draft) {
-            let rpc = listed.as_deref().and_then(draft.circumstances.moved);
-            return Ok(Some(traces.completed(Place { rpc, gossip: None })));
-        }
-        refuse_second_move(draft, at, configured)?;
         let mut new = Place { rpc: moved(&recorded.rpc), gossip: moved(&recorded.gossip) };
         if recorded.addresses().any(|own| self.is_for_other(draft, at, own)) {
             new = Place::default();
@@ -103,6 +122,7 @@ impl<'t> Moves<'t> {
                 draft.title(at)
             ));
         }
+        refuse_second_move(draft, at, configured, &new)?;
         Ok((new != Place::default()).then(|| traces.completed(new)))
     }
 
@@ -117,25 +137,6 @@ impl<'t> Moves<'t> {
                 draft.title(at)
             )
         })
-    }
-
-    /// Returns whether two servers last ran at one address, and the map has Raft's address of each that has left it.
-    fn names_raft_addresses(&self, draft: &Draft<'_>) -> bool {
-        let servers =
-            || self.traces.iter().zip(&draft.agents).filter(|(it, _)| it.listed.is_some());
-        // With one name, the snapshot of one server is a copy, and does not show where that server has run.
-        let is_shared = servers().any(|(one, agent)| {
-            servers().any(|(other, peer)| {
-                peer.name != agent.name && other.recorded.rpc == one.recorded.rpc
-            })
-        });
-        let is_mapped =
-            |it: &Traces| it.listed.as_deref().and_then(draft.circumstances.moved).is_some();
-        // If a configuration has an address, an entry NEW=NEW confirms that one instead.
-        let is_configured = self.traces.iter().any(|it| it.configured.host().is_some());
-        is_shared
-            && !is_configured
-            && self.traces.iter().filter(|it| it.has_left_raft_address()).all(is_mapped)
     }
 
     /// Returns whether an entry NEW=NEW confirms the address in the configuration of an agent.
@@ -161,6 +162,21 @@ impl<'t> Moves<'t> {
 }
 
 impl Traces {
+    /// Returns the RPC address that the map has for the node id of a server.
+    fn by_id(&self, draft: &Draft<'_>, at: usize) -> Option<String> {
+        let agent = &draft.agents[at];
+        let id = agent.id.as_ref().filter(|_| agent.facts.is_server)?;
+        let usual = format!(":{}", draft.product.rpc_port());
+        let own = self.recorded.rpc.as_ref().or(self.configured.rpc.as_ref()).unwrap_or(&usual);
+        let new = (draft.circumstances.moved)(&at_host_of(own, id))?;
+        host_of(&new).trim_matches(['[', ']']).parse::<IpAddr>().is_ok().then_some(new)
+    }
+
+    /// Returns the RPC address that the map makes of the one in Raft.
+    fn by_raft(&self, draft: &Draft<'_>) -> Option<String> {
+        self.listed.as_deref().and_then(draft.circumstances.moved)
+    }
+
     /// Returns whether the server last ran at another host than Raft has for it.
     fn has_left_raft_address(&self) -> bool {
         self.listed_host().zip(self.recorded.host()).is_some_and(|(listed, own)| listed != own)
@@ -177,24 +193,43 @@ impl Traces {
     }
 }
 
+/// Returns whether a server's last run is unknown, or two last ran at one address and the map names each that has moved.
+fn names_raft_addresses(draft: &Draft<'_>, traces: &[Traces]) -> bool {
+    let servers = || traces.iter().zip(&draft.agents).filter(|(it, _)| it.listed.is_some());
+    // With one name, the snapshot of one server is a copy, and does not show where that server has run.
+    let is_shared = servers().any(|(one, agent)| {
+        servers()
+            .any(|(other, peer)| peer.name != agent.name && other.recorded.rpc == one.recorded.rpc)
+    });
+    // If a configuration has an address, an entry NEW=NEW confirms that one instead.
+    let is_configured = traces.iter().any(|it| it.configured.host().is_some());
+    let mut moved = traces.iter().filter(|it| it.has_left_raft_address());
+    servers().any(|(_, agent)| agent.facts.details.gossip.is_owner_doubtful)
+        || (is_shared && !is_configured && moved.all(|it| it.by_raft(draft).is_some()))
+}
+
 /// Returns whether the files of an agent already have its move: it has left Raft's address for the one in the map.
 fn has_arrived(draft: &Draft<'_>, traces: &Traces) -> bool {
-    let new = traces.listed.as_deref().and_then(draft.circumstances.moved);
-    let host = traces.recorded.host();
+    let (new, host) = (traces.by_raft(draft), traces.recorded.host());
     traces.listed_host() != host && new.is_some_and(|new| Some(host_of(&new)) == host)
 }
 
-/// Refuses a map that a server has already followed, if it would move that server on.
+/// Refuses a map that a server has already followed, if it would move that server on to `new`.
 ///
 /// Usually Raft's old address shows that. A `peers.json` by hand has replaced that address, and only gossip remembers it.
-fn refuse_second_move(draft: &Draft<'_>, at: usize, configured: &Place) -> Result<(), String> {
+fn refuse_second_move(
+    draft: &Draft<'_>,
+    at: usize,
+    configured: &Place,
+    new: &Place,
+) -> Result<(), String> {
     let (facts, moved) = (draft.agents[at].facts, draft.circumstances.moved);
     let Some(own) = &facts.gossip.owner else { return Ok(()) };
-    let Some(next) = moved(&own.address).filter(|next| *next != own.address) else {
+    let Some(next) = new.gossip.as_ref().filter(|next| **next != own.address) else {
         return Ok(());
     };
     let all: Vec<_> = draft.agents.iter().map(|agent| agent.facts).collect();
-    if !lists::is_untried(facts, &all) || leads_to(draft, &own.address, configured) {
+    if !lists::is_untried(facts, &all) || configured.gossip.as_ref() == Some(next) {
         return Ok(());
     }
     let former = all.iter().flat_map(|facts| &facts.gossip.former);

@@ -32,6 +32,7 @@ fn a_leader_of_fewer_than_three_servers_gets_its_new_address() {
     // The leader corrects the address of a follower.
     cluster(Consul, 2).with(&[2], ending(2, 40)).moved(&[2]).check("");
     let solo = cluster(Consul, 1).moved(&[1]);
+    assert!(solo.plan().causes[0].text.ends_with("the peers.json is only a precaution"));
     let large = solo.clone().with(&[1], |facts| facts.details.raft.last_chunk = Some(45));
     large.check("");
     large.check_warning("a peers.json would mend that, but is not safe");

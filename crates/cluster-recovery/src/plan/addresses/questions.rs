@@ -1,0 +1,166 @@
+//! Asks the operator where the agents will start, if their files do not settle that.
+//!
+//! If the files show two possible places, each gets an answer with its moves. Otherwise only the operator can name them.
+
+use super::super::draft::{Draft, listed};
+use super::super::{Kind, MoveAnswer};
+use super::{Traces, in_raft};
+use crate::facts::{at_host_of, host_of};
+
+/// Returns the refusal for the servers with these titles, whose snapshots leave open where they last ran.
+pub(super) fn about_owners(draft: &mut Draft<'_>, titles: &[String]) -> String {
+    for_whole_map(draft);
+    format!(
+        "the gossip snapshots do not show under which name and address {} last ran, as after a start with a new name at \
+         a new address; give every server a --map from its address in Raft to the address at which it will start",
+        listed(titles)
+    )
+}
+
+/// Asks for a move of every server that Raft knows.
+pub(super) fn for_whole_map(draft: &mut Draft<'_>) {
+    let hosts: Vec<_> =
+        (0..draft.agents.len()).filter_map(|at| Some((at, raft_host(draft, at)?))).collect();
+    let old = |&(at, host): &(usize, &str)| {
+        let is_shared = hosts.iter().any(|other| other.0 != at && other.1 == host);
+        let agent = &draft.agents[at];
+        (agent.number, agent.id.as_deref().filter(|_| is_shared).unwrap_or(host).to_owned())
+    };
+    draft.plan.open_moves = hosts.iter().map(old).collect();
+    draft.plan.open_moves.sort_unstable();
+}
+
+/// Returns the refusal for these agents, whose configurations contradict their last runs.
+pub(super) fn about_configurations(
+    draft: &mut Draft<'_>,
+    traces: &[Traces],
+    agents: &[usize],
+    is_tangled: bool,
+) -> String {
+    let (mut moves, mut configured, mut last) = (Vec::new(), Vec::new(), Vec::new());
+    for &at in agents {
+        let differences = traces[at].configured.differences(&traces[at].recorded);
+        for (place, (new, old)) in differences.enumerate() {
+            if place == 0 {
+                let text = format!(
+                    "{} last ran at {old}, but its configuration has {new}",
+                    draft.title(at)
+                );
+                draft.cause(Kind::Configuration, text);
+            }
+            let has_same_port = at_host_of(old, new) == new;
+            let (old, new) = if has_same_port { (host_of(old), host_of(new)) } else { (old, new) };
+            if place == 0 {
+                configured.push((at, new.to_owned()));
+                last.push((at, old.to_owned()));
+            }
+            let entry = ((if is_tangled { new } else { old }).to_owned(), new.to_owned());
+            if !moves.contains(&entry) {
+                moves.push(entry);
+            }
+        }
+    }
+    draft.plan.unconfirmed_moves.clone_from(&moves);
+    answer(draft, "If they start as configured", &configured, moves);
+    // A plan refuses a configuration whose address neither Raft nor the map has.
+    let may_stay = |at: &usize| {
+        let Traces { recorded, configured, .. } = &traces[*at];
+        traces[*at]
+            .listed_host()
+            .is_none_or(|listed| [recorded.host(), configured.host()].contains(&Some(listed)))
+    };
+    if agents.iter().all(may_stay) {
+        let stay = as_moves(draft, &last, is_tangled);
+        answer(draft, "If they stay where they last ran", &last, stay);
+    }
+    // Among exchanged addresses, OLD=OLD for one server is NEW=NEW for another.
+    let advice = if is_tangled {
+        "confirm each configured address with --map NEW=NEW, or correct a configuration that a flag overrides"
+    } else {
+        "confirm a move with --map OLD=NEW, or that there was none with --map OLD=OLD"
+    };
+    format!(
+        "a configuration has another address than the last run, and a flag may override it; {advice}"
+    )
+}
+
+/// Refuses a `peers.json` with an address that only a gossip snapshot suggests. That run may have been a mistake.
+pub(in crate::plan) fn require_confirmed(draft: &mut Draft<'_>) -> Result<(), String> {
+    let (mut moves, mut last, mut back) = (Vec::new(), Vec::new(), Vec::new());
+    for (at, agent) in draft.agents.iter().enumerate().filter(|(_, agent)| agent.is_rpc_inferred) {
+        let Some((old, new)) = raft_host(draft, at).zip(agent.rpc.as_deref().map(host_of)) else {
+            continue;
+        };
+        moves.extend(agent.log.map(|_| (old.to_owned(), new.to_owned())));
+        last.push((at, new.to_owned()));
+        back.push((at, old.to_owned()));
+    }
+    if moves.is_empty() {
+        return Ok(());
+    }
+    // A map has one entry for each host. If another server needs the old one, NEW=NEW confirms the new one.
+    let is_ambiguous = |(old, new): &(String, String)| {
+        let address = format!("{old}:{}", draft.product.rpc_port());
+        (draft.circumstances.moved)(&address).is_some()
+            || moves.iter().any(|other| other.0 == *old && other.1 != *new)
+    };
+    let is_ambiguous = moves.iter().any(is_ambiguous);
+    if is_ambiguous {
+        for (old, new) in &mut moves {
+            old.clone_from(new);
+        }
+    }
+    draft.plan.unconfirmed_moves.clone_from(&moves);
+    answer(draft, "If they stay where they last ran", &last, moves);
+    let rpc_of = |at: usize| match &draft.agents[at] {
+        agent if agent.is_rpc_inferred => in_raft(draft, at),
+        agent => agent.rpc.as_deref(),
+    };
+    // Raft may have given the address of a removed server to another one.
+    let is_free = |(at, _): &(usize, String)| {
+        (0..draft.agents.len()).all(|other| other == *at || rpc_of(other) != rpc_of(*at))
+    };
+    let is_exchanged = |(_, host): &(usize, String)| {
+        draft.agents.iter().any(|agent| agent.rpc.as_deref().map(host_of) == Some(host))
+    };
+    if back.iter().all(is_free) {
+        let moves = as_moves(draft, &back, is_ambiguous || back.iter().any(is_exchanged));
+        answer(draft, "If they return to their addresses in Raft", &back, moves);
+    }
+    Err("servers last ran at other addresses than Raft has for them, and the plan would write those into Raft; \
+         confirm the moves with --map or --config"
+        .into())
+}
+
+/// Returns a clause with the host that Raft has for each server.
+pub(super) fn addresses_in_raft(draft: &Draft<'_>) -> String {
+    let entry = |at| Some(format!("{} at {}", draft.title(at), raft_host(draft, at)?));
+    let all: Vec<_> = (0..draft.agents.len()).filter_map(entry).collect();
+    if all.is_empty() { String::new() } else { format!("; Raft has {}", listed(all)) }
+}
+
+/// Adds the answer that these agents start at these places.
+fn answer(
+    draft: &mut Draft<'_>,
+    case: &str,
+    places: &[(usize, String)],
+    moves: Vec<(String, String)>,
+) {
+    let places =
+        listed(places.iter().map(|(at, place)| format!("{} at {place}", draft.title(*at))));
+    draft.plan.move_answers.push(MoveAnswer { condition: format!("{case}: {places}"), moves });
+}
+
+/// Returns the moves that keep agents at places which their files have. After an exchange, only an id names a server.
+fn as_moves(draft: &Draft<'_>, places: &[(usize, String)], by_id: bool) -> Vec<(String, String)> {
+    let entry = |(at, place): &(usize, String)| {
+        let agent = &draft.agents[*at];
+        let id = agent.id.as_ref().filter(|_| by_id && agent.facts.is_server);
+        (id.unwrap_or(place).clone(), place.clone())
+    };
+    places.iter().map(entry).collect()
+}
+
+fn raft_host<'a>(draft: &Draft<'a>, at: usize) -> Option<&'a str> {
+    in_raft(draft, at).map(host_of)
+}
