@@ -3,14 +3,17 @@
 //! cluster-recovery reads the directories and makes the plan. This module finds the inputs, and puts the plan in words.
 
 mod argument_checks;
+mod arrivals;
 pub mod case;
 pub mod gather;
 pub mod input_summary;
 pub mod journal;
 mod long_lists;
+mod mapping;
 pub mod offers;
 pub mod old_facts;
 pub mod outside;
+mod owners;
 pub mod page;
 pub mod places;
 pub mod snapshot;

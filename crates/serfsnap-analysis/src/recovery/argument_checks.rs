@@ -3,41 +3,23 @@
 //! A plan for a mistyped map is the plan for servers that have not moved, and says "will serve". So every argument must
 //! count, or the command stops.
 
-use cluster_recovery::{Action, Facts, Gossip, Log, Node, PeersFile, Plan, host_of};
-use serfsnap_files::lists::address_map::{Map, Moves};
+use std::collections::BTreeSet;
+
+use cluster_recovery::{Action, Facts, Gossip, Member, Node, Plan, Role, host_of};
+use serfsnap_files::lists::address_map::Map;
 use serfsnap_files::output::escape::listed;
 use snapshot_format::Addr;
 
+use super::arrivals::without_suffix;
 use super::gather::NamedAgent;
 use super::input_summary::time_text;
 use super::journal::Journal;
 use super::long_lists::LongLists;
+use super::mapping::{Mapping, addresses, as_address};
 use super::undo_record::undo_command;
 
 /// The maximum time between the facts of one plan. Those of an outage are gathered within minutes or hours.
 const MAX_SPREAD_SECONDS: u64 = 24 * 3600;
-
-/// The moves of a command line.
-#[derive(Clone)]
-pub(super) struct Mapping {
-    /// The entries of `--map` and of `--map-file`.
-    pub moves: Moves,
-    /// The entries of `--map`.
-    pub flags: Vec<Map>,
-    pub(super) has_file: bool,
-}
-
-impl Mapping {
-    /// Returns whether the operator has named moves.
-    pub(super) fn is_given(&self) -> bool {
-        self.has_file || !self.flags.is_empty()
-    }
-
-    /// Returns the new form of `host:port`, if it has moved. A host that moves takes all its ports along.
-    pub(super) fn apply(&self, address: &str) -> Option<String> {
-        self.moves.apply_with_host(Addr::new(address.as_bytes()).ok()?)
-    }
-}
 
 /// Returns the first reason to stop, and adds warnings to the plan.
 pub(super) fn check(
@@ -54,16 +36,19 @@ pub(super) fn check(
     for (agent, given) in given.iter().enumerate() {
         let journal = given.journal.as_ref().or(given.past.as_ref());
         let Some(journal) = journal.filter(|_| mapping.is_given()) else { continue };
-        // A step by hand, such as the copy of a keyring, is no run of the agent.
-        let Facts { raft, gossip, .. } = &given.facts;
-        match &journal.after {
-            Some(after) if after.raft == *raft && after.gossip == *gossip => {
-                check_correction(agent, journal, lists, mapping, plan)?;
+        let Some(member) = plan.agents.iter().find(|member| member.agent == agent) else {
+            continue;
+        };
+        if journal.has_left(&given.facts) {
+            // The plan keeps the servers where this map has put them.
+            if journal.applied_map.as_ref().is_some_and(|applied| mapping.is(applied)) {
+                continue;
             }
-            _ if given.past.is_some() => check_repetition(&given.facts, journal, lists, mapping)?,
-            _ => {}
+            check_correction(agent, journal, lists, mapping, plan)?;
+        } else if given.past.is_some() {
+            check_repetition(member, &given.facts, journal, lists, mapping)?;
         }
-        check_old_move(agent, &given.facts, journal, mapping, plan)?;
+        check_old_move(member, &given.facts, journal, mapping)?;
     }
     Ok(())
 }
@@ -116,8 +101,14 @@ fn check_map(
     let configured =
         given.iter().filter_map(|given| given.facts.config.as_ref()?.gossip_address.as_ref());
     let confirmed = configured.filter(|own| mapping.apply(own).as_ref() == Some(own));
-    let addresses =
-        facts.flat_map(addresses).chain(packed.iter().map(|node| &node.address)).chain(confirmed);
+    let servers = plan.agents.iter().filter(|member| member.role != Role::Client);
+    let ids = servers.filter_map(|member| member.id.as_ref());
+    let ids: Vec<_> = ids
+        .chain(facts.clone().filter_map(|it| it.id.as_ref().filter(|_| it.is_server)))
+        .map(|id| as_address(id))
+        .collect();
+    let addresses = facts.flat_map(addresses).chain(packed.iter().map(|node| &node.address));
+    let addresses = addresses.chain(confirmed).chain(&ids);
     let addresses = addresses.filter_map(|it| Addr::new(it.as_bytes()).ok());
     let unused: Vec<_> = mapping.moves.unused(addresses).collect();
     let advice = "check that OLD comes first, and that a network has its /length";
@@ -162,7 +153,11 @@ fn check_correction(
     });
     let mut written: Vec<&Node> = written.collect();
     written.sort_unstable();
-    for (old, wrong) in changes(&before, &after) {
+    let mapped = plan.agents.iter().filter(|member| member.is_mapped);
+    let mapped: BTreeSet<_> = mapped.map(|member| member.title.as_str()).collect();
+    let is_mapped = |name: &str| mapped.contains(name) || mapped.contains(without_suffix(name));
+    // The plan puts each agent that the map names into all snapshots at its new address.
+    for (old, wrong) in changes(&before, &after).filter(|(_, now)| !is_mapped(&now.name)) {
         let Some(address) = mapping.apply(&old.address) else { continue };
         let right = Node { name: wrong.name.clone(), address };
         if right != *wrong && written.binary_search(&&right).is_err() && !is_removed(&wrong.name) {
@@ -181,6 +176,7 @@ fn check_correction(
 
 /// Refuses a map that has been carried out, if it would move the servers once more, as an exchange does.
 fn check_repetition(
+    member: &Member,
     facts: &Facts,
     journal: &Journal,
     lists: &LongLists,
@@ -194,16 +190,21 @@ fn check_repetition(
         mapping.apply(&old.address).as_ref().unwrap_or(&old.address) == &now.address
     };
     let (before, facts) = (lists.unpacked(&journal.before), lists.unpacked(facts));
-    let has_arrived = old != own && pairs(&before.gossip, &facts.gossip).all(is_as_mapped);
-    // A configuration with the next address confirms that the server has moved again.
-    let configured = facts.config.as_ref().and_then(|config| config.gossip_address.as_ref());
-    let is_doubtful = |next: &String| *next != own.address && Some(next) != configured;
-    match mapping.apply(&own.address).filter(|next| has_arrived && is_doubtful(next)) {
+    let applied = journal.applied_map.as_ref().filter(|applied| mapping.is(applied));
+    let has_arrived = match applied.and_then(|applied| applied.addresses.get(member.id.as_ref()?)) {
+        Some(address) => host_of(address) == host_of(&own.address),
+        None => old != own && pairs(&before.gossip, &facts.gossip).all(is_as_mapped),
+    };
+    // Until Raft has the new address, the plan takes an exchange for done, although the operator may mean a second one.
+    let again = mapping.apply(&own.address).filter(|_| member.raft_address != member.address);
+    let mut places = planned(member).into_iter().chain(&again);
+    match places.find_map(|next| other_host(next, &facts, own)).filter(|_| has_arrived) {
         Some(next) => Err(format!(
-            "an earlier recovery has moved {} to {} by this map, which would now move it on to {next}; leave out \
+            "an earlier recovery has moved {} to {} by this map, which would now move it on to {next}{}; leave out \
              --map, or, if it has moved again, first move {} out of the data directory",
             own.name,
             own.address,
+            &own.address[host_of(&own.address).len()..],
             journal.folder.display()
         )),
         None => Ok(()),
@@ -214,42 +215,50 @@ fn check_repetition(
 ///
 /// The recovery has dropped the old address from Raft and from the gossip snapshot, so only its journal shows the move.
 fn check_old_move(
-    agent: usize,
+    member: &Member,
     facts: &Facts,
     journal: &Journal,
     mapping: &Mapping,
-    plan: &Plan,
 ) -> Result<(), String> {
     let before = &journal.before.gossip;
-    let member = plan.agents.iter().find(|member| member.agent == agent);
-    let (Some(own), Some(next)) = (&before.owner, member.and_then(|it| it.address.as_ref())) else {
+    let Some(own) = &before.owner else { return Ok(()) };
+    let Some(next) = planned(member).and_then(|next| other_host(next, facts, own)) else {
         return Ok(());
     };
     let has_followed = |old: &Node| {
         old.name == own.name && mapping.apply(&old.address).as_ref() == Some(&own.address)
     };
-    let configured = facts.config.as_ref().and_then(|config| config.rpc_address.as_ref());
-    let is_moved_on = facts.gossip.owner.as_ref().is_none_or(|now| now == own)
-        && host_of(next) != host_of(&own.address)
-        && Some(next) != configured;
-    if is_moved_on && before.former.iter().any(has_followed) {
+    let is_still_there = facts.gossip.owner.as_ref().is_none_or(|now| now == own);
+    if is_still_there && before.former.iter().any(has_followed) {
         return Err(format!(
-            "{} had already followed this map to {} before an earlier recovery, and would now move on to {}; leave out \
+            "{} had already followed this map to {} before an earlier recovery, and would now move on to {next}; leave out \
              --map, or, if it has moved again, first move {} out of the data directory",
             own.name,
             host_of(&own.address),
-            host_of(next),
             journal.folder.display()
         ));
     }
     Ok(())
 }
 
+/// Returns the address to which the plan moves an agent by the map.
+fn planned(member: &Member) -> Option<&String> {
+    member.address.as_ref().filter(|_| member.is_mapped)
+}
+
+/// Returns the host of an agent's next address, unless that is the host of `own`, or its configuration confirms it.
+fn other_host<'a>(next: &'a str, facts: &Facts, own: &Node) -> Option<&'a str> {
+    let configured = facts.config.as_ref().and_then(|config| config.gossip_address.as_deref());
+    Some(host_of(next))
+        .filter(|next| *next != host_of(&own.address) && Some(*next) != configured.map(host_of))
+}
+
 /// Returns the nodes that a recovery has given another host, each before and after it.
 fn changes<'a>(before: &'a Facts, after: &'a Facts) -> impl Iterator<Item = (&'a Node, &'a Node)> {
     let pools = [(&before.gossip, &after.gossip), (&before.wan_gossip, &after.wan_gossip)];
     let nodes = pools.into_iter().flat_map(|(before, after)| pairs(before, after));
-    nodes.filter(|(old, new)| host_of(&old.address) != host_of(&new.address))
+    nodes
+        .filter(|(old, new)| old.name == new.name && host_of(&old.address) != host_of(&new.address))
 }
 
 /// Returns the owner and each node that both snapshots have, as it is in each.
@@ -259,17 +268,4 @@ fn pairs<'a>(before: &'a Gossip, after: &'a Gossip) -> impl Iterator<Item = (&'a
         Some((old, &after.alive[at]))
     });
     others.chain(before.owner.iter().zip(&after.owner))
-}
-
-/// Returns every address that the files of an agent have for it or for others.
-fn addresses(facts: &Facts) -> impl Iterator<Item = &String> {
-    let planned = match &facts.peers_file {
-        Some(PeersFile::Planned(servers)) => servers.as_slice(),
-        _ => &[],
-    };
-    let salvaged = facts.details.raft.snapshot.iter().flat_map(|snapshot| &snapshot.servers);
-    let servers = facts.log().into_iter().flat_map(Log::ever_known).chain(planned).chain(salvaged);
-    let pools = [&facts.gossip, &facts.wan_gossip].into_iter();
-    let nodes = pools.flat_map(|gossip| gossip.alive.iter().chain(&gossip.owner));
-    servers.map(|server| &server.address).chain(nodes.map(|node| &node.address))
 }

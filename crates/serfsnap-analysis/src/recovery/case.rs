@@ -3,25 +3,28 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use cluster_recovery::{Action, Choices, Circumstances, Facts, Member, Plan, Step, Verdict};
+use cluster_recovery::{Action, AppliedMap, Choices, Circumstances, Member, Plan, Step, Verdict};
 use serfsnap_files::failure::{CODE, Failure};
 use serfsnap_files::lists::address_map::{Map, moves};
 use serfsnap_files::output::time::now;
 use serfsnap_files::shell::Command;
 
-use super::argument_checks::{self, Mapping};
+use super::argument_checks;
 use super::gather::{Inputs, NamedAgent, gather};
 use super::journal::Journal;
 use super::long_lists::LongLists;
+use super::mapping::{FactsOf, Mapping};
 use super::offers::{Flags, Offer, Search};
 use super::old_facts;
 use super::places::Configs;
 use super::undo_record::undo_command;
-use super::view::{self, OmittedMoves};
+use super::view::{self, OmittedMoves, Owners};
 use crate::fleet;
 
 const DOCTOR: &str = "serfsnap doctor";
 const RECOVER: &str = "serfsnap recover --yes";
+/// What the operator replaces with a new address. It is no IP address, so a command with it fails.
+pub(super) const BLANK: &str = "ADDRESS";
 
 /// What the operator knows beyond the files. Each field has the value of the flag with its name.
 #[derive(Clone, PartialEq, Eq)]
@@ -57,6 +60,10 @@ pub struct Case {
     pub doctor: Command,
     /// What may end a refusal, or else what makes a start order needless.
     pub offers: Vec<Offer>,
+    /// The command in which the operator fills in where the servers will start, if the plan asks for that.
+    pub fill_in: Option<Command>,
+    /// What the map does in the plan.
+    pub applied_map: Option<AppliedMap>,
 }
 
 impl Options {
@@ -115,6 +122,8 @@ impl Options {
             let flags = Flags { options: self.clone(), mapping: mapping.clone() };
             Ok(Case {
                 offers: search.offers(&flags, &plan),
+                fill_in: self.fill_in(&plan, paths),
+                applied_map: mapping.applied(&given, &plan),
                 given,
                 lists,
                 plan,
@@ -144,15 +153,16 @@ impl Options {
         mapping: &Mapping,
         continues: bool,
     ) -> (Plan, OmittedMoves, bool) {
-        let (now, moved) = (now().0 / 1000, |address: &str| mapping.apply(address));
-        let circumstances =
-            Circumstances { lost: &self.lost, now, moved: &moved, reach: &fleet::reach };
+        let now = now().0 / 1000;
         let mut choices = Choices::default();
         (choices.any_order, choices.back_to) = (self.any_order, self.back_to);
-        let plan_for = |choices: Choices, facts: &dyn Fn(&NamedAgent) -> &Facts| {
+        let plan_for = |choices: Choices, owners: Owners, facts: FactsOf<'_>| {
+            let moved = mapping.once(given, facts);
+            let circumstances =
+                Circumstances { lost: &self.lost, now, moved: &moved, reach: &fleet::reach };
             let agents: Vec<_> =
                 given.iter().map(|given| (given.label.as_str(), facts(given))).collect();
-            view::plan(&agents, lists, &moved, |agents| {
+            view::plan(&agents, lists, &moved, owners, |agents| {
                 Plan::with_empty_logs(choices, agents, circumstances)
             })
         };
@@ -164,12 +174,14 @@ impl Options {
         let begun = unfinished.or(newest.filter(|_| repeats)).and_then(|begun| {
             // A recovery that an older version has begun must end with the plan of that version.
             let versions =
-                [false, true].into_iter().filter(|is_old| !is_old || begun.after.is_none());
-            let mut plans = versions.map(|keeps_old_address| {
+                [(Owners::ByEvidence, false), (Owners::ByOrder, false), (Owners::ByOrder, true)];
+            let versions =
+                versions.into_iter().take(if begun.after.is_none() { usize::MAX } else { 1 });
+            let mut plans = versions.map(|(owners, keeps_old_address)| {
                 let mut choices = choices;
                 choices.keeps_lost_nodes = !begun.removes_lost_nodes;
                 choices.keeps_old_address = keeps_old_address;
-                plan_for(choices, &|given| {
+                plan_for(choices, owners, &|given| {
                     given.journal_of(&begun.plan).map_or(&given.facts, |journal| &journal.before)
                 })
             });
@@ -177,7 +189,7 @@ impl Options {
         });
         let is_begun = begun.is_some();
         let (mut plan, omitted_moves) =
-            begun.unwrap_or_else(|| plan_for(choices, &|given| &given.facts));
+            begun.unwrap_or_else(|| plan_for(choices, Owners::ByEvidence, &|given| &given.facts));
         let interrupted = unfinished.filter(|_| !is_begun).map(|journal| {
             format!(
                 "an earlier recovery was interrupted; run it again with the same arguments and version, or undo it \
@@ -194,6 +206,17 @@ impl Options {
             old_facts::check(given, continues, &mut plan);
         }
         (plan, omitted_moves, is_begun)
+    }
+
+    /// Returns `doctor` with a blank for each move that the plan asks for.
+    fn fill_in(&self, plan: &Plan, paths: &[OsString]) -> Option<Command> {
+        let mut options = self.clone();
+        for (_, old) in &plan.open_moves {
+            let blank = Map::new(old, BLANK).ok()?;
+            options.map.retain(|(_, map)| map.old() != blank.old());
+            options.map.push((format!("{old}={BLANK}"), blank));
+        }
+        (!plan.open_moves.is_empty()).then(|| options.command(DOCTOR, paths))
     }
 
     /// Returns the command that carries out the plan. It needs the real directories in place of an archive.

@@ -237,6 +237,14 @@ impl LocalDirectory {
                 let (ours, theirs) =
                     (&mut own.facts.details.gossip, &described.facts.details.gossip);
                 ours.owner_by_raft.take_if(|_| theirs.owner_by_raft.is_none());
+                if theirs.arrivals.is_none() {
+                    (ours.arrivals, ours.successors) = (None, Vec::new());
+                }
+                if let Some((ours, theirs)) =
+                    own.facts.config.as_mut().zip(described.facts.config.as_ref())
+                {
+                    ours.details.start_join.retain(|_| !theirs.details.start_join.is_empty());
+                }
                 if described.facts.details.edition == 0 {
                     own.facts = own.facts.first_edition();
                     if described.facts.details.is_gathered && !is_from_before {
@@ -337,6 +345,8 @@ pub fn directory(
         journal.complete(&mut facts);
     }
     add_gossip(&mut facts, path, lists)?;
+    let waiting = journal.as_ref().filter(|journal| facts.is_server && journal.has_left(&facts));
+    facts.details.gossip.applied_map = waiting.and_then(|journal| journal.applied_map.clone());
     let (journal, past) = match journal {
         Some(journal) if !journal.explains(&facts) => (None, Some(journal)),
         journal => (journal, None),
@@ -403,6 +413,9 @@ fn add_gossip(facts: &mut Facts, directory: &Path, lists: &LongLists) -> Result<
     (details.is_utf16, details.is_wan_utf16) = (lan.is_utf16, wan.is_utf16);
     details.owner_by_raft = lan.owner_by_raft;
     (facts.gossip, facts.wan_gossip, details.newcomer) = (lan.gossip, wan.gossip, lan.newcomer);
+    if let Some(order) = lan.order {
+        order.add_to(facts, wan.order);
+    }
     Ok(())
 }
 

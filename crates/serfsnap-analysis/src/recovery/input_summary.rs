@@ -55,12 +55,16 @@ pub fn basis(case: &Case) -> Vec<String> {
     ]
 }
 
-/// Returns the given servers, and then the voters whose files are missing.
+/// Returns the given servers in the order of the arguments, and then the voters whose files are missing.
 pub fn servers(case: &Case) -> Vec<Server<'_>> {
-    let members = case.plan.agents.iter().filter(|member| member.role != Role::Client);
+    let mut members: Vec<_> =
+        case.plan.agents.iter().filter(|member| member.role != Role::Client).collect();
+    members.sort_by_key(|member| member.agent);
     let log = |member: &Member| case.given[member.agent].facts.log();
-    let mut rows: Vec<_> =
-        members.map(|member| Server { cells: cells(case, member), log: log(member) }).collect();
+    let mut rows: Vec<_> = members
+        .into_iter()
+        .map(|member| Server { cells: cells(case, member), log: log(member) })
+        .collect();
     // A wiped server has at most its name to show which voter it was.
     let is_given = |voter: &Missing| {
         let is_it = |it: &Member| {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use cluster_recovery::{Emptied, Facts, Log, PeersFile, Raft, Server};
+use cluster_recovery::{AppliedMap, Emptied, Facts, Log, PeersFile, Raft, Server};
 use serde::{Deserialize, Serialize};
 use serfsnap_files::failure::{Cause, Failure};
 use serfsnap_files::layout::{JOURNAL, UNDO_FOLDER};
@@ -34,6 +34,9 @@ pub struct Journal {
     /// The names of servers by id, which the edited snapshots may no longer show. `--lost` still needs them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub server_names: BTreeMap<String, String>,
+    /// What the map of the plan does, if it has one. Version 0.6.0 and older ones do not keep that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub applied_map: Option<AppliedMap>,
     /// The facts after the last step; `None` until then.
     pub after: Option<Facts>,
     /// What an undo needs. Version 0.2.0 has it only in `undo.sh`.
@@ -86,6 +89,13 @@ impl Journal {
         {
             facts.peers_file = Some(PeersFile::Planned(servers.clone()));
         }
+    }
+
+    /// Returns whether the agent has not run since the recovery. A step by hand, such as the copy of a keyring, is no run.
+    pub(super) fn has_left(&self, now: &Facts) -> bool {
+        self.after
+            .as_ref()
+            .is_some_and(|after| after.raft == now.raft && after.gossip == now.gossip)
     }
 
     /// Returns whether nothing but this recovery has changed the directory since `before`.

@@ -6,13 +6,14 @@
 //! - A command that leads to no plan is not offered. The output has the last refusal in its place.
 //! - A command that leads to a plan only after more than three is replaced by those that it would offer.
 
-use cluster_recovery::{Fallback, Plan, Product, Restored, Side, Store, Turn};
+use cluster_recovery::{Fallback, MoveAnswer, Plan, Product, Restored, Side, Store, Turn};
 use serfsnap_files::lists::address_map::Map;
+use serfsnap_files::output::escape::shown;
 use serfsnap_files::shell::Command;
 
-use super::argument_checks::Mapping;
 use super::case::Options;
 use super::input_summary::time_text;
+use super::mapping::Mapping;
 use super::page::listed;
 
 /// The maximum number of offered commands that an operator pastes before there is a plan.
@@ -142,6 +143,7 @@ fn has_steps_by_hand(plan: &Plan) -> bool {
 pub(super) fn restore(plan: &Plan) -> Option<&Fallback> {
     let is_settled = plan.sides.is_empty()
         && plan.unconfirmed_moves.is_empty()
+        && plan.open_moves.is_empty()
         && plan.unconfirmed_losses.is_empty();
     let is_nomad = plan.product != Some(Product::Consul);
     let fallback = plan.fallback.as_ref().filter(|_| plan.refusal.is_some() && is_settled);
@@ -186,9 +188,13 @@ fn answers(flags: &Flags, plan: &Plan) -> Vec<Answer> {
             })
         };
         plan.sides.iter().map(choose).collect()
-    } else if !plan.unconfirmed_moves.is_empty() {
-        let flags = flags.clone().with_moves(&plan.unconfirmed_moves);
-        vec![Answer { condition: "If they have moved".to_owned(), flags, is_last: false }]
+    } else if !plan.move_answers.is_empty() {
+        let choose = |MoveAnswer { condition, moves, .. }: &MoveAnswer| Answer {
+            condition: shown(condition.as_bytes()),
+            flags: flags.clone().with_moves(moves),
+            is_last: false,
+        };
+        plan.move_answers.iter().map(choose).collect()
     } else if !plan.unconfirmed_losses.is_empty() {
         let condition =
             "Only if that data is gone for good; a server that is just down is not lost";

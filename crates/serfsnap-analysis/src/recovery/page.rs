@@ -7,7 +7,7 @@ use cluster_recovery::{Action, Fallback, Kind, Member, Product, Restored, Step, 
 use serfsnap_files::output::escape::{count, shown, shown_path};
 use serfsnap_files::shell::{Command, Sentence};
 
-use super::case::Case;
+use super::case::{BLANK, Case};
 use super::offers::{self, Offer};
 use super::outside;
 use super::undo_record::undo_command;
@@ -192,7 +192,21 @@ pub fn ways_on(case: &Case) -> Vec<Section> {
         return plan.kept_logs.iter().map(|agent| way_to_kept_log(case, *agent)).collect();
     }
     let offers = case.offers.iter().map(|offer| section(&offer.condition, offer_lines(offer)));
-    offers.chain(offers::restore(plan).map(|fallback| restore(case, fallback))).collect()
+    let by_hand = offers::restore(plan).map(|fallback| restore(case, fallback));
+    offers.chain(by_hand).chain([fill_in(case)]).collect()
+}
+
+/// Says where Raft has each server, and gives the command in which the operator fills in the present addresses.
+fn fill_in(case: &Case) -> Section {
+    let server = |(agent, _): &(usize, String)| {
+        let member = case.plan.agents.iter().find(|member| member.agent == *agent)?;
+        let (id, address) = (member.id.as_deref().unwrap_or("-"), member.raft_address.as_ref()?);
+        let text = format!("Raft has {} at {address}, with the id {id}", member.title);
+        Some(Line::from(format!("{}: {}", case.label(member), shown(text.as_bytes()))))
+    };
+    let lines = case.plan.open_moves.iter().filter_map(server);
+    let title = format!("Fill in each {BLANK}: the IP address at which that server will start");
+    section(&title, lines.chain(case.fill_in.clone().map(Line::from)))
 }
 
 /// Returns the further conditions of an offer, and its command or the reason why it has none.

@@ -14,6 +14,7 @@ use snapshot_engine::{Mode, Replay, State};
 use snapshot_format::{Addr, Lines, Name, Record, Utf16};
 
 use super::LongLists;
+use super::arrivals::Order;
 use crate::state::content::sorted;
 
 /// The maximum size of a snapshot in UTF-16, which is converted in memory. Serf compacts its log long before.
@@ -27,6 +28,8 @@ pub struct Snapshot {
     pub newcomer: Option<Node>,
     /// The node at the host that Raft has for the agent, if the log begins with another one.
     pub(super) owner_by_raft: Option<Node>,
+    /// What the order of a server's log shows, unless that was too long to be read.
+    pub(super) order: Option<Order>,
     pub(super) is_poisoned: bool,
     /// Whether the file is in UTF-16, and the agent has not recorded its peers again since.
     pub is_utf16: bool,
@@ -74,7 +77,9 @@ fn read_text(
     let highest = clocks.clock.max(clocks.event_clock).max(clocks.query_clock);
     let is_poisoned = highest > policy(false).max_clock;
     let owner_by_raft = gossip.owner.as_ref().and_then(|first| owner_by_raft(&head, facts, first));
-    Ok(Snapshot { gossip, newcomer, owner_by_raft, is_poisoned, is_utf16: false })
+    let is_whole = facts.is_server && head.len() <= MAX_BYTES;
+    let order = is_whole.then(|| Order::of(&head, gossip.owner.as_ref())).flatten();
+    Ok(Snapshot { gossip, newcomer, owner_by_raft, order, is_poisoned, is_utf16: false })
 }
 
 /// Returns the node at the host that Raft has for a server, if only the first line of its log suggests another `owner`.
@@ -187,7 +192,7 @@ fn state(mut file: impl Read, facts: &Facts) -> io::Result<State> {
 }
 
 /// Returns a node for the facts. One whose name is not UTF-8 is left out, and so stays as it is.
-fn node(name: &[u8], addr: &[u8]) -> Option<Node> {
+pub(super) fn node(name: &[u8], addr: &[u8]) -> Option<Node> {
     texts(name, addr).map(|(name, addr)| Node { name: name.into(), address: addr.into() })
 }
 

@@ -240,7 +240,7 @@ impl Moves {
     }
 
     /// Finds the most specific entry for an address, and returns it with the new address.
-    fn find(&self, addr: Addr<'_>) -> Option<(Old, String)> {
+    pub fn find(&self, addr: Addr<'_>) -> Option<(Old, String)> {
         let (host, port) = address::split(addr)?;
         let key = (host, port);
         if let Some((new, to)) = self.addresses.get(&key) {

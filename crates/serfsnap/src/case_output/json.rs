@@ -35,6 +35,7 @@ struct Row<'a> {
     fallback: Option<FallbackRow<'a>>,
     moves: Vec<String>,
     offers: Vec<OfferRow<'a>>,
+    fill_in: Option<&'a Command>,
     outside: &'a [Outside],
     outside_warning: Option<&'static str>,
     warnings: &'a [String],
@@ -105,6 +106,7 @@ struct AgentRow<'a> {
     role: Role,
     last: Option<Position>,
     time: Option<String>,
+    raft_address: Option<&'a str>,
 }
 
 /// Prints one line. `undo` has the folders with the old files, if the plan was carried out.
@@ -127,6 +129,7 @@ pub(crate) fn print<'a>(
         role: member.role,
         last: case.given[member.agent].facts.log().map(|log| log.last),
         time: case.given[member.agent].facts.details.raft.last_time.map(time_text),
+        raft_address: member.raft_address.as_deref(),
     };
     let side = |side: &'a Side| SideRow {
         keep: side.keep.iter().map(|agent| case.given[*agent].label.as_str()).collect(),
@@ -168,6 +171,7 @@ pub(crate) fn print<'a>(
         fallback,
         moves: plan.unconfirmed_moves.iter().map(|(old, new)| format!("{old}={new}")).collect(),
         offers: case.offers.iter().map(offer_row).collect(),
+        fill_in: case.fill_in.as_ref(),
         outside: &plan.outside,
         outside_warning: outside::warning(case),
         warnings: &plan.warnings,

@@ -224,6 +224,7 @@ fn begin(case: &Case, agent: usize, directory: &mut DataDirectory) -> Result<Jou
         peers,
         emptied: member.and_then(|member| member.emptied.clone()),
         server_names: case.plan.server_names.clone(),
+        applied_map: case.applied_map.clone(),
         removes_lost_nodes: (0..case.given.len())
             .filter_map(|other| case.earlier_journal(other))
             .all(|earlier| earlier.removes_lost_nodes),

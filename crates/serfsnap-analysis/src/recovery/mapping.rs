@@ -1,0 +1,105 @@
+//! The operator's map, and what it has meant in an earlier recovery.
+
+use std::collections::BTreeSet;
+
+use cluster_recovery::{AppliedMap, Facts, Log, PeersFile, Plan, Role, host_of};
+use serfsnap_files::lists::address_map::{Map, Moves};
+use snapshot_format::Addr;
+
+use super::gather::NamedAgent;
+use super::journal::Journal;
+
+/// A function that returns the facts of an agent which a plan is to use: the present ones, or those of its journal.
+pub(super) type FactsOf<'a> = &'a dyn Fn(&NamedAgent) -> &Facts;
+
+/// The moves of a command line.
+#[derive(Clone)]
+pub(super) struct Mapping {
+    /// The entries of `--map` and of `--map-file`.
+    pub moves: Moves,
+    /// The entries of `--map`.
+    pub flags: Vec<Map>,
+    pub(super) has_file: bool,
+}
+
+impl Mapping {
+    /// Returns whether the operator has named moves.
+    pub(super) fn is_given(&self) -> bool {
+        self.has_file || !self.flags.is_empty()
+    }
+
+    /// Returns the new form of `host:port`, if it has moved. A host that moves takes all its ports along.
+    pub(super) fn apply(&self, address: &str) -> Option<String> {
+        self.moves.apply_with_host(Addr::new(address.as_bytes()).ok()?)
+    }
+
+    /// Returns the new address as [`apply`](Self::apply) does, but keeps the servers where this map has already put them.
+    ///
+    /// For example, `A=B B=C C=A` has brought s1 back from C to its address in Raft, A. It must not go on to B.
+    pub(super) fn once<'a>(
+        &'a self,
+        given: &[NamedAgent],
+        facts: FactsOf<'_>,
+    ) -> impl Fn(&str) -> Option<String> + use<'a> {
+        let mut all =
+            given.iter().filter_map(|given| facts(given).details.gossip.applied_map.as_ref());
+        let mut kept = all.find(|applied| self.is(applied)).cloned().unwrap_or_default().addresses;
+        // For a server that has run since, the operator may mean a second move.
+        for NamedAgent { facts, past, .. } in given {
+            let is_done = |past: &Journal| past.applied_map.as_ref().is_some_and(|it| self.is(it));
+            if past.as_ref().is_some_and(|past| is_done(past) && !past.has_left(facts)) {
+                kept.retain(|id, _| Some(id) != facts.id.as_ref());
+            }
+        }
+        move |address| kept.get(host_of(address)).cloned().or_else(|| self.apply(address))
+    }
+
+    /// Returns whether a recovery has had this map.
+    pub(super) fn is(&self, applied: &AppliedMap) -> bool {
+        self.is_given() && applied.entries.iter().all(|(old, new)| self.apply(old) == *new)
+    }
+
+    /// Returns what this map does in a plan, for the journal.
+    pub(super) fn applied(&self, given: &[NamedAgent], plan: &Plan) -> Option<AppliedMap> {
+        let mut applied = AppliedMap::default();
+        for member in plan.agents.iter().filter(|member| member.role != Role::Client) {
+            let facts = &given[member.agent].facts;
+            let last = facts.gossip.owner.iter().chain(&facts.details.gossip.newcomer);
+            let olds = (member.address.iter().chain(&member.raft_address))
+                .chain(last.map(|node| &node.address));
+            let olds = olds.cloned().chain(member.id.as_deref().map(as_address));
+            applied.entries.extend(olds.map(|old| (old.clone(), self.apply(&old))));
+            applied.names.extend(member.id.clone().map(|id| (id, member.title.clone())));
+            applied.addresses.extend(member.id.clone().zip(member.address.clone()));
+        }
+        // The edits may remove the last address that a flag matches, and it must still count as used.
+        let mut unseen: BTreeSet<_> = self.flags.iter().map(Map::old).collect();
+        for address in given.iter().flat_map(|given| addresses(&given.facts)) {
+            let found = Addr::new(address.as_bytes()).ok().and_then(|addr| self.moves.find(addr));
+            if found.is_some_and(|(old, _)| unseen.remove(&old)) {
+                applied.entries.insert(address.clone(), self.apply(address));
+            }
+        }
+        applied.entries.values().any(Option::is_some).then_some(applied)
+    }
+}
+
+/// Returns a node id in the form in which a map looks it up.
+pub(super) fn as_address(id: &str) -> String {
+    format!("{id}:1")
+}
+
+/// Returns every address that the files of an agent have for it or for others.
+pub(super) fn addresses(facts: &Facts) -> impl Iterator<Item = &String> {
+    let planned = match &facts.peers_file {
+        Some(PeersFile::Planned(servers)) => servers.as_slice(),
+        _ => &[],
+    };
+    let salvaged = facts.details.raft.snapshot.iter().flat_map(|snapshot| &snapshot.servers);
+    let servers = facts.log().into_iter().flat_map(Log::ever_known).chain(planned).chain(salvaged);
+    let pools = [&facts.gossip, &facts.wan_gossip].into_iter();
+    let nodes = pools.flat_map(|gossip| gossip.alive.iter().chain(&gossip.owner));
+    let applied =
+        facts.details.gossip.applied_map.iter().flat_map(|applied| applied.entries.keys());
+    servers.map(|server| &server.address).chain(nodes.map(|node| &node.address)).chain(applied)
+}
