@@ -19,6 +19,9 @@ mod old_facts;
 pub(crate) mod outages;
 #[cfg(target_os = "linux")]
 mod peer_first;
+mod renamed;
+#[cfg(target_os = "linux")]
+mod settings;
 #[cfg(target_os = "linux")]
 mod small_clusters;
 mod stored_plans;

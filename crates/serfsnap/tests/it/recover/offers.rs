@@ -10,7 +10,7 @@ use serde_json::Value;
 use test_support::{Rng, in_parallel, is_tried, number, paths_in, rounds};
 
 use self::world::World;
-use crate::common::offers::{End, NO_PLAN, follow_all};
+use crate::common::offers::{End, NO_PLAN, Place, follow_all, places};
 use crate::common::{serfsnap, stderr, stdout};
 
 /// The number of clusters in the gate. `OFFERS_RUNS` sets another one.
@@ -90,7 +90,7 @@ fn offers_lead_to_a_plan_with_the_true_addresses() {
     }
     println!("{seen:?}");
     assert!(failures.is_empty(), "{} of {runs} fail, first {}", failures.len(), failures[0]);
-    for outcome in ["--map", "--lost", "--any-order", "by hand"] {
+    for outcome in ["--map", "--lost", "--any-order", "by hand", "a false condition"] {
         assert!(seen.contains_key(outcome), "no run ends with {outcome}: {seen:?}");
     }
 }
@@ -98,9 +98,23 @@ fn offers_lead_to_a_plan_with_the_true_addresses() {
 /// Returns the flags with which the plans were reached, and `by hand` for each other end.
 fn check(world: &World) -> Result<Vec<&'static str>, String> {
     let mut outcomes = Vec::new();
+    let is_true = |places: &[Place]| places.iter().all(|(name, host)| world.host(name) == *host);
     for end in follow(&world.facts(), &world.flags())? {
-        let End { arguments, has_plan, output } = &end;
+        let End { arguments, assumed, has_plan, output } = &end;
         let fault = |what: &str| Err(format!("{what}: {}\n{output}", arguments.join(" ")));
+        if *has_plan {
+            let is_row = |line: &str, (name, host): &Place| {
+                line.starts_with(&format!("  {name} ")) && line.contains(&format!(" {host}:"))
+            };
+            if !assumed.iter().all(|place| output.lines().any(|line| is_row(line, place))) {
+                return fault(&format!("the plan does not keep the conditions {assumed:?}"));
+            }
+        }
+        let is_dead_end = |section: &str| section.contains(NO_PLAN) && is_true(&places(section));
+        if !is_true(assumed) || output.contains(NO_PLAN) && !output.split("\n\n").any(is_dead_end) {
+            outcomes.push("a false condition");
+            continue;
+        }
         if !has_plan {
             if !BY_HAND.iter().any(|step| output.contains(step)) || output.contains("leave out --")
             {

@@ -5,6 +5,7 @@ use std::fs;
 use test_support::{Cluster, Pool, Release, in_parallel};
 
 use crate::common::check_in;
+use crate::common::offers::{FILL_IN, filled_in};
 
 const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
 const RECOVER: &str = "recover --yes --assume-stopped s1 s2 s3";
@@ -34,10 +35,9 @@ fn the_server_is_not_taken_for_a_peer_and_serves_again() {
 
         // A log without any node at that address may be that of another machine.
         fs::write(&file, format!("{s2}{s1}clock: 2\n")).unwrap();
-        let name = file.strip_prefix(&cluster["s3"].dir).unwrap().display();
-        check_in(&root, RECOVER, 2, &[&format!("move {name} of s3 away")]);
-        fs::remove_file(&file).unwrap();
-        check_in(&root, RECOVER, 0, &["Done"]);
+        let asked = check_in(&root, RECOVER, 2, &[FILL_IN]);
+        let arguments = filled_in(&asked, |server| cluster[server].addr.clone()).unwrap().join(" ");
+        check_in(&root, &format!("recover --yes --assume-stopped {arguments}"), 0, &["Start s1"]);
         for server in SERVERS {
             cluster.start(&[server]);
         }

@@ -27,7 +27,7 @@ fn check(file: &Path) -> Result<(), String> {
     doctor.args(["doctor", "--json"]).current_dir(directory.path());
     doctor.args(stored["flags"].as_array().unwrap().iter().map(|flag| flag.as_str().unwrap()));
     for facts in stored["facts"].as_array().unwrap() {
-        let agent = facts["host"].as_str().unwrap();
+        let agent = facts["directory"].as_str().unwrap().rsplit('/').next().unwrap();
         fs::write(directory.path().join(agent), facts.to_string()).unwrap();
         doctor.arg(agent);
     }

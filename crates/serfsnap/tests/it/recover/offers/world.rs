@@ -86,6 +86,12 @@ impl World {
         Vec::from_iter(self.any_order.then(|| "--any-order".to_owned()))
     }
 
+    /// Returns the host at which the server with this name will start.
+    pub(super) fn host(&self, name: &str) -> String {
+        let number: usize = name[1..].parse().unwrap();
+        format!("10.0.0.{}", self.machines[number - 1].host)
+    }
+
     /// Returns the output of `facts` for each machine that is given.
     pub(super) fn facts(&self) -> Vec<Value> {
         let document = |machine| {

@@ -23,6 +23,9 @@ const PROMOTIONS: usize = 4;
 /// Limits the attempts to let a certain server win the next term, which a busy machine may spoil.
 const ELECTIONS: usize = 4;
 
+/// What each new node name has in front of the old one.
+pub(super) const RENAMED: &str = "new-";
+
 /// A fault. Those of an outage happen in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Fault {
@@ -81,6 +84,8 @@ pub(super) enum Fault {
     WrongPeers(Mistake),
     /// The operator first tries to start the agents as they are.
     Restart,
+    /// The servers get other names and addresses once more, and all agents are started again.
+    Redeploy,
     /// The operator runs `recover`, starts one server, and stops it again.
     Interrupt,
     /// The operator runs `recover`, and has to undo that because of the faults that follow. They change no log.
@@ -114,7 +119,7 @@ impl Fault {
 
     /// Returns whether agents run with the earlier faults, before the tool is asked.
     pub(super) fn runs_agents(self) -> bool {
-        matches!(self, Self::RunAlone | Self::WrongPeers(_) | Self::Restart)
+        matches!(self, Self::RunAlone | Self::WrongPeers(_) | Self::Restart | Self::Redeploy)
     }
 
     pub(super) fn runs_tool(self) -> bool {
@@ -184,6 +189,14 @@ impl Fault {
             Self::RunAlone => attempt::run_alone(site, names),
             Self::WrongPeers(mistake) => attempt::apply_peers(site, mistake, names),
             Self::Restart => attempt::restart(site),
+            Self::Redeploy => {
+                let names = site.existing(names);
+                let exchanges = names.len() > 1 && site.round.has(Self::exchanges_addresses);
+                Self::Rename.cause(site, &names);
+                if exchanges { Self::Rotate } else { Self::Move }.cause(site, &names);
+                site.configure_retry_join();
+                attempt::restart(site);
+            }
             Self::Abandon => {
                 let mut operator = Operator::new(site);
                 operator.consult(site);
@@ -199,7 +212,7 @@ impl Fault {
         let away = site.path(&format!("lost-{name}"));
         match self {
             Self::Move => site.cluster[name].addr = unused_host().to_string(),
-            Self::Rename => site.cluster[name].node_name = format!("new-{name}"),
+            Self::Rename => site.cluster[name].node_name.insert_str(0, RENAMED),
             Self::Bootstrap => site.set_bootstrap(name, 1),
             Self::CloneId => {
                 let source = site.servers().into_iter().find(|other| !all.contains(other));

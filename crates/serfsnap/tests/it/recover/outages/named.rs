@@ -8,14 +8,14 @@ use super::damage::Part::{Id, KeyFiles, Keyring, Log, States};
 use super::fault::Fault::{
     self, Abandon, Backup, BigValue, Bootstrap, CloneId, ColdBackup, Crash, Damage, Fork,
     Interrupt, LeaderAhead, Leave, LeaveWriting, LeftoverPeers, LongLog, Lose, Move, OldPeers,
-    OtherKey, Promote, Recover, Rename, Restart, Return, Rotate, RunAlone, Shift, Stale,
+    OtherKey, Promote, Recover, Redeploy, Rename, Restart, Return, Rotate, RunAlone, Shift, Stale,
     TermBackup, Wipe, WrongPeers,
 };
 use super::outage::Expect::{self, Any, Healthy, Names, Order, Peers, Salvage, Sides, Steps};
 use super::outage::Feature::{
-    self, Advertises, AnyOrder, AtOnce, Client, Compaction, Config, ExpectsThree, Facts,
+    self, Advertises, AnyOrder, AtOnce, Client, Compaction, Config, ExpectsThree, Facts, HostNames,
     IgnoresOrder, KeepsDead, KeepsReturned, LeaderCrashes, NamesLost, NoMap, Overlooks, Pastes,
-    Repeats, Secured, Snapshots, StaleAsksFirst, StalestFirst, StopsHalfWay, WrongFlags,
+    Repeats, RetryJoin, Secured, Snapshots, StaleAsksFirst, StalestFirst, StopsHalfWay, WrongFlags,
 };
 use super::outage::FlagMistake::{Mistyped, RaftPort, Reversed};
 use super::outage::Resume::{AfterStart, NewFacts, OldFacts};
@@ -121,7 +121,21 @@ const TABLE: &[Row] = &[
     ("rotated_ran",       3, &[(Rotate, ALL), (Restart, "")],               &[Pastes, AnyOrder], [Any, Any]),
     ("rotated_ran_map",   3, &[(Rotate, ALL), (Restart, "")],               &[],          [Any, Any]),
     ("shifted_ran",       3, &[(Shift, ALL), (Restart, "")],                &[Pastes, Facts], [Any, Any]),
+
+    ("redeployed",        3, &[(Move, ALL), RENAMED, RAN],                  HOSTS,        [Any, Peers]),
+    ("redeployed_twice",  3, &[(Move, ALL), RENAMED, RAN, RAN],             HOSTS,        [Any, Peers]),
+    ("redeployed_copied", 3, &[(Move, ALL), RENAMED, RAN],                  NO_HOSTS,     [Any, Peers]),
+    ("redeployed_misread", 3, &[(Move, ALL), RENAMED, RAN, RAN],            NO_HOSTS,     [Any, Peers]),
+    ("redeployed_rotated", 3, &[(Rotate, ALL), RENAMED, RAN, (Redeploy, ALL)], NO_HOSTS,  [Any, Any]),
+    ("redeployed_solo",   1, &[(Move, "s1"), (Rename, "s1"), RAN, (Redeploy, "s1")], HOSTS, [Peers, Peers]),
+    ("redeployed_lost",   3, &[(Move, ALL), RENAMED, RAN, (Recover, ""), (Lose, "s1 s3")], HOSTS, [Peers, Peers]),
 ];
+
+const RENAMED: (Fault, &str) = (Rename, ALL);
+const RAN: (Fault, &str) = (Restart, "");
+/// Renamed servers find each other, and the operator only pastes. The facts have the hosts' names, or lack them.
+const HOSTS: &[Feature] = &[RetryJoin, Pastes, Facts, HostNames];
+const NO_HOSTS: &[Feature] = &[RetryJoin, Pastes];
 
 const RESTORED: (Fault, &str) = (ColdBackup, "s1 s2");
 /// The two worst ways to start after `--any-order`.

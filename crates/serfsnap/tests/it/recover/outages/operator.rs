@@ -7,13 +7,13 @@ use serde_json::Value;
 use test_support::{command, http, unused_host};
 
 use super::attempt::start_too_early;
-use super::fault::Fault;
+use super::fault::{Fault, RENAMED};
 use super::outage::{Feature, FlagMistake, Resume};
 use super::plan::{Plan, agent, list, text};
 use super::remains::Remains;
 use super::site::Site;
 use super::tool::run;
-use crate::common::offers::{follow_all, offered};
+use crate::common::offers::{Place, filled_in, follow_all, offered_if, places};
 use crate::common::stderr;
 
 #[derive(Clone, Debug)]
@@ -22,6 +22,8 @@ pub(super) struct Operator {
     gives_config: bool,
     /// The values of `--map`.
     moves: Vec<String>,
+    /// Whether the tool has suggested some of them.
+    has_taken_moves: bool,
     /// The values of `--lost`.
     lost: Vec<String>,
     /// The value of `--back-to`.
@@ -55,6 +57,7 @@ impl Operator {
             machines: Vec::new(),
             gives_config: outage.has(Feature::Config),
             moves: moves(site, |_| outage.knows_moves()),
+            has_taken_moves: false,
             lost: lost.into_iter().map(word).collect(),
             back_to: None,
             kept: None,
@@ -86,7 +89,9 @@ impl Operator {
             let output: Value = serde_json::from_str(&output).unwrap_or_default();
             folders.extend(list(&output["undo"]).map(|folder| site.path(text(folder))));
         }
-        if self.clone().consult(site).asks_for_undo() {
+        let mut careful = self.clone();
+        careful.consult(site);
+        if careful.doctor_everywhere(site).iter().any(Plan::asks_for_undo) {
             self.added.push("undo.sh");
             for script in folders.iter().map(|folder| folder.join("undo.sh")) {
                 let output = command("sh").arg(&script).stdin(Stdio::null()).output().unwrap();
@@ -143,22 +148,51 @@ impl Operator {
         follow_all(&doctor, &unaware.arguments(site)).map(drop)
     }
 
-    /// Takes the flags of an offered command. Without one, adds `--config` if the refusal names that.
+    /// Fails if the tool has suggested moves after which its plan has a server with a log at a wrong address.
+    pub(super) fn check_moves(&self, site: &Site<'_>, plan: &Plan) -> Result<(), String> {
+        let servers = list(&plan.0["agents"]).filter(|it| !it["last"].is_null());
+        let mut wrong = servers.filter(|it| {
+            it["address"] != site.cluster[agent(&it["agent"])].raft_addr().to_string()
+        });
+        match wrong.next().filter(|_| self.has_taken_moves && plan.verdict() != "unknown") {
+            Some(server) => {
+                Err(format!("{:?} puts {} at {}", self.moves, server["agent"], server["address"]))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Fills in the present addresses, if the output has a command for that.
+    fn fill_in(&mut self, site: &Site<'_>, output: &str) -> Option<&'static str> {
+        let command =
+            filled_in(output, |argument| site.cluster[agent(&argument.into())].addr.clone())?;
+        let moves = values(&command, "--map=");
+        let is_new = self.moves != moves;
+        (self.moves, self.has_taken_moves) = (moves, true);
+        is_new.then_some("a filled-in map")
+    }
+
+    /// Takes the flags of an offered command whose condition is true, or else fills in the addresses.
+    ///
+    /// Without either, adds `--config` if the refusal names that.
     fn paste(&mut self, site: &Site<'_>, plan: &Plan) -> Option<&'static str> {
-        let mut offers = offered(&run(site, &["doctor"], &self.arguments(site)).1);
+        let output = run(site, &["doctor"], &self.arguments(site)).1;
+        let mut offers = offered_if(&output, |place| is_true(site, place));
         // Whose data counts is the one thing that no output can tell.
         let chosen = choose_side(site, plan);
         for word in chosen.into_iter().flat_map(|side| list(&side["lost"])) {
             offers.retain(|offer| offer.contains(&format!("--lost={}", text(word))));
         }
         let Some(offer) = offers.first() else {
+            if let Some(answer) = self.fill_in(site, &output) {
+                return Some(answer);
+            }
             let adds_config = !self.gives_config && plan.refusal().contains("--config");
             self.gives_config |= adds_config;
             return adds_config.then_some("--config");
         };
-        let values = |flag: &str| -> Vec<String> {
-            offer.iter().filter_map(|word| word.strip_prefix(flag)).map(str::to_owned).collect()
-        };
+        let values = |flag| values(offer, flag);
+        self.has_taken_moves |= self.moves != values("--map=");
         (self.moves, self.lost) = (values("--map="), values("--lost="));
         self.back_to = values("--back-to=").first().map(|index| index.parse().unwrap());
         self.gives_any_order = !values("--any-order").is_empty();
@@ -182,9 +216,15 @@ impl Operator {
         }
         let mut asked: Vec<_> = list(&plan.0["moves"]).map(|word| text(word).to_owned()).collect();
         asked.retain(|word| !self.moves.contains(word));
-        if !asked.is_empty() {
+        let condition = plan.0["offers"][0]["conditions"][0].as_str().unwrap_or_default();
+        if !asked.is_empty() && places(condition).iter().all(|place| is_true(site, place)) {
             self.moves.extend(asked);
+            self.has_taken_moves = true;
             return Some("--map");
+        } else if (!asked.is_empty() || plan.0["fill_in"].is_string())
+            && let Some(answer) = self.paste(site, plan)
+        {
+            return Some(answer);
         }
         if let Some(side) = choose_side(site, plan).filter(|_| self.kept.is_none()) {
             self.kept = Some(list(&side["keep"]).map(agent).collect());
@@ -240,11 +280,15 @@ impl Operator {
     }
 
     pub(super) fn doctor(&self, site: &Site<'_>) -> Plan {
-        let (code, output) = run(site, &["doctor", "--json"], &self.arguments(site));
-        let plan = Plan(serde_json::from_str(&output).expect("doctor prints JSON"));
-        let verdicts = ["serves", "steps", "unknown"];
-        assert_eq!(verdicts.get(code), Some(&plan.verdict()), "the exit code of doctor");
-        plan
+        doctor(site, &self.arguments(site))
+    }
+
+    /// Runs `doctor` as before, and then on each machine, with its directory and with new facts of all.
+    pub(super) fn doctor_everywhere(&self, site: &Site<'_>) -> Vec<Plan> {
+        let mut arguments = self.flags();
+        arguments.extend(self.given(site).map(|name| self.facts_file(site, name)));
+        let on = |name: &&str| doctor(site, &[&arguments[..], &[(*name).to_owned()]].concat());
+        [self.doctor(site)].into_iter().chain(self.given(site).map(on)).collect()
     }
 
     /// Runs `recover` once, or on each machine, and does the changes of files that it leaves to the operator.
@@ -296,9 +340,7 @@ impl Operator {
         let mut arguments = self.flags();
         for name in self.given(site) {
             if site.outage.has(Feature::Facts) {
-                let file = format!("{name}.json");
-                fs::write(site.path(&file), self.facts(site, name)).unwrap();
-                arguments.push(file);
+                arguments.push(self.facts_file(site, name));
             } else {
                 arguments.extend(self.config(site, name));
                 arguments.push((*name).to_owned());
@@ -324,11 +366,40 @@ impl Operator {
         facts
     }
 
+    /// Writes the facts of a machine, and returns the name of their file.
+    fn facts_file(&self, site: &Site<'_>, name: &str) -> String {
+        let file = format!("{name}.json");
+        fs::write(site.path(&file), self.facts(site, name)).unwrap();
+        file
+    }
+
     fn config(&self, site: &Site<'_>, name: &str) -> Option<String> {
-        let file = format!("{name}-config.json");
-        fs::write(site.path(&file), site.cluster[name].configuration().to_string()).unwrap();
+        let (file, mut config) =
+            (format!("{name}-config.json"), site.cluster[name].configuration());
+        if site.outage.has(Feature::HostNames) {
+            config.as_object_mut().unwrap().retain(|key, _| key != "name" && key != "node_name");
+        }
+        fs::write(site.path(&file), config.to_string()).unwrap();
         self.gives_config.then(|| format!("--config={file}"))
     }
+}
+
+fn doctor(site: &Site<'_>, arguments: &[String]) -> Plan {
+    let (code, output) = run(site, &["doctor", "--json"], arguments);
+    let plan =
+        Plan(serde_json::from_str(&output).unwrap_or_else(|_| panic!("doctor prints {output}")));
+    let verdicts = ["serves", "steps", "unknown"];
+    assert_eq!(verdicts.get(code), Some(&plan.verdict()), "the exit code of doctor");
+    plan
+}
+
+/// Returns whether an agent will start at a host. The tool may call it by any name that it has had, or by its argument.
+fn is_true(site: &Site<'_>, (name, host): &Place) -> bool {
+    site.cluster[agent(&name.trim_start_matches(RENAMED).into())].addr == *host
+}
+
+fn values(command: &[String], flag: &str) -> Vec<String> {
+    command.iter().filter_map(|word| word.strip_prefix(flag)).map(str::to_owned).collect()
 }
 
 /// Makes all calls of `recover`, and copies the files that it cannot reach.

@@ -63,6 +63,8 @@ pub(super) enum Feature {
     Overlooks,
     /// Each machine sees only its own directory, and the facts of all.
     Facts,
+    /// Each machine has the node name of its agent as its host name. This needs [`Self::Facts`].
+    HostNames,
     /// The operator first runs `recover` with wrong flags, and notices that before starting an agent.
     WrongFlags(FlagMistake),
     /// The operator stops after some machines, and later runs `recover` on all. This needs [`Self::Facts`].

@@ -12,8 +12,8 @@ use super::damage::Harm::{self, Cut, Empty, Flip, Remove, Zero};
 use super::damage::Part::{AnyFile, Gossip, Id, KeyFiles, Keyring, Log, Meta, State};
 use super::fault::Fault::{
     self, Backup, Bootstrap, CloneId, ColdBackup, Crash, Damage, Fork, Interrupt, LeaderAhead,
-    Leave, LeaveWriting, LeftoverPeers, LongLog, Lose, Move, OldPeers, OtherKey, Recover, Restart,
-    Return, Rotate, RunAlone, Shift, Stale, TermBackup, Wipe, WrongPeers,
+    Leave, LeaveWriting, LeftoverPeers, LongLog, Lose, Move, OldPeers, OtherKey, Recover, Redeploy,
+    Rename, Restart, Return, Rotate, RunAlone, Shift, Stale, TermBackup, Wipe, WrongPeers,
 };
 use super::outage::{Feature, FlagMistake, Hit, Outage, RELEASES, Resume, Round, SERVERS};
 
@@ -86,6 +86,7 @@ pub(super) fn outage(seed: u64) -> Outage {
         start_at_once(&mut outage.features, true);
     }
     let second = draw_second_round(&mut rng, &outage, Round(&first));
+    draw_new_names(&mut Rng::new(seed.rotate_left(32)), &mut first, &mut outage.features);
     outage.faults = [first, second].concat();
     let all = Round(&outage.faults);
     // A start would have been harmless before the recovery, so it must be harmless half way through it.
@@ -112,10 +113,34 @@ pub(super) fn outage(seed: u64) -> Outage {
     outage
 }
 
+/// Lets most servers that have run at new addresses do so under new names, as containers do, and up to three times.
+fn draw_new_names(rng: &mut Rng, round: &mut Vec<Hit>, features: &mut Vec<Feature>) {
+    let moved = Round(round).hit(Fault::moves);
+    if moved.is_empty() || !Round(round).has(|fault| fault == Restart) || rng.one_in(5) {
+        return;
+    }
+    round.push((Rename, moved.clone()));
+    for _ in 0..rng.index(3) {
+        round.push(if rng.one_in(3) { (Redeploy, moved.clone()) } else { (Restart, Vec::new()) });
+    }
+    round.sort();
+    // Without `retry_join`, servers at new addresses never meet, and each log has only one new name.
+    let seeds = (!rng.one_in(4)).then_some(Feature::RetryJoin);
+    let hosts = rng.one_in(2).then_some([Feature::Facts, Feature::HostNames]);
+    for feature in seeds.into_iter().chain(hosts.into_iter().flatten()) {
+        if !features.contains(&feature) {
+            features.push(feature);
+        }
+    }
+}
+
 /// Returns whether a server may have moved without running there, so that only its configuration shows the move.
 fn hides_move(round: Round<'_>) -> bool {
-    let may_keep_down =
-        |fault: Fault| !fault.needs_running_agents() && !fault.moves() && fault != Restart;
+    let may_keep_down = |fault: Fault| {
+        !fault.needs_running_agents()
+            && !fault.moves()
+            && !matches!(fault, Rename | Restart | Redeploy)
+    };
     round.has(Fault::moves) && (!round.has(|fault| fault == Restart) || round.has(may_keep_down))
 }
 

@@ -64,6 +64,7 @@ pub(super) type Failed = (Failure, String);
 pub(super) enum Failure {
     Refused,
     Circle,
+    FalseOffer,
     FalseVerdict,
     NotServing,
     LacksVoters,
@@ -75,9 +76,10 @@ pub(super) enum Failure {
     Test,
 }
 
-const FAILURES: [(Failure, &str); 11] = [
+const FAILURES: [(Failure, &str); 12] = [
     (Failure::Refused, "refused with a cause"),
     (Failure::Circle, "an offered command leads to no plan"),
+    (Failure::FalseOffer, "a map is offered under a true condition, and is false"),
     (Failure::FalseVerdict, "\"will serve\", but does not"),
     (Failure::NotServing, "plan carried out, but does not serve"),
     (Failure::LacksVoters, "takes writes, but a server is no voter at its present address"),
@@ -190,6 +192,8 @@ pub(super) fn figures(reports: &[Report]) -> String {
             count(&|r| r.outage.rounds().iter().any(|it| it.has_run_exchanged())),
             "    at which the agents ran",
         ),
+        (with(|fault| fault == Fault::Rename), "  with new names"),
+        (has(Feature::HostNames), "    that the hosts have, too"),
         (has(Feature::Pastes), "  with an operator who only pastes"),
         (with(Fault::restores_backup), "  with restored backups"),
         (with(|fault| fault == Fault::TermBackup), "  with backups of one term ago"),
@@ -213,6 +217,7 @@ pub(super) fn figures(reports: &[Report]) -> String {
         (after("--back-to"), "  from a snapshot"),
         (after("--config"), "  only with --config"),
         (after("--lost"), "  after doctor has asked for --lost"),
+        (after("a filled-in map"), "  after doctor has asked for the whole map"),
         (after("a side"), "  after the choice of a side"),
         (after("undo.sh"), "  after undo.sh"),
         (count(&|r| r.serves() && r.was_apart), "  after a join by hand"),

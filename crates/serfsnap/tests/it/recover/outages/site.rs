@@ -243,7 +243,7 @@ impl<'a> Site<'a> {
         signal(Signal::CONT);
     }
 
-    fn configure_retry_join(&mut self) {
+    pub(super) fn configure_retry_join(&mut self) {
         if self.outage.has(Feature::RetryJoin) {
             let servers = self.servers().into_iter();
             let seeds: Vec<_> = servers.map(|name| self.cluster[name].gossip_addr()).collect();

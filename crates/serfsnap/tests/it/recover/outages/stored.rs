@@ -5,8 +5,9 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
+use super::fault::Fault;
 use super::operator::Operator;
-use super::outage::Outage;
+use super::outage::{Feature, Outage};
 use super::plan::{Plan, agent};
 use super::site::Site;
 
@@ -16,7 +17,11 @@ pub(super) fn collect(site: &Site<'_>, operator: &Operator, plan: &Plan) -> Valu
     let facts = |name: &&str| {
         let facts = operator.facts(site, name).replace(root, "/data");
         let mut facts: Value = serde_json::from_str(&facts).unwrap();
-        facts["host"] = json!(name);
+        // A host with the old name of its agent would deny the new one.
+        let prefix = if site.round.has(|fault| fault == Fault::Rename) { "host-" } else { "" };
+        if !site.outage.has(Feature::HostNames) {
+            facts["host"] = json!(format!("{prefix}{name}"));
+        }
         facts
     };
     let field = |(name, value): (&String, &Value)| match name.as_str() {

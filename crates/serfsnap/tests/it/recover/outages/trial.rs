@@ -93,6 +93,7 @@ fn recover(
     operator.try_offers(site).map_err(|why| (Failure::Circle, why))?;
     let plan = operator.consult(site);
     report.set_plan(site, &plan, &operator);
+    operator.check_moves(site, &plan).map_err(|why| (Failure::FalseOffer, why))?;
     if !site.is_unchanged() {
         return Err(wrong("doctor has changed a file".to_owned()));
     }
@@ -157,8 +158,8 @@ fn check_recover(
     if is_whole && !done.changes_files() && !site.is_unchanged() {
         return Err("recover has changed a file without a step".to_owned());
     }
-    let again = operator.doctor(site);
-    if again.verdict() == "unknown" || again.changes_files() {
+    let mut again = operator.doctor_everywhere(site).into_iter();
+    if let Some(again) = again.find(|again| again.verdict() == "unknown" || again.changes_files()) {
         return Err(format!("after recover: {:?} {}", again.actions(), again.refusal()));
     }
     if site.outage.gets_any_order() {

@@ -1,0 +1,425 @@
+//! Servers that have run under new names or at other addresses, on files. The outages `redeployed` have real agents.
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use test_support::fleet::Fleet;
+use test_support::raft_db::{Entry, RaftDb};
+use test_support::{Rng, in_parallel, rounds};
+
+use crate::common::offers::{filled_in, offered, offered_if};
+use crate::common::{append, assert_code, check_in, run_in, stderr, stdout};
+
+/// The number of random histories in the gate.
+const HISTORIES: u16 = 400;
+
+/// The name of a node, and the last number of its host. Raft has the server `node-N` at the host `N + 1`.
+type Node = (String, usize);
+
+/// Stopped servers of Consul.
+struct Site {
+    root: TempDir,
+    /// How each server last ran.
+    now: Vec<Node>,
+    /// The arguments for the servers.
+    inputs: String,
+    meet_in_wan: bool,
+}
+
+fn host(number: usize) -> String {
+    format!("10.1.0.{number}")
+}
+
+/// Returns the nodes `NAME-0`, `NAME-1`, … at these hosts.
+fn named(name: &str, hosts: &[usize]) -> Vec<Node> {
+    hosts.iter().enumerate().map(|(at, host)| (format!("{name}-{at}"), *host)).collect()
+}
+
+impl Site {
+    fn new(servers: usize) -> Self {
+        let root = tempfile::tempdir().unwrap();
+        Fleet { servers, directories: servers, nodes: servers }.write(root.path()).unwrap();
+        let inputs = (0..servers).map(|at| format!("node-{at}")).collect::<Vec<_>>().join(" ");
+        let mut site = Self { root, now: Vec::new(), inputs, meet_in_wan: true };
+        for at in 0..servers {
+            for file in ["local", "remote"] {
+                fs::write(site.path().join(format!("node-{at}/serf/{file}.snapshot")), "").unwrap();
+            }
+        }
+        site.run(named("node", &(1..=servers).collect::<Vec<_>>()));
+        site
+    }
+
+    fn path(&self) -> &Path {
+        self.root.path()
+    }
+
+    /// Appends the joins of servers to both snapshots of one.
+    fn record(&self, at: usize, nodes: &[Node]) {
+        // Servers can stop before they have met in the WAN.
+        let in_wan = if self.meet_in_wan { nodes } else { &nodes[..1] };
+        for (nodes, file, suffix, port) in
+            [(nodes, "local", "", 8301), (in_wan, "remote", ".dc1", 8302)]
+        {
+            let line =
+                |(name, number): &Node| format!("alive: {name}{suffix} {}:{port}\n", host(*number));
+            let lines: String = nodes.iter().map(line).collect();
+            let clock = if nodes.len() > 1 { "clock: 7\n" } else { "" };
+            append(&self.path().join(format!("node-{at}/serf/{file}.snapshot")), &(lines + clock));
+        }
+    }
+
+    /// Lets all servers start as these nodes, and find each other.
+    fn run(&mut self, nodes: Vec<Node>) {
+        for at in 0..nodes.len() {
+            self.record(at, &[&nodes[at..], &nodes[..at]].concat());
+        }
+        self.now = nodes;
+    }
+
+    /// Lets a leader give all servers their present addresses in Raft.
+    fn heal(&self) {
+        let list = |index, hosts: Vec<usize>| {
+            let ids = (0..).map(|at| format!("{at:08}-0000-0000-0000-000000000000"));
+            let voters: Vec<_> =
+                ids.zip(hosts).map(|(id, at)| (id, format!("{}:8300", host(at)))).collect();
+            let voters: Vec<_> = voters.iter().map(|(id, at)| (id.as_str(), at.as_str())).collect();
+            Entry::configuration(index, index, &voters)
+        };
+        let lists = [
+            list(1, (1..=self.now.len()).collect()),
+            list(2, self.now.iter().map(|it| it.1).collect()),
+        ];
+        let log = RaftDb { page_bytes: 4096, is_shuffled: false, term: 2 }.file(lists);
+        for at in 0..self.now.len() {
+            fs::write(self.path().join(format!("node-{at}/raft/raft.db")), &log).unwrap();
+        }
+    }
+
+    /// Replaces the arguments with the facts of these servers, which are gathered on hosts with these names.
+    fn use_facts(&mut self, hosts: &[(usize, &str)], change: impl Fn(&mut Value)) {
+        let write = |(at, name): &(usize, &str)| {
+            let mut facts: Value =
+                serde_json::from_slice(&run_in(self.path(), &format!("facts node-{at}")).stdout)
+                    .unwrap();
+            facts["host"] = json!(name);
+            change(&mut facts);
+            fs::write(self.path().join(format!("node-{at}.json")), facts.to_string()).unwrap();
+            format!("node-{at}.json")
+        };
+        self.inputs = hosts.iter().map(write).collect::<Vec<_>>().join(" ");
+    }
+
+    fn use_own_hosts(&mut self) {
+        let now = self.now.clone();
+        self.use_facts(
+            &now.iter().map(|(name, _)| name.as_str()).enumerate().collect::<Vec<_>>(),
+            |_| {},
+        );
+    }
+
+    fn doctor(&self, flags: &str) -> String {
+        stdout(&run_in(self.path(), &format!("doctor {flags} {}", self.inputs)))
+    }
+
+    fn plan(&self, flags: &str) -> Value {
+        serde_json::from_str(&self.doctor(&format!("--json {flags}"))).unwrap()
+    }
+
+    /// Returns the name and the host of each server in a plan.
+    fn places(&self, flags: &str) -> Result<Vec<Node>, String> {
+        let plan = self.plan(flags);
+        let mut agents = plan["agents"].as_array().unwrap().clone();
+        agents.sort_by_key(|agent| agent["agent"].to_string());
+        let node = |agent: &Value| {
+            let (_, number) = agent["address"]
+                .as_str()
+                .unwrap()
+                .trim_end_matches(":8300")
+                .rsplit_once('.')
+                .unwrap();
+            (agent["name"].as_str().unwrap().to_owned(), number.parse().unwrap())
+        };
+        plan["refusal"]
+            .as_str()
+            .map_or_else(|| Ok(agents.iter().map(node).collect()), |why| Err(why.to_owned()))
+    }
+
+    fn hosts(&self, flags: &str) -> Result<Vec<usize>, String> {
+        Ok(self.places(flags)?.into_iter().map(|(_, number)| number).collect())
+    }
+
+    /// Returns the flags with which an operator answers each question, if the servers will start at these hosts.
+    fn answers(&self, flags: &str, hosts: &[usize]) -> String {
+        let address = |name: &str| {
+            host(hosts[name.split(['-', '.']).nth(1).unwrap().parse::<usize>().unwrap()])
+        };
+        let output = self.doctor(flags);
+        let offer = offered_if(&output, |(name, at)| address(name) == *at).into_iter().next();
+        match offer
+            .or_else(|| filled_in(&output, address))
+            .filter(|_| output.starts_with("Cannot judge"))
+        {
+            Some(words) => self.answers(&flags_of(&words), hosts),
+            None => flags.to_owned(),
+        }
+    }
+
+    /// Recovers, after which the same flags must keep the servers at these hosts without a further change.
+    #[track_caller]
+    fn recover(&self, flags: &str, hosts: &[usize]) {
+        assert_code(
+            &run_in(
+                self.path(),
+                &format!("recover --yes --assume-stopped {flags} {}", self.inputs),
+            ),
+            0,
+        );
+        assert_eq!(self.hosts(flags).as_deref(), Ok(hosts), "{flags}");
+        assert_eq!(self.plan(flags)["machines"], json!([]), "{}", self.doctor(flags));
+    }
+}
+
+fn flags_of(words: &[String]) -> String {
+    words.iter().filter(|word| word.starts_with("--")).cloned().collect::<Vec<_>>().join(" ")
+}
+
+fn map(moves: &[(usize, usize)]) -> String {
+    let flags = moves.iter().map(|(old, new)| format!("--map={}={}", host(*old), host(*new)));
+    flags.collect::<Vec<_>>().join(" ")
+}
+
+fn redeployed(starts: usize) -> Site {
+    let mut site = Site::new(3);
+    (0..starts).for_each(|_| site.run(named("task", &[4, 5, 6])));
+    site
+}
+
+#[test]
+fn the_name_of_the_host_or_of_the_configuration_shows_who_a_server_is() {
+    for starts in 1..=3 {
+        let mut site = redeployed(starts);
+        site.use_own_hosts();
+        assert_eq!(site.places(""), Ok(site.now.clone()));
+        let hosts = [(0, "task-0"), (1, "task-1"), (2, "task-2")];
+        site.use_facts(&hosts, |facts| {
+            let mut config = cluster_recovery::Config::default();
+            config.name = facts["host"].as_str().map(str::to_owned);
+            (facts["config"], facts["host"]) = (json!(config), json!("one-machine"));
+        });
+        assert_eq!(site.places(""), Ok(site.now.clone()));
+        // Version 0.6.0 did not gather the order of the names.
+        site.use_facts(&hosts, |facts| {
+            facts["details"]["gossip"].as_object_mut().unwrap().remove("arrivals");
+        });
+        assert_eq!(site.places(""), Ok(site.now.clone()));
+    }
+}
+
+#[test]
+fn the_name_of_the_host_shows_the_return_to_an_old_name() {
+    let mut site = redeployed(2);
+    site.run(named("node", &[1, 2, 3]));
+    assert!(site.plan("")["fill_in"].is_string());
+    site.use_own_hosts();
+    assert_eq!(site.places(""), Ok(site.now.clone()));
+}
+
+#[test]
+fn without_a_name_doctor_asks_for_the_whole_map() {
+    for starts in 1..=3 {
+        let site = redeployed(starts);
+        let plan = site.plan("");
+        assert_eq!(
+            [&plan["verdict"], &plan["offers"], &plan["moves"]],
+            [&json!("unknown"), &json!([]), &json!([])]
+        );
+        assert_eq!(plan["agents"][1]["raft_address"], "10.1.0.2:8300");
+        let unfilled = plan["fill_in"].as_str().unwrap().strip_prefix("serfsnap ").unwrap();
+        let pasted = run_in(site.path(), &unfilled.replace('\'', ""));
+        assert!(pasted.status.code() == Some(2) && stderr(&pasted).contains("is no IP address"));
+        assert!(site.places(&map(&[(1, 4), (2, 5)])).is_err());
+        assert_eq!(site.places(&map(&[(1, 4), (2, 5), (3, 6)])), Ok(site.now.clone()));
+        assert_eq!(site.hosts(&map(&[(1, 6), (2, 2), (3, 9)])), Ok(vec![6, 2, 9]));
+    }
+}
+
+#[test]
+fn raft_shows_who_a_server_is_once_a_leader_has_corrected_its_address() {
+    for starts in 1..=3 {
+        let mut site = redeployed(starts);
+        site.heal();
+        assert_eq!(site.places(""), Ok(site.now.clone()));
+        site.inputs = "node-1".into();
+        assert_eq!(site.places("--lost 10.1.0.4 --lost 10.1.0.6"), Ok(site.now[1..2].to_vec()));
+    }
+}
+
+#[test]
+fn a_log_without_an_owner_belongs_to_the_last_node_at_the_address_in_raft() {
+    let mut site = Site::new(3);
+    site.run(named("task", &[2, 3, 1]));
+    site.heal();
+    append(&site.path().join("node-0/serf/local.snapshot"), "alive: task-0 10.1.0.2:8301\n");
+    site.record(0, &[1, 2, 1].map(|at| site.now[at].clone()));
+    assert!(stdout(&run_in(site.path(), "facts node-0")).contains(r#""gossip":{"owner":null"#));
+    assert_eq!(site.places(""), Ok(site.now.clone()));
+}
+
+#[test]
+fn the_only_server_is_not_said_to_serve_at_its_old_address() {
+    let mut site = Site::new(1);
+    site.run(named("task", &[4]));
+    site.run(named("next", &[5]));
+    assert!(site.plan("")["fill_in"].is_string());
+    site.use_own_hosts();
+    assert_eq!(site.plan("")["moves"], json!(["10.1.0.1=10.1.0.5"]));
+}
+
+#[test]
+fn further_servers_clients_and_copies_are_no_reason_for_doubt() {
+    let mut site = Site::new(3);
+    let old = site.now.clone();
+    for at in 0..3 {
+        site.record(at, &named("fourth", &[4]));
+        let clients: String = [at, 3 + at, 6]
+            .map(|it| format!("alive: client-{it} 10.1.1.{it}:8301\nclock: 8\n"))
+            .concat();
+        append(&site.path().join(format!("node-{at}/serf/local.snapshot")), &clients);
+        let remote = format!("alive: far-{at}.dc2 10.2.0.{at}:8302\n");
+        append(&site.path().join(format!("node-{at}/serf/remote.snapshot")), &remote);
+    }
+    assert_eq!((site.places(""), &site.plan("")["verdict"]), (Ok(old.clone()), &json!("serves")));
+    for machine in ["node-1", "client-6", "fourth-0"] {
+        site.use_facts(&[(0, machine), (1, machine), (2, machine)], |_| {});
+        assert_eq!(site.places(""), Ok(old.clone()), "{machine}");
+    }
+    for machine in ["node-1", "client-6"] {
+        site.use_facts(&[(0, machine)], |_| {});
+        assert_eq!(site.places("--lost node-1,node-2"), Ok(old[..1].to_vec()), "{machine}");
+    }
+}
+
+#[test]
+fn servers_that_ran_elsewhere_may_stay_or_return() {
+    for ran in [[4, 5], [2, 1], [2, 4]] {
+        for (answer, hosts) in [ran, [1, 2]].iter().enumerate() {
+            let mut site = Site::new(2);
+            site.run(named("node", &ran));
+            let output = site.doctor("");
+            let places =
+                format!(": node-0 at {} and node-1 at {}\n", host(hosts[0]), host(hosts[1]));
+            let case =
+                ["If they stay where they last ran", "If they return to their addresses in Raft"]
+                    [answer];
+            assert!(output.contains(&format!("{case}{places}")), "{output}");
+            site.recover(&flags_of(&offered(&output)[answer]), hosts);
+        }
+    }
+}
+
+#[test]
+fn a_map_from_the_last_run_is_carried_out_once() {
+    for new in [[7, 8, 9], [1, 2, 3]] {
+        let mut site = Site::new(3);
+        site.run(named("node", &[2, 3, 1]));
+        let flags = map(&[(2, new[0]), (3, new[1]), (1, new[2])]);
+        site.recover(&flags, &new);
+        let directories = site.inputs.clone();
+        site.use_own_hosts();
+        assert_eq!(site.hosts(&flags), Ok(new.to_vec()));
+        if new == [1, 2, 3] {
+            site.run(named("node", &new));
+            check_in(
+                site.path(),
+                &format!("doctor {flags} {directories}"),
+                2,
+                &["would now move it on"],
+            );
+        }
+    }
+}
+
+#[test]
+fn a_server_whose_log_needs_no_edit_keeps_the_name_that_the_map_has_shown() {
+    let mut site = Site::new(3);
+    site.now = named("task", &[3, 1, 2]);
+    let [first, second, third] = [0, 1, 2].map(|at| site.now[at].clone());
+    site.record(0, &[first.clone(), third.clone()]);
+    site.record(1, &[second]);
+    site.record(2, &[third, first]);
+    let flags = format!("--lost node-0 --lost node-2 {}", map(&[(1, 3), (2, 1), (3, 2)]));
+    for at in [0, 2] {
+        fs::write(site.path().join(format!("node-{at}/raft/raft.db")), [1; 16384]).unwrap();
+    }
+    site.recover(&flags, &[3, 1, 2]);
+    assert_eq!(site.places(&flags), Ok(site.now.clone()));
+}
+
+#[test]
+fn a_map_stays_valid_when_the_recovery_has_removed_its_old_addresses() {
+    let mut site = Site::new(3);
+    site.record(0, &[site.now[0].clone(), ("other".to_owned(), 8)]);
+    site.recover(&map(&[(8, 9)]), &[1, 2, 3]);
+    site.use_own_hosts();
+    assert_eq!(site.hosts(&map(&[(8, 9)])), Ok(vec![1, 2, 3]));
+}
+
+#[test]
+fn a_mistyped_map_that_the_plan_would_not_correct_must_be_undone() {
+    let site = Site::new(3);
+    site.recover(&map(&[(1, 2), (2, 9)]), &[2, 9, 3]);
+    assert!(site.places(&map(&[(1, 2), (2, 4)])).unwrap_err().contains("undo that recovery"));
+}
+
+/// Lets two or more servers return with new names up to three times. A kill loses the last lines of some logs.
+fn draw(rng: &mut Rng) -> Site {
+    let servers = [1, 2, 3, 3, 3, 5][rng.index(6)];
+    let (mut site, renamed) = (Site::new(servers), servers.min(2 + rng.index(servers)));
+    for start in 0..=rng.index(3) {
+        if start == 0 || rng.one_in(3) {
+            let mut hosts: Vec<_> = site.now[..renamed].iter().map(|(_, host)| *host).collect();
+            hosts.extend((10 * (start + 1)..).take([0, 1, renamed][rng.index(3)]));
+            let shift = if hosts.len() == 2 * renamed { renamed } else { 1 };
+            hosts.rotate_left(shift);
+            site.now.splice(..renamed, named(&format!("run{start}"), &hosts[..renamed]));
+        }
+        let meet = !rng.one_in(4);
+        site.meet_in_wan = rng.one_in(2);
+        for at in 0..servers {
+            let mut nodes = site.now.clone();
+            nodes.swap(0, at);
+            (2..servers).for_each(|last| nodes.swap(last, 1 + rng.index(last)));
+            let flushed = if rng.one_in(4) { 1 + rng.index(servers) } else { servers };
+            site.record(at, &nodes[..if meet { flushed } else { 1 }]);
+        }
+        if meet && start == 0 && rng.one_in(3) {
+            site.heal();
+        }
+    }
+    site
+}
+
+#[test]
+fn no_history_of_new_names_gives_a_plan_with_a_wrong_address() {
+    in_parallel(0..rounds(HISTORIES), 2, |seed| {
+        let mut site = draw(&mut Rng::new(seed));
+        let (directories, hosts) =
+            (site.inputs.clone(), site.now.iter().map(|it| it.1).collect::<Vec<_>>());
+        let logs = |site: &Site| {
+            let read = |at| {
+                fs::read_to_string(site.path().join(format!("node-{at}/serf/local.snapshot")))
+                    .unwrap()
+            };
+            format!("seed {seed}\n{}", (0..hosts.len()).map(read).collect::<Vec<_>>().join("\n"))
+        };
+        site.use_own_hosts();
+        assert_eq!(site.hosts(&site.answers("", &hosts)), Ok(hosts.clone()), "{}", logs(&site));
+        site.inputs = directories;
+        let flags = site.answers("", &hosts);
+        assert_eq!(site.hosts(&flags), Ok(hosts.clone()), "{flags}: {}", logs(&site));
+        site.recover(&flags, &hosts);
+    });
+}
