@@ -4,7 +4,6 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use serde_json::Value;
 use test_support::Release::{self, Consul, CurrentNomad, Nomad};
 use test_support::{holds_within, wait_until};
 
@@ -39,6 +38,7 @@ outages! {
     ran_exchanged_nomad_compose: ran_exchanged, 3, Nomad, Compose, Named;
     renamed_consul_compose: renamed, 3, Consul, Compose, Named;
     renamed_nomad_compose: renamed, 3, Nomad, Compose, Anonymous;
+    redeployed_nomad_compose: redeployed, 3, CurrentNomad, Compose, Named;
     renamed_misread_nomad_compose: renamed_and_misread, 3, Nomad, Compose, Named;
     took_address_consul_run: took_address, 3, Consul, Run, Named;
     took_address_nomad_compose: took_address_and_returns, 3, CurrentNomad, Compose, Named;
@@ -131,7 +131,24 @@ fn renamed(stack: &mut Stack) {
     recover_as_planned(stack);
 }
 
+/// The servers have new names and unused addresses, and have started twice like that. They stay there.
+fn redeployed(stack: &mut Stack) {
+    stack.form();
+    stack.kill();
+    stack.pins = stack.high_addresses(11);
+    stack.create(&stack.all());
+    stack.start(&stack.all());
+    run_in_vain(stack);
+    stack.kill();
+    stack.start(&stack.all());
+    let addresses = stack.addresses();
+    assert_eq!(addresses, stack.pins);
+    recover_at(stack, &mut Terminal::new(stack), &addresses);
+}
+
 /// What a killed agent has flushed is a matter of chance. With these lines of Nomad, two snapshots seem to have one owner.
+///
+/// The host names of the containers show the true ones.
 fn renamed_and_misread(stack: &mut Stack) {
     stack.form();
     let lines = |stack: &Stack| {
@@ -152,7 +169,6 @@ fn renamed_and_misread(stack: &mut Stack) {
         fs::write(snapshot, lines.into_iter().map(String::as_str).collect::<String>()).unwrap();
     }
     recover_as_planned(stack);
-    assert!(stack.directory().join("recovery1").exists(), "the operator has begun again");
 }
 
 fn rename(stack: &Stack) {
@@ -169,37 +185,9 @@ fn recover_as_planned(stack: &mut Stack) {
     terminal.step("stop").assert_ok();
     let addresses = terminal.read_plan();
     stack.prepare_pins(&addresses);
-    let pasted = terminal.step("recover");
-    if pasted.code != Some(0) {
-        pasted.assert_refused("do the rest of the plan by hand");
-        start_and_join(stack, &terminal);
-    }
+    terminal.step("recover").assert_ok();
     assert_eq!(stack.settings(), settings);
     stack.assert_serve_at(&addresses);
-}
-
-/// Does the rest of a plan by hand. It has joins if no snapshot shows the name of a server.
-fn start_and_join(stack: &Stack, terminal: &Terminal) {
-    let plan = fs::read(terminal.directory.join("recovery/plan.json")).unwrap();
-    let plan: Value = serde_json::from_slice(&plan).unwrap();
-    let position = |agent: &Value| stack.names.iter().position(|name| agent == name).unwrap();
-    let by_hand = plan["steps"].as_array().unwrap().iter().filter(|step| step["by_hand"] == true);
-    assert!(by_hand.clone().all(|step| step["action"] == "join"), "{plan}");
-    let path = stack.product().choose("/v1/agent/join/", "/v1/agent/join?address=");
-    terminal.paste("restore_policies").assert_ok();
-    let mut running = Vec::new();
-    for group in ["first", "later"] {
-        let group: Vec<_> = plan["start"][group].as_array().unwrap().iter().map(position).collect();
-        stack.start(&group);
-        running.extend(group);
-        // A join of a server that does not run yet fails, and is repeated with the next group.
-        for step in by_hand.clone().filter(|step| running.contains(&position(&step["agent"]))) {
-            let path = format!("{path}{}", step["address"].as_str().unwrap());
-            stack.server(position(&step["agent"])).ask("PUT", &path, "");
-        }
-        let first = stack.server(running[0]);
-        wait_until("a write succeeds", || first.put("probe"));
-    }
 }
 
 /// Only the last server has started again, with the address of the first. So both last ran at the same address.

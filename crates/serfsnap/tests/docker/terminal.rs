@@ -1,7 +1,6 @@
 //! The operator's interactive shell, into which the blocks of the page are pasted.
 
 use std::fs::{self, File};
-use std::net::IpAddr;
 use std::path::PathBuf;
 use std::{env, iter};
 
@@ -104,8 +103,8 @@ impl Terminal {
     /// Returns the addresses in the plan's table.
     #[track_caller]
     pub(crate) fn read_plan(&mut self) -> Vec<String> {
-        // It may ask to move a file and for a map, and then offer three commands.
-        for _ in 0..=5 {
+        // It may ask for a map, and then offer three commands.
+        for _ in 0..=4 {
             let Pasted { code, screen } = self.step("doctor");
             if matches!(code, Some(0 | 1)) {
                 let rows = screen.lines().skip_while(|line| *line != "Servers").skip(2);
@@ -113,31 +112,19 @@ impl Terminal {
                     |row: &str| Some(row.split_whitespace().nth(1)?.split_once(':')?.0.to_owned());
                 return rows.map_while(address).collect();
             }
-            if let Some((_, list)) = screen.split_once("; Raft has ") {
-                let words = list.lines().next().unwrap().split([' ', ',']);
-                let old: Vec<_> = words
-                    .filter(|word| word.parse::<IpAddr>().is_ok())
-                    .map(str::to_owned)
-                    .collect();
-                self.map(&old, &old);
-                continue;
-            }
-            if let Some((_, advice)) = screen.split_once("if Raft is right, move ") {
-                let [file, _, server] = advice.split(' ').take(3).collect::<Vec<_>>()[..] else {
-                    panic!("{advice}")
-                };
-                self.paste(&format!(
-                    r#"helper {server} mv "$DATA/{file}" "$DATA/{file}.old" </dev/null"#
-                ))
-                .assert_ok();
-                self.set_aside("recovery");
-                self.step("stop").assert_ok();
-                continue;
-            }
             let offer =
                 screen.lines().find(|line| line.trim_start().starts_with("serfsnap doctor "));
             let words = shlex::split(offer.expect("doctor offers a command")).unwrap();
-            let flags: Vec<_> = words.into_iter().filter(|word| word.contains('=')).collect();
+            // A blank gets the address that Raft has for its server.
+            let fill = |word: String| match word
+                .strip_prefix("--map=")
+                .and_then(|it| it.strip_suffix("=ADDRESS"))
+            {
+                Some(old) => format!("--map={old}={}", in_raft(&screen, old)),
+                None => word,
+            };
+            let flags: Vec<_> =
+                words.into_iter().filter(|word| word.contains('=')).map(fill).collect();
             self.set("FLAGS", &flags.join(" "));
         }
         panic!("the offered commands give no plan");
@@ -185,6 +172,12 @@ impl Terminal {
         assert!(!pasted.screen.contains("$SERVERS"), "the shell prints its input");
         pasted
     }
+}
+
+/// Returns the host that `doctor` prints for the server with this host or id in Raft.
+fn in_raft<'a>(screen: &'a str, old: &'a str) -> &'a str {
+    let line = screen.lines().find(|line| line.ends_with(&format!("with the id {old}")));
+    line.and_then(|line| line.rsplit_once(" at ")?.1.split(':').next()).unwrap_or(old)
 }
 
 impl Pasted {
