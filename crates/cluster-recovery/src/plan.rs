@@ -537,6 +537,7 @@ fn run_stages(draft: &mut Draft<'_>) -> Result<Lost, String> {
     emptying::warn_of_versions(draft, peers.is_some());
     ids::renew(draft, peers.as_deref());
     lists::warn(draft);
+    addresses::warn_of_return(draft);
     logs::forbid_bootstrap(draft);
     keys::keystore(draft);
     gossip::connect(draft, &lost)?;

@@ -11,7 +11,7 @@ mod moves;
 mod questions;
 
 use self::moves::Moves;
-pub(super) use self::questions::require_confirmed;
+pub(super) use self::questions::{require_confirmed, warn_of_return};
 use super::draft::{Agent, Draft};
 use super::{Action, Kind, lists};
 use crate::facts::{PeersFile, at_host_of, host_of};

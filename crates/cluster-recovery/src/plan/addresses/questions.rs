@@ -61,7 +61,7 @@ pub(super) fn about_configurations(
         }
     }
     draft.plan.unconfirmed_moves.clone_from(&moves);
-    answer(draft, "If they start as configured", &configured, moves);
+    draft.plan.move_answers.push(answer(draft, "If they start as configured", &configured, moves));
     // A plan refuses a configuration whose address neither Raft nor the map has.
     let may_stay = |at: &usize| {
         let Traces { recorded, configured, .. } = &traces[*at];
@@ -71,7 +71,12 @@ pub(super) fn about_configurations(
     };
     if agents.iter().all(may_stay) {
         let stay = as_moves(draft, &last, is_tangled);
-        answer(draft, "If they stay where they last ran", &last, stay);
+        draft.plan.move_answers.push(answer(
+            draft,
+            "If they stay where they last ran",
+            &last,
+            stay,
+        ));
     }
     // Among exchanged addresses, OLD=OLD for one server is NEW=NEW for another.
     let advice = if is_tangled {
@@ -86,50 +91,66 @@ pub(super) fn about_configurations(
 
 /// Refuses a `peers.json` with an address that only a gossip snapshot suggests. That run may have been a mistake.
 pub(in crate::plan) fn require_confirmed(draft: &mut Draft<'_>) -> Result<(), String> {
-    let (mut moves, mut last, mut back) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut moves, mut last) = (Vec::new(), Vec::new());
     for (at, agent) in draft.agents.iter().enumerate().filter(|(_, agent)| agent.is_rpc_inferred) {
         let Some((old, new)) = raft_host(draft, at).zip(agent.rpc.as_deref().map(host_of)) else {
             continue;
         };
         moves.extend(agent.log.map(|_| (old.to_owned(), new.to_owned())));
         last.push((at, new.to_owned()));
-        back.push((at, old.to_owned()));
     }
     if moves.is_empty() {
         return Ok(());
     }
     // A map has one entry for each host. If another server needs the old one, NEW=NEW confirms the new one.
     let is_ambiguous = |(old, new): &(String, String)| {
-        let address = format!("{old}:{}", draft.product.rpc_port());
-        (draft.circumstances.moved)(&address).is_some()
-            || moves.iter().any(|other| other.0 == *old && other.1 != *new)
+        has_entry(draft, old) || moves.iter().any(|other| other.0 == *old && other.1 != *new)
     };
-    let is_ambiguous = moves.iter().any(is_ambiguous);
-    if is_ambiguous {
+    if moves.iter().any(is_ambiguous) {
         for (old, new) in &mut moves {
             old.clone_from(new);
         }
     }
     draft.plan.unconfirmed_moves.clone_from(&moves);
-    answer(draft, "If they stay where they last ran", &last, moves);
+    draft.plan.move_answers.push(answer(draft, "If they stay where they last ran", &last, moves));
+    draft.plan.move_answers.extend(way_back(draft));
+    Err("servers last ran at other addresses than Raft has for them, and the plan would write those into Raft; \
+         confirm the moves with --map or --config"
+        .into())
+}
+
+/// Names the way back to the addresses in Raft, if a plan leaves servers at others without a question.
+pub(in crate::plan) fn warn_of_return(draft: &mut Draft<'_>) {
+    let Some(MoveAnswer { condition, moves }) = way_back(draft) else { return };
+    let flags: Vec<_> = moves.iter().map(|(old, new)| format!("--map {old}={new}")).collect();
+    draft.plan.warnings.push(format!(
+        "servers last ran at other addresses than Raft has, and this plan keeps them there; {}, add `{}`",
+        condition.replacen("If", "if", 1),
+        flags.join(" ")
+    ));
+}
+
+/// Returns the answer that servers return from their last addresses to those in Raft, if these are free.
+fn way_back(draft: &Draft<'_>) -> Option<MoveAnswer> {
+    let agents = || 0..draft.agents.len();
+    let moved = agents().filter(|at| draft.agents[*at].is_rpc_inferred);
+    let back: Vec<_> =
+        moved.filter_map(|at| Some((at, raft_host(draft, at)?.to_owned()))).collect();
     let rpc_of = |at: usize| match &draft.agents[at] {
         agent if agent.is_rpc_inferred => in_raft(draft, at),
         agent => agent.rpc.as_deref(),
     };
     // Raft may have given the address of a removed server to another one.
     let is_free = |(at, _): &(usize, String)| {
-        (0..draft.agents.len()).all(|other| other == *at || rpc_of(other) != rpc_of(*at))
+        agents().all(|other| other == *at || rpc_of(other) != rpc_of(*at))
     };
-    let is_exchanged = |(_, host): &(usize, String)| {
-        draft.agents.iter().any(|agent| agent.rpc.as_deref().map(host_of) == Some(host))
+    let is_ambiguous = |(_, host): &(usize, String)| {
+        has_entry(draft, host)
+            || draft.agents.iter().any(|agent| agent.rpc.as_deref().map(host_of) == Some(host))
     };
-    if back.iter().all(is_free) {
-        let moves = as_moves(draft, &back, is_ambiguous || back.iter().any(is_exchanged));
-        answer(draft, "If they return to their addresses in Raft", &back, moves);
-    }
-    Err("servers last ran at other addresses than Raft has for them, and the plan would write those into Raft; \
-         confirm the moves with --map or --config"
-        .into())
+    let moves = as_moves(draft, &back, back.iter().any(is_ambiguous));
+    (!back.is_empty() && back.iter().all(is_free))
+        .then(|| answer(draft, "If they return to their addresses in Raft", &back, moves))
 }
 
 /// Returns a clause with the host that Raft has for each server.
@@ -139,16 +160,16 @@ pub(super) fn addresses_in_raft(draft: &Draft<'_>) -> String {
     if all.is_empty() { String::new() } else { format!("; Raft has {}", listed(all)) }
 }
 
-/// Adds the answer that these agents start at these places.
+/// Returns the answer that these agents start at these places.
 fn answer(
-    draft: &mut Draft<'_>,
+    draft: &Draft<'_>,
     case: &str,
     places: &[(usize, String)],
     moves: Vec<(String, String)>,
-) {
+) -> MoveAnswer {
     let places =
         listed(places.iter().map(|(at, place)| format!("{} at {place}", draft.title(*at))));
-    draft.plan.move_answers.push(MoveAnswer { condition: format!("{case}: {places}"), moves });
+    MoveAnswer { condition: format!("{case}: {places}"), moves }
 }
 
 /// Returns the moves that keep agents at places which their files have. After an exchange, only an id names a server.
@@ -163,4 +184,9 @@ fn as_moves(draft: &Draft<'_>, places: &[(usize, String)], by_id: bool) -> Vec<(
 
 fn raft_host<'a>(draft: &Draft<'a>, at: usize) -> Option<&'a str> {
     in_raft(draft, at).map(host_of)
+}
+
+/// Returns whether the operator's map already has an entry for a host.
+fn has_entry(draft: &Draft<'_>, host: &str) -> bool {
+    (draft.circumstances.moved)(&format!("{host}:{}", draft.product.rpc_port())).is_some()
 }

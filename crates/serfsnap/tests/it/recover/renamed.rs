@@ -321,6 +321,16 @@ fn servers_that_ran_elsewhere_may_stay_or_return() {
 }
 
 #[test]
+fn a_plan_that_keeps_servers_where_they_last_ran_names_the_way_back() {
+    let mut site = Site::new(3);
+    site.run(named("node", &[4, 5, 6]));
+    assert_eq!(site.hosts(""), Ok(vec![4, 5, 6]));
+    let warning = site.plan("")["warnings"][0].to_string();
+    assert!(warning.contains("if they return to their addresses in Raft: node-0 at 10.1.0.1"));
+    site.recover(warning.split('`').nth(1).unwrap(), &[1, 2, 3]);
+}
+
+#[test]
 fn a_map_from_the_last_run_is_carried_out_once() {
     for new in [[7, 8, 9], [1, 2, 3]] {
         let mut site = Site::new(3);

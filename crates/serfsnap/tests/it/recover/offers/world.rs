@@ -105,8 +105,8 @@ impl World {
     /// Returns a wrong address that the table or a step has for a server whose files show where it will start.
     pub(super) fn wrong_address(&self, output: &str) -> Option<String> {
         let is_shown = |it: &&Machine| it.is_given && (it.has_config || it.last_host == it.host);
-        let lines =
-            output.lines().filter(|line| line.contains(" 0000000") || line.contains(". Put "));
+        let is_row = |line: &str| line.contains("  0000000");
+        let lines = output.lines().filter(|line| is_row(line) || line.contains(". Put "));
         let words: Vec<_> =
             lines.flat_map(str::split_whitespace).filter(|word| *word != "at").collect();
         self.machines.iter().filter(is_shown).find_map(|machine| {
