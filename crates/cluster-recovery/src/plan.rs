@@ -95,7 +95,7 @@ pub struct Plan {
     pub move_answers: Vec<MoveAnswer>,
     /// If only the operator knows where the servers will start: the number of each, and the old host for its move.
     ///
-    /// That is its host in Raft, or its node id if Raft has another server there, too.
+    /// That is its host in Raft, or its node id if that host would be ambiguous.
     pub open_moves: Vec<(usize, String)>,
 }
 

@@ -21,10 +21,18 @@ pub(super) fn about_owners(draft: &mut Draft<'_>, titles: &[String]) -> String {
 pub(super) fn for_whole_map(draft: &mut Draft<'_>) {
     let hosts: Vec<_> =
         (0..draft.agents.len()).filter_map(|at| Some((at, raft_host(draft, at)?))).collect();
+    // Beside a configured address, a map names the addresses in Raft only if an owner is in doubt.
+    let agents = || draft.agents.iter();
+    let needs_ids = agents()
+        .any(|agent| agent.config().is_some_and(|it| it.gossip_address.is_some()))
+        && !agents().any(|agent| agent.facts.details.gossip.is_owner_doubtful);
     let old = |&(at, host): &(usize, &str)| {
         let is_shared = hosts.iter().any(|other| other.0 != at && other.1 == host);
         let agent = &draft.agents[at];
-        (agent.number, agent.id.as_deref().filter(|_| is_shared).unwrap_or(host).to_owned())
+        (
+            agent.number,
+            agent.id.as_deref().filter(|_| needs_ids || is_shared).unwrap_or(host).to_owned(),
+        )
     };
     draft.plan.open_moves = hosts.iter().map(old).collect();
     draft.plan.open_moves.sort_unstable();

@@ -91,6 +91,11 @@ fn servers_that_last_ran_at_one_address_are_named_by_their_addresses_in_raft() {
         taken.check("!Raft has s1 at 10.0.1.1, s2 at 10.0.1.2 and s3 at 10.0.1.3");
         check_hosts(&taken.clone().map(&[(1, 7), (2, 8), (3, 9)]), &[7, 8, 9]);
         check_hosts(&taken.clone().map(&[(1, 1), (2, 2), (3, 3)]), ALL);
+        assert_eq!(taken.plan().open_moves[1], (1, "10.0.1.2".into()));
+        let own = Some(node(hosts[1]).address);
+        let configured =
+            taken.clone().with(&[2], |facts| config(facts).gossip_address = own.clone());
+        assert_eq!(configured.plan().open_moves[1], (1, id(2)));
         // This entry could be meant for either server.
         taken.map(&[(1, 7)]).check("!would both be at");
     }
