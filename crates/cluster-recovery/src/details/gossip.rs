@@ -38,12 +38,14 @@ pub struct GossipDetails {
     /// A plan then needs a move from the server's address in Raft, and reads all moves of servers in that way.
     #[serde(skip)]
     pub is_owner_doubtful: bool,
-    /// What the map of a recovery has done, if this server has not run since.
+    /// What a recovery has made of the servers, if this server has not run since.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub applied_map: Option<AppliedMap>,
 }
 
-/// A map that a recovery has carried out. The edited files may give its entries another meaning, so this keeps theirs.
+/// What a recovery has made of the servers with its map, which may be empty.
+///
+/// The edited files may give the entries another meaning, and no longer show which node each server is.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]

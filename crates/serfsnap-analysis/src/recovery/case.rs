@@ -62,7 +62,7 @@ pub struct Case {
     pub offers: Vec<Offer>,
     /// The command in which the operator fills in where the servers will start, if the plan asks for that.
     pub fill_in: Option<Command>,
-    /// What the map does in the plan.
+    /// The names and addresses that the plan gives the servers.
     pub applied_map: Option<AppliedMap>,
 }
 

@@ -34,7 +34,7 @@ pub struct Journal {
     /// The names of servers by id, which the edited snapshots may no longer show. `--lost` still needs them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub server_names: BTreeMap<String, String>,
-    /// What the map of the plan does, if it has one. Version 0.6.0 and older ones do not keep that.
+    /// The names and addresses that the plan gives the servers. Version 0.6.0 and older ones do not keep that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub applied_map: Option<AppliedMap>,
     /// The facts after the last step; `None` until then.

@@ -56,10 +56,11 @@ impl Mapping {
 
     /// Returns whether a recovery has had this map.
     pub(super) fn is(&self, applied: &AppliedMap) -> bool {
-        self.is_given() && applied.entries.iter().all(|(old, new)| self.apply(old) == *new)
+        applied.entries.values().any(Option::is_some)
+            && applied.entries.iter().all(|(old, new)| self.apply(old) == *new)
     }
 
-    /// Returns what this map does in a plan, for the journal.
+    /// Returns what a plan with this map, which may be empty, does to the servers. It is for the journal.
     pub(super) fn applied(&self, given: &[NamedAgent], plan: &Plan) -> Option<AppliedMap> {
         let mut applied = AppliedMap::default();
         for member in plan.agents.iter().filter(|member| member.role != Role::Client) {
@@ -80,7 +81,7 @@ impl Mapping {
                 applied.entries.insert(address.clone(), self.apply(address));
             }
         }
-        applied.entries.values().any(Option::is_some).then_some(applied)
+        (!applied.names.is_empty()).then_some(applied)
     }
 }
 

@@ -190,7 +190,7 @@ impl<'a> Witness<'a> {
         self.namesake().filter(|node| self.is_owner(node) || fits(*node))
     }
 
-    /// Returns the node that the map of a recovery has shown this server to be. Its log may have needed no edit.
+    /// Returns the node for which a recovery has taken this server. Its log may have needed no edit.
     pub(super) fn named_by_recovery(self) -> Option<&'a Node> {
         let name = self.facts.details.gossip.applied_map.as_ref()?.names.get(id(self.facts)?)?;
         let mut nodes = self.facts.gossip.alive.iter().chain(self.arrivals());
@@ -232,11 +232,17 @@ impl<'a> Witness<'a> {
         (is_open && !self.others().any(|other| other.is_owner(last))).then_some(last)
     }
 
-    /// Returns whether the owner needs no order of lines: its name, its configured address or the map confirms it.
+    /// Returns whether the owner needs no order of lines: its name, its configured address or a plan confirms it.
     pub(super) fn is_settled(self) -> bool {
         let configured =
             self.facts.config.as_ref().and_then(|config| config.gossip_address.as_ref());
-        self.facts.details.gossip.is_owner_doubtful
+        let details = &self.facts.details.gossip;
+        let planned = details.applied_map.as_ref().and_then(|it| it.addresses.get(id(self.facts)?));
+        details.is_owner_doubtful
+            || self
+                .owner()
+                .zip(planned)
+                .is_some_and(|(owner, at)| host_of(&owner.address) == host_of(at))
             || self.named().is_some_and(|node| self.is_owner(node))
             || (self.owner().is_some_and(|owner| Some(&owner.address) == configured)
                 && !self.has_new_name())

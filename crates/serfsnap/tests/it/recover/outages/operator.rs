@@ -218,6 +218,9 @@ impl Operator {
         asked.retain(|word| !self.moves.contains(word));
         let condition = plan.0["offers"][0]["conditions"][0].as_str().unwrap_or_default();
         if !asked.is_empty() && places(condition).iter().all(|place| is_true(site, place)) {
+            // A map has one entry for each old address.
+            let old = |entry: &str| entry.split('=').next().map(str::to_owned);
+            self.moves.retain(|entry| asked.iter().all(|new| old(new) != old(entry)));
             self.moves.extend(asked);
             self.has_taken_moves = true;
             return Some("--map");
