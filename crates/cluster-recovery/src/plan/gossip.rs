@@ -137,8 +137,10 @@ fn needs(draft: &Draft<'_>, agents: &[Agent<'_>], lost: &LostNodes) -> Vec<Need>
         let mut need = corrections(draft, agent, &addresses, lost);
         need.faults.extend((first.is_empty() && is_alone(agent)).then_some(Fault::NoPeer));
         need.add_servers(agent, agents, &unreached);
-        // A single server has no peer that its old names could hide.
-        if need.set.is_empty() && draft.logs().iter().all(|(other, _)| *other == at) {
+        // A single server has no peer that its old names could hide, unless emptied ones may start before it.
+        let mut peers =
+            draft.logs().into_iter().map(|(other, _)| other).chain(first.iter().copied());
+        if need.set.is_empty() && peers.all(|other| other == at) {
             need.remove.clear();
         }
         need.faults.extend((!need.remove.is_empty()).then_some(Fault::OldName));

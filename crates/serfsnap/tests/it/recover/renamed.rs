@@ -369,6 +369,22 @@ fn a_server_whose_log_needs_no_edit_keeps_the_name_that_the_map_has_shown() {
 }
 
 #[test]
+fn the_only_log_forgets_the_old_name_at_its_address_if_emptied_servers_may_start_first() {
+    let mut site = Site::new(3);
+    site.run(named("task", &[2, 3, 1]));
+    for at in [1, 2] {
+        fs::write(site.path().join(format!("node-{at}/raft/raft.db")), [1; 16384]).unwrap();
+    }
+    let plan = site.plan(&site.answers("--any-order", &[2, 3, 1]));
+    let mut steps = plan["steps"].as_array().unwrap().iter();
+    assert!(
+        steps
+            .any(|step| step["agent"] == "node-0" && step["remove"] == json!(["node-0", "node-1"])),
+        "{plan}"
+    );
+}
+
+#[test]
 fn a_map_stays_valid_when_the_recovery_has_removed_its_old_addresses() {
     let mut site = Site::new(3);
     site.record(0, &[site.now[0].clone(), ("other".to_owned(), 8)]);
