@@ -153,11 +153,15 @@ fn check_correction(
     });
     let mut written: Vec<&Node> = written.collect();
     written.sort_unstable();
-    let mapped = plan.agents.iter().filter(|member| member.is_mapped);
-    let mapped: BTreeSet<_> = mapped.map(|member| member.title.as_str()).collect();
-    let is_mapped = |name: &str| mapped.contains(name) || mapped.contains(without_suffix(name));
-    // The plan puts each agent that the map names into all snapshots at its new address.
-    for (old, wrong) in changes(&before, &after).filter(|(_, now)| !is_mapped(&now.name)) {
+    let places =
+        plan.agents.iter().filter_map(|it| Some((it.title.as_str(), host_of(planned(it)?))));
+    let places: BTreeSet<_> = places.collect();
+    // If the map confirms where an agent has been put, its old address may have an entry for another one.
+    let is_confirmed = |node: &Node| {
+        let names = [node.name.as_str(), without_suffix(&node.name)];
+        names.into_iter().any(|name| places.contains(&(name, host_of(&node.address))))
+    };
+    for (old, wrong) in changes(&before, &after).filter(|(_, now)| !is_confirmed(now)) {
         let Some(address) = mapping.apply(&old.address) else { continue };
         let right = Node { name: wrong.name.clone(), address };
         if right != *wrong && written.binary_search(&&right).is_err() && !is_removed(&wrong.name) {

@@ -295,12 +295,16 @@ impl<'a> Witness<'a> {
         moved(&as_address(id(self.facts)?)).or_else(|| moved(self.raft.listed(self.facts)?))
     }
 
-    /// Returns the suspect that was recorded last at a host, unless it is the first one of another server instead.
+    /// Returns the suspect that was recorded last at a host, unless the files show it to be another server.
     pub(super) fn last_run_at(self, host: &str) -> Option<&'a Node> {
         let is_first = |it: Self, node: &Node| it.suspects().first() == Some(&node);
         let there = self.suspects().into_iter().filter(|node| host_of(&node.address) == host);
         let last = there.max_by_key(|node| self.is_successor(node))?;
-        (is_first(self, last) || !self.others().any(|other| is_first(other, last))).then_some(last)
+        let has_it = |other: Self| {
+            (other.is_owner(last) && other.is_settled())
+                || (is_first(other, last) && !is_first(self, last))
+        };
+        (!self.others().any(has_it)).then_some(last)
     }
 
     /// Returns a name that this server has had. Its peers reach it by its address, whatever its name is now.

@@ -238,7 +238,7 @@ fn without_a_name_doctor_asks_for_the_whole_map() {
         );
         assert_eq!(plan["agents"][1]["raft_address"], "10.1.0.2:8300");
         let unfilled = plan["fill_in"].as_str().unwrap().strip_prefix("serfsnap ").unwrap();
-        let pasted = run_in(site.path(), &unfilled.replace('\'', ""));
+        let pasted = run_in(site.path(), &unfilled.replace(['\'', '"'], ""));
         assert!(pasted.status.code() == Some(2) && stderr(&pasted).contains("is no IP address"));
         assert!(site.places(&map(&[(1, 4), (2, 5)])).is_err());
         assert_eq!(site.places(&map(&[(1, 4), (2, 5), (3, 6)])), Ok(site.now.clone()));
@@ -398,6 +398,13 @@ fn a_mistyped_map_that_the_plan_would_not_correct_must_be_undone() {
     let site = Site::new(3);
     site.recover(&map(&[(1, 2), (2, 9)]), &[2, 9, 3]);
     assert!(site.places(&map(&[(1, 2), (2, 4)])).unwrap_err().contains("undo that recovery"));
+
+    // The right rotation would move each server on from where the reversed one has put it.
+    let site = Site::new(3);
+    site.recover(&map(&[(2, 1), (3, 2), (1, 3)]), &[3, 1, 2]);
+    assert!(
+        site.places(&map(&[(1, 2), (2, 3), (3, 1)])).unwrap_err().contains("undo that recovery")
+    );
 }
 
 /// Lets two or more servers return with new names up to three times. A kill loses the last lines of some logs.
