@@ -163,6 +163,8 @@ fn require_trace(
 ) -> Result<(), String> {
     let agent = &draft.agents[at];
     let nodes = &agent.facts.gossip.alive;
+    // The edit of a recovery has no line for a server without a name.
+    let old = old.filter(|_| agent.facts.details.gossip.applied_map.is_none());
     match old.filter(|_| agent.log.is_some() && recorded.gossip.is_none() && !nodes.is_empty()) {
         Some(old) if nodes.iter().all(|node| host_of(&node.address) != host_of(old)) => {
             questions::for_whole_map(draft);

@@ -81,6 +81,14 @@ impl Mapping {
                 applied.entries.insert(address.clone(), self.apply(address));
             }
         }
+        // A later recovery without a map must not make an earlier map seem new.
+        let journals = given.iter().flat_map(|given| given.journal.iter().chain(&given.past));
+        let mut earlier = journals.filter_map(|journal| journal.applied_map.as_ref());
+        if let Some(earlier) =
+            earlier.find(|it| !self.is_given() && it.addresses == applied.addresses)
+        {
+            applied.entries.clone_from(&earlier.entries);
+        }
         (!applied.names.is_empty()).then_some(applied)
     }
 }

@@ -233,7 +233,14 @@ fn refuse_second_move(
         return Ok(());
     }
     let former = all.iter().flat_map(|facts| &facts.gossip.former);
-    let mut earlier = former.filter(|node| node.name == own.name);
+    let details = &facts.details.gossip;
+    let has_new_name = details.arrivals.iter().flatten().any(|node| node == own);
+    let old_names = facts
+        .gossip
+        .alive
+        .iter()
+        .filter(|node| has_new_name && !details.successors.contains(&node.name));
+    let mut earlier = former.filter(|node| node.name == own.name).chain(old_names);
     earlier.find(|node| moved(&node.address).as_ref() == Some(&own.address)).map_or(Ok(()), |old| {
         Err(format!(
             "{} has already moved from {} to {}, and this map would move it on to {next}; leave out --map, or, if it \

@@ -141,9 +141,9 @@ pub(in crate::plan) fn warn_of_return(draft: &mut Draft<'_>) {
 /// Returns the answer that servers return from their last addresses to those in Raft, if these are free.
 fn way_back(draft: &Draft<'_>) -> Option<MoveAnswer> {
     let agents = || 0..draft.agents.len();
-    let moved = agents().filter(|at| draft.agents[*at].is_rpc_inferred);
+    let inferred = agents().filter(|at| draft.agents[*at].is_rpc_inferred);
     let back: Vec<_> =
-        moved.filter_map(|at| Some((at, raft_host(draft, at)?.to_owned()))).collect();
+        inferred.filter_map(|at| Some((at, raft_host(draft, at)?.to_owned()))).collect();
     let rpc_of = |at: usize| match &draft.agents[at] {
         agent if agent.is_rpc_inferred => in_raft(draft, at),
         agent => agent.rpc.as_deref(),

@@ -102,6 +102,27 @@ fn servers_that_last_ran_at_one_address_are_named_by_their_addresses_in_raft() {
 }
 
 #[test]
+fn an_exchange_that_renamed_servers_and_a_peers_file_have_followed_is_refused() {
+    let followed = cluster(Nomad, 2).with(&[1, 2], |facts| {
+        let own: usize = facts.host[1..].parse().unwrap();
+        let new = Node { name: format!("t{own}"), ..node(3 - own) };
+        facts.gossip.alive.push(new.clone());
+        facts.details.gossip.successors = vec![new.name.clone()];
+        (facts.details.gossip.arrivals, facts.gossip.owner) = (Some(vec![new.clone()]), Some(new));
+        let mut snapshot = Snapshot::default();
+        (snapshot.at, snapshot.servers, snapshot.servers_index) = (at(2, 50), servers(&[1, 2]), 1);
+        (snapshot.servers[0].address, snapshot.servers[1].address) =
+            ("10.0.1.2:8300".into(), "10.0.1.1:8300".into());
+        log(facts).terms.clear();
+        log(facts).configurations =
+            vec![Configuration { at: snapshot.at, servers: snapshot.servers.clone() }];
+        facts.details.raft.snapshot = Some(snapshot);
+    });
+    check_hosts(&followed, &[2, 1]);
+    followed.map(&[(1, 2), (2, 1)]).check("!has already moved");
+}
+
+#[test]
 fn a_removed_server_whose_address_another_one_has_is_left_out() {
     let corrected = |facts: &mut Facts| {
         let mut list = servers(&[2, 3]);

@@ -385,6 +385,30 @@ fn the_only_log_forgets_the_old_name_at_its_address_if_emptied_servers_may_start
 }
 
 #[test]
+fn an_exchange_stays_done_after_a_later_recovery_without_a_map() {
+    let (site, flags) = (Site::new(2), map(&[(1, 2), (2, 1)]));
+    site.recover(&flags, &[2, 1]);
+    let mut applied = Site::new(2);
+    applied.now = named("node", &[2, 1]);
+    applied.heal();
+    for at in 0..2 {
+        let raft = |site: &Site, file: &str| site.path().join(format!("node-{at}/raft/{file}"));
+        fs::copy(raft(&applied, "raft.db"), raft(&site, "raft.db")).unwrap();
+        fs::write(raft(&site, "peers.json"), "left over").unwrap();
+    }
+    site.recover("", &[2, 1]);
+    assert_eq!(site.hosts(&flags), Ok(vec![2, 1]));
+}
+
+#[test]
+fn a_server_without_a_name_is_accepted_after_its_recovery() {
+    let site = Site::new(2);
+    fs::write(site.path().join("node-0/serf/local.snapshot"), "").unwrap();
+    fs::write(site.path().join("node-1/serf/local.snapshot"), Fleet::alive(1)).unwrap();
+    site.recover("", &[1, 2]);
+}
+
+#[test]
 fn a_map_stays_valid_when_the_recovery_has_removed_its_old_addresses() {
     let mut site = Site::new(3);
     site.record(0, &[site.now[0].clone(), ("other".to_owned(), 8)]);

@@ -214,19 +214,7 @@ impl Operator {
         if self.overlooked.take().is_some() {
             return Some("all servers");
         }
-        let mut asked: Vec<_> = list(&plan.0["moves"]).map(|word| text(word).to_owned()).collect();
-        asked.retain(|word| !self.moves.contains(word));
-        let condition = plan.0["offers"][0]["conditions"][0].as_str().unwrap_or_default();
-        if !asked.is_empty() && places(condition).iter().all(|place| is_true(site, place)) {
-            // A map has one entry for each old address.
-            let old = |entry: &str| entry.split('=').next().map(str::to_owned);
-            self.moves.retain(|entry| asked.iter().all(|new| old(new) != old(entry)));
-            self.moves.extend(asked);
-            self.has_taken_moves = true;
-            return Some("--map");
-        } else if (!asked.is_empty() || plan.0["fill_in"].is_string())
-            && let Some(answer) = self.paste(site, plan)
-        {
+        if let Some(answer) = self.answer_about_moves(site, plan) {
             return Some(answer);
         }
         if let Some(side) = choose_side(site, plan).filter(|_| self.kept.is_none()) {
@@ -280,6 +268,22 @@ impl Operator {
             self.moves.retain(|word| !(needless.contains(word) && is_meant(word)));
         }
         (self.moves.len() < count).then_some("fewer --map")
+    }
+
+    /// Takes the `moves` of a refusal if their condition is true, and otherwise the true offer or the whole map.
+    fn answer_about_moves(&mut self, site: &Site<'_>, plan: &Plan) -> Option<&'static str> {
+        let mut asked: Vec<_> = list(&plan.0["moves"]).map(|word| text(word).to_owned()).collect();
+        asked.retain(|word| !self.moves.contains(word));
+        let condition = plan.0["offers"][0]["conditions"][0].as_str().unwrap_or_default();
+        if !asked.is_empty() && places(condition).iter().all(|place| is_true(site, place)) {
+            // A map has one entry for each old address.
+            let old = |entry: &str| entry.split('=').next().map(str::to_owned);
+            self.moves.retain(|entry| asked.iter().all(|new| old(new) != old(entry)));
+            self.moves.extend(asked);
+            self.has_taken_moves = true;
+            return Some("--map");
+        }
+        (!asked.is_empty() || plan.0["fill_in"].is_string()).then(|| self.paste(site, plan))?
     }
 
     pub(super) fn doctor(&self, site: &Site<'_>) -> Plan {
