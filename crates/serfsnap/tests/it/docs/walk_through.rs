@@ -1,6 +1,5 @@
-//! Follows docs/RECOVERY.md on three machines with systemd: it types the commands of the page, and expects its output.
+//! Follows docs/RECOVERY.md on three machines with systemd: it pastes the blocks of the page, and expects its output.
 
-use std::fs;
 use std::path::Path;
 
 use serde_json::json;
@@ -14,6 +13,9 @@ use crate::guard::service::site::{SERVERS, configure_agent, install_agent};
 
 /// The products of each machine, in the order in which the page recovers them.
 const PRODUCTS: [Product; 2] = [Product::Consul, Product::Nomad];
+/// The blocks that the page has once for each product.
+const OF_EACH_PRODUCT: [&str; 8] =
+    ["variables", "verify", "compare", "backup", "reset", "join", "drill-start", "drill-verify"];
 
 #[test]
 fn the_walk_through_brings_back_both_products_after_a_move() {
@@ -68,9 +70,19 @@ fn the_walk_through_leads_from_one_survivor_to_three_voters() {
         let page = Page::of(product);
         page.follow(first, "copy");
         page.follow(first, "facts");
+        // A second shell lacks the variables.
+        let name = product.program();
+        let files = format!("find {name}-recovery /opt/{name} -type f -exec cksum {{}} + | sort");
+        let before = first.run(&files);
+        for step in ["stop", "copy", "facts", "lost", "reset", "start", "clean"] {
+            for command in commands_in(&page.block(step)) {
+                assert!(!first.succeeds(&command), "{command}");
+            }
+        }
+        assert_eq!(first.run(&files), before);
         site.recover_first(cluster);
         // An earlier attempt has left a log, in a folder that everyone can read.
-        let folder = format!("{}-recovery", product.program());
+        let folder = format!("{name}-recovery");
         returning.run(&format!("mkdir -p {folder}/raft/earlier; chmod 755 {folder}"));
         page.follow(returning, "copy");
         page.follow(returning, "reset");
@@ -89,7 +101,7 @@ fn the_walk_through_finds_and_replaces_a_copy_that_differs() {
     // The log has no checksums, so this server takes the write for one of another key.
     wrong.run("LC_ALL=C sed -i s/before/befork/g $(find /opt -name raft.db)");
     for (product, cluster) in PRODUCTS.into_iter().zip(&site.clusters) {
-        let mut page = Page::of(product);
+        let page = Page::of(product);
         site.machines.iter().for_each(|machine| page.follow(machine, "copy"));
         site.start(cluster, 0..3);
         cluster.connect(&SERVERS);
@@ -103,9 +115,10 @@ fn the_walk_through_finds_and_replaces_a_copy_that_differs() {
             site.machines.iter().for_each(|machine| page.follow(machine, step));
         }
         share_facts(product, chosen);
-        page.differences.push(("--lost s2 ".to_owned(), String::new()));
+        // In the example of the page, s2 is lost, too.
+        let recover = page.commands("lost")[0].replace("--lost s2 ", "");
         for machine in chosen {
-            page.printed(machine, "lost", 0);
+            machine.run(&recover);
         }
         site.start(cluster, 0..2);
         cluster.assert_serves(&SERVERS[..2]);
@@ -143,6 +156,7 @@ fn a_drill_leaves_the_running_original_its_keys_and_members() {
 
         let plan = page.printed(&spare, "drill", 0);
         assert!(plan.contains(&format!("from the configurations: {seed}")), "{plan}");
+        page.printed(&spare, "drill-start", 0);
         let write = &page.commands("drill-verify")[0];
         wait_until("the copy has a leader", || spare.succeeds(write));
         let values = page.printed(&spare, "drill-verify", 0);
@@ -312,27 +326,28 @@ fn change_address(machine: &Machine, change: &str, addr: &str) {
 
 /// The page as the operator of one product reads it.
 struct Page {
-    /// The words to replace in commands. With any, the output is not that of the page.
-    differences: Vec<(String, String)>,
+    product: Product,
 }
 
 impl Page {
-    fn of(product: Product) -> Self {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/RECOVERY.md");
-        let text = fs::read_to_string(path).unwrap();
-        let title = product.choose("For Consul\n", "For Nomad\n");
-        let section = text.split("\n## ").find(|section| section.starts_with(title));
-        let rows = section.unwrap_or_default().lines().filter_map(|row| {
-            let (old, new) = row.strip_prefix("| `")?.strip_suffix("` |")?.split_once("` | `")?;
-            Some((old.to_owned(), new.to_owned()))
-        });
-        Self { differences: rows.collect() }
+    const fn of(product: Product) -> Self {
+        Self { product }
     }
 
+    /// Returns the block of this name that is for the product, or else the one for both.
+    fn block(&self, name: &str) -> String {
+        if OF_EACH_PRODUCT.contains(&name) {
+            block(&format!("{name}-{}", self.product.program()))
+        } else {
+            block(name)
+        }
+    }
+
+    /// Returns the commands of a block. Each runs in a new shell, so the variables come before it.
     fn commands(&self, name: &str) -> Vec<String> {
-        let block =
-            self.differences.iter().fold(block(name), |block, (old, new)| block.replace(old, new));
-        block.lines().filter_map(|line| line.strip_prefix("# ")).map(str::to_owned).collect()
+        let variables = commands_in(&self.block("variables")).join("\n");
+        let commands = commands_in(&self.block(name));
+        commands.iter().map(|command| format!("{variables}\n{command}")).collect()
     }
 
     /// Runs the commands of a block, and returns what they have printed.
@@ -359,21 +374,26 @@ impl Page {
     #[track_caller]
     fn expect(&self, machine: &Machine, name: &str, code: i32) -> String {
         let output = self.printed(machine, name, code);
-        if self.differences.is_empty() {
-            check_output(name, &output);
+        // A block for both products shows the output for Nomad.
+        if self.product == Product::Nomad || OF_EACH_PRODUCT.contains(&name) {
+            check_output(&self.block(name), &output);
         }
         output
     }
 }
 
+fn commands_in(block: &str) -> Vec<String> {
+    block.lines().filter_map(|line| line.strip_prefix("# ")).map(str::to_owned).collect()
+}
+
 /// Checks that the output has the lines that a block shows. There, `…` stands for lines that are left out.
 #[track_caller]
-fn check_output(name: &str, output: &str) {
-    let (page, lines) = (block(name), lasting(output.lines()));
+fn check_output(page: &str, output: &str) {
+    let lines = lasting(output.lines());
     let shown = lasting(page.lines().filter(|line| !line.starts_with("# ") && line.trim() != "…"));
     let missing: Vec<_> = shown.iter().filter(|line| !lines.contains(line)).collect();
     let is_complete = page.contains('…') || shown.len() == lines.len();
-    assert!(missing.is_empty() && is_complete, "{name} lacks {missing:?}:\n{output}");
+    assert!(missing.is_empty() && is_complete, "{page}\nThe output lacks {missing:?}:\n{output}");
 }
 
 /// Returns the words of each line without those that differ from run to run.
