@@ -8,6 +8,7 @@ mod file;
 mod guard;
 mod guide;
 mod load;
+mod manual;
 mod raft;
 mod record;
 #[path = "../released_api.rs"]
