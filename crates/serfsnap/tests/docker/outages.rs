@@ -5,13 +5,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use test_support::Release::{self, Consul, CurrentNomad, Nomad};
-use test_support::{holds_within, wait_until};
+use test_support::{OLD_KEYS, holds_within, wait_until};
 
-use crate::engine::{MAIN_RANGE, docker, local, printed};
-use crate::server::{assert_serve, serve};
+use crate::engine::{MAIN_RANGE, docker, inspect, local, log, printed};
+use crate::server::{PATIENCE, assert_serve, serve};
 use crate::stack::Launcher::{self, Compose, OldCompose, Run};
-use crate::stack::Stack;
 use crate::stack::Storage::{self, Anonymous, Bind, Named};
+use crate::stack::{CLIENT, Stack};
 use crate::terminal::Terminal;
 
 /// How long servers run at wrong addresses before the operator steps in, unless they serve by themselves.
@@ -351,11 +351,19 @@ fn no_subnet(stack: &mut Stack) {
 }
 
 /// The servers of Compose move from a network without a subnet to a new one. The operator forgets both edits at first.
+///
+/// A client of Consul moves with them.
 fn new_network(stack: &mut Stack) {
+    let has_client = stack.release == Consul;
     stack.subnet = None;
     stack.form();
+    if has_client {
+        start_client(stack, &[stack.network]);
+        assert_client_works(stack);
+    }
     let (old, settings) = (stack.addresses(), stack.settings());
     (stack.network, stack.subnet) = ("fixed", Some(stack.scope.free_subnet(MAIN_RANGE)));
+    stack.client_networks.fill(stack.network);
     let (new, mut terminal) = (stack.high_addresses(11), Terminal::new(stack));
     terminal.map(&old, &new);
     terminal.step("stop").assert_ok();
@@ -368,4 +376,37 @@ fn new_network(stack: &mut Stack) {
     terminal.step("recover").assert_ok();
     assert_eq!(stack.settings(), settings);
     stack.assert_serve_at(&stack.pins);
+    if has_client {
+        start_client(stack, &[stack.network]);
+        assert_client_works(stack);
+        assert_serve(&stack.servers());
+        // This is why the page lets no agent keep a second network.
+        start_client(stack, &[stack.network, "other"]);
+        let (client, message) =
+            (stack.container_of(CLIENT), "Multiple private IPv4 addresses found");
+        wait_until("the client exits", || inspect(&client)["State"]["Status"] == "exited");
+        assert!(log(&client).contains(message), "{}", log(&client));
+    }
+}
+
+/// Gives the client these networks in the Compose file, and applies the whole file.
+fn start_client(stack: &mut Stack, networks: &[&'static str]) {
+    let servers = stack.containers();
+    stack.client_networks = networks.to_vec();
+    stack.write_compose_file();
+    stack.compose(&["up", "-d"]);
+    assert_eq!(stack.containers(), servers);
+}
+
+/// Asserts that the client takes a write and reads the old keys, and that the catalog has it at its present address.
+#[track_caller]
+fn assert_client_works(stack: &Stack) {
+    let client = stack.agent(CLIENT);
+    let is_listed = || {
+        let nodes = client.ask("GET", "/v1/catalog/nodes", "").unwrap_or_default();
+        nodes.as_array().is_some_and(|all| all.iter().any(|node| node["Address"] == client.address))
+    };
+    let works =
+        || client.put("client") && OLD_KEYS.iter().all(|key| client.has(key)) && is_listed();
+    assert!(holds_within(PATIENCE, works), "the client does not work");
 }

@@ -22,6 +22,8 @@ use crate::server::{Server, assert_serve, write_old_keys};
 const POLICIES: [&str; 3] = ["always", "on-failure:7", "unless-stopped"];
 /// The network alias that all servers have, and by which they find each other.
 const ALIAS: &str = "servers";
+/// The service of the client.
+pub(crate) const CLIENT: &str = "client";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Launcher {
@@ -60,6 +62,8 @@ pub(crate) struct Stack {
     pub(crate) external_volumes: Vec<String>,
     /// The configuration of each server.
     pub(crate) configs: Vec<Value>,
+    /// The networks of a Consul client without `bind`, which Compose has if there are any.
+    pub(crate) client_networks: Vec<&'static str>,
     /// Further options of `docker create`, which replace the restart policy.
     pub(crate) options: Vec<String>,
     pub(crate) scope: Scope,
@@ -107,6 +111,7 @@ impl Stack {
             hostnames: Vec::new(),
             external_volumes: Vec::new(),
             configs: vec![config(release, count); count],
+            client_networks: Vec::new(),
             options: Vec::new(),
             scope,
             root,
@@ -215,13 +220,19 @@ impl Stack {
     /// Returns the id of a server's container.
     #[track_caller]
     pub(crate) fn container(&self, at: usize) -> String {
-        let label = |name, value| format!("--filter=label=com.docker.compose.{name}={value}");
+        self.container_of(&self.names[at])
+    }
+
+    /// Returns the id of the container of this name, or of this service of Compose.
+    #[track_caller]
+    pub(crate) fn container_of(&self, name: &str) -> String {
+        let label = |key, value: &str| format!("--filter=label=com.docker.compose.{key}={value}");
         let filters = match self.launcher {
-            Launcher::Run => vec![format!("--filter=name={}$", self.names[at])],
-            _ => vec![label("project", &self.scope.prefix), label("service", &self.names[at])],
+            Launcher::Run => vec![format!("--filter=name={name}$")],
+            _ => vec![label("project", &self.scope.prefix), label("service", name)],
         };
         let ids = printed(local("docker").args(["ps", "-aq"]).args(filters)).unwrap();
-        assert_eq!(ids.lines().count(), 1, "the containers of {}", self.names[at]);
+        assert_eq!(ids.lines().count(), 1, "the containers of {name}");
         ids
     }
 
@@ -236,11 +247,17 @@ impl Stack {
 
     #[track_caller]
     pub(crate) fn server(&self, at: usize) -> Server {
-        let container = inspect(&self.container(at));
+        self.agent(&self.names[at])
+    }
+
+    /// Returns the API of a server or of the client.
+    #[track_caller]
+    pub(crate) fn agent(&self, name: &str) -> Server {
+        let container = inspect(&self.container_of(name));
         let address =
             container["NetworkSettings"]["Networks"][self.network_name()]["IPAddress"].as_str();
         let address =
-            address.filter(|address| !address.is_empty()).expect("the server runs on its network");
+            address.filter(|address| !address.is_empty()).expect("the agent runs on its network");
         Server { product: self.product(), address: address.to_owned() }
     }
 
@@ -336,7 +353,23 @@ impl Stack {
             file["volumes"][format!("{name}-data")] =
                 self.external_volumes.get(at).map_or(json!({}), external);
         }
+        if !self.client_networks.is_empty() {
+            file["services"][CLIENT] = self.client_service();
+        }
         write_file(self.directory().join("docker-compose.yml"), format!("{file:#}"));
+    }
+
+    fn client_service(&self) -> Value {
+        let mut config = self.configs[0].clone();
+        for setting in ["server", "bootstrap_expect", "advertise_addr"] {
+            config.as_object_mut().unwrap().remove(setting).expect("a setting of Consul");
+        }
+        json!({
+            "image": images::agent(self.release),
+            "dns": "127.0.0.1",
+            "environment": [format!("LOCAL_CONFIG={config}")],
+            "networks": self.client_networks,
+        })
     }
 
     fn create_container(&self, at: usize) {
