@@ -1,19 +1,20 @@
 //! Makes real agents print the messages in the table of docs/RUNBOOK.md.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
+use std::fs::{self, File, Permissions};
 use std::net::TcpListener;
-use std::os::unix::fs::symlink;
+use std::os::unix::fs::{PermissionsExt, chown, symlink};
 use std::path::Path;
 
 use serde_json::json;
 use test_support::Release::{self, Consul, CurrentNomad, Nomad};
 use test_support::{
-    Agent, Cluster, Namespace, Pool, command, gossip_key, has_programs, in_parallel, paths_in,
-    skip, token, wait_until,
+    Agent, Cluster, KillOnDrop, Namespace, Pool, command, gossip_key, has_programs, in_parallel,
+    paths_in, skip, token, unused_host, wait_until,
 };
 
-use crate::common::{append, check_in, serfsnap, stdout};
+use crate::common::nobody::NOBODY;
+use crate::common::{append, check_in, run_with_input, serfsnap, start, stdout};
 
 /// The agents, what happens to a server `s1` and a client `c1`, and what one of them then prints.
 type Case = (&'static [Release], fn(&mut Cluster), &'static [&'static str]);
@@ -41,6 +42,9 @@ const CASES: &[Case] = &[
     (EACH, |it| change_certificate(it, "0", true), &["x509: certificate has expired", "tls: bad certificate"]),
     (&[Consul, CurrentNomad], |it| change_certificate(it, "1", false), &["x509: certificate is valid for"]),
     (&[Consul, CurrentNomad], change_authority, &["x509: certificate signed by unknown authority"]),
+    (&[Consul, Nomad], join_closed_port, &["Failed to join"]),
+    (&[CurrentNomad], join_closed_port, &["failed to join"]),
+    (&[Nomad, CurrentNomad], move_only_server, &[OF_A_MOVE]),
     (&[Consul], take_port, &["address already in use"]),
     (EACH, |it| overwrite(it, "raft.db", &[1; 16384]), &["Failed to start Raft", "invalid database"]),
     (EACH, |it| overwrite(it, "peers.json", b"[{"), &["failed to parse peers.json"]),
@@ -55,6 +59,10 @@ const OF_DISKS: [&str; 4] = [
     "mmap too large",
     "read-only file system",
 ];
+/// The only server of Nomad prints this at a new address.
+const OF_A_MOVE: &str = "error removing server with duplicate ID";
+/// This needs the right to change an owner.
+const OF_OWNERS: &str = "Please correct permissions";
 /// This needs both versions of Nomad.
 const OF_VERSIONS: &str = "Unrecognized snapshot type";
 
@@ -72,7 +80,7 @@ fn every_message_is_provoked_or_marked_as_read() {
             .iter()
             .flat_map(|(.., messages)| messages.iter().copied())
             .chain(OF_DISKS)
-            .chain([OF_VERSIONS])
+            .chain([OF_OWNERS, OF_VERSIONS])
             .collect()
     );
 }
@@ -126,6 +134,39 @@ fn an_agent_prints_the_messages_of_a_bad_disk() {
     for message in OF_DISKS {
         wait_for_message(&cluster, message);
     }
+}
+
+#[test]
+fn consul_starts_only_when_its_directory_is_its_own_again() {
+    let Some(mut cluster) = Cluster::of(Consul, 1, 0).filter(|_| has_programs(&["setpriv"])) else {
+        return;
+    };
+    if !rustix::process::geteuid().is_root() {
+        return skip("root");
+    }
+    let config = stopped(&mut cluster).configuration().to_string();
+    let config = cluster.write("consul.json", &config);
+    let server = &mut cluster["s1"];
+    fs::set_permissions(&server.dir, Permissions::from_mode(0o700)).unwrap();
+    chown(&server.dir, Some(NOBODY), None).unwrap();
+    // Without its capabilities, root is a user like any other.
+    let mut consul = command("setpriv");
+    consul.env_clear().env("PATH", std::env::var_os("PATH").unwrap());
+    consul.args([
+        "--bounding-set=-all",
+        "--inh-caps=-all",
+        "consul",
+        "agent",
+        "-config-file",
+        &config,
+    ]);
+    let output = run_with_input(&mut consul, b"");
+    assert!(!output.status.success() && format!("{output:?}").contains(OF_OWNERS), "{output:?}");
+
+    chown(&server.dir, Some(0), None).unwrap();
+    let _consul = KillOnDrop(start(&mut consul));
+    wait_until("the server has its data", || server.own_copy("key").as_deref() == Some("value"));
+    wait_until("a leader accepts a write", || server.put("after", "value"));
 }
 
 #[test]
@@ -202,6 +243,23 @@ fn damage_snapshots(cluster: &mut Cluster, damage: fn(&Path)) {
     }
     assert_exits(server);
     assert_doctor_names(server, "snapshot");
+}
+
+fn join_closed_port(cluster: &mut Cluster) {
+    let server = &mut cluster["s1"];
+    let setting = json!({ "start_join": [format!("{}:1", server.addr)] });
+    server.configure_server(server.product.choose(&setting, &json!({ "server_join": setting })));
+    server.spawn();
+    server.wait_for_exit();
+}
+
+fn move_only_server(cluster: &mut Cluster) {
+    let server = stopped(cluster);
+    server.addr = unused_host().to_string();
+    server.start();
+    server.daemon().wait_for_log(OF_A_MOVE);
+    server.stop();
+    assert_doctor_names(server, "--map");
 }
 
 fn take_port(cluster: &mut Cluster) {
