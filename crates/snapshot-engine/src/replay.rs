@@ -36,7 +36,7 @@ pub use report::{FoundIdentity, MAX_FINDINGS, Report, Verdict};
 pub enum Mode {
     /// Reads exactly what the Serf library recovers.
     Serf,
-    /// Reads the same from an undamaged file. Section 3 of `docs/FORMAT.md` lists the differences for damaged ones.
+    /// Reads the same from nearly every undamaged file. Section 3 of `docs/FORMAT.md` lists all differences.
     Hardened,
 }
 
