@@ -10,6 +10,8 @@ use test_support::command;
 
 /// The networks with a subnet are in this range, which is reserved for tests.
 pub(crate) const MAIN_RANGE: &str = "198.18";
+/// A range of Docker's own, for an agent without `bind`: Consul takes no address of [`MAIN_RANGE`] for a private one.
+pub(crate) const PRIVATE_RANGE: &str = "172.30";
 /// The range of the networks that the servers have beside their own.
 pub(crate) const OTHER_RANGE: &str = "198.19";
 

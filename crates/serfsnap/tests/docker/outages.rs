@@ -7,7 +7,7 @@ use std::time::Duration;
 use test_support::Release::{self, Consul, CurrentNomad, Nomad};
 use test_support::{OLD_KEYS, holds_within, wait_until};
 
-use crate::engine::{MAIN_RANGE, docker, inspect, local, log, printed};
+use crate::engine::{PRIVATE_RANGE, docker, inspect, local, log, printed};
 use crate::server::{PATIENCE, assert_serve, serve};
 use crate::stack::Launcher::{self, Compose, OldCompose, Run};
 use crate::stack::Storage::{self, Anonymous, Bind, Named};
@@ -361,8 +361,8 @@ fn new_network(stack: &mut Stack) {
         start_client(stack, &[stack.network]);
         assert_client_works(stack);
     }
-    let (old, settings) = (stack.addresses(), stack.settings());
-    (stack.network, stack.subnet) = ("fixed", Some(stack.scope.free_subnet(MAIN_RANGE)));
+    let (old, old_network, settings) = (stack.addresses(), stack.network, stack.settings());
+    (stack.network, stack.subnet) = ("fixed", Some(stack.scope.free_subnet(PRIVATE_RANGE)));
     stack.client_networks.fill(stack.network);
     let (new, mut terminal) = (stack.high_addresses(11), Terminal::new(stack));
     terminal.map(&old, &new);
@@ -380,8 +380,8 @@ fn new_network(stack: &mut Stack) {
         start_client(stack, &[stack.network]);
         assert_client_works(stack);
         assert_serve(&stack.servers());
-        // This is why the page lets no agent keep a second network.
-        start_client(stack, &[stack.network, "other"]);
+        // This is why the page lets no agent keep the old network.
+        start_client(stack, &[stack.network, old_network]);
         let (client, message) =
             (stack.container_of(CLIENT), "Multiple private IPv4 addresses found");
         wait_until("the client exits", || inspect(&client)["State"]["Status"] == "exited");

@@ -327,7 +327,9 @@ impl Stack {
     /// Writes the file as JSON, which is YAML, too.
     pub(crate) fn write_compose_file(&self) {
         let mut file = json!({ "services": {}, "networks": {}, "volumes": {} });
-        for (name, subnet) in self.networks() {
+        // The client may keep a network without a subnet that the servers have left.
+        let of_client = self.client_networks.iter().map(|name| (*name, None));
+        for (name, subnet) in of_client.chain(self.networks()) {
             file["networks"][name] = json!({ "name": self.scope.name(name), "internal": true });
             if let Some(subnet) = subnet {
                 file["networks"][name]["ipam"] = json!({ "config": [{ "subnet": subnet }] });
