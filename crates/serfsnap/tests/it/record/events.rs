@@ -105,8 +105,9 @@ fn a_lack_of_memory_is_an_error_and_loses_no_record() {
     if program::lacks("ulimit") {
         return;
     }
-    // The first is not enough to read a line of 32 MiB, and the second not enough to parse it.
-    for limit_kib in [62 * 1024, 76 * 1024] {
+    // The test build takes about 45 MiB, and records a list only with 16 MiB to spare. So both limits are enough for
+    // the list. The first is not enough to read a line of 32 MiB, and the second not enough to parse it.
+    for limit_kib in [70 * 1024, 96 * 1024] {
         let directory = tempfile::tempdir().unwrap();
         let program = program::command_line();
         let long = "head -c 33554432 /dev/zero | tr '\\0' x";
