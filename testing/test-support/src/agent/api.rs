@@ -82,6 +82,13 @@ impl Agent {
         (stat("state").to_owned(), stat("term").parse().unwrap_or_default())
     }
 
+    /// Returns the index of the last entry in this server's log, or `None` if it does not answer.
+    pub fn last_index(&self) -> Option<u64> {
+        let agent = self.ask("GET", "/v1/agent/self")?;
+        let index = &agent[self.product.choose("Stats", "stats")]["raft"]["last_log_index"];
+        index.as_str()?.parse().ok()
+    }
+
     /// Lets the agent join another one, and returns whether it did.
     pub fn join(&self, other: &Self) -> bool {
         let path = self.product.choose("/v1/agent/join/", "/v1/agent/join?address=");

@@ -49,7 +49,10 @@ fn the_walk_through_brings_back_both_products_after_a_move() {
 
         site.start(cluster, 0..3);
         cluster.assert_serves(&SERVERS);
-        wait_until("all servers vote", || cluster["s1"].voters().len() == 3);
+        // Consul has three voters once before its leader removes its own old address, and so steps down.
+        wait_until("all servers vote at their new addresses", || {
+            cluster.agents.iter().all(|server| server.voters() == raft_addresses(cluster))
+        });
         page.expect(first, "verify", 0);
         page.expect(first, "backup", 0);
         for machine in &site.machines {
@@ -163,10 +166,9 @@ fn a_drill_leaves_the_running_original_its_keys_and_members() {
         assert!(values.contains(product.choose("old\n", ":\"old\"")), "{values}");
 
         cluster.assert_serves(&SERVERS);
-        let voters: Vec<_> = cluster.agents.iter().map(|it| it.raft_addr().to_string()).collect();
         for server in &cluster.agents {
             assert_eq!(server.members(Pool::Lan), SERVERS.map(|name| (name.to_owned(), "alive")));
-            assert_eq!(server.voters(), voters);
+            assert_eq!(server.voters(), raft_addresses(cluster));
             assert_eq!(server.own_copy("newer").as_deref(), Some("value"));
             assert_eq!(server.own_keys("after"), Some(Vec::new()));
         }
@@ -228,8 +230,7 @@ impl Site {
             });
         }
         let site = Self { machines, clusters, switch };
-        // The old network ends for all at once. Otherwise two servers could elect a leader, and the plan would differ.
-        site.set_network("down");
+        wait_until("the old network ends with equal logs", || site.end_network());
         for page in PRODUCTS.map(Page::of) {
             // The last server would leave at SIGTERM.
             for (machine, step) in site.machines.iter().zip(["stop", "stop", "kill"]) {
@@ -238,6 +239,22 @@ impl Site {
         }
         site.set_network("up");
         Some(site)
+    }
+
+    /// Ends the network for all servers at once, so that no two can elect a leader. Returns whether their logs are equal.
+    ///
+    /// A leader writes entries of its own, also just after it was cut off. The plan would then differ from the page.
+    fn end_network(&self) -> bool {
+        self.set_network("up");
+        self.clusters.iter().for_each(|cluster| _ = cluster.leader(&SERVERS));
+        self.set_network("down");
+        self.clusters.iter().all(|cluster| {
+            wait_until("the leader steps down", || {
+                cluster.agents.iter().all(|server| server.raft().0 != "Leader")
+            });
+            let ends = SERVERS.map(|name| cluster[name].last_index());
+            ends.iter().all(|end| end.is_some() && *end == ends[0])
+        })
     }
 
     /// Does step 6. Servers that start at the same moment can miss each other in gossip.
@@ -314,6 +331,10 @@ fn share_facts(product: Product, machines: &[Machine]) {
             to.run(&format!("mv /tmp/copied {path}"));
         }
     }
+}
+
+fn raft_addresses(cluster: &Cluster) -> Vec<String> {
+    cluster.agents.iter().map(|server| server.raft_addr().to_string()).collect()
 }
 
 fn address(network: u8, at: usize) -> String {

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use test_support::{Agent, holds_within, in_parallel, pause};
+use test_support::{holds_within, in_parallel, pause};
 
 use super::site::{QUORUM, Site};
 
@@ -43,7 +43,7 @@ impl Laggards {
         let Some(leader) = self.wait_for_data(site) else { return Ok(()) };
         site.cluster[leader].kill();
         site.leader_has_crashed = true;
-        let ends: Vec<_> = self.0.iter().map(|(name, _)| last_index(&site.cluster[name])).collect();
+        let ends: Vec<_> = self.0.iter().map(|(name, _)| site.cluster[name].last_index()).collect();
         let has_written = site.confirms_write_within(VACANCY);
         site.note(&format!("killed {leader} at {ends:?}, a write is confirmed: {has_written}"));
         site.start(leader).then_some(()).ok_or_else(|| format!("{leader} exits at its start"))
@@ -78,12 +78,6 @@ pub(super) fn write_long_log(site: &Site<'_>) {
     let is_written = !in_parallel(0..WRITERS, WRITERS, write_share).contains(&false);
     assert!(is_written || !site.outage.is_named(), "the servers take no long log");
     site.write_keys();
-}
-
-fn last_index(server: &Agent) -> String {
-    let agent = server.ask("GET", "/v1/agent/self").unwrap_or_default();
-    let index = &agent[server.product.choose("Stats", "stats")]["raft"]["last_log_index"];
-    index.as_str().unwrap_or("unknown").to_owned()
 }
 
 /// Returns the size of the files in a folder and below it. An agent may remove them meanwhile.
