@@ -394,3 +394,32 @@ fn first_elections_and_holes(config: &ConfigDetails, raft: &RaftDetails) {
 fn other_starts_and_old_addresses(plan: &Plan, choices: cluster_recovery::Choices) {
     gives::<[bool; 2]>([plan.needs_other_start, choices.keeps_old_address]);
 }
+
+fn questions_about_moves(plan: Plan, answer: cluster_recovery::MoveAnswer, member: Member) {
+    fn is_plain<T: Clone + Debug + Eq>() {}
+    is_plain::<cluster_recovery::MoveAnswer>();
+    gives::<Vec<cluster_recovery::MoveAnswer>>(plan.move_answers);
+    gives::<Vec<(usize, String)>>(plan.open_moves);
+    gives::<(String, Vec<(String, String)>)>((answer.condition, answer.moves));
+    gives::<(Option<String>, bool)>((member.raft_address, member.is_mapped));
+}
+
+fn new_names_and_applied_maps(gossip: GossipDetails, map: cluster_recovery::AppliedMap) {
+    use std::collections::BTreeMap;
+    gives::<(Option<Vec<Node>>, Vec<String>)>((gossip.arrivals, gossip.successors));
+    gives::<bool>(gossip.is_owner_doubtful);
+    gives::<Option<cluster_recovery::AppliedMap>>(gossip.applied_map);
+    gives::<BTreeMap<String, Option<String>>>(map.entries);
+    gives::<[BTreeMap<String, String>; 2]>([map.addresses, map.names]);
+}
+
+fn seeds_and_holes(config: ConfigDetails, raft: RaftDetails, hole: cluster_recovery::Hole) {
+    gives::<Vec<String>>(config.start_join);
+    gives::<Option<cluster_recovery::Hole>>(raft.wal.hole);
+    gives::<(String, u64, u64)>((hole.file, hole.kept_bytes, hole.size_bytes));
+}
+
+fn traits_of_applied_maps_and_holes() {
+    fn is_stored<T: Clone + Debug + Eq + Default + Serialize + DeserializeOwned>() {}
+    is_stored::<(cluster_recovery::AppliedMap, cluster_recovery::Hole)>();
+}

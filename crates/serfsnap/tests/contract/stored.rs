@@ -270,6 +270,20 @@ fn a_released_hole_and_bootstrap_expect_are_kept() {
 }
 
 #[test]
+fn released_new_names_and_start_join_and_the_place_of_a_hole_are_kept() {
+    let stored = json!({
+        "gossip": { "arrivals": [{ "name": "s4", "address": "10.0.1.12:8301" }], "successors": ["s4"] },
+        "raft": { "wal": { "hole": { "file": "last.wal", "kept_bytes": 216, "size_bytes": 4096 } } },
+    });
+    let details: cluster_recovery::Details = serde_json::from_value(stored.clone()).unwrap();
+    contained(&stored, &json!(details)).unwrap();
+
+    let stored = json!({ "start_join": ["10.0.1.12:8301"] });
+    let config: cluster_recovery::ConfigDetails = serde_json::from_value(stored.clone()).unwrap();
+    contained(&stored, &json!(config)).unwrap();
+}
+
+#[test]
 fn repeating_a_released_recovery_for_any_order_changes_nothing() {
     let Some(host) = Host::after_any_order() else { return };
     let before = contents(host.0.path());
@@ -344,6 +358,31 @@ fn a_released_recovery_of_two_moved_servers_is_continued_and_then_completed() {
     contained(&peers, &run(&["doctor"], 1)["steps"]).unwrap();
     contained(&peers, &run(&["recover", "--yes"], 0)["steps"]).unwrap();
     assert_eq!(run(&["doctor"], 0)["steps"], json!([]));
+}
+
+/// That release is the first whose journal has the applied map.
+#[test]
+fn a_released_exchange_of_addresses_is_not_repeated_and_is_continued() {
+    let Some(host) = Host::with(&corpus("released/ad01f03/exchanged")) else { return };
+    let (path, server) =
+        (host.undo_folder("s2").join("journal.json"), host.0.path().join("s2/server"));
+    let (mut journal, finished) = (read_json(&path), contents(&server));
+    let run = |words: &[&str]| {
+        let flags = ["--json", "--map=10.0.1.11=10.0.1.12", "--map=10.0.1.12=10.0.1.11"];
+        plan(&host.serfsnap().args(words).args(flags).args(SERVERS).output().unwrap(), 0)
+    };
+    let applied = &host.facts("s2")["details"]["gossip"]["applied_map"];
+    assert_eq!(applied["addresses"][VOTERS[0].0], "10.0.1.11:4647");
+    contained(&journal["applied_map"], applied).unwrap();
+    let agents = [12, 11, 13].map(|host| json!({ "address": format!("10.0.1.{host}:4647") }));
+    contained(&json!({ "steps": [], "agents": agents }), &run(&["doctor"])).unwrap();
+
+    journal["after"] = Value::Null;
+    fs::write(&path, journal.to_string()).unwrap();
+    fs::remove_file(server.join("raft/peers.json")).unwrap();
+    assert_eq!(run(&["recover", "--yes"])["plan"], journal["plan"]);
+    let is_equal = contents(&server) == finished;
+    assert!(is_equal, "the files differ from those of the release");
 }
 
 #[test]
