@@ -83,6 +83,10 @@ pub enum Membership {
 ///   last, or all alive candidates. The second has the rest of the last 32, and all that failed within five minutes before
 ///   the newest failure. No node comes before one of an earlier group that has been due at least as long.
 ///
+/// A target is given up after 24 hours in which the host has had a peer. Only a reported member is a peer, so a host with
+/// an [identity](Policy::identity) that reports no members never gives up. Without an identity, a successful contact with
+/// a node also counts as a peer, until the host reports its first member.
+///
 /// A failed node is forgotten if more than [`Policy::max_failed`] have failed, or after [`Policy::failed_retention`].
 /// Only the time in which the host has had another member since its start counts for the retention. So the ages of the
 /// candidates only order them, and their retention begins anew.
@@ -140,9 +144,10 @@ struct Owner {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Evidence {
     None,
-    /// A node has answered, and the host reports no members.
+    /// A node has answered, and the host has neither given its name nor reported a member.
     Answer,
-    /// The host reports its members, and only they count: a contact can succeed because it has reached the host itself.
+    /// The host has given its name or reported a member, so only members count. A contact can succeed because the host
+    /// has the address of a dead node, and has reached itself.
     Members,
 }
 
@@ -221,10 +226,14 @@ impl Rejoin {
     /// Names the host, so that its own join does not count as meeting another node.
     ///
     /// Without its name, the first member that is reported does not count, because it may be the host.
+    ///
+    /// With its name, a successful contact never counts, because it may have reached the host itself. So a host that has
+    /// a name and reports no members never gives up.
     #[must_use]
     pub fn with_owner(mut self, name: &[u8]) -> Self {
         self.acquaintance = Acquaintance::new(Some(name));
         self.owner = Some(Owner { name: name.into(), addr: None });
+        self.evidence = Evidence::Members;
         if let Some(&index) = self.nodes.get(name) {
             self.forget(index);
         }
@@ -347,7 +356,11 @@ impl Rejoin {
     pub fn handle_alone(&mut self, now: Instant) {
         self.forget_old(now);
         self.acquaintance.forget_others();
-        self.evidence = Evidence::None;
+        self.evidence = match self.evidence {
+            Evidence::None | Evidence::Answer => Evidence::None,
+            // The host will also report its next peer, so an answer still proves nothing.
+            Evidence::Members => Evidence::Members,
+        };
         let last_alive = self.next_loss();
         // Untried nodes go to the front of their queues. The others keep their places, so that each is reached even if
         // the host calls this often.

@@ -28,6 +28,10 @@ pub(crate) use rejoiners::Rejoiners;
 /// [`max_failed`](crate::Options::max_failed). Only the time of this run in which the host has had another member counts
 /// for the retention.
 ///
+/// A node or a seed is given up after 24 hours in which the host has had a peer. A successful contact shows no peer,
+/// because it may have reached the host itself. So a host with an [`identity`](crate::Options::identity) that records no
+/// members never gives up. Without an identity, such a contact with a node does count, until the first member is recorded.
+///
 /// ```
 /// use snapshot_io::Snapshotter;
 ///

@@ -1,4 +1,4 @@
-//! Whole clusters go through partitions, stops and pauses, and must then become one cluster again.
+//! Whole clusters go through partitions, stops, moves and pauses, and must then become one cluster again.
 //!
 //! Each agent has the real engine, its file and its rejoin. Clusters may stay apart only by a limit that EMBEDDING.md
 //! states.
@@ -17,7 +17,7 @@ use proptest::sample::select;
 use proptest::test_runner::{RngSeed, TestCaseError, TestRunner};
 use snapshot_engine::Policy;
 
-use self::Step::{CutOffAll, Heal, Partition, Pause, Restart, Start, Stop, Workers};
+use self::Step::{CutOffAll, Heal, Move, Partition, Pause, Restart, Start, Stop, Workers};
 use self::network::Network;
 use self::promises::Limit;
 
@@ -37,6 +37,9 @@ const RACKS: [Group; 2] = [Group(0b0011), Group(0b1100)];
 /// The number of an agent, or of a worker after them.
 type Node = usize;
 
+/// The last byte of an IP address. Each node begins at the one with its own number.
+type Place = usize;
+
 /// Some of the agents, with one bit for each.
 #[derive(Clone, Copy, Debug)]
 struct Group(u8);
@@ -53,6 +56,8 @@ struct Settings {
     contacts: usize,
     /// Whether the gossip reports the agent's own join, as Serf does.
     reports_own_join: bool,
+    /// Whether the library knows the agent's name. If not, the guide's promises need `reports_own_join`.
+    has_identity: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -60,6 +65,8 @@ enum Step {
     Stop(Group),
     Start(Group),
     Restart(Group),
+    /// These agents restart at addresses that dead workers or moved agents have had. Seeds keep their addresses.
+    Move(Group),
     /// These agents can reach each other, and so can the others.
     Partition(Group),
     /// No agent can reach another one.
@@ -80,7 +87,15 @@ impl Group {
 impl Default for Settings {
     fn default() -> Self {
         let Policy { failed_retention: retention, max_failed, .. } = Policy::default();
-        Self { agents: 4, seeds: 0, retention, max_failed, contacts: 1, reports_own_join: true }
+        Self {
+            agents: 4,
+            seeds: 0,
+            retention,
+            max_failed,
+            contacts: 1,
+            reports_own_join: true,
+            has_identity: true,
+        }
     }
 }
 
@@ -144,6 +159,19 @@ fn racks_reunite_if_one_agent_restarts_after_a_partition_of_four_days() {
 }
 
 #[test]
+fn an_agent_at_the_address_of_a_dead_node_finds_its_cluster_after_two_days_alone() {
+    let (one, usual) = (Group(0b1000), Settings::default());
+    let cut_off_later = [Move(one), Pause(5 * MINUTE), Partition(one)];
+    let cut_off_at_start = [Partition(one), Pause(5 * MINUTE), Move(one)];
+    for outage in [cut_off_later, cut_off_at_start] {
+        let steps = [&[Workers(1), Pause(MINUTE)], &outage[..], &[Pause(2 * DAY)]].concat();
+        check_reunion(usual, &steps);
+        check_reunion(Settings { reports_own_join: false, ..usual }, &steps);
+        check_reunion(Settings { has_identity: false, ..usual }, &steps);
+    }
+}
+
+#[test]
 fn each_limit_of_the_guide_can_keep_racks_apart_until_they_restart_with_seeds() {
     let (usual, split) = (Settings::default(), Partition(RACKS[0]));
     check_limit(usual, &[split, Pause(5 * MINUTE)], Limit::MetInThisRun);
@@ -154,6 +182,7 @@ fn each_limit_of_the_guide_can_keep_racks_apart_until_they_restart_with_seeds() 
     check_limit(Settings { max_failed: 0, ..usual }, &restarted(&[]), Limit::MaxFailed);
     let twice = [Stop(ALL), Pause(4 * DAY), Start(ALL), Pause(MINUTE), Restart(ALL)];
     check_limit(usual, &restarted(&twice), Limit::ForgottenByFile);
+    check_limit(Settings { agents: 2, ..usual }, &[Move(ALL)], Limit::Moved);
 }
 
 fn settings() -> impl Strategy<Value = Settings> {
@@ -161,14 +190,18 @@ fn settings() -> impl Strategy<Value = Settings> {
     let retention = select(vec![retention, retention, HOUR, 10 * MINUTE]);
     let max_failed = prop_oneof![9 => Just(max_failed), 1 => 1..8_usize];
     let (agents, seeds) = (prop_oneof![1 => 1..4_usize, 9 => 4..7_usize], select(&[0, 0, 0, 1, 3]));
-    (agents, seeds, retention, max_failed, select(&[1, 4]), any::<bool>()).prop_map(
-        |(agents, seeds, retention, max_failed, contacts, reports_own_join)| Settings {
-            agents,
-            seeds: agents.min(seeds),
-            retention,
-            max_failed,
-            contacts,
-            reports_own_join,
+    let own_name = select(&[(true, true), (false, true), (true, false)]);
+    (agents, seeds, retention, max_failed, select(&[1, 4]), own_name).prop_map(
+        |(agents, seeds, retention, max_failed, contacts, (reports_own_join, has_identity))| {
+            Settings {
+                agents,
+                seeds: agents.min(seeds),
+                retention,
+                max_failed,
+                contacts,
+                reports_own_join,
+                has_identity,
+            }
         },
     )
 }
@@ -181,6 +214,7 @@ fn histories() -> impl Strategy<Value = Vec<Step>> {
         3 => group().prop_map(Stop),
         2 => group().prop_map(Start),
         3 => group().prop_map(Restart),
+        2 => group().prop_map(Move),
         4 => some().prop_map(Partition),
         1 => Just(CutOffAll),
         1 => Just(Heal),

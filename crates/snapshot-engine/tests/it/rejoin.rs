@@ -391,6 +391,7 @@ fn only_another_member_ends_the_fast_retries() {
             assert!(expect.contains(&attempts), "{owner:?} {members:?}: {attempts}");
         }
     };
+    check(Some("own"), &[], true);
     check(Some("own"), &["own"], true);
     check(None, &["own", "own"], true);
     check(Some("own"), &["other"], false);

@@ -1,12 +1,13 @@
 //! Tests rejoining on threads, in tasks and in the event loop of the host.
 
+use std::collections::BTreeSet;
 use std::future::{pending, ready};
 use std::iter;
 use std::sync::mpsc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use snapshot_io::sim::SimStorage;
-use snapshot_io::{Event, Identity, Member, Membership, Options, Snapshotter, State};
+use snapshot_io::{Event, Identity, Member, Membership, Options, Rejoiner, Snapshotter, State};
 use tokio::task::yield_now;
 use tokio::time::{sleep, timeout};
 
@@ -232,6 +233,68 @@ async fn the_own_join_does_not_end_the_fast_retries() {
         timeout(Duration::from_secs(16), rejoiner.run_async(join, sleep)).await.unwrap_err();
         assert!(attempts >= 5, "{attempts}");
     }
+}
+
+/// Returns a rejoiner for a peer, a seed, and a dead node whose address the agent has now.
+fn at_reused_address(log: &Snapshotter) -> Rejoiner {
+    log.record_alive("peer", "peer:1").unwrap();
+    log.record_alive("dead", "own:1").unwrap();
+    log.record_failed("dead").unwrap();
+    log.rejoin().with_seeds(["seed:1"])
+}
+
+/// Lets only the agent's own address answer for four days, and checks what the rejoiner dials in the next minute.
+async fn check_dialled_after_days(rejoiner: &Rejoiner, expect: &[&str]) {
+    let mut dialled = BTreeSet::new();
+    for seconds in [4 * 24 * 3600, 60] {
+        dialled.clear();
+        let join = |_, addr: String| {
+            dialled.insert(addr.clone());
+            ready(addr == "own:1")
+        };
+        let run = timeout(Duration::from_secs(seconds), rejoiner.run_async(join, sleep)).await;
+        assert_eq!(run.is_ok(), expect.is_empty(), "whether the rejoiner has given up");
+    }
+    assert_eq!(Vec::from_iter(dialled), expect);
+}
+
+async fn check_loss_of_the_last_peer(log: Snapshotter) {
+    let rejoiner = at_reused_address(&log);
+    log.record_alive("own", "own:1").unwrap();
+    for _ in 0..2 {
+        log.record_alive("peer", "peer:1").unwrap();
+        log.record_failed("peer").unwrap();
+        rejoiner.alone();
+        check_dialled_after_days(&rejoiner, &["own:1", "peer:1", "seed:1"]).await;
+    }
+    log.record_alive("peer", "peer:1").unwrap();
+    check_dialled_after_days(&rejoiner, &[]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_contact_with_itself_is_no_peer_for_an_agent_that_has_lost_the_last_one() {
+    check_loss_of_the_last_peer(restarted(&[])).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_contact_with_itself_is_no_peer_for_an_agent_without_a_disk() {
+    check_loss_of_the_last_peer(Snapshotter::in_memory()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_contact_with_itself_is_no_peer_for_an_agent_that_has_recorded_no_member() {
+    let log = restarted(&[]);
+    check_dialled_after_days(&at_reused_address(&log), &["own:1", "peer:1", "seed:1"]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn without_an_identity_and_members_an_answer_counts_as_a_peer_until_the_agent_is_alone() {
+    let log = Snapshotter::in_memory();
+    let rejoiner = at_reused_address(&log);
+    check_dialled_after_days(&rejoiner, &[]).await;
+    rejoiner.member(b"dead", Membership::Gone);
+    rejoiner.alone();
+    check_dialled_after_days(&rejoiner, &["peer:1", "seed:1"]).await;
 }
 
 #[tokio::test(start_paused = true)]

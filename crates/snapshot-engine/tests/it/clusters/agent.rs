@@ -6,7 +6,7 @@ use std::time::Duration;
 use snapshot_engine::{Attempt, Event, Identity, Instant, Next, Rejoin, UnixMillis};
 
 use super::promises::Promises;
-use super::{Node, Settings};
+use super::{Node, Place, Settings};
 use crate::common::driver::{Driver, START, member};
 use crate::common::policy;
 
@@ -18,8 +18,8 @@ pub(super) struct Agent {
     driver: Driver,
     rejoin: Rejoin,
     started: Duration,
-    /// Its other members, each with the time of their last answer.
-    pub(super) members: BTreeMap<Node, Duration>,
+    /// Its other members, each with its address and the time of its last answer.
+    pub(super) members: BTreeMap<Node, (Place, Duration)>,
     /// The contacts that get no answer, each with its end.
     contacts: Vec<(Attempt, Duration)>,
     max_contacts: usize,
@@ -34,9 +34,17 @@ pub(super) struct Remains {
 }
 
 impl Agent {
-    pub(super) fn start(own: Node, settings: &Settings, remains: Remains, now: Duration) -> Self {
+    pub(super) fn start(
+        own: Node,
+        place: Place,
+        settings: &Settings,
+        remains: Remains,
+        now: Duration,
+    ) -> Self {
         let policy = policy(|policy| {
-            policy.identity = Identity::of_node(name(own)).unwrap();
+            if settings.has_identity {
+                policy.identity = Identity::of_node(name(own)).unwrap();
+            }
             policy.failed_retention = settings.retention;
             policy.max_failed = settings.max_failed;
         });
@@ -54,7 +62,7 @@ impl Agent {
         let mut agent =
             Self { driver, rejoin, started: now, members, contacts, max_contacts, promises };
         if settings.reports_own_join {
-            agent.record(own, true);
+            agent.record(own, place, true);
         }
         agent
     }
@@ -75,14 +83,14 @@ impl Agent {
         }
     }
 
-    /// Begins the contacts that are due, up to the first one that is answered. Returns its node.
-    pub(super) fn dial(&mut self, answers: impl Fn(Node) -> bool) -> Option<Node> {
+    /// Begins the contacts that are due, up to the first one that is answered. Returns the node that has answered,
+    /// which may be another one than expected, or the agent itself.
+    pub(super) fn dial(&mut self, answers: impl Fn(Place) -> Option<Node>) -> Option<Node> {
         let now = self.driver.now.instant;
         while self.contacts.len() < self.max_contacts
             && let Next::Try { attempt, addr, .. } = self.rejoin.poll(now)
         {
-            let node = node_at(addr);
-            if answers(node) {
+            if let Some(node) = answers(place_of(addr)) {
                 self.rejoin.handle_result(now, attempt, true);
                 return Some(node);
             }
@@ -92,17 +100,17 @@ impl Agent {
     }
 
     /// Handles an answer of a node in the gossip, which makes it a member.
-    pub(super) fn hear(&mut self, node: Node, now: Duration) {
-        if self.members.insert(node, now).is_none() {
-            self.record(node, true);
-            self.promises.join(node);
+    pub(super) fn hear(&mut self, node: Node, place: Place, now: Duration) {
+        if self.members.insert(node, (place, now)).is_none_or(|(last, _)| last != place) {
+            self.record(node, place, true);
+            self.promises.join(node, place);
         }
     }
 
     /// Handles that a member has failed.
     pub(super) fn lose(&mut self, node: Node) {
-        self.members.remove(&node);
-        self.record(node, false);
+        let (place, _) = self.members.remove(&node).unwrap();
+        self.record(node, place, false);
         self.promises.fail(node);
         if self.members.is_empty() {
             self.rejoin.handle_alone(self.driver.now.instant);
@@ -114,8 +122,8 @@ impl Agent {
         &self.promises
     }
 
-    fn record(&mut self, node: Node, is_alive: bool) {
-        let (name, addr) = (name(node), address(node));
+    fn record(&mut self, node: Node, place: Place, is_alive: bool) {
+        let (name, addr) = (name(node), address(place));
         let member = member(&name, &addr);
         let event = if is_alive { Event::MemberJoin(member) } else { Event::MemberFailed(member) };
         self.rejoin.handle_event(self.driver.now.instant, &event);
@@ -127,10 +135,10 @@ fn name(node: Node) -> String {
     format!("node-{node}")
 }
 
-fn address(node: Node) -> String {
-    format!("10.0.0.{node}:7946")
+fn address(place: Place) -> String {
+    format!("10.0.0.{place}:7946")
 }
 
-fn node_at(addr: &[u8]) -> Node {
+fn place_of(addr: &[u8]) -> Place {
     str::from_utf8(addr).unwrap().split(['.', ':']).nth(3).unwrap().parse().unwrap()
 }

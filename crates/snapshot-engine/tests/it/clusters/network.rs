@@ -3,12 +3,12 @@
 //! A contact that is answered merges two clusters, and a partition or a stop splits one. The gossip itself never dials a
 //! failed node, so only the rejoin can merge clusters again.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use super::agent::{Agent, Remains};
 use super::promises::Limit;
-use super::{MINUTE, Node, Settings, Step};
+use super::{MINUTE, Node, Place, Settings, Step};
 
 /// The step of the virtual time.
 const TICK: Duration = Duration::from_secs(5);
@@ -24,12 +24,15 @@ pub(super) struct Network {
     /// The number of clusters and of nodes so far, which gives the next one its number.
     clusters: usize,
     nodes: Node,
+    /// The addresses that nodes have had and no longer have, in the order in which they are used again.
+    free: VecDeque<Place>,
 }
 
 #[derive(Default)]
 struct Machine {
     agent: Option<Agent>,
     remains: Remains,
+    place: Place,
     /// Machines with the same side can reach each other.
     side: usize,
     /// Running agents with the same cluster gossip with each other.
@@ -39,9 +42,11 @@ struct Machine {
 impl Network {
     /// Starts the agents without files. They form one cluster, as if an operator had joined them.
     pub(super) fn new(settings: Settings) -> Self {
-        let machines = (0..settings.agents).map(|_| Machine::default()).collect();
+        let machines =
+            (0..settings.agents).map(|place| Machine { place, ..Machine::default() }).collect();
         let (now, nodes) = (Duration::ZERO, settings.agents);
-        let mut network = Self { settings, now, machines, clusters: 0, nodes };
+        let mut network =
+            Self { settings, now, machines, clusters: 0, nodes, free: VecDeque::new() };
         network.start(|_| true);
         for node in 1..settings.agents {
             network.merge(0, node);
@@ -55,6 +60,11 @@ impl Network {
             Step::Start(group) => self.start(|node| group.has(node)),
             Step::Restart(group) => {
                 self.stop(|node| group.has(node));
+                self.start(|node| group.has(node));
+            }
+            Step::Move(group) => {
+                self.stop(|node| group.has(node));
+                self.readdress(|node| group.has(node));
                 self.start(|node| group.has(node));
             }
             Step::Partition(group) => self.divide(|node| usize::from(group.has(node))),
@@ -85,8 +95,14 @@ impl Network {
         let pairs = all().flat_map(|one| all().map(move |other| (one, other)));
         let apart = pairs.filter(|((_, one), (_, other))| one.cluster != other.cluster);
         apart
-            .map(|((own, machine), (node, _))| {
-                machine.agent.as_ref().unwrap().promises().limit(node).ok_or([own, node])
+            .map(|((own, machine), (node, other))| {
+                machine
+                    .agent
+                    .as_ref()
+                    .unwrap()
+                    .promises()
+                    .limit(node, other.place)
+                    .ok_or([own, node])
             })
             .collect()
     }
@@ -104,10 +120,20 @@ impl Network {
         for (node, machine) in self.machines.iter_mut().enumerate() {
             if machine.agent.is_none() && is_chosen(node) {
                 let remains = std::mem::take(&mut machine.remains);
-                machine.agent = Some(Agent::start(node, &self.settings, remains, self.now));
+                machine.agent =
+                    Some(Agent::start(node, machine.place, &self.settings, remains, self.now));
                 self.clusters += 1;
                 machine.cluster = self.clusters;
             }
+        }
+    }
+
+    /// Gives these machines the free addresses, and when there are no more, those of each other.
+    fn readdress(&mut self, is_chosen: impl Fn(Node) -> bool) {
+        let moved = (self.settings.seeds..self.settings.agents).filter(|node| is_chosen(*node));
+        self.free.extend(moved.clone().rev().map(|node| self.machines[node].place));
+        for node in moved {
+            self.machines[node].place = self.free.pop_front().unwrap();
         }
     }
 
@@ -128,8 +154,9 @@ impl Network {
             let cluster = self.machines[0].cluster;
             let machines = self.machines.iter_mut().filter(|it| it.cluster == cluster);
             for agent in machines.filter_map(|it| it.agent.as_mut()) {
-                agent.hear(worker, self.now);
+                agent.hear(worker, worker, self.now);
             }
+            self.free.push_back(worker);
             self.tick(TICK);
         }
         self.nodes += workers;
@@ -152,8 +179,9 @@ impl Network {
             self.gossip(own);
             let side = self.machines[own].side;
             let reachable = self.running(|machine| machine.side == side);
+            let node_at = |place| reachable.iter().find(|it| it.1 == place).map(|it| it.0);
             while let Some(agent) = &mut self.machines[own].agent
-                && let Some(node) = agent.dial(|node| reachable.contains(&node))
+                && let Some(node) = agent.dial(node_at)
             {
                 self.merge(own, node);
             }
@@ -165,7 +193,7 @@ impl Network {
         for machine in self.machines.iter_mut().filter(|it| it.cluster == ended) {
             machine.cluster = kept;
         }
-        for own in self.running(|machine| machine.cluster == kept) {
+        for (own, _) in self.running(|machine| machine.cluster == kept) {
             self.gossip(own);
         }
     }
@@ -175,20 +203,21 @@ impl Network {
         let cluster = self.machines[own].cluster;
         let together = self.running(|machine| machine.cluster == cluster);
         let Some(agent) = &mut self.machines[own].agent else { return };
-        for node in together.into_iter().filter(|node| *node != own) {
-            agent.hear(node, self.now);
+        for (node, place) in together.into_iter().filter(|(node, _)| *node != own) {
+            agent.hear(node, place, self.now);
         }
         // It loses one member after another, and the one in its rack last. A stop in between leaves some alive in its file.
         let patience = |node: Node| MINUTE / 6 * (4 - u32::try_from((own ^ node) % 4).unwrap());
-        for (node, heard) in agent.members.clone() {
+        for (node, (_, heard)) in agent.members.clone() {
             if heard + patience(node) <= self.now {
                 agent.lose(node);
             }
         }
     }
 
-    fn running(&self, is_chosen: impl Fn(&Machine) -> bool) -> Vec<Node> {
+    fn running(&self, is_chosen: impl Fn(&Machine) -> bool) -> Vec<(Node, Place)> {
         let machines = self.machines.iter().enumerate();
-        machines.filter(|(_, it)| it.agent.is_some() && is_chosen(it)).map(|(at, _)| at).collect()
+        let running = machines.filter(|(_, it)| it.agent.is_some() && is_chosen(it));
+        running.map(|(node, it)| (node, it.place)).collect()
     }
 }

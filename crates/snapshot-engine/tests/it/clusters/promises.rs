@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{DAY, Node, Settings};
+use super::{DAY, Node, Place, Settings};
 
 /// Why the guide does not promise that an agent contacts a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,6 +22,8 @@ pub(super) enum Limit {
     MaxFailed,
     /// In an earlier run, a node joined when the failure was older than `failed_retention` by the wall clock.
     ForgottenByFile,
+    /// The node has another address than when it last was a member.
+    Moved,
 }
 
 #[derive(Default)]
@@ -39,6 +41,7 @@ pub(super) struct Promises {
 #[derive(Default)]
 struct Known {
     is_member: bool,
+    place: Place,
     /// The time of its failure. A node that was a member at the agent's stop has none.
     failed_at: Option<Duration>,
     /// The value of `with_peer` when it went missing.
@@ -56,10 +59,16 @@ impl Promises {
     pub(super) fn start(&mut self, settings: &Settings, now: Duration) {
         let mut nodes = std::mem::take(&mut self.nodes);
         for known in nodes.values_mut() {
-            let Known { failed_at, forgotten_by_file, .. } = *known;
+            let Known { place, failed_at, forgotten_by_file, .. } = *known;
             let (is_sought, forgotten) = (true, forgotten_by_file);
-            *known =
-                Known { failed_at, is_sought, forgotten, forgotten_by_file, ..Known::default() };
+            *known = Known {
+                place,
+                failed_at,
+                is_sought,
+                forgotten,
+                forgotten_by_file,
+                ..Known::default()
+            };
         }
         *self = Self { settings: *settings, now, nodes, ..Self::default() };
     }
@@ -71,10 +80,11 @@ impl Promises {
         self.now = now;
     }
 
-    pub(super) fn join(&mut self, node: Node) {
+    pub(super) fn join(&mut self, node: Node, place: Place) {
         let is_kept = |known: &&Known| known.forgotten.is_none() && !self.is_expired(known);
         let is_sought = self.nodes.get(&node).filter(is_kept).is_some_and(|known| known.is_sought);
-        let member = Known { is_member: true, is_sought, has_answered: true, ..Known::default() };
+        let member =
+            Known { is_member: true, place, is_sought, has_answered: true, ..Known::default() };
         self.nodes.insert(node, member);
         for known in self.nodes.values_mut() {
             if known.failed_at.is_some_and(|at| at + self.settings.retention < self.now) {
@@ -104,8 +114,8 @@ impl Promises {
         }
     }
 
-    /// Returns why the agent need not contact a missing node, or `None` if it must.
-    pub(super) fn limit(&self, node: Node) -> Option<Limit> {
+    /// Returns why the agent need not contact a missing node at its present address, or `None` if it must.
+    pub(super) fn limit(&self, node: Node, place: Place) -> Option<Limit> {
         let known = self.nodes.get(&node);
         let is_given_up = |since: Duration| since.max(self.alone_at) + DAY <= self.with_peer;
         let is_open_seed = node < self.settings.seeds && known.is_none_or(|it| !it.has_answered);
@@ -116,6 +126,7 @@ impl Promises {
             None if is_open_seed => Some(Limit::GivenUp),
             None => Some(Limit::NeverMet),
             Some(Known { forgotten: Some(limit), .. }) => Some(*limit),
+            Some(known) if known.place != place => Some(Limit::Moved),
             Some(known) if self.is_expired(known) => Some(Limit::Retention),
             Some(known) if !known.is_sought => Some(Limit::MetInThisRun),
             Some(known) => is_given_up(known.missing_at).then_some(Limit::GivenUp),
