@@ -19,6 +19,8 @@ struct Inner {
     tried: AtomicU64,
     reached: AtomicU64,
     cancelled: AtomicBool,
+    /// Whether the rejoiner has learnt of an isolation, and of no alive member since.
+    is_alone: AtomicBool,
     changes: watch::Sender<()>,
 }
 
@@ -52,6 +54,7 @@ impl Search {
             tried: AtomicU64::new(0),
             reached: AtomicU64::new(0),
             cancelled: AtomicBool::new(false),
+            is_alone: AtomicBool::new(false),
             changes: watch::Sender::new(()),
         }))
     }
@@ -102,14 +105,22 @@ impl Search {
 
     /// Reports the state of a node according to the engine.
     pub(crate) fn member(&self, name: &str, membership: Membership) {
+        if membership == Membership::Alive {
+            self.0.is_alone.store(false, Ordering::Relaxed);
+        }
         self.0.rejoiner.member(name.as_bytes(), membership);
         self.0.changes.send_replace(());
     }
 
     /// Reports that this node is the only member left.
+    ///
+    /// The engine is ahead of its events, so each queued loss leads here. Only the first report of an isolation goes to
+    /// the rejoiner, which visits all nodes for it.
     pub(crate) fn alone(&self) {
-        self.0.rejoiner.alone();
-        self.0.changes.send_replace(());
+        if !self.0.is_alone.swap(true, Ordering::Relaxed) {
+            self.0.rejoiner.alone();
+            self.0.changes.send_replace(());
+        }
     }
 
     pub(crate) fn cancel(&self) {
@@ -170,6 +181,29 @@ mod tests {
         assert!(tried_after(2).await > tried);
         search.cancel();
         run.await.unwrap();
+    }
+
+    #[test]
+    fn the_rejoiner_learns_of_each_isolation_once() {
+        let peers = ["a", "b", "c"];
+        let search = search_for(&["a", "b", "c", "marker"]);
+        let rejoiner = &search.0.rejoiner;
+        // A call of the rejoiner's `alone` shows in that it misses the marker again.
+        let calls_for = |name, loss| {
+            search.member(name, loss);
+            rejoiner.member(b"marker", Membership::Alive);
+            let wanted = rejoiner.wanted();
+            search.alone();
+            usize::from(rejoiner.wanted() > wanted)
+        };
+        for _ in 0..2 {
+            for name in peers {
+                search.member(name, Membership::Alive);
+            }
+            assert_eq!(peers.map(|name| calls_for(name, Membership::Failed)), [1, 0, 0]);
+            assert_eq!(rejoiner.wanted(), peers.len());
+            assert_eq!(peers.map(|name| calls_for(name, Membership::Gone)), [0; 3]);
+        }
     }
 
     #[tokio::test]

@@ -4,8 +4,7 @@
 //! `cargo run -p snapshot-io --example foca`
 
 use std::net::{SocketAddr, UdpSocket};
-use std::time::{Duration, Instant};
-use std::{error::Error, io, io::Write, path::Path};
+use std::{error::Error, io, io::Write, path::Path, time::Duration, time::Instant};
 
 use foca::{AccumulatingRuntime, Config, Foca, NoCustomBroadcast, OwnedNotification as Heard};
 use foca::{PostcardCodec, Timer};
@@ -76,9 +75,7 @@ impl Node {
         }
         let mut due: Vec<_> = self.timers.extract_if(.., |(at, _)| *at <= now).collect();
         due.sort_by(|(_, a), (_, b)| a.cmp(b));
-        for (_, timer) in due {
-            self.foca.handle_timer(timer, &mut self.runtime)?;
-        }
+        due.into_iter().try_for_each(|(_, it)| self.foca.handle_timer(it, &mut self.runtime))?;
         // Each contact is dropped, and so repeated until `MemberUp` is recorded.
         while let Some(contact) = self.rejoiner.poll_contact() {
             let unknown = Id { node: 0, addr: contact.addr().parse()?, life: 0 };
@@ -101,6 +98,7 @@ impl Node {
                         self.log.record_alive(name(new.node), new.addr)?;
                     }
                 }
+                Heard::Idle => self.rejoiner.alone(), // It comes once for each isolation.
                 Heard::Defunct => {
                     let life = self.log.next_incarnation().wait(TIMEOUT)?;
                     let id = Id { life, ..self.foca.identity().clone() };
@@ -131,7 +129,9 @@ pub(crate) fn run(dir: &Path, out: &mut impl Write) -> Outcome {
     writeln!(out, "all three are together: {:?}", settle(&mut nodes)?)?;
     drop(nodes.pop());
     nodes.push(Node::start(0x0a0a, addr(3), &path(3), &[])?);
-    Ok(writeln!(out, "node-3 restarts with a new id: {:?}", settle(&mut nodes)?)?)
+    writeln!(out, "node-3 restarts with a new id: {:?}", settle(&mut nodes)?)?;
+    settle(&mut nodes[1..2])?;
+    Ok(writeln!(out, "node-2 is cut off, and looks for {} nodes", nodes[1].rejoiner.wanted())?)
 }
 
 /// Runs the nodes until each knows exactly the others in their current lives. Returns these lives.

@@ -177,6 +177,8 @@ impl Rejoiner {
     ///
     /// All seeds and nodes are tried again, including the nodes that were first recorded in this run, unless they have left
     /// or are forgotten.
+    ///
+    /// Each call visits all nodes, so call it once for each isolation, and not for each member that is lost.
     pub fn alone(&self) {
         self.change(Rejoin::handle_alone);
     }

@@ -38,6 +38,8 @@ struct Host {
 enum Loss {
     /// Its engine reports that the peers have failed, and it calls `alone`.
     Alone,
+    /// Its engine is ahead of its events, so it calls `alone` after the first failure, and not again.
+    AloneAtFirstFailure,
     /// It only calls `alone`.
     AloneWithoutFailures,
     /// It restarts, and its file has the peers as alive.
@@ -46,8 +48,13 @@ enum Loss {
     LateRestart,
 }
 
-const LOSSES: [Loss; 4] =
-    [Loss::Alone, Loss::AloneWithoutFailures, Loss::Restart, Loss::LateRestart];
+const LOSSES: [Loss; 5] = [
+    Loss::Alone,
+    Loss::AloneAtFirstFailure,
+    Loss::AloneWithoutFailures,
+    Loss::Restart,
+    Loss::LateRestart,
+];
 
 impl Host {
     /// Starts a host without a file. It joins its peers.
@@ -120,6 +127,14 @@ impl Host {
         }
         match loss {
             Loss::Alone | Loss::AloneWithoutFailures => self.alone(),
+            Loss::AloneAtFirstFailure => {
+                self.record(PEERS[0], false);
+                self.alone();
+                self.record(PEERS[1], false);
+                for name in others {
+                    self.record(name, false);
+                }
+            }
             Loss::Restart => self.restart(),
             Loss::LateRestart => {
                 self.time += 60 * MINUTE;
@@ -206,7 +221,12 @@ fn peers_are_not_delayed_for_long_by_the_nodes_that_were_lost_with_them() {
         while !PEERS.iter().all(|peer| first.iter().any(|name| name == peer)) {
             first.push(host.dial().0);
         }
-        assert!(first.iter().all(|name| !name.starts_with("worker")), "{loss:?}: {first:?}");
+        if matches!(loss, Loss::AloneAtFirstFailure) {
+            // The nodes that fail after the call are due a second later, and so take turns with the workers at once.
+            assert!(host.time <= before.time + 15 * MINUTE, "{first:?}");
+        } else {
+            assert!(first.iter().all(|name| !name.starts_with("worker")), "{loss:?}: {first:?}");
+        }
         host.assert_finds(&PEERS, [DAY, 15 * MINUTE], |_, _| {});
     }
 }

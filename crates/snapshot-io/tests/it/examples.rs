@@ -86,6 +86,7 @@ node-3 continues: [1, 1, 2]
 node-3 restarts, and looks for 2 nodes
 all three are together: [1, 1, 3]
 node-3 restarts with a new id: [1, 1, 4]
+node-2 is cut off, and looks for 2 nodes
 ";
     assert_eq!(String::from_utf8(out).unwrap(), expect);
     // Each id contains the byte of a newline. No earlier life and no replaced id is left.

@@ -5,7 +5,7 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 use std::{env, iter, thread};
 
-use snapshot_io::{Event, Identity, InvalidMember, LamportClock, Options, Snapshotter};
+use snapshot_io::{Event, Identity, InvalidMember, LamportClock, Options, Rejoiner, Snapshotter};
 
 fn main() -> Result<(), Box<dyn Error>> {
     let path = env::args_os().nth(1).ok_or("usage: agent SNAPSHOT")?;
@@ -30,14 +30,23 @@ fn run(path: &Path) -> Result<(), Box<dyn Error>> {
     }
     clock.witness(recovery.clocks.clock);
     let (engine, events) = Engine::start(clock);
-    let rejoin_after_loss = rejoin(&log, engine);
+    let (rejoiner, run_again) = rejoin(&log, Arc::clone(&engine));
+    let mut is_alone = false;
     for event in events {
+        if matches!(event, Heard::Joined(..)) {
+            is_alone = false;
+        }
         let is_loss = matches!(event, Heard::Failed(_) | Heard::Left(_));
         if let Err(error) = record(&log, event) {
             eprintln!("snapshot: {error}");
         }
         if is_loss {
-            rejoin_after_loss();
+            // Call `alone` once for each isolation, however many losses are still queued.
+            if !is_alone && !engine.has_peers() {
+                is_alone = true;
+                rejoiner.alone();
+            }
+            run_again();
         }
     }
     Ok(log.close().wait(Duration::from_secs(5))?)
@@ -55,75 +64,4 @@ fn record(log: &Snapshotter, event: Heard) -> Result<(), InvalidMember> {
         }
     }
     Ok(())
-}
-
-/// Starts a thread for the contacts. Returns the function to call after a member has failed or left.
-fn rejoin(log: &Snapshotter, engine: Arc<Engine>) -> impl Fn() + use<> {
-    // The seed nodes of the configuration.
-    let rejoiner = log.rejoin().with_seeds(["10.0.0.9:7946"]);
-    let (request_run, requests) = mpsc::sync_channel(1);
-    let (runner, dialler) = (rejoiner.clone(), Arc::clone(&engine));
-    thread::spawn(move || {
-        // One run now, and one for each request.
-        for () in iter::once(()).chain(requests) {
-            runner.run(|_name, addr| dialler.contact(addr));
-        }
-    });
-    move || {
-        if !engine.has_peers() {
-            rejoiner.alone();
-        }
-        // If the channel is full, another run is requested already.
-        _ = request_run.try_send(());
-    }
-}
-
-// Replace everything below by your gossip engine. This one finds a cluster, loses it, finds one peer again, and stops.
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, Ordering};
-
-enum Heard {
-    Joined(&'static str, &'static str),
-    Failed(&'static str),
-    Left(&'static str),
-    User(u64),
-}
-
-struct Engine {
-    clock: Arc<LamportClock>,
-    has_joined: AtomicBool,
-    events: Mutex<Option<mpsc::Sender<Heard>>>,
-}
-
-impl Engine {
-    fn start(clock: Arc<LamportClock>) -> (Arc<Self>, mpsc::Receiver<Heard>) {
-        let (sender, events) = mpsc::channel();
-        let engine = Self { clock, has_joined: false.into(), events: Some(sender).into() };
-        (Arc::new(engine), events)
-    }
-
-    /// Returns the present state, which can be ahead of the events in the channel.
-    fn has_peers(&self) -> bool {
-        self.events.lock().unwrap().is_none()
-    }
-
-    fn contact(&self, addr: &str) -> bool {
-        let mut events = self.events.lock().unwrap();
-        if self.has_joined.swap(true, Ordering::Relaxed) {
-            let Some(events) = events.take_if(|_| addr == "10.0.0.2:7946") else { return false };
-            println!("finds web-2 again");
-            return events.send(Heard::Joined("web-2", "10.0.0.2:7946")).is_ok();
-        }
-        println!("joins at {addr}, at Lamport time {}", self.clock.increment());
-        let news = [
-            Heard::Joined("web-2", "10.0.0.2:7946"),
-            Heard::Joined("web-3", "10.0.0.3:7946"),
-            Heard::Joined("web-4", "10.0.0.4:7946"),
-            Heard::User(41),
-            Heard::Failed("web-3"),
-            Heard::Left("web-4"),
-            Heard::Failed("web-2"),
-        ];
-        events.as_ref().is_some_and(|events| news.into_iter().all(|it| events.send(it).is_ok()))
-    }
 }

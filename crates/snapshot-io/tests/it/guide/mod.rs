@@ -1,4 +1,4 @@
-//! Compiles and runs the code of EMBEDDING.md: each file beside this one has exactly the text of
+//! Compiles and runs the code of EMBEDDING.md: each file beside this one, but for `isolations.rs`, has exactly the text of
 //! a page, and one more block is in the tests of cluster-guard.
 #![expect(unreachable_pub, reason = "the page shows functions as a host's crate has them")]
 
@@ -8,6 +8,7 @@
 #[expect(dead_code, reason = "its `main` reads the arguments of the process")]
 mod agent {
     include!("agent.rs");
+    include!("agent_rejoin.rs");
 
     /// Runs the program, and returns the error that it prints.
     pub(super) fn main_with(path: &str) -> Result<(), String> {
@@ -16,11 +17,15 @@ mod agent {
 }
 mod asynchronous;
 mod coordinate;
-/// Lets `cargo fmt` see the included file.
+/// Lets `cargo fmt` see the included files.
 #[cfg(rustfmt)]
 #[path = "agent.rs"]
 mod formatted;
+#[cfg(rustfmt)]
+#[path = "agent_rejoin.rs"]
+mod formatted_rejoin;
 mod ids;
+mod isolations;
 mod leave;
 mod metrics;
 mod pass_on;
@@ -74,8 +79,8 @@ fn the_page_shows_code_that_runs() {
     let program = blocks(&page, "\n```rust agent\n").join("\n");
     assert_eq!(
         program,
-        include_str!("agent.rs"),
-        "the program differs from tests/it/guide/agent.rs"
+        [include_str!("agent.rs"), include_str!("agent_rejoin.rs")].join("\n"),
+        "the program differs from tests/it/guide/agent.rs and agent_rejoin.rs"
     );
     let others = blocks(&page, "\n```rust\n");
     for block in &others {
