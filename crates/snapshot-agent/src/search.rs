@@ -115,7 +115,7 @@ impl Search {
     /// Reports that this node is the only member left.
     ///
     /// The engine is ahead of its events, so each queued loss leads here. Only the first report of an isolation goes to
-    /// the rejoiner, which visits all nodes for it.
+    /// the rejoiner, which scans all nodes for it.
     pub(crate) fn alone(&self) {
         if !self.0.is_alone.swap(true, Ordering::Relaxed) {
             self.0.rejoiner.alone();

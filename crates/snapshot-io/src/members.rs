@@ -53,7 +53,8 @@ impl Snapshotter {
 
     /// Records that a node cannot be reached. Its last address is kept as a last resort.
     ///
-    /// Has no effect if the node is not recorded as alive, because its address is unknown.
+    /// The snapshot does not change if the node is not recorded as alive. But a [`Rejoiner`](crate::Rejoiner) that has got
+    /// the node from the file contacts it again, even after [`record_gone`](Self::record_gone).
     ///
     /// If your engine reports a leave and a failure with the same event, as the crate `memberlist` does, call this method
     /// for both. [`record_gone`](Self::record_gone) would make the host forget all its peers during an outage.

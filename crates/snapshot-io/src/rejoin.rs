@@ -28,9 +28,9 @@ pub(crate) use rejoiners::Rejoiners;
 /// [`max_failed`](crate::Options::max_failed). Only the time of this run in which the host has had another member counts
 /// for the retention.
 ///
-/// A node or a seed is given up after 24 hours in which the host has had a peer. A successful contact shows no peer,
-/// because it may have reached the host itself. So a host with an [`identity`](crate::Options::identity) that records no
-/// members never gives up. Without an identity, such a contact with a node does count, until the first member is recorded.
+/// A node or a seed is given up after 24 hours in which the host has had a peer. Only a recorded member is a peer,
+/// because a contact may reach the host itself. So a host with an [`identity`](crate::Options::identity) that records no
+/// members never gives up. Without an identity, a node that answers also counts, until the first join is recorded.
 ///
 /// ```
 /// use snapshot_io::Snapshotter;
@@ -178,7 +178,7 @@ impl Rejoiner {
     /// All seeds and nodes are tried again, including the nodes that were first recorded in this run, unless they have left
     /// or are forgotten.
     ///
-    /// Each call visits all nodes, so call it once for each isolation, and not for each member that is lost.
+    /// Each call scans the whole list of nodes, so call it once for each isolation, and not for each member that is lost.
     pub fn alone(&self) {
         self.change(Rejoin::handle_alone);
     }

@@ -62,6 +62,11 @@ impl Snapshotter {
     /// [`leave`](Self::leave) and [`close`](Self::close) succeed at once, so the host can leave its cluster and stop as
     /// with a disk. Requests to make events durable fail at once, because nothing is kept.
     ///
+    /// It has no [`identity`](Options::identity), so a [`Rejoiner`](crate::Rejoiner) takes the first recorded member for the
+    /// host. Record the host's own join right after [`rejoin`](Self::rejoin).
+    ///
+    /// Unlike with a file, dropping the last clone does not end a [`run`](crate::Rejoiner::run). Call `close` for that.
+    ///
     /// Take this one, unless you need the failures of [`disabled`](Self::disabled).
     #[must_use]
     pub fn in_memory() -> Self {
@@ -71,6 +76,7 @@ impl Snapshotter {
     /// Creates a snapshot that is only in memory, and whose [`leave`](Self::leave) and [`close`](Self::close) fail.
     ///
     /// Take [`in_memory`](Self::in_memory), unless your host must report a leave or a close without a disk as an error.
+    /// In all else, the two are the same.
     #[must_use]
     pub fn disabled() -> Self {
         Self::without_disk(Phase::InMemory(Err(no_disk())))

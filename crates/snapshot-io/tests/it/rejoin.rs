@@ -209,6 +209,44 @@ fn nodes_that_failed_before_days_without_power_are_dialled_although_the_file_for
     assert_eq!(dialled, [("b:1".into(), 2), ("d:1".into(), 0), ("c:1".into(), 0)]);
 }
 
+#[test]
+fn each_join_drops_four_expired_nodes_from_the_file() {
+    let (_dir, path) = test_support::temporary("serf.snapshot");
+    let then = UNIX_EPOCH.elapsed().unwrap().as_millis() - 4 * 24 * 3_600_000;
+    let lines: Vec<_> = (0..10).map(|node| format!("#@failed: {node} h:1 {then}\n")).collect();
+    std::fs::write(&path, lines.concat()).unwrap();
+    for kept in [10, 6, 2, 0] {
+        let options = Options::new().identity(Identity::of_node("own").unwrap());
+        let (log, _) = options.open(&path).unwrap();
+        assert_eq!(log.with_state(State::failed_len), kept);
+        log.record_alive("peer", "peer:1").unwrap();
+        log.close().wait(test_support::TIMEOUT).unwrap();
+    }
+}
+
+#[test]
+fn a_failure_after_a_leave_resumes_only_the_search_for_a_node_of_the_file() {
+    let log = restarted(&["old"]);
+    let rejoiner = log.rejoin();
+    for (name, wanted) in [("old", 1), ("new", 0)] {
+        log.record_alive(name, "h:1").unwrap();
+        let position = log.record_gone(name).unwrap();
+        assert_eq!((log.record_failed(name).unwrap(), rejoiner.wanted()), (position, wanted));
+        log.record_gone(name).unwrap();
+    }
+}
+
+#[test]
+fn a_seed_that_was_found_and_fails_is_not_dialled_before_the_agent_is_alone() {
+    let log = restarted(&[]);
+    let rejoiner = log.rejoin().with_seeds(["seed:1"]);
+    log.record_alive("seed", "seed:1").unwrap();
+    log.record_failed("seed").unwrap();
+    assert_eq!(rejoiner.poll_timeout(), None);
+    rejoiner.alone();
+    assert!(iter::from_fn(|| rejoiner.poll_contact()).any(|it| it.name().is_empty()));
+}
+
 /// Opens the file of `own`, which has these nodes.
 fn restarted(nodes: &[&str]) -> Snapshotter {
     let options = Options::new().identity(Identity::of_node("own").unwrap());
