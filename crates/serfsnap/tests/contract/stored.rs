@@ -319,23 +319,14 @@ fn a_released_recovery_that_has_removed_lost_servers_is_repeated_and_continued()
 
 fn check_recovery_with_lost_servers(release: &str, outside: &Value) {
     let Some(host) = Host::with(&corpus(release).join("lost")) else { return };
-    let (path, server) =
-        (host.undo_folder("s1").join("journal.json"), host.0.path().join("s1/server"));
-    let (mut journal, finished) = (read_json(&path), contents(&server));
     let run = |words: &[&str]| {
         let flags = ["--json", MAP, "--lost=s2,s3", "s1"];
         plan(&host.serfsnap().args(words).args(flags).output().unwrap(), 0)
     };
-    assert_eq!(run(&["recover", "--yes"])["plan"], journal["plan"]);
+    let finished = Finished::read(&host, "s1");
+    assert_eq!(run(&["recover", "--yes"])["plan"], finished.journal["plan"]);
     contained(outside, &run(&["doctor"])["outside"]).unwrap();
-
-    // This is what an interruption before the last step leaves.
-    journal["after"] = Value::Null;
-    fs::write(&path, journal.to_string()).unwrap();
-    fs::remove_file(server.join("raft/peers.json")).unwrap();
-    assert_eq!(run(&["recover", "--yes"])["plan"], journal["plan"]);
-    let is_equal = contents(&server) == finished;
-    assert!(is_equal, "the files differ from those of the release");
+    finished.assert_is_continued_by(|| run(&["recover", "--yes"]));
 }
 
 /// That release has left the old addresses in Raft, so a new plan has a `peers.json`, and its plan has none.
@@ -364,25 +355,17 @@ fn a_released_recovery_of_two_moved_servers_is_continued_and_then_completed() {
 #[test]
 fn a_released_exchange_of_addresses_is_not_repeated_and_is_continued() {
     let Some(host) = Host::with(&corpus("released/ad01f03/exchanged")) else { return };
-    let (path, server) =
-        (host.undo_folder("s2").join("journal.json"), host.0.path().join("s2/server"));
-    let (mut journal, finished) = (read_json(&path), contents(&server));
     let run = |words: &[&str]| {
         let flags = ["--json", "--map=10.0.1.11=10.0.1.12", "--map=10.0.1.12=10.0.1.11"];
         plan(&host.serfsnap().args(words).args(flags).args(SERVERS).output().unwrap(), 0)
     };
+    let finished = Finished::read(&host, "s2");
     let applied = &host.facts("s2")["details"]["gossip"]["applied_map"];
     assert_eq!(applied["addresses"][VOTERS[0].0], "10.0.1.11:4647");
-    contained(&journal["applied_map"], applied).unwrap();
+    contained(&finished.journal["applied_map"], applied).unwrap();
     let agents = [12, 11, 13].map(|host| json!({ "address": format!("10.0.1.{host}:4647") }));
     contained(&json!({ "steps": [], "agents": agents }), &run(&["doctor"])).unwrap();
-
-    journal["after"] = Value::Null;
-    fs::write(&path, journal.to_string()).unwrap();
-    fs::remove_file(server.join("raft/peers.json")).unwrap();
-    assert_eq!(run(&["recover", "--yes"])["plan"], journal["plan"]);
-    let is_equal = contents(&server) == finished;
-    assert!(is_equal, "the files differ from those of the release");
+    finished.assert_is_continued_by(|| run(&["recover", "--yes"]));
 }
 
 #[test]
@@ -556,6 +539,33 @@ impl Host {
                 assert!(is_equal, "{} has changed", copy.display());
             }
         }
+    }
+}
+
+/// What a finished recovery of a release has left on a server of Nomad.
+struct Finished {
+    journal_path: PathBuf,
+    journal: Value,
+    server: PathBuf,
+    files: BTreeMap<PathBuf, Vec<u8>>,
+}
+
+impl Finished {
+    fn read(host: &Host, name: &str) -> Self {
+        let journal_path = host.undo_folder(name).join("journal.json");
+        let server = host.0.path().join(name).join("server");
+        Self { journal: read_json(&journal_path), files: contents(&server), journal_path, server }
+    }
+
+    /// Takes back the last step, as if it was interrupted. Asserts that `recover` ends the same plan with the same files.
+    #[track_caller]
+    fn assert_is_continued_by(mut self, recover: impl FnOnce() -> Value) {
+        self.journal["after"] = Value::Null;
+        fs::write(&self.journal_path, self.journal.to_string()).unwrap();
+        fs::remove_file(self.server.join("raft/peers.json")).unwrap();
+        assert_eq!(recover()["plan"], self.journal["plan"]);
+        let is_equal = contents(&self.server) == self.files;
+        assert!(is_equal, "the files differ from those of the release");
     }
 }
 
