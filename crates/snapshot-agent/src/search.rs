@@ -188,7 +188,7 @@ mod tests {
         let peers = ["a", "b", "c"];
         let search = search_for(&["a", "b", "c", "marker"]);
         let rejoiner = &search.0.rejoiner;
-        // A call of the rejoiner's `alone` shows in that it misses the marker again.
+        // Each call of the rejoiner's `alone` makes the marker a missing node, so `wanted` shows the calls.
         let calls_for = |name, loss| {
             search.member(name, loss);
             rejoiner.member(b"marker", Membership::Alive);

@@ -85,7 +85,8 @@ pub enum Membership {
 ///
 /// A target is given up after 24 hours in which the host has had a peer. Only a reported member is a peer, so a host with
 /// an [identity](Policy::identity) that reports no members never gives up. Without an identity, a successful contact with
-/// a node also counts as a peer, until the host reports its first member.
+/// a node also counts as a peer, until the host reports its first member. Call [`handle_alone`](Self::handle_alone) after
+/// the loss of the last peer, or the 24 hours keep running.
 ///
 /// A failed node is forgotten if more than [`Policy::max_failed`] have failed, or after [`Policy::failed_retention`].
 /// Only the time in which the host has had another member since its start counts for the retention. So the ages of the

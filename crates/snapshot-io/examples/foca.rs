@@ -98,7 +98,7 @@ impl Node {
                         self.log.record_alive(name(new.node), new.addr)?;
                     }
                 }
-                Heard::Idle => self.rejoiner.alone(), // It comes once for each isolation.
+                Heard::Idle => self.rejoiner.alone(), // `foca` sends it once for each isolation.
                 Heard::Defunct => {
                     let life = self.log.next_incarnation().wait(TIMEOUT)?;
                     let id = Id { life, ..self.foca.identity().clone() };

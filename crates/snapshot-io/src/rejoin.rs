@@ -31,6 +31,7 @@ pub(crate) use rejoiners::Rejoiners;
 /// A node or a seed is given up after 24 hours in which the host has had a peer. Only a recorded member is a peer,
 /// because a contact may reach the host itself. So a host with an [`identity`](crate::Options::identity) that records no
 /// members never gives up. Without an identity, a node that answers also counts, until the first join is recorded.
+/// Call [`alone`](Self::alone) after the loss of the last peer, or the 24 hours keep running.
 ///
 /// ```
 /// use snapshot_io::Snapshotter;

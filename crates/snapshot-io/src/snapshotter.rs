@@ -76,7 +76,7 @@ impl Snapshotter {
     /// Creates a snapshot that is only in memory, and whose [`leave`](Self::leave) and [`close`](Self::close) fail.
     ///
     /// Take [`in_memory`](Self::in_memory), unless your host must report a leave or a close without a disk as an error.
-    /// In all else, the two are the same.
+    /// This snapshot has no identity either, and dropping it does not end a [`run`](crate::Rejoiner::run).
     #[must_use]
     pub fn disabled() -> Self {
         Self::without_disk(Phase::InMemory(Err(no_disk())))
