@@ -314,6 +314,11 @@ pub(crate) fn at_host_of(address: &str, other: &str) -> String {
     format!("{}{}", host_of(other), &address[host_of(address).len()..])
 }
 
+/// Returns a node name without its datacenter or region.
+pub(crate) fn without_suffix(name: &str) -> &str {
+    name.rsplit_once('.').map_or(name, |(short, _)| short)
+}
+
 /// Returns whether an agent accepts the text as its id.
 pub(crate) fn is_id(text: &str) -> bool {
     let is_digit = |byte: u8| byte == b'-' || byte.is_ascii_hexdigit();

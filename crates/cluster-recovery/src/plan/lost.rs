@@ -9,7 +9,7 @@ use super::Missing;
 use super::draft::{Agent, Draft, listed};
 use super::emptying::has_compared;
 use super::ids::MIN_PREFIX;
-use crate::facts::{PeersFile, Raft, host_of};
+use crate::facts::{PeersFile, Raft, host_of, without_suffix};
 use crate::log::{Log, Server};
 
 /// Servers whose Raft data the operator has given up.
@@ -56,7 +56,50 @@ pub(super) fn resolve(draft: &mut Draft<'_>) -> Result<Lost, String> {
         lost.agents.extend(given.iter().map(|(at, _)| at));
     }
     draft.plan.warnings.extend(unknown);
+    warn_of_demoted(draft, &lost);
     Ok(lost)
+}
+
+/// Warns of each intact log that `--lost` gives up, because the configuration beside it is that of a client.
+fn warn_of_demoted(draft: &mut Draft<'_>, lost: &Lost) {
+    let warning = |id: &String| {
+        let (agent, log) = demoted(draft, id)?;
+        Some(format!(
+            "--lost gives up the intact log of {}, which ends at entry {} of term {} and may have writes that no \
+             other log has; to keep it, set {} in its configuration, and leave it out of --lost",
+            agent.title(),
+            log.last.index,
+            log.last.term,
+            server_setting(draft)
+        ))
+    };
+    let warnings: Vec<_> = lost.ids.iter().filter_map(warning).collect();
+    draft.plan.warnings.extend(warnings);
+}
+
+/// Returns the agent that has the id of a server and an intact log, but is a client by its configuration.
+fn demoted<'d, 'a>(draft: &'d Draft<'a>, id: &str) -> Option<(&'d Agent<'a>, &'a Log)> {
+    let mut clients = draft.agents.iter().filter(|it| !it.facts.is_server && it.has_id(id));
+    clients.find_map(|agent| Some((agent, agent.facts.log()?)))
+}
+
+/// Names the setting and its correction, if some of the needed servers are [`demoted`].
+pub(super) fn about_demoted(draft: &Draft<'_>, needed: &[Missing]) -> Option<String> {
+    let agents = needed.iter().filter_map(|server| demoted(draft, &server.id));
+    let mut titles: Vec<_> = agents.map(|(agent, _)| agent.title()).collect();
+    titles.sort_unstable();
+    (!titles.is_empty()).then(|| {
+        format!(
+            "the configuration of {} is that of a client, so the intact log of a server would not be used; set {} \
+             there, even if a flag does that, and ask again with new facts; --lost would give up the writes in that log",
+            listed(titles),
+            server_setting(draft)
+        )
+    })
+}
+
+fn server_setting(draft: &Draft<'_>) -> &'static str {
+    draft.product.choose("`server = true`", "`server { enabled = true }`")
 }
 
 /// Refuses to go on without voters that the operator has not named.
@@ -67,6 +110,9 @@ pub(super) fn require_named(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), St
     }
     draft.plan.unconfirmed_losses = unnamed.iter().map(|voter| word(draft, voter)).collect();
     draft.plan.unconfirmed_losses.sort_unstable();
+    if let Some(refusal) = about_demoted(draft, &unnamed) {
+        return Err(refusal);
+    }
     let is_given = |voter: &Missing| {
         draft.agents.iter().any(|agent| agent.has_id(&voter.id) && agent.facts.raft != Raft::Empty)
     };
@@ -96,11 +142,14 @@ pub(super) fn require_every_server<'a>(
     }
     draft.plan.unconfirmed_losses = unnamed.iter().map(|server| word(draft, server)).collect();
     draft.plan.unconfirmed_losses.sort_unstable();
-    let refusal = format!(
-        "--any-order needs every server that Raft has known, and {} could return with an old log; add the \
-         directories, or the output of `serfsnap facts` on those machines, or name with --lost what is gone for good",
-        described(&unnamed)
-    );
+    let refusal = about_demoted(draft, &unnamed).unwrap_or_else(|| {
+        format!(
+            "--any-order needs every server that Raft has known, and {} could return with an old log; add the \
+             directories, or the output of `serfsnap facts` on those machines, or name with --lost what is gone for \
+             good",
+            described(&unnamed)
+        )
+    });
     draft.plan.missing = unnamed;
     Err(refusal)
 }
@@ -127,13 +176,17 @@ pub(super) fn warn_of_losses(draft: &mut Draft<'_>, newest: &Log) {
     }
 }
 
-/// Warns that the missing voters may have had the newest writes. A return to a snapshot has its own warning.
+/// Warns that the missing voters may have had the newest writes.
+///
+/// A return to a snapshot has its own warning, and so has a [`demoted`] voter.
 pub(super) fn warn_of_lost_writes(draft: &mut Draft<'_>, newest: &Log) {
-    if draft.plan.fallback.is_none() {
+    let mut unseen = draft.plan.missing.clone();
+    unseen.retain(|voter| demoted(draft, &voter.id).is_none());
+    if draft.plan.fallback.is_none() && !unseen.is_empty() {
         draft.plan.warnings.push(format!(
             "writes after entry {} are lost if only {} had them; no file here can show that",
             newest.last.index,
-            described(&draft.plan.missing)
+            described(&unseen)
         ));
     }
 }
@@ -262,6 +315,5 @@ fn plain(word: &str) -> &str {
 
 /// Compares a word with a node name, to which Nomad adds the region.
 pub(super) fn is_name(word: &str, name: &str) -> bool {
-    let short = name.rsplit_once('.').map_or(name, |(short, _)| short);
-    word.eq_ignore_ascii_case(name) || word.eq_ignore_ascii_case(short)
+    word.eq_ignore_ascii_case(name) || word.eq_ignore_ascii_case(without_suffix(name))
 }

@@ -17,6 +17,7 @@ pub(super) fn explain(draft: &mut Draft<'_>, lost: &Lost, newest: &Log, winner: 
     let unseen: Vec<_> = unseen.into_iter().filter(|voter| !lost::is_given(draft, voter)).collect();
     let trace = trace(draft, newest, winner, unseen.len());
     if !unseen.is_empty() {
+        draft.plan.warnings.extend(lost::about_demoted(draft, &unseen));
         let unseen = lost::described(&unseen);
         draft
             .plan

@@ -1,6 +1,7 @@
 //! The plan for made-up facts: each safety rule, and outages that the agents of the tests cannot cause.
 
 mod any_order;
+mod demoted;
 mod moves;
 mod new_cluster;
 mod outside;
