@@ -496,6 +496,30 @@ fn the_keyring_of_most_servers_counts() {
 }
 
 #[test]
+fn a_server_that_has_run_without_a_key_needs_the_keyring_of_the_wan_too() {
+    let base = cluster(Consul, 3).with(&[2, 3], |facts| facts.wan_keyring = keys(&["a"]));
+    // Without any file of the WAN, it may be switched off.
+    base.check("");
+    let in_wan = base.with(&[1], |facts| facts.wan_gossip.owner = Some(node(1)));
+    in_wan.check("s1 serf/remote.keyring<s2");
+    let steps = in_wan.with(&[1], |facts| facts.keyring = Keyring::Missing).plan().steps;
+    let [local, remote] = steps.as_slice() else { panic!("{steps:?}") };
+    assert!(local.text.contains("local.keyring") && remote.text.contains("remote.keyring"));
+}
+
+#[test]
+fn a_key_on_only_one_server_is_refused_as_that() {
+    for product in [Consul, Nomad] {
+        let half = cluster(product, 3).with(&[1, 2], |facts| facts.keyring = Keyring::Missing);
+        half.check("!encrypted only on s3, and the other agents have no key");
+        assert_eq!(
+            half.plan().causes[0].text,
+            "s3 has a gossip key, but the other agents have none"
+        );
+    }
+}
+
+#[test]
 fn old_or_empty_metadata_of_consul_is_moved_away() {
     let with =
         |metadata| cluster(Consul, 1).with(&[1], move |facts| facts.metadata = Some(metadata));
