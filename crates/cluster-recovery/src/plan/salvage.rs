@@ -125,7 +125,8 @@ pub(super) fn plain_start(draft: &Draft<'_>, index: u64) -> String {
             let file = server.facts.path(draft.product, &format!("raft/wal/{file}"));
             format!(
                 "make a copy of its data directory, zero the rest of the file there with `truncate -s {kept_bytes} \
-                 {file} && truncate -s {size_bytes} {file} && sync`, and ask again"
+                 {file} && truncate -s {size_bytes} {file} && sync`, and ask again; never repeat that command after a \
+                 start, because it would erase the new writes"
             )
         }
         None => "run `serfsnap facts` again with this version, and ask again".to_owned(),

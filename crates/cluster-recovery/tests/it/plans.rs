@@ -777,6 +777,7 @@ fn the_advice_for_a_hole_zeroes_the_rest_of_the_file_before_any_start() {
     };
     let command = "`truncate -s 216 raft/wal/1-a.wal && truncate -s 4096 raft/wal/1-a.wal && sync`";
     assert!(advice(Some("1-a.wal")).contains(command));
+    assert!(advice(Some("1-a.wal")).contains("never repeat that command after a start"));
     for unusable in [None, Some("$(x).wal")] {
         assert!(
             advice(unusable).ends_with("`serfsnap facts` again with this version, and ask again")
