@@ -541,7 +541,7 @@ fn run_stages(draft: &mut Draft<'_>) -> Result<Lost, String> {
     logs::forbid_bootstrap(draft);
     keys::keystore(draft);
     gossip::connect(draft, &lost)?;
-    startup::start_join(draft, &lost);
+    startup::start_join::check(draft, &lost);
     startup::owners(draft);
     Ok(lost)
 }

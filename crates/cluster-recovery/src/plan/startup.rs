@@ -1,11 +1,11 @@
 //! Lists what an agent loads at its start, and checks what no other stage does.
 
 mod configuration;
+pub(super) mod start_join;
 mod storage;
 
 use self::Access::{Read, Unchecked, Write};
 use self::Who::{All, Clients, Nobody, Servers};
-pub(super) use self::configuration::start_join;
 use super::draft::{Agent, Draft, listed};
 use super::{Action, Kind, keys};
 use crate::details::{ClientState, Owners, Unusable};

@@ -6,6 +6,7 @@ mod moves;
 mod new_cluster;
 mod outside;
 mod peers_by_hand;
+mod start_join;
 mod votes;
 
 use cluster_recovery::Product::{Consul, Nomad};

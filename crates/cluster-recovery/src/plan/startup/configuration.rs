@@ -3,10 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::super::draft::{Agent, Draft, listed};
-use super::super::lost::{self, Lost};
-use super::super::{Action, Kind, Turn};
+use super::super::{Action, Kind};
 use crate::facts::host_of;
-use crate::log::Server;
 
 /// Names the files of the configuration with which an agent would exit.
 pub(super) fn report(draft: &mut Draft<'_>) {
@@ -35,42 +33,6 @@ pub(super) fn report(draft: &mut Draft<'_>) {
              {fault}",
             listed(titles)
         ));
-    }
-}
-
-/// Asks to remove a `start_join` that cannot answer, and warns of one that does not answer in every start order.
-pub(in crate::plan) fn start_join(draft: &mut Draft<'_>, lost: &Lost) {
-    for at in 0..draft.agents.len() {
-        let agent = &draft.agents[at];
-        let seeds = agent.config().map_or(&[][..], |config| &config.details.start_join);
-        if seeds.is_empty() || agent.gossip.as_ref().is_some_and(|own| seeds.contains(own)) {
-            continue;
-        }
-        let is_silent = |seed: &String| {
-            let is_there =
-                |it: &&Agent<'_>| it.gossip.as_deref().map(host_of) == Some(host_of(seed));
-            let is_gone = |server: &Server| {
-                host_of(&server.address) == host_of(seed)
-                    && (lost.ids.contains(&server.id) || lost::has_agent(draft, server))
-            };
-            match draft.agents.iter().filter(is_there).map(Agent::turn).min() {
-                Some(turn) => turn > agent.turn(),
-                None => draft.ever_known().into_iter().any(is_gone),
-            }
-        };
-        let (title, addresses) = (agent.title(), listed(seeds));
-        if seeds.iter().all(is_silent) {
-            let text = format!(
-                "{title} would exit, because no agent will answer at {addresses} of its start_join"
-            );
-            draft.cause(Kind::Configuration, text);
-            draft.step(at, Action::Configure, "Remove start_join from its configuration".into());
-        } else if agent.turn() == Turn::First {
-            draft.plan.warnings.push(format!(
-                "{title} exits unless an agent already runs at {addresses} of its start_join; start that agent first, or \
-                 remove the setting"
-            ));
-        }
     }
 }
 

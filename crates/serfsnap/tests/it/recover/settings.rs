@@ -32,7 +32,10 @@ fn an_agent_exits_if_its_start_join_names_only_a_lost_server() {
         };
         let seeds = json!([cluster["s1"].addr]);
         let text = doctor(&mut cluster, seeds);
-        assert!(text.contains("Remove start_join from its configuration (by hand)"), "{text}");
+        let own = cluster["s2"].gossip_addr();
+        let step =
+            format!("retry_join that lists the other servers and its own address, {own} (by hand)");
+        assert!(text.contains(&step), "{text}");
         cluster["s2"].spawn();
         cluster["s2"].wait_for_exit();
         assert!(
@@ -42,6 +45,8 @@ fn an_agent_exits_if_its_start_join_names_only_a_lost_server() {
                 .contains("failed to join")
         );
 
+        let seeds = json!([cluster["s3"].gossip_addr(), own]);
+        cluster["s2"].configure_retry_join(&seeds);
         let text = doctor(&mut cluster, json!([]));
         assert!(!text.contains("start_join"), "{text}");
         check_in(cluster.root(), "recover --yes --assume-stopped --lost s1 s2 s3", 0, &[]);
