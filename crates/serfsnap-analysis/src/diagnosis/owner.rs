@@ -35,6 +35,8 @@ pub struct Owner {
     pub(crate) former: Option<Vec<u8>>,
     /// The node that joined last, if only the log names the owner. It may be the owner under a new name.
     pub newcomer: Option<Node>,
+    /// Whether only a compacted log names the owner, which may then be a peer that has returned.
+    pub(crate) is_guess: bool,
 }
 
 /// Information about the owner besides the nodes and the log.
@@ -63,7 +65,8 @@ impl Owner {
         let former = if is_renamed { log.as_ref().map(|itself| itself.addr.clone()) } else { None };
         let newcomer =
             if by == By::Log { log.as_ref().and_then(|log| log.newcomer.clone()) } else { None };
-        Self { name, by, addr: own, former, newcomer }
+        let is_guess = by == By::Log && log.as_ref().is_some_and(|log| log.is_guess);
+        Self { name, by, addr: own, former, newcomer, is_guess }
     }
 
     /// Finds the owner of a single file that is read for an edit.

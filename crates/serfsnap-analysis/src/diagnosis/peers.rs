@@ -170,6 +170,7 @@ mod tests {
             addr: Some(b"10.0.0.1:7000".to_vec()),
             former: None,
             newcomer: None,
+            is_guess: false,
         }
     }
 

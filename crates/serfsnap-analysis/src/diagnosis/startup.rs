@@ -170,7 +170,12 @@ impl Startup {
         if !self.knows_owner() {
             return format!("unknown; name it with {}", Command::naming_owner(argument.path));
         }
-        format!("{}, {}", shown_name(&self.owner.name), self.owner.by.reason())
+        let name = shown_name(&self.owner.name);
+        if self.owner.is_guess {
+            let hint = Command::naming_owner(argument.path);
+            return format!("{name}, a guess, because the file was compacted; name it with {hint}");
+        }
+        format!("{name}, {}", self.owner.by.reason())
     }
 }
 

@@ -470,8 +470,14 @@ mod tests {
             None => line.to_owned(),
         };
         let text = lines.split(", ").map(line).collect::<Vec<_>>().join("\n") + "\n";
-        let owner =
-            Owner { name: name.into(), by: By::Path, addr: None, former: None, newcomer: None };
+        let owner = Owner {
+            name: name.into(),
+            by: By::Path,
+            addr: None,
+            former: None,
+            newcomer: None,
+            is_guess: false,
+        };
         Image::new(text.as_bytes(), &owner)
     }
 

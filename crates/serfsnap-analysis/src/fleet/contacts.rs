@@ -73,7 +73,8 @@ fn connect(
     for (at, agent) in agents.iter().enumerate() {
         let mut row = Vec::new();
         let (name, addr) = (agent.node.clone(), agent.addr.clone());
-        let owner = Owner { name, by: By::Path, addr, former: None, newcomer: None };
+        let owner =
+            Owner { name, by: By::Path, addr, former: None, newcomer: None, is_guess: false };
         let dialling = Dialling::new(reader, &owner, pool);
         for number in alive(agent).iter().chain(agent.failed.iter()) {
             let found = places.of(number, nodes, &dialling);

@@ -29,6 +29,10 @@ pub struct LogOwner {
     ///
     /// It may be the owner under a new name at a new address, which only other files can show.
     pub newcomer: Option<(Vec<u8>, Vec<u8>)>,
+    /// Whether a compaction has removed the first line, so that the owner is only the first node that was repeated.
+    ///
+    /// A peer that was down at the agent's last start stays in the log, and is repeated when it returns.
+    pub is_guess: bool,
 }
 
 impl LogOwner {
@@ -123,6 +127,8 @@ struct SelfRecords<'a> {
     is_newcomer: bool,
     /// The records contradict each other.
     is_ambiguous: bool,
+    /// A compaction has written the nodes, and no leave has come since.
+    is_compacted: bool,
     /// The log is longer than `MAX_BYTES`.
     is_cut: bool,
 }
@@ -153,6 +159,7 @@ impl<'a> SelfRecords<'a> {
             has_clock: false,
             is_newcomer: false,
             is_ambiguous: false,
+            is_compacted: false,
             is_cut: false,
         }
     }
@@ -177,7 +184,7 @@ impl<'a> SelfRecords<'a> {
                 Ok(Record::NotAlive { name }) => self.not_alive(name.as_bytes()),
                 Ok(Record::Leave) => {
                     self.alive.clear();
-                    self.joined = None;
+                    (self.joined, self.is_compacted) = (None, false);
                     self.expects = Expects::Owner;
                 }
                 // This project writes this line, then the clocks, then the nodes in sorted order.
@@ -201,7 +208,12 @@ impl<'a> SelfRecords<'a> {
         let is_newcomer = self.is_newcomer && !self.is_cut;
         let newcomer = self.joined.filter(|joined| is_newcomer && joined.name != owner.name);
         let newcomer = newcomer.map(|joined| (joined.name.to_vec(), joined.addr.to_vec()));
-        Some(LogOwner { name: owner.name.to_vec(), addr: owner.addr.to_vec(), newcomer })
+        Some(LogOwner {
+            name: owner.name.to_vec(),
+            addr: owner.addr.to_vec(),
+            newcomer,
+            is_guess: self.is_compacted,
+        })
     }
 
     fn alive(&mut self, key: Bytes<'a>, addr: &Bytes<'a>) {
@@ -306,6 +318,7 @@ impl<'a> SelfRecords<'a> {
             Expects::Clocks(2) if clock == Clock::Query => {
                 // A compaction wrote the nodes so far, so the first one is random.
                 (self.owner, self.predecessor, self.successor) = (None, None, None);
+                self.is_compacted = true;
                 Expects::Nothing
             }
             Expects::Clocks(next) if Clock::ALL.get(next) == Some(&clock) => {

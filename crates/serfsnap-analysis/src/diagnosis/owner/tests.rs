@@ -24,7 +24,12 @@ fn check(file: &str, nodes: &str, log: &str, expect: (&str, By)) {
         .map(|node| node.split_once('@').unwrap_or((node, "10.0.0.9:7946")))
         .map(|(name, addr)| (name.as_bytes(), addr.as_bytes()))
         .collect();
-    let itself = || LogOwner { name: log.into(), addr: b"10.0.0.8:1".to_vec(), newcomer: None };
+    let itself = || LogOwner {
+        name: log.into(),
+        addr: b"10.0.0.8:1".to_vec(),
+        newcomer: None,
+        is_guess: false,
+    };
     let log = || (!log.is_empty()).then(itself);
     let argument = FileArgument::new(OsStr::new(file));
     let owner =
@@ -116,7 +121,13 @@ fn a_renamed_agent_keeps_its_address() {
     let argument = FileArgument::new(OsStr::new("c9=local.snapshot"));
     let clues = Clues { argument, shared: &Shared::default(), named: None };
     let all = vec![(&b"c1"[..], &b"10.0.0.1:1"[..]), (b"x", b"10.0.0.2:1")];
-    let itself =
-        || Some(LogOwner { name: b"c1".to_vec(), addr: b"10.0.0.1:1".to_vec(), newcomer: None });
+    let itself = || {
+        Some(LogOwner {
+            name: b"c1".to_vec(),
+            addr: b"10.0.0.1:1".to_vec(),
+            newcomer: None,
+            is_guess: false,
+        })
+    };
     assert_eq!(Owner::new(&clues, &all, itself).own_addr(), Some(&b"10.0.0.1:1"[..]));
 }
