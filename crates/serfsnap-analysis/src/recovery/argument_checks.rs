@@ -53,6 +53,33 @@ pub(super) fn check(
     Ok(())
 }
 
+/// Warns if a map of networks is applied to the addresses in Raft, because the last ones are in doubt.
+///
+/// That is right if a leader has corrected Raft after the last move. `agents` are the facts as the plan has seen them.
+pub(super) fn warn_of_networks(agents: &[(&str, &Facts)], mapping: &Mapping, plan: &mut Plan) {
+    if plan.refusal.is_some()
+        || !agents.iter().any(|(_, facts)| facts.details.gossip.is_owner_doubtful)
+    {
+        return;
+    }
+    let assumed = |member: &Member| {
+        let listed = member.raft_address.as_ref()?;
+        let (old, new) = mapping.moves.find(Addr::new(listed.as_bytes()).ok()?)?;
+        let (title, from, to) = (&member.title, host_of(listed), host_of(&new));
+        (old.is_network() && planned(member) == Some(&new))
+            .then(|| format!("{title} from {from} to {to}"))
+    };
+    let assumed: Vec<_> = plan.agents.iter().filter_map(assumed).collect();
+    if !assumed.is_empty() {
+        plan.warnings.push(format!(
+            "the gossip snapshots do not show where each server last ran, so the map of the networks is applied to \
+             the addresses in Raft, which may be outdated: {}; if a server starts elsewhere, add a --map from its \
+             address in Raft to that address",
+            assumed.join(", ")
+        ));
+    }
+}
+
 /// Refuses facts of different days: `*.json` easily catches those of an earlier maintenance.
 fn check_times(given: &[NamedAgent], now: u64, plan: &mut Plan) -> Result<(), String> {
     let times = given.iter().filter_map(|given| Some((given.time?, &given.label)));

@@ -125,8 +125,9 @@ impl<'a> Servers<'a> {
             let mut servers = facts.log().into_iter().flat_map(Log::ever_known);
             servers.any(|server| host_of(&server.address) == host_of(&node.address))
         };
-        let own =
-            facts.gossip.owner.as_ref().or_else(|| facts.gossip.alive.iter().find(in_raft))?;
+        // After a compaction, the supposed owner may be a server of another region.
+        let owner = facts.gossip.owner.as_ref();
+        let own = owner.into_iter().chain(&facts.gossip.alive).find(in_raft).or(owner)?;
         Some(Self::OfRegion(own.name.rsplit_once('.')?.1))
     }
 

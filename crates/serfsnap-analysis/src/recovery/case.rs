@@ -163,7 +163,9 @@ impl Options {
             let agents: Vec<_> =
                 given.iter().map(|given| (given.label.as_str(), facts(given))).collect();
             view::plan(&agents, lists, &moved, owners, |agents| {
-                Plan::with_empty_logs(choices, agents, circumstances)
+                let mut plan = Plan::with_empty_logs(choices, agents, circumstances);
+                argument_checks::warn_of_networks(agents, mapping, &mut plan);
+                plan
             })
         };
         let journals = || given.iter().filter_map(|given| given.journal.as_ref());
@@ -175,8 +177,9 @@ impl Options {
             // A recovery that an older version has begun must end with the plan of that version.
             let versions =
                 [(Owners::ByEvidence, false), (Owners::ByOrder, false), (Owners::ByOrder, true)];
-            let versions =
-                versions.into_iter().take(if begun.after.is_none() { usize::MAX } else { 1 });
+            // Version 0.6.1 is the first with an applied map. If its plan differs, it may be for the wrong node.
+            let is_older = begun.after.is_none() && begun.applied_map.is_none();
+            let versions = versions.into_iter().take(if is_older { usize::MAX } else { 1 });
             let mut plans = versions.map(|(owners, keeps_old_address)| {
                 let mut choices = choices;
                 choices.keeps_lost_nodes = !begun.removes_lost_nodes;

@@ -53,6 +53,12 @@ enum Side {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Old(String);
 
+impl Old {
+    pub fn is_network(&self) -> bool {
+        self.0.contains('/')
+    }
+}
+
 impl fmt::Display for Old {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)

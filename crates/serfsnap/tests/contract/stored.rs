@@ -368,6 +368,25 @@ fn a_released_exchange_of_addresses_is_not_repeated_and_is_continued() {
     finished.assert_is_continued_by(|| run(&["recover", "--yes"]));
 }
 
+/// That release has written the address of another node into `peers.json`, so its plan must not be continued.
+#[test]
+fn an_interrupted_recovery_for_the_wrong_node_is_refused_with_its_undo() {
+    let Some(host) = Host::with(&corpus("released/ad01f03/compacted")) else { return };
+    let recover = |code| {
+        let words = ["recover", "--yes", "--json", MAP, "--lost=s2,s3", "s1"];
+        plan(&host.serfsnap().args(words).output().unwrap(), code)
+    };
+    let peers = || read_json(&host.0.path().join("s1/server/raft/peers.json"));
+    assert_eq!(peers()[0]["address"], "10.0.2.21:4647");
+    Finished::read(&host, "s1").interrupt();
+    let refused = recover(2);
+    let undo = refused["refusal"].as_str().unwrap().split('`').nth(1).unwrap();
+    assert!(undo.starts_with("serfsnap recover --yes --undo "), "{refused}");
+    assert_code(&host.serfsnap().args(undo.split(' ').skip(1)).output().unwrap(), 0);
+    recover(0);
+    assert_eq!(peers()[0]["address"], "10.0.2.11:4647");
+}
+
 #[test]
 fn a_released_journal_shows_the_log_that_was_emptied() {
     let Some(host) = Host::after_any_order() else { return };
@@ -557,12 +576,17 @@ impl Finished {
         Self { journal: read_json(&journal_path), files: contents(&server), journal_path, server }
     }
 
-    /// Takes back the last step, as if it was interrupted. Asserts that `recover` ends the same plan with the same files.
-    #[track_caller]
-    fn assert_is_continued_by(mut self, recover: impl FnOnce() -> Value) {
+    /// Takes back the last step, as if it was interrupted.
+    fn interrupt(&mut self) {
         self.journal["after"] = Value::Null;
         fs::write(&self.journal_path, self.journal.to_string()).unwrap();
         fs::remove_file(self.server.join("raft/peers.json")).unwrap();
+    }
+
+    /// Interrupts the recovery, and asserts that `recover` ends the same plan with the same files.
+    #[track_caller]
+    fn assert_is_continued_by(mut self, recover: impl FnOnce() -> Value) {
+        self.interrupt();
         assert_eq!(recover()["plan"], self.journal["plan"]);
         let is_equal = contents(&self.server) == self.files;
         assert!(is_equal, "the files differ from those of the release");
