@@ -32,4 +32,12 @@ impl Rng {
     pub fn index(&mut self, len: usize) -> usize {
         usize::try_from(self.below(len as u64)).unwrap()
     }
+
+    /// Returns the items in a random order.
+    pub fn shuffled<T>(&mut self, mut items: Vec<T>) -> Vec<T> {
+        for last in 1..items.len() {
+            items.swap(last, self.index(last + 1));
+        }
+        items
+    }
 }

@@ -1,5 +1,7 @@
 //! Servers that have run under new names or at other addresses, on files. The outages `redeployed` have real agents.
 
+mod ageing;
+mod compacted;
 mod histories;
 mod site;
 

@@ -181,14 +181,6 @@ fn start_at_once(features: &mut Vec<Feature>, stale_asks_first: bool) {
     features.extend(stale_asks_first.then_some(StaleAsksFirst));
 }
 
-/// Returns the servers in a random order.
-pub(super) fn shuffled<T>(rng: &mut Rng, mut servers: Vec<T>) -> Vec<T> {
-    for last in 1..servers.len() {
-        servers.swap(last, rng.index(last + 1));
-    }
-    servers
-}
-
 /// Returns nothing, or [`Recover`] and the faults after it.
 fn draw_second_round(rng: &mut Rng, outage: &Outage, first: Round<'_>) -> Vec<Hit> {
     let lost = first.hit(|fault| fault == Lose);
@@ -322,5 +314,5 @@ fn some(
     most: usize,
 ) -> Option<Vec<&'static str>> {
     let count = least + rng.index(most.checked_sub(least)? + 1);
-    Some(shuffled(rng, servers.to_vec())[..count].to_vec())
+    Some(rng.shuffled(servers.to_vec())[..count].to_vec())
 }

@@ -14,7 +14,6 @@ use test_support::{
 use super::fault::Fault;
 use super::load::{Load, PREFIX};
 use super::outage::{Feature, Outage, Round, SERVERS};
-use super::random::shuffled;
 use super::remains::Remains;
 use super::report::{Failed, Failure};
 use crate::common::{append, copy_directory};
@@ -323,7 +322,7 @@ impl<'a> Site<'a> {
 
     /// Returns the order in which the operator starts these agents.
     pub(super) fn start_order(&mut self, names: Vec<&'static str>) -> Vec<&'static str> {
-        let mut names = shuffled(&mut self.rng, names);
+        let mut names = self.rng.shuffled(names);
         if self.outage.has(Feature::StalestFirst) {
             // A named outage has one order that is the most dangerous.
             if self.outage.is_named() {

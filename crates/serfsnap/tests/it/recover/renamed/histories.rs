@@ -1,13 +1,15 @@
 //! Random histories of clusters, in which the true address of each server is known.
 
-use std::fs;
-
+use serde_json::json;
 use test_support::{Rng, in_parallel, rounds};
 
+use super::ageing::Life;
 use super::site::{Site, named};
 
 /// The number of random histories in the gate.
 const HISTORIES: u16 = 400;
+/// The number of old clusters in the gate, each of which is judged up to ten times.
+const OLD_HISTORIES: u16 = 150;
 
 /// Lets two or more servers return with new names up to three times. A kill loses the last lines of some logs.
 fn draw(rng: &mut Rng) -> Site {
@@ -43,18 +45,91 @@ fn no_history_of_new_names_gives_a_plan_with_a_wrong_address() {
         let mut site = draw(&mut Rng::new(seed));
         let (directories, hosts) =
             (site.inputs.clone(), site.now.iter().map(|it| it.1).collect::<Vec<_>>());
-        let logs = |site: &Site| {
-            let read = |at| {
-                fs::read_to_string(site.path().join(format!("node-{at}/serf/local.snapshot")))
-                    .unwrap()
-            };
-            format!("seed {seed}\n{}", (0..hosts.len()).map(read).collect::<Vec<_>>().join("\n"))
-        };
+        let logs = |site: &Site| format!("seed {seed}\n{}", site.snapshots());
         site.use_own_hosts();
         assert_eq!(site.hosts(&site.answers("", &hosts)), Ok(hosts.clone()), "{}", logs(&site));
         site.inputs = directories;
         let flags = site.answers("", &hosts);
         assert_eq!(site.hosts(&flags), Ok(hosts.clone()), "{flags}: {}", logs(&site));
         site.recover(&flags, &hosts);
+    });
+}
+
+/// Where the facts have a name for each server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Names {
+    Configured,
+    OwnHosts,
+    Nowhere,
+    /// Each host has kept the first name of its server.
+    OldHosts,
+    /// The directories were copied to the host of the first server.
+    FirstHost,
+}
+
+/// Asks about these servers of an old cluster, and names the others as lost.
+fn check_old_cluster(life: &mut Life, names: Names, given: &[usize]) -> Result<(), String> {
+    let now = life.site.now.clone();
+    let host_name = |at: usize| match names {
+        Names::Configured | Names::OwnHosts => now[at].0.as_str(),
+        Names::Nowhere => "laptop",
+        Names::OldHosts => &life.first_names[at],
+        Names::FirstHost => &now[0].0,
+    };
+    let hosts: Vec<_> = given.iter().map(|at| (*at, host_name(*at))).collect();
+    life.site.use_facts(&hosts, |facts| {
+        if names == Names::Configured {
+            let mut config = cluster_recovery::Config::default();
+            config.name = facts["host"].as_str().map(str::to_owned);
+            (facts["config"], facts["host"]) = (json!(config), json!("laptop"));
+        }
+    });
+    let lost = life.servers().filter(|at| !given.contains(at));
+    let lost: String = lost.map(|at| format!("--lost={} ", life.site.id_of(at))).collect();
+    let expected: Vec<_> = given.iter().map(|at| now[*at].clone()).collect();
+    let is_known = matches!(names, Names::Configured | Names::OwnHosts);
+    let (site, all) = (&life.site, now.iter().map(|it| it.1).collect::<Vec<_>>());
+    let found = if is_known && life.moved.is_empty() {
+        // An ordinary cluster gets no question.
+        site.places(&lost).map(|places| (places == expected, format!("{places:?}")))
+    } else {
+        let hosts = site.hosts(&site.answers(&lost, &all));
+        hosts.map(|hosts| (hosts.iter().eq(expected.iter().map(|it| &it.1)), format!("{hosts:?}")))
+    };
+    match found {
+        Ok((true, _)) => Ok(()),
+        Ok((_, what)) | Err(what) => Err(format!("{names:?} of {given:?}: {what}")),
+    }
+}
+
+/// Returns whether a limit of DOCTOR applies: Raft lacks a move, and nothing else shows it.
+fn is_beyond_the_files(life: &Life, names: Names, given: &[usize]) -> bool {
+    let is_misleading = match names {
+        Names::Configured | Names::OwnHosts => return false,
+        Names::Nowhere => false,
+        Names::OldHosts => true,
+        Names::FirstHost => given.len() == 1,
+    };
+    !life.moved.is_empty() && (is_misleading || life.has_hidden_move)
+}
+
+#[test]
+fn no_old_cluster_gets_a_plan_with_a_wrong_address() {
+    in_parallel(0..rounds(OLD_HISTORIES), 2, |seed| {
+        let mut life = Life::draw(seed);
+        let all: Vec<_> = life.servers().collect();
+        let last = &all[all.len() - 1..];
+        for names in
+            [Names::Configured, Names::OwnHosts, Names::Nowhere, Names::OldHosts, Names::FirstHost]
+        {
+            for given in [&all[..]].into_iter().chain((last != all).then_some(last)) {
+                if is_beyond_the_files(&life, names, given) {
+                    continue;
+                }
+                if let Err(fault) = check_old_cluster(&mut life, names, given) {
+                    panic!("seed {seed}: {fault}\n{:#?}\n{}", life.story, life.site.snapshots());
+                }
+            }
+        }
     });
 }

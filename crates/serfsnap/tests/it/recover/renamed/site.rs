@@ -1,7 +1,7 @@
 //! The files of stopped servers, the changes that their agents would make, and an operator who asks `doctor`.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -22,10 +22,18 @@ pub(super) struct Site {
     /// The arguments for the servers.
     pub(super) inputs: String,
     pub(super) meet_in_wan: bool,
+    /// The number in the node id of each server.
+    ids: Vec<usize>,
+    /// The id and the host of each voter in Raft's lists, the oldest list first.
+    lists: Vec<Vec<(usize, usize)>>,
 }
 
 pub(super) fn host(number: usize) -> String {
     format!("10.1.0.{number}")
+}
+
+fn id(number: usize) -> String {
+    format!("{number:08}-0000-0000-0000-000000000000")
 }
 
 /// Returns the nodes `NAME-0`, `NAME-1`, … at these hosts.
@@ -38,18 +46,33 @@ impl Site {
         let root = tempfile::tempdir().unwrap();
         Fleet { servers, directories: servers, nodes: servers }.write(root.path()).unwrap();
         let inputs = (0..servers).map(|at| format!("node-{at}")).collect::<Vec<_>>().join(" ");
-        let mut site = Self { root, now: Vec::new(), inputs, meet_in_wan: true };
-        for at in 0..servers {
-            for file in ["local", "remote"] {
-                fs::write(site.path().join(format!("node-{at}/serf/{file}.snapshot")), "").unwrap();
-            }
-        }
+        let (ids, lists) = ((0..servers).collect(), vec![(0..servers).zip(1..).collect()]);
+        let mut site = Self { root, now: Vec::new(), inputs, meet_in_wan: true, ids, lists };
+        (0..servers).for_each(|at| site.renew(at, at));
         site.run(named("node", &(1..=servers).collect::<Vec<_>>()));
         site
     }
 
     pub(super) fn path(&self) -> &Path {
         self.root.path()
+    }
+
+    /// Returns the path of the `local` or the `remote` snapshot of a server.
+    pub(super) fn snapshot(&self, at: usize, pool: &str) -> PathBuf {
+        self.path().join(format!("node-{at}/serf/{pool}.snapshot"))
+    }
+
+    pub(super) fn id_of(&self, at: usize) -> String {
+        id(self.ids[at])
+    }
+
+    /// Gives a server empty snapshots, and the node id with this number.
+    pub(super) fn renew(&mut self, at: usize, number: usize) {
+        for pool in ["local", "remote"] {
+            fs::write(self.snapshot(at, pool), "").unwrap();
+        }
+        fs::write(self.path().join(format!("node-{at}/node-id")), id(number)).unwrap();
+        self.ids[at] = number;
     }
 
     /// Appends the joins of servers to both snapshots of one.
@@ -63,7 +86,7 @@ impl Site {
                 |(name, number): &Node| format!("alive: {name}{suffix} {}:{port}\n", host(*number));
             let lines: String = nodes.iter().map(line).collect();
             let clock = if nodes.len() > 1 { "clock: 7\n" } else { "" };
-            append(&self.path().join(format!("node-{at}/serf/{file}.snapshot")), &(lines + clock));
+            append(&self.snapshot(at, file), &(lines + clock));
         }
     }
 
@@ -76,19 +99,24 @@ impl Site {
     }
 
     /// Lets a leader give all servers their present addresses in Raft.
-    pub(super) fn heal(&self) {
-        let list = |index, hosts: Vec<usize>| {
-            let ids = (0..).map(|at| format!("{at:08}-0000-0000-0000-000000000000"));
-            let voters: Vec<_> =
-                ids.zip(hosts).map(|(id, at)| (id, format!("{}:8300", host(at)))).collect();
+    pub(super) fn heal(&mut self) {
+        self.heal_and_keep(usize::MAX);
+    }
+
+    /// Corrects Raft as [`heal`](Self::heal) does, and keeps at most this many of the earlier lists.
+    pub(super) fn heal_and_keep(&mut self, earlier: usize) {
+        self.lists.drain(..self.lists.len().saturating_sub(earlier));
+        self.lists.push(self.ids.iter().zip(&self.now).map(|(id, now)| (*id, now.1)).collect());
+        let entry = |(list, index): (&Vec<(usize, usize)>, u64)| {
+            let voters: Vec<_> = list
+                .iter()
+                .map(|&(number, at)| (id(number), format!("{}:8300", host(at))))
+                .collect();
             let voters: Vec<_> = voters.iter().map(|(id, at)| (id.as_str(), at.as_str())).collect();
-            Entry::configuration(index, index, &voters)
+            Entry::configuration(index, index.min(2), &voters)
         };
-        let lists = [
-            list(1, (1..=self.now.len()).collect()),
-            list(2, self.now.iter().map(|it| it.1).collect()),
-        ];
-        let log = RaftDb { page_bytes: 4096, is_shuffled: false, term: 2 }.file(lists);
+        let entries = self.lists.iter().zip(1..).map(entry);
+        let log = RaftDb { page_bytes: 4096, is_shuffled: false, term: 2 }.file(entries);
         for at in 0..self.now.len() {
             fs::write(self.path().join(format!("node-{at}/raft/raft.db")), &log).unwrap();
         }
@@ -114,6 +142,12 @@ impl Site {
             &now.iter().map(|(name, _)| name.as_str()).enumerate().collect::<Vec<_>>(),
             |_| {},
         );
+    }
+
+    /// Returns the LAN snapshots of all servers, for the message of a failed test.
+    pub(super) fn snapshots(&self) -> String {
+        let read = |at| fs::read_to_string(self.snapshot(at, "local")).unwrap();
+        (0..self.now.len()).map(read).collect::<Vec<_>>().join("\n")
     }
 
     pub(super) fn doctor(&self, flags: &str) -> String {
@@ -149,8 +183,10 @@ impl Site {
 
     /// Returns the flags with which an operator answers each question, if the servers will start at these hosts.
     pub(super) fn answers(&self, flags: &str, hosts: &[usize]) -> String {
+        // The name of a client has no number of a server, so no condition about it is true.
         let address = |name: &str| {
-            host(hosts[name.split(['-', '.']).nth(1).unwrap().parse::<usize>().unwrap()])
+            let at = name.split(['-', '.']).nth(1).map(|at| at.parse::<usize>().unwrap());
+            at.map(|at| host(hosts[at])).unwrap_or_default()
         };
         let output = self.doctor(flags);
         let offer = offered_if(&output, |(name, at)| address(name) == *at).into_iter().next();
