@@ -4,6 +4,7 @@
 
 mod attempt;
 mod catch_up;
+mod compaction;
 mod damage;
 mod fault;
 mod load;

@@ -8,6 +8,7 @@ use test_support::{Agent, Pool, Signal, holds_within, http, pause, unused_host, 
 
 use super::attempt::{self, Mistake};
 use super::catch_up::write_long_log;
+use super::compaction::let_client_return;
 use super::damage::{Harm, Part};
 use super::operator::Operator;
 use super::site::{QUORUM, SLOW, Site, USUAL};
@@ -41,6 +42,8 @@ pub(super) enum Fault {
     TermBackup,
     /// The leader dies with a write that only it has, and the others write on without it.
     Fork,
+    /// The client leaves while the server is down. The server compacts its gossip snapshot, and the client returns.
+    ClientReturns,
     /// The servers are killed, and the others confirm further writes.
     Stale,
     /// The running servers get a log that takes a while to copy.
@@ -166,6 +169,7 @@ impl Fault {
             Self::LongLog => write_long_log(site),
             Self::LeaderAhead => put_leader_ahead(site),
             Self::Fork => fork(site),
+            Self::ClientReturns => let_client_return(site, names[0]),
             Self::Stale => {
                 site.end(names, Signal::KILL);
                 site.write_keys();

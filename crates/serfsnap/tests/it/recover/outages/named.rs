@@ -6,10 +6,10 @@ use super::attempt::Mistake::{self, Addresses, GossipPort, Hosts, HttpPort, Ids,
 use super::damage::Harm::{Cut, Empty, Flip, Remove, Zero};
 use super::damage::Part::{Id, KeyFiles, Keyring, Log, States};
 use super::fault::Fault::{
-    self, Abandon, Backup, BigValue, Bootstrap, CloneId, ColdBackup, Crash, Damage, Fork,
-    Interrupt, LeaderAhead, Leave, LeaveWriting, LeftoverPeers, LongLog, Lose, Move, OldPeers,
-    OtherKey, Promote, Recover, Redeploy, Rename, Restart, Return, Rotate, RunAlone, Shift, Stale,
-    TermBackup, Wipe, WrongPeers,
+    self, Abandon, Backup, BigValue, Bootstrap, ClientReturns, CloneId, ColdBackup, Crash, Damage,
+    Fork, Interrupt, LeaderAhead, Leave, LeaveWriting, LeftoverPeers, LongLog, Lose, Move,
+    OldPeers, OtherKey, Promote, Recover, Redeploy, Rename, Restart, Return, Rotate, RunAlone,
+    Shift, Stale, TermBackup, Wipe, WrongPeers,
 };
 use super::outage::Expect::{self, Any, Healthy, Names, Order, Peers, Salvage, Sides, Steps};
 use super::outage::Feature::{
@@ -129,6 +129,10 @@ const TABLE: &[Row] = &[
     ("redeployed_rotated", 3, &[(Rotate, ALL), RENAMED, RAN, (Redeploy, ALL)], NO_HOSTS,  [Any, Any]),
     ("redeployed_solo",   1, &[(Move, "s1"), (Rename, "s1"), RAN, (Redeploy, "s1")], HOSTS, [Peers, Peers]),
     ("redeployed_lost",   3, &[(Move, ALL), RENAMED, RAN, (Recover, ""), (Lose, "s1 s3")], HOSTS, [Peers, Peers]),
+
+    ("client_returns",    3, &[RETURNED, (Lose, "c1")],                     WITH_CLIENT,  [Healthy, Any]),
+    ("client_returns_lost", 3, &[RETURNED, (Lose, "s2 s3 c1")],             WITH_CLIENT,  [Peers, Any]),
+    ("client_returns_solo", 1, &[RETURNED, (Lose, "c1")],                   WITH_CLIENT,  [Healthy, Any]),
 ];
 
 const RENAMED: (Fault, &str) = (Rename, ALL);
@@ -136,6 +140,9 @@ const RAN: (Fault, &str) = (Restart, "");
 /// Renamed servers find each other, and the operator only pastes. The facts have the hosts' names, or lack them.
 const HOSTS: &[Feature] = &[RetryJoin, Pastes, Facts, HostNames];
 const NO_HOSTS: &[Feature] = &[RetryJoin, Pastes];
+
+const RETURNED: (Fault, &str) = (ClientReturns, "s1");
+const WITH_CLIENT: &[Feature] = &[Client, Pastes, Facts, HostNames];
 
 const RESTORED: (Fault, &str) = (ColdBackup, "s1 s2");
 /// The two worst ways to start after `--any-order`.
