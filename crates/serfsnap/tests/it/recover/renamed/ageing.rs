@@ -74,15 +74,11 @@ impl Life {
         let mut peers = self.site.now.clone();
         let own = peers.remove(at);
         self.site.record(at, &[own]);
-        let client = self.rng.index(peers.len() + 1);
-        for (place, peer) in
-            self.rng.shuffled(peers).into_iter().map(Some).chain([None]).enumerate()
-        {
-            if place == client {
-                self.add(at, "local", &client_line(0));
-            }
-            peer.into_iter().for_each(|peer| self.site.record(at, &[peer]));
-        }
+        let peers = self.rng.shuffled(peers);
+        let (before, after) = peers.split_at(self.rng.index(peers.len() + 1));
+        self.site.record(at, before);
+        self.add(at, "local", &client_line(0));
+        self.site.record(at, after);
         self.add(at, "local", "clock: 8\n");
     }
 

@@ -85,7 +85,8 @@ fn check_old_cluster(life: &mut Life, names: Names, given: &[usize]) -> Result<(
         }
     });
     let lost = life.servers().filter(|at| !given.contains(at));
-    let lost: String = lost.map(|at| format!("--lost={} ", life.site.id_of(at))).collect();
+    let lost =
+        lost.map(|at| format!("--lost={}", life.site.id_of(at))).collect::<Vec<_>>().join(" ");
     let expected: Vec<_> = given.iter().map(|at| now[*at].clone()).collect();
     let is_known = matches!(names, Names::Configured | Names::OwnHosts);
     let (site, all) = (&life.site, now.iter().map(|it| it.1).collect::<Vec<_>>());
