@@ -43,7 +43,7 @@ enum Need {
 
 /// Asks to replace each `start_join` that cannot answer, and warns of each that does not answer in every start order.
 pub(in crate::plan) fn check(draft: &mut Draft<'_>, lost: &Lost) {
-    // The second judgement takes the steps by hand for done.
+    // The second judgement assumes that the steps by hand are done.
     if draft.first.is_some() {
         return;
     }
@@ -55,7 +55,9 @@ pub(in crate::plan) fn check(draft: &mut Draft<'_>, lost: &Lost) {
     // If nothing was restored, the operator may ignore the start order.
     let at_least = needs(draft, &seeds, draft.plan.restored != Some(Restored::Ask));
     for (at, (need, in_order)) in at_least.into_iter().zip(in_order).enumerate() {
-        report(draft, at, need, in_order);
+        // Advice that keeps the start order is right with either answer.
+        let keeps_order = matches!(in_order, Need::Agent(_) | Need::Outsider);
+        report(draft, at, if keeps_order { in_order } else { need }, in_order);
     }
 }
 
@@ -110,6 +112,7 @@ fn report(draft: &mut Draft<'_>, at: usize, need: Need, in_order: Need) {
     let (title, seeds, newer) =
         (draft.title(at), listed(entries(agent)), draft.product.choose(NEWER_CONSUL, ""));
     let cure = cure(agent);
+    let unless = if in_order == Need::OtherSetting { "if nothing was restored, " } else { "" };
     let mut warnings = Vec::new();
     match need {
         Need::OtherSetting => {
@@ -123,7 +126,7 @@ fn report(draft: &mut Draft<'_>, at: usize, need: Need, in_order: Need) {
         _ if agent.turn() == Turn::Client => {}
         Need::Nothing => {}
         Need::Agent(other) => warnings.push(format!(
-            "{title} exits unless an agent of its start_join already runs, so start {} before it{newer}",
+            "{title} exits unless an agent of its start_join already runs, so {unless}start {} before it{newer}",
             draft.title(other)
         )),
         Need::Outsider => {

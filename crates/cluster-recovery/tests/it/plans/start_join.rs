@@ -78,8 +78,13 @@ fn no_advice_is_to_start_a_lost_server() {
 fn a_seed_of_the_later_group_matters_only_with_the_start_order() {
     let ahead = cluster(Consul, 3).with(&[3], ending(2, 51)).joining(&[1, 3], "2");
     assert_eq!(ahead.plan().restored, Some(Restored::Ask));
-    let parts = ["start s2 before it", "if you need that order, first replace"].repeat(2);
+    let parts =
+        ["if nothing was restored, start s2 before it", "if you need that order, first replace"]
+            .repeat(2);
     ahead.check_joins("s2 later", &parts);
+    // Started together, s1 and s2 could elect a stale log.
+    let both = cluster(Consul, 3).with(&[3], ending(2, 51)).joining(&[1], "2 3");
+    both.check_joins("s2 later", &["so start s3 before it"]);
     // A snapshot of Raft shows that the others were restored.
     let shown = ahead.with(&[3], |facts| log(facts).snapshot = Some(at(2, 51)));
     shown.check_joins("s1 configure, s3 configure, s2 later", &[]);
