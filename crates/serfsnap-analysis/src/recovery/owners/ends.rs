@@ -1,4 +1,4 @@
-//! Corrects the owner of a log by its two ends: a peer may be in its first line, and a new name in its last.
+//! Corrects the owner of a snapshot by its two ends: a peer may be in its first line, and a new name in its last.
 
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -52,9 +52,9 @@ fn follow_raft(all: &mut [Cow<'_, Facts>], moved: Moved<'_>) -> Vec<String> {
 
 /// Corrects the owner of each agent that has last run under a new name at a new address, and returns warnings.
 ///
-/// A container that is recreated on its volume finds no peer, so its log ends with its own record. The logs of s1 and
-/// s2 then end with task1 and task2, which no other log has. If only one log ends like this, the node can also be a
-/// peer whose join the others have not flushed. Then the configuration or the map must confirm the change.
+/// A container that is recreated on its volume finds no peer, so its snapshot ends with its own record. Those of s1
+/// and s2 then end with task1 and task2, which no other snapshot has. If only one ends like this, the node can also be
+/// a peer whose join the others have not flushed. Then the configuration or the map must confirm the change.
 fn rename(all: &mut [Cow<'_, Facts>], lists: &ListTable, moved: Moved<'_>) -> Vec<String> {
     let mut warnings = Vec::new();
     let evidence = evidence(all, lists);
@@ -95,7 +95,7 @@ fn rename(all: &mut [Cow<'_, Facts>], lists: &ListTable, moved: Moved<'_>) -> Ve
 
 /// Returns whether Raft has another server at the host of a node, and the snapshot no other name for it.
 ///
-/// The log of a server that is given alone often ends with the join of a peer.
+/// The snapshot of a server that is given alone often ends with the join of a peer.
 fn is_other_server(facts: &Facts, node: &Node) -> bool {
     let mut servers = facts.log().into_iter().flat_map(Log::ever_known);
     servers.any(|server| {
@@ -103,7 +103,7 @@ fn is_other_server(facts: &Facts, node: &Node) -> bool {
     }) && facts.gossip.alive.iter().all(|other| other == node || other.address != node.address)
 }
 
-/// Judges the node with which each log ends, as `fleet` does.
+/// Judges the node with which each snapshot ends, as `fleet` does.
 fn evidence(all: &[Cow<'_, Facts>], lists: &ListTable) -> Vec<Evidence> {
     fn name(node: &Node) -> &[u8] {
         node.name.as_bytes()
