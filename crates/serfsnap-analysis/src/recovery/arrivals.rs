@@ -1,9 +1,10 @@
-//! Finds the nodes of a server's log that may be the server itself under a new name.
+//! Finds the nodes of a server's gossip snapshot that may be the server itself under a new name.
 //!
 //! The order of the lines cannot tell such a start from the join of a peer. So this module only lists the candidates, and
-//! [`owners`](super::owners) decides with the facts of all servers.
+//! [`owners`](super::owners) decides with the facts of all servers. The examples list the `alive` lines of s1.
 
 use std::collections::HashMap;
+use std::ops::Range;
 
 use cluster_recovery::{Facts, Log, Node, Product, host_of};
 use snapshot_format::{Lines, Record};
@@ -14,7 +15,23 @@ pub(super) struct Order {
     successors: Vec<String>,
 }
 
-/// What a log has recorded of a name.
+/// What the lines of a snapshot have shown so far.
+#[derive(Default)]
+struct Scan<'a> {
+    /// The name of the supposed owner.
+    owner: Option<&'a [u8]>,
+    nodes: HashMap<&'a [u8], Seen<'a>>,
+    /// The name that was recorded last at each address.
+    last_at: HashMap<&'a [u8], &'a [u8]>,
+    /// The name with which the snapshot begins. That is the agent itself, so each record of this name is a start.
+    first_name: Option<&'a [u8]>,
+    /// The number of names that the last such start or compaction rules out. In `s1, s2, s1`, s2 is no new name of s1.
+    ruled_out: usize,
+    /// The ranks that a start of the supposed owner rules out. In `s1, task1, s4, task1`, s4 is no new name of task1.
+    after_owner: Range<usize>,
+}
+
+/// What a snapshot has recorded of a name.
 struct Seen<'a> {
     /// The number of other names before it.
     rank: usize,
@@ -24,70 +41,25 @@ struct Seen<'a> {
 }
 
 impl Order {
-    /// Reads a whole log with its supposed owner. Returns `None` if this project has sorted its nodes.
-    pub(super) fn of(log: &[u8], owner: Option<&Node>) -> Option<Self> {
-        let owner = owner.map(|owner| owner.name.as_bytes());
-        let (mut nodes, mut last_at) = (HashMap::<_, Seen<'_>>::new(), HashMap::new());
-        // A log begins with the agent itself, so each record of that name is a start. It rules out all earlier names.
-        let (mut first_name, mut ruled_out) = (None, 0);
-        // A start of the supposed owner rules out the names after its own.
-        let mut after_owner = 0..0;
+    /// Reads a whole snapshot with its supposed owner. Returns `None` for this project's format, which sorts the nodes.
+    pub(super) fn of(snapshot: &[u8], owner: Option<&Node>) -> Option<Self> {
+        let mut scan = Scan { owner: owner.map(|own| own.name.as_bytes()), ..Scan::default() };
         let mut follows_event_clock = false;
-        for record in Lines::new(log).filter_map(|line| line.record().ok()) {
+        for record in Lines::new(snapshot).filter_map(|line| line.record().ok()) {
             match record {
-                Record::Alive { name, addr } => {
-                    let (name, address) = (name.as_bytes(), addr.as_bytes());
-                    let old = nodes.get(name);
-                    let is_successor = match last_at.insert(address, name) {
-                        Some(before) if before == name => old.is_some_and(|old| old.is_successor),
-                        before => before.is_some(),
-                    };
-                    let rank = old.map_or(nodes.len(), |old| old.rank);
-                    nodes.insert(name, Seen { rank, address, has_failed: false, is_successor });
-                    if *first_name.get_or_insert(name) == name {
-                        ruled_out = nodes.len();
-                    } else if Some(name) == owner {
-                        after_owner = rank + 1..nodes.len();
-                    }
-                }
+                Record::Alive { name, addr } => scan.alive(name.as_bytes(), addr.as_bytes()),
                 Record::NotAlive { name } => {
-                    nodes.entry(name.as_bytes()).and_modify(|seen| seen.has_failed = true);
+                    scan.nodes.entry(name.as_bytes()).and_modify(|seen| seen.has_failed = true);
                 }
-                Record::Leave => first_name = None,
-                // These lines end a compaction or an edit, whose nodes are in no useful order.
-                Record::QueryClock(_) if follows_event_clock => {
-                    ruled_out = nodes.len();
-                    first_name = owner.filter(|name| nodes.contains_key(name)).or(first_name);
-                }
+                // The next node is the agent again, under any name.
+                Record::Leave => scan.first_name = None,
+                Record::QueryClock(_) if follows_event_clock => scan.end_of_compaction(),
                 Record::Format(_) => return None,
                 _ => {}
             }
             follows_event_clock = matches!(record, Record::EventClock(_));
         }
-        let mut nodes: Vec<_> = nodes.into_iter().filter(|(_, seen)| !seen.has_failed).collect();
-        let mut order = Self { arrivals: Vec::new(), successors: Vec::new() };
-        // If the first name has returned after the supposed owner's, either may be the agent.
-        let rivals = owner.zip(first_name).filter(|(owner, first)| owner != first);
-        let is_ruled_out = |rank| rank < ruled_out || after_owner.contains(&rank);
-        let rivals = rivals.filter(|(owner, _)| {
-            nodes.iter().any(|(name, seen)| name == owner && is_ruled_out(seen.rank))
-        });
-        let is_first = |name| rivals.is_some_and(|(_, first)| name == first);
-        nodes.sort_unstable_by_key(|(name, seen)| {
-            (if is_first(*name) { ruled_out } else { seen.rank }, !is_first(*name))
-        });
-        for (name, seen) in nodes {
-            let Some(node) = super::snapshot::node(name, seen.address) else { continue };
-            if seen.is_successor && last_at[seen.address] == name {
-                order.successors.push(node.name.clone());
-            }
-            if !is_ruled_out(seen.rank)
-                || rivals.is_some_and(|(owner, first)| name == owner || name == first)
-            {
-                order.arrivals.push(node);
-            }
-        }
-        Some(order)
+        Some(scan.finish())
     }
 
     /// Adds the servers among the nodes to the facts, which have both snapshots. `wan` is the order of Consul's WAN.
@@ -101,6 +73,67 @@ impl Order {
         self.successors.retain(counts);
         let details = &mut facts.details.gossip;
         (details.arrivals, details.successors) = (Some(self.arrivals), self.successors);
+    }
+}
+
+impl<'a> Scan<'a> {
+    fn alive(&mut self, name: &'a [u8], address: &'a [u8]) {
+        let old = self.nodes.get(name);
+        // In `s1 at A, task1 at A, task1 at A`, task1 has taken the address over, also after its second line.
+        let is_successor = match self.last_at.insert(address, name) {
+            Some(before) if before == name => old.is_some_and(|old| old.is_successor),
+            before => before.is_some(),
+        };
+        let rank = old.map_or(self.nodes.len(), |old| old.rank);
+        self.nodes.insert(name, Seen { rank, address, has_failed: false, is_successor });
+        if *self.first_name.get_or_insert(name) == name {
+            self.ruled_out = self.nodes.len();
+        } else if Some(name) == self.owner {
+            self.after_owner = rank + 1..self.nodes.len();
+        }
+    }
+
+    /// Notes the clock lines that end a compaction or an edit, whose nodes are in no useful order.
+    ///
+    /// In `s2, s1, s3`, the clocks, and `s1`, the supposed owner s1 stands in for the first name, which is lost.
+    fn end_of_compaction(&mut self) {
+        self.ruled_out = self.nodes.len();
+        self.first_name =
+            self.owner.filter(|name| self.nodes.contains_key(name)).or(self.first_name);
+    }
+
+    fn is_ruled_out(&self, seen: &Seen<'_>) -> bool {
+        seen.rank < self.ruled_out || self.after_owner.contains(&seen.rank)
+    }
+
+    /// Returns the supposed owner and the first name, if that has returned after the owner's, so that either may be right.
+    ///
+    /// In `s1, s2, task1, s2, s1`, the agent has taken its old name again, or has learned of that name from a peer.
+    fn alternatives(&self) -> Option<[&'a [u8]; 2]> {
+        let (owner, first) = self.owner.zip(self.first_name)?;
+        let seen = self.nodes.get(owner)?;
+        (owner != first && !seen.has_failed && self.is_ruled_out(seen)).then_some([owner, first])
+    }
+
+    fn finish(self) -> Order {
+        let alternatives = self.alternatives();
+        let mut nodes: Vec<_> = self.nodes.iter().filter(|(_, seen)| !seen.has_failed).collect();
+        // In the example of `alternatives`, s1 comes after task1, at the place of its return.
+        nodes.sort_unstable_by_key(|(name, seen)| {
+            let has_returned = alternatives.is_some_and(|[_, first]| **name == first);
+            (if has_returned { self.ruled_out } else { seen.rank }, !has_returned)
+        });
+        let mut order = Order { arrivals: Vec::new(), successors: Vec::new() };
+        for (name, seen) in nodes {
+            let Some(node) = super::snapshot::node(name, seen.address) else { continue };
+            if seen.is_successor && self.last_at[seen.address] == *name {
+                order.successors.push(node.name.clone());
+            }
+            if !self.is_ruled_out(seen) || alternatives.is_some_and(|both| both.contains(name)) {
+                order.arrivals.push(node);
+            }
+        }
+        order
     }
 }
 
