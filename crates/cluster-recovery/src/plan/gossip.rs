@@ -15,7 +15,7 @@ use super::draft::{Agent, Draft, listed};
 use super::lost::Lost;
 use super::lost_nodes::LostNodes;
 use super::{Action, Contacts, Kind, Turn, addresses, restored};
-use crate::facts::{Gossip, Node, Product, at_host_of, host_of};
+use crate::facts::{Gossip, Node, Product, at_host_of, host_of, without_suffix};
 
 /// What one agent needs to find the others.
 #[derive(Default)]
@@ -320,9 +320,8 @@ fn wan_need(draft: &Draft<'_>, at: usize, lost: &LostNodes) -> Need {
 /// A given server takes its entry along if that has the host which Raft has for it, or the one that it has recorded in
 /// the LAN, as after a recovery with a wrong map. An entry at another host is an address for the WAN alone.
 fn moved_in_wan(draft: &Draft<'_>, known: &Node, arrived: &BTreeSet<String>) -> Node {
-    let short = known.name.rsplit_once('.').map(|(short, _)| short);
-    let server =
-        draft.agents.iter().position(|agent| short.is_some() && agent.name.as_deref() == short);
+    let short = without_suffix(&known.name);
+    let server = draft.agents.iter().position(|agent| agent.name.as_deref() == Some(short));
     let now = server.and_then(|server| draft.agents[server].gossip.as_deref());
     let in_raft = server.and_then(|server| addresses::in_raft(draft, server));
     let in_lan = server.and_then(|server| draft.agents[server].facts.gossip.owner.as_ref());
