@@ -131,6 +131,14 @@ fn further_servers_clients_and_copies_are_no_reason_for_doubt() {
 }
 
 #[test]
+fn a_copied_node_id_is_no_reason_for_doubt() {
+    let site = Site::new(3);
+    fs::write(site.path().join("node-1/node-id"), site.id_of(0)).unwrap();
+    assert_eq!(site.places(""), Ok(site.now.clone()));
+    assert_eq!(site.plan("")["steps"][0]["id"], site.id_of(1));
+}
+
+#[test]
 fn servers_that_ran_elsewhere_may_stay_or_return() {
     for ran in [[4, 5], [2, 1], [2, 4]] {
         for (answer, hosts) in [ran, [1, 2]].iter().enumerate() {
