@@ -144,7 +144,7 @@ impl fmt::Display for Notice {
                 "the agent left on purpose; after a restart, it returns only through `retry_join` or a join by hand",
             ),
             Self::Moved => f.write_str(
-                "the agent is in another cluster than before, or most of its servers were replaced; the old record is set aside",
+                "the agent is now in a different cluster, or most of its servers were replaced; the old record is set aside",
             ),
             Self::NewLife => f.write_str(
                 "the agent left on purpose, and its snapshot was deleted; the old record is set aside",
@@ -172,7 +172,7 @@ impl fmt::Display for Notice {
             ),
             Self::OtherFederation { count } => write!(
                 f,
-                "the agent sees other datacenters or regions than before; the servers of the old ones ({count}) are no longer looked for"
+                "the agent now sees different datacenters or regions; the servers of the old ones ({count}) are no longer looked for"
             ),
             Self::Forgotten { name } => {
                 write!(f, "{} was removed by an operator; it is no longer looked for", Shown(name))

@@ -187,12 +187,12 @@ impl fmt::Display for Reason {
             Self::Moved => f.write_str("this agent has moved to another cluster"),
             Self::KeyMissing => f.write_str("gossip is encrypted, and the key cannot be read"),
             Self::NamesOnly => f.write_str(
-                "without node ids and encryption, another node with its name cannot be excluded",
+                "without node ids and encryption, another node with its name cannot be ruled out",
             ),
             Self::NotMissing => f.write_str("it left on purpose, or is in another cluster"),
             Self::IdUnknown => f.write_str("its node id was never recorded"),
             Self::NotThere => f.write_str("it does not run at this address"),
-            Self::OtherId => f.write_str("the node there has another id than before"),
+            Self::OtherId => f.write_str("the node there has a different id than before"),
             Self::OtherArea { member, area } => {
                 write!(f, "its cluster has the member {} of {}", Shown(member), Shown(area.as_bytes()))
             }
@@ -246,7 +246,7 @@ impl fmt::Display for Reason {
                 "the files of this agent are new or unreadable, and no server confirms that it is still a member, so it may have been moved",
             ),
             Self::RaftUnknown { server, why } => {
-                write!(f, "a split cannot be excluded, because the Raft peers of {} are unknown: {why}", Shown(server))
+                write!(f, "a split cannot be ruled out, because the Raft peers of {} are unknown: {why}", Shown(server))
             }
         }
     }

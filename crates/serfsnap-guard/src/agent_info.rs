@@ -44,9 +44,11 @@ impl AgentInfo {
                 (agent.name, [layout::LAN_SNAPSHOT, layout::LAN_KEYRING], agent.lan)
             }
             consul::Pool::Wan if !agent.is_server => {
-                return Err(
-                    format!("{} is no server, so it is not in the WAN pool", agent.name).into()
-                );
+                return Err(format!(
+                    "{} is not a server, so it is not in the WAN pool",
+                    agent.name
+                )
+                .into());
             }
             consul::Pool::Wan => (
                 format!("{}.{}", agent.name, agent.datacenter),
@@ -74,7 +76,7 @@ impl AgentInfo {
     }
 
     pub(crate) fn of_nomad(agent: nomad::Agent) -> Result<Self, Cause> {
-        let name = agent.name.ok_or("this Nomad agent is no server, and only servers gossip")?;
+        let name = agent.name.ok_or("this Nomad agent is not a server, and only servers gossip")?;
         Ok(Self {
             name: name.into_bytes(),
             id: agent.id,

@@ -52,7 +52,7 @@ pub(crate) fn run(agent: &Agent, stored: Result<Record, Failure>, trusts: Trusts
         agent.health.report(Item::Ids, ids(agent, &record, trusts));
         Checker { asks_members: true, ..Checker::default() }.check(agent, true);
     } else {
-        let rest = "all other items need the list of the agent".to_owned();
+        let rest = "all other items need the agent's member list".to_owned();
         agent.health.report(Item::List, Finding::NotChecked(rest));
     }
     let (findings, mut out) = (agent.health.findings(), Out::new());
@@ -168,7 +168,7 @@ pub(crate) fn ids(agent: &Agent, record: &Record, trusts: Trusts) -> Finding {
     } else if servers == 0 && needs_server && !(has_seeds && trusts.seeds) {
         let advice = if info.is_server { "" } else { ", or with retry_join" };
         Finding::Failed(format!(
-            "the id of no other server is on record: join the agent by hand once{advice}{condition}"
+            "no other server's id is on record: join the agent by hand once{advice}{condition}"
         ))
     } else if without_id > 0 {
         Finding::Warning(format!(
@@ -287,7 +287,7 @@ fn consul_token(
     client.check_join_right(pool)?;
     Ok(match has_leader.then(|| client.servers_know_token()) {
         None => Finding::Ok(MAY_JOIN.to_owned()),
-        Some(Ok(false)) => Finding::Ok(format!("{MAY_JOIN}, also without a leader")),
+        Some(Ok(false)) => Finding::Ok(format!("{MAY_JOIN}, even without a leader")),
         Some(Ok(true)) => {
             Finding::Warning(format!("{ONLY_WITH_LEADER}; use the agent's recovery token"))
         }
@@ -319,7 +319,7 @@ fn seeds(entries: &[String], info: &AgentInfo) -> Finding {
         Finding::Ok("if no known server is left, the guard asks retry_join and --seed".to_owned())
     } else if let Some(why) = unusable {
         Finding::Warning(format!(
-            "the guard cannot use retry_join: {why}; give --seed for the case that all servers get new addresses"
+            "the guard cannot use retry_join: {why}; give --seed in case all servers get new addresses"
         ))
     } else if gossip.leave_on_terminate && !gossip.rejoin_after_leave {
         Finding::Warning(

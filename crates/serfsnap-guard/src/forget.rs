@@ -89,8 +89,8 @@ fn wait_until_done(state: &Path, request: &Request, signals: &Signals) -> Result
         };
         if gives_up {
             return Err(Failure::new(format!(
-                "{request}: the request was not carried out; check the log of the guard, and restart it if it is of an \
-                 earlier version; the request stays valid until you remove this file"
+                "{request}: the request was not carried out; check the log of the guard, and restart it if it runs an earlier \
+                 version; the request stays valid until you remove this file"
             )));
         }
     }

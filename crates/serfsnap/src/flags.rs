@@ -102,7 +102,7 @@ impl ProbeFlags {
     pub(crate) fn client(&self, reads_stdin: bool) -> Result<Option<Client>, Failure> {
         if reads_stdin && self.access.reads_stdin() {
             return Err(Failure::new(
-                "the snapshot and the keyring are both `-`, but there is one standard input; name the keyring",
+                "the snapshot and the keyring are both `-`, but there is only one standard input; name the keyring",
             ));
         }
         self.probe.then(|| self.access.client()).transpose()

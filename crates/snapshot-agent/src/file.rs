@@ -59,7 +59,7 @@ fn parse(text: &str, known: &[&str]) -> Result<Vec<(String, String)>, String> {
             value => plain(value).map(|value| vec![value]),
         };
         let values = values.ok_or_else(|| {
-            format!("line {line}: `{name}` is a text, a number, true or false, or a list of those")
+            format!("line {line}: `{name}` must be a string, a number, true or false, or a list of those")
         })?;
         settings.extend(values.into_iter().map(|value| (name.to_owned(), value)));
     }
@@ -126,7 +126,7 @@ mod tests {
     fn an_error_says_where_and_what_to_do() {
         let known = "line 2: no setting is called `port`; there are bind, join, rejoin-after-leave";
         check("bind = \"a\"\nport = 1", Err(known));
-        check("[bind]\nip = \"::1\"", Err("line 1: `bind` is a text"));
+        check("[bind]\nip = \"::1\"", Err("line 1: `bind` must be a string"));
         check("bind = ", Err("line 1, column 8"));
     }
 }

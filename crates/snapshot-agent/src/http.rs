@@ -224,7 +224,7 @@ async fn leave(State(agent): Shared) -> Result<Json<Value>, Failure> {
     agent.leaving.notify_one();
     left.map_err(|error| {
         let message = format!(
-            "the agent leaves, but the leave is missing from the snapshot: {error}; remove the file before the next start"
+            "the agent is leaving, but the leave is missing from the snapshot: {error}; remove the file before the next start"
         );
         Failure(StatusCode::INTERNAL_SERVER_ERROR, message)
     })?;

@@ -58,7 +58,7 @@ fn log_recovery(path: &Path, recovery: &Recovery) {
         "opened the snapshot"
     );
     if let Some(aside) = &recovery.kept_aside {
-        warn!(kept = %aside.display(), "the file belongs to another cluster or a newer version, or has lines that are no records; it is kept aside, and a new one is written");
+        warn!(kept = %aside.display(), "the file belongs to another cluster or a newer version, or has lines that are not records; it is kept aside, and a new one is written");
     }
     for found in report.findings.iter().take(MAX_LOGGED_FINDINGS) {
         warn!(

@@ -77,7 +77,7 @@ pub enum InvalidMember {
         len: usize,
     },
     /// The name contains `alive: `, which looks like the start of a record in a damaged file.
-    #[error("the member's name holds `alive: `, the begin of a record")]
+    #[error("the member's name contains `alive: `, which starts a record")]
     KeywordInName,
     /// The name contains 8 zero bytes in a row, which look like a lost disk block.
     #[error("the member's name contains a run of zero bytes")]

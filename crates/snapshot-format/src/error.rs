@@ -17,7 +17,7 @@ pub struct ParseError {
 #[non_exhaustive]
 pub enum Problem {
     /// The line does not start with a keyword of the format. Serf calls it "Unrecognized snapshot line".
-    #[error("no keyword of a snapshot begins this line")]
+    #[error("this line does not begin with a snapshot keyword")]
     Unrecognized,
     /// An `alive: ` line without a space after the name.
     #[error("a space and an address are missing")]
@@ -26,7 +26,7 @@ pub enum Problem {
     #[error("a clock is written in decimal digits alone")]
     NotANumber,
     /// A clock of 2^64 or more.
-    #[error("a clock must fit 64 bits")]
+    #[error("a clock must fit in 64 bits")]
     NumberTooLarge,
     /// A coordinate that is not a JSON object with eight finite dimensions.
     #[error("not a network coordinate of eight finite dimensions")]

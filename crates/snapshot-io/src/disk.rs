@@ -362,7 +362,7 @@ impl Disk {
         {
             self.last_writer = LastWriter::Another;
             return refuse(
-                "the file has newer records of another snapshotter; close it and open it again",
+                "the file has newer records from another snapshotter; close it and open it again",
             );
         }
         self.last_writer = LastWriter::This;
@@ -426,7 +426,7 @@ pub(crate) fn parent(path: &Path) -> &Path {
 }
 
 pub(crate) fn partial_write() -> io::Error {
-    io::Error::new(io::ErrorKind::WriteZero, "the disk took only a part of the bytes")
+    io::Error::new(io::ErrorKind::WriteZero, "only some of the bytes were written")
 }
 
 fn not_ours() -> io::Error {

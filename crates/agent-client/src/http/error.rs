@@ -87,7 +87,7 @@ pub enum Cause {
     #[error("the answer is longer than 64 MiB: check that this is the HTTP port of an agent")]
     TooLong,
     /// The answer is not what such an agent sends.
-    #[error("unexpected answer: {0}; check that this is the HTTP port of such an agent")]
+    #[error("unexpected answer: {0}; check that this is the HTTP port of the right kind of agent")]
     Malformed(String),
     /// A file with a token, certificates or a key cannot be used at the moment. The request was not sent.
     #[error(transparent)]

@@ -52,7 +52,7 @@ impl fmt::Display for Error {
                     "it could not join: {error}; check the address and that the agent there runs"
                 )
             }
-            Self::TooManyEvents => f.write_str("too many events wait to be read"),
+            Self::TooManyEvents => f.write_str("too many events are waiting to be read"),
             Self::Garbled(what) => write!(f, "this is not Serf's RPC: {what}"),
             Self::TooLong => write!(f, "an answer is longer than {MAX_VALUE} bytes"),
             Self::Silent(patience) => write!(f, "no answer for {} s", patience.as_secs()),

@@ -130,7 +130,7 @@ impl Join<'_> {
             Ok(_) if is_explained => Some(Reason::MayHaveGone { server: server.clone() }),
             Ok(_) => Some(Reason::RaftUnknown {
                 server: server.clone(),
-                why: "it is down, and no peer of the running servers; start it, or let the guard forget it".into(),
+                why: "it is down, and not a peer of the running servers; start it, or let the guard forget it".into(),
             }),
             Err(reason) => Some(reason),
         })

@@ -409,7 +409,7 @@ fn servers_are_asked_about_raft_after_all_other_rules_and_before_each_join() {
             "s1 follows the leader 10.0.0.1:8300, and s2 follows 10.0.0.2:8300",
         );
         check(dry_run, "s2", "s1=1 s2=2", asked, "could each elect a leader");
-        check(dry_run, "s2", "", asked, "a split cannot be excluded");
+        check(dry_run, "s2", "", asked, "a split cannot be ruled out");
         check(dry_run, "s2 s9", "", "ask 2", "does not belong to this one");
     }
 }

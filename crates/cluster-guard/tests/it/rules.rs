@@ -86,7 +86,7 @@ fn each_rule_prevents_a_join() {
     check("s1 s2", "s5", "it does not run at this address");
     check("s1 s2", "s3:leaving", "it does not run at this address");
     check("s1 s2", "s3@9", "it does not run at this address");
-    check("s1 s2", "s3#9", "the node there has another id than before");
+    check("s1 s2", "s3#9", "the node there has a different id than before");
     check("s1 s2", "s3/dc2", "its cluster has the member s3 of dc2");
     check("s1 s2", "s3 c9/dc2", "its cluster has the member c9 of dc2");
     check("s1 s2", "s3 s9", "its cluster has the member s9, which does not belong to this one");

@@ -223,8 +223,8 @@ fn require_distinct(draft: &mut Draft<'_>) -> Result<(), String> {
         let Some(address) = &agent.rpc else { continue };
         if agent.rpc == agent.gossip {
             return Err(format!(
-                "{} would serve both Raft and gossip at {address}; correct --map, which a wrong port in Raft does \
-                 not need",
+                "{} would serve both Raft and gossip at {address}; correct --map; a wrong port in Raft needs no \
+                 --map",
                 agent.title()
             ));
         }

@@ -47,7 +47,7 @@ pub(super) fn decide(
             None => return Ok(None),
         },
         None if 2 * fresh.len() <= newest.voters().count() => {
-            vec![(Kind::RaftData, "the servers with the newest log are no majority".to_owned())]
+            vec![(Kind::RaftData, "the servers with the newest log are not a majority".to_owned())]
         }
         None => election::lacking_votes(draft, newest),
     };

@@ -41,7 +41,7 @@ pub(super) fn peers(draft: &mut Draft<'_>, peers: Option<&[Server]>) {
                 Some("without peers.info, and would delete it unread")
             }
             Some(PeersFile::OldFormat) => Some("in the format of Raft protocol 2, and would exit"),
-            Some(PeersFile::Broken) => Some("that is no list of servers, and would exit"),
+            Some(PeersFile::Broken) => Some("that is not a list of servers, and would exit"),
             Some(_) if !has_log => Some("but no Raft data, and would exit"),
             Some(_) if peers.is_some() => Some("with the wrong servers"),
             Some(_) => Some("that would replace its voters at the next start"),

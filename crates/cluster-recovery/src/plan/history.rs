@@ -92,7 +92,7 @@ fn trace_of_fork(draft: &Draft<'_>, a: usize, b: usize) -> Option<String> {
     let is_shared = |id: &String| other.log.ever_known().any(|server| server.id == *id);
     if is_newest && !one.log.ever_known().any(|server| is_shared(&server.id)) {
         return Some(format!(
-            "{first} and {second} have no server in common, so they are of two clusters"
+            "{first} and {second} have no server in common, so they belong to two clusters"
         ));
     }
     if let Some(index) = one.other_entry_of_a_term(other).or_else(|| one.overwritten_commit(other))

@@ -182,8 +182,8 @@ fn product(draft: &Draft<'_>) -> Result<(), String> {
         return Ok(());
     }
     Err(format!(
-        "the Raft data of {with_log} may be of another product: there is no peers.info, keyring or gossip snapshot; if \
-         it is of {}, add --config",
+        "the Raft data of {with_log} may belong to another product: there is no peers.info, keyring or gossip snapshot; if \
+         it belongs to {}, add --config",
         draft.product.name()
     ))
 }

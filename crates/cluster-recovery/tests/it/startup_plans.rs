@@ -412,7 +412,7 @@ fn a_log_alone_may_be_of_another_product() {
     let servers = Servers::new(Consul);
     fs::remove_file(servers.path("s1/raft/peers.info")).unwrap();
     let facts = read::directory(&servers.path("s1"), None).unwrap();
-    assert!(plan(&[facts]).refusal.unwrap().contains("may be of another product"));
+    assert!(plan(&[facts]).refusal.unwrap().contains("may belong to another product"));
 }
 
 #[test]

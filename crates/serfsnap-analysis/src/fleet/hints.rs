@@ -293,7 +293,7 @@ impl Search<'_> {
                 Err(failure) => {
                     let Agent { path, name, .. } = &self.agents[*agent];
                     let text = format!(
-                        "{failure}; this was the second reading, so no `revive` is suggested for it"
+                        "{failure}; this happened on the second read, so no `revive` is suggested for it"
                     );
                     findings.push(Finding::new(Kind::Unreadable, path, Some(name.clone()), text));
                 }

@@ -66,7 +66,7 @@ impl Obstacle {
             )
             .into(),
             Self::WrongAddress => {
-                "No start order and no edit helps until the advertise address is corrected.".to_owned().into()
+                "No start order or edit will help until the advertise address is corrected.".to_owned().into()
             }
         }
     }

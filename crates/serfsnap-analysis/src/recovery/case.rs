@@ -90,7 +90,7 @@ impl Options {
         // A leader removes a server whose address in Raft differs from the one in gossip.
         if let Some(name) = moves.first_new_name() {
             return Err(Failure::new(format!(
-                "the new address `{name}` is no IP address, which Raft needs; correct the map"
+                "the new address `{name}` is not an IP address, which Raft needs; correct the map"
             )));
         }
         let mapping = Mapping { moves, flags: maps, has_file: self.map_file.is_some() };

@@ -443,7 +443,7 @@ fn read_documents(path: &Path, lists: &LongLists) -> Result<Vec<FactsDocument>, 
         },
         Some(_) => Err(Failure::at(
             path,
-            "another version of serfsnap wrote these facts; use the same on all machines",
+            "another version of serfsnap wrote these facts; use the same version on all machines",
         )),
         None => Err(Failure::at(path, facts::NEITHER)),
     })

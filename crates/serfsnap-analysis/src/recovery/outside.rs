@@ -11,7 +11,7 @@ const MAX_ADDRESSES: usize = 5;
 /// Returns the warning for a plan that may be for a copy: one with `--map` or `--lost`.
 pub fn warning(case: &Case) -> Option<&'static str> {
     let text = "Are these directories a copy of a cluster that still runs? Then keep them from reaching that cluster, or \
-        they can erase its data. If they are no copy, there is nothing to block.";
+        they can erase its data. If they are not a copy, there is nothing to block.";
     ((case.has_map || case.has_lost) && case.plan.refusal.is_none()).then_some(text)
 }
 

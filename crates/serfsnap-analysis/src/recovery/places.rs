@@ -54,7 +54,7 @@ impl Configs {
                 return Err(Failure::at(
                     paths[0].as_os_str(),
                     format!(
-                        "it is for {}, which is none of the given directories; write --config DIR=PATH",
+                        "it is for {}, which is not one of the given directories; write --config DIR=PATH",
                         shown_path(directory)
                     ),
                 ));
@@ -116,7 +116,7 @@ impl Configs {
             return Ok(());
         };
         Err(Failure::new(format!(
-            "--config is for {}, which is none of the data directories here; for facts, run `serfsnap facts --config \
+            "--config is for {}, which is not one of the data directories here; for facts, run `serfsnap facts --config \
              PATH` on their machine",
             shown_path(unused)
         )))

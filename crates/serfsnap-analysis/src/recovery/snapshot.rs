@@ -203,6 +203,6 @@ fn texts<'a>(name: &'a [u8], addr: &'a [u8]) -> Option<(&'a str, &'a str)> {
 fn alive(node: &Node) -> io::Result<Record<'_>> {
     let (name, addr) = (Name::new(node.name.as_bytes()), Addr::new(node.address.as_bytes()));
     let invalid =
-        || io::Error::other(format!("{:?} at {:?} is no valid node", node.name, node.address));
+        || io::Error::other(format!("{:?} at {:?} is not a valid node", node.name, node.address));
     name.ok().zip(addr.ok()).map(|(name, addr)| Record::Alive { name, addr }).ok_or_else(invalid)
 }

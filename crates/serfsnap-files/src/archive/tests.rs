@@ -206,7 +206,7 @@ fn another_compression_is_not_called_corrupt() {
     let index = memchr::memmem::find(&bytes, b"PK\x01\x02").unwrap();
     // Both headers name the method, and 12 is bzip2.
     (bytes[8], bytes[index + 10]) = (12, 12);
-    check_refused(&bytes, ARCHIVE, "another compression than deflate");
+    check_refused(&bytes, ARCHIVE, "compression other than deflate");
 }
 
 #[test]

@@ -357,7 +357,7 @@ fn explain(format: Format, error: io::Error) -> Failure {
             format!("this {what} is too large: {why}")
         }
         ErrorKind::Unsupported if format == Format::Zip => format!(
-            "this zip archive has a password, several parts, or another compression than deflate ({why}); unpack it first"
+            "this zip archive has a password, several parts, or compression other than deflate ({why}); unpack it first"
         ),
         ErrorKind::Unsupported => format!("this is {why}"),
         _ => format!("this {what} is corrupt ({why}), so {next}"),

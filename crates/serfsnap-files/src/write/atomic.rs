@@ -99,7 +99,7 @@ fn back_up(path: &Path) -> io::Result<PathBuf> {
         }
         return Ok(backup);
     }
-    Err(io::Error::other("there are too many backups of this second"))
+    Err(io::Error::other("there are too many backups with the same timestamp"))
 }
 
 pub(super) fn sync_name(path: &Path) -> io::Result<()> {

@@ -190,7 +190,7 @@ impl DataDirectory {
     /// The agent's user can write the journal, so its names are not trusted.
     pub fn has_backup(&self, kept: &Kept) -> io::Result<bool> {
         if !is_plain(&kept.file) {
-            return Err(io::Error::other("this is no name of an agent's file"));
+            return Err(io::Error::other("this is not the name of an agent's file"));
         }
         let backup = self.in_folder(&kept.file, "bak");
         tree::check_links(&self.path.join(&kept.file), &self.path)?;

@@ -78,7 +78,7 @@ fn known(args: &Args) -> Result<Option<Known>, Failure> {
     let Some(list) = &args.members else { return Ok(None) };
     if list == "-" && args.files.iter().any(|file| file == "-") {
         return Err(Failure::new(
-            "FILE and the member list are both `-`, but there is one standard input; name the file",
+            "FILE and the member list are both `-`, but there is only one standard input; name the file",
         ));
     }
     Known::read_file(list).map(Some)

@@ -52,7 +52,9 @@ Exit codes: 0 equal, 1 different, 2 a file cannot be read.";
 
 pub(crate) fn run(args: &Args) -> Outcome {
     if args.a == "-" && args.b == "-" {
-        return Err(Failure::new("both files are `-`, but there is one standard input; name one"));
+        return Err(Failure::new(
+            "both files are `-`, but there is only one standard input; name one",
+        ));
     }
     let read = |argument| {
         let path = locate::of_agent(argument)?.into_os_string();

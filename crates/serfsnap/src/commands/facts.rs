@@ -71,8 +71,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
 /// Returns the data directory at or below a path.
 fn only_directory(path: &Path) -> Result<PathBuf, Failure> {
     if archive::on(path).is_some() {
-        let why =
-            "facts are those of a directory on this machine; `doctor` takes an archive itself";
+        let why = "`facts` needs a directory on this machine; `doctor` reads archives directly";
         return Err(Failure::at(path, why));
     }
     // Reading any other path as a directory gives the error for it.

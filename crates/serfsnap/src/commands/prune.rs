@@ -189,7 +189,7 @@ impl Choice<'_> {
         let Some(kept) = &self.keep_names else { return Vec::new() };
         let mut notes = unknown_names(kept, document);
         if kept.names.is_empty() {
-            notes.push("no name of the list is in the file".to_owned());
+            notes.push("no name from the list is in the file".to_owned());
         }
         notes
     }
@@ -224,7 +224,7 @@ impl Edit for Prune<'_> {
             let advice = self.keep_names.as_ref().and_then(yaml::advice_for_names);
             let usual = "check the list, or remove every node with --allow-empty";
             let advice = advice.as_deref().unwrap_or(usual);
-            return Err(format!("no name of --keep-names is in the file; {advice}"));
+            return Err(format!("no name from --keep-names is in the file; {advice}"));
         }
         let mut after = before.clone();
         for rejoins in REJOIN_SETTINGS {

@@ -76,7 +76,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let is_refused = case.plan.refusal.is_some();
     if args.yes && !is_refused && case.given.iter().all(|given| given.directory.is_none()) {
         return Err(Failure::new(
-            "none of these facts is of this machine; run this on each server, or add the data directory",
+            "none of these facts are from this machine; run this on each server, or add the data directory",
         ));
     }
     let writes = args.yes && !is_refused;

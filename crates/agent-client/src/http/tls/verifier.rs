@@ -108,7 +108,7 @@ pub(crate) fn explain(error: &Error) -> String {
     use rustls::AlertDescription::{BadCertificate, CertificateRequired, UnknownCA};
     let why = match error {
         Error::AlertReceived(BadCertificate | CertificateRequired | UnknownCA) => {
-            "the agent requires a valid client certificate of an authority that it trusts"
+            "the agent requires a valid client certificate from an authority that it trusts"
         }
         Error::InvalidCertificate(cause) => match cause {
             CertificateError::UnknownIssuer => {

@@ -93,7 +93,7 @@ pub(super) fn about_configurations(
         "confirm a move with --map OLD=NEW, or that there was none with --map OLD=OLD"
     };
     format!(
-        "a configuration has another address than the last run, and a flag may override it; {advice}"
+        "a configuration has a different address than the last run, and a flag may override it; {advice}"
     )
 }
 
@@ -122,7 +122,7 @@ pub(in crate::plan) fn require_confirmed(draft: &mut Draft<'_>) -> Result<(), St
     draft.plan.unconfirmed_moves.clone_from(&moves);
     draft.plan.move_answers.push(answer(draft, "If they stay where they last ran", &last, moves));
     draft.plan.move_answers.extend(way_back(draft));
-    Err("servers last ran at other addresses than Raft has for them, and the plan would write those into Raft; \
+    Err("servers last ran at different addresses than Raft has for them, and the plan would write those into Raft; \
          confirm the moves with --map or --config"
         .into())
 }
@@ -132,7 +132,7 @@ pub(in crate::plan) fn warn_of_return(draft: &mut Draft<'_>) {
     let Some(MoveAnswer { condition, moves }) = way_back(draft) else { return };
     let flags: Vec<_> = moves.iter().map(|(old, new)| format!("--map {old}={new}")).collect();
     draft.plan.warnings.push(format!(
-        "servers last ran at other addresses than Raft has, and this plan keeps them there; {}, add `{}`",
+        "servers last ran at different addresses than Raft has, and this plan keeps them there; {}, add `{}`",
         condition.replacen("If", "if", 1),
         flags.join(" ")
     ));

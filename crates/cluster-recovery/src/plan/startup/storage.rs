@@ -79,7 +79,7 @@ fn read_only(draft: &mut Draft<'_>, at: usize) {
         draft.step(at, Action::Configure, text.into());
     } else {
         let text = format!(
-            "{fault}; unless that is a copy or another mount than the agent's, it will exit"
+            "{fault}; unless that is a copy or a mount other than the agent's, it will exit"
         );
         draft.plan.warnings.push(text);
     }

@@ -33,7 +33,7 @@ pub(super) fn has_writer(file: &File) -> io::Result<bool> {
         Ok(WRITER) if status.success() => Ok(true),
         Ok(NO_WRITER) if status.success() => Ok(false),
         _ if stderr.is_empty() => {
-            Err(io::Error::other(format!("no answer of the child, {status}")))
+            Err(io::Error::other(format!("no answer from the child process, {status}")))
         }
         _ => Err(io::Error::other(shown(stderr.trim_ascii_end()))),
     }

@@ -74,7 +74,7 @@ fn whole_number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u64
     };
     let digits = text.strip_suffix(".0").unwrap_or(&text);
     let number =
-        digits.parse().map_err(|_| D::Error::custom(format!("{value} is no whole number")))?;
+        digits.parse().map_err(|_| D::Error::custom(format!("{value} is not a whole number")))?;
     Ok(Some(number))
 }
 
@@ -164,7 +164,7 @@ mod tests {
     fn numbers_and_addresses_in_other_forms() {
         check(r#"{"event":"user","ltime":"42"}"#, &["user 42"], "");
         check(r#"{"event":"query","ltime":50.0}"#, &["query 50"], "");
-        check(r#"{"event":"user","ltime":1.5}"#, &[], "byte 28: 1.5 is no whole number");
+        check(r#"{"event":"user","ltime":1.5}"#, &[], "byte 28: 1.5 is not a whole number");
         let port_as_text =
             r#"{"event":"member-join","members":[{"name":"a","addr":"10.0.0.1","port":"7946"}]}"#;
         check(port_as_text, &["join a 10.0.0.1:7946"], "");
@@ -191,7 +191,7 @@ mod tests {
         check("[]", &[], "not a JSON object");
         check(r#"{"event":"reboot"}"#, &[], "no such event: reboot");
         check(r#"{"event":"user"}"#, &[], "a user event needs `ltime`");
-        check(r#"{"event":"user","ltime":-1}"#, &[], "byte 27: -1 is no whole number");
+        check(r#"{"event":"user","ltime":-1}"#, &[], "byte 27: -1 is not a whole number");
         check(r#"{"event":"member-join"}"#, &[], "a member-join event needs `members`");
         let high = "Lamport time 18446744073709551615 is beyond the highest that is believed";
         check(r#"{"event":"clock","time":18446744073709551615}"#, &[], high);

@@ -294,6 +294,6 @@ fn why_kept(found: &FoundIdentity, policy: &Policy) -> String {
             format!("belongs to cluster {:?}", shown(whose))
         }
         _ if found.format > Some(snapshot_format::FORMAT) => "has a newer format".to_owned(),
-        _ => "has lines that are no valid records".to_owned(),
+        _ => "has lines that are not valid records".to_owned(),
     }
 }

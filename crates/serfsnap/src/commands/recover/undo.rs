@@ -36,7 +36,9 @@ pub(super) fn run(given: &Path, writes: bool, assume_stopped: bool) -> Outcome {
     let folder = canonicalize(given).map_err(|error| refused(error.into()))?;
     let all = folder.parent().filter(|all| is_undo_data(all) && folder.is_dir());
     let Some(path) = all.and_then(Path::parent) else {
-        return Err(refused("this is no recovery; name a folder in DIR/serfsnap-recover/".into()));
+        return Err(refused(
+            "this is not a recovery folder; name a folder in DIR/serfsnap-recover/".into(),
+        ));
     };
     let mut directory = DataDirectory::lock(path, [].iter())?;
     directory.resume(&folder);
@@ -44,7 +46,7 @@ pub(super) fn run(given: &Path, writes: bool, assume_stopped: bool) -> Outcome {
         return say(&format!("Nothing to undo: {label} is already undone, or changed nothing"), 0);
     }
     let mut journal =
-        Journal::newest(path)?.ok_or_else(|| refused("its journal is no file".into()))?;
+        Journal::newest(path)?.ok_or_else(|| refused("its journal is not a file".into()))?;
     if journal.folder != folder {
         let newer = undo_command(&journal.folder);
         return Err(refused(format!("a newer recovery must be undone first: `{newer}`").into()));
@@ -105,7 +107,7 @@ fn check(
     let gone_on = |server: &str| {
         format!(
             "{server} has run since, and this recovery has no copy of every server's log; old files do not fit a \
-             cluster that has gone on, so run `serfsnap doctor` on all servers instead"
+             cluster that has moved on, so run `serfsnap doctor` on all servers instead"
         )
     };
     if has_run(journal, now) {

@@ -82,7 +82,7 @@ fn a_list_that_may_mean_a_removed_node_is_refused() {
     }
     for (list, why) in [
         ("db-1\n*", "`*` is not a plain name"),
-        ("other", "no name of --keep-names is in the file"),
+        ("other", "no name from --keep-names is in the file"),
         ("web-1 - web-3", "`-` is not a plain name"),
         ("web-1..3 web-1 db-1", "is not a plain name"),
         ("db-1\nfront ansible_host=web-2", "may mean web-2"),

@@ -311,7 +311,7 @@ fn only_doctor_takes_an_archive_of_data_directories() {
         2,
         &["all.zip/s2: an archive cannot be changed"],
     );
-    check(&directory, "facts all.zip/s2", 2, &["`doctor` takes an archive itself"]);
+    check(&directory, "facts all.zip/s2", 2, &["`doctor` reads archives directly"]);
     check(&directory, "doctor all.zip/s9", 2, &["no data directory"]);
 }
 

@@ -166,9 +166,12 @@ fn a_check_that_is_impossible_is_a_refusal() {
     let third_user = "setpriv --reuid 1234 --regid 1234 --clear-groups";
     let starts = [
         (with_child("/missing"), "cannot start itself"),
-        (with_child("true"), "no answer of the child, exit status: 0"),
-        (with_child("echo"), "no answer of the child, exit status: 0"),
-        (with_fault_in_child("signal=KILL", "/dev/null"), "no answer of the child, signal: 9"),
+        (with_child("true"), "no answer from the child process, exit status: 0"),
+        (with_child("echo"), "no answer from the child process, exit status: 0"),
+        (
+            with_fault_in_child("signal=KILL", "/dev/null"),
+            "no answer from the child process, signal: 9",
+        ),
         (format!("{without_setuid} ./serfsnap"), "cannot become its owner"),
         (format!("{third_user} ./serfsnap"), "neither root nor the owner"),
     ];

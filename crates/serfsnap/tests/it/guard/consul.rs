@@ -131,7 +131,7 @@ fn clusters_that_exchange_an_address_are_not_merged() {
     assert_serves(&scenario.servers(&THEIRS));
     // Only one member of our cluster runs, so nothing that it lists contradicts the other s3.
     let guard = start_with_guard(&mut scenario, "s1");
-    guard.wait_for("the node there has another id than before");
+    guard.wait_for("the node there has a different id than before");
     stays_alone_unless_it_trusts_names(&mut scenario, "s1", "x3");
 }
 

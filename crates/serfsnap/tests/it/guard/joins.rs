@@ -172,7 +172,7 @@ fn another_node_at_the_address_is_not_joined() {
     let output = agent.guard(&state, &[]);
     assert_code(&output, 1);
     let printed = stderr(&output);
-    assert!(printed.contains("the node there has another id than before"), "{printed}");
+    assert!(printed.contains("the node there has a different id than before"), "{printed}");
     assert!(printed.contains("run `consul join 127.0.0.1:"), "{printed}");
     assert_eq!(agent.joins(), [""; 0]);
 }
@@ -313,7 +313,7 @@ fn questions_have_the_label_and_their_errors_are_printed() {
         }
     });
     let agent = agent_that_misses(addr);
-    for (label, expect) in [("blue", "has another id"), ("red", "the label is wrong")] {
+    for (label, expect) in [("blue", "has a different id"), ("red", "the label is wrong")] {
         let output = agent.guard(&directory.path().join("f"), &["--label", label]);
         assert!(stderr(&output).contains(expect), "{}", stderr(&output));
     }

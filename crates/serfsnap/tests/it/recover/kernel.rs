@@ -329,7 +329,10 @@ fn an_undo_is_refused_before_its_first_change() {
         "--assume-stopped",
     );
     servers.check_refusal(&format!("{FIRST} --dry-run"), "usage");
-    servers.check_refusal("./serfsnap recover --yes --undo s1/server", "this is no recovery");
+    servers.check_refusal(
+        "./serfsnap recover --yes --undo s1/server",
+        "this is not a recovery folder",
+    );
     servers.check_refusal(
         "./serfsnap recover --yes --undo s1/serfsnap-recover/0* s2",
         "cannot be used with",
@@ -341,9 +344,9 @@ fn an_undo_is_refused_before_its_first_change() {
     };
     let above = "rm server-node-id.bak; ln -s ../../.. server-node-id.bak";
     for (change, reason) in [
-        (renamed("../s2/server/node-id"), "no name of an agent's file"),
-        (renamed(servers.path("s2").to_str().unwrap()), "no name of an agent's file"),
-        (renamed("serfsnap-recover"), "no name of an agent's file"),
+        (renamed("../s2/server/node-id"), "not the name of an agent's file"),
+        (renamed(servers.path("s2").to_str().unwrap()), "not the name of an agent's file"),
+        (renamed("serfsnap-recover"), "not the name of an agent's file"),
         (above.to_owned(), "above the data directory"),
         ("rm -r server-raft.bak".to_owned(), "the copy of server/raft is missing"),
     ] {

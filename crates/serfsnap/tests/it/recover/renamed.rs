@@ -67,7 +67,9 @@ fn without_a_name_doctor_asks_for_the_whole_map() {
         assert_eq!(plan["agents"][1]["raft_address"], "10.1.0.2:8300");
         let unfilled = plan["fill_in"].as_str().unwrap().strip_prefix("serfsnap ").unwrap();
         let pasted = run_in(site.path(), &unfilled.replace(['\'', '"'], ""));
-        assert!(pasted.status.code() == Some(2) && stderr(&pasted).contains("is no IP address"));
+        assert!(
+            pasted.status.code() == Some(2) && stderr(&pasted).contains("is not an IP address")
+        );
         assert!(site.places(&map(&[(1, 4), (2, 5)])).is_err());
         assert_eq!(site.places(&map(&[(1, 4), (2, 5), (3, 6)])), Ok(site.now.clone()));
         assert_eq!(site.hosts(&map(&[(1, 6), (2, 2), (3, 9)])), Ok(vec![6, 2, 9]));

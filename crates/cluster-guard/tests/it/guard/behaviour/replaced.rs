@@ -116,7 +116,7 @@ fn a_server_in_another_federation_looks_only_for_its_own_region() {
     bench.raft = "s1.eu=12 s2.eu=12 s4.us=45 s5.us=45";
     bench.run(100);
     assert_eq!(bench.guard.joins(), 0);
-    assert!(bench.says("other datacenters or regions"));
+    assert!(bench.says("different datacenters or regions"));
 }
 
 #[test]

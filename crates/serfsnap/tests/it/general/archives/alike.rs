@@ -193,7 +193,7 @@ fn a_folder_or_an_archive_may_have_facts() {
             &directory,
             &format!("recover --yes {MOVE} {all}"),
             2,
-            &["none of these facts is of this machine"],
+            &["none of these facts are from this machine"],
         );
     }
 }
