@@ -276,7 +276,7 @@ fn has_moved(draft: &Draft<'_>, server: &Server) -> bool {
 fn follow(draft: &mut Draft<'_>, order: &Order) {
     for (at, _) in draft.logs() {
         if order.aside.contains(&at) {
-            set_aside(draft, at, "is not safe in any start order");
+            set_aside(draft, at, "is unsafe in every start order");
         } else {
             draft.agents[at].waits = !order.first.contains(&at);
         }
