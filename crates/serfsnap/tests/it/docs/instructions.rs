@@ -68,6 +68,27 @@ fn pruning_separates_datacenters_and_regions_with_their_data() {
 }
 
 #[test]
+fn the_runbook_writes_no_peers_without_a_leader_or_a_matching_server() {
+    let entry = text_after(RUNBOOK, "\n## Nodes of another cluster\n");
+    let line = entry.lines().find(|line| line.ends_with("raft/peers.json")).unwrap();
+    let Some(mut cluster) = Cluster::new(Product::Consul, 2, 0) else { return };
+    let check = |server: &Agent, before: &str, error: &str| {
+        let mut shell = command("sh");
+        shell.env_clear().env("PATH", std::env::var_os("PATH").unwrap());
+        shell.env("CONSUL_HTTP_ADDR", server.url()).current_dir(&server.dir);
+        shell.args(["-c", &format!("{before}\n{}", line.replace("/opt/consul/", ""))]);
+        let output = run_with_input(&mut shell, b"");
+        assert!(!server.raft_dir().join("peers.json").exists(), "{error}");
+        assert!(!output.status.success() && format!("{output:?}").contains(error), "{output:?}");
+    };
+    cluster.start(&["s1", "s2"]);
+    check(&cluster["s1"], "", "No cluster leader");
+    cluster.connect(&["s1", "s2"]);
+    check(&cluster["s1"], "", "No server matches");
+    check(&cluster["s1"], "consul() { echo x1 id address; echo cut off >&2; false; }", "cut off");
+}
+
+#[test]
 fn the_setting_of_the_runbook_prevents_old_events_after_a_leave() {
     let entry = text_after(RUNBOOK, "\n## Events are handled again\n");
     let setting = entry.split('`').nth(1).unwrap();

@@ -31,6 +31,10 @@ const CASES: &[Case] = &[
     (&[Consul], split_voters, &["failed to heartbeat to", "rejecting vote request"]),
     (&[Consul], list_other_voter, &["not part of stable configuration"]),
     (&[Consul], join_with_other_key, &["No installed keys could decrypt"]),
+    (&[Consul], join_without_key, &[
+        "Remote state is encrypted and encryption is not configured",
+        "Encryption is configured but remote state is not encrypted",
+    ]),
     (&[Consul], confuse_ids, &["conflicting node ID", "Error while renaming Node ID"]),
     (&[Consul], share_name, &["Node name conflicts"]),
     (&[Consul], damage_keyring, &["Failed to configure keyring"]),
@@ -43,6 +47,7 @@ const CASES: &[Case] = &[
     (&[Consul, CurrentNomad], |it| change_certificate(it, "1", false), &["x509: certificate is valid for"]),
     (&[Consul, CurrentNomad], change_authority, &["x509: certificate signed by unknown authority"]),
     (&[Consul, Nomad], join_closed_port, &["Failed to join"]),
+    (&[Consul], join_closed_wan_port, &["Failed to join"]),
     (&[CurrentNomad], join_closed_port, &["failed to join"]),
     (&[Nomad, CurrentNomad], move_only_server, &[OF_A_MOVE]),
     (&[Consul], take_port, &["address already in use"]),
@@ -61,8 +66,8 @@ const OF_DISKS: [&str; 4] = [
 ];
 /// The only server of Nomad prints this at a new address.
 const OF_A_MOVE: &str = "error removing server with duplicate ID";
-/// This needs the right to change an owner.
-const OF_OWNERS: &str = "Please correct permissions";
+/// These need the right to change an owner.
+const OF_OWNERS: [&str; 2] = ["Please correct permissions", "node-id: permission denied"];
 /// This needs both versions of Nomad.
 const OF_VERSIONS: &str = "Unrecognized snapshot type";
 
@@ -80,7 +85,8 @@ fn every_message_is_provoked_or_marked_as_read() {
             .iter()
             .flat_map(|(.., messages)| messages.iter().copied())
             .chain(OF_DISKS)
-            .chain([OF_OWNERS, OF_VERSIONS])
+            .chain(OF_OWNERS)
+            .chain([OF_VERSIONS])
             .collect()
     );
 }
@@ -138,16 +144,29 @@ fn an_agent_prints_the_messages_of_a_bad_disk() {
 
 #[test]
 fn consul_starts_only_when_its_directory_is_its_own_again() {
+    check_foreign_directory(true, 0o700, OF_OWNERS[0]);
+}
+
+#[test]
+fn consul_starts_only_when_a_new_directory_is_its_own() {
+    check_foreign_directory(false, 0o755, OF_OWNERS[1]);
+}
+
+/// Checks that Consul exits with this message while another user owns its directory, and serves after a `chown`.
+fn check_foreign_directory(has_data: bool, mode: u32, message: &str) {
     let Some(mut cluster) = Cluster::of(Consul, 1, 0).filter(|_| has_programs(&["setpriv"])) else {
         return;
     };
     if !rustix::process::geteuid().is_root() {
         return skip("root");
     }
-    let config = stopped(&mut cluster).configuration().to_string();
+    if has_data {
+        stopped(&mut cluster);
+    }
+    let config = cluster["s1"].configuration().to_string();
     let config = cluster.write("consul.json", &config);
     let server = &mut cluster["s1"];
-    fs::set_permissions(&server.dir, Permissions::from_mode(0o700)).unwrap();
+    fs::set_permissions(&server.dir, Permissions::from_mode(mode)).unwrap();
     chown(&server.dir, Some(NOBODY), None).unwrap();
     // Without its capabilities, root is a user like any other.
     let mut consul = command("setpriv");
@@ -161,11 +180,15 @@ fn consul_starts_only_when_its_directory_is_its_own_again() {
         &config,
     ]);
     let output = run_with_input(&mut consul, b"");
-    assert!(!output.status.success() && format!("{output:?}").contains(OF_OWNERS), "{output:?}");
+    assert!(!output.status.success() && format!("{output:?}").contains(message), "{output:?}");
 
     chown(&server.dir, Some(0), None).unwrap();
     let _consul = KillOnDrop(start(&mut consul));
-    wait_until("the server has its data", || server.own_copy("key").as_deref() == Some("value"));
+    if has_data {
+        wait_until("the server has its data", || {
+            server.own_copy("key").as_deref() == Some("value")
+        });
+    }
     wait_until("a leader accepts a write", || server.put("after", "value"));
 }
 
@@ -253,6 +276,17 @@ fn join_closed_port(cluster: &mut Cluster) {
     server.wait_for_exit();
 }
 
+/// The server exits with `start_join_wan`, and serves with `retry_join_wan`.
+fn join_closed_wan_port(cluster: &mut Cluster) {
+    let server = &mut cluster["s1"];
+    let closed = [format!("{}:1", server.addr)];
+    server.configure(&json!({ "start_join_wan": closed }));
+    assert_exits(server);
+    wait_for_message(cluster, "Failed to join");
+    cluster["s1"].configure(&json!({ "start_join_wan": null, "retry_join_wan": closed }));
+    serve(&mut cluster["s1"]);
+}
+
 fn move_only_server(cluster: &mut Cluster) {
     let server = stopped(cluster);
     server.addr = unused_host().to_string();
@@ -317,6 +351,13 @@ fn join_with_other_key(cluster: &mut Cluster) {
     cluster["c1"].configure(&json!({ "encrypt": gossip_key() }));
     cluster.start(&["s1", "c1"]);
     assert!(!cluster["c1"].join(&cluster["s1"]));
+}
+
+fn join_without_key(cluster: &mut Cluster) {
+    cluster["s1"].configure(&json!({ "encrypt": gossip_key() }));
+    cluster.start(&["s1", "c1"]);
+    assert!(!cluster["c1"].join(&cluster["s1"]));
+    assert!(!cluster["s1"].join(&cluster["c1"]));
 }
 
 /// The client has the id of the server, and a node with another id registers under the server's name.
