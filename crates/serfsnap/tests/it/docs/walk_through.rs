@@ -1,5 +1,7 @@
 //! Follows docs/RECOVERY.md on three machines with systemd: it pastes the blocks of the page, and expects its output.
 
+mod notify;
+
 use std::path::Path;
 
 use serde_json::json;
@@ -55,6 +57,8 @@ fn the_walk_through_brings_back_both_products_after_a_move() {
         });
         page.expect(first, "verify", 0);
         page.expect(first, "backup", 0);
+        let backup = format!("$(find . -name {}.snap)", product.program());
+        assert_eq!(first.run(&format!("stat -c %a {backup} $(dirname {backup})")), "600\n700\n");
         for machine in &site.machines {
             page.follow(machine, "clean");
             assert_eq!(machine.run("find . /opt -name '*recover*'"), "");
@@ -188,10 +192,15 @@ struct Site {
 impl Site {
     /// Returns servers that have served, after step 1. They have default settings but for the last one.
     fn stopped() -> Option<Self> {
+        Self::stopped_with(&PRODUCTS)
+    }
+
+    /// Returns stopped servers of only these products.
+    fn stopped_with(products: &[Product]) -> Option<Self> {
         if !has_programs(&["curl", "systemd-sysusers"]) {
             return None;
         }
-        let clusters = PRODUCTS.into_iter().map(|product| Cluster::new(product, SERVERS.len(), 0));
+        let clusters = products.iter().map(|product| Cluster::new(*product, SERVERS.len(), 0));
         let mut clusters: Vec<_> = clusters.collect::<Option<_>>()?;
         let created = Machine::switch().and_then(|switch| {
             let machines = (1..=3).map(|number| Machine::new(&switch, number));
@@ -231,7 +240,7 @@ impl Site {
         }
         let site = Self { machines, clusters, switch };
         wait_until("the old network ends with equal logs", || site.end_network());
-        for page in PRODUCTS.map(Page::of) {
+        for page in products.iter().copied().map(Page::of) {
             // The last server would leave at SIGTERM.
             for (machine, step) in site.machines.iter().zip(["stop", "stop", "kill"]) {
                 page.follow(machine, step);
