@@ -8,6 +8,7 @@
 #![expect(clippy::print_stdout, reason = "a failed test shows the screen and the logs")]
 
 mod engine;
+mod host_name;
 mod images;
 mod interruptions;
 mod outages;
