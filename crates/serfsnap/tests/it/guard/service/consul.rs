@@ -7,7 +7,10 @@ use test_support::manual::block;
 use test_support::{Agent, Machine, Pool, Product, gossip_key, has_programs, wait_until};
 
 use super::package::Package;
-use super::site::{Site, check_exporter, install_agent, put_in_home, wait_for_metrics};
+use super::site::{
+    Site, check_exporter, check_failure_writes_nothing, install_agent, put_in_home,
+    wait_for_metrics,
+};
 
 const INSTANCES: [&str; 2] = ["consul", "consul-wan"];
 
@@ -32,6 +35,8 @@ fn the_recipe_for_consul_survives_an_outage() {
             wait_for_metrics(machine, instance, &[("known", 3)]);
         }
     }
+    check_failure_writes_nothing(&site.machines[0], "consul-token", "cat");
+    check_failure_writes_nothing(&site.machines[0], "consul-authorities", "curl");
     site.check_outage();
     for agent in &site.cluster.agents {
         agent.wait_alive(Pool::Wan, &["s1.dc1", "s2.dc1", "s3.dc1"]);

@@ -4,7 +4,7 @@ use test_support::manual::block;
 use test_support::{Machine, Product, has_programs, wait_until};
 
 use super::package::Package;
-use super::site::{Site, check_exporter, wait_for_metrics};
+use super::site::{Site, check_exporter, check_failure_writes_nothing, wait_for_metrics};
 
 #[test]
 fn the_recipe_for_nomad_survives_an_outage() {
@@ -22,6 +22,7 @@ fn the_recipe_for_nomad_survives_an_outage() {
     for machine in &site.machines {
         wait_for_metrics(machine, "nomad", &[("known", 3)]);
     }
+    check_failure_writes_nothing(&site.machines[0], "nomad-enable", "nomad");
     // This request needs `agent:write`, as a join will in Nomad 2.1.
     site.machines[0]
         .run("NOMAD_TOKEN=$(cat /etc/serfsnap/nomad.token) nomad operator gossip keyring list");

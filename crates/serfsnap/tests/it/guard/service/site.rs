@@ -178,6 +178,18 @@ pub(crate) fn install_agent(machine: &Machine, agent: &Agent, user: &str) {
     ));
 }
 
+/// Checks that a block changes no file of the agent, the guard or the operator if this program fails.
+#[track_caller]
+pub(super) fn check_failure_writes_nothing(machine: &Machine, name: &str, program: &str) {
+    let files = || machine.run("find . /etc/*.d /etc/serfsnap -type f -exec cksum {} + | sort");
+    let before = files();
+    // An operator's shell goes on after a failure.
+    let failing = format!("set +e +o pipefail; {program}() {{ echo provoked >&2; false; }}");
+    let output = machine.output(&format!("{failing}\n{}", block(name)));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("provoked"), "{output:?}");
+    assert_eq!(files(), before, "{name}");
+}
+
 /// Writes a file into the directory in which commands run.
 pub(super) fn put_in_home(machine: &Machine, name: &str, content: impl AsRef<[u8]>) {
     machine.write(&format!("/tmp/{name}"), content);
