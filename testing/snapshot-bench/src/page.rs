@@ -38,8 +38,8 @@ fn block(page: &str, name: &str) -> Option<Range<usize>> {
 
 fn table(scores: &[&Score]) -> String {
     let row = |score: &&Score| {
-        let Score { what, ours, baseline, reached, .. } = score;
-        let compared = baseline.as_ref().filter(|_| reached.unit == Unit::Times);
+        let Score { what, ours, baseline, .. } = score;
+        let compared = baseline.as_ref().filter(|(_, other)| other.unit == ours.unit);
         let ratio = compared.map(|(_, other)| advantage(ours, other).to_string());
         let baseline = baseline.as_ref().map(|(name, amount)| format!("{name}: {amount}"));
         let [baseline, ratio] = [baseline, ratio].map(Option::unwrap_or_default);
@@ -110,6 +110,21 @@ mod tests {
                 };
                 assert!(table(&[&score]).ends_with(&format!("| {ratio} |\n")), "{score}");
             }
+        }
+    }
+
+    #[test]
+    fn figures_of_one_unit_have_a_ratio_whatever_their_goal() {
+        let amount = |unit: Unit, figure| unit.of(Samples::new(vec![figure]));
+        for (unit, ratio) in [(Unit::PerSecond, "0.04× (0.04× to 0.04×)"), (Unit::Share, "")] {
+            let score = Score {
+                what: "work".to_owned(),
+                ours: amount(Unit::PerSecond, 1.0),
+                baseline: Some(("other", amount(unit, 25.0))),
+                reached: amount(Unit::PerSecond, 1.0),
+                goal: Goal::AtLeast(1.0),
+            };
+            assert!(table(&[&score]).ends_with(&format!("| {ratio} |\n")), "{score}");
         }
     }
 
