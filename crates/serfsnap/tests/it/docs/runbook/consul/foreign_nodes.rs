@@ -39,10 +39,14 @@ fn consul_clusters_that_merged() {
         scenario.host(leader).start();
         scenario.assert_serves(&OURS);
     }
-    let address = scenario.host("x1").addr.clone();
     // Our leader learns of the others first, so that it adds them before they start an election.
     let leader = scenario.leader(&OURS);
-    scenario.host(leader).ask("PUT", &format!("/v1/agent/join/{address}"));
+    // Gossip about a single join often misses a server, which may then wait a minute for a full exchange.
+    for ours in [scenario.servers(&[leader]), scenario.servers(&OURS)].concat() {
+        for theirs in scenario.servers(&THEIRS) {
+            ours.wait_join(theirs);
+        }
+    }
     scenario.wait_for_all_members(&names);
     wait_until("their data is replaced", || {
         scenario.host("x1").run(&["kv", "get", "owner"]) == "s1\n"
