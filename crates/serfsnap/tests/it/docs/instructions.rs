@@ -5,7 +5,8 @@ use std::fs;
 use serde_json::json;
 use test_support::serf::{self, Addresses};
 use test_support::{
-    Agent, Cluster, Pool, Product, Release, Signal, command, in_parallel, wait_until,
+    Agent, Cluster, Pool, Product, Release, Signal, TIMEOUT, command, holds_within, in_parallel,
+    wait_until,
 };
 
 use crate::common::guard::{Guard, alive_on_record, has_metrics};
@@ -88,6 +89,52 @@ fn the_runbook_writes_no_peers_without_a_leader_or_a_matching_server() {
     check(&cluster["s1"], "consul() { echo x1 id address; echo cut off >&2; false; }", "cut off");
 }
 
+/// The operator is slow to stop the agents. Of three servers, two can then elect a leader; of two, one cannot.
+#[test]
+fn a_foreign_server_that_the_leader_has_added_again_is_separated() {
+    let cases = [Product::Consul, Product::Nomad].map(|product| [(product, 2), (product, 3)]);
+    in_parallel(cases.concat(), 4, |(product, count)| {
+        let all = &["s1", "s2", "s3"][..count];
+        let mut cluster = Cluster::new(product, count, 0)?;
+        // Otherwise autopilot may remove the server before the operator does.
+        cluster.configure(&json!({ "autopilot": { "cleanup_dead_servers": false } }));
+        cluster.form();
+        let leader = cluster.leader(all);
+        let foreign = *all.iter().find(|name| **name != leader).unwrap();
+        let ours: Vec<_> = all.iter().copied().filter(|name| *name != foreign).collect();
+        cluster.write_peers(&[foreign]);
+        remove_foreign_peers(&cluster[leader], &[&cluster[foreign]]);
+        let votes_again = || cluster[leader].voters().len() == count;
+        assert!(holds_within(3 * TIMEOUT, votes_again), "the leader adds {foreign} again");
+        cluster.assert_serves(all);
+        cluster.stop(all);
+
+        let sides = [&ours[..], &[foreign]];
+        for side in sides {
+            prune_to(&cluster, side);
+        }
+        // Servers that start at the same moment can miss each other, because each dials its known nodes only once.
+        let start_ours = |cluster: &mut Cluster| ours.iter().for_each(|name| cluster[name].start());
+        start_ours(&mut cluster);
+        if count == 2 {
+            cluster.stop(&ours);
+            let lost = &cluster[foreign].addr;
+            type_on(&cluster[leader], &format!("serfsnap recover --yes --lost {lost} ."));
+            start_ours(&mut cluster);
+        }
+        remove_foreign_peers(&cluster[leader], &[&cluster[foreign]]);
+        cluster.stop(&ours);
+        start_ours(&mut cluster);
+        cluster.leader(&ours);
+        cluster.start(&[foreign]);
+        for side in sides {
+            cluster.assert_serves(side);
+            assert!(side.iter().all(|name| cluster[name].voters().len() == side.len()), "{side:?}");
+        }
+        Some(())
+    });
+}
+
 #[test]
 fn the_setting_of_the_runbook_prevents_old_events_after_a_leave() {
     let entry = text_after(RUNBOOK, "\n## Events are handled again\n");
@@ -143,6 +190,35 @@ fn all_that_nomad_prints_without_a_leader_is_a_member_list() {
         assert_code(&run_with_input(&mut check, screen.as_bytes()), 0);
         Some(())
     });
+}
+
+/// Types the runbook's commands on a server, until its leader lists none of the `foreign` servers as a peer.
+#[track_caller]
+pub(super) fn remove_foreign_peers(server: &Agent, foreign: &[&Agent]) {
+    let commands = block("foreign-peers").replace("-id", server.product.choose("-id", "-peer-id"));
+    let (list, remove) = commands.split_once('\n').unwrap();
+    let run = |line: &str| server.run(&line.split(' ').skip(1).collect::<Vec<_>>());
+    wait_until("the leader lists no foreign server", || {
+        let peers = run(list);
+        let is_listed = |agent: &Agent| peers.contains(&agent.raft_addr().to_string());
+        let listed: Vec<_> = foreign.iter().filter(|agent| is_listed(agent)).collect();
+        for agent in &listed {
+            run(&remove.replace("ID", &agent.node_id()));
+        }
+        is_listed(server) && listed.is_empty()
+    });
+}
+
+/// Removes all other nodes from the snapshots of these stopped servers.
+fn prune_to(cluster: &Cluster, names: &[&str]) {
+    let keep: Vec<_> =
+        names.iter().map(|name| format!("--keep-cidr {}/32", cluster[name].addr)).collect();
+    for server in names.iter().map(|name| &cluster[name]) {
+        let consul = [Pool::Lan.file(), Pool::Wan.file()];
+        for file in server.product.choose(&consul[..], &["server/serf/snapshot"]) {
+            type_on(server, &format!("serfsnap prune --yes {} {file}", keep.join(" ")));
+        }
+    }
 }
 
 /// Returns federated servers with data: `s1` is the datacenter or region `dc1`, and so on.

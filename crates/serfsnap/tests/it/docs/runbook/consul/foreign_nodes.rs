@@ -6,6 +6,7 @@ use serde_json::json;
 use test_support::{Pool, write_old_keys};
 
 use crate::common::wait_until;
+use crate::docs::instructions::remove_foreign_peers;
 use crate::docs::runbook::scenario::{Machine, Scenario};
 
 const OURS: [&str; 3] = ["s1", "s2", "s3"];
@@ -60,6 +61,10 @@ fn consul_clusters_that_merged() {
         guard.wait_for("no node is missing");
     }
     scenario.run_blocks(3);
+    remove_foreign_peers(scenario.servers(&OURS)[0], &scenario.servers(&THEIRS));
+    scenario.run_blocks(1);
+    scenario.assert_serves(&OURS);
+    scenario.run_blocks(1);
     // A new leader is listed before it accepts a restore.
     scenario.assert_serves(&THEIRS);
     scenario.run_blocks(1);

@@ -5,6 +5,7 @@ use std::fs;
 use serde_json::json;
 use test_support::{Pool, TIMEOUT, holds_within};
 
+use crate::docs::instructions::remove_foreign_peers;
 use crate::docs::runbook::scenario::{Machine, Scenario, wait_until_unchanged};
 
 const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
@@ -92,6 +93,10 @@ fn a_foreign_nomad_server_is_separated() {
     scenario.host("x1").start();
     scenario.hosts[2].wait_join(&scenario.hosts[0]);
     scenario.assert_serves(&ALL);
+    scenario.run_blocks(1);
+    remove_foreign_peers(scenario.servers(&OURS)[0], &scenario.servers(&["x1"]));
+    scenario.run_blocks(1);
+    scenario.assert_serves(&OURS);
     scenario.run_blocks(1);
     scenario.assert_serves(&OURS);
     scenario.assert_serves(&["x1"]);
