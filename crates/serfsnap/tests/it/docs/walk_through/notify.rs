@@ -11,6 +11,8 @@ const PAGE: Page = Page::of(Product::Consul);
 /// Start timeouts in seconds: one for a start that must fail, and systemd's default, which a busy machine may need.
 const SHORT_SECONDS: u32 = 10;
 const DEFAULT_SECONDS: u32 = 90;
+/// Consul can miss a SIGTERM while it starts. By default, systemd would kill it only after the deadline of the test.
+const STOP_SECONDS: u32 = 10;
 
 #[test]
 fn a_lone_survivor_keeps_running_only_with_its_own_address() {
@@ -91,8 +93,9 @@ fn site() -> Option<Site> {
 }
 
 fn set_unit(machine: &Machine, timeout_seconds: u32) {
-    let unit =
-        format!("[Service]\nType=notify\nRestart=on-failure\nTimeoutStartSec={timeout_seconds}\n");
+    let unit = format!(
+        "[Service]\nType=notify\nRestart=on-failure\nTimeoutStartSec={timeout_seconds}\nTimeoutStopSec={STOP_SECONDS}\n"
+    );
     machine.write("/etc/systemd/system/consul.service.d/notify.conf", unit);
     machine.run("systemctl daemon-reload");
     assert_eq!(machine.run("systemctl show -p Type consul"), "Type=notify\n");
