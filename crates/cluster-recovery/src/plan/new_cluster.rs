@@ -87,7 +87,7 @@ fn strangers(draft: &Draft<'_>, servers: &[&Agent<'_>]) -> Option<String> {
     } else {
         let port = draft.product.gossip_port();
         format!(
-            "put all servers into retry_join, and open the gossip port, by default {port}, for TCP and UDP"
+            "put the other servers into each retry_join, and open the gossip port, by default {port}, for TCP and UDP"
         )
     };
     Some(format!("{} may never have met another server; {advice}", listed(alone)))

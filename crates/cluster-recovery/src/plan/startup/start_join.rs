@@ -57,7 +57,7 @@ pub(in crate::plan) fn check(draft: &mut Draft<'_>, lost: &Lost) {
     for (at, (need, in_order)) in at_least.into_iter().zip(in_order).enumerate() {
         // Advice that keeps the start order is right with either answer.
         let keeps_order = matches!(in_order, Need::Agent(_) | Need::Outsider);
-        report(draft, at, if keeps_order { in_order } else { need }, in_order);
+        report(draft, lost, at, if keeps_order { in_order } else { need }, in_order);
     }
 }
 
@@ -107,11 +107,11 @@ fn needs(draft: &Draft<'_>, seeds: &[Vec<Seed>], is_kept: bool) -> Vec<Need> {
 }
 
 /// Adds the step or the warnings for the `need` of an agent, and for the one that it has `in_order`.
-fn report(draft: &mut Draft<'_>, at: usize, need: Need, in_order: Need) {
+fn report(draft: &mut Draft<'_>, lost: &Lost, at: usize, need: Need, in_order: Need) {
     let agent = &draft.agents[at];
     let (title, seeds, newer) =
         (draft.title(at), listed(entries(agent)), draft.product.choose(NEWER_CONSUL, ""));
-    let cure = cure(agent);
+    let cure = cure(draft, lost, agent);
     let unless = if in_order == Need::OtherSetting { "if nothing was restored, " } else { "" };
     let mut warnings = Vec::new();
     match need {
@@ -147,16 +147,18 @@ fn report(draft: &mut Draft<'_>, at: usize, need: Need, in_order: Need) {
 
 /// Returns the change with which an agent no longer exits.
 ///
-/// Consul reports to systemd that it is ready only after a join by its settings, and a server that is alone can join
-/// only itself. A client with its own address would stop retrying before it has found a server.
-fn cure(agent: &Agent<'_>) -> String {
-    let own = agent.gossip.as_ref().map(|own| format!(", {own}")).unwrap_or_default();
-    let seeds = if agent.facts.is_server {
-        format!("the other servers and its own address{own}")
+/// No agent may list itself. If its network comes up late, it would join only itself, and then stop retrying.
+fn cure(draft: &Draft<'_>, lost: &Lost, agent: &Agent<'_>) -> &'static str {
+    let is_peer = |other: &Agent<'_>| other.facts.is_server && other.number != agent.number;
+    let may_run = |server: &Server| !agent.has_id(&server.id) && !lost.ids.contains(&server.id);
+    let members = draft.newest().map_or(&[][..], Log::servers);
+    if !agent.facts.is_server {
+        "replace start_join with a retry_join that lists the servers"
+    } else if draft.agents.iter().any(is_peer) || members.iter().any(may_run) {
+        "replace start_join with a retry_join that lists only the other servers"
     } else {
-        "the servers".to_owned()
-    };
-    format!("replace start_join with a retry_join that lists {seeds}")
+        "remove start_join, which a lone server does not need"
+    }
 }
 
 /// Finds out what is at an entry of the `start_join` of the agent `at`. Names are compared, and not resolved.

@@ -31,7 +31,10 @@ fn the_likely_cause_is_named() {
     let alone =
         three.clone().with(ALL, |facts| facts.gossip.alive.retain(|known| known.name != "s3"));
     let alone = alone.with(&[3], |facts| facts.gossip.alive.clear());
-    check(&alone, &["s3 may never have met another server; put all servers into retry_join"]);
+    check(
+        &alone,
+        &["s3 may never have met another server; put the other servers into each retry_join"],
+    );
     check(&alone.with(&[3], |facts| facts.keyring = keys(&["b"])), &["their gossip keys differ"]);
     check(
         &three.with(&[1, 3], |facts| config(facts).name = Some("vm".into())),

@@ -91,13 +91,25 @@ fn a_seed_of_the_later_group_matters_only_with_the_start_order() {
 }
 
 #[test]
-fn the_step_has_the_own_address_and_the_cause_has_the_versions() {
+fn the_step_has_only_the_other_servers_and_the_cause_has_the_versions() {
     for product in [Consul, Nomad] {
         let plan = cluster(product, 3).moved(&[1]).joining(&[1], "1").plan();
         let step = plan.steps.iter().find(|step| step.action == Action::Configure).unwrap();
-        let advice = "a retry_join that lists the other servers and its own address, 10.0.2.1:8301";
+        let advice = "a retry_join that lists only the other servers";
         assert!(step.text.ends_with(advice), "{}", step.text);
         let names_version = plan.causes.iter().any(|cause| cause.text.contains("Consul 1.15"));
         assert_eq!(names_version, product == Consul);
+    }
+}
+
+#[test]
+fn a_lone_server_needs_no_setting_in_its_place() {
+    for product in [Consul, Nomad] {
+        let survivor = cluster(product, 3).without(&[2, 3]).lost(&["s2", "s3"]).joining(&[1], "2");
+        for lone in [survivor, cluster(product, 1).moved(&[1]).joining(&[1], "1")] {
+            let steps = lone.plan().steps;
+            let step = steps.iter().find(|step| step.action == Action::Configure).unwrap();
+            assert!(step.text.ends_with("remove start_join, which a lone server does not need"));
+        }
     }
 }

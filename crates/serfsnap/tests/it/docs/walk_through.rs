@@ -1,5 +1,6 @@
 //! Follows docs/RECOVERY.md on three machines with systemd: it pastes the blocks of the page, and expects its output.
 
+mod next_boot;
 mod notify;
 
 use std::path::Path;
@@ -16,8 +17,17 @@ use crate::guard::service::site::{SERVERS, configure_agent, install_agent};
 /// The products of each machine, in the order in which the page recovers them.
 const PRODUCTS: [Product; 2] = [Product::Consul, Product::Nomad];
 /// The blocks that the page has once for each product.
-const OF_EACH_PRODUCT: [&str; 8] =
-    ["variables", "verify", "compare", "backup", "reset", "join", "drill-start", "drill-verify"];
+const OF_EACH_PRODUCT: [&str; 9] = [
+    "variables",
+    "verify",
+    "compare",
+    "backup",
+    "retry-join",
+    "reset",
+    "join",
+    "drill-start",
+    "drill-verify",
+];
 
 #[test]
 fn the_walk_through_brings_back_both_products_after_a_move() {

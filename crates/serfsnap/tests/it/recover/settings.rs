@@ -32,10 +32,7 @@ fn an_agent_exits_if_its_start_join_names_only_a_lost_server() {
         };
         let seeds = json!([cluster["s1"].addr]);
         let text = doctor(&mut cluster, seeds);
-        let own = cluster["s2"].gossip_addr();
-        let step =
-            format!("retry_join that lists the other servers and its own address, {own} (by hand)");
-        assert!(text.contains(&step), "{text}");
+        assert!(text.contains("retry_join that lists only the other servers (by hand)"), "{text}");
         cluster["s2"].spawn();
         cluster["s2"].wait_for_exit();
         assert!(
@@ -45,7 +42,7 @@ fn an_agent_exits_if_its_start_join_names_only_a_lost_server() {
                 .contains("failed to join")
         );
 
-        let seeds = json!([cluster["s3"].gossip_addr(), own]);
+        let seeds = json!([cluster["s3"].gossip_addr()]);
         cluster["s2"].configure_retry_join(&seeds);
         let text = doctor(&mut cluster, json!([]));
         assert!(!text.contains("start_join"), "{text}");

@@ -1,7 +1,6 @@
 //! Follows the advice for a unit of Consul with `Type=notify`, and shows what happens without it.
 
 use serde_json::json;
-use test_support::manual::block;
 use test_support::{Machine, Product, wait_until};
 
 use super::{Page, Site, address, change_address};
@@ -15,8 +14,8 @@ const DEFAULT_SECONDS: u32 = 90;
 const STOP_SECONDS: u32 = 10;
 
 #[test]
-fn a_lone_survivor_keeps_running_only_with_its_own_address() {
-    let Some(site) = site() else { return };
+fn a_lone_survivor_keeps_running_only_with_the_drop_in() {
+    let Some(mut site) = site() else { return };
     let (cluster, first) = (&site.clusters[0], &site.machines[0]);
     for at in [1, 2] {
         change_address(&site.machines[at], "del", &address(1, at));
@@ -31,38 +30,53 @@ fn a_lone_survivor_keeps_running_only_with_its_own_address() {
     wait_until("systemd restarts the leader", || property(first, "InvocationID") != leader);
     assert_ne!(property(first, "ActiveState"), "active");
 
-    // This is the fix of the runbook. The lost servers stay in the other file of the configuration.
+    // This is the fix of the runbook. The lost servers stay in `retry_join`.
     set_unit(first, DEFAULT_SECONDS);
-    list_servers(first, 1);
+    PAGE.expect(first, "drop-in", 0);
     first.run("systemctl restart consul");
     assert_keep_running(&site, 1);
 
     for at in [1, 2] {
         change_address(&site.machines[at], "add", &address(1, at));
         PAGE.follow(&site.machines[at], "reset");
-        list_servers(&site.machines[at], at + 1);
+        PAGE.expect(&site.machines[at], "drop-in", 0);
         site.add_server(cluster, at);
     }
+    prepare_next_boot(&mut site);
+
+    // After a leave, only `retry_join` leads the survivor to its new peers.
+    let first = &site.machines[0];
+    first.run("consul leave");
+    wait_until("the agent exits", || property(first, "ActiveState") == "inactive");
+    PAGE.follow(first, "start");
     assert_keep_running(&site, 3);
 }
 
 #[test]
-fn a_lone_survivor_can_get_its_own_address_after_recover() {
-    let Some(site) = site() else { return };
+fn a_lone_survivor_keeps_the_drop_in_through_a_boot() {
+    let Some(mut site) = site() else { return };
     let first = &site.machines[0];
     PAGE.follow(first, "facts");
     PAGE.printed(first, "lost", 0);
-    list_servers(first, 1);
     PAGE.follow(first, "facts");
     let verdict = first.run(&PAGE.commands("lost")[0].replace("recover --yes", "doctor"));
     assert!(verdict.contains("will serve: just start"), "{verdict}");
+    PAGE.expect(first, "drop-in", 0);
     PAGE.follow(first, "start");
+    assert_keep_running(&site, 1);
+
+    let (first, agent) = (&mut site.machines[0], &mut site.clusters[0].agents[0]);
+    agent.configure_retry_join(&json!(null));
+    configure_agent(first, agent);
+    first.run("systemctl enable consul");
+    first.power_off();
+    first.boot();
     assert_keep_running(&site, 1);
 }
 
 #[test]
-fn the_first_of_three_servers_starts_only_with_its_own_address() {
-    let Some(site) = site() else { return };
+fn the_first_of_three_servers_starts_only_with_the_drop_in() {
+    let Some(mut site) = site() else { return };
     let first = &site.machines[0];
     set_unit(first, SHORT_SECONDS);
     let error = PAGE.printed(first, "start", 1);
@@ -71,11 +85,11 @@ fn the_first_of_three_servers_starts_only_with_its_own_address() {
 
     set_unit(first, DEFAULT_SECONDS);
     for machine in &site.machines {
-        list_servers(machine, 3);
-        // No server retries after it has joined itself, and here no snapshot helps it to find the others.
-        machine.run("rm /opt/consul/serf/*.snapshot");
+        PAGE.expect(machine, "drop-in", 0);
     }
     site.start(&site.clusters[0], 0..3);
+    prepare_next_boot(&mut site);
+    site.boot_before_the_network();
     assert_keep_running(&site, 3);
 }
 
@@ -101,14 +115,16 @@ fn set_unit(machine: &Machine, timeout_seconds: u32) {
     assert_eq!(machine.run("systemctl show -p Type consul"), "Type=notify\n");
 }
 
-/// Adds the setting of step 6, with the addresses of the first `count` servers.
-fn list_servers(machine: &Machine, count: usize) {
-    let mut setting = block("retry-join").replace("10.0.2.", "10.0.1.");
-    for at in count..SERVERS.len() {
-        setting = setting.replace(&format!(", {:?}", address(1, at)), "");
+/// Does step 9 on three servers that serve, which must restart none of them.
+fn prepare_next_boot(site: &mut Site) {
+    assert_keep_running(site, 3);
+    site.list_other_servers();
+    for machine in &site.machines {
+        let run = property(machine, "InvocationID");
+        PAGE.follow(machine, "remove-drop-in");
+        let now = ["Type", "ActiveState", "InvocationID"].map(|name| property(machine, name));
+        assert_eq!(now, ["notify", "active", &run]);
     }
-    machine.write("/etc/consul.d/join.hcl", setting);
-    machine.run("chown consul /etc/consul.d/join.hcl");
 }
 
 /// Asserts that the first `count` servers serve, and that their units are active, which ends the start timeout.
@@ -116,7 +132,7 @@ fn list_servers(machine: &Machine, count: usize) {
 fn assert_keep_running(site: &Site, count: usize) {
     site.clusters[0].assert_serves(&SERVERS[..count]);
     for machine in &site.machines[..count] {
-        assert_eq!(property(machine, "ActiveState"), "active");
+        wait_until("the unit is active", || property(machine, "ActiveState") == "active");
     }
 }
 
