@@ -19,6 +19,8 @@ const NEWER_CONSUL: &str = "; Consul 1.15 and later retry instead";
 enum Seed {
     /// The agent that has the setting, which answers itself.
     Itself,
+    /// A name of the agent that has the setting, which usually leads to that agent.
+    OwnName,
     /// Another given agent, by its index.
     Agent(usize),
     /// A server of Raft that was not given, and may run.
@@ -59,6 +61,7 @@ pub(in crate::plan) fn check(draft: &mut Draft<'_>, lost: &Lost) {
         let keeps_order = matches!(in_order, Need::Agent(_) | Need::Outsider);
         report(draft, lost, at, if keeps_order { in_order } else { need }, in_order);
     }
+    warn_of_own_names(draft, &seeds);
 }
 
 /// Returns the need of each agent. Unless the plan's order `is_kept`, all servers with a log are of the first turn.
@@ -71,7 +74,7 @@ fn needs(draft: &Draft<'_>, seeds: &[Vec<Seed>], is_kept: bool) -> Vec<Need> {
     let is_free = |at: usize| {
         let runs = |seed: &Seed| match *seed {
             Seed::Agent(other) => turn(other) < turn(at),
-            seed => seed == Seed::Itself,
+            seed => matches!(seed, Seed::Itself | Seed::OwnName),
         };
         seeds[at].is_empty() || seeds[at].iter().any(runs)
     };
@@ -145,6 +148,23 @@ fn report(draft: &mut Draft<'_>, lost: &Lost, at: usize, need: Need, in_order: N
     draft.plan.warnings.extend(warnings);
 }
 
+/// Adds one warning for all servers that list themselves only by name.
+///
+/// For example, Debian resolves the name of the host to 127.0.1.1, where an agent with a `bind_addr` does not listen.
+fn warn_of_own_names(draft: &mut Draft<'_>, seeds: &[Vec<Seed>]) {
+    let by_name = draft.agents.iter().zip(seeds).filter(|(agent, seeds)| {
+        agent.facts.is_server && seeds.contains(&Seed::OwnName) && !seeds.contains(&Seed::Itself)
+    });
+    let titles = listed(by_name.map(|(agent, _)| agent.title()));
+    if !titles.is_empty() {
+        draft.plan.warnings.push(format!(
+            "the start_join of {titles} has the agent's own name; such an agent exits unless that name resolves to an \
+             address at which it listens, or another listed agent runs{}",
+            draft.product.choose(NEWER_CONSUL, "")
+        ));
+    }
+}
+
 /// Returns the change with which an agent no longer exits.
 ///
 /// No agent may list itself. If its network comes up late, it would join only itself, and then stop retrying.
@@ -174,11 +194,13 @@ fn seed(draft: &Draft<'_>, lost: &Lost, at: usize, entry: &str) -> Seed {
             && draft.agents.iter().filter(|other| other.facts.host == agent.facts.host).count() == 1
     };
     let has_node_name = |name: &str| is_same_host(host, without_region(draft.product, name));
-    let given = find(&|agent| agent.gossip.as_deref() == Some(entry))
+    let by_address = find(&|agent| agent.gossip.as_deref() == Some(entry));
+    let given = by_address
         .or_else(|| find(&|agent| agent.name.as_deref().is_some_and(has_node_name)))
         .or_else(|| find(&has_host_name));
     if let Some(other) = given {
-        return if other == at { Seed::Itself } else { Seed::Agent(other) };
+        let own = if by_address.is_some() { Seed::Itself } else { Seed::OwnName };
+        return if other == at { own } else { Seed::Agent(other) };
     }
     // The agent may listen on a second port.
     if find(&|agent| agent.gossip.as_deref().map(host_of) == Some(host)).is_some() {

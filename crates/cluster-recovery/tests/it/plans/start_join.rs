@@ -56,8 +56,13 @@ fn a_server_that_raft_has_removed_does_not_answer() {
 #[test]
 fn an_agent_is_known_by_the_name_of_its_node_or_its_host() {
     for names in ["s1 s2 s3", "h1 h2 h3", "H1.example.com:8301 h2.example.com h3:8301"] {
-        cluster(Consul, 3).joining(ALL, names).check_joins("", &[]);
+        cluster(Consul, 3)
+            .joining(ALL, names)
+            .check_joins("", &["of s1, s2 and s3 has the agent's own name"]);
     }
+    cluster(Nomad, 3)
+        .joining(&[1, 2], "h1 h2 2")
+        .check_joins("", &["of s1 has the agent's own name"]);
     let copied = cluster(Consul, 3).with(ALL, |facts| facts.host = "laptop".into());
     copied.joining(&[1], "laptop").check_joins("", &["was not given"]);
     cluster(Consul, 3).joining(&[2], "h1").check_joins("", &["start s1 before it"]);
