@@ -509,6 +509,13 @@ fn a_server_that_has_run_without_a_key_needs_the_keyring_of_the_wan_too() {
 }
 
 #[test]
+fn two_survivors_serve_if_only_one_has_the_keyring_of_the_wan() {
+    let survivors = cluster(Consul, 3).without(&[3]).lost(&["s3"]);
+    let promoted = survivors.with(&[1], |facts| facts.wan_gossip.owner = Some(node(1)));
+    promoted.with(&[2], |facts| facts.wan_keyring = keys(&["a"])).check("");
+}
+
+#[test]
 fn a_key_on_only_one_server_is_refused_as_that() {
     for product in [Consul, Nomad] {
         let half = cluster(product, 3).with(&[1, 2], |facts| facts.keyring = Keyring::Missing);
