@@ -9,6 +9,7 @@ pub mod gather;
 pub mod input_summary;
 pub mod journal;
 mod long_lists;
+mod machine;
 mod mapping;
 pub mod offers;
 pub mod old_facts;

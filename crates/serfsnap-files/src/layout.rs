@@ -191,10 +191,18 @@ pub const fn server_files(product: Product) -> &'static [&'static str] {
 /// Returns the configurations that this machine has where packages and container images put them.
 pub fn usual_configs(product: Product) -> impl Iterator<Item = &'static Path> {
     let places = match product {
-        Product::Consul => ["/etc/consul.d", "/consul/config", "/usr/local/etc/consul.d"],
-        _ => ["/etc/nomad.d", "/etc/nomad", "/usr/local/etc/nomad.d"],
+        Product::Consul => [package_config(product), "/consul/config", "/usr/local/etc/consul.d"],
+        _ => [package_config(product), "/etc/nomad", "/usr/local/etc/nomad.d"],
     };
     places.into_iter().map(Path::new).filter(|path| path.exists())
+}
+
+/// Returns the folder in which the Linux packages of a product have its configuration.
+pub const fn package_config(product: Product) -> &'static str {
+    match product {
+        Product::Consul => "/etc/consul.d",
+        _ => "/etc/nomad.d",
+    }
 }
 
 /// Returns whose snapshot the path names. Copies often have something before `local.snapshot`.

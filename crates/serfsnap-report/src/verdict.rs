@@ -30,7 +30,7 @@ impl Verdict {
             _ => Tone::Notable,
         };
         let [causes, steps] = page::findings(case);
-        let sections = [page::refusal(case), causes]
+        let sections = [page::address_warnings(case), page::refusal(case), causes]
             .into_iter()
             .chain(page::ways_on(case))
             .chain([page::suggestion(case), page::question(case), steps])

@@ -19,7 +19,7 @@ pub(crate) fn print(out: &mut Out, case: &Case) -> io::Result<()> {
     out.say(&out.paint(tone, &page::headline(case)))?;
     input_summary::basis(case).iter().try_for_each(|line| out.say(&format!("  {line}")))?;
     print_servers(out, case)?;
-    print_sections(out, &[page::refusal(case)])?;
+    print_sections(out, &[page::address_warnings(case), page::refusal(case)])?;
     print_sections(out, &page::ways_on(case))?;
     print_sections(out, &page::advice(case))?;
     print_sections(out, &page::limits(case))
@@ -29,6 +29,7 @@ pub(crate) fn print(out: &mut Out, case: &Case) -> io::Result<()> {
 pub(crate) fn print_result(out: &mut Out, case: &Case, undo: &[PathBuf]) -> io::Result<()> {
     out.say(&out.paint(Tone::Good, &page::done(case)))?;
     print_sections(out, &page::rest(case, undo))?;
+    print_sections(out, &[page::address_warnings(case)])?;
     print_sections(out, &page::limits(case))
 }
 

@@ -7,6 +7,7 @@ use std::collections::HashSet;
 use std::ffi::OsString;
 use std::io::{self, BufRead, Read};
 use std::mem;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
@@ -27,9 +28,9 @@ use serfsnap_files::{archive, layout, tree};
 
 use super::journal::Journal;
 use super::long_lists::LongLists;
-use super::old_facts;
 use super::places::{Configs, is_for};
 use super::snapshot::{self, Snapshot};
+use super::{machine, old_facts};
 use crate::fleet::map_in_parallel;
 
 /// The version of the JSON of `facts`. Another one is refused, because a plan must know all facts.
@@ -98,6 +99,8 @@ pub struct NamedAgent {
     pub(super) past: Option<Journal>,
     /// The Unix time, in seconds, at which the facts were gathered. Those of version 0.2.0 have none.
     pub time: Option<u64>,
+    /// The IP addresses of its machine, if it is a server whose directory is in place there.
+    pub machine_addresses: Option<Vec<IpAddr>>,
     /// Whether a file of facts describes it, so that other machines can make the same plan.
     pub(super) has_facts_file: bool,
     /// Whether that file was made after the recovery of the journal. Other machines then know nothing of that plan.
@@ -110,14 +113,17 @@ pub struct FactsDocument {
     serfsnap_facts: u64,
     /// The Unix time, in seconds. It is not among the facts, so it changes neither a comparison nor a plan.
     time: Option<u64>,
+    /// These are not among the facts either; see [`machine`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    machine_addresses: Option<Vec<IpAddr>>,
     #[serde(flatten)]
     facts: Facts,
 }
 
 impl FactsDocument {
-    pub fn new(facts: &Facts, lists: &LongLists) -> Self {
+    pub fn new(facts: &Facts, machine_addresses: Option<Vec<IpAddr>>, lists: &LongLists) -> Self {
         let facts = lists.unpacked(facts).into_owned();
-        Self { serfsnap_facts: VERSION, time: Some(now().0 / 1000), facts }
+        Self { serfsnap_facts: VERSION, time: Some(now().0 / 1000), machine_addresses, facts }
     }
 
     fn packed(mut self, lists: &LongLists) -> Self {
@@ -162,13 +168,14 @@ fn read_files(files: &[PathBuf], lists: &LongLists) -> Result<Vec<NamedAgent>, F
     let all = read_all(files, |file| tree::size_bytes(file), |file| read_documents(file, lists))?;
     let mut agents = Vec::new();
     for (file, of_file) in files.iter().zip(all) {
-        agents.extend(of_file.into_iter().map(|FactsDocument { facts, time, .. }| NamedAgent {
+        agents.extend(of_file.into_iter().map(|document| NamedAgent {
             label: shown_path(file),
-            facts,
+            facts: document.facts,
             directory: None,
             journal: None,
             past: None,
-            time,
+            time: document.time,
+            machine_addresses: document.machine_addresses,
             has_facts_file: true,
             has_later_facts_file: false,
         }));
@@ -231,6 +238,11 @@ impl LocalDirectory {
                 own.has_later_facts_file = own.journal.is_some() && !is_from_before;
                 // Every machine must judge alike: the age of the facts, and the name if older facts do not show a new one.
                 (own.time, own.has_facts_file) = (described.time, true);
+                // The facts decide whether the addresses are checked, but the machine may have got new ones since.
+                own.machine_addresses = described
+                    .machine_addresses
+                    .clone()
+                    .map(|stored| own.machine_addresses.take().unwrap_or(stored));
                 if described.facts.details.gossip.newcomer.is_none() {
                     own.facts.details.gossip.newcomer = None;
                 }
@@ -351,6 +363,7 @@ pub fn directory(
         Some(journal) if !journal.explains(&facts) => (None, Some(journal)),
         journal => (journal, None),
     };
+    let is_in_place = facts.is_server && configs.is_some_and(|configs| configs.is_in_place(path));
     Ok(NamedAgent {
         label,
         facts,
@@ -358,6 +371,7 @@ pub fn directory(
         journal,
         past,
         time: Some(now().0 / 1000),
+        machine_addresses: is_in_place.then(machine::addresses).flatten(),
         has_facts_file: false,
         has_later_facts_file: false,
     })

@@ -114,6 +114,15 @@ pub fn refusal(case: &Case) -> Section {
     section("Why", lines.map(|line| shown(line.as_bytes())))
 }
 
+/// Names the servers whose machines lack their addresses. It belongs directly below the table of the servers.
+pub fn address_warnings(case: &Case) -> Section {
+    let lines = case.address_warnings.iter().flat_map(|text| in_two_lines(text));
+    section(
+        "Warning: check these addresses before any server starts",
+        lines.map(|line| shown(line.as_bytes())),
+    )
+}
+
 /// Returns the question, the causes, the steps, and the commands with which to go on.
 pub fn advice(case: &Case) -> Vec<Section> {
     let mut sections = Vec::from(findings(case));

@@ -17,6 +17,8 @@ pub struct Configs {
     /// Those that were read, each with the directory that it belongs to.
     read: Vec<(PathBuf, Settings)>,
     unread: Vec<Unread>,
+    /// The `data_dir` of each configuration that was found where a package puts it.
+    in_place: Vec<PathBuf>,
 }
 
 /// A configuration in one of the usual places that cannot be read.
@@ -71,6 +73,13 @@ impl Configs {
 
     pub(super) fn of(&self, directory: &Path) -> Option<&Settings> {
         self.read.iter().find(|(own, _)| is_for(own, directory)).map(|(_, settings)| settings)
+    }
+
+    /// Returns whether the agent of a directory will run on this machine, with this network.
+    ///
+    /// Other configurations do not show that: a drill has `--config`, and a helper pod has `/consul/config`.
+    pub(super) fn is_in_place(&self, directory: &Path) -> bool {
+        self.in_place.iter().any(|own| is_for(own, directory))
     }
 
     /// Returns the fault of a configuration that the agent of a directory may load, if none was read for it.
@@ -153,6 +162,9 @@ impl Configs {
         match Settings::read(&[path.into()]) {
             Ok(settings) => {
                 let directory = settings.data_dir().map(PathBuf::from);
+                if path == Path::new(layout::package_config(product)) {
+                    self.in_place.extend(directory.clone());
+                }
                 self.read.extend(directory.map(|directory| (directory, settings)));
             }
             Err(error) => {

@@ -38,7 +38,7 @@ struct Row<'a> {
     fill_in: Option<&'a Command>,
     outside: &'a [Outside],
     outside_warning: Option<&'static str>,
-    warnings: &'a [String],
+    warnings: Vec<&'a String>,
     not_checked: &'a [String],
     undo: Vec<String>,
 }
@@ -174,7 +174,7 @@ pub(crate) fn print<'a>(
         fill_in: case.fill_in.as_ref(),
         outside: &plan.outside,
         outside_warning: outside::warning(case),
-        warnings: &plan.warnings,
+        warnings: plan.warnings.iter().chain(&case.address_warnings).collect(),
         not_checked: &plan.not_checked,
         undo: folders.map(|folder| folder.to_string_lossy().into()).collect(),
     };

@@ -19,7 +19,7 @@ use serfsnap_analysis::recovery::undo_record::Record;
 use serfsnap_analysis::recovery::{gather, snapshot};
 use serfsnap_files::failure::{CODE, Failure, Outcome, printed};
 use serfsnap_files::output::format::Format;
-use serfsnap_files::output::stdio::Out;
+use serfsnap_files::output::stdio::{Out, print_error};
 use serfsnap_files::write::{DataDirectory, refuse_if_open};
 
 use crate::case_flags::Arguments;
@@ -81,6 +81,12 @@ pub(crate) fn run(args: &Args) -> Outcome {
     }
     let writes = args.yes && !is_refused;
     let is_table = args.shared.format == Format::Table;
+    if writes {
+        // The result comes only after the changes, and not at all if one fails.
+        for warning in &case.address_warnings {
+            print_error(&format_args!("warning: {warning}"));
+        }
+    }
     let undo = writes.then(|| carry_out(case, args.assume_stopped)).transpose()?;
     let mut out = Out::new();
     let written = match &undo {

@@ -13,6 +13,8 @@ mod gossip;
 mod kernel;
 #[cfg(target_os = "linux")]
 mod machine;
+#[cfg(target_os = "linux")]
+mod machine_addresses;
 mod offers;
 mod old_facts;
 #[cfg(target_os = "linux")]

@@ -46,7 +46,7 @@ fn the_walk_through_brings_back_both_products_after_a_move() {
         let page = Page::of(product);
         site.machines.iter().for_each(|machine| page.follow(machine, "copy"));
         share_facts(product, &site.machines);
-        page.expect(first, "doctor", 1);
+        assert!(!page.expect(first, "doctor", 1).contains("its machine has"));
         let done = [
             page.expect(first, "recover", 0),
             page.printed(second, "recover", 0),
@@ -173,6 +173,7 @@ fn a_drill_leaves_the_running_original_its_keys_and_members() {
 
         let plan = page.printed(&spare, "drill", 0);
         assert!(plan.contains(&format!("from the configurations: {seed}")), "{plan}");
+        assert!(!plan.contains("its machine has"), "{plan}");
         page.printed(&spare, "drill-start", 0);
         let write = &page.commands("drill-verify")[0];
         wait_until("the copy has a leader", || spare.succeeds(write));

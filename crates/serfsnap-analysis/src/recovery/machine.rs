@@ -1,0 +1,93 @@
+//! Compares the address at which a plan starts each server with the IP addresses of that server's machine.
+//!
+//! The plan infers its addresses from files, and this is an independent check of that guess. So the machine's addresses
+//! are no part of `Facts`: no plan can read them, and a new address makes neither facts nor a journal stale.
+//!
+//! A difference is only a warning, because a server behind NAT advertises an address that its machine lacks.
+
+use std::net::{IpAddr, SocketAddr};
+
+use cluster_recovery::{Member, Plan, host_of};
+use serfsnap_files::output::escape::listed;
+
+use super::case::BLANK;
+use super::gather::NamedAgent;
+use super::mapping::Mapping;
+
+/// The maximum number of a machine's addresses in a warning. A host of containers can have hundreds.
+const MAX_ADDRESSES: usize = 5;
+
+/// Returns the comparable addresses of this machine. It asks only the kernel, and sends nothing.
+///
+/// Returns `None` if the system refuses, as a sandbox may. That must not stop a recovery, so the check is left out.
+pub(super) fn addresses() -> Option<Vec<IpAddr>> {
+    let interfaces = if_addrs::get_if_addrs().ok()?;
+    let mut all: Vec<_> =
+        interfaces.iter().map(if_addrs::Interface::ip).filter(is_comparable).collect();
+    all.sort_unstable();
+    all.dedup();
+    Some(all)
+}
+
+/// Returns a warning for each server whose machine lacks its planned address, in the order of the arguments.
+///
+/// A refused plan gets them, too, because it can offer a `recover --yes` for the same addresses.
+pub(super) fn warnings(given: &[NamedAgent], mapping: &Mapping, plan: &Plan) -> Vec<String> {
+    let mut members: Vec<_> = plan.agents.iter().collect();
+    members.sort_by_key(|member| member.agent);
+    members
+        .into_iter()
+        .filter_map(|member| warning(&given[member.agent], mapping, member))
+        .collect()
+}
+
+fn warning(agent: &NamedAgent, mapping: &Mapping, member: &Member) -> Option<String> {
+    // The network of a machine without addresses is not up yet.
+    let present = agent.machine_addresses.as_ref().filter(|all| !all.is_empty())?;
+    let planned = ip_of(member.address.as_ref()?).filter(is_comparable)?;
+    // An entry of the map can have the old port of Raft or of the gossip.
+    let gossip = agent.facts.gossip.owner.iter().map(|owner| &owner.address);
+    let known = member.address.iter().chain(&member.raft_address).chain(gossip);
+    let ports: Vec<u16> =
+        known.filter_map(|address| address.rsplit_once(':')?.1.parse().ok()).collect();
+    let will_move_there = |ip: &IpAddr| {
+        let moved = |port: &u16| ip_of(&mapping.apply(&SocketAddr::new(*ip, *port).to_string())?);
+        ports.iter().any(|port| moved(port) == Some(planned))
+    };
+    if present.contains(&planned) || present.iter().any(will_move_there) {
+        return None;
+    }
+    let mut nearest = present.clone();
+    nearest.sort_by_key(|ip| bits(*ip) ^ bits(planned));
+    let nearest = listed(nearest.iter().take(MAX_ADDRESSES), present.len());
+    let source = if agent.directory.is_some() { "" } else { "by its facts, " };
+    let correct = if mapping.is_given() { "correct the map, or " } else { "" };
+    let old = member.id.as_deref().or(member.address.as_deref().map(host_of))?;
+    Some(format!(
+        "{} is assumed to start at {planned}, but {source}its machine has {nearest}; that is right behind NAT, or if the \
+         machine gets that address before the start; otherwise {correct}name the true address of each server, this one's \
+         with `--map {old}={BLANK}`",
+        member.title
+    ))
+}
+
+/// Returns whether an address is neither on loopback nor link-local. Machines have those without any network.
+fn is_comparable(ip: &IpAddr) -> bool {
+    match ip {
+        IpAddr::V4(ip) => !ip.is_loopback() && !ip.is_link_local(),
+        IpAddr::V6(ip) => !ip.is_loopback() && !ip.is_unicast_link_local(),
+    }
+}
+
+/// Returns the IP address of `host:port`, unless the host is a name.
+fn ip_of(address: &str) -> Option<IpAddr> {
+    Some(address.parse::<SocketAddr>().ok()?.ip().to_canonical())
+}
+
+/// Returns an address as a number. The longer the common prefix of two addresses, the smaller is their XOR.
+fn bits(ip: IpAddr) -> u128 {
+    match ip {
+        IpAddr::V4(ip) => ip.to_ipv6_mapped().into(),
+        IpAddr::V6(ip) => ip.into(),
+    }
+}
