@@ -371,20 +371,31 @@ fn a_released_exchange_of_addresses_is_not_repeated_and_is_continued() {
 /// That release has written the address of another node into `peers.json`, so its plan must not be continued.
 #[test]
 fn an_interrupted_recovery_for_the_wrong_node_is_refused_with_its_undo() {
-    let Some(host) = Host::with(&corpus("released/ad01f03/compacted")) else { return };
+    check_wrong_recovery("released/ad01f03/compacted", &[], "10.0.2.21:4647", "10.0.2.11:4647");
+}
+
+/// That release has written the address of the server's old name, although its configuration has the new one.
+#[test]
+fn an_interrupted_recovery_for_an_old_name_is_refused_with_its_undo() {
+    let flags = ["--config=s1.hcl"];
+    check_wrong_recovery("released/685c737/redeployed", &flags, "10.0.2.11:4647", "10.0.2.21:4647");
+}
+
+fn check_wrong_recovery(folder: &str, flags: &[&str], wrong: &str, right: &str) {
+    let Some(host) = Host::with(&corpus(folder)) else { return };
     let recover = |code| {
         let words = ["recover", "--yes", "--json", MAP, "--lost=s2,s3", "s1"];
-        plan(&host.serfsnap().args(words).output().unwrap(), code)
+        plan(&host.serfsnap().args(words).args(flags).output().unwrap(), code)
     };
     let peers = || read_json(&host.0.path().join("s1/server/raft/peers.json"));
-    assert_eq!(peers()[0]["address"], "10.0.2.21:4647");
+    assert_eq!(peers()[0]["address"], wrong);
     Finished::read(&host, "s1").interrupt();
     let refused = recover(2);
     let undo = refused["refusal"].as_str().unwrap().split('`').nth(1).unwrap();
     assert!(undo.starts_with("serfsnap recover --yes --undo "), "{refused}");
     assert_code(&host.serfsnap().args(undo.split(' ').skip(1)).output().unwrap(), 0);
     recover(0);
-    assert_eq!(peers()[0]["address"], "10.0.2.11:4647");
+    assert_eq!(peers()[0]["address"], right);
 }
 
 #[test]

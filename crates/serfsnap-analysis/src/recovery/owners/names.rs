@@ -36,7 +36,9 @@ impl<'a> Witness<'a> {
         // Only the pass for the ends leaves an owner that is also the newcomer.
         let is_owner_confirmed =
             self.is_at_raft_address() || self.details().newcomer.as_ref() == self.owner();
-        let is_outdated = self.loses_to_order(namesake) && is_owner_confirmed;
+        // At an address that Raft lacks, the namesake may be the new name, and the owner an old one that peers still gossip.
+        let is_outdated =
+            is_owner_confirmed && self.raft.has_host_of(namesake) && self.loses_to_order(namesake);
         // Only s1 was given, and its facts have the name s2, as after a copy to that host.
         let is_of_peer =
             self.raft.logs <= 1 && (self.is_peer(namesake) || self.is_claimed(namesake));
@@ -98,9 +100,8 @@ impl<'a> Witness<'a> {
                 let has_configured_name = is_configured && !self.has_new_name();
                 is_elsewhere_in_raft || has_failed || has_configured_name
             }
-            // Raft and the order agree on task1, so s1 is an old name.
-            (false, true) => false,
-            // Raft favours neither, as with s1 and task1 both at A. Only a configured name then beats the order.
+            // Raft favours neither, or it favours the owner, whose address may be an old one. Only a configured name then
+            // beats the order.
             _ => is_configured,
         }
     }

@@ -12,7 +12,7 @@ use test_support::fleet::Fleet;
 
 use self::site::{Site, flags_of, host, named};
 use crate::common::offers::offered;
-use crate::common::{append, check_in, run_in, stderr, stdout};
+use crate::common::{append, check_in, copy_directory, corpus, run_in, stderr, stdout};
 
 fn map(moves: &[(usize, usize)]) -> String {
     let flags = moves.iter().map(|(old, new)| format!("--map={}={}", host(*old), host(*new)));
@@ -43,6 +43,51 @@ fn the_name_of_the_host_or_of_the_configuration_shows_who_a_server_is() {
             facts["details"]["gossip"].as_object_mut().unwrap().remove("arrivals");
         });
         assert_eq!(site.places(""), Ok(site.now.clone()));
+    }
+}
+
+#[test]
+fn a_configured_name_needs_no_question_whichever_old_name_is_gossiped_first() {
+    for first in 0..3 {
+        let mut site = Site::new(3);
+        let (mut old, new) = (site.now.clone(), named("task", &[4, 5, 6]));
+        old.rotate_left(first);
+        for at in 0..3 {
+            site.record(at, &[&new[at..=at], &old, &new[..at], &new[at + 1..]].concat());
+        }
+        site.use_facts(&[(0, "task-0"), (1, "task-1"), (2, "task-2")], |facts| {
+            let mut config = cluster_recovery::Config::default();
+            config.name = facts["host"].as_str().map(str::to_owned);
+            facts["config"] = json!(config);
+        });
+        assert_eq!(site.places(""), Ok(new), "{}", site.snapshots());
+    }
+}
+
+/// Real servers of Nomad have recorded these orders, while the server `far` of another region gossiped their old names.
+#[test]
+fn an_old_address_in_raft_does_not_overrule_a_configured_name() {
+    let root = tempfile::tempdir().unwrap();
+    let line = |word: &str| match word.split_at(word.len() - 1) {
+        ("s", number) => format!("alive: {word}.global 10.0.1.1{number}:4648\n"),
+        ("task", number) => format!("alive: {word}.global 10.0.1.2{number}:4648\n"),
+        _ => format!("alive: {word}.eu 10.0.9.11:4648\nclock: 4\n"),
+    };
+    for (name, order) in [
+        ("s1", "far task1 s2 far s3 s1 task2 task3"),
+        ("s2", "far task2 s3 task1 s2 s1 far task3"),
+        ("s3", "far task3 task2 task1 s2 s1 far s3"),
+    ] {
+        let own = root.path().join(name);
+        copy_directory(&corpus("nomad-servers").join(name), &own);
+        append(&own.join("server/serf/snapshot"), &order.split(' ').map(line).collect::<String>());
+        let config = json!({ "name": name.replace('s', "task"), "data_dir": own });
+        fs::write(own.with_extension("json"), config.to_string()).unwrap();
+    }
+    let doctor = "doctor --config s1.json --config s2.json --config s3.json s1 s2 s3";
+    let text = stdout(&run_in(&root, doctor));
+    for number in 1..=3 {
+        assert!(text.contains(&format!("task{number}.global  10.0.1.2{number}:4647")), "{text}");
     }
 }
 

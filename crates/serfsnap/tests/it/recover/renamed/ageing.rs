@@ -24,6 +24,10 @@ pub(super) struct Life {
     pub(super) story: Vec<String>,
     /// The lines of the nodes that are down, each with the snapshot that gets it when the node returns.
     returns: Vec<(usize, &'static str, String)>,
+    /// Whether running nodes still gossip the old names of servers, so that a start repeats those, too.
+    has_old_gossip: bool,
+    /// The old names that are still gossiped, until a leader corrects Raft.
+    gossiped: Vec<Node>,
     /// The last number that a new name, host or id has got.
     counter: usize,
     rng: Rng,
@@ -31,14 +35,24 @@ pub(super) struct Life {
 
 impl Life {
     /// Draws up to six changes. A leader corrects Raft after most of them.
-    pub(super) fn draw(seed: u64) -> Self {
+    pub(super) fn draw(seed: u64, has_old_gossip: bool) -> Self {
         let mut rng = Rng::new(seed);
         let site = Site::new([1, 2, 3, 3, 3, 5][rng.index(6)]);
         let first_names = site.now.iter().map(|(name, _)| name.clone()).collect();
-        let (moved, story, returns) = Default::default();
+        let (moved, story, returns, gossiped) = Default::default();
         let has_hidden_move = false;
-        let mut life =
-            Self { site, first_names, moved, has_hidden_move, story, returns, counter: 20, rng };
+        let mut life = Self {
+            site,
+            first_names,
+            moved,
+            has_hidden_move,
+            story,
+            returns,
+            has_old_gossip,
+            gossiped,
+            counter: 20,
+            rng,
+        };
         for at in life.servers() {
             life.add(at, "local", &client_line(0));
         }
@@ -62,6 +76,11 @@ impl Life {
             }
         }
         life.let_nodes_return();
+        // An old name misleads most if the outage comes before that name has failed.
+        if has_old_gossip && !life.rng.one_in(4) {
+            let first = life.rng.index(life.site.now.len());
+            life.servers().skip(first).for_each(|at| life.start_changed(at, true, true));
+        }
         life
     }
 
@@ -74,6 +93,7 @@ impl Life {
         let mut peers = self.site.now.clone();
         let own = peers.remove(at);
         self.site.record(at, &[own]);
+        peers.extend_from_slice(&self.gossiped);
         let peers = self.rng.shuffled(peers);
         let (before, after) = peers.split_at(self.rng.index(peers.len() + 1));
         self.site.record(at, before);
@@ -84,11 +104,19 @@ impl Life {
 
     /// Starts a server on its data with a new name, at a new address, or both.
     fn move_or_rename(&mut self, at: usize) {
-        let (old, number) = (self.site.now[at].clone(), self.number());
         let change = self.rng.index(3);
-        let name = if change == 0 { old.0.clone() } else { format!("run{number}-{at}") };
-        self.site.now[at] = (name, if change == 1 { old.1 } else { number });
-        self.moved.extend((change != 1).then_some(at));
+        self.start_changed(at, change != 0, change != 1);
+    }
+
+    fn start_changed(&mut self, at: usize, is_renamed: bool, is_moved: bool) {
+        let (old, number) = (self.site.now[at].clone(), self.number());
+        let name = if is_renamed { format!("run{number}-{at}") } else { old.0.clone() };
+        self.site.now[at] = (name, if is_moved { number } else { old.1 });
+        self.moved.extend(is_moved.then_some(at));
+        if self.has_old_gossip && is_renamed && is_moved {
+            self.story.push(format!("{old:?} is still gossiped"));
+            self.gossiped.push(old.clone());
+        }
         self.restart(at);
         self.tell_peers(at, &old);
     }
@@ -110,13 +138,19 @@ impl Life {
         self.heal();
     }
 
-    /// Lets the other servers record that a server has failed as `old`, and has joined again.
+    /// Lets the other servers record that a server has failed as `old`, unless that is still gossiped, and has joined again.
     fn tell_peers(&mut self, at: usize, old: &Node) {
         for other in self.servers().filter(|other| *other != at) {
-            self.add(other, "local", &format!("not-alive: {}\n", old.0));
-            self.add(other, "remote", &format!("not-alive: {}.dc1\n", old.0));
+            if !self.gossiped.contains(old) {
+                self.record_failure(other, old);
+            }
             self.site.record(other, &self.site.now[at..=at]);
         }
+    }
+
+    fn record_failure(&self, at: usize, (name, _): &Node) {
+        self.add(at, "local", &format!("not-alive: {name}\n"));
+        self.add(at, "remote", &format!("not-alive: {name}.dc1\n"));
     }
 
     /// Restarts a server while a client or a server of another datacenter is down, and compacts its snapshot.
@@ -143,6 +177,9 @@ impl Life {
 
     fn heal(&mut self) {
         self.story.push("a leader corrects Raft".into());
+        for old in std::mem::take(&mut self.gossiped) {
+            self.servers().for_each(|at| self.record_failure(at, &old));
+        }
         // Raft drops its old lists with its old entries.
         self.site.heal_and_keep([0, 1, usize::MAX][self.rng.index(3)]);
         (self.moved, self.has_hidden_move) = (Vec::new(), false);

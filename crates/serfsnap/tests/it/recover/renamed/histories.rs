@@ -116,13 +116,23 @@ fn is_beyond_the_files(life: &Life, names: Names, given: &[usize]) -> bool {
 
 #[test]
 fn no_old_cluster_gets_a_plan_with_a_wrong_address() {
+    let views =
+        [Names::Configured, Names::OwnHosts, Names::Nowhere, Names::OldHosts, Names::FirstHost];
+    check_old_clusters(&views, false);
+}
+
+/// Without the current name, such a history is a limit of DOCTOR.
+#[test]
+fn no_gossip_of_old_names_gives_a_server_with_a_known_name_a_wrong_address() {
+    check_old_clusters(&[Names::Configured, Names::OwnHosts], true);
+}
+
+fn check_old_clusters(views: &[Names], has_old_gossip: bool) {
     in_parallel(0..rounds(OLD_HISTORIES), 2, |seed| {
-        let mut life = Life::draw(seed);
+        let mut life = Life::draw(seed, has_old_gossip);
         let all: Vec<_> = life.servers().collect();
         let last = &all[all.len() - 1..];
-        for names in
-            [Names::Configured, Names::OwnHosts, Names::Nowhere, Names::OldHosts, Names::FirstHost]
-        {
+        for &names in views {
             for given in [&all[..]].into_iter().chain((last != all).then_some(last)) {
                 if is_beyond_the_files(&life, names, given) {
                     continue;

@@ -1,0 +1,2 @@
+name = "task1"
+server { enabled = true }
