@@ -63,9 +63,14 @@ pub(super) fn restore(draft: &mut Draft<'_>) -> Result<(), String> {
                 draft.discard_log(at);
             }
             _ => {
+                let has_address = agent.config().is_some_and(|it| it.rpc_address.is_some());
+                let advice = if has_address {
+                    "name its move with --map OLD=NEW, where OLD is the address of the server that wrote this data"
+                } else {
+                    "give its address with --config, and with --map OLD=NEW if that address is new"
+                };
                 return Err(format!(
-                    "no file shows the right node id of {title}; give its address with --config, or leave the \
-                     directory out"
+                    "no file shows the right node id of {title}; {advice}, or leave the directory out"
                 ));
             }
         }

@@ -461,6 +461,11 @@ fn ids_come_back_from_raft() {
     let unknown = |facts: &mut Facts| (facts.id, facts.gossip.owner) = (None, None);
     base.clone().with(&[3], unknown).check("s3 id=3");
     base.clone().with(&[2, 3], unknown).check("!no file shows the right node id");
+    let configured = |facts: &mut Facts| config(facts).rpc_address = Some("10.0.9.9:8300".into());
+    base.clone()
+        .with(&[2, 3], unknown)
+        .with(&[2, 3], configured)
+        .check("!name its move with --map");
     let behind =
         cluster(Consul, 5).with(&[4, 5], unknown).with(&[1], |facts| log(facts).last = at(2, 51));
     behind.check("s4 -raft, s5 -raft, s4 later, s5 later");
