@@ -19,6 +19,7 @@ mod edited_by_hand;
 mod examples;
 mod explorer;
 mod failed_nodes;
+mod garbage;
 mod guide;
 mod identity;
 mod in_memory;
