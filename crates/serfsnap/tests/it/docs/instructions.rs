@@ -89,6 +89,38 @@ fn the_runbook_writes_no_peers_without_a_leader_or_a_matching_server() {
     check(&cluster["s1"], "consul() { echo x1 id address; echo cut off >&2; false; }", "cut off");
 }
 
+#[test]
+fn the_own_copy_of_a_server_keeps_the_writes_that_an_older_backup_erases() {
+    in_parallel([Product::Consul, Product::Nomad], 2, |product| {
+        let (mut cluster, all) = (Cluster::new(product, 2, 0)?, ["s1", "s2"]);
+        let shell = |server: &Agent, lines: &str| {
+            let words = product.choose("consul snapshot", "nomad operator snapshot");
+            let mut shell = command("sh");
+            shell.env_clear().env("PATH", std::env::var_os("PATH").unwrap());
+            shell.env(product.choose("CONSUL_HTTP_ADDR", "NOMAD_ADDR"), server.url());
+            shell.current_dir(&server.dir).args(["-ec", &lines.replace("consul snapshot", words)]);
+            assert_code(&run_with_input(&mut shell, b""), 0);
+        };
+        cluster.form();
+        shell(&cluster["s1"], "consul snapshot save older.snap");
+        wait_until("the server has a later write", || {
+            cluster["s1"].put("later", "1") && cluster["s1"].own_copy("later").is_some()
+        });
+        // After a merge, the leader has other data. So the command must work without one.
+        cluster.stop(&["s2"]);
+        wait_until("no leader is left", || cluster["s1"].raft().0 != "Leader");
+        shell(&cluster["s1"], &block("save-own-copy"));
+        cluster.start(&["s2"]);
+        cluster.connect(&all);
+        for (file, has_write) in [("older.snap", false), ("consul-merged/*.snap", true)] {
+            shell(&cluster["s1"], &format!("consul snapshot restore {file}"));
+            cluster.assert_serves(&all);
+            assert!(all.iter().all(|name| cluster[name].own_copy("later").is_some() == has_write));
+        }
+        Some(())
+    });
+}
+
 /// The operator is slow to stop the agents. Of three servers, two can then elect a leader; of two, one cannot.
 #[test]
 fn a_foreign_server_that_the_leader_has_added_again_is_separated() {
