@@ -9,8 +9,8 @@ use std::path::Path;
 use serde_json::json;
 use test_support::Release::{self, Consul, CurrentNomad, Nomad};
 use test_support::{
-    Agent, Cluster, KillOnDrop, Namespace, Pool, command, gossip_key, has_programs, in_parallel,
-    paths_in, skip, token, unused_host, wait_until,
+    Agent, Cluster, KillOnDrop, Machine, Namespace, Pool, command, gossip_key, has_programs,
+    in_parallel, paths_in, skip, token, unused_host, wait_until,
 };
 
 use crate::common::nobody::NOBODY;
@@ -50,6 +50,7 @@ const CASES: &[Case] = &[
     (&[Consul], join_closed_wan_port, &["Failed to join"]),
     (&[CurrentNomad], join_closed_port, &["failed to join"]),
     (&[Nomad, CurrentNomad], move_only_server, &[OF_A_MOVE]),
+    (&[Consul], join_other_datacenter, &["part of wrong datacenter"]),
     (&[Consul], take_port, &["address already in use"]),
     (EACH, |it| overwrite(it, "raft.db", &[1; 16384]), &["Failed to start Raft", "invalid database"]),
     (EACH, |it| overwrite(it, "peers.json", b"[{"), &["failed to parse peers.json"]),
@@ -68,6 +69,9 @@ const OF_DISKS: [&str; 4] = [
 const OF_A_MOVE: &str = "error removing server with duplicate ID";
 /// These need the right to change an owner.
 const OF_OWNERS: [&str; 2] = ["Please correct permissions", "node-id: permission denied"];
+/// These need the right to make a network.
+const OF_ADDRESSES: [&str; 2] =
+    ["cannot assign requested address", "Multiple private IPv4 addresses found"];
 /// This needs both versions of Nomad.
 const OF_VERSIONS: &str = "Unrecognized snapshot type";
 
@@ -86,6 +90,7 @@ fn every_message_is_provoked_or_marked_as_read() {
             .flat_map(|(.., messages)| messages.iter().copied())
             .chain(OF_DISKS)
             .chain(OF_OWNERS)
+            .chain(OF_ADDRESSES)
             .chain([OF_VERSIONS])
             .collect()
     );
@@ -140,6 +145,24 @@ fn an_agent_prints_the_messages_of_a_bad_disk() {
     for message in OF_DISKS {
         wait_for_message(&cluster, message);
     }
+}
+
+#[test]
+fn consul_starts_only_with_one_address_of_its_machine() {
+    let Some(mut cluster) = Cluster::of(Consul, 1, 0) else { return };
+    let Ok(network) = Machine::switch().map_err(skip) else { return };
+    for address in ["10.0.1.11/24", "10.0.2.11/24"] {
+        network.run("ip", &["address", "add", address, "dev", "switch"]).unwrap();
+    }
+    network.inside(|| {
+        for (address, message) in ["10.0.1.12", "0.0.0.0"].into_iter().zip(OF_ADDRESSES) {
+            cluster["s1"].configure(&json!({ "bind_addr": address }));
+            assert_exits(&mut cluster["s1"]);
+            wait_for_message(&cluster, message);
+        }
+        cluster["s1"].configure(&json!({ "bind_addr": "10.0.1.11" }));
+        stopped(&mut cluster);
+    });
 }
 
 #[test]
@@ -285,6 +308,16 @@ fn join_closed_wan_port(cluster: &mut Cluster) {
     wait_for_message(cluster, "Failed to join");
     cluster["s1"].configure(&json!({ "start_join_wan": null, "retry_join_wan": closed }));
     serve(&mut cluster["s1"]);
+}
+
+fn join_other_datacenter(cluster: &mut Cluster) {
+    cluster.start(&["s1"]);
+    let settings = json!({ "datacenter": "other", "start_join": [cluster["s1"].addr] });
+    cluster["c1"].configure(&settings);
+    cluster["c1"].spawn();
+    cluster["c1"].wait_for_exit();
+    cluster["c1"].configure(&json!({ "datacenter": null }));
+    serve(&mut cluster["c1"]);
 }
 
 fn move_only_server(cluster: &mut Cluster) {
