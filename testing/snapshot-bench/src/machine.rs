@@ -16,6 +16,7 @@ pub(crate) fn describe() -> String {
             "file system",
             output_of("findmnt", &["--noheadings", "--output=FSTYPE", "--target=target"]),
         ),
+        ("this library", env!("CARGO_PKG_VERSION").to_owned()),
         ("Rust", output_of("rustc", &["--version"])),
         ("Go", output_of("go", &["version"])),
         ("Serf's library", output_of("dpkg-query", &library)),
