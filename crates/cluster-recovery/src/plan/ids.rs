@@ -65,7 +65,7 @@ pub(super) fn restore(draft: &mut Draft<'_>) -> Result<(), String> {
             _ => {
                 let has_address = agent.config().is_some_and(|it| it.rpc_address.is_some());
                 let advice = if has_address {
-                    "name its move with --map OLD=NEW, where OLD is the address of the server that wrote this data"
+                    "if a server at another address wrote this data, name its move with --map OLD=NEW"
                 } else {
                     "give its address with --config, and with --map OLD=NEW if that address is new"
                 };
