@@ -48,8 +48,8 @@ fn warning(agent: &NamedAgent, mapping: &Mapping, member: &Member) -> Option<Str
     // An entry of the map can have the old port of Raft or of the gossip.
     let gossip = agent.facts.gossip.owner.iter().map(|owner| &owner.address);
     let known = member.address.iter().chain(&member.raft_address).chain(gossip);
-    let ports: Vec<u16> =
-        known.filter_map(|address| address.rsplit_once(':')?.1.parse().ok()).collect();
+    let ports: Vec<_> =
+        known.filter_map(|address| address.rsplit_once(':')?.1.parse::<u16>().ok()).collect();
     let will_move_there = |ip: &IpAddr| {
         let moved = |port: &u16| ip_of(&mapping.apply(&SocketAddr::new(*ip, *port).to_string())?);
         ports.iter().any(|port| moved(port) == Some(planned))
