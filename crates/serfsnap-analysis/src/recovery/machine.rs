@@ -8,6 +8,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use cluster_recovery::{Member, Plan, host_of};
+use serfsnap_files::address;
 use serfsnap_files::output::escape::listed;
 
 use super::case::BLANK;
@@ -48,8 +49,7 @@ fn warning(agent: &NamedAgent, mapping: &Mapping, member: &Member) -> Option<Str
     // An entry of the map can have the old port of Raft or of the gossip.
     let gossip = agent.facts.gossip.owner.iter().map(|owner| &owner.address);
     let known = member.address.iter().chain(&member.raft_address).chain(gossip);
-    let ports: Vec<_> =
-        known.filter_map(|address| address.rsplit_once(':')?.1.parse::<u16>().ok()).collect();
+    let ports: Vec<_> = known.filter_map(|text| address::port(text.as_bytes())).collect();
     let will_move_there = |ip: &IpAddr| {
         let moved = |port: &u16| ip_of(&mapping.apply(&SocketAddr::new(*ip, *port).to_string())?);
         ports.iter().any(|port| moved(port) == Some(planned))
@@ -80,8 +80,8 @@ fn is_comparable(ip: &IpAddr) -> bool {
 }
 
 /// Returns the IP address of `host:port`, unless the host is a name.
-fn ip_of(address: &str) -> Option<IpAddr> {
-    Some(address.parse::<SocketAddr>().ok()?.ip().to_canonical())
+fn ip_of(text: &str) -> Option<IpAddr> {
+    Some(address::ip(text.as_bytes())?.to_canonical())
 }
 
 /// Returns an address as a number. The longer the common prefix of two addresses, the smaller is their XOR.
