@@ -169,12 +169,13 @@ fn warn_of_own_names(draft: &mut Draft<'_>, seeds: &[Vec<Seed>]) {
 ///
 /// No agent may list itself. If its network comes up late, it would join only itself, and then stop retrying.
 fn cure(draft: &Draft<'_>, lost: &Lost, agent: &Agent<'_>) -> &'static str {
+    if !agent.facts.is_server {
+        return "replace start_join with a retry_join that lists the servers";
+    }
     let is_peer = |other: &Agent<'_>| other.facts.is_server && other.number != agent.number;
     let may_run = |server: &Server| !agent.has_id(&server.id) && !lost.ids.contains(&server.id);
     let members = draft.newest().map_or(&[][..], Log::servers);
-    if !agent.facts.is_server {
-        "replace start_join with a retry_join that lists the servers"
-    } else if draft.agents.iter().any(is_peer) || members.iter().any(may_run) {
+    if draft.agents.iter().any(is_peer) || members.iter().any(may_run) {
         "replace start_join with a retry_join that lists only the other servers"
     } else {
         "remove start_join, which a lone server does not need"
