@@ -90,6 +90,10 @@ fn the_first_of_three_servers_starts_only_with_the_drop_in() {
     site.start(&site.clusters[0], 0..3);
     prepare_next_boot(&mut site);
     site.boot_before_the_network();
+    // Only these starts do not wait for the unit.
+    wait_until("the units are active", || {
+        site.machines.iter().all(|machine| property(machine, "ActiveState") == "active")
+    });
     assert_keep_running(&site, 3);
 }
 
@@ -132,7 +136,7 @@ fn prepare_next_boot(site: &mut Site) {
 fn assert_keep_running(site: &Site, count: usize) {
     site.clusters[0].assert_serves(&SERVERS[..count]);
     for machine in &site.machines[..count] {
-        wait_until("the unit is active", || property(machine, "ActiveState") == "active");
+        assert_eq!(property(machine, "ActiveState"), "active");
     }
 }
 
