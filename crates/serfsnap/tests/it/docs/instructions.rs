@@ -1,6 +1,7 @@
 //! Types instructions of docs/RUNBOOK.md and of the alerts on real agents, and checks their effect.
 
 use std::fs;
+use std::process::Output;
 
 use serde_json::json;
 use test_support::serf::{self, Addresses};
@@ -74,11 +75,7 @@ fn the_runbook_writes_no_peers_without_a_leader_or_a_matching_server() {
     let line = entry.lines().find(|line| line.ends_with("raft/peers.json")).unwrap();
     let Some(mut cluster) = Cluster::new(Product::Consul, 2, 0) else { return };
     let check = |server: &Agent, before: &str, error: &str| {
-        let mut shell = command("sh");
-        shell.env_clear().env("PATH", std::env::var_os("PATH").unwrap());
-        shell.env("CONSUL_HTTP_ADDR", server.url()).current_dir(&server.dir);
-        shell.args(["-c", &format!("{before}\n{}", line.replace("/opt/consul/", ""))]);
-        let output = run_with_input(&mut shell, b"");
+        let output = shell_on(server, &format!("{before}\n{}", line.replace("/opt/consul/", "")));
         assert!(!server.raft_dir().join("peers.json").exists(), "{error}");
         assert!(!output.status.success() && format!("{output:?}").contains(error), "{output:?}");
     };
@@ -95,11 +92,8 @@ fn the_own_copy_of_a_server_keeps_the_writes_that_an_older_backup_erases() {
         let (mut cluster, all) = (Cluster::new(product, 2, 0)?, ["s1", "s2"]);
         let shell = |server: &Agent, lines: &str| {
             let words = product.choose("consul snapshot", "nomad operator snapshot");
-            let mut shell = command("sh");
-            shell.env_clear().env("PATH", std::env::var_os("PATH").unwrap());
-            shell.env(product.choose("CONSUL_HTTP_ADDR", "NOMAD_ADDR"), server.url());
-            shell.current_dir(&server.dir).args(["-ec", &lines.replace("consul snapshot", words)]);
-            assert_code(&run_with_input(&mut shell, b""), 0);
+            let lines = format!("set -e\n{}", lines.replace("consul snapshot", words));
+            assert_code(&shell_on(server, &lines), 0);
         };
         cluster.form();
         shell(&cluster["s1"], "consul snapshot save older.snap");
@@ -207,13 +201,7 @@ fn all_that_nomad_prints_without_a_leader_is_a_member_list() {
         let mut cluster = Cluster::of(release, 3, 0)?;
         cluster.start(&["s1"]);
         let server = &cluster["s1"];
-        let mut shell = command("sh");
-        shell
-            .env_clear()
-            .env("PATH", std::env::var_os("PATH").unwrap())
-            .env("NOMAD_ADDR", server.url());
-        shell.args(["-c", r#"exec "$0" server members 2>&1"#, program]);
-        let screen = stdout(&run_with_input(&mut shell, b""));
+        let screen = stdout(&shell_on(server, &format!("exec {program} server members 2>&1")));
         assert!(screen.contains("Error determining leaders"), "{screen}");
         let nodes = format!("alive: s1.global {}\nalive: s2.global h:1\n", server.gossip_addr());
         let snapshot = cluster.write("snapshot", &nodes);
@@ -284,6 +272,14 @@ fn block(name: &str) -> String {
 #[track_caller]
 fn text_after(file: &str, mark: &str) -> String {
     fs::read_to_string(file).unwrap().split_once(mark).expect(mark).1.to_owned()
+}
+
+/// Runs lines of the shell in the server's directory. The commands of its product ask that server.
+fn shell_on(server: &Agent, lines: &str) -> Output {
+    let mut shell = command("sh");
+    shell.env_clear().env("PATH", std::env::var_os("PATH").unwrap());
+    shell.env(server.product.choose("CONSUL_HTTP_ADDR", "NOMAD_ADDR"), server.url());
+    run_with_input(shell.current_dir(&server.dir).args(["-c", lines]), b"")
 }
 
 /// Runs a command of the tool, with paths that are relative to the server's directory.

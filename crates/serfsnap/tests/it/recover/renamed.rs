@@ -10,7 +10,7 @@ use std::fs;
 use serde_json::json;
 use test_support::fleet::Fleet;
 
-use self::site::{Site, flags_of, host, named};
+use self::site::{Site, configure_host_name, flags_of, host, named};
 use crate::common::offers::offered;
 use crate::common::{append, check_in, copy_directory, corpus, run_in, stderr, stdout};
 
@@ -33,9 +33,8 @@ fn the_name_of_the_host_or_of_the_configuration_shows_who_a_server_is() {
         assert_eq!(site.places(""), Ok(site.now.clone()));
         let hosts = [(0, "task-0"), (1, "task-1"), (2, "task-2")];
         site.use_facts(&hosts, |facts| {
-            let mut config = cluster_recovery::Config::default();
-            config.name = facts["host"].as_str().map(str::to_owned);
-            (facts["config"], facts["host"]) = (json!(config), json!("one-machine"));
+            configure_host_name(facts);
+            facts["host"] = json!("one-machine");
         });
         assert_eq!(site.places(""), Ok(site.now.clone()));
         // Version 0.6.0 did not gather the order of the names.
@@ -55,11 +54,7 @@ fn a_configured_name_needs_no_question_whichever_old_name_is_gossiped_first() {
         for at in 0..3 {
             site.record(at, &[&new[at..=at], &old, &new[..at], &new[at + 1..]].concat());
         }
-        site.use_facts(&[(0, "task-0"), (1, "task-1"), (2, "task-2")], |facts| {
-            let mut config = cluster_recovery::Config::default();
-            config.name = facts["host"].as_str().map(str::to_owned);
-            facts["config"] = json!(config);
-        });
+        site.use_facts(&[(0, "task-0"), (1, "task-1"), (2, "task-2")], configure_host_name);
         assert_eq!(site.places(""), Ok(new), "{}", site.snapshots());
     }
 }

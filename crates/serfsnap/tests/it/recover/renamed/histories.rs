@@ -4,7 +4,7 @@ use serde_json::json;
 use test_support::{Rng, in_parallel, rounds};
 
 use super::ageing::Life;
-use super::site::{Site, named};
+use super::site::{Site, configure_host_name, named};
 
 /// The number of random histories in the gate.
 const HISTORIES: u16 = 400;
@@ -79,9 +79,8 @@ fn check_old_cluster(life: &mut Life, names: Names, given: &[usize]) -> Result<(
     let hosts: Vec<_> = given.iter().map(|at| (*at, host_name(*at))).collect();
     life.site.use_facts(&hosts, |facts| {
         if names == Names::Configured {
-            let mut config = cluster_recovery::Config::default();
-            config.name = facts["host"].as_str().map(str::to_owned);
-            (facts["config"], facts["host"]) = (json!(config), json!("laptop"));
+            configure_host_name(facts);
+            facts["host"] = json!("laptop");
         }
     });
     let lost = life.servers().filter(|at| !given.contains(at));

@@ -217,3 +217,10 @@ impl Site {
 pub(super) fn flags_of(words: &[String]) -> String {
     words.iter().filter(|word| word.starts_with("--")).cloned().collect::<Vec<_>>().join(" ")
 }
+
+/// Gives the facts a configuration in which the node has the name of its host.
+pub(super) fn configure_host_name(facts: &mut Value) {
+    let mut config = cluster_recovery::Config::default();
+    config.name = facts["host"].as_str().map(str::to_owned);
+    facts["config"] = json!(config);
+}
