@@ -50,6 +50,7 @@ const CASES: &[Case] = &[
     (&[Consul], join_closed_wan_port, &["Failed to join"]),
     (&[CurrentNomad], join_closed_port, &["failed to join"]),
     (&[Nomad, CurrentNomad], move_only_server, &[OF_A_MOVE]),
+    (&[Nomad, CurrentNomad], save_after_new_peer, &["cannot take snapshot now"]),
     (&[Consul], join_other_datacenter, &["part of wrong datacenter"]),
     (&[Consul], take_port, &["address already in use"]),
     (EACH, |it| overwrite(it, "raft.db", &[1; 16384]), &["Failed to start Raft", "invalid database"]),
@@ -429,7 +430,24 @@ fn ask_other_area(cluster: &mut Cluster) {
 
 /// A second server with `bootstrap_expect = 1` joins the leader.
 fn bootstrap_twice(cluster: &mut Cluster) {
-    let mut second = Agent::new(cluster["s1"].product, "s2", cluster.root().join("s2"), Some(1));
+    join_second_server(cluster, 1);
+}
+
+/// Also checks the runbook's remedy, which is a write.
+fn save_after_new_peer(cluster: &mut Cluster) {
+    join_second_server(cluster, 0);
+    let server = &cluster["s1"];
+    let save = || server.run(&["operator", "snapshot", "save", "-stale", "own.snap"]);
+    wait_until("the server refuses a backup", || save().is_empty());
+    wait_until("both servers vote", || server.voters().len() == 2);
+    wait_until("a leader accepts a write", || server.put("after", "value"));
+    wait_until("the server has that write", || server.own_copy("after").is_some());
+    assert!(save().contains("State file written"));
+}
+
+fn join_second_server(cluster: &mut Cluster, bootstrap_expect: usize) {
+    let (product, directory) = (cluster["s1"].product, cluster.root().join("s2"));
+    let mut second = Agent::new(product, "s2", directory, Some(bootstrap_expect));
     second.release = cluster["s1"].release;
     second.start();
     serve(&mut cluster["s1"]);
