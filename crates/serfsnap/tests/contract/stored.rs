@@ -284,6 +284,14 @@ fn released_new_names_and_start_join_and_the_place_of_a_hole_are_kept() {
 }
 
 #[test]
+fn the_released_addresses_of_a_machine_are_still_compared() {
+    let mut doctor = serfsnap();
+    doctor.args(["doctor", "--json", "--lost=s2,s3"]).arg(corpus("released/7b8f186/facts/s1.json"));
+    let warnings = plan(&doctor.output().unwrap(), 1)["warnings"].to_string();
+    assert!(warnings.contains("10.0.7.11"), "{warnings}");
+}
+
+#[test]
 fn repeating_a_released_recovery_for_any_order_changes_nothing() {
     let Some(host) = Host::after_any_order() else { return };
     let before = contents(host.0.path());
@@ -315,6 +323,11 @@ fn a_released_recovery_with_lost_servers_is_repeated_and_continued() {
 #[test]
 fn a_released_recovery_that_has_removed_lost_servers_is_repeated_and_continued() {
     check_recovery_with_lost_servers("released/e65f74b", &json!([]));
+}
+
+#[test]
+fn a_recovery_of_version_0_6_3_is_repeated_and_continued() {
+    check_recovery_with_lost_servers("released/7b8f186", &json!([]));
 }
 
 fn check_recovery_with_lost_servers(release: &str, outside: &Value) {
