@@ -394,6 +394,13 @@ fn an_interrupted_recovery_for_an_old_name_is_refused_with_its_undo() {
     check_wrong_recovery("released/685c737/redeployed", &flags, "10.0.2.11:4647", "10.0.2.21:4647");
 }
 
+/// That release has written the address that belongs to a configured name, although Raft has moved the server on.
+#[test]
+fn an_interrupted_recovery_against_a_move_in_raft_is_refused_with_its_undo() {
+    let flags = ["--config=s1.hcl"];
+    check_wrong_recovery("released/7b8f186/old-name", &flags, "10.0.2.11:4647", "10.0.2.21:4647");
+}
+
 fn check_wrong_recovery(folder: &str, flags: &[&str], wrong: &str, right: &str) {
     let Some(host) = Host::with(&corpus(folder)) else { return };
     let recover = |code| {

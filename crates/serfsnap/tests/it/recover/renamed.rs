@@ -128,6 +128,16 @@ fn raft_shows_who_a_server_is_once_a_leader_has_corrected_its_address() {
 }
 
 #[test]
+fn an_old_name_of_the_host_does_not_overrule_a_move_in_raft() {
+    let mut site = redeployed(1);
+    site.heal();
+    site.use_facts(&[(0, "node-0"), (1, "node-1"), (2, "node-2")], |_| {});
+    assert_eq!(site.places(""), Ok(site.now.clone()));
+    site.use_facts(&[(0, "node-0"), (1, "node-1")], |_| {});
+    assert_eq!(site.places("--lost 10.1.0.6"), Ok(site.now[..2].to_vec()));
+}
+
+#[test]
 fn a_log_without_an_owner_belongs_to_the_last_node_at_the_address_in_raft() {
     let mut site = Site::new(3);
     site.run(named("task", &[2, 3, 1]));
