@@ -521,6 +521,20 @@ fn two_survivors_serve_if_only_one_has_the_keyring_of_the_wan() {
 }
 
 #[test]
+fn a_server_that_would_be_cut_off_from_the_wan_gets_a_warning_and_no_step() {
+    let pair = cluster(Consul, 2).with(&[2], |facts| facts.wan_keyring = keys(&["a"]));
+    for (key, warns) in [(None, true), (Some("rotated"), true), (Some("a"), false)] {
+        let pair = pair.clone().with(&[1], |facts| config(facts).key = key.map(Into::into));
+        pair.check("");
+        let warnings = pair.plan().warnings.concat();
+        assert_eq!(warnings.contains("serf/remote.keyring is missing on s1;"), warns, "{key:?}");
+    }
+    let without_wan = pair.with(&[1], |facts| config(facts).details.has_no_wan = true);
+    assert_eq!(without_wan.plan().warnings, [""; 0]);
+    assert_eq!(cluster(Consul, 2).plan().warnings, [""; 0]);
+}
+
+#[test]
 fn a_key_on_only_one_server_is_refused_as_that() {
     for product in [Consul, Nomad] {
         let half = cluster(product, 3).with(&[1, 2], |facts| facts.keyring = Keyring::Missing);
