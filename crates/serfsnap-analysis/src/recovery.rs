@@ -23,3 +23,4 @@ mod view;
 
 pub use self::case::Case;
 pub use self::long_lists::LongLists;
+pub use self::machine::AddressWarning;

@@ -13,7 +13,7 @@ use super::argument_checks;
 use super::gather::{Inputs, NamedAgent, gather};
 use super::journal::Journal;
 use super::long_lists::LongLists;
-use super::machine;
+use super::machine::{self, AddressWarning};
 use super::mapping::{FactsOf, Mapping};
 use super::offers::{Flags, Offer, Search};
 use super::old_facts;
@@ -45,8 +45,8 @@ pub struct Case {
     /// The nodes of the packed facts among them.
     pub lists: LongLists,
     pub plan: Plan,
-    /// A warning for each server whose machine lacks its address in the plan.
-    pub address_warnings: Vec<String>,
+    /// A warning for each server whose address in the plan may not work.
+    pub address_warnings: Vec<AddressWarning>,
     /// Whether a recovery has begun this plan, so that the journals have the facts from which it was made.
     pub is_begun: bool,
     /// What the edits of the plan leave out in a large fleet.

@@ -1,9 +1,9 @@
-//! Compares the address at which a plan starts each server with the IP addresses of that server's machine.
+//! Compares the address at which a plan starts each server with the IP addresses of its machine and of its peers.
 //!
 //! The plan infers its addresses from files, and this is an independent check of that guess. So the machine's addresses
 //! are no part of `Facts`: no plan can read them, and a new address makes neither facts nor a journal stale.
 //!
-//! A difference is only a warning, because a server behind NAT advertises an address that its machine lacks.
+//! A difference is only a warning, because with NAT a server advertises an address that its machine lacks.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -18,6 +18,42 @@ use super::mapping::Mapping;
 /// The maximum number of a machine's addresses in a warning. A host of containers can have hundreds.
 const MAX_ADDRESSES: usize = 5;
 
+/// A doubt about the address at which a plan starts one server.
+pub struct AddressWarning {
+    finding: String,
+    /// What to do. Servers with the same kind of finding have the same advice.
+    advice: String,
+    /// The option that corrects the address.
+    map: String,
+}
+
+impl AddressWarning {
+    /// Returns this warning alone, as one sentence.
+    pub fn sentence(&self) -> String {
+        Self::lines(std::slice::from_ref(self)).join("; ")
+    }
+
+    /// Returns the findings, and after those of one kind their advice.
+    pub fn lines(all: &[Self]) -> Vec<String> {
+        let mut lines = Vec::new();
+        for kind in all.chunk_by(|one, other| one.advice == other.advice) {
+            let maps: Vec<_> = kind.iter().map(|it| it.map.as_str()).collect();
+            lines.extend(kind.iter().map(|it| it.finding.clone()));
+            lines.push(format!("{}, as in `{}`", kind[0].advice, maps.join(" ")));
+        }
+        lines
+    }
+
+    fn new(member: &Member, planned: IpAddr, fault: &str, advice: &str) -> Option<Self> {
+        let old = member.id.as_deref().or(member.address.as_deref().map(host_of))?;
+        Some(Self {
+            finding: format!("{} is assumed to start at {planned}, but {fault}", member.title),
+            advice: format!("{advice}name the true address of each server"),
+            map: format!("--map {old}={BLANK}"),
+        })
+    }
+}
+
 /// Returns the comparable addresses of this machine. It asks only the kernel, and sends nothing.
 ///
 /// Returns `None` if the system refuses, as a sandbox may. That must not stop a recovery, so the check is left out.
@@ -30,22 +66,37 @@ pub(super) fn addresses() -> Option<Vec<IpAddr>> {
     Some(all)
 }
 
-/// Returns a warning for each server whose machine lacks its planned address, in the order of the arguments.
+/// Returns a warning for each server whose machine lacks its planned address, and then for each that is on loopback
+/// while another is not. Both kinds are in the order of the arguments.
 ///
 /// A refused plan gets them, too, because it can offer a `recover --yes` for the same addresses.
-pub(super) fn warnings(given: &[NamedAgent], mapping: &Mapping, plan: &Plan) -> Vec<String> {
-    let mut members: Vec<_> = plan.agents.iter().collect();
-    members.sort_by_key(|member| member.agent);
-    members
-        .into_iter()
-        .filter_map(|member| warning(&given[member.agent], mapping, member))
+pub(super) fn warnings(
+    given: &[NamedAgent],
+    mapping: &Mapping,
+    plan: &Plan,
+) -> Vec<AddressWarning> {
+    let servers = plan.agents.iter().filter(|member| given[member.agent].facts.is_server);
+    let mut servers: Vec<_> =
+        servers.filter_map(|it| Some((it, ip_of(it.address.as_ref()?)?))).collect();
+    servers.sort_by_key(|(member, _)| member.agent);
+    let lacking = servers.iter().filter_map(|(it, ip)| warning(&given[it.agent], mapping, it, *ip));
+    let is_mixed = servers.iter().any(|(_, ip)| !ip.is_loopback());
+    let on_loopback = servers.iter().filter(|(_, ip)| is_mixed && ip.is_loopback());
+    let fault = "no other machine can reach that address";
+    let advice = "correct the address in the configuration, and ";
+    lacking
+        .chain(on_loopback.filter_map(|(it, ip)| AddressWarning::new(it, *ip, fault, advice)))
         .collect()
 }
 
-fn warning(agent: &NamedAgent, mapping: &Mapping, member: &Member) -> Option<String> {
+fn warning(
+    agent: &NamedAgent,
+    mapping: &Mapping,
+    member: &Member,
+    planned: IpAddr,
+) -> Option<AddressWarning> {
     // The network of a machine without addresses is not up yet.
     let present = agent.machine_addresses.as_ref().filter(|all| !all.is_empty())?;
-    let planned = ip_of(member.address.as_ref()?).filter(is_comparable)?;
     // An entry of the map can have the old port of Raft or of the gossip.
     let gossip = agent.facts.gossip.owner.iter().map(|owner| &owner.address);
     let known = member.address.iter().chain(&member.raft_address).chain(gossip);
@@ -54,7 +105,8 @@ fn warning(agent: &NamedAgent, mapping: &Mapping, member: &Member) -> Option<Str
         let moved = |port: &u16| ip_of(&mapping.apply(&SocketAddr::new(*ip, *port).to_string())?);
         ports.iter().any(|port| moved(port) == Some(planned))
     };
-    if present.contains(&planned) || present.iter().any(will_move_there) {
+    if !is_comparable(&planned) || present.contains(&planned) || present.iter().any(will_move_there)
+    {
         return None;
     }
     let mut nearest = present.clone();
@@ -62,13 +114,10 @@ fn warning(agent: &NamedAgent, mapping: &Mapping, member: &Member) -> Option<Str
     let nearest = listed(nearest.iter().take(MAX_ADDRESSES), present.len());
     let source = if agent.directory.is_some() { "" } else { "by its facts, " };
     let correct = if mapping.is_given() { "correct the map, or " } else { "" };
-    let old = member.id.as_deref().or(member.address.as_deref().map(host_of))?;
-    Some(format!(
-        "{} is assumed to start at {planned}, but {source}its machine has {nearest}; that is right behind NAT, or if the \
-         machine gets that address before the start; otherwise {correct}name the true address of each server, this one's \
-         with `--map {old}={BLANK}`",
-        member.title
-    ))
+    let advice = format!(
+        "that is expected with NAT, or if a machine gets its address before the start; otherwise {correct}"
+    );
+    AddressWarning::new(member, planned, &format!("{source}its machine has {nearest}"), &advice)
 }
 
 /// Returns whether an address is neither on loopback nor link-local. Machines have those without any network.

@@ -8,6 +8,7 @@ use serfsnap_files::output::escape::{count, shown, shown_path};
 use serfsnap_files::shell::{Command, Sentence};
 
 use super::case::{BLANK, Case};
+use super::machine::AddressWarning;
 use super::offers::{self, Offer};
 use super::outside;
 use super::undo_record::undo_command;
@@ -114,9 +115,9 @@ pub fn refusal(case: &Case) -> Section {
     section("Why", lines.map(|line| shown(line.as_bytes())))
 }
 
-/// Names the servers whose machines lack their addresses. It belongs directly below the table of the servers.
+/// Names the servers whose addresses may not work. It belongs directly below the table of the servers.
 pub fn address_warnings(case: &Case) -> Section {
-    let lines = case.address_warnings.iter().flat_map(|text| in_two_lines(text));
+    let lines = AddressWarning::lines(&case.address_warnings).into_iter();
     section(
         "Warning: check these addresses before any server starts",
         lines.map(|line| shown(line.as_bytes())),

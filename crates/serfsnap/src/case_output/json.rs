@@ -11,8 +11,8 @@ use serde::Serialize;
 use serfsnap_analysis::recovery::case::Case;
 use serfsnap_analysis::recovery::input_summary::time_text;
 use serfsnap_analysis::recovery::offers::Offer;
-use serfsnap_analysis::recovery::outside;
 use serfsnap_analysis::recovery::page::headline;
+use serfsnap_analysis::recovery::{AddressWarning, outside};
 use serfsnap_files::output::json;
 use serfsnap_files::shell::Command;
 
@@ -38,7 +38,7 @@ struct Row<'a> {
     fill_in: Option<&'a Command>,
     outside: &'a [Outside],
     outside_warning: Option<&'static str>,
-    warnings: Vec<&'a String>,
+    warnings: Vec<String>,
     not_checked: &'a [String],
     undo: Vec<String>,
 }
@@ -174,7 +174,12 @@ pub(crate) fn print<'a>(
         fill_in: case.fill_in.as_ref(),
         outside: &plan.outside,
         outside_warning: outside::warning(case),
-        warnings: plan.warnings.iter().chain(&case.address_warnings).collect(),
+        warnings: plan
+            .warnings
+            .iter()
+            .cloned()
+            .chain(case.address_warnings.iter().map(AddressWarning::sentence))
+            .collect(),
         not_checked: &plan.not_checked,
         undo: folders.map(|folder| folder.to_string_lossy().into()).collect(),
     };

@@ -12,11 +12,10 @@ use std::path::{Path, PathBuf};
 
 use cluster_recovery::{Action, Facts, Server, Step};
 use serde_json::json;
-use serfsnap_analysis::recovery::Case;
 use serfsnap_analysis::recovery::journal::Journal;
 use serfsnap_analysis::recovery::old_facts::OldFacts;
 use serfsnap_analysis::recovery::undo_record::Record;
-use serfsnap_analysis::recovery::{gather, snapshot};
+use serfsnap_analysis::recovery::{AddressWarning, Case, gather, snapshot};
 use serfsnap_files::failure::{CODE, Failure, Outcome, printed};
 use serfsnap_files::output::format::Format;
 use serfsnap_files::output::stdio::{Out, print_error};
@@ -83,7 +82,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let is_table = args.shared.format == Format::Table;
     if writes {
         // The result comes only after the changes, and not at all if one fails.
-        for warning in &case.address_warnings {
+        for warning in AddressWarning::lines(&case.address_warnings) {
             print_error(&format_args!("warning: {warning}"));
         }
     }

@@ -120,6 +120,41 @@ fn the_warning_is_below_the_table_and_comes_before_the_first_write() {
 }
 
 #[test]
+fn the_advice_for_several_machines_stands_once_with_all_their_maps() {
+    Host::test(|host| {
+        let facts =
+            r#"serfsnap facts $s | jq -c '.host = "other" | .machine_addresses = ["10.0.2.9"]'"#;
+        host.printed(&format!("for s in s?; do {facts} > $s.json; done"), 0);
+        let text = host.printed("serfsnap doctor s?.json", 0);
+        let count = |words: &str| text.matches(words).count();
+        assert_eq!([count(WARNS), count("NAT"), count("=ADDRESS")], [3, 1, 3], "{text}");
+        let warnings = host.json("serfsnap doctor --json s?.json")["warnings"].to_string();
+        assert_eq!(warnings.matches("NAT").count(), 3, "{warnings}");
+    });
+}
+
+#[test]
+fn a_server_on_loopback_gets_a_warning_unless_all_are_there() {
+    const ON_LOOPBACK: &str = "no other machine can reach";
+    Host::test(|host| {
+        let doctor = |flags: &str| host.printed(&format!("serfsnap doctor {flags} s1 s2 s3"), 1);
+        for (new, shown) in [("127.0.0.1", "127.0.0.1"), ("[::1]", "::1")] {
+            let text = doctor(&format!("--map '10.0.1.11={new}'"));
+            let mut sections = text.split("\n\n").skip_while(|it| !it.starts_with("Servers"));
+            let warning = sections.nth(1).unwrap();
+            let finding = format!("s1.global is assumed to start at {shown}, but {ON_LOOPBACK}");
+            assert!(warning.contains(&finding) && !warning.contains("s2.global"), "{text}");
+            assert!(warning.contains(&format!("`--map {ID}=ADDRESS`")), "{text}");
+        }
+        let plan = host.json("serfsnap doctor --json --map 10.0.1.11=127.0.0.1 s1 s2 s3");
+        assert!(plan["warnings"].to_string().contains(ON_LOOPBACK));
+        for flags in [MAP, "--map 10.0.1.0/24=127.0.1.0/24"] {
+            assert!(!doctor(flags).contains(ON_LOOPBACK), "{flags}");
+        }
+    });
+}
+
+#[test]
 fn a_new_address_after_the_facts_or_in_an_interrupted_recovery_causes_no_refusal() {
     Host::test(|host| {
         host.set_addresses("10.0.1.11");
@@ -191,7 +226,7 @@ impl Host {
                     &format!("s1.global is assumed to start at {planned},"),
                     &format!("{WARNS} {present};"),
                     &format!("`--map {ID}=ADDRESS`"),
-                    "right behind NAT",
+                    "expected with NAT",
                 ] {
                     assert!(warning.contains(piece), "no {piece:?} in {warning}");
                 }
