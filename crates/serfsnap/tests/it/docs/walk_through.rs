@@ -2,13 +2,15 @@
 
 mod next_boot;
 mod notify;
+mod restore;
 
 use std::path::Path;
 
 use serde_json::json;
 use test_support::manual::block;
 use test_support::{
-    Cluster, Machine, Namespace, Pool, Product, find_program, has_programs, skip, wait_until,
+    Cluster, Machine, Namespace, Pool, Product, Release, find_program, has_programs, skip,
+    wait_until,
 };
 
 use crate::common::stdout;
@@ -16,12 +18,15 @@ use crate::guard::service::site::{SERVERS, configure_agent, install_agent};
 
 /// The products of each machine, in the order in which the page recovers them.
 const PRODUCTS: [Product; 2] = [Product::Consul, Product::Nomad];
+/// The versions of these products that most tests run.
+const RELEASES: [Release; 2] = [Release::Consul, Release::Nomad];
 /// The blocks that the page has once for each product.
-const OF_EACH_PRODUCT: [&str; 9] = [
+const OF_EACH_PRODUCT: [&str; 10] = [
     "variables",
     "verify",
     "compare",
     "backup",
+    "restore",
     "retry-join",
     "reset",
     "join",
@@ -31,7 +36,17 @@ const OF_EACH_PRODUCT: [&str; 9] = [
 
 #[test]
 fn the_walk_through_brings_back_both_products_after_a_move() {
-    let Some(mut site) = Site::stopped() else { return };
+    check_move(&RELEASES);
+}
+
+#[test]
+fn the_walk_through_brings_back_the_current_nomad_after_a_move() {
+    check_move(&[Release::CurrentNomad]);
+}
+
+/// Follows the nine steps, boots the machines, and restores the backup of step 8 into a new cluster.
+fn check_move(releases: &[Release]) {
+    let Some(mut site) = Site::stopped_with(releases) else { return };
     for (at, machine) in site.machines.iter().enumerate() {
         let [old, new] = [1, 2].map(|network| address(network, at));
         change_address(machine, "del", &old);
@@ -42,7 +57,8 @@ fn the_walk_through_brings_back_both_products_after_a_move() {
         }
     }
     let [first, second, third] = &site.machines[..] else { unreachable!() };
-    for (product, cluster) in PRODUCTS.into_iter().zip(&site.clusters) {
+    for cluster in &site.clusters {
+        let product = cluster["s1"].product;
         let page = Page::of(product);
         site.machines.iter().for_each(|machine| page.follow(machine, "copy"));
         share_facts(product, &site.machines);
@@ -75,6 +91,13 @@ fn the_walk_through_brings_back_both_products_after_a_move() {
         }
         cluster.assert_serves(&SERVERS);
     }
+    site.compare_copies();
+    for setting in ["retry_join", "start_join"] {
+        site.list_new_addresses(setting);
+        site.boot_one_by_one();
+    }
+    site.restore_into_new_clusters();
+    site.boot_one_by_one();
     site.compare_copies();
 }
 
@@ -149,7 +172,7 @@ fn the_walk_through_finds_and_replaces_a_copy_that_differs() {
 fn a_drill_leaves_the_running_original_its_keys_and_members() {
     let Some(mut site) = Site::stopped() else { return };
     let mut spare = Machine::new(&site.switch, 4).unwrap();
-    boot(&mut spare, "s1", &address(1, 3));
+    boot(&mut spare, &RELEASES, "s1", &address(1, 3));
     for (at, product) in PRODUCTS.into_iter().enumerate() {
         let (page, name, first) = (Page::of(product), product.program(), &site.machines[0]);
         page.follow(first, "copy");
@@ -203,15 +226,15 @@ struct Site {
 impl Site {
     /// Returns servers that have served, after step 1. They have default settings but for the last one.
     fn stopped() -> Option<Self> {
-        Self::stopped_with(&PRODUCTS)
+        Self::stopped_with(&RELEASES)
     }
 
-    /// Returns stopped servers of only these products.
-    fn stopped_with(products: &[Product]) -> Option<Self> {
+    /// Returns stopped servers of only these versions.
+    fn stopped_with(releases: &[Release]) -> Option<Self> {
         if !has_programs(&["curl", "systemd-sysusers"]) {
             return None;
         }
-        let clusters = products.iter().map(|product| Cluster::new(*product, SERVERS.len(), 0));
+        let clusters = releases.iter().map(|release| Cluster::of(*release, SERVERS.len(), 0));
         let mut clusters: Vec<_> = clusters.collect::<Option<_>>()?;
         let created = Machine::switch().and_then(|switch| {
             let machines = (1..=3).map(|number| Machine::new(&switch, number));
@@ -219,7 +242,7 @@ impl Site {
         });
         let (mut machines, switch) = created.map_err(skip).ok()?;
         for (at, machine) in machines.iter_mut().enumerate() {
-            boot(machine, SERVERS[at], &address(1, at));
+            boot(machine, releases, SERVERS[at], &address(1, at));
             for agent in clusters.iter_mut().map(|cluster| &mut cluster.agents[at]) {
                 let name = agent.product.program();
                 agent.addr = address(1, at);
@@ -251,7 +274,7 @@ impl Site {
         }
         let site = Self { machines, clusters, switch };
         wait_until("the old network ends with equal logs", || site.end_network());
-        for page in products.iter().copied().map(Page::of) {
+        for page in site.products().into_iter().map(Page::of) {
             // The last server would leave at SIGTERM.
             for (machine, step) in site.machines.iter().zip(["stop", "stop", "kill"]) {
                 page.follow(machine, step);
@@ -309,12 +332,13 @@ impl Site {
 
     /// Reads both values on each server. Without a network, only its own copy can answer.
     fn compare_copies(&self) {
-        let last_writes = PRODUCTS.map(|product| {
-            self.machines[0]
-                .run(product.choose("consul kv get after", "nomad var get -item=value after"))
-        });
+        let last_write = |product: Product| {
+            let read = product.choose("consul kv get after", "nomad var get -item=value after");
+            (product, self.machines[0].run(read))
+        };
+        let last_writes: Vec<_> = self.products().into_iter().map(last_write).collect();
         self.set_network("down");
-        for (product, after) in PRODUCTS.into_iter().zip(last_writes) {
+        for (product, after) in last_writes {
             assert!(after.contains(':'), "no time: {after}");
             for machine in &self.machines {
                 let values = Page::of(product).printed(machine, "compare", 0);
@@ -322,6 +346,11 @@ impl Site {
                 assert!(expect.iter().all(|value| values.contains(value)), "{values}");
             }
         }
+        self.set_network("up");
+    }
+
+    fn products(&self) -> Vec<Product> {
+        self.clusters.iter().map(|cluster| cluster["s1"].product).collect()
     }
 
     fn set_network(&self, state: &str) {
@@ -329,13 +358,16 @@ impl Site {
     }
 }
 
-/// Boots a machine that has the tool and both products.
-fn boot(machine: &mut Machine, name: &str, addr: &str) {
+/// Boots a machine that has the tool and these versions, each under the name of its product.
+fn boot(machine: &mut Machine, releases: &[Release], name: &str, addr: &str) {
     machine.add_program(Path::new(env!("CARGO_BIN_EXE_serfsnap")));
-    for product in PRODUCTS {
-        machine.add_program(&find_program(product.program()).unwrap());
+    for release in releases {
+        machine.add_program(&find_program(release.program()).unwrap());
     }
     machine.boot();
+    if releases.contains(&Release::CurrentNomad) {
+        machine.run(&format!("ln -sf {} /usr/bin/nomad", Release::CurrentNomad.program()));
+    }
     machine.run(&format!("hostname {name}"));
     change_address(machine, "add", addr);
 }

@@ -1,7 +1,8 @@
-//! Tries the lasting setting of step 9 at a boot in which the switch comes up after the servers.
+//! Tries step 9 at a cold boot, and its option at a boot in which the switch comes up after the servers.
 
 use serde_json::json;
-use test_support::wait_until;
+use test_support::manual::block;
+use test_support::{Machine, wait_until};
 
 use super::{Page, Site, address};
 use crate::guard::service::site::{SERVERS, configure_agent};
@@ -11,6 +12,7 @@ fn the_advised_retry_join_heals_a_boot_with_a_late_network() {
     let Some(mut site) = Site::stopped() else { return };
     site.list_other_servers();
     site.boot_before_the_network();
+    site.set_network("up");
     for cluster in &site.clusters {
         cluster.wait_alive(&SERVERS);
         cluster.assert_serves(&SERVERS);
@@ -18,6 +20,37 @@ fn the_advised_retry_join_heals_a_boot_with_a_late_network() {
 }
 
 impl Site {
+    /// Gives all servers the list of step 9, as this setting.
+    pub(super) fn list_new_addresses(&self, setting: &str) {
+        let example = block("join-list");
+        let line = example.lines().find_map(|line| line.strip_prefix('+')).unwrap();
+        let line = line.replace("retry_join", setting);
+        for product in self.products() {
+            let of_nomad = format!("server {{\nserver_join {{\n{line}\n}}\n}}\n");
+            for machine in &self.machines {
+                write_setting(machine, product.program(), product.choose(&line, &of_nomad));
+            }
+        }
+    }
+
+    /// Cuts the power, and boots each machine only when the agents of the one before have tried their lists.
+    pub(super) fn boot_one_by_one(&mut self) {
+        let products = self.products();
+        self.machines.iter_mut().for_each(Machine::power_off);
+        for machine in &mut self.machines {
+            machine.boot();
+            for product in &products {
+                let name = product.program();
+                machine.run(&format!(": > /var/log/{name}.log; systemctl start {name}"));
+                wait_until("the agent has joined a server of its list", || {
+                    let log = machine.read(&format!("/var/log/{name}.log")).to_lowercase();
+                    ["join completed", "join cluster completed"].iter().any(|end| log.contains(end))
+                });
+            }
+        }
+        self.clusters.iter().for_each(|cluster| cluster.assert_serves(&SERVERS));
+    }
+
     /// Replaces each server's `retry_join` with that of the page, whose example is for the first server.
     pub(super) fn list_other_servers(&mut self) {
         for cluster in &mut self.clusters {
@@ -30,17 +63,15 @@ impl Site {
                 for step in 0..3 {
                     setting = setting.replace(&address(2, step), &address(1, (at + step) % 3));
                 }
-                let name = agent.product.program();
-                machine.write(&format!("/etc/{name}.d/join.hcl"), setting);
-                machine.run(&format!("chown {name} /etc/{name}.d/join.hcl"));
+                write_setting(machine, agent.product.program(), &setting);
             }
         }
     }
 
-    /// Cuts the power, and brings the network back only after each agent has tried its snapshot and its `retry_join`.
+    /// Cuts the power, boots without a network, and waits until each agent has tried its snapshot and its `retry_join`.
     pub(super) fn boot_before_the_network(&mut self) {
         self.set_network("down");
-        let products: Vec<_> = self.clusters.iter().map(|cluster| cluster["s1"].product).collect();
+        let products = self.products();
         for machine in &mut self.machines {
             machine.power_off();
             machine.boot();
@@ -62,6 +93,10 @@ impl Site {
                 });
             }
         }
-        self.set_network("up");
     }
+}
+
+fn write_setting(machine: &Machine, name: &str, setting: &str) {
+    machine.write(&format!("/etc/{name}.d/join.hcl"), setting);
+    machine.run(&format!("chown {name} /etc/{name}.d/join.hcl"));
 }

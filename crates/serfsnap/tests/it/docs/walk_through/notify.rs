@@ -1,7 +1,7 @@
 //! Follows the advice for a unit of Consul with `Type=notify`, and shows what happens without it.
 
 use serde_json::json;
-use test_support::{Machine, Product, wait_until};
+use test_support::{Machine, Product, Release, wait_until};
 
 use super::{Page, Site, address, change_address};
 use crate::guard::service::site::{SERVERS, configure_agent};
@@ -42,7 +42,8 @@ fn a_lone_survivor_keeps_running_only_with_the_drop_in() {
         PAGE.expect(&site.machines[at], "drop-in", 0);
         site.add_server(cluster, at);
     }
-    prepare_next_boot(&mut site);
+    assert_keep_running(&site, 3);
+    site.list_other_servers();
 
     // After a leave, only `retry_join` leads the survivor to its new peers.
     let first = &site.machines[0];
@@ -88,18 +89,23 @@ fn the_first_of_three_servers_starts_only_with_the_drop_in() {
         PAGE.expect(machine, "drop-in", 0);
     }
     site.start(&site.clusters[0], 0..3);
-    prepare_next_boot(&mut site);
+    assert_keep_running(&site, 3);
+    site.list_other_servers();
     site.boot_before_the_network();
-    // Only these starts do not wait for the unit.
-    wait_until("the units are active", || {
-        site.machines.iter().all(|machine| property(machine, "ActiveState") == "active")
-    });
+    // The drop-in stays, so a unit that requires Consul starts although the server is alone.
+    for machine in &site.machines {
+        let unit =
+            "[Unit]\nRequires=consul.service\nAfter=consul.service\n[Service]\nExecStart=true\n";
+        machine.write("/etc/systemd/system/dependent.service", unit);
+        machine.run("systemctl daemon-reload; systemctl start dependent");
+    }
+    site.set_network("up");
     assert_keep_running(&site, 3);
 }
 
 /// Returns servers after step 2, whose `retry_join` lists only the other two.
 fn site() -> Option<Site> {
-    let mut site = Site::stopped_with(&[Product::Consul])?;
+    let mut site = Site::stopped_with(&[Release::Consul])?;
     for (at, machine) in site.machines.iter().enumerate() {
         let agent = &mut site.clusters[0].agents[at];
         agent.configure_retry_join(&json!([1, 2].map(|step| address(1, (at + step) % 3))));
@@ -117,18 +123,6 @@ fn set_unit(machine: &Machine, timeout_seconds: u32) {
     machine.write("/etc/systemd/system/consul.service.d/notify.conf", unit);
     machine.run("systemctl daemon-reload");
     assert_eq!(machine.run("systemctl show -p Type consul"), "Type=notify\n");
-}
-
-/// Does step 9 on three servers that serve, which must restart none of them.
-fn prepare_next_boot(site: &mut Site) {
-    assert_keep_running(site, 3);
-    site.list_other_servers();
-    for machine in &site.machines {
-        let run = property(machine, "InvocationID");
-        PAGE.follow(machine, "remove-drop-in");
-        let now = ["Type", "ActiveState", "InvocationID"].map(|name| property(machine, name));
-        assert_eq!(now, ["notify", "active", &run]);
-    }
 }
 
 /// Asserts that the first `count` servers serve, and that their units are active, which ends the start timeout.
