@@ -1,9 +1,10 @@
-//! Types instructions of docs/RUNBOOK.md and of the alerts on real agents, and checks their effect.
+//! Types instructions of docs/RUNBOOK.md, of docs/MERGED.md and of the alerts on real agents, and checks their effect.
 
 use std::fs;
 use std::process::Output;
 
 use serde_json::json;
+use test_support::manual::block;
 use test_support::serf::{self, Addresses};
 use test_support::{
     Agent, Cluster, Pool, Product, Release, Signal, TIMEOUT, command, holds_within, in_parallel,
@@ -14,6 +15,7 @@ use crate::common::guard::{Guard, alive_on_record, has_metrics};
 use crate::common::{assert_code, check_in, run_with_input, serfsnap, stdout};
 
 const RUNBOOK: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/RUNBOOK.md");
+const MERGED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/MERGED.md");
 const RULES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/prometheus/serfsnap-guard.rules.yml");
 /// How an alert names the instance of the service. The unit tests of the rules check that it becomes the pool.
 const INSTANCE: &str = r#"{{ or $labels.pool "INSTANCE" }}"#;
@@ -22,7 +24,7 @@ const INSTANCE: &str = r#"{{ or $labels.pool "INSTANCE" }}"#;
 fn the_runbook_and_the_alert_both_retire_a_datacenter() {
     let alert = text_after(RULES, "alert: GuardMissesDatacenter");
     let of_alert = alert.split('`').nth(1).unwrap().replace(INSTANCE, "consul-wan");
-    let lines = [of_alert, block("retire-datacenter").replace(".DATACENTER", "")];
+    let lines = [of_alert, block("retire-datacenter").trim_end().replace(".DATACENTER", "")];
     let Some(mut cluster) = federation(Product::Consul, 3) else { return };
     let records = cluster["s1"].dir.join("consul-wan");
     fs::create_dir(&records).unwrap();
@@ -50,7 +52,7 @@ fn the_runbook_and_the_alert_both_retire_a_datacenter() {
 
 #[test]
 fn pruning_separates_datacenters_and_regions_with_their_data() {
-    let line = block("separate-datacenters");
+    let line = block("separate-datacenters").trim_end().to_owned();
     in_parallel([Product::Consul, Product::Nomad], 2, |product| {
         let mut cluster = federation(product, 2)?;
         cluster.stop(&["s1", "s2"]);
@@ -71,7 +73,7 @@ fn pruning_separates_datacenters_and_regions_with_their_data() {
 
 #[test]
 fn the_runbook_writes_no_peers_without_a_leader_or_a_matching_server() {
-    let entry = text_after(RUNBOOK, "\n## Nodes of another cluster\n");
+    let entry = text_after(MERGED, "\n## 4. ");
     let line = entry.lines().find(|line| line.ends_with("raft/peers.json")).unwrap();
     let Some(mut cluster) = Cluster::new(Product::Consul, 2, 0) else { return };
     let check = |server: &Agent, before: &str, error: &str| {
@@ -90,27 +92,53 @@ fn the_runbook_writes_no_peers_without_a_leader_or_a_matching_server() {
 fn the_own_copy_of_a_server_keeps_the_writes_that_an_older_backup_erases() {
     in_parallel([Product::Consul, Product::Nomad], 2, |product| {
         let (mut cluster, all) = (Cluster::new(product, 2, 0)?, ["s1", "s2"]);
-        let shell = |server: &Agent, lines: &str| {
-            let words = product.choose("consul snapshot", "nomad operator snapshot");
-            let lines = format!("set -e\n{}", lines.replace("consul snapshot", words));
-            assert_code(&shell_on(server, &lines), 0);
-        };
         cluster.form();
-        shell(&cluster["s1"], "consul snapshot save older.snap");
+        type_merged(&cluster["s1"], "consul snapshot save older.snap");
         wait_until("the server has a later write", || {
             cluster["s1"].put("later", "1") && cluster["s1"].own_copy("later").is_some()
         });
         // After a merge, the leader has other data. So the command must work without one.
         cluster.stop(&["s2"]);
         wait_until("no leader is left", || cluster["s1"].raft().0 != "Leader");
-        shell(&cluster["s1"], &block("save-own-copy"));
+        type_merged(&cluster["s1"], &(block("merged-copy") + &block("save-own-copy")));
         cluster.start(&["s2"]);
         cluster.connect(&all);
         for (file, has_write) in [("older.snap", false), ("consul-merged/*.snap", true)] {
-            shell(&cluster["s1"], &format!("consul snapshot restore {file}"));
+            type_merged(&cluster["s1"], &format!("consul snapshot restore {file}"));
             cluster.assert_serves(&all);
             assert!(all.iter().all(|name| cluster[name].own_copy("later").is_some() == has_write));
         }
+        Some(())
+    });
+}
+
+/// A restore stands in for the merge: it also replaces the data, and leaves the old data only in a Raft snapshot.
+#[test]
+fn the_first_copy_keeps_the_raft_snapshot_that_a_save_deletes() {
+    in_parallel([Release::Consul, Release::Nomad, Release::CurrentNomad], 3, |release| {
+        let mut cluster = Cluster::of(release, 1, 0)?;
+        cluster.form();
+        let server = &cluster["s1"];
+        let write = |key| wait_until("a leader accepts a write", || server.put(key, "1"));
+        type_merged(server, "consul snapshot save foreign.snap");
+        write("own/early");
+        type_merged(server, "consul snapshot save older.snap");
+        write("own/late");
+        type_merged(server, "consul snapshot save unused.snap");
+        type_merged(server, "consul snapshot restore foreign.snap");
+        write("foreign");
+
+        type_merged(server, &(block("merged-copy") + &block("save-own-copy")));
+        let search = "grep -rl own/ /opt/consul/raft/snapshots || echo gone";
+        assert_eq!(type_merged(server, search), "gone\n");
+        type_merged(server, &format!("mv older.snap consul-merged\n{}", block("merged-pack")));
+        let listed = type_merged(server, &block("merged-list").replace("KEY", "own/early"));
+        let index = |line: &&str| line.rsplit(':').next().unwrap().parse::<u64>().unwrap();
+        assert_eq!(listed.lines().count(), 2, "{listed}");
+        let (archive, _) = listed.lines().max_by_key(index).unwrap().split_once(' ').unwrap();
+        type_merged(server, &format!("consul snapshot restore {archive}"));
+        cluster.assert_serves(&["s1"]);
+        assert!(server.own_copy("own/late").is_some() && server.own_copy("foreign").is_none());
         Some(())
     });
 }
@@ -216,7 +244,7 @@ fn all_that_nomad_prints_without_a_leader_is_a_member_list() {
 #[track_caller]
 pub(super) fn remove_foreign_peers(server: &Agent, foreign: &[&Agent]) {
     let commands = block("foreign-peers").replace("-id", server.product.choose("-id", "-peer-id"));
-    let (list, remove) = commands.split_once('\n').unwrap();
+    let (list, remove) = commands.trim_end().split_once('\n').unwrap();
     let run = |line: &str| server.run(&line.split(' ').skip(1).collect::<Vec<_>>());
     wait_until("the leader lists no foreign server", || {
         let peers = run(list);
@@ -263,15 +291,21 @@ fn federation(product: Product, count: usize) -> Option<Cluster> {
     Some(cluster)
 }
 
-/// Returns the command in the runbook's code block of this name.
-#[track_caller]
-fn block(name: &str) -> String {
-    text_after(RUNBOOK, &format!("```sh {name}\n")).split_once("\n```").unwrap().0.to_owned()
-}
-
 #[track_caller]
 fn text_after(file: &str, mark: &str) -> String {
     fs::read_to_string(file).unwrap().split_once(mark).expect(mark).1.to_owned()
+}
+
+/// Runs lines of docs/MERGED.md with the words of the server's product, and returns what they print.
+#[track_caller]
+fn type_merged(server: &Agent, lines: &str) -> String {
+    let words = format!("{} operator snapshot", server.release.program());
+    let lines = lines
+        .replace("consul snapshot", server.product.choose("consul snapshot", &words))
+        .replace("/opt/consul", server.product.choose("../s1", "../s1/server"));
+    let output = shell_on(server, &format!("set -e; mkdir -p ../home; cd ../home\n{lines}"));
+    assert_code(&output, 0);
+    stdout(&output)
 }
 
 /// Runs lines of the shell in the server's directory. The commands of its product ask that server.

@@ -14,7 +14,7 @@ use test_support::{
 };
 
 use crate::common::nobody::NOBODY;
-use crate::common::{append, check_in, run_with_input, serfsnap, start, stdout};
+use crate::common::{append, check_in, copy_directory, run_with_input, serfsnap, start, stdout};
 
 /// The agents, what happens to a server `s1` and a client `c1`, and what one of them then prints.
 type Case = (&'static [Release], fn(&mut Cluster), &'static [&'static str]);
@@ -51,6 +51,8 @@ const CASES: &[Case] = &[
     (&[CurrentNomad], join_closed_port, &["failed to join"]),
     (&[Nomad, CurrentNomad], move_only_server, &[OF_A_MOVE]),
     (&[Nomad, CurrentNomad], save_after_new_peer, &["cannot take snapshot now"]),
+    (&[Nomad], restore_without_keys, &["no such key"]),
+    (&[Consul], register_in_both_cases, &["does not match node"]),
     (&[Consul], join_other_datacenter, &["part of wrong datacenter"]),
     (&[Consul], take_port, &["address already in use"]),
     (EACH, |it| overwrite(it, "raft.db", &[1; 16384]), &["Failed to start Raft", "invalid database"]),
@@ -443,6 +445,37 @@ fn save_after_new_peer(cluster: &mut Cluster) {
     wait_until("a leader accepts a write", || server.put("after", "value"));
     wait_until("the server has that write", || server.own_copy("after").is_some());
     assert!(save().contains("State file written"));
+}
+
+/// Also checks the runbook's remedy, which is the old `keystore`.
+fn restore_without_keys(cluster: &mut Cluster) {
+    let server = &mut cluster["s1"];
+    serve(server);
+    server.run(&["operator", "snapshot", "save", "backup.snap"]);
+    server.stop();
+    fs::rename(server.dir.join("server"), server.dir.join("old")).unwrap();
+    serve(server);
+    server.run(&["operator", "snapshot", "restore", "backup.snap"]);
+    assert_eq!(server.own_copy("key"), None);
+    server.stop();
+    copy_directory(&server.dir.join("old/keystore"), &server.dir.join("server"));
+    server.start();
+    wait_until("the server has its data", || server.own_copy("key").as_deref() == Some("value"));
+}
+
+/// A node has a check under its name in upper case, and is then registered in lower case.
+fn register_in_both_cases(cluster: &mut Cluster) {
+    let server = &mut cluster["s1"];
+    serve(server);
+    for node in [
+        json!({ "Node": "DB", "Address": server.addr, "Check": { "Node": "DB", "Name": "up" } }),
+        json!({ "Node": "db", "Address": server.addr, "Service": { "Service": "report" } }),
+    ] {
+        server.create("PUT", "/v1/catalog/register", &node);
+    }
+    server.run(&["snapshot", "save", "backup.snap"]);
+    server.stop();
+    assert_exits(server);
 }
 
 fn join_second_server(cluster: &mut Cluster, bootstrap_expect: usize) {

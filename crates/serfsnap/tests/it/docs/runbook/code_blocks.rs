@@ -242,8 +242,9 @@ fn every_transcript_has_a_test() {
 fn every_command_of_the_runbook_is_in_a_transcript() {
     let transcripts = read_whole();
     let tested: Vec<_> = transcripts.lines().filter_map(|line| line.split_once("$ ")).collect();
-    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/RUNBOOK.md");
-    let page = fs::read_to_string(page).unwrap();
+    let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs");
+    let page = ["RUNBOOK.md", "MERGED.md"].map(|name| fs::read_to_string(docs.join(name)).unwrap());
+    let page = page.concat();
     let blocks = page.split("```").skip(1).step_by(2);
     // A block with a name is typed directly from the page.
     let blocks = blocks.filter(|block| {
