@@ -94,6 +94,8 @@ fn a_tmpfs_is_neither_stopped_nor_called_saved() {
     assert_nothing_stops(&stack, &terminal, "has no Raft log on a volume");
     terminal.step("save").assert_refused("Not saved");
     docker(&["unpause", &stack.names[0]]);
+    terminal.step("tmpfs").assert_ok();
+    terminal.paste("tar -tf in-memory/*.tar ./raft/raft.db").assert_ok();
     assert_serve(&stack.servers());
 }
 
