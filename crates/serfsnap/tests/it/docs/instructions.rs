@@ -302,8 +302,11 @@ fn type_merged(server: &Agent, lines: &str) -> String {
     let words = format!("{} operator snapshot", server.release.program());
     let lines = lines
         .replace("consul snapshot", server.product.choose("consul snapshot", &words))
-        .replace("/opt/consul", server.product.choose("../s1", "../s1/server"));
-    let output = shell_on(server, &format!("set -e; mkdir -p ../home; cd ../home\n{lines}"));
+        .replace("/opt/consul", "../data");
+    // A data directory is often a link to another disk.
+    let link = format!("ln -sfn '{}' ../data", server.product.choose("s1", "s1/server"));
+    let output =
+        shell_on(server, &format!("set -e; {link}; mkdir -p ../home; cd ../home\n{lines}"));
     assert_code(&output, 0);
     stdout(&output)
 }

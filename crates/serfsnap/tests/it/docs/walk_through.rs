@@ -82,6 +82,10 @@ fn check_move(releases: &[Release]) {
             cluster.agents.iter().all(|server| server.voters() == raft_addresses(cluster))
         });
         page.expect(first, "verify", 0);
+        if product == Product::Nomad {
+            // The backup must have the keys, and not only a link to them.
+            first.run("cd /opt/nomad/data/server; mv keystore keys; ln -s keys keystore");
+        }
         page.expect(first, "backup", 0);
         let backup = format!("$(find . -name {}.snap)", product.program());
         assert_eq!(first.run(&format!("stat -c %a {backup} $(dirname {backup})")), "600\n700\n");
