@@ -1,7 +1,7 @@
 //! Decides which logs a server can start with, and gives up the smallest damaged piece of the others.
 
 use super::draft::Draft;
-use super::{Action, Kind, emptying, new_cluster, salvage};
+use super::{Action, Kind, emptying, keys, new_cluster, salvage};
 use crate::facts::Raft;
 
 /// Refuses an unknown layout, and sets damaged logs aside.
@@ -54,7 +54,8 @@ pub(super) fn check_readable(draft: &mut Draft<'_>) -> Result<(), String> {
         "no server here has Raft data"
     };
     Err(format!(
-        "{fault}; only if no other server has a log or a snapshot either, begin a new cluster and restore a backup{}",
+        "{fault}; only if no other server has a log or a snapshot either, begin a new cluster and restore a backup{}{}",
+        keys::for_restore(draft.product),
         salvage::plain_start(draft, 0)
     ))
 }
@@ -73,8 +74,10 @@ pub(super) fn set_snapshots_aside(draft: &mut Draft<'_>) {
             draft.plan.warnings.push(format!(
                 "{title} is in term {}, but its snapshot is of term {}, as after a deleted raft.db; new snapshots \
                  count as older and are dropped, so a later start can fail: save a snapshot as soon as the cluster \
-                 serves, and restore it into a new cluster",
-                log.current_term, end.term
+                 serves, and restore it into a new cluster{}",
+                log.current_term,
+                end.term,
+                keys::for_restore(draft.product)
             ));
         }
     }

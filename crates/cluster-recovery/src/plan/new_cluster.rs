@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Kind;
 use super::draft::{Agent, Draft, listed};
+use super::{Kind, keys};
 use crate::facts::{Keyring, Raft};
 
 /// Refuses if the servers have run, and no file has a trace of a leader.
@@ -32,10 +32,12 @@ pub(super) fn refuse(draft: &mut Draft<'_>) -> Result<(), String> {
     for (kind, text) in causes {
         draft.cause(kind, text);
     }
-    Err("no server here has Raft data, so the cluster has never had a leader, or its servers were wiped; if it once had \
+    Err(format!(
+        "no server here has Raft data, so the cluster has never had a leader, or its servers were wiped; if it once had \
          data, look for another server with a log or a snapshot, and only if there is none, begin a new cluster and \
-         restore a backup; if it is new, mend the likely cause below, and start the servers"
-        .into())
+         restore a backup{}; if it is new, mend the likely cause below, and start the servers",
+        keys::for_restore(draft.product)
+    ))
 }
 
 /// Returns whether a server has anything that only an election or a leader leaves.
