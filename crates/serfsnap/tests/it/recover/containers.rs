@@ -10,11 +10,11 @@ mod terminal;
 use std::fs;
 
 use serde_json::{Value, json};
-use test_support::{Product, Signal, is_tried};
+use test_support::{Product, Signal, is_tried, wait_until};
 
 pub(crate) use self::container::{container, has_containers};
 use self::kubernetes::Kubernetes;
-use self::servers::{Servers, shell};
+use self::servers::{NEWEST_KEY, Servers, shell};
 use self::terminal::{Pasted, Terminal};
 
 const ALL_STEPS: [&str; 3] = ["stop", "doctor", "recover"];
@@ -42,6 +42,38 @@ fn kubernetes_recovers_the_only_replica_of_another_release() {
     let pasted = terminal.paste(&mut servers, &["stop", "recover"]);
     assert_eq!(pasted.codes, [0, 0]);
     servers.assert_serve();
+}
+
+#[test]
+fn kubernetes_copies_running_servers_before_they_leave() {
+    let Some(mut servers) = Servers::running(Product::Consul, &PODS) else { return };
+    servers.write_newest_key();
+    servers.cluster.agents[0].end(Signal::KILL);
+    for agent in &servers.cluster.agents {
+        shell("chown -R 100:1000 \"$0\"", &agent.dir);
+    }
+    let mut terminal = Terminal::new(Kubernetes::new(&servers, "consul", "consul"), "dash");
+    let folder = terminal.folder().with_file_name("running");
+    // GNU tar fails if a file changes while it is read, and the page then says to try again.
+    wait_until("only the crashed server lacks a copy", || {
+        shell("rm -rf \"$0\"", &folder);
+        let pasted = terminal.paste(&mut servers, &["copy-pods"]);
+        assert_refused(&pasted, "Not copied: consul-server-0");
+        pasted.screen.contains("Not copied: consul-server-0\n")
+    });
+
+    // Neither a second paste nor the recovery may change the copies.
+    assert_eq!(terminal.paste(&mut servers, &["copy-pods", "stop", "recover"]).codes, [1, 0, 0]);
+    servers.assert_serve();
+    assert_eq!(shell("stat -c %a \"$0\"", &folder), "700\n");
+    for pod in &PODS[1..] {
+        let [before, after] =
+            [&folder, &terminal.folder()].map(|it| it.join(format!("{pod}.tar.gz")));
+        shell(&format!("tar -xzOf \"$0\" ./raft/raft.db | grep -qa {NEWEST_KEY}"), &before);
+        let has_left =
+            |copy| shell("tar -xzOf \"$0\" ./serf/local.snapshot", copy).contains("leave");
+        assert_eq!([has_left(&before), has_left(&after)], [false, true], "{pod}");
+    }
 }
 
 #[test]

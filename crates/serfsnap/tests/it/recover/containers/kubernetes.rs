@@ -188,11 +188,23 @@ impl Kubernetes {
             ["exec", "-i", pod, "--", program @ ..] => {
                 return Ok(self.ready_helper(pod)?.command_line(program));
             }
+            ["exec", pod, "--", program @ ..] => {
+                return Ok(running_server(servers, pod)?.command_line(program));
+            }
             ["delete", "pod", name, "--ignore-not-found"] => drop(self.helpers.remove(*name)),
             _ => panic!("the stand-in does not know `kubectl {arguments:?}`"),
         }
         Ok(line("done"))
     }
+}
+
+/// Returns the container of a server whose agent runs.
+fn running_server(servers: &Servers, pod: &str) -> Result<Container, String> {
+    let mut running = servers.cluster.agents.iter().filter(|agent| agent.is_running());
+    let agent = running.find(|it| it.node_name == pod).ok_or(format!("pod {pod} does not run"))?;
+    let mounts = vec![(agent.dir.clone(), "/consul/data".to_owned(), "rw")];
+    let base = servers.cluster.root().join(pod);
+    Ok(Container { base, hostname: pod.to_owned(), owner: [100, 1000], mounts })
 }
 
 /// Asserts that an object has exactly these fields, which are sorted and separated by spaces.

@@ -14,7 +14,7 @@ use super::terminal::PROGRAMS;
 use crate::common::{copy_directory, stdout};
 
 /// The last key before the outage, which backups lack.
-const NEWEST_KEY: &str = "newest";
+pub(super) const NEWEST_KEY: &str = "newest";
 
 /// The maximum time by which the last server starts after the others, which is enough for them to elect a leader.
 const HEAD_START: Duration = Duration::from_secs(4);
