@@ -1,9 +1,11 @@
 //! Entries about agents that find nodes of other clusters.
 
+use std::fs;
+
 use rustix::process::Signal;
 
 use crate::common::append;
-use crate::common::guard::Guard;
+use crate::common::guard::{Guard, has_metrics};
 use crate::docs::runbook::scenario::{Machine, Scenario};
 
 #[test]
@@ -26,16 +28,24 @@ fn nodes_of_another_cluster_keep_coming_back() {
     scenario.wait_idle();
     let guards = names.map(|name| {
         let host = scenario.host(name);
-        Guard::start(&host.dir, &["--serf", &host.rpc()], &["--trust-names"])
+        Guard::start(
+            &host.dir,
+            &["--serf", &host.rpc()],
+            &["--trust-names", "--metrics", host.dir.to_str().unwrap()],
+        )
     });
     for guard in &guards {
         guard.wait_for("no node is missing");
     }
     scenario.run_blocks(3);
-    for guard in &guards {
-        test_support::wait_until("no node is missing", || {
-            guard.printed().ends_with("no node is missing\n")
-        });
+    // The last line of a guard's log does not show its state, because the self-check prints from another thread.
+    for (name, nodes) in names.into_iter().zip([2, 2, 1]) {
+        let metrics = scenario.host(name).dir.join("serfsnap-guard-serf.prom");
+        let whole = [("able_to_join", 1), ("known", nodes), ("members", nodes), ("missing", 0)];
+        test_support::wait_until(
+            "the guard knows only its own cluster, and misses no node",
+            || has_metrics(&fs::read_to_string(&metrics).unwrap(), "serf", &whole),
+        );
     }
     // The agents have tried their known nodes, so the clusters stay separate.
     scenario.host("n2").wait_alive(&["n1", "n2"]);
