@@ -94,6 +94,15 @@ fn a_tmpfs_is_neither_stopped_nor_called_saved() {
     assert_nothing_stops(&stack, &terminal, "has no Raft log on a volume");
     terminal.step("save").assert_refused("Not saved");
     docker(&["unpause", &stack.names[0]]);
+
+    let mut mistaken = Terminal::new(&stack);
+    let servers = [format!("{}x", stack.names[0]), stack.names[0].clone()];
+    mistaken.set("SERVERS", &servers.join(" "));
+    mistaken.step("tmpfs").assert_refused(&servers[0]);
+    let has_copy = |name| mistaken.directory.join(format!("in-memory/{name}.tar")).exists();
+    assert_eq!(servers.map(has_copy), [false, true]);
+    mistaken.set_aside("in-memory");
+
     terminal.step("tmpfs").assert_ok();
     terminal.paste("tar -tf in-memory/*.tar ./raft/raft.db").assert_ok();
     assert_serve(&stack.servers());

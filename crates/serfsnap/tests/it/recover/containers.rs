@@ -61,6 +61,7 @@ fn kubernetes_copies_running_servers_before_they_leave() {
         assert_refused(&pasted, "Not copied: consul-server-0");
         pasted.screen.contains("Not copied: consul-server-0\n")
     });
+    assert!(!folder.join("consul-server-0.tar.gz").exists(), "a failed copy looks complete");
 
     // Neither a second paste nor the recovery may change the copies.
     assert_eq!(terminal.paste(&mut servers, &["copy-pods", "stop", "recover"]).codes, [1, 0, 0]);
