@@ -250,7 +250,9 @@ fn every_command_of_the_runbook_is_in_a_transcript() {
     let blocks = blocks.filter(|block| {
         let name = block.lines().next().and_then(|head| head.strip_prefix("sh "));
         !name.is_some_and(|name| {
-            include_str!("../instructions.rs").contains(&format!("block({name:?})"))
+            let tests =
+                [include_str!("../instructions.rs"), include_str!("../walk_through/next_boot.rs")];
+            tests.iter().any(|file| file.contains(&format!("block({name:?})")))
         })
     });
     let commands: Vec<_> = blocks.flat_map(|block| block.lines().skip(1)).collect();

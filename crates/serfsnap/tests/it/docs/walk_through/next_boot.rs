@@ -1,8 +1,8 @@
-//! Tries step 9 at a cold boot, and its option at a boot in which the switch comes up after the servers.
+//! Tries advice through a boot: step 9, its option for a late network, and the disabled units of MERGED.
 
 use serde_json::json;
 use test_support::manual::block;
-use test_support::{Machine, wait_until};
+use test_support::{Machine, Release, wait_until};
 
 use super::{Page, Site, address};
 use crate::guard::service::site::{SERVERS, configure_agent};
@@ -17,6 +17,32 @@ fn the_advised_retry_join_heals_a_boot_with_a_late_network() {
         cluster.wait_alive(&SERVERS);
         cluster.assert_serves(&SERVERS);
     }
+}
+
+#[test]
+fn a_server_stays_down_only_if_its_dependents_are_disabled() {
+    let Some(mut site) = Site::stopped_with(&[Release::Consul]) else { return };
+    let machine = &mut site.machines[0];
+    let state_after_boot = |machine: &mut Machine| {
+        machine.power_off();
+        machine.boot();
+        machine.run("systemctl show --value --property ActiveState consul")
+    };
+    for (name, kind, other) in [("direct", "Requires", "consul"), ("indirect", "Wants", "direct")] {
+        let unit = format!(
+            "[Unit]\n{kind}={other}.service\nAfter={other}.service\nBefore=multi-user.target\n\
+             [Service]\nExecStart=true\n[Install]\nWantedBy=multi-user.target\n"
+        );
+        machine.write(&format!("/etc/systemd/system/{name}.service"), unit);
+    }
+    machine.run("systemctl enable direct indirect; systemctl disable consul");
+    assert_eq!(state_after_boot(machine), "active\n");
+
+    let listed = machine.run(&block("merged-dependents"));
+    for service in listed.split_whitespace().filter(|unit| unit.ends_with(".service")) {
+        machine.run(&format!("systemctl disable {service}"));
+    }
+    assert_eq!(state_after_boot(machine), "inactive\n", "{listed}");
 }
 
 impl Site {
