@@ -4,6 +4,7 @@ use serde_json::json;
 use test_support::manual::block;
 use test_support::{Machine, Release, wait_until};
 
+use super::notify::property;
 use super::{Page, Site, address};
 use crate::guard::service::site::{SERVERS, configure_agent};
 
@@ -26,7 +27,7 @@ fn a_server_stays_down_only_if_its_dependents_are_disabled() {
     let state_after_boot = |machine: &mut Machine| {
         machine.power_off();
         machine.boot();
-        machine.run("systemctl show --value --property ActiveState consul")
+        property(machine, "ActiveState")
     };
     for (name, kind, other) in [("direct", "Requires", "consul"), ("indirect", "Wants", "direct")] {
         let unit = format!(
@@ -36,13 +37,13 @@ fn a_server_stays_down_only_if_its_dependents_are_disabled() {
         machine.write(&format!("/etc/systemd/system/{name}.service"), unit);
     }
     machine.run("systemctl enable direct indirect; systemctl disable consul");
-    assert_eq!(state_after_boot(machine), "active\n");
+    assert_eq!(state_after_boot(machine), "active");
 
     let listed = machine.run(&block("merged-dependents"));
     for service in listed.split_whitespace().filter(|unit| unit.ends_with(".service")) {
         machine.run(&format!("systemctl disable {service}"));
     }
-    assert_eq!(state_after_boot(machine), "inactive\n", "{listed}");
+    assert_eq!(state_after_boot(machine), "inactive", "{listed}");
 }
 
 impl Site {

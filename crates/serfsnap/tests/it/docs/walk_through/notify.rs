@@ -134,6 +134,6 @@ fn assert_keep_running(site: &Site, count: usize) {
     }
 }
 
-fn property(machine: &Machine, name: &str) -> String {
+pub(super) fn property(machine: &Machine, name: &str) -> String {
     machine.run(&format!("systemctl show --value --property {name} consul")).trim().to_owned()
 }
