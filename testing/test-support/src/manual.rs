@@ -9,7 +9,9 @@ pub fn block(name: &str) -> String {
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs");
     let read = |page| fs::read_to_string(docs.join(page)).unwrap();
     let page =
-        ["GUARD.md", "CONTAINERS.md", "RECOVERY.md", "RUNBOOK.md", "MERGED.md"].map(read).concat();
+        ["GUARD.md", "CONTAINERS.md", "RECOVERY.md", "RESTORE.md", "RUNBOOK.md", "MERGED.md"]
+            .map(read)
+            .concat();
     let blocks = page.split("```").skip(1).step_by(2).filter_map(|block| block.split_once('\n'));
     let mut named = blocks.filter(|(head, _)| head.split(' ').nth(1) == Some(name));
     named.next().unwrap_or_else(|| panic!("no page has the code block {name}")).1.to_owned()
