@@ -9,7 +9,7 @@ use std::path::Path;
 use serde_json::json;
 use test_support::manual::block;
 use test_support::{
-    Cluster, Machine, Namespace, Pool, Product, Release, find_program, has_programs, skip,
+    Agent, Cluster, Machine, Namespace, Pool, Product, Release, find_program, has_programs, skip,
     wait_until,
 };
 
@@ -47,15 +47,7 @@ fn the_walk_through_brings_back_the_current_nomad_after_a_move() {
 /// Follows the nine steps, boots the machines, and restores the backup of step 8 into a new cluster.
 fn check_move(releases: &[Release]) {
     let Some(mut site) = Site::stopped_with(releases) else { return };
-    for (at, machine) in site.machines.iter().enumerate() {
-        let [old, new] = [1, 2].map(|network| address(network, at));
-        change_address(machine, "del", &old);
-        change_address(machine, "add", &new);
-        for cluster in &mut site.clusters {
-            cluster.agents[at].addr.clone_from(&new);
-            configure_agent(machine, &cluster.agents[at]);
-        }
-    }
+    site.move_servers();
     let [first, second, third] = &site.machines[..] else { unreachable!() };
     for cluster in &site.clusters {
         let product = cluster["s1"].product;
@@ -251,10 +243,7 @@ impl Site {
                 let name = agent.product.program();
                 agent.addr = address(1, at);
                 agent.configure(&json!({ "leave_on_terminate": (at == 2).then_some(true) }));
-                let url = format!("http://127.0.0.1:{}", agent.product.choose(8500, 4646));
-                agent.curl =
-                    Some([machine.network.prefix(), vec!["curl".to_owned(), url]].concat());
-                install_agent(machine, agent, name);
+                install(machine, agent);
                 machine.run(&format!("systemctl start {name}"));
             }
         }
@@ -302,6 +291,32 @@ impl Site {
             let ends = SERVERS.map(|name| cluster[name].last_index());
             ends.iter().all(|end| end.is_some() && *end == ends[0])
         })
+    }
+
+    /// Adds a fourth machine to a site with one cluster. Its agent has not run, and is a client without `servers`.
+    fn add_machine(&mut self, name: &str, servers: Option<usize>) {
+        let cluster = &mut self.clusters[0];
+        let release = cluster["s1"].release;
+        let mut agent = Agent::new(release.product(), name, cluster.root().join(name), servers);
+        (agent.release, agent.addr) = (release, address(1, 3));
+        let mut machine = Machine::new(&self.switch, 4).unwrap();
+        boot(&mut machine, &[release], name, &agent.addr);
+        install(&machine, &mut agent);
+        cluster.agents.push(agent);
+        self.machines.push(machine);
+    }
+
+    /// Moves the three stopped servers to the network 10.0.2.0/24.
+    fn move_servers(&mut self) {
+        for (at, machine) in self.machines[..3].iter().enumerate() {
+            let [old, new] = [1, 2].map(|network| address(network, at));
+            change_address(machine, "del", &old);
+            change_address(machine, "add", &new);
+            for cluster in &mut self.clusters {
+                cluster.agents[at].addr.clone_from(&new);
+                configure_agent(machine, &cluster.agents[at]);
+            }
+        }
     }
 
     /// Does step 6. Servers that start at the same moment can miss each other in gossip.
@@ -376,11 +391,18 @@ fn boot(machine: &mut Machine, releases: &[Release], name: &str, addr: &str) {
     change_address(machine, "add", addr);
 }
 
+/// Installs an agent on a machine, to which the test then sends that agent's requests.
+fn install(machine: &Machine, agent: &mut Agent) {
+    let url = format!("http://127.0.0.1:{}", agent.product.choose(8500, 4646));
+    agent.curl = Some([machine.network.prefix(), vec!["curl".to_owned(), url]].concat());
+    install_agent(machine, agent, agent.product.program());
+}
+
 /// Does step 3 on the first machines of a site.
 fn share_facts(product: Product, machines: &[Machine]) {
-    for (from, name) in machines.iter().zip(SERVERS) {
+    for (from, number) in machines.iter().zip(1..) {
         Page::of(product).follow(from, "facts");
-        let path = format!("{}-recovery/{name}.json", product.program());
+        let path = format!("{}-recovery/s{number}.json", product.program());
         let facts = from.run(&format!("cat {path}"));
         for to in machines {
             to.write("/tmp/copied", &facts);
@@ -390,7 +412,12 @@ fn share_facts(product: Product, machines: &[Machine]) {
 }
 
 fn raft_addresses(cluster: &Cluster) -> Vec<String> {
-    cluster.agents.iter().map(|server| server.raft_addr().to_string()).collect()
+    cluster
+        .agents
+        .iter()
+        .filter(|agent| agent.is_server())
+        .map(|server| server.raft_addr().to_string())
+        .collect()
 }
 
 fn address(network: u8, at: usize) -> String {

@@ -47,7 +47,7 @@ fn a_server_stays_down_only_if_its_dependents_are_disabled() {
 }
 
 impl Site {
-    /// Gives all servers the list of step 9, as this setting.
+    /// Gives all agents the list of step 9, as this setting.
     pub(super) fn list_new_addresses(&self, setting: &str) {
         let example = block("join-list");
         let line = example.lines().find_map(|line| line.strip_prefix('+')).unwrap();
@@ -123,7 +123,7 @@ impl Site {
     }
 }
 
-fn write_setting(machine: &Machine, name: &str, setting: &str) {
+pub(super) fn write_setting(machine: &Machine, name: &str, setting: &str) {
     machine.write(&format!("/etc/{name}.d/join.hcl"), setting);
     machine.run(&format!("chown {name} /etc/{name}.d/join.hcl"));
 }
