@@ -1,5 +1,7 @@
 //! Types instructions of docs/RUNBOOK.md, of docs/MERGED.md and of the alerts on real agents, and checks their effect.
 
+mod log_gap;
+
 use std::fs;
 use std::process::Output;
 
@@ -304,9 +306,12 @@ fn type_merged(server: &Agent, lines: &str) -> String {
         .replace("consul snapshot", server.product.choose("consul snapshot", &words))
         .replace("/opt/consul", "../data");
     // A data directory is often a link to another disk.
-    let link = format!("ln -sfn '{}' ../data", server.product.choose("s1", "s1/server"));
-    let output =
-        shell_on(server, &format!("set -e; {link}; mkdir -p ../home; cd ../home\n{lines}"));
+    let name = &server.node_name;
+    let link = format!("ln -sfn {name}{} ../data", server.product.choose("", "/server"));
+    let output = shell_on(
+        server,
+        &format!("set -e; {link}; mkdir -p ../home-{name}; cd ../home-{name}\n{lines}"),
+    );
     assert_code(&output, 0);
     stdout(&output)
 }
