@@ -29,7 +29,8 @@ use crate::missing_names::no_node_is_called;
 /// Alive and failed nodes are removed, including their records before a `leave` line. A host name belongs to no
 /// network, because it is not resolved. An IPv4-mapped IPv6 address counts as IPv4.
 /// Nodes of another cluster return as long as one agent knows them: stop all agents, prune all files, and check
-/// `retry_join` before you start the first agent.
+/// `retry_join` before you start the first agent. But if servers of Consul or Nomad have met others of the same
+/// datacenter or region, stop no agent, and follow docs/MERGED.md.
 /// Without --yes, the command only shows the changes, and exits 1 if there are any.
 /// Comments are kept, and so are the other nodes before a `leave` line.
 /// The old file is kept as FILE.bak-TIME, a hard link, so nothing is copied.

@@ -72,6 +72,8 @@ const OF_DISKS: [&str; 4] = [
 const OF_A_MOVE: &str = "error removing server with duplicate ID";
 /// These need the right to change an owner.
 const OF_OWNERS: [&str; 2] = ["Please correct permissions", "node-id: permission denied"];
+/// These parts of one message need a machine with systemd, so a test of the walk-through provokes them.
+pub(super) const OF_NO_DIRECTORY: [&str; 2] = ["mkdir", "permission denied"];
 /// These need the right to make a network.
 const OF_ADDRESSES: [&str; 2] =
     ["cannot assign requested address", "Multiple private IPv4 addresses found"];
@@ -93,6 +95,7 @@ fn every_message_is_provoked_or_marked_as_read() {
             .flat_map(|(.., messages)| messages.iter().copied())
             .chain(OF_DISKS)
             .chain(OF_OWNERS)
+            .chain(OF_NO_DIRECTORY)
             .chain(OF_ADDRESSES)
             .chain([OF_VERSIONS])
             .collect()
