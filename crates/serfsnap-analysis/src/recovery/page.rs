@@ -251,7 +251,8 @@ fn restore(case: &Case, fallback: &Fallback) -> Section {
         "Copy meta.json and state.bin from {} into an empty folder",
         shown_path(format!("{}:{folder}", given.facts.host))
     );
-    let new = "On every server, move the folder raft away, and start the servers as a new cluster";
+    let new = "Keep the clients away until the restore, or they can destroy their allocations; on every server, move \
+               the folder raft away, and start the servers as a new cluster";
     let steps = [
         copy.into(),
         run("There: ", "sha256sum meta.json state.bin > SHA256SUMS"),

@@ -69,6 +69,7 @@ fn advice_to_restore_into_a_new_cluster_names_the_keystore_of_nomad() {
         ] {
             assert!(advice.contains(cause), "{advice}");
             assert_eq!(advice.contains("server/keystore"), product == Nomad, "{advice}");
+            assert_eq!(advice.contains("destroy their allocations"), product == Nomad, "{advice}");
         }
     }
 }
