@@ -1,5 +1,6 @@
 //! Follows docs/RECOVERY.md on three machines with systemd: it pastes the blocks of the page, and expects its output.
 
+mod cloned;
 mod directories;
 mod next_boot;
 mod notify;
