@@ -330,6 +330,11 @@ fn a_recovery_of_version_0_6_3_is_repeated_and_continued() {
     check_recovery_with_lost_servers("released/7b8f186", &json!([]));
 }
 
+#[test]
+fn a_recovery_of_version_0_6_4_is_repeated_and_continued() {
+    check_recovery_with_lost_servers("released/3987ca8", &json!([]));
+}
+
 fn check_recovery_with_lost_servers(release: &str, outside: &Value) {
     let Some(host) = Host::with(&corpus(release).join("lost")) else { return };
     let run = |words: &[&str]| {
@@ -401,21 +406,35 @@ fn an_interrupted_recovery_against_a_move_in_raft_is_refused_with_its_undo() {
     check_wrong_recovery("released/7b8f186/old-name", &flags, "10.0.2.11:4647", "10.0.2.21:4647");
 }
 
+/// That release could ask to leave out a clone, and has then written the clone's address.
+#[test]
+fn an_interrupted_recovery_without_the_facts_of_a_clone_is_refused_with_its_undo() {
+    let Some(host) = Host::with(&corpus("released/3987ca8/cloned")) else { return };
+    undo_and_recover(&host, &["--config=s1.hcl", "clone.json"]);
+    let expected = json!({ "id": null, "peers_file": null });
+    contained(&expected, &host.facts("s1")).unwrap();
+}
+
 fn check_wrong_recovery(folder: &str, flags: &[&str], wrong: &str, right: &str) {
     let Some(host) = Host::with(&corpus(folder)) else { return };
+    let peers = || read_json(&host.0.path().join("s1/server/raft/peers.json"));
+    assert_eq!(peers()[0]["address"], wrong);
+    undo_and_recover(&host, flags);
+    assert_eq!(peers()[0]["address"], right);
+}
+
+/// Interrupts the stored recovery, and checks that `recover` refuses until the undo that it prints has run.
+fn undo_and_recover(host: &Host, flags: &[&str]) {
     let recover = |code| {
         let words = ["recover", "--yes", "--json", MAP, "--lost=s2,s3", "s1"];
         plan(&host.serfsnap().args(words).args(flags).output().unwrap(), code)
     };
-    let peers = || read_json(&host.0.path().join("s1/server/raft/peers.json"));
-    assert_eq!(peers()[0]["address"], wrong);
-    Finished::read(&host, "s1").interrupt();
+    Finished::read(host, "s1").interrupt();
     let refused = recover(2);
     let undo = refused["refusal"].as_str().unwrap().split('`').nth(1).unwrap();
     assert!(undo.starts_with("serfsnap recover --yes --undo "), "{refused}");
     assert_code(&host.serfsnap().args(undo.split(' ').skip(1)).output().unwrap(), 0);
     recover(0);
-    assert_eq!(peers()[0]["address"], right);
 }
 
 #[test]

@@ -1,0 +1,2 @@
+name = "s1"
+server { enabled = true }
