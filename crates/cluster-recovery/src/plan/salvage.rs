@@ -12,7 +12,7 @@
 
 use super::draft::{Agent, Draft};
 use super::lost::{self, Lost};
-use super::{Fallback, Kind, Side, emptying, history};
+use super::{Fallback, Kind, Side, emptying, history, keys};
 use crate::details::Hole;
 use crate::facts::{Facts, Raft};
 use crate::log::{Configuration, Log, Store};
@@ -83,7 +83,8 @@ pub(super) fn go_back(draft: &mut Draft<'_>, lost: &mut Lost) -> Result<(), Stri
     if kept.is_empty() {
         return Err(format!(
             "no log is intact, and `recover` cannot write a new raft/wal for Nomad; restore the snapshot of entry {index} into \
-             a new cluster{}",
+             a new cluster{}{}",
+            keys::for_restore(draft.product),
             plain_start(draft, index)
         ));
     }

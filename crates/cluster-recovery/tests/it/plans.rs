@@ -528,7 +528,7 @@ fn a_server_that_would_be_cut_off_from_the_wan_gets_a_warning_and_no_step() {
         pair.check("");
         let warnings = pair.plan().warnings.concat();
         assert_eq!(warnings.contains("serf/remote.keyring is missing on s1;"), warns, "{key:?}");
-        for case in ["if the WAN is encrypted, copy", "if it is not encrypted, move"] {
+        for case in ["if the WAN is encrypted, copy", "if the WAN is not encrypted, move"] {
             assert_eq!(warnings.contains(case), warns, "{warnings}");
         }
     }
