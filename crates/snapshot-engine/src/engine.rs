@@ -79,7 +79,7 @@ impl From<&Report> for LogStart {
 /// An event or an effect usually takes a short time, because a rewrite encodes the nodes in slices. These take time in
 /// proportion to the number of nodes:
 ///
-/// - `clone` and [`rejoin_candidates`](Self::rejoin_candidates);
+/// - `clone`, [`handle_ignored_leave`](Self::handle_ignored_leave) and [`rejoin_candidates`](Self::rejoin_candidates);
 /// - a new node that makes the index grow, which is rare because the index at least doubles;
 /// - a leave that drops all nodes;
 /// - the start of a rewrite, which lists the nodes' memory in chunks of 64 KiB.
@@ -96,7 +96,7 @@ impl Engine {
     /// Creates an engine for a log from which `state` was recovered.
     ///
     /// The recovered state counts as accepted and, unless the file is missing, as written. It is not known to be
-    /// durable.
+    /// durable. With [`Policy::rejoin_after_leave`], also see [`handle_ignored_leave`](Self::handle_ignored_leave).
     #[must_use]
     pub fn new(policy: Policy, mut state: State, start: LogStart) -> Self {
         // The state may be a clone from an engine that was rewriting its log.
@@ -107,6 +107,7 @@ impl Engine {
     /// Records an event and returns its position in the log.
     ///
     /// An event that changes nothing writes nothing, and its position is reached with that of the event before.
+    /// The exception is a node's first join after an [ignored leave](Self::handle_ignored_leave).
     /// The position of an event that is [dropped](Position::dropped) is never reached.
     pub fn handle_event(&mut self, now: Now, event: Event<'_>) -> Position {
         if self.deferred.push(&self.recorder, &event) {
@@ -260,6 +261,15 @@ impl Engine {
     pub fn request_identity(&mut self) {
         self.recorder.lacks_identity = true;
         self.recorder.request_rewrite();
+    }
+
+    /// Handles that the log has a `leave` which [`Policy::rejoin_after_leave`] has ignored. Call it before the first event
+    /// if that option is set and [`Report::left_at`] has a line.
+    ///
+    /// A reader without the option forgets the nodes before that line. So until the next rewrite, the first join of each
+    /// recovered node is written, as in Serf. The engine keeps a copy of the state for that time.
+    pub fn handle_ignored_leave(&mut self) {
+        self.recorder.not_rejoined = Some(self.state().clone());
     }
 
     /// Returns whether the rewrite for the identity is due or in progress, so that a host can wait for it before it

@@ -168,6 +168,9 @@ fn read_locked(
         // An identity has no effect until the file contains it.
         engine.request_identity();
     }
+    if policy.rejoin_after_leave && report.left_at.is_some() {
+        engine.handle_ignored_leave();
+    }
     recovery.report = report;
     Ok(Found::Log(Opened { engine, disk, recovery }))
 }

@@ -118,7 +118,8 @@ impl Snapshotter {
     /// Records an event and returns its position in the log.
     ///
     /// Never waits for the disk: the state includes the event when this returns. Nothing is written for an event that
-    /// changes nothing; its position is that of the events before it.
+    /// changes nothing; its position is that of the events before it. The exception is a node's first join after a leave
+    /// that [`rejoin_after_leave`](Options::rejoin_after_leave) has ignored.
     ///
     /// It calls none of the functions in the [`Options`], so the caller may hold locks that these need. The same holds
     /// for all other methods. A wait for a member event also covers the value of the

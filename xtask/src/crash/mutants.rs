@@ -294,7 +294,7 @@ mod tests {
 
     /// The deterministic tests of the protocol: files below `crates`. A test of random histories may miss a mutant by
     /// chance.
-    const PROTOCOL_TESTS: [(&str, &str); 14] = [
+    const PROTOCOL_TESTS: [(&str, &str); 15] = [
         ("snapshot-engine/tests/it/damage.rs", "-p snapshot-engine --test it damage::"),
         ("snapshot-engine/tests/it/events.rs", "-p snapshot-engine --test it events::"),
         ("snapshot-engine/tests/it/failures.rs", "-p snapshot-engine --test it failures::"),
@@ -315,6 +315,7 @@ mod tests {
         ("snapshot-io/tests/system/read_only.rs", "-p snapshot-io --test system read_only::"),
         ("snapshot-io/tests/system/slow_sources.rs", "-p snapshot-io --test system slow_sources::"),
         ("snapshot-io/tests/it/kept.rs", "-p snapshot-io --test it kept::"),
+        ("snapshot-io/tests/it/returns.rs", "-p snapshot-io --test it returns::"),
     ];
 
     #[test]

@@ -171,6 +171,8 @@ impl Recorder {
             self.rewrite.retry.back_off(now.instant);
             return;
         }
+        // Only now can no power cut bring back the log with the ignored `leave`.
+        self.not_rejoined = None;
         self.stats.rewrites += 1;
         self.stats.rewriting += new.duration;
         self.progress.durable = new.cut.max(self.progress.durable);

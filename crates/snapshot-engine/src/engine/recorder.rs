@@ -43,6 +43,8 @@ pub(super) struct Recorder {
     pub(super) left: bool,
     /// Whether the log has no identity, or another one.
     pub(super) lacks_identity: bool,
+    /// The recovered nodes that have not joined in this run, if the log has a `leave` that was ignored.
+    pub(super) not_rejoined: Option<State>,
     pub(super) health: Health,
     pub(super) stats: Stats,
     /// Until the host has met another node, it cannot tell that a failed one is gone for good.
@@ -76,6 +78,7 @@ impl Recorder {
             flush_at: None,
             left: false,
             lacks_identity: false,
+            not_rejoined: None,
             health: Health::stale(cause),
             stats: Stats::default(),
             acquaintance,
@@ -173,7 +176,12 @@ impl Recorder {
     }
 
     fn join(&mut self, now: Now, member: Member<'_>) {
-        self.record(now, &Record::Alive { name: member.name(), addr: member.addr() });
+        let record = Record::Alive { name: member.name(), addr: member.addr() };
+        let removal = Record::NotAlive { name: member.name() };
+        let is_first = self.not_rejoined.as_mut().is_some_and(|nodes| nodes.apply(&removal));
+        if self.state.apply(&record) || is_first {
+            self.accept(now, &record);
+        }
         self.acquaintance.meet(member.name().as_bytes());
         self.forget_old(now);
     }

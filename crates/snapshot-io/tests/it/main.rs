@@ -33,5 +33,6 @@ mod rejoin;
 mod released;
 #[path = "../released_api.rs"]
 mod released_api;
+mod returns;
 mod serfs_faults;
 mod serialization;

@@ -207,4 +207,11 @@ pub(super) const MUTANTS: &[Mutant] = &[
         old: "if report.is_wholly_sealed() { Self::Sealed { bytes } } else { Self::Unsealed { bytes } }",
         new: "Self::Sealed { bytes }",
     },
+    Mutant {
+        name: "every-join-after-a-leave-written",
+        about: "After an ignored leave, each repeated join is written, so a host that polls grows its file.",
+        test: "-p snapshot-io --test it returns::",
+        old: "if self.state.apply(&record) || is_first {",
+        new: "if self.state.apply(&record) || is_first || self.not_rejoined.is_some() {",
+    },
 ];

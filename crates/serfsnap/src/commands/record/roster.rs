@@ -1,6 +1,6 @@
 //! Records the differences between member lists.
 //!
-//! Unchanged members are not written, so repeating the same list writes nothing.
+//! Repeating the same list writes nothing. An unchanged member is written only once, and only after an ignored leave.
 
 use std::collections::HashSet;
 use std::collections::hash_map::{Entry, HashMap};

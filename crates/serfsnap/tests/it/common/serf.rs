@@ -111,7 +111,8 @@ impl Case {
         self.launch(&network.prefix(), name, &snapshot, addresses, flags)
     }
 
-    fn launch(
+    /// Starts an agent with further flags.
+    pub(crate) fn launch(
         &self,
         prefix: &[String],
         name: &str,

@@ -91,3 +91,35 @@ fn a_recorded_snapshot_equals_the_one_of_the_agent() {
     let clocks = SnapshotState::of(&ours).clocks.map(|clock| clock.to_string()).join("/");
     case.proof(&format!(" clocks={clocks}"));
 }
+
+#[test]
+fn after_a_return_a_start_without_rejoin_finds_the_peers_as_with_the_agents_file() {
+    let Some(case) = Case::begin() else { return };
+    let [first, second, third] = case.cluster();
+    let (ours, theirs) = (case.path("ours.snap"), first.snapshot.clone());
+    let all = [first.node("n1"), second.node("n2"), third.node("n3")];
+    let recorder = Recorder::of_agent(&ours, &first.rpc(), &[]);
+    wait_equal(&case, "the cluster", &first, &ours, &all);
+    first.serf("leave", &[]).unwrap();
+    let addresses = first.wait_for_exit();
+    case.wait("the leave is recorded", || SnapshotState::of(&ours).left);
+    recorder.stop();
+    case.check("the agent has left", SnapshotState::of(&theirs).left);
+
+    let first = case.launch(&[], "n1", &theirs, addresses, &["-rejoin".into()]);
+    case.wait("the agent returns", || first.knows(&["n1", "n2", "n3"]));
+    let recorder = Recorder::of_agent(&ours, &first.rpc(), &["--rejoin-after-leave"]);
+    // This reads both files without the option.
+    wait_equal(&case, "the return", &first, &ours, &all);
+    recorder.stop();
+    first.stop();
+
+    // No peer dials a new name at a new address, so only the file can lead to the cluster.
+    for (name, file) in [("on-theirs", &theirs), ("on-ours", &ours)] {
+        let agent = case.start(name, file, None);
+        case.wait(&format!("{name} finds the peers"), || {
+            agent.lists(&["n2", "n3"], &["-status=alive", "-name=n[23]"])
+        });
+    }
+    case.proof("");
+}

@@ -9,6 +9,8 @@ impl Run {
         let (name, addr) = (name(node), format!("10.0.0.{addr}:7946"));
         let known =
             self.model().alive.get(name.as_bytes()).is_some_and(|old| *old == addr.as_bytes());
+        let is_first = self.rejoined.as_mut().is_some_and(|names| names.insert(name.clone()));
+        let known = known && !(is_first && self.stats().rewrites == 0);
         let line = format!("alive: {name} {addr}");
         let member = Member::new(name.as_bytes(), addr.as_bytes()).unwrap();
         self.member(Event::MemberJoin(member), if known { vec![] } else { vec![line] });

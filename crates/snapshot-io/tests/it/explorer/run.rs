@@ -3,6 +3,7 @@
 mod known;
 pub(crate) mod offline;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -55,6 +56,8 @@ pub(crate) struct Run {
     /// All other lines that were ever accepted on this disk, or equivalent ones.
     past: Vec<Vec<u8>>,
     model: Model,
+    /// The nodes that have joined in this run, if it has ignored a leave.
+    pub(crate) rejoined: Option<BTreeSet<String>>,
     left: bool,
     /// The number of lines at the last call.
     calls: u64,
@@ -124,6 +127,7 @@ impl Run {
             starts: Vec::new(),
             past: Vec::new(),
             model: Model::default(),
+            rejoined: None,
             left: false,
             calls: 0,
             upper: 0,
@@ -160,7 +164,12 @@ impl Run {
         }
         match opened {
             Err(error) => self.fail(format!("the workload's own open failed: {error}")),
-            Ok((mut stepper, _)) => {
+            Ok((mut stepper, recovery)) => {
+                self.rejoined = recovery
+                    .report
+                    .left_at
+                    .filter(|_| self.settings.rejoin_after_leave)
+                    .map(|_| BTreeSet::new());
                 let found = model_of(stepper.engine().state());
                 self.stepper = Some(stepper);
                 self.found(found);

@@ -1,6 +1,6 @@
 //! One history: the snapshot under test, and a list of the lines that it must have accepted.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
@@ -44,6 +44,8 @@ pub(crate) struct History {
     model: Model,
     /// The clocks of events and queries that have seen a time. The model cannot tell time 0 from none.
     has_seen: [bool; 2],
+    /// The nodes that have joined in this run, if it has ignored a leave.
+    rejoined: Option<BTreeSet<String>>,
     left: bool,
     /// Whether another program has changed the file and the change is not repaired yet.
     foreign: bool,
@@ -70,6 +72,7 @@ impl History {
             lines: Vec::new(),
             model: Model::default(),
             has_seen: [false; 2],
+            rejoined: None,
             left: false,
             foreign: false,
             noticed: 0,
@@ -162,6 +165,8 @@ impl History {
         let (name, addr) = (name(node), format!("10.0.0.{addr}:7946"));
         let known =
             self.model.alive.get(name.as_bytes()).is_some_and(|known| *known == addr.as_bytes());
+        let is_first = self.rejoined.as_mut().is_some_and(|names| names.insert(name.clone()));
+        let known = known && !(is_first && self.stepper().engine().stats().rewrites == 0);
         let line = format!("alive: {name} {addr}");
         let member = Member::new(name.as_bytes(), addr.as_bytes()).unwrap();
         let event = if update { Event::MemberUpdate(member) } else { Event::MemberJoin(member) };
@@ -430,7 +435,7 @@ impl History {
             .max_failed(self.settings.max_failed)
             // Garbage on the disk may contain wrong times, which must not make nodes too old.
             .failed_retention(Duration::MAX);
-        let (mut stepper, _) =
+        let (mut stepper, recovery) =
             Stepper::open(&options, PATH, self.wall).map_err(|error| error.to_string())?;
         let found = model_of(stepper.engine().state());
         if let Some(bytes) = self.storage.contents(PATH) {
@@ -447,6 +452,11 @@ impl History {
         self.base = found.clone();
         self.model = found;
         self.lines.clear();
+        self.rejoined = recovery
+            .report
+            .left_at
+            .filter(|_| self.settings.rejoin_after_leave)
+            .map(|_| BTreeSet::new());
         self.left = false;
         self.foreign = false;
         Ok(())
