@@ -241,6 +241,11 @@ impl Disk {
         self.directory.is_locked()
     }
 
+    /// Returns whether the snapshot is locked, and nothing suggests that another snapshotter has written it.
+    pub(crate) fn is_sole_writer(&self) -> bool {
+        self.is_locked() && self.last_writer == LastWriter::This
+    }
+
     pub(crate) fn warnings(&self) -> DiskWarnings {
         let compares_lengths = self.log.as_ref().is_some_and(OpenFile::compares_lengths);
         let obstacle = match self.last_writer {

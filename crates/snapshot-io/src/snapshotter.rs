@@ -269,7 +269,8 @@ impl Snapshotter {
     ///
     /// It also stores the clock and the coordinate, and ends every [`Rejoiner`](crate::Rejoiner). This closes the
     /// snapshot for every clone: later events are dropped. If the one attempt to make everything durable fails, the
-    /// files are closed nevertheless.
+    /// files are closed nevertheless. A file operation that was already running counts as that attempt only if it fails
+    /// while the lock is missing, or another snapshotter may have written the file.
     ///
     /// It blocks until the [`clock_source`](Options::clock_source) and the
     /// [`coordinate_source`](Options::coordinate_source) have answered, but at most 50 ms for each call, and never for the

@@ -24,6 +24,8 @@ struct Writer {
 /// What the thread does next.
 enum Next {
     CarryOut(Effect),
+    /// The snapshot was closing before this effect began, so a failure of the effect ends the close.
+    CarryOutForClose(Effect),
     /// The snapshot is closing, and all that the close waits for is reached.
     Close,
     /// The snapshot is closing, and an attempt has failed. A close does not retry, or a broken disk would block it.
@@ -55,7 +57,14 @@ impl Writer {
         let mut failure = None;
         let result = loop {
             match self.next(failure.take()) {
-                Next::CarryOut(effect) => failure = self.carry_out(&mut disk, effect),
+                Next::CarryOut(effect) => {
+                    failure = self.carry_out(&mut disk, effect);
+                    // Beside another snapshotter, a further attempt could replace the records of that one.
+                    if failure.take_if(|_| disk.is_sole_writer()).is_some() {
+                        self.retry_if_closing();
+                    }
+                }
+                Next::CarryOutForClose(effect) => failure = self.carry_out(&mut disk, effect),
                 Next::Close => break Ok(()),
                 Next::GiveUp(failure) => break Err(failure),
             }
@@ -64,7 +73,15 @@ impl Writer {
         result
     }
 
-    /// Waits until there is something to do. `failure` is that of the last effect, if the log is not good after it.
+    /// Gives a close that began during a failed effect its own attempt, without the back-off.
+    fn retry_if_closing(&self) {
+        let mut inner = self.shared.lock();
+        if matches!(inner.phase, Phase::Closing(_)) {
+            inner.engine.request_sync();
+        }
+    }
+
+    /// Waits until there is something to do. `failure` is that of the last effect, if it ends a close.
     fn next(&mut self, failure: Option<NotDurable>) -> Next {
         let Self { shared, health_reporter } = self;
         let mut inner = shared.lock();
@@ -113,7 +130,10 @@ impl Writer {
                 wait_for_sources(shared, &mut inner, hold);
             }
             if let Some(effect) = effect {
-                return Next::CarryOut(effect);
+                return match inner.phase {
+                    Phase::Closing(_) => Next::CarryOutForClose(effect),
+                    _ => Next::CarryOut(effect),
+                };
             }
             let due = inner.engine.poll_timeout().into_iter().chain(holds_due).min();
             // During a pause, a hold may have begun or ended unnoticed.

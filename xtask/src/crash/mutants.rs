@@ -294,7 +294,7 @@ mod tests {
 
     /// The deterministic tests of the protocol: files below `crates`. A test of random histories may miss a mutant by
     /// chance.
-    const PROTOCOL_TESTS: [(&str, &str); 15] = [
+    const PROTOCOL_TESTS: [(&str, &str); 16] = [
         ("snapshot-engine/tests/it/damage.rs", "-p snapshot-engine --test it damage::"),
         ("snapshot-engine/tests/it/events.rs", "-p snapshot-engine --test it events::"),
         ("snapshot-engine/tests/it/failures.rs", "-p snapshot-engine --test it failures::"),
@@ -316,6 +316,10 @@ mod tests {
         ("snapshot-io/tests/system/slow_sources.rs", "-p snapshot-io --test system slow_sources::"),
         ("snapshot-io/tests/it/kept.rs", "-p snapshot-io --test it kept::"),
         ("snapshot-io/tests/it/returns.rs", "-p snapshot-io --test it returns::"),
+        (
+            "snapshot-io/tests/system/close_attempts.rs",
+            "-p snapshot-io --test system close_attempts::",
+        ),
     ];
 
     #[test]

@@ -23,6 +23,8 @@ pub struct Gate(Arc<(Mutex<Turnstile>, Condvar)>);
 #[derive(Debug, Default)]
 struct Turnstile {
     shut: bool,
+    /// Whether comparisons and removals block, too.
+    stops_all: bool,
     waiting: usize,
     /// Number of calls that may pass although the gate is closed.
     passes: usize,
@@ -35,6 +37,12 @@ impl Gate {
 
     pub fn shut(&self) {
         self.0.0.lock().unwrap().shut = true;
+    }
+
+    /// Shuts the gate also for comparisons and removals.
+    pub fn shut_for_all(&self) {
+        self.0.0.lock().unwrap().stops_all = true;
+        self.shut();
     }
 
     pub fn open(&self) {
@@ -58,6 +66,12 @@ impl Gate {
         // Releases the lock before the panic: a poisoned gate would never open again.
         drop(turnstile);
         assert!(!result.timed_out(), "no call came to the gate");
+    }
+
+    fn pass_if_all_stop(&self) {
+        if self.0.0.lock().unwrap().stops_all {
+            self.pass();
+        }
     }
 
     fn pass(&self) {
@@ -88,6 +102,11 @@ impl<S: Storage> Hooks for Gated<S> {
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         self.gate.pass();
         self.disk.rename(from, to)
+    }
+
+    fn remove(&self, path: &Path) -> io::Result<()> {
+        self.gate.pass_if_all_stop();
+        self.disk.remove(path)
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
@@ -122,6 +141,7 @@ impl StorageFile for GatedFile {
     }
 
     fn compare(&self, at: &Path, len: u64) -> io::Result<Comparison> {
+        self.gate.pass_if_all_stop();
         self.file.compare(at, len)
     }
 }

@@ -78,4 +78,8 @@ impl<H: Hooks> Storage for Hooked<H> {
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
         self.0.sync_dir(dir)
     }
+
+    fn replaces_open_files(&self) -> bool {
+        self.0.disk().replaces_open_files()
+    }
 }

@@ -6,6 +6,7 @@
 #[path = "../common/mod.rs"]
 mod common;
 
+mod close_attempts;
 mod dropped;
 mod endings;
 mod failing_disk;

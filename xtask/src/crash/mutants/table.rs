@@ -214,4 +214,25 @@ pub(super) const MUTANTS: &[Mutant] = &[
         old: "if self.state.apply(&record) || is_first {",
         new: "if self.state.apply(&record) || is_first || self.not_rejoined.is_some() {",
     },
+    Mutant {
+        name: "close-retried-without-the-lock",
+        about: "A close rewrites the log after an earlier failure, although it lacks the lock.",
+        test: "-p snapshot-io --test system close_attempts::",
+        old: "self.is_locked() && self.last_writer == LastWriter::This",
+        new: "self.last_writer == LastWriter::This",
+    },
+    Mutant {
+        name: "close-retried-after-another-writer",
+        about: "A close rewrites the log after an earlier failure, although another snapshotter may have written it.",
+        test: "-p snapshot-io --test system close_attempts::",
+        old: "self.is_locked() && self.last_writer == LastWriter::This",
+        new: "self.is_locked()",
+    },
+    Mutant {
+        name: "close-without-back-off",
+        about: "A close requests a sync in each turn, and so rewrites the log without a pause.",
+        test: "-p snapshot-io --test system close_attempts::",
+        old: "let mut effect = inner.engine.poll_effect(now);",
+        new: "if let Phase::Closing(_) = inner.phase { inner.engine.request_sync(); }\nlet mut effect = inner.engine.poll_effect(now);",
+    },
 ];
