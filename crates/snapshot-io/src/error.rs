@@ -126,8 +126,13 @@ impl NotDurable {
     }
 
     /// Returns whether the time limit was reached before any attempt ended. Nothing has failed in that case.
+    ///
+    /// A timeout of the disk, such as `ETIMEDOUT` of a network file system, is a failed attempt, and gives `false`.
     #[must_use]
     pub fn is_timeout(&self) -> bool {
-        self.source.kind() == io::ErrorKind::TimedOut
+        // If the copy of a kept file has failed, an `OpenError` wraps the error of the disk.
+        let is_of_disk = self.source.raw_os_error().is_some()
+            || matches!(self.source.get_ref(), Some(inner) if inner.is::<OpenError>());
+        self.source.kind() == io::ErrorKind::TimedOut && !is_of_disk
     }
 }

@@ -73,6 +73,25 @@ fn a_request_shortens_the_longest_back_off_to_a_second_and_a_leave_ends_it() {
 }
 
 #[test]
+#[cfg(unix)]
+fn a_timeout_of_the_disk_is_a_failed_attempt() {
+    // The comment needs a copy, whose error has another form.
+    for file in ["clock: 1\n", "clock: 1\n# A comment.\n"] {
+        for call in [Call::Create, Call::Write, Call::Sync, Call::Rename, Call::SyncDir] {
+            let disk = SimStorage::new();
+            disk.plant("/snapshot", file);
+            for call in [Call::Link, call] {
+                fail_next(&disk, call, Fault::error(libc::ETIMEDOUT).lasting());
+            }
+            let (log, _) = Options::new().storage(disk).open("/snapshot").unwrap();
+            let error = log.compact().wait(DEADLINE).unwrap_err();
+            assert_eq!(error.source.kind(), std::io::ErrorKind::TimedOut, "{call}: {error}");
+            assert!(!error.is_timeout(), "{call}: {error}");
+        }
+    }
+}
+
+#[test]
 fn the_host_gets_each_new_error_once() {
     use errno::{EIO, EROFS};
     let (tell, errors) = mpsc::channel();

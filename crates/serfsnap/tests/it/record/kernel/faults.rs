@@ -95,7 +95,7 @@ fn writes_to_a_failing_disk_back_off() {
         let workload = Workload::random(&base, ROUND, &mut Rng::new(2));
         let fault = Fault { calls: "write", error: "EIO", when: "1+", found: ExistingFile::Sealed };
         let start = Instant::now();
-        let mut recorder = Recorder::start(&mut fault.traced(&dirs, level));
+        let mut recorder = Recorder::start(&mut fault.traced(&dirs, level, "5ms"));
         recorder.send(&workload.input);
         // The recorder tries three times within four seconds. Waiting for an acknowledgement adds no attempts.
         let tries = || {
@@ -116,6 +116,28 @@ fn writes_to_a_failing_disk_back_off() {
         attempts += tries;
     }
     case.proof(&format!("checks=3 attempts={attempts}"));
+}
+
+#[test]
+fn acknowledgements_go_on_after_a_timeout_of_the_disk() {
+    let case = Case("strace-timeout");
+    if !case.can_trace() {
+        return;
+    }
+    let (dirs, found) = (Directories::new(), ExistingFile::Sealed);
+    let base = dirs.create_snapshot(found, &mut Rng::new(1));
+    let workload = Workload::random(&base, ROUND * ROUNDS, &mut Rng::new(2));
+    let fault = Fault { calls: "write", error: "ETIMEDOUT", when: "1", found };
+    // Without a timer, only a wait for an acknowledgement causes a write, so that wait gets the error.
+    let mut recorder = Recorder::start(&mut fault.traced(&dirs, "os", "1h"));
+    for (round, number) in workload.input.chunks(ROUND).zip(1..) {
+        recorder.send(round);
+        recorder.wait_acked(number * ROUND);
+        workload.check(number * ROUND..=number * ROUND, &read_model(&dirs.path())).unwrap();
+    }
+    recorder.close().assert_code(0);
+    assert_eq!(fs::read_to_string(dirs.log()).unwrap().matches("INJECTED").count(), 1);
+    case.proof(&format!("checks={ROUNDS}"));
 }
 
 fn inject_faults(name: &'static str, is_selected: impl Fn(&str) -> bool) {
@@ -164,7 +186,7 @@ impl Fault {
 
     /// Returns the recorder under strace, which injects the error into calls on the snapshot, its temporary files and
     /// their directory.
-    fn traced(&self, dirs: &Directories, level: &str) -> Command {
+    fn traced(&self, dirs: &Directories, level: &str, flush_interval: &str) -> Command {
         let path = dirs.path();
         let recorder = command(&path, &["--durability", level, "--sync-interval", "5ms"]);
         let mut strace = test_support::command("strace");
@@ -184,7 +206,7 @@ impl Fault {
             strace.args(["--node", "me"]);
         }
         // A child of a parallel test may briefly inherit the open file.
-        strace.args(["--flush-interval", "5ms", "--assume-stopped"]);
+        strace.args(["--flush-interval", flush_interval, "--assume-stopped"]);
         strace
     }
 
@@ -228,7 +250,7 @@ impl Fault {
 
     /// Sends all rounds, and waits after each for the acknowledgement, a message or the exit.
     fn record(&self, dirs: &Directories, level: &str, workload: &Workload) -> Ended {
-        let mut recorder = Recorder::start(&mut self.traced(dirs, level));
+        let mut recorder = Recorder::start(&mut self.traced(dirs, level, "5ms"));
         let mut sent = 0;
         for round in workload.input.chunks(ROUND) {
             recorder.send(round);
