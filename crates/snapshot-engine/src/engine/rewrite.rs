@@ -31,10 +31,17 @@ const SYNC_EVERY: u64 = 32 * 1024 * 1024;
 /// [`abort`](Self::abort) may end it at any step and returns the pieces that a good log still needs. The new file is
 /// then left over until [`forget_leftover`](Self::forget_leftover).
 #[derive(Clone, Debug, Default)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each of them changes independently of the others"
+)]
 pub(super) struct Rewrite {
     phase: Phase,
     /// Whether to start without waiting, since one was requested.
     is_requested: bool,
+    /// Whether one more rewrite must follow the next one. A request during a rewrite waits for two to complete, and
+    /// gets no error if an overflow aborts the first.
+    owes_one: bool,
     has_leftover: bool,
     /// When the scan began.
     began: Instant,
@@ -235,7 +242,10 @@ impl Rewrite {
     /// Handles an overflow of the write buffer. Returns whether the new file lacks records and must be aborted.
     pub(super) const fn handle_overflow(&mut self) -> bool {
         match self.phase {
-            Phase::Scanning { .. } => true,
+            Phase::Scanning { .. } => {
+                self.owes_one |= self.is_requested;
+                true
+            }
             Phase::Ending | Phase::Committing(_) => {
                 self.has_overflowed = true;
                 false
@@ -247,6 +257,7 @@ impl Rewrite {
     /// Ends the rewrite after the new file has replaced the log.
     pub(super) fn complete(&mut self, now: Instant) -> Completed {
         self.phase = Phase::Idle;
+        self.is_requested |= take(&mut self.owes_one);
         self.written_last.clear();
         Completed {
             bytes: self.bytes,

@@ -451,6 +451,29 @@ fn after_an_overflow_the_log_is_rewritten_from_the_state() {
 }
 
 #[test]
+fn a_request_during_a_rewrite_is_reached_although_the_buffer_overflows() {
+    let mut policy = quiet();
+    policy.max_pending = 3000;
+    for call in [Create, WriteNext, SyncNext, Replace, SyncDir] {
+        for (stale, overflows) in [(false, 1), (true, 1), (false, 2)] {
+            let (mut driver, mut count) = (open(&policy, stale), 0);
+            driver.engine.request_rewrite();
+            for round in 0..overflows {
+                driver.run_to(call);
+                count = driver.engine.request_rewrite();
+                for number in 0..150 {
+                    driver.join(&format!("x{round}-{number}"), "2.2.2.2:2");
+                }
+                driver.end();
+            }
+            driver.advance(100 * SECOND);
+            assert_eq!(driver.engine.stats().rewrites, count, "{call:?} {stale} {overflows}");
+            driver.assert_settled();
+        }
+    }
+}
+
+#[test]
 fn nothing_is_buffered_for_a_stale_log() {
     let mut policy = quiet();
     policy.max_pending = 3000;

@@ -47,8 +47,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "overflow-during-scan-ignored",
         about: "A rewrite continues although the write buffer overflowed and records for it were dropped.",
         test: "-p snapshot-engine --test it failures::",
-        old: "Phase::Scanning { .. } => true,",
-        new: "Phase::Scanning { .. } => false,",
+        old: "self.owes_one |= self.is_requested;\ntrue",
+        new: "false",
     },
     Mutant {
         name: "records-lost-with-failed-rewrite",
