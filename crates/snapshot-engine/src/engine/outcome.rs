@@ -234,7 +234,10 @@ impl Recorder {
 
     /// Gives the log up if the write buffer exceeds [`Policy::max_pending`](crate::Policy::max_pending).
     pub(super) fn check_overflow(&mut self, now: Now) {
-        let in_progress = self.running_call.as_ref().map_or(0, |running_call| running_call.bytes);
+        // A slice of a rewrite has no position. It is no part of the write buffer, and may be larger than that.
+        let of_records =
+            self.running_call.as_ref().filter(|running_call| running_call.end.is_some());
+        let in_progress = of_records.map_or(0, |running_call| running_call.bytes);
         if self.pending.bytes() + in_progress <= self.policy.max_pending {
             return;
         }

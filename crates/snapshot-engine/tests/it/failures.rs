@@ -474,6 +474,27 @@ fn a_request_during_a_rewrite_is_reached_although_the_buffer_overflows() {
 }
 
 #[test]
+fn a_slice_of_a_rewrite_does_not_overflow_a_small_buffer() {
+    let nodes: Vec<_> =
+        (0..8000).map(|number| format!("alive: node-{number} 2.2.2.2:2\n")).collect();
+    let log = sealed(nodes.concat().as_bytes());
+    for max_pending in [2 << 10, 64 << 10, 128 << 10] {
+        let mut policy = quiet();
+        policy.max_pending = max_pending;
+        let mut driver = Driver::open(&policy, &log).without_ledger();
+        driver.engine.request_rewrite();
+        while driver.begin().is_some() {
+            driver.record(Event::User(LamportTime(1)));
+            driver.end();
+        }
+        let stats = driver.engine.stats();
+        assert_eq!((stats.overflows, stats.rewrites), (0, 1), "{max_pending}");
+        assert!(driver.writes.iter().any(|(_, bytes)| bytes.len() > max_pending));
+        driver.assert_settled();
+    }
+}
+
+#[test]
 fn nothing_is_buffered_for_a_stale_log() {
     let mut policy = quiet();
     policy.max_pending = 3000;
