@@ -259,6 +259,8 @@ impl Options {
     /// allows, unless another snapshotter holds the lock or has [written](crate::Cause::Superseded) by then.
     /// A file that cannot be created is an error.
     ///
+    /// If another program, such as a file server, has a lease on the file, this waits up to a second for it to end.
+    ///
     /// Open the snapshot after daemonising: a fork inherits the lock file but not the thread.
     ///
     /// # Errors

@@ -294,7 +294,7 @@ mod tests {
 
     /// The deterministic tests of the protocol: files below `crates`. A test of random histories may miss a mutant by
     /// chance.
-    const PROTOCOL_TESTS: [(&str, &str); 16] = [
+    const PROTOCOL_TESTS: [(&str, &str); 17] = [
         ("snapshot-engine/tests/it/damage.rs", "-p snapshot-engine --test it damage::"),
         ("snapshot-engine/tests/it/events.rs", "-p snapshot-engine --test it events::"),
         ("snapshot-engine/tests/it/failures.rs", "-p snapshot-engine --test it failures::"),
@@ -320,6 +320,7 @@ mod tests {
             "snapshot-io/tests/system/close_attempts.rs",
             "-p snapshot-io --test system close_attempts::",
         ),
+        ("snapshot-io/tests/system/leases.rs", "-p snapshot-io --test system leases::"),
     ];
 
     #[test]

@@ -13,6 +13,8 @@ const MAY_SLEEP: &[&str] = &[
     "crates/serfsnap-files/src/write/holders.rs",
     // Waits between two connections to an agent that does not answer.
     "crates/serfsnap-guard/src/serf.rs",
+    // Gives another program the time to end its lease on a file.
+    "crates/snapshot-io/src/os/mod.rs",
     // Polls the state of another process, which offers nothing to wait for.
     "testing/test-support/src/wait.rs",
     // Shows what a file contains after an idle time.

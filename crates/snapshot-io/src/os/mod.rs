@@ -13,6 +13,8 @@ mod system;
 use std::fs::{self, OpenOptions};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::thread;
+use std::time::Duration;
 
 use file::OsFile;
 
@@ -20,6 +22,11 @@ use crate::storage::{Access, Storage, StorageFile, names_no_file};
 
 /// Maximum number of links in a path, as in Linux.
 const MAX_LINKS: usize = 40;
+
+/// The number and the length of the pauses for another program's lease, a second in all. A file server gives its lease up
+/// within milliseconds, and the kernel would wait 45 s for one that hangs.
+const LEASE_PAUSES: usize = 100;
+const LEASE_PAUSE: Duration = Duration::from_millis(10);
 
 /// The file system of the operating system.
 #[derive(Clone, Copy, Debug, Default)]
@@ -60,7 +67,7 @@ impl Storage for OsStorage {
             Access::Read => options.read(true),
             Access::Append => options.append(true),
         };
-        Ok(Box::new(OsFile::new(system::open_regular(path, &mut options)?)))
+        Ok(Box::new(OsFile::new(open_after_lease(path, &mut options)?)))
     }
 
     fn create(&self, path: &Path, like: &Path, mode: u32) -> io::Result<Box<dyn StorageFile>> {
@@ -83,6 +90,19 @@ impl Storage for OsStorage {
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
         system::sync_dir(dir)
     }
+}
+
+/// Opens a file once another program has given up its lease, which `open(2)` with `O_NONBLOCK` only requests.
+///
+/// The lock file is opened without this wait, because the writer tries to take a missing lock before each write.
+fn open_after_lease(path: &Path, options: &mut OpenOptions) -> io::Result<fs::File> {
+    for _ in 0..LEASE_PAUSES {
+        match system::open_regular(path, options) {
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => thread::sleep(LEASE_PAUSE),
+            opened => return opened,
+        }
+    }
+    system::open_regular(path, options)
 }
 
 #[cfg(test)]

@@ -12,6 +12,8 @@ mod endings;
 mod failing_disk;
 mod foreign;
 mod incarnations;
+#[cfg(target_os = "linux")]
+mod leases;
 mod life;
 mod load;
 mod locks;

@@ -235,4 +235,18 @@ pub(super) const MUTANTS: &[Mutant] = &[
         old: "let mut effect = inner.engine.poll_effect(now);",
         new: "if let Phase::Closing(_) = inner.phase { inner.engine.request_sync(); }\nlet mut effect = inner.engine.poll_effect(now);",
     },
+    Mutant {
+        name: "leased-log-opened-as-stale",
+        about: "A log with a lease opens as stale, so an agent on a bind-mounted file stores nothing.",
+        test: "-p snapshot-io --test system leases::",
+        old: "opened => opened.map(Some),",
+        new: "Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(None), opened => opened.map(Some),",
+    },
+    Mutant {
+        name: "lock-waits-for-a-lease",
+        about: "A lease on the lock file delays each write by a second.",
+        test: "-p snapshot-io --test system leases::",
+        old: "match system::open_regular(path, OpenOptions::new().read(true).write(true)) {",
+        new: "match super::open_after_lease(path, OpenOptions::new().read(true).write(true)) {",
+    },
 ];
