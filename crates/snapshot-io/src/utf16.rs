@@ -5,8 +5,6 @@ use std::io::{self, Read};
 
 use snapshot_format::Utf16;
 
-use crate::offline::MAX_INTERRUPTIONS;
-
 /// Converts a source to UTF-8 if it starts with a byte-order mark of UTF-16. Any other source is passed through.
 ///
 /// The mark is passed on, too, so that a reader can report it.
@@ -14,9 +12,9 @@ use crate::offline::MAX_INTERRUPTIONS;
 pub struct FromUtf16<R> {
     source: R,
     encoding: Encoding,
-    /// Bytes that are not decoded yet: half a code unit, or the first half of a surrogate pair.
+    /// Bytes that are not decoded yet: the first byte of the source, half a code unit, or the first half of a surrogate pair.
     bytes: Vec<u8>,
-    /// Decoded text; the first `handed_out` bytes were already returned.
+    /// Decoded text, or the start of a source without a mark; the first `handed_out` bytes were already returned.
     text: Vec<u8>,
     handed_out: usize,
 }
@@ -50,29 +48,20 @@ impl<R: Read> FromUtf16<R> {
         &mut self.source
     }
 
-    /// Reads the first bytes into `space` and checks for a mark.
-    fn start(&mut self, space: &mut [u8]) -> io::Result<usize> {
-        let mut read = self.source.read(space)?;
-        if read == 1 && space.len() > 1 {
-            let mut interruptions = 0;
-            read += loop {
-                match self.source.read(&mut space[1..]) {
-                    Err(error) if error.kind() == io::ErrorKind::Interrupted => {
-                        interruptions += 1;
-                        if interruptions > MAX_INTERRUPTIONS {
-                            // A retry of the caller would lose the first byte.
-                            return Err(io::Error::other(error));
-                        }
-                    }
-                    more => break more?,
-                }
-            };
-        }
-        self.encoding = Utf16::by_mark(&space[..read]).map_or(Encoding::Other, Encoding::Utf16);
-        if self.is_utf16() {
+    /// Reads the first bytes through `space` and checks for a mark. An error loses none of them.
+    fn start(&mut self, space: &mut [u8]) -> io::Result<()> {
+        while self.bytes.len() < 2
+            && let read @ 1.. = self.source.read(space)?
+        {
             self.bytes.extend_from_slice(&space[..read]);
         }
-        Ok(read)
+        self.encoding = Utf16::by_mark(&self.bytes).map_or(Encoding::Other, Encoding::Utf16);
+        if self.is_utf16() {
+            self.decode(false);
+        } else {
+            self.text = std::mem::take(&mut self.bytes);
+        }
+        Ok(())
     }
 
     /// Decodes all complete characters; at the end of the source, everything.
@@ -105,17 +94,13 @@ impl<R> fmt::Debug for FromUtf16<R> {
 
 impl<R: Read> Read for FromUtf16<R> {
     fn read(&mut self, space: &mut [u8]) -> io::Result<usize> {
-        if self.encoding == Encoding::Other {
+        if self.encoding == Encoding::Other && self.handed_out == self.text.len() {
             return self.source.read(space);
         }
-        if self.encoding == Encoding::Unknown {
-            let read = self.start(space)?;
-            if !self.is_utf16() {
-                return Ok(read);
-            }
-            self.decode(false);
+        if self.encoding == Encoding::Unknown && !space.is_empty() {
+            self.start(space)?;
         }
-        while self.handed_out == self.text.len() {
+        while self.is_utf16() && self.handed_out == self.text.len() {
             let mut bytes = [0; 16 * 1024];
             let read = self.source.read(&mut bytes)?;
             self.bytes.extend_from_slice(&bytes[..read]);
@@ -147,6 +132,20 @@ mod tests {
         }
     }
 
+    /// A source that fails before each piece.
+    struct Halting<'a> {
+        pieces: Pieces<'a>,
+        error: io::ErrorKind,
+        fails: bool,
+    }
+
+    impl Read for Halting<'_> {
+        fn read(&mut self, space: &mut [u8]) -> io::Result<usize> {
+            self.fails = !self.fails;
+            if self.fails { Err(self.error.into()) } else { self.pieces.read(space) }
+        }
+    }
+
     #[track_caller]
     fn check(bytes: &[u8], expected: &[u8]) {
         for size in [1, 2, 3, 5, 64 * 1024] {
@@ -154,6 +153,24 @@ mod tests {
             FromUtf16::new(Pieces { bytes, size }).read_to_end(&mut text).unwrap();
             assert_eq!(text, expected, "in pieces of {size}");
         }
+    }
+
+    /// Reads to the end, with buffers of these sizes in turns.
+    fn read_in_turns(source: Halting<'_>, spaces: [usize; 2]) -> Vec<u8> {
+        let (mut source, mut text, mut space) = (FromUtf16::new(source), Vec::new(), [0; 64]);
+        for size in spaces.into_iter().cycle() {
+            let read = loop {
+                match source.read(&mut space[..size]) {
+                    Ok(read) => break read,
+                    Err(error) => assert_eq!(error.kind(), source.get_mut().error),
+                }
+            };
+            if read == 0 && size > 0 {
+                break;
+            }
+            text.extend_from_slice(&space[..read]);
+        }
+        text
     }
 
     #[test]
@@ -168,6 +185,29 @@ mod tests {
             [&text.as_bytes()[..text.len() - 1], "\u{fffd}".as_bytes()].concat().as_slice(),
         );
         check(b"\xff\xfe\x00\xd8", "\u{feff}\u{fffd}".as_bytes());
+    }
+
+    #[test]
+    fn errors_and_small_buffers_do_not_change_the_text() {
+        let marked = "\u{feff}a\u{1f600}\n";
+        let wide: Vec<u8> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for (bytes, expected) in
+            [(&wide[..], marked), (b"leave\n", "leave\n"), (b"l", "l"), (b"", "")]
+        {
+            for size in [1, 2, 3, 64] {
+                for error in [io::ErrorKind::WouldBlock, io::ErrorKind::Interrupted] {
+                    for spaces in [[0, 64], [1, 1], [2, 0], [64, 1]] {
+                        let source =
+                            Halting { pieces: Pieces { bytes, size }, error, fails: false };
+                        assert_eq!(
+                            read_in_turns(source, spaces),
+                            expected.as_bytes(),
+                            "{size} {error} {spaces:?}"
+                        );
+                    }
+                }
+            }
+        }
     }
 
     #[test]
