@@ -13,7 +13,7 @@ use alloc::string::String;
 
 use snapshot_format::{
     Block, CommonLine, KEYWORDS, Line, LineSorter, Lines, ParseError, Problem, Record, Trust,
-    intended, salvage,
+    intended,
 };
 
 use crate::nodes::{Change, Queue};
@@ -24,7 +24,7 @@ mod ports;
 mod report;
 
 pub(crate) use hardened::{BYTE_ORDER_MARK, has_nul_run};
-use hardened::{is_lost, is_valid_node};
+use hardened::{hidden_node, is_lost};
 use ports::MissingPort;
 pub use report::{FoundIdentity, MAX_FINDINGS, Report, Verdict};
 
@@ -330,7 +330,7 @@ impl Replay {
             Err(error) if matches!(error.problem, Problem::Unrecognized | Problem::TooLong) => {
                 let hides = is_marked_record(line)
                     || intended(line.bytes).is_some()
-                    || salvage(line.bytes).any(|(_, record)| is_valid_node(&record));
+                    || hidden_node(line.bytes).is_some();
                 report.recognized += u64::from(hides);
                 let lost = is_lost(line.bytes) && is_remainder(line.bytes);
                 report.unrecognized += u64::from(!hides && !lost);

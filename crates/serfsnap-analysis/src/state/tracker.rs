@@ -134,7 +134,8 @@ fn final_port(file: &OsStr, rules: Rules) -> Option<String> {
 /// Returns the nodes that an unusual line may change, beside those of `records`. It changes at most one of them.
 fn concerned<'a>(line: &Line<'a>, records: [Option<Record<'a>>; 2]) -> Vec<Name<'a>> {
     let trimmed = unmarked(line).strip_suffix(b"\r").unwrap_or(unmarked(line));
-    let hidden = salvage(line.bytes).map(|(_, record)| record);
+    // Each record costs its length, and the replay takes only one of the first two.
+    let hidden = salvage(line.bytes).take(2).map(|(_, record)| record);
     let read = records.into_iter().chain([Record::parse(trimmed).ok()]).flatten();
     read.chain(hidden).filter_map(|record| name(&record)).collect()
 }
@@ -215,6 +216,17 @@ mod tests {
         let left = "alive: a h:1\nleave\nalive: b h:1\n";
         check(OURS, left, &["alive a h:1", "left 1", "alive b h:1"]);
         check(Rules::new(Reader::Nomad, true), left, &["alive a h:1", "left 0", "alive b h:1"]);
+    }
+
+    #[test]
+    fn a_line_with_many_keywords_concerns_few_nodes() {
+        for keywords in [14, 140_000] {
+            let file = "alive: ".repeat(keywords) + "\n";
+            let line = Lines::new(file.as_bytes()).next().unwrap();
+            assert_eq!(concerned(&line, [None; 2]).len(), 3);
+        }
+        // The innermost record has no name, so the second one counts.
+        check(OURS, "xalive: aalive: balive:  h:1\n", &["alive balive:  h:1"]);
     }
 
     #[test]

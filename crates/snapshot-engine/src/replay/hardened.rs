@@ -146,7 +146,7 @@ impl Replay {
     /// Recovers a node from inside a damaged line. It never replaces a known node, since a hostile member may have
     /// chosen its name to look like a record.
     fn salvage(&mut self, bytes: &[u8]) -> Option<FindingKind> {
-        let record = salvage(bytes).map(|(_, record)| record).find(is_valid_node)?;
+        let record = hidden_node(bytes)?;
         let Record::Alive { name, .. } = record else { return None };
         if self.state.addr_of(name).is_some() {
             return Some(FindingKind::Glued);
@@ -226,7 +226,14 @@ pub(crate) fn is_lost(line: &[u8]) -> bool {
     has_nul_run(line) || (!line.is_empty() && line.iter().all(|&byte| byte == 0))
 }
 
-pub(crate) fn is_valid_node(record: &Record<'_>) -> bool {
+/// Returns the innermost valid node inside a damaged line.
+pub(crate) fn hidden_node(line: &[u8]) -> Option<Record<'_>> {
+    // All records have the same address, and each name contains the one before it. So a record has the faults of the
+    // one before it, except for an empty name, which only the first can have.
+    salvage(line).take(2).map(|(_, record)| record).find(is_valid_node)
+}
+
+fn is_valid_node(record: &Record<'_>) -> bool {
     matches!(record, Record::Alive { name, addr } if check_node(*name, *addr).is_none())
 }
 

@@ -4,7 +4,7 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use snapshot_format::{Addr, Name, Record};
+use snapshot_format::{Addr, MAX_NAME, Name, Record};
 
 use super::hardened::check_node;
 use crate::{FindingKind, Replay};
@@ -69,10 +69,15 @@ impl Replay {
     }
 
     fn own_port(&self) -> Option<&str> {
-        let of_file = self.report.identity.node.as_deref().and_then(|name| Name::new(name).ok());
-        let mut owners = self.policy.identity.node().into_iter().chain(of_file);
-        let now = owners.find_map(|name| port(self.state.addr_of(name)?));
+        let now = self.owners().find_map(|name| port(self.state.addr_of(name)?));
         now.or(self.port_before_leave.as_deref())
+    }
+
+    /// Returns the owner's names in the policy and in the file.
+    fn owners(&self) -> impl Iterator<Item = Name<'_>> {
+        // No valid node has a longer name, and each `leave` would hash all of it.
+        let of_file = self.report.identity.node.as_deref().filter(|name| name.len() <= MAX_NAME);
+        self.policy.identity.node().into_iter().chain(of_file.and_then(|name| Name::new(name).ok()))
     }
 
     /// Reads a node with an IP address that has no port.
@@ -99,4 +104,19 @@ impl Replay {
 fn port(addr: Addr<'_>) -> Option<&str> {
     let bytes = addr.as_bytes().rsplit(|&byte| byte == b':').next()?;
     str::from_utf8(bytes).ok().filter(|port| *port != UNKNOWN)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Mode, Policy};
+
+    #[test]
+    fn a_leave_looks_up_no_more_bytes_than_a_valid_name_has() {
+        for (len, expect) in [(MAX_NAME, MAX_NAME), (MAX_NAME + 1, 0)] {
+            let mut replay = Replay::new(Mode::Hardened, &Policy::default(), 7);
+            replay.report.identity.node = Some(b"x".repeat(len).into());
+            assert_eq!(replay.owners().map(|name| name.as_bytes().len()).sum::<usize>(), expect);
+        }
+    }
 }

@@ -62,6 +62,42 @@ fn both_readers_parse_every_line_with_nom() {
     }
 }
 
+/// Each parse costs the length of the line, so their number must not grow with it.
+#[cfg(all(debug_assertions, feature = "std"))]
+#[test]
+fn a_line_with_many_keywords_is_parsed_no_more_often_than_one_with_few() {
+    for (start, end) in
+        [("", ""), ("x", ""), ("x", "a no-port"), ("Alive:", "\0\0\0\0\0\0\0\0 h:1\r")]
+    {
+        for mode in [Mode::Serf, Mode::Hardened] {
+            let parses = |keywords| {
+                snapshot_format::PARSED_LINES.set(0);
+                decode(
+                    format!("{start}{}{end}\n", "alive: ".repeat(keywords)).as_bytes(),
+                    mode,
+                    false,
+                );
+                snapshot_format::PARSED_LINES.get()
+            };
+            for keywords in [14_000, 140_000] {
+                assert_eq!(parses(keywords), parses(14), "{mode:?} {start:?} {end:?}");
+            }
+        }
+    }
+}
+
+/// The oracle tries every record inside a line.
+#[test]
+fn the_innermost_valid_node_is_salvaged() {
+    const PARTS: [&str; 6] = ["alive: ", "not-", " ", "a", " h:1", "\0\0\0\0"];
+    for number in 0..PARTS.len().pow(5) {
+        let part = |place| PARTS[number / PARTS.len().pow(place) % PARTS.len()];
+        let file = format!("xalive: {} h:2\n", (0..5).map(part).collect::<String>());
+        let expect = snapshot_model::replay(file.as_bytes(), &Rules::hardened(false));
+        assert_eq!(model_of(&decode(file.as_bytes(), Mode::Hardened, false).0), expect, "{file:?}");
+    }
+}
+
 /// The smallest file for each kind of finding, and the nodes that are recovered from it.
 #[test]
 fn every_oddity_is_a_finding_with_its_place() {
