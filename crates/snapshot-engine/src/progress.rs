@@ -4,6 +4,9 @@ use core::time::Duration;
 
 /// A position in the sequence of accepted events. It covers this event and all earlier ones.
 ///
+/// It holds only for the [`Engine`](crate::Engine) or `Snapshotter` that returned it, and for the clones of that one.
+/// After you have opened the snapshot again, record the event again: a wait for its old position proves nothing.
+///
 /// An event that was [dropped](Self::dropped) has a position that is never reached. It is higher than all others, so
 /// the maximum of several positions is reached only if none of their events was dropped.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -90,7 +90,8 @@ impl From<OpenError> for io::Error {
 
 /// Something is not known to be durable: an attempt failed, or none ended in time.
 ///
-/// The log keeps retrying, so waiting again may succeed.
+/// Unless [`is_timeout`](Self::is_timeout) is true, the request stays failed. The log keeps retrying, so make a new
+/// request, which may succeed.
 #[derive(Clone, Debug)]
 pub struct NotDurable {
     /// The error of the operating system, or [`io::ErrorKind::TimedOut`] if the time limit was reached.

@@ -116,6 +116,8 @@ impl Exclusive {
     /// Durably gives the file a second name: `path` with `suffix`, and a number if that name exists. This is a hard
     /// link, which works on a full disk, or a copy if links are not supported.
     ///
+    /// Until the file is [replaced](Self::replace), a hard link also gets all that is appended to the file.
+    ///
     /// # Errors
     /// [`OpenError::Io`]; the file itself is unchanged.
     pub fn back_up(&self, suffix: &str) -> Result<PathBuf, OpenError> {

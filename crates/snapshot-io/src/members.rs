@@ -56,6 +56,9 @@ impl Snapshotter {
     /// The snapshot does not change if the node is not recorded as alive. But a [`Rejoiner`](crate::Rejoiner) that has got
     /// the node from the file contacts it again, even after [`record_gone`](Self::record_gone).
     ///
+    /// Call it once for each failure, because each call sets the rejoiner's next contact with the node to a second after
+    /// that call.
+    ///
     /// If your engine reports a leave and a failure with the same event, as the crate `memberlist` does, call this method
     /// for both. [`record_gone`](Self::record_gone) would make the host forget all its peers during an outage.
     ///

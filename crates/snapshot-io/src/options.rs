@@ -116,6 +116,9 @@ impl Options {
     }
 
     /// Sets [`Policy::rejoin_after_leave`].
+    ///
+    /// A start with this option, after a run without it, can restore nodes from before the leave that have gone since.
+    /// The option changes nothing once a rewrite has dropped the `leave` line.
     #[must_use]
     #[doc(alias = "rejoinAfterLeave")]
     pub fn rejoin_after_leave(mut self, rejoin: bool) -> Self {
@@ -152,6 +155,9 @@ impl Options {
     }
 
     /// Sets [`Policy::identity`].
+    ///
+    /// Name the cluster at every start. A start without it removes `#@cluster` at its next rewrite, and an agent of any
+    /// cluster then accepts the file.
     #[must_use]
     pub fn identity(mut self, identity: Identity) -> Self {
         self.policy.identity = identity;
@@ -165,6 +171,8 @@ impl Options {
     }
 
     /// Sets the mode of a new file, from which the umask is subtracted. Default: 0644.
+    ///
+    /// An existing snapshot keeps its read and write permissions, also through rewrites.
     #[must_use]
     pub fn file_mode(self, file_mode: u32) -> Self {
         Self { file_mode, ..self }
@@ -174,6 +182,10 @@ impl Options {
     ///
     /// A thread of the snapshot calls it after each member event, every 500 ms, and for a leave, a close and a
     /// compaction. No other thread does, so the function may take a lock that the host holds while it uses the snapshot.
+    ///
+    /// Let this function, and each other one in the options, capture only what it reads. If it refers to the value that
+    /// owns the [`Snapshotter`], even by a `Weak`, call [`close`](Snapshotter::close) and wait before you drop that value.
+    /// Otherwise the last events or the last clock can be lost.
     ///
     /// A wait for a member event also covers the clock, if the sources answer within 50 ms. Otherwise the wait goes on
     /// without them, and the value is recorded when it arrives. After two late calls within a second or within 32 waits,
@@ -224,7 +236,10 @@ impl Options {
 
     /// Sets a function that the writer thread calls after each change of health, without holding a lock.
     ///
-    /// Nothing is written until it returns. If it panics, recording continues, and the health gets
+    /// Nothing is written until it returns. So it must not wait for the snapshot, drop its last clone, or take a lock that
+    /// the host holds while it does either. Send the health to another thread instead, through an unbounded channel.
+    ///
+    /// If it panics, recording continues, and the health gets
     /// [`Warning::CallbackPanicked`](crate::Warning::CallbackPanicked). It is not called for a close, or for a call
     /// that has stalled. [`on_error`](Self::on_error) has the error behind a bad health.
     #[must_use]
@@ -236,7 +251,10 @@ impl Options {
 
     /// Sets a function that gets the error of the operating system if a write, a sync or a rewrite fails.
     ///
-    /// It is not called while retries fail with the same error. The rules of [`on_health`](Self::on_health) apply.
+    /// It is not called while retries fail with the same error.
+    ///
+    /// It runs on the writer thread, under the rules of [`on_health`](Self::on_health): it must not wait for the snapshot,
+    /// drop its last clone, or take a lock that the host holds while it does either.
     #[must_use]
     pub fn on_error(mut self, call: impl Fn(&io::Error) + Send + Sync + 'static) -> Self {
         self.listeners.on_error = Some(Arc::new(call));
@@ -251,13 +269,16 @@ impl Options {
 
     /// Locks and reads the snapshot at `path`, or creates it if there is none, and starts its writer thread.
     ///
+    /// The path names a file, even if it ends with `/`.
+    ///
     /// When this returns, a file that was created or adopted is durable, including its name. The writer thread
     /// immediately rewrites a file that is not completely sealed. If that drops comments or invalid lines, the file is
     /// [kept](Recovery::kept_aside) first, so a mistyped path loses no text.
     ///
     /// On a read-only disk, an existing snapshot opens with its state and a bad [`Health`]. It is written once the disk
     /// allows, unless another snapshotter holds the lock or has [written](crate::Cause::Superseded) by then.
-    /// A file that cannot be created is an error.
+    /// But it is an error if a missing file cannot be created, or if a file of another cluster or of a newer format cannot
+    /// be [kept aside](Recovery::kept_aside).
     ///
     /// If another program, such as a file server, has a lease on the file, this waits up to a second for it to end.
     ///

@@ -135,7 +135,10 @@ impl Rejoiner {
         }
     }
 
-    /// Returns a contact that is due, without blocking. At most four are in progress at a time.
+    /// Returns a contact that is due, without blocking. At most four are in progress at a time, but a contact no longer
+    /// counts among them once its node is recorded as alive, failed or gone.
+    ///
+    /// Record all queued events first, because a call after each of many failures takes quadratic time.
     ///
     /// Call it until it returns `None`: after events were recorded, after a contact has ended, and when
     /// [`poll_timeout`](Self::poll_timeout) is over. It may return contacts again later, if a member fails.

@@ -121,9 +121,10 @@ impl Snapshotter {
     /// changes nothing; its position is that of the events before it. The exception is a node's first join after a leave
     /// that [`rejoin_after_leave`](Options::rejoin_after_leave) has ignored.
     ///
-    /// It calls none of the functions in the [`Options`], so the caller may hold locks that these need. The same holds
-    /// for all other methods. A wait for a member event also covers the value of the
-    /// [`clock_source`](Options::clock_source).
+    /// It calls none of the functions in the [`Options`], so the caller may hold locks that these need. But release any
+    /// lock that [`on_health`](Options::on_health) or [`on_error`](Options::on_error) needs before you wait for the
+    /// snapshot or drop its last clone, because these two run on the writer thread. A wait for a member event also covers
+    /// the value of the [`clock_source`](Options::clock_source).
     ///
     /// An event is [dropped](Position::dropped) after a close or a leave, and if its clock is higher than
     /// [`Policy::max_clock`]. Its position is never reached, and every wait for it fails with the cause.
@@ -213,7 +214,8 @@ impl Snapshotter {
         shared.request_position(shared.lock(), Until::Written, position)
     }
 
-    /// Makes all accepted events durable as soon as possible, and makes sure that the file is still at its path.
+    /// Makes all accepted events durable as soon as possible, and checks that the file is still at its path. A check that
+    /// fails with an error counts as passed, and a [stale](Health::stale) log is not checked.
     ///
     /// It fails if an event came after the close. To learn whether an event was dropped for another reason, wait for its
     /// position.
@@ -338,6 +340,8 @@ impl Snapshotter {
     }
 
     /// Calls `look` with the state. It holds the lock, so recording waits until it returns.
+    ///
+    /// `look` must not use this snapshot or a clone of it, not even through `Debug`, because that deadlocks.
     pub fn with_state<R>(&self, look: impl FnOnce(&State) -> R) -> R {
         look(self.0.shared.lock().engine.state())
     }

@@ -10,7 +10,8 @@ use snapshot_engine::Instant;
 use super::{Contact, Rejoiner, Step};
 
 impl Rejoiner {
-    /// Does what [`run`](Self::run) does, without a thread, and with up to four contacts at a time.
+    /// Does what [`run`](Self::run) does, without a thread, and with up to four contacts at a time. A contact no
+    /// longer counts among the four once its node is recorded as alive, failed or gone.
     ///
     /// `join` gets a name and an address. `sleep` is the timer of the runtime. After a leave, a close or
     /// [`cancel`](Self::cancel), the run ends at once and drops the contacts in progress. You may also drop the run

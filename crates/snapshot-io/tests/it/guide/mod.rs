@@ -30,6 +30,8 @@ mod leave;
 mod metrics;
 mod pass_on;
 mod power;
+#[expect(clippy::print_stderr, reason = "the page has a program, no library")]
+mod reopen;
 mod sets;
 mod with_clock;
 
@@ -46,7 +48,7 @@ use test_support::temporary;
 use crate::common::{DEADLINE, child};
 
 /// The files with the blocks of the page.
-const BLOCKS: [&str; 10] = [
+const BLOCKS: [&str; 11] = [
     include_str!("asynchronous.rs"),
     include_str!("coordinate.rs"),
     include_str!("ids.rs"),
@@ -54,6 +56,7 @@ const BLOCKS: [&str; 10] = [
     include_str!("metrics.rs"),
     include_str!("pass_on.rs"),
     include_str!("power.rs"),
+    include_str!("reopen.rs"),
     include_str!("sets.rs"),
     include_str!("with_clock.rs"),
     include_str!("../../../../cluster-guard/tests/it/guide/agent.rs"),
@@ -292,6 +295,34 @@ fn the_agent_continues_when_the_disk_is_full() {
     // Nothing is lost: it is written from memory.
     while log.sync().wait(Duration::from_secs(5)).is_err() {}
     assert!(log.health().is_good());
+}
+
+#[test]
+fn another_thread_reopens_a_snapshot_that_a_second_agent_has_written() {
+    test_support::watch();
+    let (disk, path) = (SimStorage::new(), Path::new("/serf.snapshot"));
+    let options = Options::new().storage(disk.clone()).check_interval(Duration::ZERO);
+    let ((agent, logs), its_options) = (std::sync::mpsc::channel(), options.clone());
+    let keeper = std::thread::spawn(move || reopen::keep_open(&its_options, path, &agent));
+    let (old, _) = logs.recv_timeout(DEADLINE).unwrap();
+    old.sync().wait(DEADLINE).unwrap();
+
+    disk.unplant("/serf.snapshot.lock");
+    let (second, _) = options.clone().open(path).unwrap();
+    second.record_alive("web-2", "10.0.0.2:7946").unwrap();
+    second.close().wait(DEADLINE).unwrap();
+    let store = |log: &Snapshotter| {
+        log.durable(log.record_alive("web-3", "10.0.0.3:7946").unwrap()).wait(DEADLINE)
+    };
+    store(&old).unwrap_err();
+
+    let (new, recovery) = logs.recv_timeout(DEADLINE).unwrap();
+    assert_eq!(recovery.alive, 1);
+    store(&new).unwrap();
+    drop(logs);
+    new.close().wait(DEADLINE).unwrap();
+    keeper.join().unwrap().unwrap();
+    assert_eq!(options.open(path).unwrap().1.alive, 2);
 }
 
 #[tokio::test]
