@@ -16,8 +16,9 @@ pub(super) fn refuse(draft: &mut Draft<'_>) -> Result<(), String> {
     if !servers.iter().any(has_run) || servers.iter().any(|agent| has_had_leader(agent)) {
         return Ok(());
     }
-    let mut causes = equal_names(draft, &servers);
-    // Servers with one name cannot meet, whatever else is set.
+    let mut causes = equal_ids(draft, &servers);
+    causes.extend(equal_names(draft, &servers));
+    // Servers with one id or name cannot form a cluster, whatever else is set.
     if causes.is_empty() {
         causes.extend(strangers(draft, &servers).map(|text| (Kind::Gossip, text)));
     }
@@ -49,12 +50,24 @@ fn has_had_leader(agent: &Agent<'_>) -> bool {
         || !facts.keystore.is_empty()
 }
 
+/// Describes the servers that share a node id, as machines of one image do.
+fn equal_ids(draft: &Draft<'_>, servers: &[&Agent<'_>]) -> Vec<(Kind, String)> {
+    let settings =
+        draft.product.choose(", and remove any setting node_id or disable_host_node_id", "");
+    // With new ids, these servers form an empty cluster, which a server with the old data would follow.
+    let describe = |(_, labels)| {
+        let text = format!(
+            "{} have the same node id, so they cannot form a cluster; only if no server of the cluster has a log, move \
+             node-id and the gossip snapshots away on each{settings}",
+            listed(labels)
+        );
+        (Kind::Configuration, text)
+    };
+    duplicates(servers, |agent| agent.id.as_deref()).map(describe).collect()
+}
+
 /// Describes the servers that share a node name, as machines of one template do.
 fn equal_names(draft: &Draft<'_>, servers: &[&Agent<'_>]) -> Vec<(Kind, String)> {
-    let mut labels: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for (name, agent) in servers.iter().filter_map(|agent| Some((agent.name.as_ref()?, agent))) {
-        labels.entry(name).or_default().push(agent.label);
-    }
     let setting = draft.product.choose("node_name", "name");
     let describe = |(name, labels)| {
         let text = format!(
@@ -63,7 +76,7 @@ fn equal_names(draft: &Draft<'_>, servers: &[&Agent<'_>]) -> Vec<(Kind, String)>
         );
         (Kind::Configuration, text)
     };
-    labels.into_iter().filter(|(_, labels)| labels.len() > 1).map(describe).collect()
+    duplicates(servers, |agent| agent.name.as_deref()).map(describe).collect()
 }
 
 /// Describes the servers that no gossip snapshot connects with another one.
@@ -121,4 +134,16 @@ fn bootstrap(servers: &[&Agent<'_>]) -> Option<String> {
             listed(several.iter().map(u64::to_string))
         ),
     })
+}
+
+/// Returns each value that several servers share, with the labels of these servers.
+fn duplicates<'a>(
+    servers: &[&'a Agent<'a>],
+    value_of: fn(&'a Agent<'a>) -> Option<&'a str>,
+) -> impl Iterator<Item = (&'a str, Vec<&'a str>)> {
+    let mut labels: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for (value, agent) in servers.iter().filter_map(|agent| Some((value_of(agent)?, agent))) {
+        labels.entry(value).or_default().push(agent.label);
+    }
+    labels.into_iter().filter(|(_, labels)| labels.len() > 1)
 }

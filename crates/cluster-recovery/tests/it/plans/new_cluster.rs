@@ -42,6 +42,35 @@ fn the_likely_cause_is_named() {
     );
 }
 
+/// Checks the causes for new servers of one image. Their advice must end with `settings`.
+fn check_equal_ids(product: Product, settings: &str) {
+    let strangers = cluster(product, 3).with(ALL, expecting(3)).with(ALL, |facts| {
+        (facts.raft, facts.details.raft.store) = (Raft::Empty, Some(Store::Bolt));
+        facts.gossip.alive.clear();
+    });
+    let ids = format!(
+        "s1 and s3 have the same node id, so they cannot form a cluster; only if no server of the cluster has a log, \
+         move node-id and the gossip snapshots away on each{settings}"
+    );
+    let copied = strangers.clone().with(&[3], |facts| facts.id = Some(id(1)));
+    check(&copied, &[&ids]);
+    assert_eq!(copied.plan().causes[0].text, ids);
+    let named = copied.with(&[1, 2], |facts| config(facts).name = Some("vm".into()));
+    check(&named, &[&ids, "s1 and s2 have the same name"]);
+    check(&strangers.clone().with(&[3], |facts| config(facts).id = Some(id(1))), &[&ids]);
+    check(&strangers.with(ALL, |facts| facts.id = None), &["may never have met"]);
+}
+
+#[test]
+fn equal_ids_of_consul_are_named_first() {
+    check_equal_ids(Consul, ", and remove any setting node_id or disable_host_node_id");
+}
+
+#[test]
+fn equal_ids_of_nomad_are_named_first() {
+    check_equal_ids(Nomad, "");
+}
+
 #[test]
 fn a_trace_of_a_leader_rules_out_a_new_cluster() {
     let traces: [fn(&mut Facts); 2] = [
