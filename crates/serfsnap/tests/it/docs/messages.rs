@@ -10,7 +10,7 @@ use serde_json::json;
 use test_support::Release::{self, Consul, CurrentNomad, Nomad};
 use test_support::{
     Agent, Cluster, KillOnDrop, Machine, Namespace, Pool, command, gossip_key, has_programs,
-    in_parallel, paths_in, skip, token, unused_host, wait_until,
+    in_parallel, paths_in, skip, token, unused_host, wait_until, write_file,
 };
 
 use crate::common::nobody::NOBODY;
@@ -36,6 +36,7 @@ const CASES: &[Case] = &[
         "Encryption is configured but remote state is not encrypted",
     ]),
     (&[Consul], confuse_ids, &["conflicting node ID", "Error while renaming Node ID"]),
+    (&[Nomad, CurrentNomad], share_id, &["found duplicate ID in configuration"]),
     (&[Consul], share_name, &["Node name conflicts"]),
     (&[Consul], damage_keyring, &["Failed to configure keyring"]),
     (&[Consul], ask_other_area, &["No path to datacenter"]),
@@ -413,6 +414,19 @@ fn confuse_ids(cluster: &mut Cluster) {
     });
     let node = json!({ "Node": "s1", "ID": token(1), "Address": cluster["c1"].addr });
     server.request("PUT", "/v1/catalog/register", &node.to_string()).unwrap();
+}
+
+/// Two new servers with one id try to begin a cluster.
+fn share_id(cluster: &mut Cluster) {
+    let mut second = Agent::new(cluster["s1"].product, "s2", cluster.root().join("s2"), Some(2));
+    second.release = cluster["s1"].release;
+    cluster.agents.push(second);
+    cluster["s1"].configure_server(&json!({ "bootstrap_expect": 2 }));
+    for server in &cluster.agents {
+        write_file(server.node_id_file(), token(1));
+    }
+    cluster.start(&["s1", "s2"]);
+    cluster["s2"].wait_join(&cluster["s1"]);
 }
 
 fn share_name(cluster: &mut Cluster) {
