@@ -10,6 +10,10 @@ use crate::log::{Log, Server};
 /// The minimum number of characters that identify an id: its first group, 32 random bits.
 pub(super) const MIN_PREFIX: usize = 8;
 
+/// Follows each advice to leave a directory out, because the files can make the newest log look like a copy.
+const MAY_BE_NEWEST: &str =
+    "that directory may have the newest writes, so first read \"Limits\" in docs/DOCTOR.md";
+
 /// Writes back the ids of servers with a log that are missing, cut, copied or newly generated.
 pub(super) fn restore(draft: &mut Draft<'_>) -> Result<(), String> {
     let (known, before) = (draft.ever_known(), draft.agents.clone());
@@ -70,7 +74,7 @@ pub(super) fn restore(draft: &mut Draft<'_>) -> Result<(), String> {
                     "give its address with --config, and with --map OLD=NEW if that address is new"
                 };
                 return Err(format!(
-                    "no file shows the right node id of {title}; {advice}, or leave the directory out"
+                    "no file shows the right node id of {title}; {advice}, or leave the directory out; {MAY_BE_NEWEST}"
                 ));
             }
         }
@@ -79,7 +83,7 @@ pub(super) fn restore(draft: &mut Draft<'_>) -> Result<(), String> {
     for (at, _) in draft.logs() {
         if let Some(other) = seen.insert(&draft.agents[at].id, at) {
             return Err(format!(
-                "{} and {} are directories of the same server; leave out the copy",
+                "{} and {} are directories of the same server; leave out the copy; {MAY_BE_NEWEST}",
                 draft.agents[other].label, draft.agents[at].label
             ));
         }

@@ -481,6 +481,24 @@ fn ids_come_back_from_raft() {
     placed.check("s3 -raft, s3 -node-id, s3 later");
 }
 
+const MAY_BE_NEWEST: &str =
+    "that directory may have the newest writes, so first read \"Limits\" in docs/DOCTOR.md";
+
+#[test]
+fn advice_to_leave_out_a_copy_warns_of_the_newest_writes() {
+    cluster(Consul, 3)
+        .with(&[3], |facts| (facts.id, facts.gossip.owner) = (Some(id(1)), Some(node(1))))
+        .check(&format!("!leave out the copy; {MAY_BE_NEWEST}"));
+}
+
+#[test]
+fn advice_to_leave_out_an_unknown_server_warns_of_the_newest_writes() {
+    cluster(Consul, 3)
+        .with(&[3], |facts| (facts.id, facts.gossip.owner) = (Some(id(1)), Some(node(8))))
+        .with(&[3], ending(2, 70))
+        .check(&format!("!leave the directory out; {MAY_BE_NEWEST}"));
+}
+
 #[test]
 fn the_keyring_of_most_servers_counts() {
     let base = cluster(Consul, 3);
