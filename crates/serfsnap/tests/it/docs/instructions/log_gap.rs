@@ -15,7 +15,7 @@ const WRITES: usize = 80;
 
 #[test]
 fn servers_with_a_gap_in_their_logs_get_their_data_back() {
-    let way_on = text_after(MERGED, "exit with `log not found`");
+    let way_on = text_after(MERGED, "exits with `log not found`");
     let set_aside = way_on.split('`').find(|code| code.starts_with("mv ")).unwrap();
     in_parallel([Release::Consul, Release::Nomad, Release::CurrentNomad], 1, |release| {
         let mut cluster = with_gap(release)?;
