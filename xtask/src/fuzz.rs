@@ -1,10 +1,12 @@
 //! Runs the fuzz targets.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::num::NonZero;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command as Process;
 use std::thread;
+use std::time::SystemTime;
 
 use crate::Outcome;
 use crate::process::{cargo, root, run, run_tests};
@@ -16,6 +18,8 @@ pub(crate) const SECONDS: u64 = 30;
 const TARGETS: &str = "fuzz/fuzz_targets";
 /// The directory for generated seeds, and for the inputs that a fuzzer finds.
 const GENERATED: &str = "target/fuzz-corpus";
+/// The directory in which cargo-fuzz saves the failing and the slow inputs of each target.
+const ARTIFACTS: &str = "fuzz/artifacts";
 
 /// The keywords of snapshots.
 const DICTIONARY: &str = "fuzz/snapshot.dict";
@@ -87,12 +91,41 @@ fn fuzz_one(target: &str, seconds: u64) -> Outcome {
     let committed = corpus_of(target)?;
     let limit = format!("-max_total_time={seconds}");
     let dictionary = (!WITHOUT_DICTIONARY.contains(&target)).then(|| format!("-dict={DICTIONARY}"));
-    run(cargo_fuzz("run")
+    let mut fuzzer = cargo_fuzz("run");
+    fuzzer
         .args([target, &found, &committed, "--"])
         .args([limit.as_str(), "-print_final_stats=1"])
         // Otherwise most of the time goes to the few inputs with lines of a megabyte.
         .arg("-entropic_scale_per_exec_time=1")
-        .args(dictionary))
+        .args(dictionary);
+    deny_slow_inputs(&root().join(ARTIFACTS).join(target), || run(&mut fuzzer))
+}
+
+/// Runs a fuzzer, and fails if it saves a slow input in `directory`. libFuzzer itself succeeds in that case.
+fn deny_slow_inputs(directory: &Path, fuzzer: impl FnOnce() -> Outcome) -> Outcome {
+    fs::create_dir_all(directory)?;
+    let before = slow_inputs(directory)?;
+    fuzzer()?;
+    match slow_inputs(directory)?.difference(&before).next() {
+        None => Ok(()),
+        Some((path, _)) => Err(format!(
+            "the input {} is slow; see \"If an input fails\" in fuzz/README.md",
+            path.display()
+        )
+        .into()),
+    }
+}
+
+/// Returns the slow inputs with their modification times, because a second run saves an input under the same name.
+fn slow_inputs(directory: &Path) -> Outcome<BTreeSet<(PathBuf, SystemTime)>> {
+    let mut inputs = BTreeSet::new();
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        if entry.file_name().to_string_lossy().starts_with("slow-unit-") {
+            inputs.insert((entry.path(), entry.metadata()?.modified()?));
+        }
+    }
+    Ok(inputs)
 }
 
 /// Returns the directory of a target's committed inputs.
@@ -118,6 +151,19 @@ fn cargo_fuzz(command: &str) -> Process {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_run_fails_if_it_saves_a_slow_input() {
+        let directory = tempfile::tempdir().unwrap();
+        let slow = directory.path().join("slow-unit-1");
+        for _ in 0..2 {
+            deny_slow_inputs(directory.path(), || Ok(())).unwrap();
+            let error =
+                deny_slow_inputs(directory.path(), || Ok(fs::write(&slow, "a")?)).unwrap_err();
+            assert!(error.to_string().contains("slow-unit-1 is slow"), "{error}");
+            fs::File::create(&slow).unwrap().set_modified(SystemTime::UNIX_EPOCH).unwrap();
+        }
+    }
 
     #[test]
     fn targets_or_a_corpus_that_are_gone_are_an_error() {
