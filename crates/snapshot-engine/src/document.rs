@@ -144,8 +144,8 @@ impl DocumentReader {
 impl Document {
     /// Applies a record after all those of the file. Returns whether that changed anything.
     ///
-    /// It checks nothing. Readers skip an invalid node or clock, and the value that it has replaced is lost. So check with
-    /// [`Member::new`](crate::Member::new) and [`Policy::admit`] first.
+    /// This method checks nothing. Readers skip an invalid node or clock, and the value that the record has replaced is
+    /// lost. So check with [`Member::new`](crate::Member::new) and [`Policy::admit`] first.
     ///
     /// A `leave` has no effect: only an agent may leave.
     pub fn apply(&mut self, record: &Record<'_>) -> bool {

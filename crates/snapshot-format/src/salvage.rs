@@ -13,8 +13,8 @@ const ALIVE: &[u8] = b"alive: ";
 /// zeros of a lost block. The innermost record was written last and is complete. The `alive: ` in `not-alive: ` does
 /// not count, in any letter case.
 ///
-/// Each record costs time in proportion to its length, so taking all records of a line can take quadratic time. Only one
-/// of the first two can be the innermost valid node.
+/// Each record costs time in proportion to its length, so taking all records of a line can take quadratic time. The
+/// innermost valid node, if there is one, is the first or the second record.
 ///
 /// Clocks, `not-alive` and `leave` are not searched for: a hostile member may choose a name that contains them. A wrong
 /// node costs only one attempt to connect.

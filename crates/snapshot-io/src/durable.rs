@@ -24,6 +24,7 @@ type Answer = Result<(), NotDurable>;
 /// [dropped](NotDurable::dropped) fails at once. Dropping a request has no effect.
 ///
 /// After two failed rewrites in a row, a request for events waits up to a second for the next attempt.
+/// A [`close`](crate::Snapshotter::close) usually outlasts the failure of an attempt that began before it.
 #[derive(Debug)]
 #[must_use = "wait for it to know that the events are durable"]
 pub struct Durable(Arc<Slot<Answer>>);

@@ -184,8 +184,8 @@ impl Options {
     /// compaction. No other thread does, so the function may take a lock that the host holds while it uses the snapshot.
     ///
     /// Let this function, and each other one in the options, capture only what it reads. If it refers to the value that
-    /// owns the [`Snapshotter`], even by a `Weak`, call [`close`](Snapshotter::close) and wait before you drop that value.
-    /// Otherwise the last events or the last clock can be lost.
+    /// owns the [`Snapshotter`], even by a `Weak`, call [`close`](Snapshotter::close) and wait for its result before you
+    /// drop that value. Otherwise the last events or the last clock can be lost.
     ///
     /// A wait for a member event also covers the clock, if the sources answer within 50 ms. Otherwise the wait goes on
     /// without them, and the value is recorded when it arrives. After two late calls within a second or within 32 waits,
@@ -237,7 +237,7 @@ impl Options {
     /// Sets a function that the writer thread calls after each change of health, without holding a lock.
     ///
     /// Nothing is written until it returns. So it must not wait for the snapshot, drop its last clone, or take a lock that
-    /// the host holds while it does either. Send the health to another thread instead, through an unbounded channel.
+    /// the host holds during such a wait or drop. Send the health to another thread instead, through an unbounded channel.
     ///
     /// If it panics, recording continues, and the health gets
     /// [`Warning::CallbackPanicked`](crate::Warning::CallbackPanicked). It is not called for a close, or for a call
@@ -254,7 +254,8 @@ impl Options {
     /// It is not called while retries fail with the same error.
     ///
     /// It runs on the writer thread, under the rules of [`on_health`](Self::on_health): it must not wait for the snapshot,
-    /// drop its last clone, or take a lock that the host holds while it does either.
+    /// drop its last clone, or take a lock that the host holds during such a wait or drop. Send the news through an
+    /// unbounded channel instead.
     #[must_use]
     pub fn on_error(mut self, call: impl Fn(&io::Error) + Send + Sync + 'static) -> Self {
         self.listeners.on_error = Some(Arc::new(call));
@@ -277,15 +278,15 @@ impl Options {
     ///
     /// On a read-only disk, an existing snapshot opens with its state and a bad [`Health`]. It is written once the disk
     /// allows, unless another snapshotter holds the lock or has [written](crate::Cause::Superseded) by then.
-    /// But it is an error if a missing file cannot be created, or if a file of another cluster or of a newer format cannot
-    /// be [kept aside](Recovery::kept_aside).
     ///
     /// If another program, such as a file server, has a lease on the file, this waits up to a second for it to end.
     ///
     /// Open the snapshot after daemonising: a fork inherits the lock file but not the thread.
     ///
     /// # Errors
-    /// [`OpenError`]. A read error never counts as the end of the file.
+    /// [`OpenError`]. A read error never counts as the end of the file. It is also an error if a missing file cannot be
+    /// created, or if a file of another cluster or of a newer format cannot be [kept aside](Recovery::kept_aside), as on a
+    /// read-only disk.
     #[doc(alias = "NewSnapshotter")]
     pub fn open(self, path: impl AsRef<Path>) -> Result<(Snapshotter, Recovery), OpenError> {
         let opened = open::open(&self, path.as_ref(), time::wall())?;

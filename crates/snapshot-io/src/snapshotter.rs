@@ -214,8 +214,8 @@ impl Snapshotter {
         shared.request_position(shared.lock(), Until::Written, position)
     }
 
-    /// Makes all accepted events durable as soon as possible, and checks that the file is still at its path. A check that
-    /// fails with an error counts as passed, and a [stale](Health::stale) log is not checked.
+    /// Makes all accepted events durable as soon as possible, and checks that the file is still at its path. If the
+    /// system answers that check with an error, the file counts as present. A [stale](Health::stale) log is not checked.
     ///
     /// It fails if an event came after the close. To learn whether an event was dropped for another reason, wait for its
     /// position.
@@ -271,8 +271,8 @@ impl Snapshotter {
     ///
     /// It also stores the clock and the coordinate, and ends every [`Rejoiner`](crate::Rejoiner). This closes the
     /// snapshot for every clone: later events are dropped. If the one attempt to make everything durable fails, the
-    /// files are closed nevertheless. A file operation that was already running counts as that attempt only if it fails
-    /// while the lock is missing, or another snapshotter may have written the file.
+    /// files are closed nevertheless. The failure of an earlier file operation does not prevent that attempt, provided
+    /// that this snapshotter holds its lock and was the last to write the file.
     ///
     /// It blocks until the [`clock_source`](Options::clock_source) and the
     /// [`coordinate_source`](Options::coordinate_source) have answered, but at most 50 ms for each call, and never for the

@@ -19,7 +19,7 @@ pub fn keep_open(
         if agent.send((log.clone(), recovery)).is_err() || !causes.iter().any(needs_reopening) {
             return Ok(());
         }
-        // Even a close that fails releases the lock.
+        // A failed close releases the lock, too. If the disk hangs, the next `open` fails with `Locked`.
         if let Err(error) = log.close().wait(Duration::from_secs(5)) {
             eprintln!("snapshot: {error}");
         }
