@@ -33,7 +33,8 @@ pub(crate) const SEALED_AT: UnixMillis = UnixMillis(1_763_867_000_000);
 
 /// Expands the runs of an input.
 ///
-/// Invalid runs, and those that would make the result longer than [`MAX_STRETCHED`], are copied unchanged.
+/// Invalid runs, and those that would make the result longer than [`MAX_STRETCHED`], are copied unchanged. So is a run of
+/// newlines: no limit needs a million empty lines, and their checks would make it a slow input.
 #[must_use]
 pub fn stretch(input: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(input.len());
@@ -42,6 +43,7 @@ pub fn stretch(input: &[u8]) -> Vec<u8> {
         let length = |index: &u8| RUN_LENGTHS.get(usize::from(*index));
         if first == RUN
             && let [byte, index, after @ ..] = after
+            && *byte != b'\n'
             && let Some(&length) = length(index)
             && out.len() + length + after.len() <= MAX_STRETCHED
         {
@@ -132,6 +134,7 @@ mod tests {
     fn runs_are_expanded() {
         assert_eq!(stretch(b"a\x1ax\x00b"), b"axxxxxxxb");
         assert_eq!(stretch(b"a\x1ax\xffb\x1a"), b"a\x1ax\xffb\x1a");
+        assert_eq!(stretch(b"\x1a\n\x09"), b"\x1a\n\x09");
         let most = stretch(&[RUN, b'x', 9].repeat(3));
         assert_eq!(most.len(), 2 * (MAX_LINE - 20) + 3);
     }

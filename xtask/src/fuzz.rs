@@ -143,6 +143,10 @@ fn cargo_fuzz(command: &str) -> Process {
     // The address sanitizer needs an unstable flag, which this variable enables in a stable compiler.
     // It lets libFuzzer see the values that the target compares with, and limits allocations.
     fuzz.env("RUSTC_BOOTSTRAP", "1");
+    // With a fake stack for each call, or optimised for size, the checks alone make a line of a megabyte a slow input.
+    // Safe Rust cannot use a stack after its return.
+    fuzz.env("ASAN_OPTIONS", "detect_stack_use_after_return=0");
+    fuzz.env("CARGO_PROFILE_RELEASE_OPT_LEVEL", "2");
     // Optimisation across crates takes longer for each target than it saves.
     fuzz.env("CARGO_PROFILE_RELEASE_LTO", "off").env("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "16");
     fuzz

@@ -284,9 +284,12 @@ fn is_record(line: &[u8]) -> bool {
 fn salvage(line: &[u8]) -> Option<(&[u8], &[u8])> {
     let open = line.starts_with(b"alive: ") || line.starts_with(b"coordinate: ");
     let removes = |at: &usize| *at > 3 && line[at - 4..*at].eq_ignore_ascii_case(b"not-");
-    let starts = (1..line.len()).rev().filter(|at| !removes(at));
-    let mut found = starts.filter_map(|at| split_last(line[at..].strip_prefix(b"alive: ")?));
-    found.find(|(name, addr)| (open || !is_record(line)) && is_node(name, addr))
+    let (head, addr) = split_last(line).filter(|(_, addr)| is_node(b"any", addr))?;
+    // A record that begins further left has a name of more than 16 KiB.
+    let starts = (1..head.len()).rev().take(17 << 10).filter(|at| !removes(at));
+    let mut names = starts.filter_map(|at| head[at..].strip_prefix(b"alive: "));
+    let name = names.find(|name| is_node(name, b"any:1"))?;
+    (open || !is_record(line)).then_some((name, addr))
 }
 
 /// Whether hardened replay takes a node. By its letters an IPv4 address is a host name; a run of
