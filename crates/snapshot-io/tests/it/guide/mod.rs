@@ -302,7 +302,7 @@ fn another_thread_reopens_a_snapshot_that_a_second_agent_has_written() {
     test_support::watch();
     let (disk, path) = (SimStorage::new(), Path::new("/serf.snapshot"));
     let options = Options::new().storage(disk.clone()).check_interval(Duration::ZERO);
-    let ((agent, logs), its_options) = (std::sync::mpsc::channel(), options.clone());
+    let ((agent, logs), its_options) = (std::sync::mpsc::sync_channel(0), options.clone());
     let keeper = std::thread::spawn(move || reopen::keep_open(&its_options, path, &agent));
     let (old, _) = logs.recv_timeout(DEADLINE).unwrap();
     old.sync().wait(DEADLINE).unwrap();

@@ -1,5 +1,5 @@
 use std::path::Path;
-use std::sync::mpsc::{self, Sender};
+use std::sync::mpsc::{self, SyncSender};
 use std::time::Duration;
 
 use snapshot_io::{Cause, OpenError, Options, Recovery, Snapshotter};
@@ -8,7 +8,7 @@ use snapshot_io::{Cause, OpenError, Options, Recovery, Snapshotter};
 pub fn keep_open(
     options: &Options,
     path: &Path,
-    agent: &Sender<(Snapshotter, Recovery)>,
+    agent: &SyncSender<(Snapshotter, Recovery)>,
 ) -> Result<(), OpenError> {
     let needs_reopening = |cause| matches!(cause, Some(Cause::Superseded | Cause::WriterStopped));
     loop {
