@@ -410,6 +410,11 @@ fn an_interrupted_recovery_against_a_move_in_raft_is_refused_with_its_undo() {
 #[test]
 fn an_interrupted_recovery_without_the_facts_of_a_clone_is_refused_with_its_undo() {
     let Some(host) = Host::with(&corpus("released/3987ca8/cloned")) else { return };
+    // The facts of s1 are from today, and `recover` refuses facts that are more than a day apart.
+    let path = host.0.path().join("clone.json");
+    let mut clone = read_json(&path);
+    clone["time"] = host.facts("s1")["time"].take();
+    fs::write(path, clone.to_string()).unwrap();
     undo_and_recover(&host, &["--config=s1.hcl", "clone.json"]);
     let expected = json!({ "id": null, "peers_file": null });
     contained(&expected, &host.facts("s1")).unwrap();
