@@ -405,3 +405,7 @@ fn ports(replay: &mut Replay, reader: &DocumentReader, choose: impl FnOnce(&Repl
 fn ignored_leave(engine: &mut Engine) {
     engine.handle_ignored_leave();
 }
+
+fn missing_nodes(policy: &Policy) {
+    gives::<Option<Duration>>(policy.fail_missing_after);
+}

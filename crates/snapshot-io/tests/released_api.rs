@@ -564,3 +564,7 @@ fn replacing_any_file(
     let replaced: Result<(), NotReplaced> = replace_file(storage, path, next, model, mode, body);
     gives::<Result<(), (io::Error, bool)>>(replaced.map_err(|it| (it.error, it.is_renamed)));
 }
+
+fn missing_nodes(options: Options, time_with_peer: Duration) {
+    gives::<Options>(options.fail_missing_after(time_with_peer));
+}
