@@ -95,4 +95,19 @@ impl Log {
     pub fn ever_known(&self) -> impl Iterator<Item = &Server> {
         self.configurations.iter().flat_map(|configuration| &configuration.servers)
     }
+
+    /// Returns the end of the snapshot that directly precedes the stored entries, as that of a `peers.json` does.
+    pub(crate) fn beginning(&self) -> Option<Position> {
+        let Some(first) = self.terms.first() else { return self.snapshot };
+        let mut ends = self.configurations.iter().map(|configuration| configuration.at);
+        ends.find(|at| at.index.checked_add(1) == Some(first.index))
+    }
+
+    /// Returns the term of an entry, unless the log ends before it or has dropped it.
+    pub(crate) fn term_at(&self, index: u64) -> Option<u64> {
+        let Self { last, snapshot, terms, .. } = self;
+        let exact = [Some(*last), *snapshot].into_iter().flatten().find(|at| at.index == index);
+        let stored = terms.iter().rfind(|first| first.index <= index && index <= last.index);
+        exact.or(stored.copied()).map(|at| at.term)
+    }
 }

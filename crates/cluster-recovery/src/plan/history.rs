@@ -158,7 +158,7 @@ fn is_cut_off(draft: &Draft<'_>, older: History<'_>, newer: History<'_>) -> bool
 fn has_dropped(newer: History<'_>, older: History<'_>, server: &Agent<'_>) -> bool {
     older.log.last < newer.log.last
         && !newer.log.servers().iter().any(|listed| server.has_id(&listed.id))
-        && newer.beginning().is_none_or(|at| at < older.log.last)
+        && newer.log.beginning().is_none_or(|at| at < older.log.last)
         && newer.servers_at(older.log.last.index).is_none()
         && !newer.comparisons(older).any(|(_, is_equal)| is_equal)
 }
@@ -192,7 +192,7 @@ impl<'a> History<'a> {
         let end = self.log.snapshot?;
         let overwrites = |entry: &Position| entry.term > end.term && entry.index <= end.index;
         let is_skipped = other.log.last.term > end.term
-            && other.term_at(end.index).is_some_and(|term| term != end.term);
+            && other.log.term_at(end.index).is_some_and(|term| term != end.term);
         (is_skipped || other.log.terms.iter().chain([&other.log.last]).any(overwrites))
             .then_some(end.index)
     }
@@ -216,7 +216,7 @@ impl<'a> History<'a> {
     /// The file leaves no entry. Its trace is that both logs have different servers at the same place.
     fn peers_file_unknown_to(self, other: Self) -> Option<u64> {
         let differs = |at: Position, ours: &[Server]| {
-            other.term_at(at.index) == Some(at.term)
+            other.log.term_at(at.index) == Some(at.term)
                 && other.servers_at(at.index).is_some_and(|theirs| theirs != ours)
         };
         let mut oldest_first = self.log.configurations.iter().rev();
@@ -228,7 +228,7 @@ impl<'a> History<'a> {
             let is_unlogged = snapshot.servers_index == 1
                 && other.log.last <= snapshot.at
                 && other.log.servers() != snapshot.servers;
-            (is_unlogged && self.beginning().is_none_or(|at| at < other.log.last))
+            (is_unlogged && self.log.beginning().is_none_or(|at| at < other.log.last))
                 .then_some(snapshot.at.index)
         };
         visible.map(|ours| ours.at.index).or_else(compacted)
@@ -246,7 +246,7 @@ impl<'a> History<'a> {
         // Terms change only at these places.
         let places =
             [self, other].into_iter().flat_map(|one| one.log.terms.iter().chain([&one.log.last]));
-        let differs = |index: &u64| match (self.term_at(*index), other.term_at(*index)) {
+        let differs = |index: &u64| match (self.log.term_at(*index), other.log.term_at(*index)) {
             (Some(ours), Some(theirs)) => ours != theirs,
             _ => false,
         };
@@ -274,21 +274,6 @@ impl<'a> History<'a> {
                 (head.first.index..=u64::MAX).map(|index| Position { index, ..head.first });
             places.zip(head.sums.iter().copied())
         })
-    }
-
-    /// Returns the end of the snapshot that directly precedes the stored entries, as that of a `peers.json` does.
-    fn beginning(self) -> Option<Position> {
-        let Some(first) = self.log.terms.first() else { return self.log.snapshot };
-        let mut ends = self.log.configurations.iter().map(|configuration| configuration.at);
-        ends.find(|at| at.index.checked_add(1) == Some(first.index))
-    }
-
-    /// Returns the term of an entry, unless the log ends before it or has dropped it.
-    fn term_at(self, index: u64) -> Option<u64> {
-        let Log { last, snapshot, terms, .. } = self.log;
-        let exact = [Some(*last), *snapshot].into_iter().flatten().find(|at| at.index == index);
-        let stored = terms.iter().rfind(|first| first.index <= index && index <= last.index);
-        exact.or(stored.copied()).map(|at| at.term)
     }
 
     /// Returns the servers that were in force at an entry, unless a change may have been dropped from the log.
