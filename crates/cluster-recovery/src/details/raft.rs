@@ -13,8 +13,8 @@ pub struct RaftDetails {
     pub store: Option<Store>,
     /// The newest snapshot whose checksum is right, also if the log is damaged.
     pub snapshot: Option<Snapshot>,
-    /// The damaged snapshots that must move away, such as `raft/snapshots/2-34-1798`, so that the server loads its
-    /// log. If that is damaged too, so that it loads the intact snapshot.
+    /// The damaged snapshots that must move away, such as `raft/snapshots/2-34-1798`, so that the server loads and
+    /// sends an intact one.
     pub damaged_snapshots: Vec<String>,
     /// The beginnings of the newest terms, oldest first.
     pub term_heads: Vec<TermHead>,

@@ -300,7 +300,8 @@ struct Snapshots {
     damaged: Vec<Damage>,
     /// The reason why the server would not start, or would load wrong data.
     obstacle: Option<RaftError>,
-    /// The folders that must move away to remove that obstacle.
+    /// The damaged folders that Raft sorts before the intact snapshot. They must move away even if the server starts,
+    /// because a leader always sends the first one to a server that is behind.
     in_the_way: Vec<String>,
     /// The first snapshot with an unknown layout, which prevents any judgement.
     unknown: Option<RaftError>,
@@ -370,14 +371,11 @@ impl Snapshots {
         if is_misled || snapshots.intact.is_none() || refused.len() >= RETAINED_SNAPSHOTS {
             snapshots.obstacle = snapshots.damaged.get(first_refused).map(Damage::error);
         }
-        if snapshots.obstacle.is_some() {
-            snapshots.in_the_way = refused.iter().map(|dir| folder_name(dir)).collect();
-        }
+        snapshots.in_the_way = refused.iter().map(|dir| folder_name(dir)).collect();
         if let Some(Snapshot { at, servers, .. }) = snapshots.intact.clone() {
             snapshots.usable.push(Configuration { at, servers });
             // Once those in the way have moved, the intact snapshot is the first.
-            let place = refused.len() - snapshots.in_the_way.len();
-            for dir in listed.take(RETAINED_SNAPSHOTS.saturating_sub(1 + place)) {
+            for dir in listed.take(RETAINED_SNAPSHOTS - 1) {
                 let meta = Meta::read(files, dir)?;
                 let at = meta.end();
                 snapshots.usable.push(Configuration { at, servers: meta.configuration.sorted() });
