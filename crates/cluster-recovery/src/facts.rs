@@ -234,7 +234,9 @@ impl Facts {
 
     /// Drops the details that version 0.4.0 did not gather.
     fn drop_optional_details(&mut self) {
-        self.details.raft.wal.hole = None;
+        let raft = &mut self.details.raft;
+        (raft.wal.hole, raft.before_low_term, raft.outranked) = (None, None, None);
+        (raft.has_low_term, raft.has_deposed_tail) = (false, false);
         let gossip = &mut self.details.gossip;
         (gossip.owner_by_raft, gossip.arrivals, gossip.applied_map) = (None, None, None);
         gossip.server_names.clear();

@@ -74,6 +74,16 @@ pub struct Block {
     pub sum: u32,
 }
 
+impl Position {
+    /// The lowest term of an entry. A new cluster has only its first entry in it, and is first led in the next one.
+    pub(crate) const FIRST_TERM: u64 = 1;
+
+    /// Returns whether this can only be of a cluster whose terms have begun again, or of a snapshot lowered for that.
+    pub(crate) const fn is_lowered(self) -> bool {
+        self.term == Self::FIRST_TERM && self.index > 1
+    }
+}
+
 impl Log {
     /// Returns the servers of the configuration in force.
     #[must_use]
@@ -94,6 +104,12 @@ impl Log {
     /// Returns the servers of all configurations, the newest first.
     pub fn ever_known(&self) -> impl Iterator<Item = &Server> {
         self.configurations.iter().flat_map(|configuration| &configuration.servers)
+    }
+
+    /// Returns whether the snapshot has a higher term than the last entry, or than the next entry may get.
+    pub(crate) fn has_low_term(&self) -> bool {
+        let lowest = self.last.term.min(self.current_term.max(Position::FIRST_TERM));
+        self.snapshot.is_some_and(|end| end.term > lowest)
     }
 
     /// Returns the end of the snapshot that directly precedes the stored entries, as that of a `peers.json` does.

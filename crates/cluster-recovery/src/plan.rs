@@ -10,6 +10,7 @@
 //! | [`election`] | Will the newest log win then, or does it need a `peers.json`? |
 //!
 //! [`any_order`] replaces the third with one sentence: every server that can stand for election has the newest log.
+//! The argument needs terms that never fall, so [`terms`] refuses servers whose terms have begun again.
 //! At the end, [`outcome`] judges the files that the steps would leave, and [`outside`] lists where else they lead.
 
 mod addresses;
@@ -33,6 +34,7 @@ mod outside;
 mod restored;
 mod salvage;
 mod startup;
+mod terms;
 
 use std::collections::BTreeMap;
 
@@ -510,6 +512,7 @@ fn run_stages(draft: &mut Draft<'_>) -> Result<Lost, String> {
     files::metadata(draft);
     startup::check(draft)?;
     emptying::require_newest(draft)?;
+    terms::refuse_begun_again(draft)?;
     logs::check_readable(draft)?;
     // No stage for Raft needs the keys, and a doubt about the data is the more urgent one. For example, with a tie
     // between two keyrings and with forked logs, the refusal is about the fork. So this refusal waits.
@@ -527,10 +530,11 @@ fn run_stages(draft: &mut Draft<'_>) -> Result<Lost, String> {
     // Which log becomes that of the cluster.
     choose_history(draft, &mut lost)?;
     let peers = plan_election(draft, &lost)?;
-    keyrings_checked?;
     if let Some(first) = draft.first {
         first.repeat_order(draft);
     }
+    terms::check_election(draft, peers.as_deref())?;
+    keyrings_checked?;
 
     // What depends on which servers keep their logs, and on their turns.
     emptying::give_empty_logs(draft)?;

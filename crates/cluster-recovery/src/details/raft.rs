@@ -16,6 +16,19 @@ pub struct RaftDetails {
     /// The damaged snapshots that must move away, such as `raft/snapshots/2-34-1798`, so that the server loads and
     /// sends an intact one.
     pub damaged_snapshots: Vec<String>,
+    /// Whether the intact snapshot has a higher term than the server, than a later entry, or than a snapshot with more
+    /// entries, as after a deleted `raft.db`. Facts of version 0.6.7 and older lack this and the next three fields.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_low_term: bool,
+    /// With a low term: the last entry of the old snapshot after which the log begins, if there is one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub before_low_term: Option<u64>,
+    /// The end of a snapshot with more entries than the intact one, which Raft does not load because of its lower term.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub outranked: Option<Position>,
+    /// Whether the entries after the snapshot are unconfirmed ones of a deposed leader, which was sent that snapshot.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_deposed_tail: bool,
     /// The beginnings of the newest terms, oldest first.
     pub term_heads: Vec<TermHead>,
     /// The Unix time, in seconds, at which the leader wrote the last entry, if the log has it.

@@ -18,11 +18,11 @@ struct History<'a> {
 
 /// Refuses logs that may have forked, unless the operator has given up one side. `named` are the lost agents.
 pub(super) fn settle(draft: &mut Draft<'_>, named: &[usize]) -> Result<(), String> {
-    // An intact log is given up only to choose a side.
+    // An intact log is given up only to choose a side. A server whose terms have begun again is a side of its own.
     let is_forked = is_forked(draft);
     for &at in named {
         let title = draft.title(at);
-        if is_forked {
+        if is_forked || draft.agents[at].log.is_some_and(Log::has_low_term) {
             let text =
                 format!("{title} is named as lost, so its writes since the split are given up");
             draft.cause(Kind::RaftData, text);
@@ -90,6 +90,12 @@ fn trace_of_fork(draft: &Draft<'_>, a: usize, b: usize) -> Option<String> {
     let (first, second) = (draft.title(a), draft.title(b));
     let is_newest = draft.newest().is_some_and(|newest| newest.last == one.log.last);
     let is_shared = |id: &String| other.log.ever_known().any(|server| server.id == *id);
+    if has_begun_again_alone(one, other) {
+        return Some(format!(
+            "the logs of {first} and {second} may contradict each other: the terms of {first} have begun again, as \
+             after a deleted raft.db, and nothing shows that {second} has its writes"
+        ));
+    }
     if is_newest && !one.log.ever_known().any(|server| is_shared(&server.id)) {
         return Some(format!(
             "{first} and {second} have no server in common, so they belong to two clusters"
@@ -135,6 +141,17 @@ fn replaced_tail(draft: &Draft<'_>, a: usize, b: usize) -> Option<String> {
         "the newer log of {first} would replace entries {from} to {to} of {second}: after an ordinary change of the \
          leader they were never confirmed, so keep {first}, unless it was restored from a backup and has run since"
     ))
+}
+
+/// Returns whether a log continues lowered snapshots, and the other one may win over it with the old terms.
+fn has_begun_again_alone(one: History<'_>, other: History<'_>) -> bool {
+    let is_lowered = |log: &Log| log.configurations.iter().any(|list| list.at.is_lowered());
+    let has_entries = !one.log.terms.is_empty() || !one.log.last.is_lowered();
+    is_lowered(one.log)
+        && has_entries
+        && !is_lowered(other.log)
+        && one.log.last.term < other.log.last.term
+        && other.log.term_at(one.log.last.index) != Some(one.log.last.term)
 }
 
 /// Returns whether an older log may have gone on in a group of its own, at entries that the newer one has compacted.

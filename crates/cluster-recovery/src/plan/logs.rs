@@ -60,25 +60,15 @@ pub(super) fn check_readable(draft: &mut Draft<'_>) -> Result<(), String> {
     ))
 }
 
-/// Moves damaged snapshots away from the logs that stay, and warns of a term that makes new snapshots look old.
+/// Moves damaged snapshots away from the logs that stay.
 pub(super) fn set_snapshots_aside(draft: &mut Draft<'_>) {
-    for (at, log) in draft.logs() {
+    for (at, _) in draft.logs() {
         let title = draft.title(at);
         for folder in &draft.agents[at].facts.details.raft.damaged_snapshots {
             let text =
                 format!("{title} has a damaged snapshot in {folder}, and can start without it");
             draft.cause(Kind::RaftData, text);
             draft.move_away(at, folder);
-        }
-        if let Some(end) = log.snapshot.filter(|end| end.term > log.current_term) {
-            draft.plan.warnings.push(format!(
-                "{title} is in term {}, but its snapshot is of term {}, as after a deleted raft.db; new snapshots \
-                 count as older and are dropped, so a later start can fail: save a snapshot as soon as the cluster \
-                 serves, and restore it into a new cluster{}",
-                log.current_term,
-                end.term,
-                keys::for_restore(draft.product)
-            ));
         }
     }
 }

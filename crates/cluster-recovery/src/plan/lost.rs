@@ -60,6 +60,12 @@ pub(super) fn resolve(draft: &mut Draft<'_>) -> Result<Lost, String> {
     Ok(lost)
 }
 
+/// Returns whether a word names a given server. Unlike [`resolve`], this needs no addresses.
+pub(super) fn is_named(draft: &Draft<'_>, agent: &Agent<'_>) -> bool {
+    let mut words = draft.circumstances.lost.iter().map(|word| plain(word));
+    words.any(|word| !word.is_empty() && is_agent(draft.without_datacenter(word), agent))
+}
+
 /// Warns of each intact log that `--lost` gives up, because the configuration beside it is that of a client.
 fn warn_of_demoted(draft: &mut Draft<'_>, lost: &Lost) {
     let warning = |id: &String| {

@@ -91,6 +91,10 @@ pub(super) fn facts(
         details.ballot = ballot(files, &raft_dir, details.store)?;
         let mut snapshots = Snapshots::read(files, &raft_dir)?;
         details.snapshot = snapshots.intact.take();
+        details.outranked = snapshots.outranked;
+        let terms = details.ballot.as_ref().zip(details.snapshot.as_ref());
+        details.has_low_term = details.outranked.is_some()
+            || terms.is_some_and(|(ballot, it)| (1..it.at.term).contains(&ballot.term));
         let in_the_way = snapshots.in_the_way.clone();
         // With a damaged log, the server can only go back to the intact snapshot.
         let folders = snapshots.damaged.iter().filter(|damage| damage.end.index > 0);
@@ -104,6 +108,9 @@ pub(super) fn facts(
             return Ok(Raft::Empty);
         };
         details.damaged_snapshots = in_the_way;
+        details.has_low_term |= summed.log.has_low_term();
+        details.before_low_term = summed.before_low_term;
+        details.has_deposed_tail = summed.has_deposed_tail;
         details.term_heads = summed.term_heads;
         details.last_time = summed.last_time;
         details.last_chunk = summed.last_chunk;
@@ -296,6 +303,8 @@ struct Snapshots {
     intact: Option<Snapshot>,
     /// That snapshot, and then the older one if the server would try it, too.
     usable: Vec<Configuration>,
+    /// The end of the snapshot with the most entries, if Raft sorts it after the intact one because of its term.
+    outranked: Option<Position>,
     /// The damaged snapshots whose entries the log must have.
     damaged: Vec<Damage>,
     /// The reason why the server would not start, or would load wrong data.
@@ -374,6 +383,10 @@ impl Snapshots {
         snapshots.in_the_way = refused.iter().map(|dir| folder_name(dir)).collect();
         if let Some(Snapshot { at, servers, .. }) = snapshots.intact.clone() {
             snapshots.usable.push(Configuration { at, servers });
+            // The names count, because no checksum covers `meta.json`.
+            let ends = listed.clone().filter_map(|dir| Some(Name::of(dir)?.end));
+            let outranked = ends.filter(|end| end.term < at.term && end.index > at.index);
+            snapshots.outranked = outranked.max_by_key(|end| end.index);
             // Once those in the way have moved, the intact snapshot is the first.
             for dir in listed.take(RETAINED_SNAPSHOTS - 1) {
                 let meta = Meta::read(files, dir)?;

@@ -28,6 +28,10 @@ pub(super) struct Summary<'a> {
     /// The usable snapshots, the one that the server loads first.
     snapshots: Vec<Configuration>,
     snapshot: Position,
+    /// The index before the entries that follow the last gap.
+    before_entries: u64,
+    /// The term of the entry at the end of the snapshot, if that is another entry than the snapshot has.
+    replaced_term: Option<u64>,
     last: Position,
     configurations: VecDeque<Configuration>,
     run: Run,
@@ -38,6 +42,8 @@ pub(super) struct Summary<'a> {
 /// The result of a pass: the log, and its part of [`RaftDetails`](crate::RaftDetails).
 pub(super) struct SummedLog {
     pub(super) log: Log,
+    pub(super) before_low_term: Option<u64>,
+    pub(super) has_deposed_tail: bool,
     pub(super) term_heads: Vec<TermHead>,
     pub(super) last_time: Option<u64>,
     pub(super) last_chunk: Option<u64>,
@@ -73,6 +79,8 @@ impl Summary<'_> {
             search: None,
             snapshot: snapshots.first().map(|snapshot| snapshot.at).unwrap_or_default(),
             snapshots,
+            before_entries: 0,
+            replaced_term: None,
             last: Position::default(),
             configurations: VecDeque::new(),
             run: Run::default(),
@@ -113,7 +121,13 @@ impl Summary<'_> {
             return Err(damaged(format!("entries {} to {} are missing", known + 1, index - 1)));
         }
         let is_replaced = self.last.index == self.snapshot.index && self.last != self.snapshot;
-        if !self.has_entries() || index - 1 != self.last.index || is_replaced {
+        let follows_gap = !self.has_entries() || index - 1 != self.last.index;
+        if follows_gap || is_replaced {
+            if follows_gap {
+                self.before_entries = index - 1;
+            } else {
+                self.replaced_term = Some(self.last.term);
+            }
             self.run = Run { marks: vec![[None; 3]; 64], ..Run::default() };
             self.run.mark(Position { term, index: index - 1 });
         } else if term < self.last.term {
@@ -166,6 +180,13 @@ impl Summary<'_> {
         self.configurations.truncate(MAX_CONFIGURATIONS);
     }
 
+    /// Returns the end of the snapshot after which the entries begin, if it is from before their terms began again.
+    fn continued_old_snapshot(&self) -> Option<Position> {
+        let mut ends = self.snapshots.iter().map(|snapshot| snapshot.at);
+        let end = ends.find(|end| end.index == self.before_entries)?;
+        (end.term > self.last.term || end.is_lowered()).then_some(end)
+    }
+
     /// Returns the log, or `None` if there is neither an entry nor a snapshot.
     pub(super) fn finish(
         self,
@@ -180,6 +201,12 @@ impl Summary<'_> {
         if self.last.term > current_term {
             return Err(damaged("the last entry has a higher term than the server"));
         }
+        let continued = self.continued_old_snapshot();
+        // The leader that sent the snapshot has also passed on its term.
+        let has_deposed_tail = self.replaced_term == Some(self.last.term)
+            && self.last.term < self.snapshot.term
+            && self.snapshot.term <= current_term
+            && continued.is_none_or(Position::is_lowered);
         let last = if self.last.index > self.snapshot.index { self.last } else { self.snapshot };
         let last_time = self.last_time.filter(|_| last == self.last);
         let run = if last == self.last { self.run } else { Run::default() };
@@ -206,6 +233,8 @@ impl Summary<'_> {
         let (blocks, terms) = (run.blocks(), run.terms.into());
         let log = Log { store, current_term, last, snapshot, terms, configurations, blocks };
         Ok(Some(SummedLog {
+            before_low_term: continued.filter(|_| log.has_low_term()).map(|end| end.index),
+            has_deposed_tail,
             log,
             term_heads: run.heads.into(),
             last_time,

@@ -921,9 +921,9 @@ fn what_a_server_loads_from_raft_is_checked() {
     let alone = chunked.without(&[2, 3]).lost(&["s2", "s3"]);
     alone.check("!entry 45 of s1 is a part of a large value");
     alone.with(&[1], |facts| log(facts).snapshot = Some(at(2, 46))).check("s1 peers=1");
-    let trapped =
-        cluster(Consul, 1).with(&[1], |facts| log(facts).snapshot = Some(at(7, 40))).plan();
-    assert!(trapped.warnings[0].contains("s1 is in term 2, but its snapshot is of term 7"));
+    let trapped = cluster(Consul, 1).with(&[1], |facts| log(facts).snapshot = Some(at(7, 40)));
+    trapped.check("!run `serfsnap facts` again");
+    trapped.with(&[1], |facts| facts.details.raft.has_low_term = true).check("!`entry=40 term=2`");
     // A former server keeps a log that no other one shares.
     let former = |facts: &mut Facts| {
         (facts.is_server, facts.id) = (false, Some(id(7)));

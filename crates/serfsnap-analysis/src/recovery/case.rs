@@ -121,6 +121,7 @@ impl Options {
                 command: &|options, is_last| {
                     options.command(if is_last && is_here { RECOVER } else { DOCTOR }, paths)
                 },
+                has_low_term: &|agent| given[agent].facts.details.raft.has_low_term,
             };
             let flags = Flags { options: self.clone(), mapping: mapping.clone() };
             Ok(Case {

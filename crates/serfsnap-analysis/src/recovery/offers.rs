@@ -49,6 +49,8 @@ struct Answer {
     flags: Result<Flags, String>,
     /// Whether nothing is left to ask, so that the command may be `recover`.
     is_last: bool,
+    /// The numbers of the agents whose data stays, if the answer chooses a side.
+    keep: Vec<usize>,
 }
 
 /// Tries commands on the agents of one case.
@@ -56,6 +58,8 @@ pub(super) struct Search<'a> {
     pub(super) plan: &'a dyn Fn(&Flags) -> Plan,
     /// Returns the command line. The second argument says whether it may be `recover`.
     pub(super) command: &'a dyn Fn(&Options, bool) -> Command,
+    /// Returns whether an agent has a lower term than its snapshot. The refusal for that has steps by hand.
+    pub(super) has_low_term: &'a dyn Fn(usize) -> bool,
 }
 
 /// The state of one search.
@@ -77,7 +81,7 @@ impl Search<'_> {
     fn follow(&self, flags: &Flags, plan: &Plan, walk: &mut Walk) -> Vec<Offer> {
         walk.path.push(flags.options.clone());
         let mut offers = Vec::new();
-        for Answer { condition, flags, is_last } in answers(flags, plan) {
+        for Answer { condition, flags, is_last, keep } in answers(flags, plan) {
             let offer = |command, commands| Offer {
                 condition: condition.clone(),
                 further: Vec::new(),
@@ -108,6 +112,9 @@ impl Search<'_> {
             match leading.map(|later| later.commands).max() {
                 Some(commands) if commands < MAX_COMMANDS => {
                     offers.push(offer(Ok((self.command)(&next.options, false)), commands + 1));
+                }
+                None if later.is_empty() && keep.into_iter().any(self.has_low_term) => {
+                    offers.push(offer(Ok((self.command)(&next.options, false)), 1));
                 }
                 None if later.is_empty() => offers.push(offer(Err(refusal.clone()), 0)),
                 _ => offers.extend(later.into_iter().map(|later| later.after(&condition, refusal))),
@@ -165,7 +172,7 @@ fn answers(flags: &Flags, plan: &Plan) -> Vec<Answer> {
     let answer = |condition: &str, is_last: bool, change: &dyn Fn(&mut Options)| {
         let mut flags = flags.clone();
         change(&mut flags.options);
-        Answer { condition: condition.to_owned(), flags: Ok(flags), is_last }
+        Answer { condition: condition.to_owned(), flags: Ok(flags), is_last, keep: Vec::new() }
     };
     let other_start = |options: &mut Options| options.any_order = !options.any_order;
     if plan.refusal.is_none() {
@@ -182,10 +189,11 @@ fn answers(flags: &Flags, plan: &Plan) -> Vec<Answer> {
         let choose = |side: &Side| {
             let members = plan.agents.iter().filter(|member| side.keep.contains(&member.agent));
             let names = listed(members.map(|member| member.title.as_str()));
-            answer(&format!("To keep the data of {names}"), false, &|options| {
+            let answer = answer(&format!("To keep the data of {names}"), false, &|options| {
                 options.lose(&side.lost);
                 options.back_to = side.back_to.or(options.back_to);
-            })
+            });
+            Answer { keep: side.keep.clone(), ..answer }
         };
         plan.sides.iter().map(choose).collect()
     } else if !plan.move_answers.is_empty() {
@@ -193,6 +201,7 @@ fn answers(flags: &Flags, plan: &Plan) -> Vec<Answer> {
             condition: shown(condition.as_bytes()),
             flags: flags.clone().with_moves(moves),
             is_last: false,
+            keep: Vec::new(),
         };
         plan.move_answers.iter().map(choose).collect()
     } else if !plan.unconfirmed_losses.is_empty() {

@@ -88,13 +88,11 @@ fn advice_to_restore_into_a_new_cluster_names_the_keystore_of_nomad() {
         (facts.raft, facts.details.raft.store) = (Raft::Empty, Some(Store::Bolt));
         facts.keystore.clear();
     };
-    let low_term = |facts: &mut Facts| log(facts).snapshot = Some(at(7, 40));
     for product in [Consul, Nomad] {
         let plan = |fault: fn(&mut Facts)| cluster(product, 1).with(&[1], fault).plan();
         for (advice, cause) in [
             (plan(damage).refusal.unwrap(), "no snapshot is intact"),
             (plan(started_empty).refusal.unwrap(), "never had a leader"),
-            (plan(low_term).warnings.remove(0), "its snapshot is of term 7"),
         ] {
             assert!(advice.contains(cause), "{advice}");
             assert_eq!(advice.contains("server/keystore"), product == Nomad, "{advice}");
