@@ -7,11 +7,10 @@ use std::path::Path;
 #[track_caller]
 pub fn block(name: &str) -> String {
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs");
-    let read = |page| fs::read_to_string(docs.join(page)).unwrap();
-    let page =
-        ["GUARD.md", "CONTAINERS.md", "RECOVERY.md", "RESTORE.md", "RUNBOOK.md", "MERGED.md"]
-            .map(read)
-            .concat();
+    let read = |page| fs::read_to_string(docs.join(format!("{page}.md"))).unwrap();
+    let page = ["GUARD", "CONTAINERS", "RECOVERY", "RESTORE", "RUNBOOK", "MERGED", "DOCTOR"]
+        .map(read)
+        .concat();
     let blocks = page.split("```").skip(1).step_by(2).filter_map(|block| block.split_once('\n'));
     let mut named = blocks.filter(|(head, _)| head.split(' ').nth(1) == Some(name));
     named.next().unwrap_or_else(|| panic!("no page has the code block {name}")).1.to_owned()

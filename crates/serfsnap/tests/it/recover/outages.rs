@@ -13,7 +13,7 @@ mod operator;
 mod outage;
 mod plan;
 mod random;
-mod remains;
+pub(super) mod remains;
 mod report;
 mod site;
 mod start;

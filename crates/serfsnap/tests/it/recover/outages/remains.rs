@@ -18,11 +18,11 @@ const UNIT_BYTES: usize = 16;
 
 /// The intact parts of a directory `raft`.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Remains {
+pub(crate) struct Remains {
     /// Whether the log is intact, and begins with the first entry or continues an intact snapshot.
     pub(super) has_log: bool,
     /// The term and the index of the last entry in that log or in an intact snapshot.
-    pub(super) end: Option<(u64, u64)>,
+    pub(crate) end: Option<(u64, u64)>,
     /// The keys of the load in that log and in the intact snapshots.
     pub(super) keys: BTreeSet<String>,
     /// The number of intact snapshots that have keys of the load.
@@ -43,7 +43,7 @@ impl Remains {
     }
 
     /// Reads the snapshots and the log of a stopped agent.
-    pub(super) fn read(raft: &Path) -> Self {
+    pub(crate) fn read(raft: &Path) -> Self {
         let mut remains = Self::read_snapshots(raft);
         let file = fs::read(raft.join("raft.db")).unwrap_or_default();
         let Some(mut after) = entries(&file) else { return remains };
@@ -63,7 +63,7 @@ impl Remains {
 }
 
 /// Returns the folders of the finished snapshots, the newest last.
-pub(super) fn snapshots(raft: &Path) -> Vec<PathBuf> {
+pub(crate) fn snapshots(raft: &Path) -> Vec<PathBuf> {
     let folders = fs::read_dir(raft.join("snapshots")).into_iter().flatten();
     let mut folders: Vec<_> = folders.map(|folder| folder.unwrap().path()).collect();
     // An unfinished one ends in `.tmp`. The others are named `TERM-INDEX-TIME`.

@@ -1,0 +1,168 @@
+//! The three servers of the corpus, with made-up logs and snapshots.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use test_support::raft_db::{Entry, RaftDb};
+use test_support::{paths_in, write_file};
+
+use super::{lower_terms, named, numbers};
+use crate::common::{check_in, copy_directory, corpus, run_in, stdout};
+use crate::recover::outages::remains::{Remains, snapshots};
+
+/// The flag with which the plan needs a `peers.json`.
+pub(super) const MOVE: &str = "--map 10.0.1.0/24=10.0.2.0/24";
+const NAMES: [&str; 3] = ["s1", "s2", "s3"];
+
+pub(super) struct Site {
+    root: TempDir,
+    pub(super) servers: usize,
+}
+
+impl Site {
+    /// Makes the first servers, each from a line `SNAPSHOTS | ENTRIES | CURRENT TERM`. An empty line leaves no `raft`.
+    ///
+    /// A snapshot is `TERM-INDEX` or `TERM-INDEX-TIME`, entries are `FIRST-LAST@TERM`, and the current term is `missing`
+    /// without a `raft.db`.
+    pub(super) fn new(servers: &[&str]) -> Self {
+        let site = Self { root: tempfile::tempdir().unwrap(), servers: servers.len() };
+        for (at, line) in servers.iter().enumerate() {
+            copy_directory(&corpus("nomad-servers").join(NAMES[at]), site.root());
+            let raft = site.raft(at);
+            let [snapshots, entries, term] = line.split('|').collect::<Vec<_>>()[..] else {
+                fs::remove_dir_all(raft).unwrap();
+                continue;
+            };
+            snapshots.split_whitespace().for_each(|name| write_snapshot(&raft, name));
+            match term.trim() {
+                "missing" => fs::remove_file(raft.join("raft.db")).unwrap(),
+                term => write_log(&raft, entries, term.parse().unwrap()),
+            }
+        }
+        site
+    }
+
+    pub(super) fn root(&self) -> &Path {
+        self.root.path()
+    }
+
+    pub(super) fn raft(&self, at: usize) -> PathBuf {
+        self.root().join(NAMES[at]).join("server/raft")
+    }
+
+    /// Runs a command on all servers, and checks it as [`check_in`] does.
+    #[track_caller]
+    pub(super) fn run(&self, words: &str, code: i32, pieces: &[&str]) -> String {
+        check_in(self.root(), &self.line(words), code, pieces)
+    }
+
+    pub(super) fn doctor(&self, flags: &str) -> Value {
+        let output = run_in(self.root(), &self.line(&format!("doctor --json {flags}")));
+        serde_json::from_str(&stdout(&output)).unwrap_or_else(|_| panic!("{flags}: {output:?}"))
+    }
+
+    /// Returns the refusal of `doctor`, after checking that `recover` has the same one, and changes nothing.
+    #[track_caller]
+    pub(super) fn refusal(&self, flags: &str) -> String {
+        let before = self.files();
+        let [doctor, recover] = ["doctor", "recover --yes --assume-stopped"].map(|words| {
+            let plan = self.run(&format!("{words} --json {flags}"), 2, &[]);
+            let plan = serde_json::Deserializer::from_str(&plan).into_iter::<Value>().next();
+            plan.unwrap().unwrap()["refusal"].as_str().unwrap().to_owned()
+        });
+        assert!(doctor == recover && self.files() == before, "{doctor}\n{recover}");
+        doctor
+    }
+
+    #[track_caller]
+    pub(super) fn take_way_out(&self, refusal: &str) {
+        for at in (0..self.servers).filter(|at| named(refusal).contains(NAMES[*at])) {
+            lower_terms(&self.raft(at), numbers(refusal).unwrap());
+        }
+    }
+
+    #[track_caller]
+    pub(super) fn recover(&self, flags: &str) {
+        self.run(&format!("recover --yes --assume-stopped {flags}"), 0, &[]);
+    }
+
+    /// Lists the snapshots and the last entry of each server.
+    pub(super) fn summary(&self) -> String {
+        let of_server = |at| {
+            let Some((term, index)) = Remains::read(&self.raft(at)).end else {
+                return "none".to_owned();
+            };
+            let ends =
+                self.snapshots(at).into_iter().map(|[term, index, _]| format!("{term}-{index}"));
+            format!("{} to {term}-{index}", ends.collect::<Vec<_>>().join(" "))
+        };
+        (0..self.servers).map(of_server).collect::<Vec<_>>().join(", ")
+    }
+
+    /// Returns the term, the index and the time of each snapshot, the one that Raft takes for its newest last.
+    pub(super) fn snapshots(&self, at: usize) -> Vec<[u64; 3]> {
+        let parse = |folder: PathBuf| numbers_in(folder.file_name().unwrap().to_str().unwrap());
+        snapshots(&self.raft(at)).into_iter().map(|it| parse(it).try_into().unwrap()).collect()
+    }
+
+    /// Returns all files with their contents.
+    pub(super) fn files(&self) -> Vec<(PathBuf, Vec<u8>)> {
+        fn below(path: PathBuf) -> Vec<(PathBuf, Vec<u8>)> {
+            if path.is_dir() {
+                return paths_in(&path).into_iter().flat_map(below).collect();
+            }
+            let bytes = fs::read(&path).unwrap();
+            vec![(path, bytes)]
+        }
+        below(self.root().to_owned())
+    }
+
+    fn line(&self, words: &str) -> String {
+        format!("{words} {}", NAMES[..self.servers].join(" "))
+    }
+}
+
+fn write_snapshot(raft: &Path, name: &str) {
+    let (term, index, time) = match numbers_in(name)[..] {
+        [term, index] => (term, index, 1000),
+        [term, index, time] => (term, index, time),
+        _ => panic!("{name} is no snapshot"),
+    };
+    let name = format!("{term}-{index}-{time}");
+    let servers =
+        voters().map(|(id, address)| json!({ "ID": id, "Address": address, "Suffrage": 0 }));
+    // The checksum is the published test value of CRC-64/XZ.
+    let meta = json!({
+        "Version": 1, "ID": name, "Index": index, "Term": term, "CRC": "mV3Ju98ZOfo=",
+        "Configuration": { "Servers": servers }, "ConfigurationIndex": 1,
+    });
+    write_file(raft.join(format!("snapshots/{name}/meta.json")), meta.to_string());
+    write_file(raft.join(format!("snapshots/{name}/state.bin")), "123456789");
+}
+
+fn write_log(raft: &Path, entries: &str, term: u64) {
+    let voters = voters();
+    let voters = voters.each_ref().map(|(id, address)| (id.as_str(), address.as_str()));
+    let entries = entries.split_whitespace().flat_map(|range| {
+        let [first, last, term] = numbers_in(range)[..] else { panic!("{range} is no range") };
+        (first..=last).map(move |index| match index {
+            1 => Entry::configuration(1, 1, &voters),
+            _ => Entry { index, term, kind: 0, data: index.to_string().into() },
+        })
+    });
+    let file = RaftDb { page_bytes: 4096, is_shuffled: false, term }.file(entries);
+    write_file(raft.join("raft.db"), file);
+}
+
+fn voters() -> [(String, String); 3] {
+    NAMES.map(|name| {
+        let id = fs::read_to_string(corpus("nomad-servers").join(name).join("server/node-id"));
+        (id.unwrap(), format!("10.0.1.1{}:4647", &name[1..]))
+    })
+}
+
+fn numbers_in(text: &str) -> Vec<u64> {
+    text.split(['-', '@']).map(|number| number.parse().unwrap()).collect()
+}
