@@ -133,6 +133,8 @@ const TABLE: &[Row] = &[
     ("client_returns",    3, &[RETURNED, (Lose, "c1")],                     WITH_CLIENT,  [Healthy, Any]),
     ("client_returns_lost", 3, &[RETURNED, (Lose, "s2 s3 c1")],             WITH_CLIENT,  [Peers, Any]),
     ("client_returns_solo", 1, &[RETURNED, (Lose, "c1")],                   WITH_CLIENT,  [Healthy, Any]),
+
+    ("log_deleted_ran",   1, &[(Move, "s1"), (Damage(Log, Remove), "s1"), RAN], &[Compaction], [Any, Any]),
 ];
 
 const RENAMED: (Fault, &str) = (Rename, ALL);

@@ -14,7 +14,11 @@ use super::remains::Remains;
 use super::site::Site;
 use super::tool::run;
 use crate::common::offers::{Place, filled_in, follow_all, offered_if, places};
-use crate::common::stderr;
+use crate::common::{copy_directory, stderr};
+use crate::recover::low_term::{lower_terms, named, numbers};
+
+/// The word for the steps of the manual after a deleted `raft.db`.
+pub(super) const WAY_OUT: &str = "lowered terms";
 
 #[derive(Clone, Debug)]
 pub(super) struct Operator {
@@ -208,6 +212,9 @@ impl Operator {
         if plan.asks_for_undo() {
             return None;
         }
+        if let Some(numbers) = numbers(plan.refusal()) {
+            return self.take_way_out(site, named(plan.refusal()), numbers);
+        }
         if site.outage.has(Feature::Pastes) {
             return self.paste(site, plan);
         }
@@ -268,6 +275,25 @@ impl Operator {
             self.moves.retain(|word| !(needless.contains(word) && is_meant(word)));
         }
         (self.moves.len() < count).then_some("fewer --map")
+    }
+
+    /// Follows the manual after a deleted `raft.db`, once.
+    fn take_way_out(&self, site: &Site<'_>, named: &str, numbers: &str) -> Option<&'static str> {
+        if self.added.contains(&WAY_OUT) {
+            return None;
+        }
+        site.note(&format!("lowering the terms on {named} with {numbers}"));
+        // The saved directories show whether the tool changes a file, so they get the operator's changes, too.
+        let is_saved = site.is_unchanged();
+        for name in site.servers().into_iter().filter(|name| named.contains(name)) {
+            let raft = site.cluster[name].raft_dir();
+            copy_directory(&raft, &site.path(&format!("{name}-raft-copy")));
+            lower_terms(&raft, numbers);
+            if is_saved {
+                lower_terms(&site.saved(&raft), numbers);
+            }
+        }
+        Some(WAY_OUT)
     }
 
     /// Takes the `moves` of a refusal if their condition is true, and otherwise the true offer or the whole map.

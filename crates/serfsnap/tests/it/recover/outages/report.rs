@@ -7,7 +7,7 @@ use std::time::Duration;
 use test_support::Release;
 
 use super::fault::Fault;
-use super::operator::Operator;
+use super::operator::{Operator, WAY_OUT};
 use super::outage::{Feature, Outage, Round};
 use super::plan::Plan;
 use super::site::Site;
@@ -219,6 +219,7 @@ pub(super) fn figures(reports: &[Report]) -> String {
         (after("--lost"), "  after doctor has asked for --lost"),
         (after("a filled-in map"), "  after doctor has asked for the whole map"),
         (after("a side"), "  after the choice of a side"),
+        (after(WAY_OUT), "  after the steps for a deleted raft.db"),
         (after("undo.sh"), "  after undo.sh"),
         (count(&|r| r.serves() && r.was_apart), "  after a join by hand"),
         (count(&|r| has_control(r, Control::Fails)), "controls fail without the steps"),

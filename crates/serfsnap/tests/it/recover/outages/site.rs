@@ -378,6 +378,11 @@ impl<'a> Site<'a> {
         }
     }
 
+    /// Returns where [`save`](Self::save) keeps a folder.
+    pub(super) fn saved(&self, folder: &Path) -> PathBuf {
+        self.path(SAVED).join(folder.strip_prefix(self.cluster.root()).unwrap())
+    }
+
     /// Replaces the data directories by those that the outage left.
     pub(super) fn restore(&self) {
         for name in &self.machines {
