@@ -147,7 +147,9 @@ impl Options {
         self
     }
 
-    /// Sets [`Policy::fail_missing_after`], which has the exact rule. Five minutes suit most agents.
+    /// Sets [`Policy::fail_missing_after`], which has the exact rule.
+    ///
+    /// Five minutes suit most agents, if their gossip engine learns of all members in that time.
     ///
     /// Without it, a node that goes while the host is off stays alive in the file for ever, and delays each later rejoin.
     /// With it, such a node fails once the host has had a peer for this long.
