@@ -204,11 +204,10 @@ impl Disk {
     /// Returns what an error means for the engine.
     fn outcome_of(&self, effect: &Effect, error: &io::Error) -> Outcome {
         // After `Busy`, the engine keeps trusting the old log. That needs evidence that the rename has not happened.
-        let is_not_renamed = || self.storage.open(&self.next_path, Access::Read).is_ok();
         match error.kind() {
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Outcome::NoSpace,
             io::ErrorKind::ResourceBusy | io::ErrorKind::CrossesDevices
-                if *effect == Effect::Replace && is_not_renamed() =>
+                if *effect == Effect::Replace && self.is_not_renamed() =>
             {
                 Outcome::Busy
             }
@@ -391,26 +390,39 @@ impl Disk {
 
     /// Renames the new file over the log.
     ///
-    /// Some systems refuse this while the log is open, and it must then be closed before. No record can be lost
-    /// meanwhile, because only the caller writes to the log, and the path always has a complete file. If this fails,
-    /// too, the log is opened again and continues. If even that fails, the next check finds no log, and a rewrite
-    /// follows.
+    /// Some systems refuse this while the log is open, so the log is then closed and the rename repeated. No record can
+    /// be lost meanwhile, because only the caller writes to the log.
     ///
-    /// The SMB client of older Linux kernels refuses with `NotFound`, and deletes the open log. Only the second rename
-    /// gives the path a file again.
+    /// The path always has a complete file, except on NFS and SMB. There a rename over an open file takes two steps, so
+    /// a crash between them can leave no snapshot. The SMB client of older Linux kernels even deletes the open log, and
+    /// refuses with `NotFound`. Only the second rename gives the path a file again.
+    ///
+    /// If the second rename fails, too, the log is opened again and continues. That needs evidence that the path still
+    /// has the log: a failed rename may have happened, and the name of the new file is then not durable. Without the
+    /// evidence, or if opening fails, the next check finds no log, and a rewrite follows.
     fn rename_over_log(&mut self) -> io::Result<()> {
         let renamed = self.storage.rename(&self.next_path, &self.path);
         let Err(error) = &renamed else { return renamed };
         if self.storage.replaces_open_files() && error.kind() != io::ErrorKind::NotFound {
             return renamed;
         }
-        let Some(log) = self.log.take() else { return renamed };
+        // If this check fails, the rename is still repeated, because the path may have no file.
+        let may_have_next = || !matches!(exists(&self.storage, &self.next_path), Ok(false));
+        let Some(mut log) = self.log.take_if(|_| may_have_next()) else { return renamed };
+        // The failed rename of an earlier rewrite may have replaced the log by a file of the same length.
+        log.require_inode();
+        let was_at_path = matches!(log.is_at(&self.storage, &self.path), Ok(true));
         let left = log.close();
         let renamed = self.storage.rename(&self.next_path, &self.path);
-        if renamed.is_err() {
+        if renamed.is_err() && was_at_path && self.is_not_renamed() {
             self.log = OpenFile::reopen(&self.storage, &self.path, left).ok();
         }
         renamed
+    }
+
+    /// Returns whether the new file is known to have its temporary name still.
+    fn is_not_renamed(&self) -> bool {
+        self.storage.open(&self.next_path, Access::Read).is_ok()
     }
 
     fn file(&mut self, file: LogFile) -> io::Result<&mut OpenFile> {

@@ -294,7 +294,7 @@ mod tests {
 
     /// The deterministic tests of the protocol: files below `crates`. A test of random histories may miss a mutant by
     /// chance.
-    const PROTOCOL_TESTS: [(&str, &str); 17] = [
+    const PROTOCOL_TESTS: [(&str, &str); 18] = [
         ("snapshot-engine/tests/it/damage.rs", "-p snapshot-engine --test it damage::"),
         ("snapshot-engine/tests/it/events.rs", "-p snapshot-engine --test it events::"),
         ("snapshot-engine/tests/it/failures.rs", "-p snapshot-engine --test it failures::"),
@@ -321,6 +321,7 @@ mod tests {
             "-p snapshot-io --test system close_attempts::",
         ),
         ("snapshot-io/tests/system/leases.rs", "-p snapshot-io --test system leases::"),
+        ("snapshot-io/tests/system/replacement.rs", "-p snapshot-io --test system replacement::"),
     ];
 
     #[test]

@@ -13,7 +13,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use snapshot_io::sim::{At, Call, Fault, SimStorage, Stepper};
+use snapshot_io::sim::{At, Call, Fault, SimStorage, Stepper, errno};
 use snapshot_io::{Event, Health, Member, Options, Recovery, Snapshotter};
 use snapshot_model::{Model, Rules};
 pub use test_support::snapshots::{START, model_of, policy};
@@ -22,6 +22,10 @@ pub use test_support::snapshots::{START, model_of, policy};
 pub const DEADLINE: Duration = test_support::TIMEOUT;
 
 pub const ADDR: &str = "10.0.0.1:7946";
+
+/// The failures of a rename after which the library may repeat it: `ENOENT`, without and with its effect.
+pub const RENAME_NOT_FOUND: [Fault; 2] =
+    [Fault::error(errno::ENOENT), Fault::error(errno::ENOENT).although_done()];
 
 pub fn member<'a>(name: &'a str, addr: &'a str) -> Member<'a> {
     Member::new(name.as_bytes(), addr.as_bytes()).unwrap()

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use snapshot_io::sim::{At, Call, Entry, Fault, SyncFailure, errno};
 
+use crate::common::RENAME_NOT_FOUND;
 use crate::lines::Lines;
 use crate::run::{Run, Seen};
 use crate::workloads::Workload;
@@ -98,12 +99,16 @@ pub(crate) fn pairs(workload: &Workload) -> Tally {
     let (errors, window): (&[_], _) =
         if all() { (&PAIRS, PAIR_WINDOW) } else { (&PAIRS[..1], PAIR_WINDOW / 2) };
     for from in opened_after + 1..=tally.calls {
+        let mut pairs: Vec<_> = errors.iter().map(|errors| errors.map(Fault::error)).collect();
+        if journal.iter().any(|entry| entry.number == from && entry.call == Call::Rename) {
+            pairs.extend(RENAME_NOT_FOUND.map(|fault| [fault, Fault::error(errno::EIO)]));
+        }
         for second in
             (from + 1..=from + window).filter(|second| all() || test_support::is_tried(*second))
         {
-            for errors in errors {
+            for pair in &pairs {
                 let faults = [from, second].map(At::Number).into_iter();
-                let faults = faults.zip(errors.map(Fault::error)).collect();
+                let faults = faults.zip(*pair).collect();
                 run(workload, Plan { faults, from, told, repair_at: None }, &seen, &mut tally);
                 tally.injected += 2;
             }
@@ -132,6 +137,9 @@ fn plans(entry: &Entry, before: &[Entry]) -> Vec<Plan> {
         }
         plans.push(Plan::once(number, Fault::error(errno::ENOSPC).leaving(bytes)));
     }
+    if let Call::Rename = entry.call {
+        plans.extend(RENAME_NOT_FOUND.map(|fault| Plan::once(number, fault)));
+    }
     if let Call::Read = entry.call {
         plans.push(Plan::once(number, Fault::short(1)));
     }
@@ -159,7 +167,10 @@ fn lasting(entry: &Entry, nth: u64) -> Vec<Plan> {
     match entry.call {
         Call::Write => faults.push((all_such, Fault::short(1).lasting())),
         Call::Read => faults.push((all_such, error(errno::EINTR))),
-        Call::Rename => faults.push((all_such, error(errno::EBUSY))),
+        Call::Rename => {
+            faults.push((all_such, error(errno::EBUSY)));
+            faults.extend(RENAME_NOT_FOUND.map(|fault| (all_such, fault.lasting())));
+        }
         _ => {}
     }
     let each = |fault: &(At, Fault)| {

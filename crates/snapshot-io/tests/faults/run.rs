@@ -122,9 +122,10 @@ impl Run {
         // If opening could neither sync the directory nor remove its new file, no later call reliably makes the name
         // durable. Only that process knows.
         let several = self.plan.faults.len() > 1 || self.plan.repair_at.is_some();
+        let done = [errno::EIO, errno::ENOENT].map(|error| Fault::error(error).although_done());
         self.tainted = before.is_none()
             && self.storage.contents(PATH).is_some()
-            && (several || self.plan.faults[0].1 == Fault::error(errno::EIO).although_done());
+            && (several || done.contains(&self.plan.faults[0].1));
         self.check_refusal(&refused, before.as_deref());
         assert_eq!(self.storage.open_files(), 0, "a refused open lets go of everything");
         self.check_cuts(&base, &refused.to_string());

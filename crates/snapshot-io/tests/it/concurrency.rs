@@ -11,7 +11,9 @@ use snapshot_io::sim::{At, Call, EXHAUSTIVE, Fault, SimStorage, errno};
 use snapshot_io::{Durability, Event, LamportTime, Options, Snapshotter};
 use snapshot_model::{Model, Rules};
 
-use crate::common::{ADDR, DEADLINE, join, member, model_of, read, while_compacting};
+use crate::common::{
+    ADDR, DEADLINE, RENAME_NOT_FOUND, join, member, model_of, read, while_compacting,
+};
 
 const PATH: &str = "/snapshot";
 const THREADS: u64 = 6;
@@ -178,6 +180,12 @@ fn each_call_of_the_writer_thread_may_fail() {
             for fault in [Fault::error(error), Fault::error(error).lasting()] {
                 cases.push((At::Number(number), fault));
             }
+        }
+    }
+    // The first rename is that of the creation.
+    for nth in 2..=journal.count(Call::Rename) as u64 {
+        for fault in RENAME_NOT_FOUND {
+            cases.extend([fault, fault.lasting()].map(|fault| (At::Nth(Call::Rename, nth), fault)));
         }
     }
     let injected = cases.len();

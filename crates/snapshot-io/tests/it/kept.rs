@@ -8,7 +8,7 @@ use snapshot_io::sim::{At, Call, Fault, SimStorage, Stepper, errno};
 use snapshot_io::{Identity, OpenError, Options};
 use test_support::snapshots::sealed;
 
-use crate::common::{START, stepper};
+use crate::common::{RENAME_NOT_FOUND, START, stepper};
 
 const PATH: &str = "/snapshot";
 const KEPT: &str = "/snapshot.kept";
@@ -146,10 +146,10 @@ fn open_ends_and_loses_no_file_if_any_call_keeps_failing() {
     for ((path, file, must_survive), is_crowded) in
         starts.into_iter().flat_map(|it| [(it, false), (it, true)])
     {
-        let run = |fault: Option<(At, i32)>| {
+        let run = |fault: Option<(At, Fault)>| {
             let disk = SimStorage::new();
             disk.plant(path, file);
-            fault.inspect(|&(at, error)| disk.fail(at, Fault::error(error).lasting()));
+            fault.inspect(|&(at, fault)| disk.fail(at, fault.lasting()));
             if is_crowded {
                 crowd(&disk);
             }
@@ -172,8 +172,11 @@ fn open_ends_and_loses_no_file_if_any_call_keeps_failing() {
             let nth = calls.entries()[..=index].iter().filter(|it| it.call == entry.call).count();
             for at in [At::Number(entry.number), At::Nth(entry.call, nth as u64)] {
                 for error in [EIO, EINTR, EACCES, EEXIST, ENOSPC] {
-                    run(Some((at, error)));
+                    run(Some((at, Fault::error(error))));
                 }
+            }
+            for fault in RENAME_NOT_FOUND.into_iter().filter(|_| entry.call == Call::Rename) {
+                run(Some((At::Nth(Call::Rename, nth as u64), fault)));
             }
         }
     }

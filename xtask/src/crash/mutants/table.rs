@@ -173,6 +173,20 @@ pub(super) const MUTANTS: &[Mutant] = &[
         new: "self.last_writer = LastWriter::This;",
     },
     Mutant {
+        name: "new-file-reopened-as-the-log",
+        about: "After a failed rename that has happened, the new file continues as the log, although its name is not durable.",
+        test: "-p snapshot-io --test system replacement::",
+        old: "if renamed.is_err() && was_at_path && self.is_not_renamed() {",
+        new: "if renamed.is_err() && was_at_path {",
+    },
+    Mutant {
+        name: "earlier-new-file-reopened-as-the-log",
+        about: "After a failed rename, the log is opened again although an earlier failed rename has replaced it.",
+        test: "-p snapshot-io --test system replacement::",
+        old: "if renamed.is_err() && was_at_path && self.is_not_renamed() {",
+        new: "if renamed.is_err() && (was_at_path || true) && self.is_not_renamed() {",
+    },
+    Mutant {
         name: "wait-without-the-clock",
         about: "A wait for a member event succeeds before the clock is read.",
         test: "-p snapshot-io --test system slow_sources::",

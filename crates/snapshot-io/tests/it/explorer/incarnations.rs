@@ -9,7 +9,7 @@ use snapshot_io::sim::{At, Call, Fault, SimStorage, SyncFailure, errno};
 use snapshot_io::{IncarnationError, Options, Snapshotter, Storage};
 
 use crate::common::hooks::{Hooked, Hooks};
-use crate::common::{ADDR, DEADLINE, alive, read};
+use crate::common::{ADDR, DEADLINE, RENAME_NOT_FOUND, alive, read};
 use crate::explorer::proof;
 
 const PATH: &str = "/snap";
@@ -158,10 +158,13 @@ fn no_incarnation_repeats_after_a_failed_call_and_a_crash() {
         let log = probe.open();
         let start = probe.disk.calls();
         assert!(probe.request(&log, 0));
-        for call in 1..=probe.disk.calls() - start {
+        for entry in probe.disk.journal().entries().iter().filter(|entry| entry.number > start) {
+            let call = entry.number - start;
+            let of_rename = RENAME_NOT_FOUND.into_iter().filter(|_| entry.call == Call::Rename);
             // The call shifts the choice, so that each fault has its turn.
-            for (_, fault) in
-                (call..).zip(FAULTS).filter(|(number, _)| test_support::is_tried(*number))
+            for (_, fault) in (call..)
+                .zip(FAULTS.into_iter().chain(of_rename))
+                .filter(|(number, _)| test_support::is_tried(*number))
             {
                 explorer.crash(&node, Some((call, fault)));
                 faults += 1;

@@ -112,6 +112,8 @@ fn fault() -> impl Strategy<Value = (Call, Fault)> {
     ]);
     (call, errno, 0_u8..4, 0_usize..90, any::<bool>()).prop_map(
         |(call, errno, kind, bytes, lasting)| {
+            // A rename has no use for the bytes, so they choose the error after which it is repeated.
+            let errno = if call == Call::Rename && bytes % 3 == 0 { errno::ENOENT } else { errno };
             let fault = match kind {
                 0 if call == Call::Write => Fault::short(bytes),
                 1 => Fault::error(errno).leaving(bytes),

@@ -50,6 +50,7 @@ fn a_failed_rename_leaves_the_old_handle_in_use() {
         (errno::ENOENT, false),
         (errno::ENOSPC, false),
         (errno::EIO, true),
+        (errno::ENOENT, true),
     ];
     for (error, done) in faults {
         let (storage, mut stepper) = simulated(Options::new());
@@ -85,7 +86,7 @@ fn a_failed_rename_leaves_the_old_handle_in_use() {
 
 #[test]
 fn no_record_counts_as_stored_in_a_log_that_a_failed_rename_may_have_replaced() {
-    for error in [errno::EIO, errno::ENOSPC, errno::EBUSY, errno::EXDEV] {
+    for error in [errno::EIO, errno::ENOSPC, errno::EBUSY, errno::EXDEV, errno::ENOENT] {
         let (storage, mut stepper) = simulated(Options::new());
         record_durably(&mut stepper, &[join("a")]);
         fail_next(&storage, Call::Rename, Fault::error(error).although_done());

@@ -96,6 +96,8 @@ fn failed_calls(run: &mut Run) {
         (Call::Write, Fault::short(30)),
         (Call::Rename, Fault::error(errno::EIO)),
         (Call::Rename, Fault::error(errno::EIO).although_done()),
+        (Call::Rename, Fault::error(errno::ENOENT)),
+        (Call::Rename, Fault::error(errno::ENOENT).although_done()),
         (Call::SyncDir, Fault::error(errno::EIO)),
     ];
     run.storage.plant(PATH, FILE);
