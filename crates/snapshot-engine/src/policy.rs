@@ -20,6 +20,8 @@ pub enum Durability {
 }
 
 /// The settings of a snapshot.
+///
+/// A duration of more than a hundred years, such as [`Duration::MAX`], means never, and causes no timeout.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct Policy {

@@ -10,6 +10,7 @@ use snapshot_format::{Addr, Name};
 
 use super::recorder::Recorder;
 use crate::nodes::Table;
+use crate::time::LONGEST_WAIT;
 use crate::{Instant, Member, Now, Policy, State};
 
 /// Number of nodes failed before others may use the state, which takes some tens of microseconds.
@@ -29,7 +30,7 @@ pub(super) struct Missing {
 impl Missing {
     /// Returns the alive nodes of a recovered state without the owner, if the policy has the rule and there are any.
     pub(super) fn new(policy: &Policy, state: &State) -> Option<Box<Self>> {
-        let remaining = policy.fail_missing_after?;
+        let remaining = policy.fail_missing_after.filter(|after| *after <= LONGEST_WAIT)?;
         let mut missing = Self { nodes: state.alive.clone(), remaining, has_peer_since: None };
         if let Some(owner) = policy.identity.node() {
             missing.remove(owner);

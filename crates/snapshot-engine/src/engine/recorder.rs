@@ -299,7 +299,9 @@ impl Recorder {
             Durability::Always => Duration::ZERO,
             Durability::Interval(_) | Durability::Os => self.policy.flush_interval,
         };
-        self.flush_at.get_or_insert(now.instant + wait);
+        if self.flush_at.is_none() {
+            self.flush_at = now.instant.deadline(wait);
+        }
         self.bound_loss(now);
     }
 

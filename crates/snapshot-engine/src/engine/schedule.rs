@@ -216,15 +216,18 @@ impl Recorder {
     pub(super) fn bound_loss(&mut self, now: Now) {
         let Durability::Interval(interval) = self.policy.durability else { return };
         let asked = self.wanted.max(self.progress.durable);
-        if self.health.stale.is_none() && self.progress.accepted > asked {
-            self.log.sync_at.get_or_insert(now.instant + interval);
+        if self.health.stale.is_none()
+            && self.progress.accepted > asked
+            && self.log.sync_at.is_none()
+        {
+            self.log.sync_at = now.instant.deadline(interval);
         }
     }
 
     /// Returns when to compare the path of an idle log again.
     pub(super) fn next_check(&self, now: Now) -> Option<Instant> {
         let interval = self.policy.check_interval;
-        (!interval.is_zero()).then(|| now.instant + interval)
+        now.instant.deadline(interval).filter(|_| !interval.is_zero())
     }
 
     /// Returns whether the path is compared with the open file at all.

@@ -26,6 +26,7 @@ mod in_memory;
 mod kept;
 mod machine;
 mod members;
+mod never;
 mod old_events;
 mod one_dependency;
 mod refused;

@@ -68,7 +68,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "no-flush-interval",
         about: "Records stay in memory until the write buffer is full or a sync is requested.",
         test: "-p snapshot-engine --test it flush::",
-        old: "self.flush_at.get_or_insert(now.instant + wait);",
+        old: "self.flush_at = now.instant.deadline(wait);",
         new: "let _ = wait;",
     },
     Mutant {
