@@ -4,8 +4,11 @@
 //! A text format leaves the field out. A binary format may have neither names nor a count of fields, so it cannot tell
 //! whether a further field follows. There the value is stored in a further variant of the first field.
 
+use alloc::string::String;
+use core::fmt;
 use core::time::Duration;
 
+use serde::de::{EnumAccess, Error, VariantAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use snapshot_format::LamportTime;
 
@@ -38,6 +41,29 @@ enum Binary {
     FailMissingAfter(Duration, Durability),
 }
 
+/// The first field if the deserializer reports a text format.
+///
+/// Serde reports that for every format inside a tagged enum or a flattened struct, so this reads all variants of
+/// [`Binary`]. Its errors name only those of [`Durability`], because users should write no other.
+struct MaybeText(Binary);
+
+/// The variants that the errors of [`MaybeText`] name.
+const DURABILITIES: &[&str] = &["always", "interval", "os"];
+
+/// The name of a variant of [`Binary`]. Only a field identifier can have a variant for all other names.
+#[derive(Deserialize)]
+#[serde(field_identifier, rename_all = "kebab-case", expecting = "variant identifier")]
+enum Variant {
+    Always,
+    Interval,
+    Os,
+    FailMissingAfter,
+    Other(UnknownVariant),
+}
+
+/// A name that is always refused.
+enum UnknownVariant {}
+
 impl Serialize for Policy {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         if to.is_human_readable() {
@@ -55,7 +81,7 @@ impl Serialize for Policy {
 impl<'de> Deserialize<'de> for Policy {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         if from.is_human_readable() {
-            Fields::<Durability>::deserialize(from).map(Fields::into_policy)
+            Fields::<MaybeText>::deserialize(from).map(Fields::into_policy)
         } else {
             Fields::<Binary>::deserialize(from).map(Fields::into_policy)
         }
@@ -117,6 +143,54 @@ impl From<Durability> for Binary {
             Durability::Interval(interval) => Self::Interval(interval),
             Durability::Os => Self::Os,
         }
+    }
+}
+
+impl From<Durability> for MaybeText {
+    fn from(durability: Durability) -> Self {
+        Self(durability.into())
+    }
+}
+
+impl From<MaybeText> for Binary {
+    fn from(field: MaybeText) -> Self {
+        field.0
+    }
+}
+
+impl<'de> Deserialize<'de> for MaybeText {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        from.deserialize_enum("Durability", DURABILITIES, MaybeTextVisitor).map(Self)
+    }
+}
+
+struct MaybeTextVisitor;
+
+impl<'de> Visitor<'de> for MaybeTextVisitor {
+    type Value = Binary;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("enum Durability")
+    }
+
+    fn visit_enum<A: EnumAccess<'de>>(self, from: A) -> Result<Binary, A::Error> {
+        let (variant, value) = from.variant()?;
+        match variant {
+            Variant::Always => value.unit_variant().map(|()| Binary::Always),
+            Variant::Interval => value.newtype_variant().map(Binary::Interval),
+            Variant::Os => value.unit_variant().map(|()| Binary::Os),
+            Variant::FailMissingAfter => {
+                let (after, durability) = value.newtype_variant()?;
+                Ok(Binary::FailMissingAfter(after, durability))
+            }
+            Variant::Other(unknown) => match unknown {},
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for UnknownVariant {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        Err(Error::unknown_variant(&String::deserialize(from)?, DURABILITIES))
     }
 }
 

@@ -139,6 +139,47 @@ fn a_policy_has_its_released_form_unless_it_fails_missing_nodes() {
     }
 }
 
+/// Serde buffers the contents of these types, and then claims that their format is text.
+#[test]
+fn a_policy_survives_in_a_tagged_enum_and_in_a_flattened_struct() {
+    #[derive(Serialize, Deserialize, PartialEq, Debug)]
+    #[serde(tag = "kind")]
+    enum Tagged {
+        Field { policy: Policy },
+        Newtype(Policy),
+    }
+    #[derive(Serialize, Deserialize, PartialEq, Debug)]
+    struct Flattened<T> {
+        #[serde(flatten)]
+        inner: T,
+    }
+    #[derive(Serialize, Deserialize, PartialEq, Debug)]
+    struct Settings {
+        policy: Policy,
+    }
+    #[track_caller]
+    fn check_buffered<T: Serialize + DeserializeOwned + PartialEq + Debug>(value: &T) {
+        for bytes in [rmp_serde::to_vec_named(value), rmp_serde::to_vec(value)] {
+            assert_eq!(&rmp_serde::from_slice::<T>(&bytes.unwrap()).unwrap(), value);
+        }
+        let json = serde_json::to_string(value).unwrap();
+        assert_eq!(&serde_json::from_str::<T>(&json).unwrap(), value);
+    }
+
+    let mut policy = Policy::default();
+    policy.identity = Identity::of_node("web-1").unwrap();
+    for durability in [Durability::Always, Durability::Os, policy.durability] {
+        for after in [None, Some(Duration::from_secs(300)), Some(Duration::MAX)] {
+            (policy.durability, policy.fail_missing_after) = (durability, after);
+            check_buffered(&policy);
+            check_buffered(&Tagged::Field { policy: policy.clone() });
+            check_buffered(&Tagged::Newtype(policy.clone()));
+            check_buffered(&Flattened { inner: policy.clone() });
+            check_buffered(&Flattened { inner: Settings { policy: policy.clone() } });
+        }
+    }
+}
+
 #[test]
 fn deserializing_validates_as_the_constructors_do() {
     check_refused::<Addr<'_>>(r#""a b""#, "is a space");
@@ -149,6 +190,10 @@ fn deserializing_validates_as_the_constructors_do() {
     check_refused::<Identity>(r#"{"node":"a\nleave"}"#, "is a newline");
     check_refused::<Policy>(r#"{"identity":{"cluster":[10]}}"#, "is a newline");
     check_refused::<Policy>(r#"{"max_fialed":3}"#, "unknown field");
+    check_refused::<Policy>(
+        r#"{"durability":"never"}"#,
+        "unknown variant `never`, expected one of `always`, `interval`, `os` at line 1 column 21",
+    );
     check_refused::<Report>(r#"{"identity":{"node":"a\nleave"}}"#, "is a newline");
     check_refused::<OwnedCandidate>(r#"{"name":"a\nleave","addr":"h:1"}"#, "is a newline");
     check_refused::<OwnedCandidate>(r#"{"name":"a","addr":"h:1 x"}"#, "is a space");
