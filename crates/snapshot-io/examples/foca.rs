@@ -4,10 +4,10 @@
 //! `cargo run -p snapshot-io --example foca`
 
 use std::net::{SocketAddr, UdpSocket};
-use std::{error::Error, io, io::Write, path::Path, time::Duration, time::Instant};
+use std::{error::Error, io, io::Write, iter, path::Path, time::Duration, time::Instant};
 
-use foca::{AccumulatingRuntime, Config, Foca, NoCustomBroadcast, OwnedNotification as Heard};
-use foca::{PostcardCodec, Timer};
+use foca::{AccumulatingRuntime as Runtime, Config, Foca, NoCustomBroadcast};
+use foca::{OwnedNotification as Heard, PostcardCodec, Timer};
 use rand::{SeedableRng, rngs::StdRng};
 use serde::{Deserialize, Serialize};
 use snapshot_io::{Identity, Options, Rejoiner, Snapshotter};
@@ -15,6 +15,8 @@ use snapshot_io::{Identity, Options, Rejoiner, Snapshotter};
 type Outcome<T = ()> = Result<T, Box<dyn Error>>;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
+/// The cluster's name begins each datagram, because a node of another cluster may have taken an old address.
+const LABEL: &[u8] = b"prod\n";
 
 /// A node for SWIM. If two have the same address, the one with the higher `life` counts. `foca` refutes suspicions with
 /// 16 bits of its own, which begin at 0 for each identity and so need not be stored.
@@ -44,34 +46,34 @@ impl foca::Identity for Id {
     }
 }
 
-struct Node {
+pub(crate) struct Node {
     log: Snapshotter,
     rejoiner: Rejoiner,
     foca: Foca<Id, PostcardCodec, StdRng, NoCustomBroadcast>,
-    runtime: AccumulatingRuntime<Id>,
+    runtime: Runtime<Id>,
     timers: Vec<(Instant, Timer<Id>)>,
     socket: UdpSocket,
 }
 
 impl Node {
-    fn start(node: u128, addr: SocketAddr, path: &Path, seeds: &[SocketAddr]) -> Outcome<Self> {
+    pub(crate) fn start(node: u128, addr: &str, path: &Path, seeds: &[&str]) -> Outcome<Self> {
         let (log, _) = Options::new().identity(Identity::of_node(name(node))?).open(path)?;
-        let rejoiner = log.rejoin().with_seeds(seeds);
+        let rejoiner = log.rejoin().with_seeds(seeds.iter().copied());
         let life = log.next_incarnation().wait(TIMEOUT)?;
         let config = Config { notify_down_members: true, ..Config::simple() };
-        let (id, random) = (Id { node, addr, life }, StdRng::seed_from_u64(life));
+        let (id, random) = (Id { node, addr: addr.parse()?, life }, StdRng::seed_from_u64(life));
         let (foca, socket) = (Foca::new(id, config, random, PostcardCodec), UdpSocket::bind(addr)?);
         socket.set_read_timeout(Some(Duration::from_millis(2)))?;
-        let (runtime, timers) = (AccumulatingRuntime::new(), Vec::new());
-        Ok(Self { log, rejoiner, foca, runtime, timers, socket })
+        Ok(Self { log, rejoiner, foca, runtime: Runtime::new(), timers: Vec::new(), socket })
     }
 
     /// Does everything that is due. It blocks only while waiting for a datagram or a new incarnation.
     fn step(&mut self) -> Outcome {
         let (now, mut packet) = (Instant::now(), [0; 1500]);
-        if let Ok((len, _)) = self.socket.recv_from(&mut packet) {
+        let len = self.socket.recv(&mut packet).unwrap_or(0);
+        if let Some(message) = packet[..len].strip_prefix(LABEL) {
             // A packet may come from any sender, so an invalid one is ignored.
-            let _ = self.foca.handle_data(&packet[..len], &mut self.runtime);
+            let _ = self.foca.handle_data(message, &mut self.runtime);
         }
         let mut due: Vec<_> = self.timers.extract_if(.., |(at, _)| *at <= now).collect();
         due.sort_by(|(_, a), (_, b)| a.cmp(b));
@@ -81,12 +83,11 @@ impl Node {
             let unknown = Id { node: 0, addr: contact.addr().parse()?, life: 0 };
             self.foca.announce(unknown, &mut self.runtime)?;
         }
-        while let Some((to, packet)) = self.runtime.to_send() {
-            let _ = self.socket.send_to(&packet, to.addr);
+        while let Some((to, message)) = self.runtime.to_send() {
+            let _ = self.socket.send_to(&[LABEL, &message].concat(), to.addr);
         }
-        while let Some((after, timer)) = self.runtime.to_schedule() {
-            self.timers.push((now + after, timer));
-        }
+        let scheduled = iter::from_fn(|| self.runtime.to_schedule());
+        self.timers.extend(scheduled.map(|(after, timer)| (now + after, timer)));
         while let Some(heard) = self.runtime.to_notify() {
             match heard {
                 Heard::MemberUp(id) => _ = self.log.record_alive(name(id.node), id.addr)?,
@@ -116,10 +117,9 @@ fn main() -> Outcome {
 }
 
 pub(crate) fn run(dir: &Path, out: &mut impl Write) -> Outcome {
-    let addr = |n| SocketAddr::from(([127, 0, 67, n], 7946));
-    let path = |n| dir.join(format!("node-{n}"));
-    let start = |n, seeds: &[_]| Node::start(0x0a00 + u128::from(n), addr(n), &path(n), seeds);
-    let mut nodes = vec![start(1, &[])?, start(2, &[addr(1)])?, start(3, &[addr(1)])?];
+    let (addr, path) = (|n| format!("127.0.67.{n}:7946"), |n| dir.join(format!("node-{n}")));
+    let start = |n: u128, seeds: &[&str]| Node::start(0x0a00 + n, &addr(n), &path(n), seeds);
+    let mut nodes = vec![start(1, &[])?, start(2, &[&addr(1)])?, start(3, &[&addr(1)])?];
     writeln!(out, "three nodes have found each other: {:?}", settle(&mut nodes)?)?;
     writeln!(out, "node-3 hangs, and is declared down: {:?}", settle(&mut nodes[..2])?)?;
     writeln!(out, "node-3 continues: {:?}", settle(&mut nodes)?)?;
@@ -128,14 +128,14 @@ pub(crate) fn run(dir: &Path, out: &mut impl Write) -> Outcome {
     writeln!(out, "node-3 restarts, and looks for {} nodes", nodes[2].rejoiner.wanted())?;
     writeln!(out, "all three are together: {:?}", settle(&mut nodes)?)?;
     drop(nodes.pop());
-    nodes.push(Node::start(0x0a0a, addr(3), &path(3), &[])?);
+    nodes.push(Node::start(0x0a0a, &addr(3), &path(3), &[])?);
     writeln!(out, "node-3 restarts with a new id: {:?}", settle(&mut nodes)?)?;
     settle(&mut nodes[1..2])?;
     Ok(writeln!(out, "node-2 is cut off, and looks for {} nodes", nodes[1].rejoiner.wanted())?)
 }
 
 /// Runs the nodes until each knows exactly the others in their current lives. Returns these lives.
-fn settle(nodes: &mut [Node]) -> Outcome<Vec<u64>> {
+pub(crate) fn settle(nodes: &mut [Node]) -> Outcome<Vec<u64>> {
     let deadline = Instant::now() + TIMEOUT;
     while Instant::now() < deadline {
         nodes.iter_mut().try_for_each(Node::step)?;

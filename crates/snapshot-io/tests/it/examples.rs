@@ -16,11 +16,12 @@ mod snapshotter;
 mod swim;
 
 use std::fs;
+use std::net::UdpSocket;
 use std::path::Path;
 
 use snapshot_io::{LamportTime, Options, Recovery};
 
-use crate::common::child;
+use crate::common::{DEADLINE, child};
 
 #[test]
 fn an_agent_finds_its_cluster_again_and_handles_no_event_twice() {
@@ -97,6 +98,36 @@ node-2 is cut off, and looks for 2 nodes
         names.sort();
         assert_eq!(names, others.map(|id: u128| format!("{id:032x}").into_bytes()), "{file}");
     }
+}
+
+#[test]
+fn a_node_of_another_engine_drops_the_datagrams_of_other_clusters() {
+    let dir = tempfile::tempdir().unwrap();
+    let [stranger, own, peer] = [11, 12, 13].map(|n| format!("127.0.67.{n}:7946"));
+    let start = |node: u128, addr: &str, seeds: &[&str]| {
+        swim::Node::start(node, addr, &dir.path().join(node.to_string()), seeds).unwrap()
+    };
+    // Captures what a node sends when it dials an old address.
+    let (socket, mut packet) = (UdpSocket::bind(&own).unwrap(), [0; 1500]);
+    socket.set_read_timeout(Some(DEADLINE)).unwrap();
+    swim::settle(&mut [start(1, &stranger, &[&own])]).unwrap();
+    let len = socket.recv(&mut packet).unwrap();
+    let message = packet[..len].strip_prefix(b"prod\n").expect("the name of the cluster");
+    drop(socket);
+
+    // Another node takes that address, and gets the message with the names of other clusters.
+    let mut nodes = vec![start(2, &own, &[])];
+    let socket = UdpSocket::bind(&stranger).unwrap();
+    for cluster in ["test\n", "prod-2\n", "prod", ""] {
+        socket.send_to(&[cluster.as_bytes(), message].concat(), &own).unwrap();
+    }
+    // The datagrams of the peer arrive after those, so the node has handled them when it knows the peer.
+    nodes.push(start(3, &peer, &[&own]));
+    swim::settle(&mut nodes).unwrap();
+    drop(nodes);
+    let (log, _) = Options::new().open(dir.path().join("2")).unwrap();
+    let known: Vec<_> = log.rejoin_candidates(9).into_iter().map(|it| it.name).collect();
+    assert_eq!(known, [format!("{:032x}", 3).into_bytes()]);
 }
 
 /// Returns what the next run of a node would recover.
