@@ -153,7 +153,8 @@ struct Owner {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Evidence {
     None,
-    /// A node has answered, and the host has neither given its name nor reported a member.
+    /// A contact with a node has succeeded. That counts only while the host has not called [`Rejoin::with_owner`], has no
+    /// node name in its identity, and has reported no member.
     Answer,
     /// The host has given its name or reported a member, so only members count. A contact can succeed because the host
     /// has the address of a dead node, and has reached itself.

@@ -153,9 +153,11 @@ impl Readings {
         None
     }
 
-    /// Returns until when the thread that made a request at `since` waits for the sources itself, or `None` if it returns.
+    /// Returns until when a leave, a close or a compaction blocks its caller, or `None` if the caller may continue.
+    /// `since` is the time of the request.
     ///
-    /// The host may drop what its sources read as soon as the request returns. A late call is left to the long hold.
+    /// The caller waits for the reading, because the host may afterwards drop the data that its sources read. If a
+    /// source takes longer than [`WAIT_LIMIT`], the caller continues, and only the writer keeps waiting for `hold`.
     pub(crate) fn poll_caller(&self, now: Instant, hold: Hold, since: Instant) -> Option<Instant> {
         let deadline = self.deadline(now, Hold { since, limit: WAIT_LIMIT, ..hold })?;
         // The reading never begins in a forked process, which lacks the thread.

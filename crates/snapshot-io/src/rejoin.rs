@@ -34,6 +34,10 @@ pub(crate) use rejoiners::Rejoiners;
 /// members never gives up. Without an identity, a node that answers also counts, until the first join is recorded.
 /// Call [`alone`](Self::alone) after the loss of the last peer, or the 24 hours keep running.
 ///
+/// **The rejoiner dials old addresses, at which a node of another cluster may now listen**, and
+/// [`in_cluster`](crate::Identity::in_cluster) checks only the file. So your gossip engine must refuse the nodes of other
+/// clusters, by a key or a label; a longer [`failed_retention`](crate::Options::failed_retention) widens that risk.
+///
 /// ```
 /// use snapshot_io::Snapshotter;
 ///

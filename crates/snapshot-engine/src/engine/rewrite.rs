@@ -229,7 +229,9 @@ impl Rewrite {
         None
     }
 
-    /// Keeps a piece of the last swap until the new file is in place.
+    /// Keeps records that the old log lacks, so that [`abort`](Self::abort) can return them if the rewrite fails.
+    ///
+    /// `end` is their position. If it is `None`, the old log does not need the bytes, and they are dropped.
     pub(super) fn keep(&mut self, bytes: Vec<u8>, end: Option<Position>) {
         self.written_last.extend(end.map(|end| Piece { bytes, end }));
     }

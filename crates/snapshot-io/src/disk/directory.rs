@@ -119,9 +119,10 @@ impl Companion {
         Self { storage, path, snapshot: disk.path.clone(), mode: disk.mode, shared }
     }
 
-    /// Waits until the writer does not use the directory, and checks the lock.
+    /// Returns exclusive access to the file. Blocks while the writer thread syncs the directory or renews the lock file.
     ///
-    /// If locking is impossible, the file is used without a lock, as the snapshot is.
+    /// Fails if the snapshot is closed, or if another snapshotter has locked it. If the lock file cannot be locked for
+    /// another reason, access is granted, because the writer then also works without the lock.
     pub(crate) fn turn(&self) -> Result<Turn<'_>, Refused> {
         let mut shared = self.shared.lock();
         let lock = shared.lock.as_mut().ok_or(Refused::Closed)?;

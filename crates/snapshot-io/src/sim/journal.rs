@@ -142,7 +142,7 @@ impl Words for u64 {
     }
 }
 
-/// An inode, or `None` for a lock that is held.
+/// The result of a call that opens or locks a file: its inode number, or `None` if the file is already locked.
 impl Words for Option<u64> {
     fn words(&self) -> String {
         self.map_or_else(|| "held by another".to_owned(), |ino| format!("file {ino}"))
