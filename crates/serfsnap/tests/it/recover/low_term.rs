@@ -226,7 +226,7 @@ fn a_snapshot_from_the_future_gets_no_peers_file() {
 #[test]
 fn a_damaged_newest_snapshot_moves_away() {
     let site = Site::new(&["2-40 2-60 | 30-70@2 | 2"; 3]);
-    write_file(paths_in(&site.raft(2).join("snapshots"))[1].join("state.bin"), "023456789");
+    write_file(paths_in(site.raft(2).join("snapshots"))[1].join("state.bin"), "023456789");
     site.run("doctor", 1, &["s3.global has a damaged snapshot"]);
     site.recover("");
     assert_eq!(site.summary(), "2-40 2-60 to 2-70, 2-40 2-60 to 2-70, 2-40 to 2-70");
@@ -271,10 +271,10 @@ fn the_block_stops_without_its_numbers_or_its_folder() {
 fn the_block_deletes_nothing_and_continues_after_each_interruption() {
     let (server, numbers) = ("51-40 51-60 51-80 2-90 | 61-95@2 | 2", "entry=60 term=2");
     let result = |site: &Site| {
-        let folders = paths_in(&site.raft(0).join("snapshots"));
+        let folders = paths_in(site.raft(0).join("snapshots"));
         let bytes = |folder: &Path| contents(folder).into_iter().map(|(_, bytes)| bytes).collect();
         let all: Vec<Vec<_>> = folders.iter().map(|folder| bytes(folder)).collect();
-        (names_in(&site.raft(0).join("snapshots")), all)
+        (names_in(site.raft(0).join("snapshots")), all)
     };
     let whole = Site::new(&[server]);
     lower_terms(&whole.raft(0), numbers);

@@ -117,11 +117,11 @@ fn answer(plan: &Value) -> Option<String> {
         sides.iter().find(|side| list(&side["keep"]).contains(&"s1".into())).or(sides.first());
     let missing = || list(&plan["missing"]).iter().map(|voter| voter["id"].clone()).collect();
     let back_to = side.map_or(&plan["fallback"]["index"], |side| &side["back_to"]).as_u64();
-    let lost: Vec<_> = side.map_or_else(missing, |side| list(&side["lost"]));
+    let words: Vec<_> = side.map_or_else(missing, |side| list(&side["lost"]));
     let is_asked = side.is_some() || plan["refusal"].as_str()?.contains("--lost");
-    let lost = lost.iter().filter(|_| is_asked).map(|word| format!(" --lost {word}"));
+    let words = words.iter().filter(|_| is_asked).map(|word| format!(" --lost {word}"));
     let back_to = back_to.filter(|_| side.is_some() || !is_asked);
-    let flags: String = lost.chain(back_to.map(|index| format!(" --back-to {index}"))).collect();
+    let flags: String = words.chain(back_to.map(|index| format!(" --back-to {index}"))).collect();
     (!flags.is_empty()).then_some(flags)
 }
 
