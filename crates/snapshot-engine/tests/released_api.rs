@@ -406,6 +406,7 @@ fn ignored_leave(engine: &mut Engine) {
     engine.handle_ignored_leave();
 }
 
-fn missing_nodes(policy: &Policy) {
+fn missing_nodes(policy: &Policy, engine: &mut Engine) {
     gives::<Option<Duration>>(policy.fail_missing_after);
+    engine.handle_close();
 }
