@@ -423,3 +423,8 @@ fn traits_of_applied_maps_and_holes() {
     fn is_stored<T: Clone + Debug + Eq + Default + Serialize + DeserializeOwned>() {}
     is_stored::<(cluster_recovery::AppliedMap, cluster_recovery::Hole)>();
 }
+
+fn low_terms(raft: &RaftDetails) {
+    gives::<[bool; 2]>([raft.has_low_term, raft.has_deposed_tail]);
+    gives::<(Option<u64>, Option<Position>)>((raft.before_low_term, raft.outranked));
+}

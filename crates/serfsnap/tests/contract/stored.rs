@@ -284,6 +284,18 @@ fn released_new_names_and_start_join_and_the_place_of_a_hole_are_kept() {
 }
 
 #[test]
+fn the_released_details_of_low_terms_are_kept() {
+    let stored = json!({
+        "has_low_term": true,
+        "before_low_term": 60,
+        "outranked": { "term": 2, "index": 90 },
+        "has_deposed_tail": true,
+    });
+    let raft: cluster_recovery::RaftDetails = serde_json::from_value(stored.clone()).unwrap();
+    contained(&stored, &json!(raft)).unwrap();
+}
+
+#[test]
 fn the_released_addresses_of_a_machine_are_still_compared() {
     let mut doctor = serfsnap();
     doctor.args(["doctor", "--json", "--lost=s2,s3"]).arg(corpus("released/7b8f186/facts/s1.json"));
