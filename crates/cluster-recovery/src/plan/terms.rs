@@ -152,6 +152,9 @@ fn last_old_entry(draft: &Draft<'_>, low: &[(usize, LowTerm<'_>)]) -> u64 {
     };
     // Of several, the highest counts, so that no server loses a snapshot on which its entries rest.
     let continued = continued.max().or_else(|| lowered.map(|end| end.index).min());
+    // A server with an outranked snapshot has all new writes. On another one, a later old snapshot would hide some.
+    let hiding = low.iter().filter(|(_, low)| low.facts.details.raft.outranked.is_some());
+    let continued = continued.or_else(|| hiding.map(|(_, low)| low.snapshot.index).min());
     continued.or_else(|| loaded(true)).or_else(|| loaded(false)).unwrap_or_default()
 }
 

@@ -124,6 +124,15 @@ fn a_snapshot_that_the_server_needs_stays() {
 }
 
 #[test]
+fn a_later_old_snapshot_is_not_kept_beside_a_hidden_new_one() {
+    // A backup has shortened every log. That of the third server now begins inside its later old snapshot.
+    let (hidden, later) = ("51-55 2-82 | 78-102@2 | 2", "51-55 51-86 | 78-102@2 | 2");
+    let (expect, kept) = ("entry=55 term=2", "1-55 2-82 to 2-102");
+    check(&[hidden, hidden, later], "", [ALL, expect], &format!("{kept}, {kept}, none"));
+    assert_eq!(numbers(&Site::new(&[later, hidden, later]).refusal("")), Some(expect));
+}
+
+#[test]
 fn a_server_that_was_left_out_of_the_way_out_gets_the_same_entry() {
     for new_term in [1, 2] {
         let done = format!("1-40 1-60 | 61-90@{new_term} | {new_term}");

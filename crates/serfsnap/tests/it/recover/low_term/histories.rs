@@ -75,7 +75,7 @@ fn histories() -> u64 {
 /// Draws a history, follows `doctor`, and runs `recover`. Checks that the new entries are the newest, if any are left.
 fn recovered(seed: u64) -> Option<Recovered> {
     let rng = &mut Rng::new(seed);
-    let (mut servers, written) = draw(rng);
+    let (mut servers, base, written) = draw(rng);
     let mut flags = ["", MOVE, "--any-order"][rng.index(3)].to_owned();
     if rng.one_in(3) {
         servers.truncate(1);
@@ -92,6 +92,10 @@ fn recovered(seed: u64) -> Option<Recovered> {
             write!(context, "\n{flags}\n{}", site.summary()).unwrap();
             let newest = (0..site.servers).filter_map(|at| Remains::read(&site.raft(at)).end).max();
             assert!(written.is_none() || newest == written, "{context}");
+            // A later old snapshot would take the place of the first new entries.
+            let mut snapshots = (0..site.servers).flat_map(|at| site.snapshots(at));
+            let is_later = |[_, end, _]: [u64; 3]| base < end && end <= OLD_END;
+            assert!(written.is_none() || !snapshots.any(is_later), "{context}");
             let number = |name: &Value| usize::from(name.as_str().unwrap().as_bytes()[1] - b'1');
             let first = plan["start"]["first"].as_array().unwrap().iter().map(number).collect();
             return Some(Recovered { site, first, context });
@@ -125,8 +129,8 @@ fn answer(plan: &Value) -> Option<String> {
     (!flags.is_empty()).then_some(flags)
 }
 
-/// Returns three stopped servers, and the last entry that the first ones have written after they lost their logs.
-fn draw(rng: &mut Rng) -> (Vec<Server>, Option<(u64, u64)>) {
+/// Returns three stopped servers, the entry after which the first ones have begun again, and their last new entry.
+fn draw(rng: &mut Rng) -> (Vec<Server>, u64, Option<(u64, u64)>) {
     let (old_term, trailing_entries) = ([6, 51][rng.index(2)], [5, 1000][rng.index(2)]);
     let mut servers = Vec::new();
     let mut backup = Vec::new();
@@ -163,7 +167,7 @@ fn draw(rng: &mut Rng) -> (Vec<Server>, Option<(u64, u64)>) {
             server.term = [Some(new_term), Some(100)][rng.index(2)];
         }
     }
-    (servers, (writers > 0).then_some((new_term, OLD_END + 30)))
+    (servers, base[1], (writers > 0).then_some((new_term, OLD_END + 30)))
 }
 
 fn current_term(site: &Site, at: usize) -> u64 {
