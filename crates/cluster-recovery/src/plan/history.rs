@@ -108,9 +108,16 @@ fn trace_of_fork(draft: &Draft<'_>, a: usize, b: usize) -> Option<String> {
         ));
     }
     if let Some(index) = one.unproven_after_peers_file(other) {
+        let cause = if index == 1 && one.is_bootstrapped() && other.is_bootstrapped() {
+            own_cluster(draft, [a, b])
+        } else {
+            format!(
+                "{first} has applied a peers.json at or before entry {index}, and no checksum shows that {second} has \
+                 followed it"
+            )
+        };
         return Some(format!(
-            "the logs of {first} and {second} may contradict each other: {first} has applied a peers.json at or \
-             before entry {index}, and no checksum shows that {second} has followed it"
+            "the logs of {first} and {second} may contradict each other: {cause}"
         ));
     }
     if is_cut_off(draft, one, other) {
@@ -131,6 +138,23 @@ fn trace_of_fork(draft: &Draft<'_>, a: usize, b: usize) -> Option<String> {
         ));
     }
     None
+}
+
+/// Describes two logs whose first entries have different servers. If only one server is its own only voter, it is named.
+fn own_cluster(draft: &Draft<'_>, pair: [usize; 2]) -> String {
+    let is_alone = |at: usize| {
+        let agent = &draft.agents[at];
+        agent.log.is_some_and(|log| log.voters().all(|voter| agent.has_id(&voter.id)))
+    };
+    let server = match pair.map(is_alone) {
+        [true, false] => draft.title(pair[0]),
+        [false, true] => draft.title(pair[1]),
+        _ => "one of them".to_owned(),
+    };
+    format!(
+        "they begin with different servers, so {server} has probably begun a cluster of its own, as a server with \
+         bootstrap_expect = 1 does in an empty directory"
+    )
 }
 
 fn replaced_tail(draft: &Draft<'_>, a: usize, b: usize) -> Option<String> {
@@ -183,6 +207,11 @@ fn has_dropped(newer: History<'_>, older: History<'_>, server: &Agent<'_>) -> bo
 impl<'a> History<'a> {
     fn of(agent: &Agent<'a>) -> Option<Self> {
         Some(Self { log: agent.log?, details: &agent.facts.details.raft })
+    }
+
+    /// Returns whether the servers of entry 1 are those of a bootstrap, and not of a `peers.json` at that entry.
+    fn is_bootstrapped(self) -> bool {
+        self.log.beginning().is_none_or(|end| end.index > 1)
     }
 
     /// Returns an index at which the logs have different entries of one term, so that the term had two leaders.

@@ -780,6 +780,18 @@ fn after_a_peers_file_only_checksums_prove_a_common_history() {
 }
 
 #[test]
+fn a_peers_file_at_the_first_entry_is_no_cluster_of_its_own() {
+    let before_an_election = |facts: &mut Facts| {
+        ending(1, 1)(facts);
+        (log(facts).terms, log(facts).blocks) = (Vec::new(), Vec::new());
+        log(facts).configurations.clear();
+        apply_peers(facts, &[1]);
+    };
+    let outage = cluster(Consul, 2).with(&[1], before_an_election);
+    outage.check("!has applied a peers.json at or before entry 1");
+}
+
+#[test]
 fn backups_that_have_run_replace_no_entry_unasked() {
     let ran = cluster(Consul, 3).with(&[1, 2], with_term(at(3, 51), vec![0, 0]));
     ran.check("");

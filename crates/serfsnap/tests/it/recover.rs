@@ -21,6 +21,7 @@ mod offers;
 mod old_facts;
 #[cfg(target_os = "linux")]
 pub(crate) mod outages;
+mod own_cluster;
 #[cfg(target_os = "linux")]
 mod peer_first;
 mod renamed;
