@@ -8,7 +8,7 @@ use std::path::Path;
 pub fn block(name: &str) -> String {
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs");
     let read = |page| fs::read_to_string(docs.join(format!("{page}.md"))).unwrap();
-    let page = ["GUARD", "CONTAINERS", "RECOVERY", "RESTORE", "RUNBOOK", "MERGED", "DOCTOR"]
+    let page = ["GUARD", "CONTAINERS", "RECOVERY", "RESTORE", "RUNBOOK", "MERGED", "DELETED"]
         .map(read)
         .concat();
     let blocks = page.split("```").skip(1).step_by(2).filter_map(|block| block.split_once('\n'));

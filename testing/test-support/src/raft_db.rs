@@ -1,7 +1,9 @@
 //! Writes a `raft.db` with made-up entries, as BoltDB and raft-boltdb would.
 
 use std::collections::BTreeMap;
+use std::fs;
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::path::Path;
 
 /// The size of the header of a page, and of each of its elements.
 const UNIT_BYTES: usize = 16;
@@ -182,6 +184,18 @@ impl Entry {
         ];
         fields.concat()
     }
+}
+
+/// Sets the current term in the file of a stopped server, which stands in for many elections. No checksum covers it.
+pub fn set_term(path: &Path, term: u64) {
+    const NAME: &[u8] = b"CurrentTerm";
+    let mut file = fs::read(path).unwrap();
+    for at in 0..file.len() {
+        if file[at..].starts_with(NAME) {
+            file[at + NAME.len()..][..8].copy_from_slice(&term.to_be_bytes());
+        }
+    }
+    fs::write(path, file).unwrap();
 }
 
 /// Returns a page without its id. The values of a branch are the ids of its children.

@@ -6,7 +6,7 @@
 //!
 //! They do if a server starts without its `raft.db`, with an empty one, or with a much older one. For example, s1 has a
 //! snapshot up to entry 60 of term 51, and then writes entries 61 to 90 in term 2. A higher current term does not mend
-//! that, and an empty log would discard these entries. The *way out* is a section of `docs/DOCTOR.md`, which needs two
+//! that, and an empty log would discard these entries. The *way out* is a section of `docs/DELETED.md`, which needs two
 //! numbers: the snapshots up to `entry` get the term 1, and later ones with a term above `term` are set aside.
 
 use super::draft::{Agent, Draft, listed};
@@ -14,7 +14,7 @@ use super::{Side, lost};
 use crate::facts::{Facts, Raft};
 use crate::log::{Log, Position, Server};
 
-const SECTION: &str = "\"After a deleted raft.db\" in docs/DOCTOR.md";
+const SECTION: &str = "\"Stopped servers\" in docs/DELETED.md";
 
 /// A server whose terms have begun again.
 #[derive(Clone, Copy)]

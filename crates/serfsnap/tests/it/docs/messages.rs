@@ -60,7 +60,9 @@ const CASES: &[Case] = &[
     (EACH, |it| overwrite(it, "peers.json", b"[{"), &["failed to parse peers.json"]),
     (&[Consul], |it| overwrite(it, "../node-id", b"1234"), &["uuid string is wrong length"]),
     (&[Consul], |it| damage_snapshots(it, |path| fs::remove_dir_all(path).unwrap()), &["log not found"]),
-    (&[Consul], |it| damage_snapshots(it, |path| append(&path.join("state.bin"), "x")), &["failed to load any existing snapshots"]),
+    (&[Consul], |it| damage_snapshots(it, |path| append(&path.join("state.bin"), "x")), &[
+        "failed to load any existing snapshots", "failed to open snapshot", "CRC mismatch",
+    ]),
 ];
 /// These need the right to mount a disk.
 const OF_DISKS: [&str; 4] = [
@@ -75,6 +77,8 @@ const OF_A_MOVE: &str = "error removing server with duplicate ID";
 const OF_OWNERS: [&str; 2] = ["Please correct permissions", "node-id: permission denied"];
 /// These parts of one message need a machine with systemd, so a test of the walk-through provokes them.
 pub(super) const OF_NO_DIRECTORY: [&str; 2] = ["mkdir", "permission denied"];
+/// These parts of one message need a deleted `raft.db`, so a test of the walk-through provokes them.
+pub(super) const OF_A_DROPPED_SNAPSHOT: [&str; 2] = ["failed to open snapshot", "no such file"];
 /// These need the right to make a network.
 const OF_ADDRESSES: [&str; 2] =
     ["cannot assign requested address", "Multiple private IPv4 addresses found"];
@@ -97,6 +101,7 @@ fn every_message_is_provoked_or_marked_as_read() {
             .chain(OF_DISKS)
             .chain(OF_OWNERS)
             .chain(OF_NO_DIRECTORY)
+            .chain(OF_A_DROPPED_SNAPSHOT)
             .chain(OF_ADDRESSES)
             .chain([OF_VERSIONS])
             .collect()

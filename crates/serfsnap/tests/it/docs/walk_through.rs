@@ -1,6 +1,7 @@
 //! Follows docs/RECOVERY.md on three machines with systemd: it pastes the blocks of the page, and expects its output.
 
 mod cloned;
+mod deleted;
 mod directories;
 mod next_boot;
 mod notify;
@@ -23,7 +24,7 @@ const PRODUCTS: [Product; 2] = [Product::Consul, Product::Nomad];
 /// The versions of these products that most tests run.
 const RELEASES: [Release; 2] = [Release::Consul, Release::Nomad];
 /// The blocks that the page has once for each product.
-const OF_EACH_PRODUCT: [&str; 10] = [
+const OF_EACH_PRODUCT: [&str; 12] = [
     "variables",
     "verify",
     "compare",
@@ -34,6 +35,8 @@ const OF_EACH_PRODUCT: [&str; 10] = [
     "join",
     "drill-start",
     "drill-verify",
+    "choose",
+    "save-memory",
 ];
 
 #[test]

@@ -24,6 +24,7 @@ const WAITING: &str = "51-40 51-60 | | 3";
 const DEPOSED: &str = "3-60 | 1-70@2 | 3";
 const ALONE: &str = "--lost s2,s3";
 const ALL: &str = "s1.global, s2.global and s3.global";
+const SECTION: &str = "\"Stopped servers\" in docs/DELETED.md";
 
 /// Returns the numbers that a refusal has for the way out.
 pub(crate) fn numbers(refusal: &str) -> Option<&str> {
@@ -54,6 +55,7 @@ fn paste(folder: &Path, first: &str) -> Output {
 fn check(servers: &[&str], flags: &str, expect: [&str; 2], after: &str) {
     let site = Site::new(servers);
     let refusal = site.refusal(flags);
+    assert!(refusal.contains(SECTION), "{refusal}");
     assert_eq!([named(&refusal), numbers(&refusal).unwrap()], expect, "{refusal}");
     site.take_way_out(&refusal);
     site.recover(flags);
@@ -146,7 +148,7 @@ fn sides_that_differ_need_a_choice() {
     // The third server may have gone so far that no entries are left to compare.
     for third in [INTACT, "51-40 51-60 | 55-60@51 | 51", "51-150 51-200 | 195-210@51 | 51"] {
         let site = Site::new(&[WRITTEN, WRITTEN, third]);
-        let text = site.run("doctor", 2, &["the sides differ", "add --lost"]);
+        let text = site.run("doctor", 2, &["the sides differ", "add --lost", SECTION]);
         assert!(!text.contains("entry=") && !text.contains("no safe plan"), "{text}");
         let offers = crate::common::offers::offered(&text);
         let lost: Vec<_> = offers.iter().map(|offer| offer[..offer.len() - 3].join(" ")).collect();

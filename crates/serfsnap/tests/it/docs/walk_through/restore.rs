@@ -71,7 +71,7 @@ impl Site {
     }
 
     /// Stops the servers, and makes them new machines that have done step 3 of RESTORE.
-    fn keep_only_backup(&self, product: Product) {
+    pub(super) fn keep_only_backup(&self, product: Product) {
         let (page, name, first) = (Page::of(product), product.program(), &self.machines[0]);
         let backup = first.output(&format!("tar -c {name}-backup")).stdout;
         for machine in &self.machines[..3] {

@@ -3,6 +3,7 @@
 use std::fs;
 
 use serde_json::{Value, json};
+use test_support::raft_db::set_term;
 use test_support::{Agent, Cluster, Release, TIMEOUT, holds_within, unused_host, wait_until};
 
 use super::{lower_terms, named, numbers};
@@ -51,32 +52,6 @@ fn a_later_old_snapshot_of_nomad_does_not_replace_the_new_writes() {
     run.check_through_snapshots_and_a_crash();
 }
 
-#[test]
-fn a_running_cluster_saves_the_writes_that_only_its_memory_has() {
-    let Some(mut run) = Run::with_old_snapshots(Release::Consul, &ALL) else { return };
-    run.delete_logs();
-    run.start_and_write(&ALL);
-    for name in ALL {
-        let (agent, old) = (&run.cluster[name], snapshots(&run.cluster[name].raft_dir()));
-        assert!(agent.raft().1 < OLD_TERM && old.len() == 2);
-        // This backup fails, and shortens the log.
-        save(agent);
-        assert_eq!(snapshots(&agent.raft_dir()), old);
-    }
-    run.write(&ALL);
-    for name in ALL {
-        let old = snapshots(&run.cluster[name].raft_dir());
-        let move_out =
-            |at: usize| fs::rename(&old[at], run.cluster.root().join(format!("{name}-{at}")));
-        move_out(0).unwrap();
-        run.save(name);
-        move_out(1).unwrap();
-    }
-    run.cluster.kill(&ALL);
-    run.recover("");
-    run.check_through_snapshots_and_a_crash();
-}
-
 impl Run {
     /// Returns a running cluster in which each server has two snapshots of a high term.
     fn with_old_snapshots(release: Release, servers: &'static [&'static str]) -> Option<Self> {
@@ -89,7 +64,9 @@ impl Run {
         }
         cluster.form();
         cluster.stop(servers);
-        cluster.agents.iter().for_each(raise_term);
+        for agent in &cluster.agents {
+            set_term(&agent.raft_dir().join("raft.db"), OLD_TERM);
+        }
         let mut run = Self { cluster, servers, keys: Vec::new() };
         run.cluster.start(servers);
         run.write_and_save(2);
@@ -201,17 +178,4 @@ fn save(agent: &Agent) {
     let file = folder.path().join("backup.snap");
     let words = ["operator", "snapshot", "save", "-stale", file.to_str().unwrap()];
     agent.run(&words[agent.product.choose(1, 0)..]);
-}
-
-/// Stands in for the elections of an old cluster. No checksum covers the term.
-fn raise_term(agent: &Agent) {
-    const NAME: &[u8] = b"CurrentTerm";
-    let path = agent.raft_dir().join("raft.db");
-    let mut file = fs::read(&path).unwrap();
-    for at in 0..file.len() {
-        if file[at..].starts_with(NAME) {
-            file[at + NAME.len()..][..8].copy_from_slice(&OLD_TERM.to_be_bytes());
-        }
-    }
-    fs::write(path, file).unwrap();
 }
