@@ -10,7 +10,7 @@ use serde_json::json;
 use test_support::Release::{self, Consul, CurrentNomad, Nomad};
 use test_support::{
     Agent, Cluster, KillOnDrop, Machine, Namespace, Pool, command, gossip_key, has_programs,
-    in_parallel, paths_in, skip, token, unused_host, wait_until, write_file,
+    in_parallel, paths_in, skip, token, unused_host, wait_until, write_file, write_old_keys,
 };
 
 use crate::common::nobody::NOBODY;
@@ -251,6 +251,21 @@ fn an_older_nomad_gets_the_data_only_after_its_upgrade() {
     cluster.assert_serves(&["s1", "s2"]);
 }
 
+#[test]
+fn a_server_with_a_damaged_id_returns_while_the_others_serve() {
+    let Some(mut cluster) = Cluster::running(Consul.product(), 3, 0) else { return };
+    cluster.kill(&["s3"]);
+    fs::write(cluster["s3"].node_id_file(), "1234").unwrap();
+    assert_exits(&mut cluster["s3"]);
+    cluster.assert_serves(&["s1", "s2"]);
+    add_as_returning(&mut cluster, "s3", "s1");
+    cluster.assert_serves(&["s1", "s2", "s3"]);
+    wait_until("the server votes with its new id", || {
+        let peers = cluster["s1"].run(&["operator", "raft", "list-peers"]);
+        peers.lines().any(|row| row.contains(&cluster["s3"].node_id()) && row.contains("true"))
+    });
+}
+
 fn wait_for_message(cluster: &Cluster, message: &str) {
     wait_until(&format!("an agent prints {message:?}"), || {
         let mut logs =
@@ -451,9 +466,33 @@ fn ask_other_area(cluster: &mut Cluster) {
     assert_eq!(server.ask("GET", path), None);
 }
 
-/// A second server with `bootstrap_expect = 1` joins the leader.
+/// A second server with `bootstrap_expect = 1` joins the leader. Also checks the runbook's remedy through a restart.
 fn bootstrap_twice(cluster: &mut Cluster) {
+    const BOTH: [&str; 2] = ["s1", "s2"];
     join_second_server(cluster, 1);
+    wait_for_message(cluster, "in bootstrap mode");
+    write_old_keys(&[&cluster["s1"]]);
+    cluster.stop(&["s2"]);
+    for name in BOTH {
+        cluster[name].configure_server(&json!({ "bootstrap_expect": 0 }));
+    }
+    add_as_returning(cluster, "s2", "s1");
+    cluster.assert_serves(&BOTH);
+    wait_until("both servers vote", || cluster["s2"].voters().len() == 2);
+    cluster.stop(&BOTH);
+    cluster.start(&BOTH);
+    cluster["s2"].wait_join(&cluster["s1"]);
+    cluster.assert_serves(&BOTH);
+}
+
+/// Sets the log and the id of a stopped server aside, starts it, and lets it join another one.
+fn add_as_returning(cluster: &mut Cluster, name: &str, other: &str) {
+    let server = &mut cluster[name];
+    for path in [server.raft_dir(), server.node_id_file()] {
+        fs::rename(&path, path.with_extension("old")).unwrap();
+    }
+    server.start();
+    cluster[name].wait_join(&cluster[other]);
 }
 
 /// Also checks the runbook's remedy, which is a write.
