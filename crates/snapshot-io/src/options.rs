@@ -286,7 +286,7 @@ impl Options {
 
     /// Locks and reads the snapshot at `path`, or creates it if there is none, and starts its writer thread.
     ///
-    /// The path names a file, even if it ends with `/`.
+    /// The path names a file, even if it ends with `/`. The directory of that file must exist.
     ///
     /// When this returns, a file that was created or adopted is durable, including its name. The writer thread
     /// immediately rewrites a file that is not completely sealed. If that drops comments or invalid lines, the file is
