@@ -101,6 +101,12 @@ fn the_page_shows_code_that_runs() {
 fn the_page_names_other_files_by_paths_that_exist() {
     let page = page();
     assert!(!page.contains("]("), "the page has a link");
+    // A reference to a heading of the page itself works in both places.
+    for (_, target) in page.lines().filter_map(|line| line.strip_prefix('[')?.split_once("]: ")) {
+        let anchor = |heading: &str| heading.to_lowercase().replace('.', "").replace(' ', "-");
+        let mut headings = page.lines().filter_map(|line| line.strip_prefix("## "));
+        assert!(headings.any(|it| format!("#{}", anchor(it)) == target), "{target}");
+    }
     let is_path = |text: &&str| text.starts_with("docs/") || text.starts_with("crates/");
     let paths: Vec<_> = page.split('`').filter(is_path).collect();
     assert!(paths.len() > 5, "{paths:?}");
