@@ -85,7 +85,7 @@ struct Reading {
     findings: Vec<Finding>,
     /// The last line of each node that was ever alive.
     alive: Alive,
-    /// Every name in a line, also in invalid ones, with the offset of the line.
+    /// Every name in a line that may change a live node, also in invalid lines, with the offset of the line.
     named: Vec<(u64, Vec<u8>)>,
     leaves: Vec<u64>,
     /// The offsets of lines without a valid seal.
@@ -108,7 +108,9 @@ impl Reading {
             // The replay takes a sealed line as it is. In others, it also corrects typing mistakes, such as `Alive:`.
             let corrected = intended(line.bytes).unwrap_or_default();
             let nodes = if matches!(trust, Trust::Sealed(_)) {
-                line.record().ok().and_then(node_of).into_iter().collect()
+                // A `#@failed` line changes no live node, so it is not where one comes from.
+                let record = line.record().ok().filter(|it| !matches!(it, Record::Failed { .. }));
+                record.and_then(node_of).into_iter().collect()
             } else {
                 [nodes_in(line.bytes), nodes_in(&corrected)].concat()
             };
@@ -236,6 +238,14 @@ mod tests {
         flip_each_bit(
             b"alive: a  h:1\n#@seal\nclock: 1\n#@seal\nclock: 2\n#@seal\nalive: a  h:1\n",
         );
+    }
+
+    #[test]
+    fn a_node_whose_port_is_damaged_is_not_blamed_on_a_later_line() {
+        // One bit turns the colon into a digit, which leaves an IP address without a port.
+        for later in ["#@failed: a h:1 1", "not-alive: a", "alive: a h:1", "leave"] {
+            flip_each_bit(format!("alive: a 1.1.1.1:1\n#@seal\n{later}\n").as_bytes());
+        }
     }
 
     fn flip_each_bit(lines: &[u8]) {
