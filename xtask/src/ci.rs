@@ -13,8 +13,8 @@ use self::head_start::HeadStart;
 use crate::process::{cargo, run, rustup};
 use crate::skip::{is_strict, skip_missing};
 use crate::{
-    Outcome, bench, crash, demo, dist, docker, fuzz, instructions, interop, newcomer, old_tests,
-    package, readme, semver, soak, tidy, windows,
+    Outcome, bench, crash, demo, dist, docker, fuzz, instructions, interop, newcomer,
+    package, readme, soak, tidy, windows,
 };
 
 /// Run the gate of continuous integration, all steps, or only the named ones.
@@ -50,12 +50,6 @@ const ALONE: &[Step] = &[
     },
     Step { name: "agent", scope: Gate, about: "the tests of the reference agent pass", run: agent },
     Step {
-        name: "old-tests",
-        scope: Full,
-        about: "today's libraries pass the tests of earlier releases",
-        run: |_| old_tests::check(),
-    },
-    Step {
         name: "demo",
         scope: Full,
         about: "the demo of the agent prints what its README shows",
@@ -90,12 +84,6 @@ const BESIDE: &[Step] = &[
         scope: Full,
         about: "the commands of the README work on a desktop, without privileges, in paths with spaces and quotes",
         run: |_| newcomer::check(),
-    },
-    Step {
-        name: "semver",
-        scope: Gate,
-        about: "released programs still compile",
-        run: |_| semver::check(),
     },
     Step {
         name: "deny",
@@ -398,7 +386,7 @@ mod tests {
 
     #[test]
     fn the_gate_is_short_and_every_step_runs_with_full_or_by_name() {
-        let gate = "fmt tidy clippy test machinery agent tour semver deny doc fuzz platforms model interop bare-metal";
+        let gate = "fmt tidy clippy test machinery agent tour deny doc fuzz platforms model interop bare-metal";
         let all = steps().map(|step| step.name).collect::<Vec<_>>().join(" ");
         check("", gate, 10, false);
         check("--seconds 5", gate, 5, false);

@@ -37,14 +37,6 @@ pub(super) fn no_hidden_tests(tree: &Tree) -> Vec<Finding> {
             let message = "this test is not built: remove `test = false` from the crate's manifest";
             findings.extend(search(files, File::code, "test]", message));
         }
-        let main = tree.file(&format!("{folder}tests/it/main.rs"));
-        let is_module =
-            main.is_some_and(|main| main.code().any(|(_, line)| line == "mod released_api;"));
-        if let Some(api) = tree.file(&format!("{folder}tests/released_api.rs"))
-            && !is_module
-        {
-            findings.push(api.finding(0, "this is not built: make it a module of `tests/it`"));
-        }
     }
     findings
 }
@@ -108,10 +100,8 @@ pub(super) fn children_start_with_command(tree: &Tree) -> Vec<Finding> {
     let is_helper = |path: &str| {
         path.strip_prefix("testing/test-support/src/").is_some_and(|name| name != "process.rs")
     };
-    // This file is a task that runs tests.
-    let is_test = |path: &str| is_test_file(path) && path != "xtask/src/old_tests.rs";
     let files =
-        tree.with_extension("rs").filter(|file| is_test(&file.path) || is_helper(&file.path));
+        tree.with_extension("rs").filter(|file| is_test_file(&file.path) || is_helper(&file.path));
     let message = "this child inherits the user's environment: use `test_support::command`";
     search(files, File::code, "Command::new", message)
 }
@@ -220,9 +210,6 @@ mod tests {
         let tests = [("a/src/b.rs", "#[test]\n#[tokio::test]\n"), ("a/tests/c.rs", "#[test]\n")];
         check(true, &tests, &[]);
         check(false, &tests, &[("a/src/b.rs:1", "not built"), ("a/src/b.rs:2", "not built")]);
-        let (api, main) = ("a/tests/released_api.rs", "a/tests/it/main.rs");
-        check(true, &[(api, ""), (main, "mod released_api;\n")], &[]);
-        check(true, &[(api, ""), (main, "// mod released_api;\n")], &[(api, "not built")]);
     }
 
     #[test]

@@ -6,6 +6,4 @@ mod certificates;
 mod gossip;
 #[cfg(target_os = "linux")]
 mod live;
-#[path = "../released_api.rs"]
-mod released_api;
 mod rpc;

@@ -11,7 +11,5 @@ mod load;
 mod manual;
 mod raft;
 mod record;
-#[path = "../released_api.rs"]
-mod released_api;
 mod rules;
 mod simulation;

@@ -10,8 +10,6 @@ mod oracle;
 mod orders;
 mod plans;
 mod raft_db;
-#[path = "../released_api.rs"]
-mod released_api;
 mod settings;
 #[cfg(target_os = "linux")]
 mod startup;

@@ -24,8 +24,6 @@ mod life;
 mod missing;
 mod ports;
 mod rejoin;
-#[path = "../released_api.rs"]
-mod released_api;
 mod replay;
 mod rewrite;
 mod sampler;

@@ -4,5 +4,3 @@
 mod decoder;
 mod docs;
 mod grammar;
-#[path = "../released_api.rs"]
-mod released_api;

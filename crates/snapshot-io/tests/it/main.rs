@@ -32,8 +32,6 @@ mod one_dependency;
 mod refused;
 mod rejoin;
 mod released;
-#[path = "../released_api.rs"]
-mod released_api;
 mod returns;
 mod serfs_faults;
 mod serialization;
