@@ -13,8 +13,8 @@ use self::head_start::HeadStart;
 use crate::process::{cargo, run, rustup};
 use crate::skip::{is_strict, skip_missing};
 use crate::{
-    Outcome, bench, crash, demo, dist, docker, fuzz, instructions, interop, newcomer,
-    package, readme, soak, tidy, windows,
+    Outcome, bench, crash, demo, dist, docker, fuzz, instructions, interop, newcomer, package,
+    readme, soak, tidy, windows,
 };
 
 /// Run the gate of continuous integration, all steps, or only the named ones.

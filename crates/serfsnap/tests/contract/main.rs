@@ -1,7 +1,6 @@
-//! Checks that programs written for a released version keep working: its commands, flags, output and exit codes are
-//! unchanged.
+//! Checks that scripts written for the last release keep working, and that stored files still open.
 //!
-//! Each directory has the promises of one release, and is named by its commit; README.md describes the files.
+//! README.md describes the files with the promised commands, flags, output and exit codes.
 // Its sessions use GNU programs, and edit files, which needs the search for open files.
 #![cfg(target_os = "linux")]
 #![forbid(unsafe_code)]
@@ -14,46 +13,33 @@ mod metrics;
 mod session;
 mod stored;
 
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use common::{serfsnap, stderr, stdout};
-
-/// Returns the files of all releases: either those with flags or all others.
-fn promises(flags: bool) -> Vec<PathBuf> {
-    let contract = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/contract");
-    let entries = |path: &Path| fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path());
-    let releases = entries(&contract).filter(|path| path.is_dir());
-    let mut files: Vec<_> = releases.flat_map(|release| entries(&release)).collect();
-    files.retain(|path| path.ends_with("flags.txt") == flags);
-    files.sort();
-    assert!(!files.is_empty());
-    files
-}
+use test_support::paths_in;
 
 #[test]
-fn sessions_of_released_versions_have_the_same_results() {
-    let broken: Vec<_> = promises(false).iter().flat_map(|path| session::check(path)).collect();
+fn the_promised_sessions_have_the_same_results() {
+    let files = paths_in(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/contract/sessions"));
+    assert!(!files.is_empty());
+    let broken: Vec<_> = files.iter().flat_map(|path| session::check(path)).collect();
     assert!(broken.is_empty(), "{}", broken.join("\n"));
 }
 
 /// With `--help` at the end, the tool parses a command line without running it.
 #[test]
-fn flags_of_released_versions_are_accepted() {
+fn the_promised_flags_are_accepted() {
     let mut broken = Vec::new();
-    for path in promises(true) {
-        for line in fs::read_to_string(path).unwrap().lines() {
-            let (command, default) = line.split_once(" [default: ").unwrap_or((line, ""));
-            let words: Vec<_> = command.split(' ').skip(1).collect();
-            let output = serfsnap().args(&words).arg("--help").output().unwrap();
-            if output.status.code() != Some(0) {
-                broken.push(format!("{command}: {}", stderr(&output)));
-            }
-            if !default.is_empty()
-                && !says_default(words[0], words[1], &format!("[default: {default}"))
-            {
-                broken.push(format!("{line}: this is no longer the default"));
-            }
+    for line in include_str!("flags.txt").lines() {
+        let (command, default) = line.split_once(" [default: ").unwrap_or((line, ""));
+        let words: Vec<_> = command.split(' ').skip(1).collect();
+        let output = serfsnap().args(&words).arg("--help").output().unwrap();
+        if output.status.code() != Some(0) {
+            broken.push(format!("{command}: {}", stderr(&output)));
+        }
+        if !default.is_empty() && !says_default(words[0], words[1], &format!("[default: {default}"))
+        {
+            broken.push(format!("{line}: this is no longer the default"));
         }
     }
     assert!(broken.is_empty(), "{}", broken.join("\n"));

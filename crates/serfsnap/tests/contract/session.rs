@@ -1,4 +1,4 @@
-//! Runs the sessions of a released version: commands, and the results on which programs may rely.
+//! Runs the promised sessions: commands, and the results on which programs may rely.
 
 use std::fs::{self, DirBuilder, File};
 use std::io::Write;
@@ -11,14 +11,17 @@ use test_support::{contained, transcript};
 
 use crate::common::corpus;
 
-/// Runs the commands of a file, and returns the promises that no longer hold.
+/// Runs the sessions of a file, and returns the promises that no longer hold.
 pub(crate) fn check(path: &Path) -> Vec<String> {
     let text = fs::read_to_string(path).unwrap();
-    let release = path.parent().unwrap().file_name().unwrap();
-    let directory = create_directory(release.to_str().unwrap());
+    text.split("\n---\n").flat_map(|session| check_session(path, session)).collect()
+}
+
+fn check_session(path: &Path, session: &str) -> Vec<String> {
+    let directory = create_directory();
     let programs = Path::new(env!("CARGO_BIN_EXE_serfsnap")).parent().unwrap();
     let mut broken = Vec::new();
-    for step in transcript::steps(&text).iter().filter(|step| step.can_run()) {
+    for step in transcript::steps(session).iter().filter(|step| step.can_run()) {
         let (promised, code) = step.lines_and_code();
         let output =
             transcript::run(&mut transcript::shell(step.command, directory.path(), programs));
@@ -35,13 +38,10 @@ pub(crate) fn check(path: &Path) -> Vec<String> {
     broken
 }
 
-/// Creates a directory with the snapshots of the corpus and those that the release wrote, and three Nomad servers.
-fn create_directory(release: &str) -> TempDir {
+/// Creates a directory with the snapshots of the corpus and those of file format 1, and three Nomad servers.
+fn create_directory() -> TempDir {
     let directory = tempfile::tempdir().unwrap();
-    let released = corpus("released").join(release);
-    // A release that writes the same format as the one before has no files of its own.
-    let released = released.exists().then_some(released);
-    for from in [corpus(""), corpus("serf-crate")].into_iter().chain(released) {
+    for from in ["", "serf-crate", "released/8e5af45"].map(corpus) {
         for entry in fs::read_dir(from).unwrap() {
             let path = entry.unwrap().path();
             if path.extension().is_some_and(|extension| extension == "snap" || extension == "bin") {
