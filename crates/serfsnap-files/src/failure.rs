@@ -136,8 +136,8 @@ mod tests {
     fn clearer_words_keep_the_cause() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("local.snapshot");
-        let _first = snapshot_io::Exclusive::lock(&path).unwrap();
-        let failure = of_open(&path, snapshot_io::Exclusive::lock(&path).unwrap_err());
+        let _first = snapshot_io::tools::Exclusive::lock(&path).unwrap();
+        let failure = of_open(&path, snapshot_io::tools::Exclusive::lock(&path).unwrap_err());
         assert!(failure.to_string().ends_with("local.snapshot.lock; stop it first"), "{failure}");
         let cause = failure.source().unwrap().downcast_ref();
         assert!(matches!(cause, Some(OpenError::Locked { .. })), "{failure:?}");

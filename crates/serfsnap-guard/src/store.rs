@@ -14,7 +14,8 @@ use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::stdio::print_error;
 use serfsnap_files::write::{AgentFile, Found, Kind, Request};
 use snapshot_engine::{Document, Identity};
-use snapshot_io::{OsStorage, Storage};
+use snapshot_io::Storage;
+use snapshot_io::tools::OsStorage;
 
 use super::agent_info::AgentInfo;
 

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
-use snapshot_io::FromUtf16;
+use snapshot_io::tools::FromUtf16;
 use toml::de::{DeTable, DeValue};
 
 /// The maximum length of the settings, enough for ten thousands of addresses to join.

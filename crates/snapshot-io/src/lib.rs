@@ -132,16 +132,6 @@ pub use snapshot_engine::{
 pub use snapshot_format::{Addr, InvalidCoordinate, InvalidText, Text};
 pub use snapshotter::Snapshotter;
 pub use tee::tee;
-// Released programs import these from here. The documentation shows them in their module.
-#[doc(hidden)]
-#[expect(deprecated, reason = "the old name still works")]
-pub use tools::Place;
-#[doc(hidden)]
-pub use tools::{
-    Block, Comparison, Decoder, Document, DocumentReader, Engine, Exclusive, FromUtf16, Line, Mode,
-    Now, OsStorage, Outcome, Record, Replay, Trust, read_blocks, read_document, replay,
-};
-// If a trait or an argument of it has a hidden path, cargo-semver-checks no longer protects its implementations.
 #[doc(inline)]
 pub use tools::{Access, Storage, StorageFile};
 #[doc(inline)]

@@ -5,7 +5,7 @@ use std::io::{self, Read};
 use snapshot_engine::{Document, DocumentReader, Mode, Replay, Report, State};
 use snapshot_format::{Block, Decoder};
 
-use crate::FromUtf16;
+use crate::tools::FromUtf16;
 
 /// Maximum number of consecutive interruptions. Signals never arrive this often, and a source that is always
 /// interrupted must not block its reader forever.

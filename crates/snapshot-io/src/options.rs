@@ -74,16 +74,6 @@ impl Options {
         }
     }
 
-    /// Sets the whole policy, and so discards what earlier setters have set, including the identity.
-    #[deprecated(
-        since = "0.3.0",
-        note = "it discards earlier setters: use the setter of each field, or begin with `Options::from(policy)`"
-    )]
-    #[must_use]
-    pub fn policy(self, policy: Policy) -> Self {
-        Self { policy, ..self }
-    }
-
     /// Sets [`Policy::durability`].
     #[must_use]
     pub fn durability(mut self, durability: Durability) -> Self {

@@ -58,7 +58,7 @@ pub trait Storage: Debug + Send + Sync {
     /// Creates an empty file at `path` for appending. It gets the owner and mode of the regular file at `like`, or
     /// `mode` minus the umask if there is none.
     ///
-    /// [`OsStorage`](crate::OsStorage) also copies a POSIX access list and, within one directory, extended attributes.
+    /// [`OsStorage`](crate::tools::OsStorage) also copies a POSIX access list and, within one directory, extended attributes.
     /// Execute and set-id bits are not copied. Owner, group and mode are copied as far as
     /// permissions and the file system allow; if the group cannot be kept, the new group gets no more access than all
     /// users. Until then, only the owner can open the file. The name is not durable before
@@ -261,10 +261,6 @@ impl<S: Storage + ?Sized> Storage for Arc<S> {
         (**self).sync_dir(dir)
     }
 }
-
-/// The old name of [`Comparison`].
-#[deprecated(since = "0.5.0", note = "use `Comparison`")]
-pub type Place = Comparison;
 
 /// Returns the error for opening something other than a regular file; `what` is a noun with its article.
 pub(crate) fn not_regular(what: &str) -> io::Error {

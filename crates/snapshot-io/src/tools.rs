@@ -6,8 +6,6 @@
 //! | read it line by line | [`read_blocks`], and [`FromUtf16`] for a file that an editor has converted |
 //! | edit it while no agent uses it | [`Exclusive`], [`read_document`] |
 //! | replace the file system | [`Storage`] |
-//!
-//! Each item can also be imported from the root of the crate.
 
 pub use snapshot_engine::{Document, DocumentReader, Engine, Mode, Now, Outcome, Replay};
 pub use snapshot_format::{Block, Decoder, Line, Record, Trust};
@@ -15,7 +13,5 @@ pub use snapshot_format::{Block, Decoder, Line, Record, Trust};
 pub use crate::exclusive::Exclusive;
 pub use crate::offline::{read_blocks, read_document, replay};
 pub use crate::os::OsStorage;
-#[expect(deprecated, reason = "the old name still works")]
-pub use crate::storage::Place;
 pub use crate::storage::{Access, Comparison, Storage, StorageFile};
 pub use crate::utf16::FromUtf16;

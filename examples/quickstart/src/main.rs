@@ -9,7 +9,8 @@ use std::process::{self, Command, Stdio};
 use std::time::{Duration, SystemTime};
 use std::{env, fs};
 
-use snapshot_io::{Event, Mode, Options, Policy, Replay, Snapshotter, State};
+use snapshot_io::tools::{Mode, Replay};
+use snapshot_io::{Event, Options, Policy, Snapshotter, State};
 
 type Outcome = Result<(), Box<dyn Error>>;
 
@@ -107,7 +108,8 @@ fn read_consuls_file() -> Outcome {
     const FILE: &[u8] = include_bytes!("../../../corpus/76-s1-consul-lan-after-kill9.snap");
     writeln!(stdout(), "\n6. The library also reads the file of a real Consul server.")?;
     // The last argument seeds a hash table. Use a random number for a file that you do not trust.
-    let (state, _) = snapshot_io::replay(FILE, Replay::new(Mode::Hardened, &Policy::default(), 0))?;
+    let (state, _) =
+        snapshot_io::tools::replay(FILE, Replay::new(Mode::Hardened, &Policy::default(), 0))?;
     Ok(write!(stdout(), "{}", describe(&state))?)
 }
 

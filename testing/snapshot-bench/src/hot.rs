@@ -81,7 +81,7 @@ fn replay_sealed() -> Box<dyn FnMut() -> u64> {
 
 fn replay_all(file: &[u8]) -> u64 {
     let replay = Replay::new(Mode::Hardened, &Policy::default(), SEED);
-    let (state, _) = snapshot_io::replay(file, replay).expect("memory can be read");
+    let (state, _) = snapshot_io::tools::replay(file, replay).expect("memory can be read");
     state.len() as u64
 }
 

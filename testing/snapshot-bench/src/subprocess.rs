@@ -107,7 +107,7 @@ fn replay(path: &str, times: u32) -> Outcome {
     for _ in 0..times {
         let start = Instant::now();
         let replay = Replay::new(Mode::Hardened, &Policy::default(), SEED);
-        let (state, _) = snapshot_io::replay(File::open(path)?, replay)?;
+        let (state, _) = snapshot_io::tools::replay(File::open(path)?, replay)?;
         took += start.elapsed();
         black_box(state);
     }

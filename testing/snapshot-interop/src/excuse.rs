@@ -14,7 +14,7 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 
 use snapshot_engine::{FindingKind, Mode, Replay, State};
 use snapshot_format::{MAX_LINE, MAX_NAME, Name, Trust};
-use snapshot_io::read_blocks;
+use snapshot_io::tools::read_blocks;
 use snapshot_model::{Rules, meant};
 
 use crate::Outcome;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use snapshot_engine::{Mode, Policy, Replay, Report, State};
-use snapshot_io::replay;
+use snapshot_io::tools::replay;
 
 use crate::Outcome;
 

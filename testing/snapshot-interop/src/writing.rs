@@ -8,8 +8,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use snapshot_engine::{Durability, Identity, Mode, Policy, Replay, State, UnixMillis};
+use snapshot_io::Options;
 use snapshot_io::sim::Stepper;
-use snapshot_io::{Options, replay};
+use snapshot_io::tools::replay;
 
 use crate::events::{self, AgentEvent};
 use crate::judge::Judge;

@@ -188,7 +188,7 @@ fn from_utf16(file: &mut (impl Read + Seek)) -> io::Result<Option<Vec<u8>>> {
 fn state(mut file: impl Read, facts: &Facts) -> io::Result<State> {
     let rejoins = facts.config.as_ref().is_some_and(|config| config.rejoin_after_leave);
     let replay = Replay::new(Mode::Serf, &policy(rejoins), random_seed());
-    Ok(snapshot_io::replay(&mut file, replay)?.0)
+    Ok(snapshot_io::tools::replay(&mut file, replay)?.0)
 }
 
 /// Returns a node for the facts. One whose name is not UTF-8 is left out, and so stays as it is.

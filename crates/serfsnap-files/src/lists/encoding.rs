@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind, Read};
 
 use encoding_rs::WINDOWS_1252;
 use snapshot_format::Utf16;
-use snapshot_io::FromUtf16;
+use snapshot_io::tools::FromUtf16;
 
 /// Decodes a text that arrives in pieces.
 pub enum Decoder {

@@ -20,7 +20,7 @@ const BATCHES: usize = 4;
 
 /// Calls `each` with every block, and returns the decoder, which knows the torn end.
 ///
-/// Unlike `snapshot_io::read_blocks`, it stops if `each` fails, as with a closed pipe.
+/// Unlike `snapshot_io::tools::read_blocks`, it stops if `each` fails, as with a closed pipe.
 pub fn for_each_block(
     input: &mut Input,
     mut each: impl FnMut(Block<'_>) -> io::Result<()>,

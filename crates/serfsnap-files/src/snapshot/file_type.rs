@@ -4,7 +4,7 @@ use std::io::Read;
 use std::path::Path;
 
 use snapshot_format::{Record, Utf16};
-use snapshot_io::FromUtf16;
+use snapshot_io::tools::FromUtf16;
 
 use crate::layout;
 use crate::snapshot::serf_crate;

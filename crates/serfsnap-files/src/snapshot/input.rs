@@ -7,7 +7,7 @@ use std::path::Path;
 
 use snapshot_engine::Mode;
 use snapshot_format::Utf16;
-use snapshot_io::FromUtf16;
+use snapshot_io::tools::FromUtf16;
 
 use crate::archive::{self, Member};
 use crate::failure::Failure;

@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 
 use cluster_guard::Record;
 use snapshot_engine::{Document, Mode, Policy, Replay, Warning};
-use snapshot_io::{Exclusive, OpenError, Options, OsStorage, Recovery, Snapshotter, Storage};
+use snapshot_io::tools::{Exclusive, OsStorage};
+use snapshot_io::{OpenError, Options, Recovery, Snapshotter, Storage};
 
 use super::existing::{Existing, Role};
 use super::{atomic, holders};
@@ -37,7 +38,7 @@ impl AgentFile {
         }
         let mut input = Input::open(path.as_os_str(), Reader::Ours)?;
         let replay = Replay::new(Mode::Hardened, &Policy::default(), random_seed());
-        let read = snapshot_io::replay(&mut input, replay);
+        let read = snapshot_io::tools::replay(&mut input, replay);
         let (state, report) = read.map_err(|error| input.failure(error))?;
         if !report.is_snapshot() {
             return Err(failure::no_snapshot(path.as_os_str()));

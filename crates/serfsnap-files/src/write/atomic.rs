@@ -4,7 +4,8 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use snapshot_io::{OsStorage, Storage, replace_file};
+use snapshot_io::tools::OsStorage;
+use snapshot_io::{Storage, replace_file};
 
 use super::is_same;
 use crate::failure::Failure;

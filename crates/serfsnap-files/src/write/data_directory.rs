@@ -7,7 +7,8 @@ use std::{env, io};
 
 use cluster_recovery::Action;
 use serde::{Deserialize, Serialize};
-use snapshot_io::{OsStorage, Storage};
+use snapshot_io::Storage;
+use snapshot_io::tools::OsStorage;
 
 use super::atomic::{self, not_written, sync_name};
 use super::tree;

@@ -8,7 +8,8 @@ use std::io::{self, Read};
 use std::path::{self, Path, PathBuf};
 
 use snapshot_format::Record;
-use snapshot_io::{FromUtf16, OsStorage, Storage};
+use snapshot_io::Storage;
+use snapshot_io::tools::{FromUtf16, OsStorage};
 
 use super::atomic::not_written;
 use crate::failure::Failure;

@@ -91,7 +91,7 @@ fn read(path: &Path) -> io::Result<Option<Contents>> {
         opened => opened?,
     };
     let mut reader = Reader::new(random_seed());
-    let decoder = snapshot_io::read_blocks(file, |block| reader.block(block))?;
+    let decoder = snapshot_io::tools::read_blocks(file, |block| reader.block(block))?;
     Ok(Some(reader.finish(decoder.torn())))
 }
 

@@ -5,7 +5,8 @@ use std::fs::{self, File};
 use std::io::{self, BufReader, Read};
 use std::path::{Path, PathBuf};
 
-use snapshot_io::{Exclusive, OpenError, OsStorage, Storage};
+use snapshot_io::tools::{Exclusive, OsStorage};
+use snapshot_io::{OpenError, Storage};
 
 use super::atomic;
 use crate::failure::Failure;

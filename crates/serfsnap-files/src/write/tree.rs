@@ -5,7 +5,8 @@ use std::fs::{self, File, Metadata};
 use std::io::{self, BufRead, BufReader, ErrorKind};
 use std::path::Path;
 
-use snapshot_io::{OsStorage, Storage};
+use snapshot_io::Storage;
+use snapshot_io::tools::OsStorage;
 
 use super::atomic::{self, beside, sync_name};
 use crate::output::escape::shown_path;

@@ -42,7 +42,7 @@ impl History {
     pub(super) fn read(from: impl Read, own: &[u8]) -> io::Result<Self> {
         let mut reader = DocumentReader::new(Mode::Hardened, &Policy::default(), random_seed());
         let (mut history, mut lost) = (Self::default(), Vec::new());
-        let decoder = snapshot_io::read_blocks(from, |block| {
+        let decoder = snapshot_io::tools::read_blocks(from, |block| {
             let is_intact = !matches!(block.trust, Trust::Damaged(_));
             for line in block.lines.clone().filter(|_| is_intact) {
                 match line.record() {

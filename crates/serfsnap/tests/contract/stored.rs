@@ -185,7 +185,7 @@ fn the_record_of_a_released_guard_is_read() {
     for release in releases() {
         let mut reader = Reader::new(1);
         let file = File::open(release.path("guard.snapshot")).unwrap();
-        let decoder = snapshot_io::read_blocks(file, |block| reader.block(block)).unwrap();
+        let decoder = snapshot_io::tools::read_blocks(file, |block| reader.block(block)).unwrap();
         let contents = reader.finish(decoder.torn());
         assert_eq!((contents.condition, contents.report.findings_total), (Condition::Usable, 0));
         assert_eq!(contents.other_pool(cluster_guard::Pool::Nomad, Some(b"s1.global")), None);
@@ -508,7 +508,7 @@ fn a_released_recovery_for_any_order_is_undone() {
 fn the_record_of_a_released_guard_shows_that_its_server_was_ahead() {
     let mut reader = Reader::new(1);
     let file = File::open(corpus(ANY_ORDER).join("guard.snapshot")).unwrap();
-    let decoder = snapshot_io::read_blocks(file, |block| reader.block(block)).unwrap();
+    let decoder = snapshot_io::tools::read_blocks(file, |block| reader.block(block)).unwrap();
     let contents = reader.finish(decoder.torn());
     assert_eq!((contents.condition, contents.report.findings_total), (Condition::Usable, 0));
     assert_eq!(contents.other_pool(cluster_guard::Pool::Nomad, Some(b"s1.global")), None);

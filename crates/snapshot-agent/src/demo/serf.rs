@@ -12,7 +12,7 @@ use std::path::Path;
 
 use snapshot_engine::{Mode, Policy, Replay};
 use snapshot_format::{Record, Trust};
-use snapshot_io::{read_blocks, replay};
+use snapshot_io::tools::{read_blocks, replay};
 
 /// Returns the addresses that Serf would have recovered from its own log of the same events.
 pub(super) fn recovered(snapshot: &Path) -> io::Result<BTreeSet<SocketAddr>> {

@@ -57,7 +57,7 @@ impl IncarnationFile {
             opened => opened.map_err(|error| self.failed("read", error))?,
         };
         // PowerShell writes UTF-16. `read_to_end` is not used, because it repeats an interrupted read without limit.
-        let mut file = crate::FromUtf16::new(Reader(file));
+        let mut file = crate::tools::FromUtf16::new(Reader(file));
         let (mut bytes, mut len) = ([0; MAX_BYTES + 1], 0);
         while len <= MAX_BYTES {
             match file.read(&mut bytes[len..]).map_err(|error| self.failed("read", error))? {

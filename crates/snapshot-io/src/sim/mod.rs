@@ -1,6 +1,6 @@
 //! A simulated file system that distinguishes cached bytes from durable ones.
 //!
-//! [`SimStorage`] behaves like [`OsStorage`](crate::OsStorage). For every write, owner, mode and name it knows whether
+//! [`SimStorage`] behaves like [`OsStorage`](crate::tools::OsStorage). For every write, owner, mode and name it knows whether
 //! a crash could undo it:
 //!
 //! - [`sync`](crate::StorageFile::sync) makes the bytes, owner and mode of one file durable, but not its name.

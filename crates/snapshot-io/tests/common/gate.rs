@@ -4,7 +4,8 @@ use std::io;
 use std::path::Path;
 use std::sync::{Arc, Condvar, Mutex};
 
-use snapshot_io::{Comparison, Storage, StorageFile};
+use snapshot_io::tools::Comparison;
+use snapshot_io::{Storage, StorageFile};
 
 use super::DEADLINE;
 use super::hooks::{File, Hooked, Hooks};

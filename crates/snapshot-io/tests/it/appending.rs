@@ -2,7 +2,8 @@
 
 use std::fs;
 
-use snapshot_io::{DocumentReader, Exclusive, Mode, Policy, Verdict};
+use snapshot_io::tools::{DocumentReader, Exclusive, Mode};
+use snapshot_io::{Policy, Verdict};
 use test_support::temporary;
 
 fn reader() -> DocumentReader {

@@ -10,11 +10,14 @@ use std::time::Duration;
 use snapshot_io::engine::{Effect, LogFile, LogStart, Rejoin};
 use snapshot_io::format::{BlockCopies, Blocks, Lines, ParseError, Problem, SealFault};
 use snapshot_io::sim::{SimStorage, Stepper};
+use snapshot_io::tools::{
+    Decoder, DocumentReader, Engine, Exclusive, FromUtf16, Mode, Now, Record, Replay,
+    read_document, replay,
+};
 use snapshot_io::{
-    Addr, Address, Cause, Coordinate, Decoder, DocumentReader, Engine, Exclusive, FromUtf16,
-    Health, Identity, InvalidCoordinate, InvalidEvent, InvalidMember, LamportTime, Member, Mode,
-    Name, NotDurable, Now, OpenError, Options, OwnedCandidate, Policy, Record, Replay, Report,
-    Snapshotter, State, Text, UnixMillis, Verdict, Warning, read_document, replay,
+    Addr, Address, Cause, Coordinate, Health, Identity, InvalidCoordinate, InvalidEvent,
+    InvalidMember, LamportTime, Member, Name, NotDurable, OpenError, Options, OwnedCandidate,
+    Policy, Report, Snapshotter, State, Text, UnixMillis, Verdict, Warning,
 };
 
 const COORDINATE: &str =

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 use snapshot_engine::{Mode, Policy, Replay, State, Verdict};
 use snapshot_format::{Addr, LamportTime, Name, Record};
-use snapshot_io::replay;
+use snapshot_io::tools::replay;
 
 /// What an editor or a person does to every line.
 #[derive(Clone, Copy, Debug)]
@@ -119,7 +119,7 @@ fn serf_reads_no_line_of_utf_16() {
         for (mode, nodes) in [(Mode::Serf, 0), (Mode::Hardened, 1)] {
             let (state, _) = replay(&*file, Replay::new(mode, &Policy::default(), 7)).unwrap();
             let reader = snapshot_engine::DocumentReader::new(mode, &Policy::default(), 7);
-            let (_, report) = snapshot_io::read_document(&*file, reader).unwrap();
+            let (_, report) = snapshot_io::tools::read_document(&*file, reader).unwrap();
             // The line with the mark counts as a corrected one, not as a record.
             assert_eq!((state.len(), report.records), (nodes, nodes as u64));
             assert_eq!(state.clocks().clock, LamportTime(nodes as u64));

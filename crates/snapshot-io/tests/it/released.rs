@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use snapshot_engine::{Mode, Replay};
-use snapshot_io::{Coordinate, Identity, Options, Policy, Report, State, Verdict, replay};
+use snapshot_io::tools::replay;
+use snapshot_io::{Coordinate, Identity, Options, Policy, Report, State, Verdict};
 use test_support::{paths_in, paths_with, temporary};
 
 /// Only a hanging test reaches this.

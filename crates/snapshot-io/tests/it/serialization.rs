@@ -7,10 +7,11 @@ use proptest::prelude::*;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use snapshot_io::format::{Lines, Seal, SealFault};
+use snapshot_io::tools::{Mode, Record, Replay, Trust, replay};
 use snapshot_io::{
-    Addr, Cause, Coordinate, Durability, Event, Health, Identity, Member, Membership, Mode, Name,
-    OnForeignCluster, OwnedCandidate, Policy, Record, Recovery, Replay, Report, Snapshotter, State,
-    Text, Trust, UnixMillis, Warning, replay,
+    Addr, Cause, Coordinate, Durability, Event, Health, Identity, Member, Membership, Name,
+    OnForeignCluster, OwnedCandidate, Policy, Recovery, Report, Snapshotter, State, Text,
+    UnixMillis, Warning,
 };
 use test_support::snapshots::sealed_at;
 

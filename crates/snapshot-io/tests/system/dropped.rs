@@ -1,8 +1,8 @@
 //! Events that are not recorded: no wait for them succeeds.
 
+use snapshot_io::tools::OsStorage;
 use snapshot_io::{
-    Dropped, Durability, Event, Identity, LamportTime, Options, OsStorage, Policy, Position,
-    Snapshotter,
+    Dropped, Durability, Event, Identity, LamportTime, Options, Policy, Position, Snapshotter,
 };
 
 use crate::common::gate::Gate;

@@ -6,7 +6,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use snapshot_io::sim::{At, Call, Fault, SimStorage, errno};
-use snapshot_io::{Durability, Event, LamportTime, OpenError, Options, OsStorage};
+use snapshot_io::tools::OsStorage;
+use snapshot_io::{Durability, Event, LamportTime, OpenError, Options};
 
 use crate::common::gate::Gate;
 use crate::common::{ADDR, DEADLINE, alive, join, member, read, read_at};

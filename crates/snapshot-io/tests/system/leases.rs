@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
-use snapshot_io::{Options, OsStorage, Snapshotter, Storage as _};
+use snapshot_io::tools::OsStorage;
+use snapshot_io::{Options, Snapshotter, Storage as _};
 use tempfile::TempDir;
 use test_support::{KillOnDrop, has_programs, wait_until};
 

@@ -3,7 +3,8 @@
 use std::thread;
 use std::time::Duration;
 
-use snapshot_io::{Cause, Event, LamportTime, Options, OsStorage, Snapshotter};
+use snapshot_io::tools::OsStorage;
+use snapshot_io::{Cause, Event, LamportTime, Options, Snapshotter};
 
 use crate::common::gate::Gate;
 use crate::common::{ADDR, DEADLINE, child, join, member};

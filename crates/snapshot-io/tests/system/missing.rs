@@ -4,7 +4,8 @@ use std::path::Path;
 use std::thread;
 use std::time::Duration;
 
-use snapshot_io::{Event, Identity, Options, OsStorage, State};
+use snapshot_io::tools::OsStorage;
+use snapshot_io::{Event, Identity, Options, State};
 use test_support::wait_until;
 
 use crate::common::gate::Gate;

@@ -7,7 +7,8 @@ use std::pin::pin;
 use std::sync::{Arc, mpsc};
 use std::task::{Context, Wake, Waker};
 
-use snapshot_io::{Cause, Options, OsStorage, Snapshotter, Storage, Warning};
+use snapshot_io::tools::OsStorage;
+use snapshot_io::{Cause, Options, Snapshotter, Storage, Warning};
 
 use crate::common::gate::Gate;
 use crate::common::hooks::{Hooked, Hooks};

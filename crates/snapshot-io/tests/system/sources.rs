@@ -6,8 +6,9 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use snapshot_engine::{Sample, Sampler};
+use snapshot_io::tools::Record;
 use snapshot_io::{
-    Coordinate, Event, Identity, LamportClock, LamportTime, Options, Record, Snapshotter, State,
+    Coordinate, Event, Identity, LamportClock, LamportTime, Options, Snapshotter, State,
 };
 use test_support::{holds_within, wait_until};
 

@@ -54,7 +54,7 @@ pub(super) fn burst(events: &str, log: &str, at_a_time: usize) -> Outcome {
 /// Returns the number of nodes whose state in the log differs from their last event.
 fn wrong_nodes(events: &[Record<'_>], log: &str) -> Outcome<usize> {
     let replay = Replay::new(Mode::Hardened, &Policy::default(), SEED);
-    let (state, _) = snapshot_io::replay(File::open(log)?, replay)?;
+    let (state, _) = snapshot_io::tools::replay(File::open(log)?, replay)?;
     let mut last = HashMap::new();
     for event in events {
         match *event {

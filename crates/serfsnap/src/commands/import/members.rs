@@ -128,7 +128,7 @@ impl Members {
             leaving.write(&mut text);
         }
         let reader = DocumentReader::new(Mode::Hardened, &self.policy, random_seed());
-        snapshot_io::read_document(&*text, reader).map(|(document, _)| document)
+        snapshot_io::tools::read_document(&*text, reader).map(|(document, _)| document)
     }
 
     fn alive(&mut self, node: &Node<'_>) -> Option<(&'static str, String)> {

@@ -7,7 +7,8 @@ use std::path::Path;
 use std::process::Output;
 use std::sync::{Arc, Mutex};
 
-use snapshot_io::{Exclusive, OpenError};
+use snapshot_io::OpenError;
+use snapshot_io::tools::Exclusive;
 use test_support::http::Server;
 
 use crate::common::gossip_agent::{self, closed};

@@ -5,7 +5,8 @@ use std::io::{self, Read, Write as _};
 use std::path::Path;
 
 use snapshot_engine::{Mode, Replay};
-use snapshot_io::{OpenError, Options, Policy, replay};
+use snapshot_io::tools::replay;
+use snapshot_io::{OpenError, Options, Policy};
 
 use crate::common::{DEADLINE, alive, child, read_at};
 

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use snapshot_io::sim::SimStorage;
-use snapshot_io::{Comparison, Storage, StorageFile};
+use snapshot_io::tools::Comparison;
+use snapshot_io::{Storage, StorageFile};
 
 use crate::common::hooks::{File, Hooked, Hooks};
 use crate::explorer::proof;

@@ -5,8 +5,9 @@ use std::path::PathBuf;
 
 use snapshot_engine::Finding;
 use snapshot_format::Trust;
+use snapshot_io::Report;
 use snapshot_io::sim::{SimStorage, Stepper};
-use snapshot_io::{Report, read_blocks};
+use snapshot_io::tools::read_blocks;
 use snapshot_model::Model;
 
 use crate::common::{START, model_of};

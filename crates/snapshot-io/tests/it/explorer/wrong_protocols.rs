@@ -5,7 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use snapshot_io::sim::SimStorage;
-use snapshot_io::{Access, Comparison, Storage, StorageFile};
+use snapshot_io::tools::Comparison;
+use snapshot_io::{Access, Storage, StorageFile};
 
 use crate::common::hooks::{File, Hooked, Hooks};
 use crate::explorer::budget::Budget;

@@ -2,7 +2,8 @@
 
 use std::io::ErrorKind;
 
-use snapshot_io::{Access, Comparison};
+use snapshot_io::Access;
+use snapshot_io::tools::Comparison;
 
 use super::{Bed, assert_kind, read_all, write_all};
 

@@ -14,7 +14,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use snapshot_io::sim::{Attributes, SimStorage};
-use snapshot_io::{Access, OsStorage, Storage, StorageFile};
+use snapshot_io::tools::OsStorage;
+use snapshot_io::{Access, Storage, StorageFile};
 
 /// An empty directory on one file system, with direct access that bypasses the storage.
 trait Bed {

@@ -31,7 +31,7 @@ fn written(members: &Members, rejoin_after_leave: bool) -> Recovered {
     let file: Vec<u8> = document.batches(UnixMillis(1)).flatten().collect();
     let policy = policy(rejoin_after_leave);
     let [ours, serfs] = [Mode::Hardened, Mode::Serf].map(|mode| {
-        let read = snapshot_io::replay(&*file, Replay::new(mode, &policy, 1));
+        let read = snapshot_io::tools::replay(&*file, Replay::new(mode, &policy, 1));
         let (state, report) = read.unwrap();
         assert_eq!(report.verdict(), Verdict::Clean);
         recovered(&state)

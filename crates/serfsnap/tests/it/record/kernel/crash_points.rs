@@ -7,9 +7,10 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use serde_json::Value;
+use snapshot_io::tools::{Comparison, OsStorage};
 use snapshot_io::{
-    Access, Comparison, Durability, Event, LamportTime, Member, Options, OsStorage, Policy,
-    Position, Snapshotter, Storage, StorageFile,
+    Access, Durability, Event, LamportTime, Member, Options, Policy, Position, Snapshotter,
+    Storage, StorageFile,
 };
 use snapshot_model::Model;
 

@@ -4,7 +4,8 @@ use std::path::PathBuf;
 
 use snapshot_engine::{Document, DocumentReader, Mode};
 use snapshot_format::Record;
-use snapshot_io::{Exclusive, OpenError, Policy, read_document};
+use snapshot_io::tools::{Exclusive, read_document};
+use snapshot_io::{OpenError, Policy};
 
 use super::{NEXT, PATH, Run};
 use crate::common::START;
