@@ -144,14 +144,6 @@ impl Engine {
         is_deferred.then(|| self.deferred.end(&self.recorder))
     }
 
-    /// The former name of `defer_event`.
-    #[doc(hidden)]
-    #[deprecated(since = "0.2.0", note = "use `handle_event`, which defers events itself")]
-    #[inline]
-    pub fn put_off(&mut self, event: &Event<'_>) -> Option<Position> {
-        self.defer_event(event)
-    }
-
     /// Records events in their order and returns a position that covers all of them. If one of them is
     /// [dropped](Position::dropped), it is never reached.
     ///

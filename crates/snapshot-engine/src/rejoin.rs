@@ -423,13 +423,6 @@ impl Rejoin {
         self.targets.open() - self.seeds.values().copied().filter(is_open).count()
     }
 
-    /// The former name of [`remaining`](Self::remaining).
-    #[deprecated(since = "0.5.0", note = "use `remaining`")]
-    #[must_use]
-    pub fn wanted(&self) -> usize {
-        self.remaining()
-    }
-
     fn add_node(&mut self, name: &[u8], addr: &[u8]) -> usize {
         let name = Arc::<[u8]>::from(name);
         let index = self.targets.add(Target::new(Arc::clone(&name), addr, Group::Latest));

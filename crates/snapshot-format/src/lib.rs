@@ -76,9 +76,6 @@ mod utf16;
 pub use blocks::Blocks;
 #[doc(hidden)]
 pub use common_lines::{CommonLine, CommonLines, LineSorter};
-#[doc(hidden)]
-#[expect(deprecated, reason = "the old names still work")]
-pub use common_lines::{Sorter, Usual, UsualLines};
 pub use coordinate::{Coordinate, DIMENSIONS, InvalidCoordinate};
 pub use copies::BlockCopies;
 pub use decoder::{Block, Decoder, Trust};

@@ -42,14 +42,6 @@ impl<'a> Line<'a> {
         if self.len > MAX_LINE as u64 { None } else { CommonLine::read(self.bytes) }
     }
 
-    /// Parses the line if it is of a common kind. `None` does not mean that it is invalid: use [`record`](Self::record).
-    #[deprecated(since = "0.5.0", note = "use `record`, which accepts every line")]
-    #[must_use]
-    #[inline]
-    pub fn usual(&self) -> Option<CommonLine<'a>> {
-        self.common()
-    }
-
     /// Creates a line, with only the first bytes if it is too long. So the result does not depend on whether the reader
     /// held the whole line.
     pub(crate) fn new(number: u64, offset: u64, bytes: &'a [u8]) -> Self {
@@ -147,18 +139,6 @@ impl<'a> Lines<'a> {
             self.number += common.count as u64;
         }
         common
-    }
-
-    /// The old name of `take_common`.
-    #[doc(hidden)]
-    #[deprecated(since = "0.2.0", note = "use the iterator, which returns every line")]
-    #[inline]
-    pub fn usual(
-        &mut self,
-        sorter: &mut LineSorter,
-        each: impl FnMut(Name<'a>, Option<Addr<'a>>),
-    ) -> CommonLines {
-        self.take_common(sorter, each)
     }
 
     /// Returns the bytes that were not iterated over yet; at the end, those after the last newline.

@@ -41,20 +41,5 @@ pub(crate) use self::ipv4::is_v4;
 pub(crate) use self::newlines::Newlines;
 pub(crate) use self::short_text::{are_same, holds, last_space};
 
-/// The old name of `LineSorter`.
-#[doc(hidden)]
-#[deprecated(since = "0.2.0", note = "use `Line::record`, which accepts every line")]
-pub type Sorter = LineSorter;
-
-/// The old name of `CommonLine`.
-#[doc(hidden)]
-#[deprecated(since = "0.2.0", note = "use `Line::record`, which accepts every line")]
-pub type Usual<'a> = CommonLine<'a>;
-
-/// The old name of `CommonLines`.
-#[doc(hidden)]
-#[deprecated(since = "0.2.0", note = "use `Line::record`, which accepts every line")]
-pub type UsualLines = CommonLines;
-
 #[cfg(test)]
 mod tests;
