@@ -98,16 +98,16 @@ pub struct Counts {
 /// [`Wait`](Next::Wait) or [`Done`](Next::Done). Then print the [notices](Self::poll_notice), and write the
 /// [record](Self::record) if [`take_changed`](Self::take_changed) says so.
 ///
+/// Before each [question](Next::Ask), ask the [`servers_to_ask`](Self::servers_to_ask) about [Raft](crate::raft).
+/// Without their reports, a guard of Consul or Nomad refuses to join servers.
+///
 /// The calls may run at the same time. A call to the guarded agent that takes long does not mean that the agent is dead:
 /// wait 30 seconds before you report a failure.
 #[derive(Clone, Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct Guard {
     settings: Settings,
     config: AgentConfig,
     run: Run,
-    has_raft_rule: bool,
-    has_index_rule: bool,
     /// The reports that showed a split last. They stand in for servers that have gone down since.
     split: Vec<Report>,
     record: Record,
@@ -189,8 +189,6 @@ impl Guard {
             settings,
             config: AgentConfig::new(settings.encryption),
             run,
-            has_raft_rule: false,
-            has_index_rule: false,
             split: Vec::new(),
             record,
             files: None,
@@ -224,24 +222,6 @@ impl Guard {
         guard.record.configure(settings.pool, guard.config);
         guard.update_missing();
         guard
-    }
-
-    /// Switches on the [rule against joining two Raft groups](crate::raft), which every guard of Consul or Nomad needs.
-    ///
-    /// Before each [question](Next::Ask), the host must then ask the [`servers_to_ask`](Self::servers_to_ask).
-    #[must_use]
-    pub const fn with_raft_rule(mut self) -> Self {
-        self.has_raft_rule = true;
-        self
-    }
-
-    /// Lets a removed server return only if the [indexes](Self::handle_index) show that it is not ahead of the others.
-    ///
-    /// A missing index then counts as a failed call. This extends the [Raft rule](Self::with_raft_rule).
-    #[must_use]
-    pub const fn with_index_rule(mut self) -> Self {
-        self.has_index_rule = true;
-        self
     }
 
     /// Follows the configuration of the agent. It can be called at any time, and does nothing if nothing has changed.
@@ -300,10 +280,9 @@ impl Guard {
     /// For the guarded agent, `index` is the last entry that it has applied or has in a snapshot. For any other server,
     /// it is the last entry of the log.
     ///
-    /// The first call switches on the [index rule](Self::with_index_rule). Without that rule, a removed server returns
-    /// even if it is ahead of the leader.
+    /// A removed server returns only if the indexes show that it is not ahead of the others. A missing index counts as a
+    /// failed call.
     pub fn handle_index(&mut self, question: Question, server: SocketAddr, index: u64) {
-        self.has_index_rule = true;
         if let Some(Asked::Target { reports, .. }) = self.questions.get_mut(&question) {
             reports.indexes.push((server, index));
         }

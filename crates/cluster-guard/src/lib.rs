@@ -10,8 +10,8 @@
 //! | run a guard in an event loop of your own | [`Guard`]: results in, the next call out |
 //! | know which nodes are to be found again | [`Record`] |
 //! | check whether a node belongs to the cluster | [`rules`] |
-//! | keep two leaders of Consul or Nomad apart | [`raft`], which a host must [switch on](Guard::with_raft_rule) |
-//! | let a server return that Raft has removed | [`Guard::handle_files`], [`Guard::with_index_rule`] |
+//! | keep two leaders of Consul or Nomad apart | [`raft`], [`Guard::servers_to_ask`] |
+//! | let a server return that Raft has removed | [`Guard::handle_files`], [`Guard::handle_index`] |
 //! | heal a partition of any length | [`Guard::handle_leader`] |
 //! | tell the operator | [`Notice`] and [`Refusal`] |
 //!
@@ -39,6 +39,8 @@
 //!             guard.handle_list(now, Some(list));
 //!         }
 //!         Next::Ask { question, addr } => {
+//!             println!("Ask {:?} about Raft here", guard.servers_to_ask(question));
+//!             guard.handle_reports(question, Vec::new());
 //!             println!("Ask {addr} for its members here");
 //!             guard.handle_answer(now.instant, question, None);
 //!         }

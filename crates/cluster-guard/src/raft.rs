@@ -17,7 +17,7 @@
 //! Such a server is not split, but it may have been reused, or have writes that the others have given up. The running
 //! servers cannot know that, so only its own guard brings it back. That guard refuses if its server has applied more
 //! entries than the leader has: the server would skip the leader's entries up to that index, and never have their data.
-//! With the [index rule](crate::Guard::with_index_rule), it also refuses if it cannot compare the logs.
+//! It also refuses if it lacks the [indexes](crate::Guard::handle_index) to compare the logs.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -91,9 +91,7 @@ pub(crate) struct Join<'a> {
     pub(crate) has_replacements: bool,
     pub(crate) files: OwnFiles,
     /// How far the log of each server has come, see [`Guard::handle_index`](crate::Guard::handle_index).
-    ///
-    /// This is `None` if the host never asks for indexes.
-    pub(crate) indexes: Option<&'a [(SocketAddr, u64)]>,
+    pub(crate) indexes: &'a [(SocketAddr, u64)],
     /// What the record has against the log of the agent, since that last saw the servers there.
     pub(crate) log_on_record: Option<Reason>,
 }
@@ -117,7 +115,7 @@ impl<'a> Join<'a> {
             elsewhere,
             has_replacements: false,
             files: OwnFiles::Unknown,
-            indexes: None,
+            indexes: &[],
             log_on_record: None,
         }
     }

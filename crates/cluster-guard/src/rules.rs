@@ -43,8 +43,8 @@ pub enum Verdict {
 /// too little, so it needs [`Settings::trust_names`]. A node whose id was never recorded is not joined, but it counts
 /// as a former member if it has its old name and address.
 ///
-/// If the agent lists an alive server, new servers also need the [Raft rule](crate::raft). This function has no reports,
-/// so it then refuses; a [`Guard`](crate::Guard) with that rule goes on.
+/// In Consul and Nomad, a join also needs [`raft::check`](crate::raft::check); a [`Guard`](crate::Guard) applies both.
+/// If the agent lists an alive server, this function refuses new servers, because it has no reports about them.
 #[must_use]
 pub fn check(
     settings: Settings,

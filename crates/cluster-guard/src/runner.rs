@@ -30,7 +30,7 @@ pub trait Agents: Send + Sync + 'static {
 
     /// Asks the server at this gossip address about its Raft group, and returns `None` if no server runs there.
     ///
-    /// Only a runner [with the Raft rule](Runner::with_raft_rule) calls it.
+    /// Without these reports, a guard of Consul or Nomad refuses to join servers. A guard of Serf never calls it.
     fn ask_raft(&self, addr: SocketAddr) -> Option<Report> {
         let _ = addr;
         None
@@ -38,8 +38,8 @@ pub trait Agents: Send + Sync + 'static {
 
     /// Returns how far the Raft log of a server has come, after its report; see [`Guard::handle_index`].
     ///
-    /// It is needed only while the guarded agent is a server without a leader. If you implement it, also call
-    /// [`Runner::with_index_rule`], so that `None` always counts as a failure.
+    /// It is needed only while the guarded agent is a server without a leader. Without the indexes, a server that Raft
+    /// has removed does not return.
     fn ask_index(&self, report: &Report) -> Option<u64> {
         let _ = report;
         None
@@ -311,18 +311,6 @@ impl Runner {
             inputs,
             to_forget: Vec::new(),
         }
-    }
-
-    /// Switches on the [rule against joining two Raft groups](crate::raft), which needs [`Agents::ask_raft`].
-    #[must_use]
-    pub fn with_raft_rule(self) -> Self {
-        Self { guard: self.guard.with_raft_rule(), ..self }
-    }
-
-    /// Switches on the [index rule](Guard::with_index_rule) for removed servers, which needs [`Agents::ask_index`].
-    #[must_use]
-    pub fn with_index_rule(self) -> Self {
-        Self { guard: self.guard.with_index_rule(), ..self }
     }
 
     /// Lets a client join new servers without evidence, see [`Guard::with_trusted_seeds`].

@@ -156,12 +156,6 @@ impl Options {
             trust_names: self.trust_names,
         };
         let runner = Runner::new(settings, Run { once: self.once, dry_run: self.dry_run }, record);
-        // Serf has no Raft, even if an operator gives its agents the role `consul`.
-        let runner = if agent.servers.is_some() {
-            runner.with_raft_rule().with_index_rule()
-        } else {
-            runner
-        };
         let runner = if self.trust_seeds { runner.with_trusted_seeds() } else { runner };
         let handle = runner.handle();
         if has_left && !info.gossip.rejoin_after_leave {

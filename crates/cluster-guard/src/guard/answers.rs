@@ -126,7 +126,7 @@ impl Guard {
         let is_new = |server: &&Member| server.is_server && trust != Trust::Known;
         let welcome =
             Welcome { servers: sides.strangers().filter(is_new).cloned().collect(), trust };
-        if !self.has_raft_rule {
+        if pool == Pool::Serf {
             return Some(Judgement::Join(welcome));
         }
         let mut join = Join::new(record, &list.members, there);
@@ -159,7 +159,7 @@ impl Guard {
         };
         self.split.retain(|old| stands_in(old, there, views));
         let reports = [&views[..], &self.split].concat();
-        join.indexes = self.has_index_rule.then_some(indexes);
+        join.indexes = indexes;
         let reason = join.check(pool, &reports);
         // The log of the leader will soon be longer, and the evidence gone.
         if reason != join.log_on_record && join.meets_leader(&reports) {
@@ -232,7 +232,7 @@ impl Guard {
 
     fn check_node(&self, sides: Sides<'_>, node: &Node, target: &Target) -> Result<Trust, Reason> {
         rules::check_before_asking(self.settings, node).map_or(Ok(()), Err)?;
-        let trust = sides.check_node(node, self.has_raft_rule)?;
+        let trust = sides.check_node(node, self.settings.pool != Pool::Serf)?;
         if node.status == Status::Member && target.purpose != Purpose::Confirm {
             return Err(Reason::AlreadyMember);
         }

@@ -62,9 +62,9 @@ impl Join<'_> {
     ///
     /// Applied entries are committed, so each later leader of the same history has them.
     fn compare_logs(&self, reports: &Reports<'_>, own: &Member) -> Option<Reason> {
-        let (indexes, others) = (self.indexes?, self.colleagues(reports, own));
+        let others = self.colleagues(reports, own);
         let index = |server: &Member| {
-            indexes.iter().find(|(addr, _)| *addr == server.addr).map(|(_, index)| *index)
+            self.indexes.iter().find(|(addr, _)| *addr == server.addr).map(|(_, index)| *index)
         };
         let lacks_leader = others.iter().any(|it| reports.is_leader(it) && index(it).is_none());
         match (index(own), others.into_iter().filter_map(index).max()) {

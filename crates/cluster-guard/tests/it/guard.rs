@@ -6,10 +6,16 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use cluster_guard::{Encryption, Guard, Next, Notice, Record, Run, Settings, Status};
+use cluster_guard::raft::Report;
+use cluster_guard::{Encryption, Guard, Next, Notice, Pool, Record, Run, Settings, Status};
 use snapshot_engine::{Instant, Now};
 
 use crate::common::{CONSUL, addr, at, members, own_list, record, reports};
+
+/// Each server that a list or an answer has as alive follows the same leader, and has all servers as its peers.
+const ONE_GROUP: &str = "*";
+/// No log is ahead of another.
+const EQUAL_LOGS: &[(&str, u64)] = &[("1", 7), ("2", 7), ("3", 7), ("4", 7), ("5", 7), ("6", 7)];
 
 /// A guard with an agent that answers at once.
 struct Bench {
@@ -21,7 +27,7 @@ struct Bench {
     joined: Option<&'static str>,
     /// The lists of the agents that run, by the last number of their address.
     answers: BTreeMap<&'static str, &'static str>,
-    /// What the servers say about Raft.
+    /// What the servers say about Raft; by default [`ONE_GROUP`].
     raft: &'static str,
     /// How far the log of each server has come, by the last number of its address.
     indexes: &'static [(&'static str, u64)],
@@ -42,8 +48,8 @@ impl Bench {
             list: None,
             joined: None,
             answers: BTreeMap::new(),
-            raft: "",
-            indexes: &[],
+            raft: ONE_GROUP,
+            indexes: EQUAL_LOGS,
             calls: Vec::new(),
             lists: 0,
             has_changed: None,
@@ -55,6 +61,12 @@ impl Bench {
     fn with(before: &str, now: &'static str) -> Self {
         let record = record(CONSUL.pool, &[before]);
         Self { list: Some(now), ..Self::new(CONSUL, Run::default(), record) }
+    }
+
+    /// Creates a guard of Serf, which needs only one answer for a join.
+    fn without_raft(before: &str) -> Self {
+        let settings = Settings { pool: Pool::Serf, trust_names: true, ..CONSUL };
+        Self::new(settings, Run::default(), record(Pool::Serf, &[before]))
     }
 
     /// Runs for some seconds, or until the guard is done. Returns whether it is.
@@ -87,7 +99,7 @@ impl Bench {
                 Next::Ask { question, addr: asked } => {
                     for server in self.guard.servers_to_ask(question).to_vec() {
                         self.note("raft", server);
-                        let mut reports = reports(self.raft);
+                        let mut reports = self.reports();
                         reports.retain(|report| report.server.addr == server);
                         self.guard.handle_reports(question, reports);
                     }
@@ -113,6 +125,16 @@ impl Bench {
                 Next::Done => return true,
             }
         }
+    }
+
+    fn reports(&self) -> Vec<Report> {
+        if self.raft != ONE_GROUP {
+            return reports(self.raft);
+        }
+        let lists = self.list.iter().chain(self.answers.values());
+        let servers = lists.flat_map(|list| list.split(' '));
+        let servers = servers.filter(|server| server.starts_with('s') && !server.contains(':'));
+        servers.flat_map(|server| reports(&format!("{server}=123456789>1"))).collect()
     }
 
     fn note(&mut self, call: &str, addr: SocketAddr) {
@@ -217,7 +239,7 @@ fn a_late_list_is_not_called_incomplete() {
     bench.answers = [("2", "s1 s2")].into();
     bench.joined = Some("s1");
     bench.run(9);
-    assert_eq!(bench.calls(), "ask 2, join 2, ask 2");
+    assert_eq!(bench.calls(), "ask 2, raft 1, raft 2, ask 2, join 2, ask 2");
     bench.list = Some("s1 s2");
     bench.run(100);
     assert_eq!(bench.notices().len(), 3, "missing, joined, whole");
@@ -225,7 +247,7 @@ fn a_late_list_is_not_called_incomplete() {
 
 #[test]
 fn at_most_four_nodes_are_asked_and_one_is_joined_at_a_time() {
-    let mut bench = Bench::with("s1 s2 s3 s4 s5 s6 s7", "s1");
+    let mut bench = Bench::without_raft("s1 s2 s3 s4 s5 s6 s7");
     let now = Instant::default();
     assert_eq!(bench.guard.poll(now), Next::List);
     bench.guard.handle_list(at(0), Some(own_list("s1")));
@@ -261,7 +283,7 @@ fn at_most_four_nodes_are_asked_and_one_is_joined_at_a_time() {
 
 #[test]
 fn an_old_answer_is_not_used() {
-    let mut bench = Bench::with("s1 s2", "s1");
+    let mut bench = Bench::without_raft("s1 s2");
     bench.guard.poll(Instant::default());
     bench.guard.handle_list(at(0), Some(own_list("s1")));
     let second = |seconds| Instant(Duration::from_secs(seconds));
@@ -368,9 +390,10 @@ fn one_round_ends() {
     };
     check(once, Some("s1 s2"), true, "");
     check(once, Some("s1"), false, "ask 2");
-    check(once, Some("s1"), true, "ask 2, join 2, ask 2");
+    check(once, Some("s1"), true, "ask 2, raft 1, raft 2, ask 2, join 2, ask 2");
     check(once, None, true, "");
-    let notices = check(Run { once: true, dry_run: true }, Some("s1"), true, "ask 2");
+    let dry_run = Run { once: true, dry_run: true };
+    let notices = check(dry_run, Some("s1"), true, "ask 2, raft 1, raft 2, ask 2");
     assert_eq!(notices[1], "would join s2 at 10.0.0.2:8301");
 }
 
@@ -391,7 +414,6 @@ fn servers_are_asked_about_raft_after_all_other_rules_and_before_each_join() {
         |dry_run: bool, there: &'static str, raft: &'static str, calls: &str, notice: &str| {
             let mut bench =
                 Bench::new(CONSUL, Run { once: true, dry_run }, record(CONSUL.pool, &["s1 s2"]));
-            bench.guard = bench.guard.with_raft_rule();
             (bench.list, bench.answers, bench.raft) = (Some("s1"), [("2", there)].into(), raft);
             assert!(bench.run(100));
             assert_eq!(bench.calls(), calls);
@@ -417,7 +439,6 @@ fn servers_are_asked_about_raft_after_all_other_rules_and_before_each_join() {
 #[test]
 fn a_split_is_reported_once_and_a_half_that_gives_up_its_data_is_joined_by_hand() {
     let mut bench = Bench::with("s1 s2 s3", "s1");
-    bench.guard = bench.guard.with_raft_rule();
     (bench.answers, bench.raft) =
         ([("2", "s2 s3"), ("3", "s2 s3")].into(), "s1=1>1 s2=23>2 s3=23>2");
     bench.run(600);
@@ -435,7 +456,6 @@ fn a_half_that_goes_down_keeps_its_clients() {
     // Autopilot removed s3, and then an operator made it a cluster of its own.
     let before = record(CONSUL.pool, &["s1 s2 s3 c7", "s1 s2 s3:failed", "s1 s2 s3:left"]);
     let mut bench = Bench { list: Some("s1 s2"), ..Bench::new(CONSUL, Run::default(), before) };
-    bench.guard = bench.guard.with_raft_rule();
     (bench.answers, bench.raft) = ([("7", "c7 s3")].into(), "s1=12>1 s2=12>1 s3=3>3");
     bench.run(10);
     (bench.answers, bench.raft) = ([("7", "c7")].into(), "s1=12>1 s2=12>1");

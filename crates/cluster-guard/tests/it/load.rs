@@ -43,7 +43,7 @@ impl Site {
         }
         let guard = Guard::new(CONSUL, Run::default(), record, own.into(), Instant::default());
         Self {
-            guard: guard.with_raft_rule(),
+            guard,
             now: Duration::ZERO,
             list,
             running,

@@ -12,4 +12,5 @@ mod manual;
 mod raft;
 mod record;
 mod rules;
+mod runner;
 mod simulation;

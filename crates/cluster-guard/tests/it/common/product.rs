@@ -2,14 +2,12 @@
 
 use cluster_guard::raft::Report;
 use cluster_guard::rules::Verdict;
-use cluster_guard::{
-    Files, Guard, Members, Next, Node, Notice, OwnList, Pool, Record, Run, Settings,
-};
+use cluster_guard::{Files, Guard, Members, Next, Node, Notice, OwnList, Record, Run, Settings};
 use snapshot_engine::{Now, UnixMillis};
 
 use super::at;
 
-/// The agent of a guard, and what the others say. The agent has all its files.
+/// The agent of a guard, and what the others say. The agent has all its files, and no log is ahead of another.
 pub(crate) struct Scene<'a> {
     pub(crate) settings: Settings,
     pub(crate) record: &'a Record,
@@ -22,9 +20,6 @@ impl Scene<'_> {
     pub(crate) fn verdict(&self, node: &Node, there: &Members) -> Option<Verdict> {
         let (run, mut now) = (Run { once: true, dry_run: true }, at(1000));
         let mut guard = Guard::new(self.settings, run, self.record.clone(), 7, now.instant);
-        if self.settings.pool != Pool::Serf {
-            guard = guard.with_raft_rule();
-        }
         guard.handle_files(Files::Kept { since: UnixMillis(0) });
         loop {
             match guard.poll(now.instant) {
@@ -33,6 +28,9 @@ impl Scene<'_> {
                     let asked = guard.servers_to_ask(question);
                     let reports = self.raft.iter().filter(|it| asked.contains(&it.server.addr));
                     guard.handle_reports(question, reports.cloned().collect());
+                    for report in self.raft {
+                        guard.handle_index(question, report.server.addr, 7);
+                    }
                     guard.handle_answer(
                         now.instant,
                         question,

@@ -19,7 +19,7 @@ fn a_key_that_appears_ends_the_refusal_at_once() {
     assert_eq!(bench.calls(), "");
     bench.guard.configure(AgentConfig::new(Encryption::On));
     bench.run(1);
-    assert!(bench.calls().starts_with("ask 2, join 2"));
+    assert!(bench.calls().starts_with("ask 2, raft 1, raft 2, ask 2, join 2"));
 }
 
 #[test]
@@ -41,7 +41,7 @@ fn with_rejoin_after_leave_an_agent_is_joined_after_its_restart() {
     assert!(bench.says("it is joined after its restart"));
     bench.list = Some("s1");
     bench.run(3);
-    assert!(bench.calls().starts_with("ask 2, join 2"));
+    assert!(bench.calls().starts_with("ask 2, raft 1, raft 2, ask 2, join 2"));
 }
 
 /// Checks which of `s2` and `c3` are on record after they were unlisted for some hours.

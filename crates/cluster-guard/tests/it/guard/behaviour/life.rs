@@ -19,7 +19,7 @@ impl Bench {
         let contents = read(&file);
         let rewritten = contents.record.write_to(contents.head);
         let record = Record::read_from(old.own(), &rewritten, UnixMillis(0));
-        self.guard = Self::new(CONSUL, Run::default(), record).guard.with_raft_rule();
+        self.guard = Self::new(CONSUL, Run::default(), record).guard;
     }
 }
 
@@ -109,10 +109,6 @@ fn a_removed_server_stays_out_if_its_log_could_not_be_compared() {
     for indexes in [&[][..], &[("1", 90)], &[("2", 40), ("3", 40)], &[("1", 90), ("3", 7)]] {
         let mut bench = Bench { raft: led, indexes, ..Bench::complete("s1 s2 s3", "s1") };
         bench.answers = [("2", "s2 s3")].into();
-        // Any index shows that the host asks for them.
-        if indexes.is_empty() {
-            bench.guard = bench.guard.with_index_rule();
-        }
         for _ in 0..2 {
             bench.guard.handle_files(KEPT);
             bench.run(60);

@@ -15,7 +15,7 @@ impl Bench {
     /// Creates a guard with all rules, whose agent was in a cluster with `before` and lists `now`.
     fn complete(before: &str, now: &'static str) -> Self {
         let mut bench = Self::with(before, now);
-        bench.guard = bench.guard.with_raft_rule().with_seeds();
+        bench.guard = bench.guard.with_seeds();
         bench
     }
 

@@ -22,7 +22,7 @@ fn cut_off(
     hours: u32,
 ) -> Bench {
     let mut bench = Bench::new(Settings { pool, ..CONSUL }, Run::default(), record(pool, &[all]));
-    (bench.guard, bench.list) = (bench.guard.with_raft_rule(), Some(side));
+    bench.list = Some(side);
     bench.guard.handle_files(KEPT);
     has_leader.inspect(|has_leader| bench.guard.handle_leader(*has_leader));
     bench.run(10);

@@ -56,23 +56,23 @@ fn a_server_that_was_seen_in_another_cluster_is_not_joined_when_it_is_alone() {
 
 #[test]
 fn a_server_joins_new_servers_only_if_raft_agrees() {
-    let joins = |has_raft_rule: bool, there, raft: &'static str| {
-        let mut bench = if has_raft_rule { Bench::complete } else { Bench::with }("s1 s2 s3", "s1");
+    let joins = |there, raft: &'static str| {
+        let mut bench = Bench::complete("s1 s2 s3", "s1");
         (bench.answers, bench.raft) = ([("2", there)].into(), raft);
         bench.guard.handle_files(Files::Kept { since: UnixMillis(0) });
         bench.run(100);
         bench.guard.joins() > 0
     };
     let (there, removed) = ("s2 s3 s4 s1#:left", "s1=123 s2=234>2 s3=234>2 s4=234>2");
-    assert!(joins(true, there, removed));
-    assert!(!joins(true, there, "s1=1>1 s2=234>2 s3=234>2 s4=234>2"));
-    assert!(!joins(true, there, "s1=123 s2=? s3=? s4=?"));
-    assert!(!joins(false, there, ""));
+    assert!(joins(there, removed));
+    assert!(!joins(there, "s1=1>1 s2=234>2 s3=234>2 s4=234>2"));
+    assert!(!joins(there, "s1=123 s2=? s3=? s4=?"));
+    assert!(!joins(there, ""));
     // The id of s1 itself is no second server.
-    assert!(!joins(true, "s2 s4 s1:failed", "s1=123 s2=24>2 s3=24 s4=24>2"));
+    assert!(!joins("s2 s4 s1:failed", "s1=123 s2=24>2 s3=24 s4=24>2"));
     // s2 and s3 may have moved to a cluster that never had s1.
-    assert!(!joins(true, "s2 s3 s4", removed));
-    assert!(joins(true, "s2 s3 s4", "s1=123 s2=1234>2 s3=1234>2 s4=1234>2"));
+    assert!(!joins("s2 s3 s4", removed));
+    assert!(joins("s2 s3 s4", "s1=123 s2=1234>2 s3=1234>2 s4=1234>2"));
 }
 
 #[test]
@@ -87,9 +87,8 @@ fn a_half_that_has_grown_is_not_given_up_and_keeps_its_clients() {
 
 fn nomad(before: &str, now: &'static str) -> Bench {
     let settings = Settings { pool: Pool::Nomad, ..CONSUL };
-    let mut bench = Bench::new(settings, Run::default(), record(Pool::Nomad, &[before]));
-    (bench.guard, bench.list) = (bench.guard.with_raft_rule(), Some(now));
-    bench
+    let bench = Bench::new(settings, Run::default(), record(Pool::Nomad, &[before]));
+    Bench { list: Some(now), ..bench }
 }
 
 #[test]

@@ -12,7 +12,7 @@ const NEW_RAFT: &str = "s4=456>4 s5=456>4 s6=456>4";
 /// Creates the guard of a lone client whose configuration names `s4`, and that needs no evidence for it.
 fn client(settings: Settings, run: Run, record: Record) -> Bench {
     let mut bench = Bench::new(settings, run, record);
-    bench.guard = bench.guard.with_raft_rule().with_seeds().with_trusted_seeds();
+    bench.guard = bench.guard.with_seeds().with_trusted_seeds();
     (bench.list, bench.joined) = (Some("c7"), Some("c7 s4 s5 s6"));
     (bench.answers, bench.raft, bench.seeds) = ([("4", NEW)].into(), NEW_RAFT, "4");
     bench

@@ -26,7 +26,7 @@ impl Network {
         let record = Record::read_from(stored.own(), &file, wall(self.now));
         let mut guard = Guard::new(self.settings, Run::default(), record, seed, now);
         if self.is_consul() {
-            guard = guard.with_raft_rule().with_index_rule().with_seeds();
+            guard = guard.with_seeds();
             if self.rule == Rule::Complete(Seeds::TrustedName) {
                 guard = guard.with_trusted_seeds();
             }
