@@ -41,7 +41,6 @@ pub(crate) use batches::{batches, clocks, header};
 use deferred::Deferred;
 pub use effect::{Effect, LogFile, Outcome};
 use recorder::Recorder;
-use rewrite::Pace;
 
 /// The state of the log when the engine starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -192,7 +191,8 @@ impl Engine {
 
     /// Requests a sync of everything accepted so far, and returns the position that it will reach.
     ///
-    /// A good log is synced at once. A stale one is rewritten first.
+    /// A good log is synced at once. A stale one is rewritten first. After two failed rewrites in a row, the next one
+    /// starts a second after the last failure, so that callers that wait in a loop do not keep a failing disk busy.
     pub fn request_sync(&mut self) -> Position {
         self.catch_up();
         self.recorder.request_sync()
@@ -200,22 +200,14 @@ impl Engine {
 
     /// Requests a write of everything accepted so far, without a sync, and returns the position that it will reach.
     ///
-    /// A good log is written at once. A stale one is rewritten.
+    /// A good log is written at once. A stale one is rewritten, as for [`request_sync`](Self::request_sync).
     pub fn request_write(&mut self) -> Position {
         self.catch_up();
         self.recorder.request_write()
     }
 
-    /// Sets whether [`request_sync`](Self::request_sync) and [`request_write`](Self::request_write) are paced: after two
-    /// failed rewrites in a row, they start the next one a second after the last failure.
-    ///
-    /// By default they start it at once, so callers that wait in a loop keep a failing disk busy.
-    pub const fn pace_requests(&mut self, is_paced: bool) {
-        self.recorder.rewrite.pace = if is_paced { Pace::Limited } else { Pace::AtOnce };
-    }
-
-    /// Requests the rewrite of a stale log at once, even if requests are [paced](Self::pace_requests), provided that the
-    /// last one has failed before its first byte. Such an attempt costs the disk little.
+    /// Requests the rewrite of a stale log at once, even if [requests](Self::request_sync) would have to wait, provided
+    /// that the last one has failed before its first byte. Such an attempt costs the disk little.
     pub const fn request_cheap_retry(&mut self) {
         if self.recorder.health.stale.is_some() {
             self.recorder.rewrite.request_if_cheap();
@@ -269,10 +261,12 @@ impl Engine {
         self.recorder.not_rejoined = Some(self.state().clone());
     }
 
-    /// Handles that snapshot-io begins to close the log, and still polls for that: no more missing nodes fail.
-    #[doc(hidden)]
+    /// Handles that the host begins to close the log. Call it before the last [`request_sync`](Self::request_sync).
+    ///
+    /// No more missing nodes fail, and a request starts the rewrite of a stale log at once, however many have failed.
     pub fn handle_close(&mut self) {
         self.recorder.missing = None;
+        self.recorder.rewrite.is_closing = true;
     }
 
     /// Returns whether the rewrite for the identity is due or in progress, so that a host can wait for it before it

@@ -100,13 +100,14 @@ pub enum Membership {
 /// [`handle_alone`](Self::handle_alone).
 ///
 /// ```
-/// use snapshot_engine::{Instant, Membership, Next, Policy, Rejoin, State};
+/// use snapshot_engine::{Engine, LogStart, Membership, Next, Now, Policy, State};
 /// use snapshot_format::Record;
 ///
 /// let mut state = State::new(&Policy::default(), 7);
 /// state.apply(&Record::parse(b"alive: a 10.0.0.1:7946")?);
-/// let now = Instant::default();
-/// let mut rejoin = Rejoin::new(state.rejoin_candidates(None, 7), 7, now);
+/// let mut engine = Engine::new(Policy::default(), state, LogStart::Disabled);
+/// let mut rejoin = engine.rejoin(Now::default(), 7);
+/// let now = Now::default().instant;
 /// while let Next::Try { attempt, addr, .. } = rejoin.poll(now) {
 ///     // Dial this address here, and report whether that worked.
 ///     assert_eq!(addr, b"10.0.0.1:7946");

@@ -256,8 +256,6 @@ impl Shared {
         if matches!(inner.phase, Phase::Open) {
             inner.close_hold = inner.readings.hold_close(self.now().instant);
             inner.engine.handle_close();
-            // A close makes only one attempt.
-            inner.engine.pace_requests(false);
             // The events do not wait for the sources, because the process may end soon.
             inner.phase = Phase::Closing(Until::all_stored(&mut inner.engine));
             self.wake_source_reader();

@@ -93,8 +93,7 @@ impl Snapshotter {
 
     /// Starts the threads of an open snapshot.
     pub(crate) fn start(options: Options, opened: Opened) -> Result<(Self, Recovery), OpenError> {
-        let Opened { mut engine, disk, recovery } = opened;
-        engine.pace_requests(true);
+        let Opened { engine, disk, recovery } = opened;
         let shared = Arc::new(Shared::new(engine, options.sources, disk.warnings()));
         let incarnations = Incarnations::new(&disk);
         // First, because a writer would wait for this thread at its close.

@@ -60,16 +60,8 @@ pub(super) struct Rewrite {
     /// Whether the write buffer overflowed after the last swap: the new file becomes a stale log.
     has_overflowed: bool,
     pub(super) retry: Retry,
-    pub(super) pace: Pace,
-}
-
-/// When a request for a write or a sync starts the rewrite of a stale log.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Pace {
-    #[default]
-    AtOnce,
-    /// After repeated failures, at the end of the shortest back-off.
-    Limited,
+    /// Whether the host closes the log. Its last request does not wait for the back-off.
+    pub(super) is_closing: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -123,9 +115,9 @@ impl Rewrite {
         self.is_requested |= self.is_idle();
     }
 
-    /// Requests the rewrite of a stale log for a caller that waits, as soon as the [`Pace`] allows.
+    /// Requests the rewrite of a stale log for a caller that waits, at once or after the shortest back-off.
     pub(super) fn request_for_waiter(&mut self) {
-        if self.pace == Pace::AtOnce || !self.retry.shorten() {
+        if self.is_closing || !self.retry.shorten() {
             self.request_unless_running();
         }
     }

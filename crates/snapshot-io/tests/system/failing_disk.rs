@@ -52,7 +52,6 @@ fn waiters_cause_one_rewrite_a_second() {
 fn a_request_shortens_the_longest_back_off_to_a_second_and_a_leave_ends_it() {
     for leaves in [false, true] {
         let (disk, mut log) = simulated(Options::new().flush_interval(Duration::ZERO));
-        log.engine().pace_requests(true);
         disk.limit_space(Some(0));
         log.record(join("a"));
         // The last attempt fails at the end of this time.
