@@ -10,7 +10,7 @@ use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::rules::{REJOIN_SETTINGS, Reader, policy};
 use serfsnap_files::snapshot::typos;
 use snapshot_engine::{Document, DocumentReader, Mode, Report, State};
-use snapshot_format::{Addr, Line, Name, Record, Trust};
+use snapshot_format::{Addr, Line, LineEnd, Name, Record, Trust};
 
 use crate::diagnosis::owner::Owner;
 
@@ -30,6 +30,7 @@ const MAX_TEXT: usize = 32 * 1024 * 1024;
 pub struct Departures {
     leaving: Known,
     rejoining: Known,
+    line_end: LineEnd,
 }
 
 #[derive(Default)]
@@ -83,6 +84,7 @@ impl Departures {
 
     /// Passes the next line to the reader, and remembers the node that it removes.
     pub fn line(&mut self, reader: &mut DocumentReader, line: Line<'_>, trust: Trust) {
+        self.line_end.advance(&line);
         // Most lines are joins, which matter only for a node that was removed before.
         if self.leaving.nodes.is_empty()
             && self.rejoining.nodes.is_empty()
@@ -103,7 +105,8 @@ impl Departures {
                     && !Name::new(name.as_bytes().trim_ascii()).is_ok_and(is_alive)
         };
         let record = line.record();
-        let meant = if is_sealed { None } else { typos::meant(&line, &record, knows) };
+        let meant =
+            if is_sealed { None } else { typos::meant(&line, &record, &self.line_end, knows) };
         let record = meant.as_deref().map_or(record, Record::parse);
         let places = match record {
             Ok(Record::NotAlive { name }) => REJOIN_SETTINGS.map(|rejoin_after_leave| {
@@ -132,16 +135,24 @@ impl Departures {
         }
     }
 
-    /// Gives a port to the removed nodes that were typed without one. Call it after the last line.
+    /// Gives a port to the removed nodes that were typed without one, or forgets them if the file does not show it.
+    /// Call it after the last line.
     pub fn add_ports(&mut self, reader: &DocumentReader) {
         let mut port = None;
         for known in [&mut self.leaving, &mut self.rejoining] {
-            for departure in known.nodes.values_mut() {
+            let mut undialable = Vec::new();
+            for (name, departure) in &mut known.nodes {
                 // The reader has port 0 in place of a missing one.
                 let Some(host) = departure.addr.strip_suffix(b":0") else { continue };
-                let port = port.get_or_insert_with(|| reader.port_so_far());
+                let Some(port) = port.get_or_insert_with(|| reader.port_so_far()) else {
+                    undialable.push(name.to_vec());
+                    continue;
+                };
                 departure.addr = [host, b":", port.as_bytes()].concat().into();
                 known.text += port.len() - 1;
+            }
+            for name in undialable {
+                known.forget(&name);
             }
         }
     }
@@ -399,12 +410,16 @@ mod tests {
 
     #[test]
     fn a_second_removal_counts_with_spaces_around_the_name() {
-        for (name, again) in [("a ", "a "), (" a", " a"), ("a\r", "a\r"), ("a", "a ")] {
+        for name in ["a ", " a", "a\r"] {
             check(
-                &format!("alive: {name} 1.1.1.1:1\nnot-alive: {name}\nnot-alive: {again}\n"),
+                &format!("alive: {name} 1.1.1.1:1\nnot-alive: {name}\nnot-alive: {name}\n"),
                 [&[], &[]],
             );
         }
+        check("alive: a 1.1.1.1:1 \nnot-alive: a \nnot-alive: a \n", [&[], &[]]);
+        // Serf writes the last line for another node.
+        let gone = [("a", 2, How::Gone)];
+        check("alive: a 1.1.1.1:1\nnot-alive: a\nnot-alive: a \n", [&gone, &gone]);
     }
 
     #[test]

@@ -99,10 +99,18 @@ impl DocumentReader {
         if rejoin_after_leave { self.rejoining.state() } else { self.leaving.state() }
     }
 
-    /// Returns [`Replay::port_so_far`] for an agent that rejoins after a leave, which knows the most nodes.
+    /// Returns the port that the lines so far show for addresses without one: that of the owner, or else the only one.
+    ///
+    /// It reads as an agent that rejoins after a leave, which knows the most nodes.
     #[must_use]
-    pub fn port_so_far(&self) -> String {
-        self.rejoining.port_so_far()
+    pub fn port_so_far(&self) -> Option<String> {
+        self.rejoining.shown_port().map(String::from)
+    }
+
+    /// Returns [`Replay::node_with_unknown_port`] for an agent that rejoins after a leave.
+    #[must_use]
+    pub fn node_with_unknown_port(&self) -> Option<(Name<'_>, Addr<'_>)> {
+        self.rejoining.node_with_unknown_port()
     }
 
     /// Ends the file. `torn` has the bytes after the last newline.

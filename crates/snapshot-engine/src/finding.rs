@@ -78,6 +78,11 @@ pub enum FindingKind {
     /// The line has a typing mistake and was corrected, see [`intended`](snapshot_format::intended). Serf skips such a
     /// line or misreads it.
     Interpreted,
+    /// A `not-alive` line names no node, but would do so without the white space around its name. Nothing was changed,
+    /// because Serf writes such lines, too.
+    PaddedName,
+    /// An address has no port, and the other nodes have several. The node was skipped.
+    MissingPort,
 }
 
 impl FindingKind {
@@ -107,6 +112,8 @@ impl FindingKind {
             Self::OtherNode => "other-node",
             Self::ForeignCluster => "foreign-cluster",
             Self::Interpreted => "interpreted",
+            Self::PaddedName => "padded-name",
+            Self::MissingPort => "missing-port",
         }
     }
 }

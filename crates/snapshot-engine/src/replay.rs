@@ -9,11 +9,9 @@
 //! | `ports` | addresses without a port |
 //! | `report` | what was found besides the state |
 
-use alloc::string::String;
-
 use snapshot_format::{
-    Block, CommonLine, KEYWORDS, Line, LineSorter, Lines, ParseError, Problem, Record, Trust,
-    intended,
+    Block, CommonLine, KEYWORDS, Line, LineEnd, LineSorter, Lines, ParseError, Problem, Record,
+    Trust, intended,
 };
 
 use crate::nodes::{Change, Queue};
@@ -25,7 +23,7 @@ mod report;
 
 pub(crate) use hardened::{BYTE_ORDER_MARK, has_nul_run};
 use hardened::{hidden_node, is_lost};
-use ports::MissingPort;
+use ports::Ports;
 pub use report::{FoundIdentity, MAX_FINDINGS, Report, Verdict};
 
 /// The rules by which a replay reads a file: those of Serf's library, or those of this crate.
@@ -74,9 +72,8 @@ pub struct Replay {
     /// The offset after the last seal, whether it is valid or not.
     run_start: u64,
     sorter: LineSorter,
-    missing_port: MissingPort,
-    /// The port that the owner had before the last leave.
-    port_before_leave: Option<String>,
+    line_end: LineEnd,
+    ports: Ports,
 }
 
 impl Replay {
@@ -95,8 +92,8 @@ impl Replay {
             report: Report::default(),
             run_start: 0,
             sorter: LineSorter::default(),
-            missing_port: MissingPort::default(),
-            port_before_leave: None,
+            line_end: LineEnd::default(),
+            ports: Ports::default(),
         }
     }
 
@@ -191,6 +188,7 @@ impl Replay {
         self.report.lines += 1;
         self.report.bytes = line.offset + line.len + 1;
         self.count(line, &parsed, trust);
+        self.line_end.advance(line);
         let is_seal = matches!(parsed, Ok(Record::Seal(_)));
         let is_blank = line.bytes.trim_ascii().is_empty() && line.len <= line.bytes.len() as u64;
         let kind = match self.mode {

@@ -93,6 +93,6 @@ pub use text::{Addr, InvalidText, Name, Text, Verbatim};
 pub use time::{LamportTime, UnixMillis};
 pub use typos::intended;
 #[doc(hidden)]
-pub use typos::may_be_mistyped;
+pub use typos::{LineEnd, may_be_mistyped};
 #[doc(hidden)]
 pub use utf16::Utf16;

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use core::net::{Ipv4Addr, Ipv6Addr};
 
-use crate::{Addr, KEYWORDS, Name, ParseError, Problem, Record};
+use crate::{Addr, KEYWORDS, Line, Name, ParseError, Problem, Record};
 
 /// Returns the intended line, without its newline, for one with typing mistakes.
 ///
@@ -45,19 +45,60 @@ pub fn intended(line: &[u8]) -> Option<Vec<u8>> {
     is_whole.then(|| [b"alive: ", name, b" ", addr].concat())
 }
 
-/// Returns whether a line has no effect as it is written, so that a reader may correct it.
+/// Returns whether a line with this result is invalid as it is written, so that a reader may correct it.
 ///
-/// `parsed` is the result for that line, and `knows` returns whether the previous lines have a node. A line that is too
-/// long is not corrected, because a reader has only its first bytes.
-pub fn may_be_mistyped(
-    parsed: &Result<Record<'_>, ParseError>,
-    knows: impl FnOnce(Name<'_>) -> bool,
-) -> bool {
+/// A line that is too long is not corrected, because a reader has only its first bytes.
+#[must_use]
+pub fn may_be_mistyped(parsed: &Result<Record<'_>, ParseError>) -> bool {
     match parsed {
         Err(error) => error.problem != Problem::TooLong,
         Ok(Record::Alive { addr, .. }) => !addr.is_dialable(),
-        Ok(Record::NotAlive { name }) => !knows(*name),
         Ok(_) => false,
+    }
+}
+
+/// The white space at the end of a line that an editor has added.
+///
+/// Serf ends a line with white space only in a `not-alive` whose name ends with it. So white space there is an editor's
+/// only if the line before has it, too, and that line is of another kind, or has it from an editor.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct LineEnd {
+    number: u64,
+    has_added_return: bool,
+    has_added_space: bool,
+}
+
+impl LineEnd {
+    /// Moves on to this line. The caller may leave out lines that do not end in white space.
+    pub fn advance(&mut self, line: &Line<'_>) {
+        let before = if self.number + 1 == line.number { *self } else { Self::default() };
+        *self = Self { number: line.number, ..Self::default() };
+        let is_whole = line.len == line.bytes.len() as u64;
+        if !is_whole || !line.bytes.last().is_some_and(u8::is_ascii_whitespace) {
+            return;
+        }
+        // Serf may have appended the record to a torn line.
+        let is_edited = memchr::memmem::find(line.bytes, b"not-alive: ").is_none();
+        let without_return = line.bytes.strip_suffix(b"\r");
+        let last = without_return.unwrap_or(line.bytes).last();
+        self.has_added_return = without_return.is_some() && (is_edited || before.has_added_return);
+        self.has_added_space =
+            last.is_some_and(u8::is_ascii_whitespace) && (is_edited || before.has_added_space);
+    }
+
+    /// Returns the known node that this line removes, if it is a `not-alive` with this name.
+    pub fn removed<'a>(
+        &self,
+        name: Name<'a>,
+        knows: impl Fn(Name<'_>) -> bool,
+    ) -> Option<Name<'a>> {
+        let bytes = name.as_bytes();
+        let spellings = [
+            Some(bytes),
+            bytes.strip_suffix(b"\r").filter(|_| self.has_added_return),
+            self.has_added_space.then(|| bytes.trim_ascii_end()),
+        ];
+        spellings.into_iter().flatten().map(Name::trusted).find(|name| knows(*name))
     }
 }
 

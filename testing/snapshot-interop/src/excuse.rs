@@ -10,6 +10,7 @@
 //!    replaced by the line that we have read it as: here `alive: a 1.1.1.1:1`. The caller asks Serf for that.
 
 use std::collections::BTreeSet;
+use std::mem;
 use std::net::{Ipv4Addr, Ipv6Addr};
 
 use snapshot_engine::{FindingKind, Mode, Replay, State};
@@ -69,9 +70,9 @@ pub(crate) fn excuse(file: &[u8], rejoin: bool) -> Outcome<Excuse> {
             }
         }
     })?;
+    excuse.add_ports(file, rejoin);
     // Both readers ignore a last line without a newline, so it stays.
     excuse.mended.extend(decoder.torn().into_iter().flat_map(|torn| torn.bytes));
-    excuse.add_ports(file, rejoin);
     Ok(excuse)
 }
 
@@ -107,8 +108,10 @@ impl Excuse {
                 }
                 None => self.unjustified.push("nothing to interpret".to_owned()),
             },
-            // Serf reads a seal as a comment, so it can stay.
-            FindingKind::SealMismatch | FindingKind::SealLength => self.keep(line.bytes),
+            // Serf reads these lines as we do, so they can stay.
+            FindingKind::SealMismatch | FindingKind::SealLength | FindingKind::PaddedName => {
+                self.keep(line.bytes);
+            }
             // We have skipped the line.
             _ => {}
         }
@@ -117,17 +120,23 @@ impl Excuse {
 
 impl Excuse {
     /// Replaces port 0 by the port that the oracle gives the node. For one that a later line changes, any port will do.
+    ///
+    /// If the oracle does not have the node, as for a file with several ports, a last line removes it.
     fn add_ports(&mut self, file: &[u8], rejoin: bool) {
         if self.without_port.is_empty() {
             return;
         }
         let oracle = snapshot_model::replay(file, &Rules::hardened(rejoin));
-        for at in self.without_port.drain(..).rev() {
+        for at in mem::take(&mut self.without_port).into_iter().rev() {
             let line = self.mended[..at].rsplit(|byte| *byte == b'\n').next().unwrap_or_default();
             let name_end = line.iter().rposition(|byte| *byte == b' ').unwrap_or_default();
-            let addr = line.get("alive: ".len()..name_end).and_then(|name| oracle.alive.get(name));
+            let name = line.get("alive: ".len()..name_end).unwrap_or_default().to_vec();
+            let addr = oracle.alive.get(&name);
             let port = addr.and_then(|addr| addr.rsplit(|byte| *byte == b':').next());
             self.mended.splice(at..=at, port.unwrap_or(b"7946").iter().copied());
+            if addr.is_none() {
+                self.keep(&[b"not-alive: ", &*name].concat());
+            }
         }
     }
 }
@@ -181,6 +190,10 @@ impl<'a> Suspect<'a> {
                 unsealed && self.bytes.ends_with(b"\r") && !self.names_known
             }
             FindingKind::Interpreted => unsealed && meant(line).is_some(),
+            FindingKind::PaddedName => {
+                let name = line.strip_prefix(b"not-alive: ");
+                unsealed && !self.names_known && name.is_some_and(|name| name != name.trim_ascii())
+            }
             FindingKind::SealMismatch | FindingKind::SealLength => {
                 damaged && line.starts_with(b"#@seal: ")
             }

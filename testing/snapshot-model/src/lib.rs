@@ -10,7 +10,7 @@
 //! ```
 #![forbid(unsafe_code)]
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv6Addr};
 
 /// Which reading is modelled.
@@ -58,7 +58,9 @@ pub struct Model {
 /// Reads a whole file.
 pub fn replay(file: &[u8], rules: &Rules) -> Model {
     let (mut model, mut owner, mut before_leave) = (Model::default(), &b""[..], None);
+    let mut added = Added::default();
     for (index, (line, seal)) in lines(file).into_iter().enumerate() {
+        added = added.after(line);
         let bom: &[u8] = if rules.hardened && index == 0 { b"\xef\xbb\xbf" } else { b"" };
         let named = line.strip_prefix(b"#@node: ").filter(|_| seal == Some(true));
         owner = named.filter(|name| !name.is_empty()).unwrap_or(owner);
@@ -69,7 +71,7 @@ pub fn replay(file: &[u8], rules: &Rules) -> Model {
         if (line == b"leave" || is_typed_leave) && !rules.rejoin_after_leave {
             before_leave = model.port_of(owner).or(before_leave);
         }
-        model.read(line, seal, rules);
+        model.read(line, seal, added, rules);
     }
     if rules.hardened {
         model.add_ports(model.port_of(owner).or(before_leave));
@@ -130,15 +132,18 @@ pub fn crc32c(bytes: &[u8]) -> u32 {
 impl Model {
     /// Reads one line, without its LF, as if a valid seal covered it.
     pub fn apply_line(&mut self, line: &[u8], rules: &Rules) {
-        self.read(line, Some(true), rules);
+        self.read(line, Some(true), Added::default(), rules);
         self.limit(rules.max_failed);
     }
 
-    fn read(&mut self, line: &[u8], seal: Seal, rules: &Rules) {
+    fn read(&mut self, line: &[u8], seal: Seal, added: Added, rules: &Rules) {
         let meant;
         let mut line = line;
         if seal != Some(true) {
-            line = self.without_cr(line);
+            if let Some(name) = line.strip_prefix(b"not-alive: ") {
+                return self.remove(name, added);
+            }
+            line = line.strip_suffix(b"\r").unwrap_or(line);
             meant = self.meant(line);
             line = meant.as_deref().unwrap_or(line);
             let node = meant.as_deref().and_then(|line| split_last(line.strip_prefix(b"alive: ")?));
@@ -158,25 +163,30 @@ impl Model {
         self.apply(line, seal, rules);
     }
 
-    /// Only a `not-alive` line can be meant to end in a CR, and a comment, where it does not matter.
-    /// Where nobody has either name, neither reading of the line changes anything.
-    fn without_cr<'a>(&self, line: &'a [u8]) -> &'a [u8] {
-        let knows = |name| self.alive.contains_key(name) || self.failed.contains_key(name);
-        let is_meant = line.strip_prefix(b"not-alive: ").is_some_and(knows);
-        line.strip_suffix(b"\r").filter(|_| !is_meant).unwrap_or(line)
+    /// Removes the node with this name, or else with this name less what an editor has added.
+    fn remove(&mut self, mut name: &[u8], added: Added) {
+        if !self.knows(name) && added.carriage_return {
+            name = &name[..name.len() - 1];
+        }
+        if !self.knows(name) && added.space {
+            name = name.trim_ascii_end();
+        }
+        self.failed.remove(name);
+        self.alive.remove(name);
+    }
+
+    fn knows(&self, name: &[u8]) -> bool {
+        self.alive.contains_key(name) || self.failed.contains_key(name)
     }
 
     /// The line that was meant, if this one says nothing as it stands.
     fn meant(&self, line: &[u8]) -> Option<Vec<u8>> {
-        let knows = |name: &[u8]| self.alive.contains_key(name) || self.failed.contains_key(name);
-        let says_something =
-            match (line.strip_prefix(b"not-alive: "), line.strip_prefix(b"alive: ")) {
-                (Some(name), _) => knows(name),
-                (_, Some(node)) => split_last(node).is_some_and(|(_, addr)| is_node(b"any", addr)),
-                _ => is_record(line),
-            };
+        let says_something = match line.strip_prefix(b"alive: ") {
+            Some(node) => split_last(node).is_some_and(|(_, addr)| is_node(b"any", addr)),
+            None => is_record(line),
+        };
         let meant = if says_something { None } else { meant(line) };
-        meant.filter(|line| line.strip_prefix(b"not-alive: ").is_none_or(knows))
+        meant.filter(|line| line.strip_prefix(b"not-alive: ").is_none_or(|name| self.knows(name)))
     }
 
     /// The port of an alive node, unless it was typed without one.
@@ -184,14 +194,14 @@ impl Model {
         self.alive.get(name).map(|addr| port(addr)).filter(|port| port != b"0")
     }
 
-    /// Gives the owner's port, or else the one that most nodes have, to those that were typed without one.
+    /// Gives the owner's port, or else the only one, to the nodes that were typed without one. With several, they go.
     fn add_ports(&mut self, own: Option<Vec<u8>>) {
-        let mut counts = BTreeMap::<_, usize>::new();
-        self.alive.values().for_each(|addr| *counts.entry(port(addr)).or_default() += 1);
-        counts.remove(&b"0"[..]);
-        let usual = counts.into_iter().max_by_key(|(_, count)| *count);
-        let usual = usual.map_or_else(|| b"7946".to_vec(), |(port, _)| port);
-        let added = own.unwrap_or(usual);
+        let mut ports: BTreeSet<_> = self.alive.values().map(|addr| port(addr)).collect();
+        ports.remove(&b"0"[..]);
+        let only = (ports.len() < 2).then(|| ports.pop_first().unwrap_or_else(|| b"7946".into()));
+        let Some(added) = own.or(only) else {
+            return self.alive.retain(|_, addr| port(addr) != b"0");
+        };
         for addr in self.alive.values_mut().filter(|addr| port(addr) == b"0") {
             addr.truncate(addr.len() - 1);
             addr.extend_from_slice(&added);
@@ -238,6 +248,25 @@ impl Model {
         while self.failed.len() > max_failed {
             let oldest = self.failed.iter().map(|(name, (_, at))| (*at, name.clone())).min();
             self.failed.remove(&oldest.unwrap_or_default().1);
+        }
+    }
+}
+
+/// The white space at the end of a line that Serf cannot have written.
+#[derive(Clone, Copy, Default)]
+struct Added {
+    carriage_return: bool,
+    space: bool,
+}
+
+impl Added {
+    /// That of the next line. The end of a `not-alive` may belong to its name, unless the line before has the same.
+    fn after(self, line: &[u8]) -> Self {
+        let has_name = line.windows(11).any(|window| window == b"not-alive: ");
+        let rest = line.strip_suffix(b"\r").unwrap_or(line);
+        Self {
+            carriage_return: rest != line && (!has_name || self.carriage_return),
+            space: rest != rest.trim_ascii_end() && (!has_name || self.space),
         }
     }
 }

@@ -74,10 +74,15 @@ impl Tracker {
         let alive = state.len() as u64;
         let before: Vec<_> =
             names.iter().map(|name| NodeStatus::of(state, *name).map(OwnedStatus::from)).collect();
-        let finding = self.replay.line(line, trust);
+        let mut finding = self.replay.line(line, trust);
         let (file, rules) = (self.file.as_deref(), self.rules);
         self.replay.add_ports(|so_far| {
-            file.and_then(|file| final_port(file, rules)).unwrap_or_else(|| so_far.port_so_far())
+            let whole = file.and_then(|file| whole_replay(file, rules));
+            let port = whole.as_ref().unwrap_or(so_far).port_so_far();
+            if let (None, Some(finding)) = (&port, &mut finding) {
+                finding.kind = FindingKind::MissingPort;
+            }
+            port
         });
         let is_accepted = finding.as_ref().is_some_and(|finding| is_forgiven(finding.kind));
         let left = parsed == Some(Record::Leave) || is_accepted && corrected == Some(Record::Leave);
@@ -117,18 +122,18 @@ fn new_replay(rules: Rules) -> Replay {
     Replay::new(rules.reader.mode(), &rules.policy(), random_seed())
 }
 
-/// Returns the port for addresses without one, which may depend on the last line of the file.
+/// Replays the whole file, because the port for addresses without one may depend on its last line.
 ///
 /// Returns `None` if no node is left there, as after a leave. It also does if the file cannot be read to its end, which
 /// the first reading reports when it gets there.
-fn final_port(file: &OsStr, rules: Rules) -> Option<String> {
+fn whole_replay(file: &OsStr, rules: Rules) -> Option<Replay> {
     let (mut input, mut replay) = (Input::open(file, rules.reader).ok()?, new_replay(rules));
     input.silence();
     let read = for_each_block(&mut input, |block| {
         replay.block(block);
         Ok(())
     });
-    (read.is_ok() && !replay.state().is_empty()).then(|| replay.port_so_far())
+    (read.is_ok() && !replay.state().is_empty()).then_some(replay)
 }
 
 /// Returns the nodes that an unusual line may change, beside those of `records`. It changes at most one of them.

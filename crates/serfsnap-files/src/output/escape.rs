@@ -108,6 +108,17 @@ pub fn meaning(finding: &Finding) -> Cow<'static, str> {
     {
         return format!("read as `{}`", shown_start(&meant)).into();
     }
+    if finding.kind == FindingKind::PaddedName && is_whole {
+        let cause = match finding.excerpt.last() {
+            Some(b'\r') => "a carriage return at its end",
+            Some(byte) if byte.is_ascii_whitespace() => "a space at its end",
+            _ => "a space at its start",
+        };
+        return format!(
+            "the name has {cause}, so no node was removed; if it was typed, delete that"
+        )
+        .into();
+    }
     kind_meaning(finding.kind).into()
 }
 
@@ -128,6 +139,8 @@ fn kind_meaning(kind: FindingKind) -> &'static str {
         FindingKind::ByteOrderMark => "byte order mark removed",
         FindingKind::CarriageReturn => "carriage return removed",
         FindingKind::Interpreted => "typing mistake; read as it was meant",
+        FindingKind::PaddedName => "the name has white space around it, so no node was removed",
+        FindingKind::MissingPort => "no port, and the other nodes have several; skipped",
         FindingKind::SealMismatch => "checksum does not match; clocks ignored",
         FindingKind::SealLength => "bytes missing or added since the last checksum; clocks ignored",
         FindingKind::ClockInDamage => "clock in damaged bytes; ignored",

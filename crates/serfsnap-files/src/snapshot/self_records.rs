@@ -11,7 +11,7 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 
 use foldhash::fast::FixedState;
-use snapshot_format::{Lines, Name, Record};
+use snapshot_format::{LineEnd, Lines, Name, Record};
 
 use crate::hash_seed::random_seed;
 use crate::snapshot::clock::Clock;
@@ -165,6 +165,7 @@ impl<'a> SelfRecords<'a> {
     }
 
     fn lines(&mut self, lines: Lines<'a>) {
+        let mut end = LineEnd::default();
         for line in lines {
             // No later line resolves a contradiction.
             if self.is_ambiguous {
@@ -172,7 +173,8 @@ impl<'a> SelfRecords<'a> {
             }
             let record = line.record();
             let knows = |name: Name<'_>| self.alive.contains_key(name.as_bytes());
-            let meant = typos::meant(&line, &record, knows);
+            end.advance(&line);
+            let meant = typos::meant(&line, &record, &end, knows);
             if let (None, Ok(Record::Alive { name, addr })) = (&meant, &record) {
                 self.alive(name.as_bytes().into(), &addr.as_bytes().into());
                 continue;

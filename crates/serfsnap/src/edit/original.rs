@@ -14,6 +14,7 @@ use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::last_line;
 use serfsnap_files::snapshot::rules::{REJOIN_SETTINGS, Reader, policy};
+use serfsnap_files::snapshot::typos::unknown_port;
 use snapshot_engine::{Document, DocumentReader, Mode, Report, State, Verdict};
 use snapshot_format::{Addr, Name};
 
@@ -71,6 +72,9 @@ impl Original {
             }
             Ok(())
         })?;
+        if let Some(node) = hardened.node_with_unknown_port() {
+            return Err(unknown_port(path, node));
+        }
         departures.add_ports(&hardened);
         let (document, report) = hardened.finish(decoder.torn());
         refuse(path, &report, takes_damage)?;

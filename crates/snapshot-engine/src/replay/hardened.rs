@@ -28,7 +28,10 @@ impl Replay {
             parsed = Line { bytes, ..*whole }.record();
             oddity = Some(FindingKind::ByteOrderMark);
         }
-        if unsealed && self.ends_in_carriage_return(bytes, &parsed) {
+        if unsealed && let Ok(Record::NotAlive { name }) = parsed {
+            return self.remove(name).or(oddity);
+        }
+        if unsealed && ends_in_carriage_return(bytes, &parsed) {
             bytes = &bytes[..bytes.len() - 1];
             parsed = Record::parse(bytes);
             oddity = Some(FindingKind::CarriageReturn);
@@ -82,26 +85,22 @@ impl Replay {
             || (time <= self.policy.max_clock && !matches!(trust, Trust::Damaged(_)))
     }
 
-    /// Returns whether the line ends with a carriage return that makes it invalid.
-    fn ends_in_carriage_return(
-        &self,
-        bytes: &[u8],
-        parsed: &Result<Record<'_>, ParseError>,
-    ) -> bool {
-        let Some(trimmed) = bytes.strip_suffix(b"\r") else { return false };
-        match parsed {
-            // A name may end with a carriage return, so prefer the node that exists.
-            Ok(Record::NotAlive { name }) => {
-                let trimmed = Record::parse(trimmed);
-                !self.knows(*name)
-                    && matches!(trimmed, Ok(Record::NotAlive { name }) if self.knows(name))
-            }
-            Ok(Record::Extension(_)) => true,
-            _ => may_be_mistyped(parsed, |name| self.knows(name)),
+    /// Reads an unsealed `not-alive`, which is valid with any name.
+    fn remove(&mut self, written: Name<'_>) -> Option<FindingKind> {
+        let Some(name) = self.line_end.removed(written, |name| self.knows(name)) else {
+            // Serf writes such a line if a node whose name has this white space fails, and is then removed.
+            let trimmed = Name::unchecked(written.as_bytes().trim_ascii());
+            return self.knows(trimmed).then_some(FindingKind::PaddedName);
+        };
+        self.state.apply(&Record::NotAlive { name });
+        match &written.as_bytes()[name.as_bytes().len()..] {
+            b"" => None,
+            b"\r" => Some(FindingKind::CarriageReturn),
+            _ => Some(FindingKind::Interpreted),
         }
     }
 
-    /// Corrects a line with a typing mistake, if it has no effect as it is.
+    /// Corrects a line with a typing mistake, if it is invalid as it is.
     fn interpret(
         &mut self,
         whole: &Line<'_>,
@@ -109,7 +108,7 @@ impl Replay {
         parsed: &Result<Record<'_>, ParseError>,
         trust: Trust,
     ) -> Option<FindingKind> {
-        if !may_be_mistyped(parsed, |name| self.knows(name)) {
+        if !may_be_mistyped(parsed) {
             return None;
         }
         let meant = intended(bytes)?;
@@ -121,13 +120,10 @@ impl Replay {
                 }
                 self.report.left = false;
                 if !addr.is_dialable() {
-                    return Some(self.without_port(name, addr));
+                    return Some(self.without_port(whole, name, addr));
                 }
             }
             Record::NotAlive { name } if !self.knows(name) => {
-                if parsed.is_ok() {
-                    return None;
-                }
                 // The newline before the next record may be damaged.
                 if let Some(kind) = self.salvage(bytes) {
                     return Some(kind);
@@ -212,6 +208,12 @@ impl Replay {
             _ => None,
         }
     }
+}
+
+/// Returns whether the line ends with a carriage return that makes it invalid.
+fn ends_in_carriage_return(bytes: &[u8], parsed: &Result<Record<'_>, ParseError>) -> bool {
+    bytes.ends_with(b"\r")
+        && (matches!(parsed, Ok(Record::Extension(_))) || may_be_mistyped(parsed))
 }
 
 /// Returns whether the bytes have more zeros in a row than any name, as a lost disk block leaves them.

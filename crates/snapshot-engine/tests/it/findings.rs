@@ -59,9 +59,18 @@ fn broken_chain() -> Vec<u8> {
 
 fn examples() -> Vec<Example> {
     let of = |lines: &[u8]| Made(sealed(lines));
+    let several_ports = b"alive: c 1.1.1.3\nalive: a h:1\nalive: b h:2\n".to_vec();
     vec![
         example("unrecognized", Edge("unknown"), 1, 0..9, "a; 0 0 0"),
         example("interpreted", Edge("capital"), 1, 0..20, "foo; 0 0 0"),
+        example(
+            "padded-name",
+            Made(b"alive: a h:1\nnot-alive: a \n".to_vec()),
+            2,
+            13..26,
+            "a; 0 0 0",
+        ),
+        example("missing-port", Made(several_ports), 1, 0..16, "a,b; 0 0 0"),
         example("nul-run", Made(b"clock: 4\n\0\0\0\0\0\0\0\0\0\n".to_vec()), 2, 9..18, "; 4 0 0"),
         example("missing-address", Edge("alive-no-addr"), 1, 0..10, "; 0 0 0"),
         example("invalid-address", Edge("not-an-address"), 1, 0..25, "; 0 0 0"),

@@ -22,6 +22,7 @@ mod findings;
 mod flush;
 mod life;
 mod missing;
+mod padded_names;
 mod ports;
 mod rejoin;
 mod replay;

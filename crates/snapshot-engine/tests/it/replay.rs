@@ -128,7 +128,9 @@ fn every_oddity_is_a_finding_with_its_place() {
     check(b"alive: c 9.9.9.9:9\n1alive: c 2.2.2.2:2\n", &[(K::Glued, 2, 19, 19)], &["c"]);
     check(b"\xef\xbb\xbfalive: a 1.1.1.1:1\n", &[(K::ByteOrderMark, 1, 0, 21)], &["a"]);
     check(b"alive: a 1.1.1.1:1\r\n", &[(K::CarriageReturn, 1, 0, 19)], &["a"]);
-    check(b"alive: a 1.1.1.1:1\nnot-alive: a\r\n", &[(K::CarriageReturn, 2, 19, 13)], &[]);
+    check(b"alive: a 1.1.1.1:1\nnot-alive: a\r\n", &[(K::PaddedName, 2, 19, 13)], &["a"]);
+    let edited = [(K::CarriageReturn, 1, 0, 19), (K::CarriageReturn, 2, 20, 13)];
+    check(b"alive: a 1.1.1.1:1\r\nnot-alive: a\r\n", &edited, &[]);
     check(b"#@what: ever\n", &[(K::UnknownExtension, 1, 0, 12)], &[]);
     let long = [&b"alive: "[..], &vec![b'n'; 16 * 1024 + 1], b" 1.1.1.1:1\n"].concat();
     check(&long, &[(K::NameTooLong, 1, 0, long.len() as u64 - 1)], &[]);

@@ -121,13 +121,16 @@ fn a_cr_is_ignored_if_the_line_is_invalid_with_it() {
 }
 
 #[test]
-fn the_cr_of_a_not_alive_line_is_ignored_only_if_that_names_a_known_node() {
+fn the_cr_of_a_not_alive_line_is_ignored_only_if_an_editor_has_added_it() {
     let (bare, cr) = ("alive: a 1.1.1.1:1\n", "alive: a\r 2.2.2.2:2\n");
-    check(format!("{bare}not-alive: a\r\n"), "nothing");
+    check(format!("{bare}not-alive: a\r\n"), "a=1.1.1.1:1");
+    check(format!("{bare}clock: 0\r\nnot-alive: b\r\nnot-alive: a\r\n"), "nothing");
+    check(format!("{bare}{cr}not-alive: a\r\nnot-alive: a\r\n"), "a=1.1.1.1:1");
+    check(format!("{bare}clock: 0\r\nnot-alive: a \r\n"), "a=1.1.1.1:1");
     check(format!("{cr}not-alive: a\r\n"), "nothing");
     check(format!("{bare}{cr}not-alive: a\r\n"), "a=1.1.1.1:1");
     check(format!("{bare}not-alive: b\r\n"), "a=1.1.1.1:1");
-    check("#@failed: a 1.1.1.1:1 5\nnot-alive: a\r\n", "nothing");
+    check("#@failed: a 1.1.1.1:1 5\r\nnot-alive: a\r\n", "nothing");
     check(format!("#@failed: a\r 1.1.1.1:1 5\n{bare}not-alive: a\r\n"), "a=1.1.1.1:1");
 }
 
@@ -254,19 +257,18 @@ fn a_line_with_a_typing_mistake_is_corrected() {
     check("Alive:a\t1.1.1.1:1 \n clock :\t5\r\r\nEVENT-CLOCK:6\n", "a=1.1.1.1:1, clock 5, event 6");
     check("alive: a 1.1.1.1:1\nLeave \n", "nothing");
     let (bare, blank) = ("alive: a 1.1.1.1:1\n", "alive: a  2.2.2.2:2\n");
-    check(format!("{bare}not-alive: a \n"), "nothing");
+    check(format!("{bare}not-alive: a \n"), "a=1.1.1.1:1");
+    check(format!("{bare}clock: 0 \nnot-alive: a \n"), "nothing");
+    check(format!("{bare}Not-alive: a \n"), "nothing");
     check(format!("{bare}{blank}not-alive: a \n"), "a=1.1.1.1:1");
     check("alive: b 2.2alive: a 1.1.1.1:1 \n", "a=1.1.1.1:1");
     check("alive: a 1.1.1.1:1\n ALIVE: a 1.1.1.1:2\n", "a=1.1.1.1:2");
 }
 
 #[test]
-fn an_ip_address_without_a_port_gets_the_default_port() {
+fn an_ip_address_without_a_port_gets_the_only_port_or_the_default() {
     check("alive: a 1.1.1.1\n", "a=1.1.1.1:7946");
-    check(
-        "alive: a 1.1.1.1\nalive: b h:2\nalive: c h:3\nalive: d h:3\n",
-        "a=1.1.1.1:3, b=h:2, c=h:3, d=h:3",
-    );
+    check("alive: a 1.1.1.1\nalive: b h:2\nalive: c h:3\nalive: d h:3\n", "b=h:2, c=h:3, d=h:3");
     check("alive: a fd00::1\nalive: b h:2\n", "a=[fd00::1]:2, b=h:2");
     check("alive: a 1.1.1.1\nalive: a 1.1.1.1:0\n", "a=1.1.1.1:7946");
     check("alive: a db-1\nalive: b 10.0.0\n", "nothing");

@@ -78,7 +78,6 @@ const DIFFERENT: &[(&str, &str, &str, &str)] = &[
     same("alive-no-space", "foo=1.2.3.4:5", "the missing space is a typing mistake"),
     same("capital", "foo=1.2.3.4:5", "a keyword may be typed with a capital"),
     same("tab-separator", "a=1.1.1.1:1", "a tab may separate name and address"),
-    same("not-alive-trailing-space", "nothing", "no node has the name with the space"),
     same("not-alive-no-space", "nothing", "the missing space is a typing mistake"),
     same("clock-value-4", "clock 5", "a blank before the number"),
     same("event-clock-value-4", "event 5", "a blank before the number"),

@@ -119,7 +119,7 @@ fn damage_affects_only_its_batch() {
 
 #[test]
 fn nodes_and_leaves_of_a_damaged_batch_count() {
-    let lines = "alive: a h:1\r\nalive: x h:alive: b h:2\n#@failed: c h:3 5\nnot-alive: a\r\n";
+    let lines = "alive: a h:1\r\nnot-alive: a\r\nalive: x h:alive: b h:2\n#@failed: c h:3 5\n";
     let file = batch(lines);
     check(&edit(&file, "1763", "1764"), "b=h:2, failed c=h:3@5");
     let left = batch("alive: a h:1\n#@failed: c h:3 5\nleave\nclock: 3\n");

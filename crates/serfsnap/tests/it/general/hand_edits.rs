@@ -32,6 +32,38 @@ fn typing_mistakes_and_missing_ports_are_understood() {
     check("inspect snapshots/address-without-port.snapshot", 0, &names);
 }
 
+/// Serf writes these lines if the node `web-1 ` fails, and is then removed.
+#[test]
+fn a_name_with_a_space_at_its_end_removes_no_other_node() {
+    let (_dir, path) = temporary("padded");
+    let file = quoted(&path);
+    let nodes = "alive: web-1 10.0.0.1:7946\nalive: web-1  10.0.0.2:7946\n";
+    fs::write(&path, format!("{nodes}not-alive: web-1 \nnot-alive: web-1 \n")).unwrap();
+    let facts = "/alive/0/addr = \"10.0.0.1:7946\"\n/findings/0/kind = \"padded-name\"";
+    check(&format!("inspect {file}"), 0, facts);
+    check_text(&format!("repair {file}"), 1, &["1 alive, 0 failed", "a space at its end"]);
+}
+
+#[test]
+fn no_edit_writes_a_port_that_the_file_does_not_show() {
+    let (_dir, path) = temporary("typed");
+    let file = quoted(&path);
+    let several = "alive: a 10.0.0.1:8301\nalive: b 10.0.0.3:9301\nalive: c 10.0.0.4:9301\n";
+    for others in ["", several] {
+        let text = format!("alive: s2 10.0.0.2\n{others}");
+        fs::write(&path, &text).unwrap();
+        for edit in ["repair --yes", "compact --yes", "revive --yes"] {
+            check_text(
+                &format!("{edit} {file}"),
+                2,
+                &["10.0.0.2 of s2 has no port", "8301 for Consul"],
+            );
+        }
+        assert_eq!(fs::read_to_string(&path).unwrap(), text);
+    }
+    check_text(&format!("inspect {file}"), 0, &["3 alive", "the other nodes have several"]);
+}
+
 /// Both editors and crashes leave files without a newline at the end.
 #[test]
 fn a_complete_last_line_without_a_newline_is_kept() {
