@@ -86,6 +86,12 @@ const BESIDE: &[Step] = &[
         run: |_| newcomer::check(),
     },
     Step {
+        name: "released",
+        scope: Gate,
+        about: "the programs in the docs of the last release still build",
+        run: |_| package::released(),
+    },
+    Step {
         name: "deny",
         scope: Gate,
         about: "dependencies, licences and sources are allowed",
@@ -386,7 +392,7 @@ mod tests {
 
     #[test]
     fn the_gate_is_short_and_every_step_runs_with_full_or_by_name() {
-        let gate = "fmt tidy clippy test machinery agent tour deny doc fuzz platforms model interop bare-metal";
+        let gate = "fmt tidy clippy test machinery agent tour released deny doc fuzz platforms model interop bare-metal";
         let all = steps().map(|step| step.name).collect::<Vec<_>>().join(" ");
         check("", gate, 10, false);
         check("--seconds 5", gate, 5, false);

@@ -4,6 +4,7 @@ mod code_blocks;
 mod embedded;
 mod oldest_rust;
 mod outside;
+mod released;
 mod sources;
 mod tool;
 
@@ -16,6 +17,7 @@ use outside::{Outside, TARGET};
 
 pub(crate) use self::sources::commit_to;
 pub(crate) use oldest_rust::oldest_rust;
+pub(crate) use released::released;
 
 /// Packages the published crates, and installs and embeds them outside the checkout.
 pub(crate) fn package(bless: bool) -> Outcome {

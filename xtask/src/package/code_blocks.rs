@@ -4,6 +4,11 @@ use crate::Outcome;
 
 /// Joins the code blocks that begin with this fence line, with blank lines between them.
 pub(super) fn join(page: &str, fence: &str) -> Outcome<String> {
+    Ok(all(page, fence)?.join("\n"))
+}
+
+/// Returns the code blocks that begin with this fence line. Fails if there is none.
+pub(super) fn all(page: &str, fence: &str) -> Outcome<Vec<String>> {
     let mut blocks = Vec::new();
     let mut lines = page.lines();
     while let Some(line) = lines.next() {
@@ -18,7 +23,7 @@ pub(super) fn join(page: &str, fence: &str) -> Outcome<String> {
     if blocks.is_empty() {
         return Err(format!("no code block begins with the line {fence:?}").into());
     }
-    Ok(blocks.join("\n"))
+    Ok(blocks)
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use crate::process::{cargo, root, run_in};
 use crate::workspace::{Crate, GUIDE};
 
 /// The first line of each code block that belongs to the guide's agent.
-const AGENT: &str = "```rust agent";
+pub(super) const AGENT: &str = "```rust agent";
 
 /// Builds the agent of the guide with snapshot-io as its only dependency, and runs it.
 pub(super) fn agent(outside: &Outside) -> Outcome {
@@ -34,7 +34,7 @@ fn check_newest_dependencies(outside: &Outside, package: &Path) -> Outcome {
 }
 
 /// Checks that an agent keeps its snapshot in the file that it is given.
-fn check_agent(agent: &Path, directory: &Path) -> Outcome {
+pub(super) fn check_agent(agent: &Path, directory: &Path) -> Outcome {
     let snapshot = directory.join("agent.snapshot");
     for life in ["first", "second"] {
         output_in(directory, Command::new(agent).arg(&snapshot), 0)?;
