@@ -38,8 +38,8 @@ tokio = { version = "*", features = ["macros", "rt", "sync", "time"] }
 
 /// Builds the examples and the Rust blocks of the READMEs and the guide. Runs the READMEs' blocks and the guide's agent.
 pub(crate) fn released() -> Outcome {
-    let (package, target) =
-        (root().join("target/released/package"), root().join("target/released"));
+    // The quickstart includes a file of the corpus, three folders above its source.
+    let (package, target) = (root().join("target/released"), root().join("target/released-build"));
     // The programs of an earlier run have left their snapshots.
     if package.exists() {
         fs::remove_dir_all(&package)?;
@@ -70,7 +70,7 @@ fn manifest(libraries: &[Crate]) -> Outcome<String> {
             _ => "",
         };
         let (name, folder) = (&library.name, library.folder());
-        writeln!(manifest, "{name} = {{ path = \"../../../{folder}\", features = [{features}] }}")?;
+        writeln!(manifest, "{name} = {{ path = \"../../{folder}\", features = [{features}] }}")?;
     }
     Ok(manifest)
 }
@@ -81,7 +81,8 @@ fn write_pages(source: &Path, libraries: &[Crate]) -> Outcome {
     fs::write(source.join("main.rs"), code_blocks::join(&guide, AGENT)?)?;
     let mut modules = String::new();
     for (number, block) in code_blocks::all(&guide, "```rust")?.iter().enumerate() {
-        writeln!(modules, "pub mod guide_{number} {{\n{block}}}")?;
+        let only_for_tests = if block.contains("#[test]") { "#[cfg(test)]\n" } else { "" };
+        writeln!(modules, "{only_for_tests}pub mod guide_{number} {{\n{block}}}")?;
     }
     for folder in libraries.iter().map(Crate::folder).chain([""]) {
         let name = format!("{folder}readme").replace(['/', '-'], "_");
