@@ -16,7 +16,6 @@ use cluster_recovery::{Facts, Product, ReadOnly};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serfsnap_files::failure::Failure;
-use serfsnap_files::limits::check_memory_to_parse;
 use serfsnap_files::lists::facts;
 use serfsnap_files::locate::{self, Agents};
 use serfsnap_files::output::escape::shown_path;
@@ -474,7 +473,6 @@ fn read_unchanged_documents(path: &Path, lists: &LongLists) -> Option<Vec<FactsD
     let mut file = io::BufReader::new(tree::open(path).ok()?);
     let (mut documents, mut line) = (Vec::new(), Vec::new());
     while file.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', &mut line).ok()? > 0 {
-        check_memory_to_parse(&line).ok()?;
         let document: FactsDocument = serde_json::from_slice(&line).ok()?;
         documents.push((document.serfsnap_facts == VERSION).then(|| document.packed(lists))?);
         line.clear();
