@@ -2,14 +2,10 @@
 //!
 //! "Limits" in `docs/COMMAND_LINE.md` lists them together with those of agent-client.
 
-use std::ffi::OsStr;
-use std::fs;
 use std::io::{self, ErrorKind, Read};
 use std::thread;
 
-use memchr::{memchr_iter, memchr2_iter};
-
-use crate::failure::Failure;
+use memchr::memchr_iter;
 
 pub const MIB: usize = 1024 * 1024;
 
@@ -49,15 +45,6 @@ pub(crate) const ARCHIVE: ArchiveLimit = ArchiveLimit {
     memory_bytes: 512 * MIB,
 };
 
-/// The number of bytes from which memory is checked, and between two checks. A check takes a few system calls.
-const UNCHECKED_BYTES: usize = 128 * 1024;
-/// The memory that may be needed between two checks: each replay maps some MiB at once.
-const SPARE_BYTES: usize = 16 * MIB;
-/// The memory for a changed node in a list that has just doubled.
-pub const CHANGE_BYTES: usize = 192;
-/// The memory for a node in a table, in JSON, or in the indexes of a fleet.
-pub const ROW_BYTES: usize = 512;
-
 /// The maximum size of an input.
 #[derive(Clone, Copy)]
 pub struct Limit {
@@ -83,26 +70,24 @@ pub(crate) struct ArchiveLimit {
     pub(crate) memory_bytes: usize,
 }
 
-/// A reader that fails at its limit, or before the results of reading use up the memory.
+/// A reader that fails at its limit.
 pub struct Bounded<R> {
     source: R,
     limit: Limit,
     bytes: usize,
     /// The numbers of LF and of CR, because either can end the lines.
     line_ends: [usize; 2],
-    memory: MemoryWatch,
 }
 
 impl<R> Bounded<R> {
     pub const fn new(source: R, limit: Limit) -> Self {
-        Self { source, limit, bytes: 0, line_ends: [0; 2], memory: MemoryWatch::ALWAYS }
+        Self { source, limit, bytes: 0, line_ends: [0; 2] }
     }
 }
 
 impl<R: Read> Read for Bounded<R> {
     fn read(&mut self, space: &mut [u8]) -> io::Result<usize> {
         let read = self.source.read(space)?;
-        self.memory.advance(read)?;
         let Limit { bytes, lines, advice } = self.limit;
         let exceeds = |limit| {
             io::Error::new(ErrorKind::FileTooLarge, format!("it has more than {limit}; {advice}"))
@@ -121,106 +106,23 @@ impl<R: Read> Read for Bounded<R> {
     }
 }
 
-/// Fails before the results of reading use up the memory. It works only on Linux.
-pub struct MemoryWatch {
-    is_on: bool,
-    unchecked_bytes: usize,
-    /// The memory of the process when the watch began.
-    first_resident_bytes: Option<usize>,
-}
-
-impl MemoryWatch {
-    const ALWAYS: Self = Self { is_on: true, unchecked_bytes: 0, first_resident_bytes: None };
-
-    /// Watches only a process with a limit, so that others read at full speed.
-    pub fn if_limited() -> Self {
-        let first_resident_bytes = bytes_to_limit().and_then(|_| used_bytes("VmRSS:"));
-        Self { is_on: first_resident_bytes.is_some(), unchecked_bytes: 0, first_resident_bytes }
-    }
-
-    /// Counts bytes of input, and checks the memory if that is due.
-    pub fn advance(&mut self, bytes: usize) -> io::Result<()> {
-        self.unchecked_bytes += bytes;
-        if self.unchecked_bytes < UNCHECKED_BYTES { Ok(()) } else { self.check() }
-    }
-
-    pub fn check(&mut self) -> io::Result<()> {
-        self.unchecked_bytes = 0;
-        let Some(now) = self.is_on.then(|| used_bytes("VmRSS:")).flatten() else { return Ok(()) };
-        // A table that doubles needs twice its size in addition.
-        let grown = now.saturating_sub(*self.first_resident_bytes.get_or_insert(now));
-        let needed = grown.saturating_mul(2).saturating_add(SPARE_BYTES);
-        // Near the limit, a trial allocation would take the memory from other threads.
-        match bytes_to_limit() {
-            Some(free) if free < needed => Err(out_of_memory()),
-            Some(_) => Ok(()),
-            None => check_memory(needed),
-        }
-    }
-}
-
-/// Fails if this much memory cannot be allocated now. A failed allocation elsewhere would abort the process.
-pub(crate) fn check_memory(bytes: usize) -> io::Result<()> {
-    if bytes < UNCHECKED_BYTES {
-        return Ok(());
-    }
-    // The allocator may keep what is freed, and the engine maps the memory for nodes itself.
-    memmap2::MmapMut::map_anon(bytes).map(drop).map_err(|_| out_of_memory())
-}
-
-/// Refuses a file if the limit of the process does not leave this much memory for each of these nodes.
-pub fn check_memory_for_nodes(path: &OsStr, nodes: usize, bytes: usize) -> Result<(), Failure> {
-    if bytes_to_limit().is_some_and(|free| free / bytes < nodes) {
-        return Err(Failure::at(path, format!("{}", out_of_memory())));
-    }
-    Ok(())
-}
-
-/// Fails if there is no memory to parse this text, whose commas and brackets may each begin a value.
-pub fn check_memory_to_parse(text: &[u8]) -> io::Result<()> {
-    /// Copies of the text: as parsed, as escaped in a message, and as recorded.
-    const COPIES: usize = 4;
-    /// A JSON value in a vector that has just doubled.
-    const VALUE_BYTES: usize = 64;
-    /// The first node of a map, which is larger than a member.
-    const OBJECT_BYTES: usize = 768;
-    if text.len() < UNCHECKED_BYTES {
-        return Ok(());
-    }
-    let values = memchr_iter(b',', text).count().saturating_mul(VALUE_BYTES);
-    let objects = memchr2_iter(b'{', b'[', text).count().saturating_mul(OBJECT_BYTES);
-    check_memory(text.len().saturating_mul(COPIES).saturating_add(values).saturating_add(objects))
-}
-
+/// Returns the error for a failed `try_reserve`.
 pub(crate) fn out_of_memory() -> io::Error {
     io::Error::new(ErrorKind::OutOfMemory, "not enough memory; shorten the input, or free memory")
 }
 
-/// Returns whether a second thread may share the work. Under a limit, its stack and heap could use up the memory.
+/// Returns whether several threads may share the work.
+///
+/// The allocator reserves much address space for each thread, which `ulimit -v` and `ulimit -d` count as used.
 pub fn allows_threads() -> bool {
-    bytes_to_limit().is_none() && thread::available_parallelism().is_ok_and(|cores| cores.get() > 1)
-}
-
-/// Returns the memory that `ulimit -v` and `ulimit -d` leave, if one of them is set.
-pub fn bytes_to_limit() -> Option<usize> {
     #[cfg(target_os = "linux")]
-    let limits = {
+    {
         use rustix::process::{Resource, getrlimit};
-        [Resource::As, Resource::Data].map(|resource| getrlimit(resource).current)
-    };
-    #[cfg(not(target_os = "linux"))]
-    let limits = [None::<u64>; 2];
-    let left = limits.into_iter().zip(["VmSize:", "VmData:"]).filter_map(|(limit, field)| {
-        Some(usize::try_from(limit?).ok()?.saturating_sub(used_bytes(field)?))
-    });
-    left.min()
-}
-
-/// Returns the memory of one kind that the process uses, if the system reports it as Linux does.
-fn used_bytes(field: &str) -> Option<usize> {
-    let status = fs::read_to_string("/proc/self/status").ok()?;
-    let kib = status.split_once(field)?.1.split_whitespace().next()?;
-    kib.parse::<usize>().ok()?.checked_mul(1024)
+        if [Resource::As, Resource::Data].iter().any(|it| getrlimit(*it).current.is_some()) {
+            return false;
+        }
+    }
+    thread::available_parallelism().is_ok_and(|cores| cores.get() > 1)
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use std::thread;
 
 use serfsnap_files::failure::Failure;
 use serfsnap_files::layout;
-use serfsnap_files::limits::{ROW_BYTES, bytes_to_limit, check_memory_for_nodes};
+use serfsnap_files::limits::allows_threads;
 use serfsnap_files::output::progress::Progress;
 use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::input::Input;
@@ -84,8 +84,7 @@ pub(crate) fn map_in_parallel<T: Sync, R: Send>(
     items: &[T],
     work: impl Fn(&T) -> R + Sync,
 ) -> Vec<R> {
-    // The allocator reserves much address space for each thread, and their checks of memory would overlap.
-    if bytes_to_limit().is_some() {
+    if !allows_threads() {
         return items.iter().map(work).collect();
     }
     let next = AtomicUsize::new(0);
@@ -147,7 +146,6 @@ fn read_one(
     }
 
     let owner = startup::owner(argument, shared, &reading);
-    check_memory_for_nodes(source.path.as_os_str(), state.len(), ROW_BYTES)?;
     // An unmodified agent knows no failed nodes.
     let has_failed = with_failed && misread.is_none();
     let dialled = misread.as_ref().map(|misread| {

@@ -15,7 +15,7 @@ use super::sparse::Sparse;
 use super::{Member, Members, Stored, Wanted, head, is_packed};
 use crate::failure::Failure;
 use crate::layout;
-use crate::limits::{ArchiveLimit, Bounded, MIB, MemoryWatch, PACKED_SNAPSHOT};
+use crate::limits::{ArchiveLimit, Bounded, MIB, PACKED_SNAPSHOT};
 use crate::lists::facts;
 use crate::output::escape::shown_name;
 use crate::snapshot::file_type;
@@ -35,7 +35,6 @@ pub(super) struct Unpacker<'a> {
     repeated: BTreeSet<PathBuf>,
     entries: usize,
     kept_bytes: usize,
-    memory: MemoryWatch,
 }
 
 /// The files of an archive.
@@ -68,7 +67,6 @@ impl Format {
 
 impl<'a> Unpacker<'a> {
     pub(super) fn new(path: &'a Path, wanted: Wanted, limit: ArchiveLimit) -> Self {
-        let memory = MemoryWatch::if_limited();
         Self {
             path,
             wanted,
@@ -77,7 +75,6 @@ impl<'a> Unpacker<'a> {
             repeated: BTreeSet::new(),
             entries: 0,
             kept_bytes: 0,
-            memory,
         }
     }
 
@@ -328,7 +325,7 @@ impl<'a> Unpacker<'a> {
             let mib = self.limit.memory_bytes / MIB;
             return Err(exceeds(&format!("its files need more than {mib} MiB of memory")));
         }
-        self.memory.advance(bytes)
+        Ok(())
     }
 }
 

@@ -201,7 +201,6 @@ impl<T, F: Fn(Value) -> Result<T, Failure>> Reader<'_, T, F> {
 
     /// Adds the facts of a JSON object, or of an array of them.
     fn add(&mut self, json: &[u8], line: u64) -> Result<(), Failure> {
-        limits::check_memory_to_parse(json).map_err(|error| Failure::at(self.path, error))?;
         let parsed =
             serde_json::from_slice::<UniqueKeys>(json).and_then(|_| serde_json::from_slice(json));
         let values =

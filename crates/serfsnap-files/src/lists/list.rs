@@ -92,7 +92,6 @@ impl List {
                 DOCUMENT_BYTES / MIB
             ));
         }
-        limits::check_memory_to_parse(&self.0).map_err(|error| error.to_string())?;
         let broken = |error| format!("broken JSON: {error}; create the list again");
         let parser = || serde_json::Deserializer::from_slice(&self.0);
         parser()

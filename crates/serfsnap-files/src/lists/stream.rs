@@ -8,7 +8,7 @@ use memchr::memchr2;
 use super::encoding::Decoder;
 use super::json::{self, Extent};
 use super::source::{Arrived, Source};
-use crate::limits::{self, MIB, SKIPPED_BYTES};
+use crate::limits::{MIB, SKIPPED_BYTES};
 use crate::snapshot::file_type;
 
 /// The maximum number of bytes per read.
@@ -171,7 +171,6 @@ impl<S: Source> Stream<S> {
             match self.find_line() {
                 Found::Line(start, end) => {
                     let line = &self.text[start..end];
-                    self.check_memory(line)?;
                     return Ok(Piece::Line(line.strip_prefix(BYTE_ORDER_MARK).unwrap_or(line)));
                 }
                 Found::TooLong => return Ok(Piece::TooLong),
@@ -257,7 +256,6 @@ impl<S: Source> Stream<S> {
         let taken = ahead.taken;
         match extent {
             Extent::Whole(len) => {
-                self.check_memory(&self.text[self.start..][..len])?;
                 let begin = self.start;
                 self.start += len;
                 self.lines += line_ends(&self.text[begin..self.start]);
@@ -298,14 +296,7 @@ impl<S: Source> Stream<S> {
         let len = len * MAX_GROWTH;
         // Asks for less if the system cannot double the buffer.
         let reserved = self.text.try_reserve(len).or_else(|_| self.text.try_reserve_exact(len));
-        // The error and the last records need some memory, too.
-        let has_room = self.text.len() < MIB || limits::check_memory(MIB).is_ok();
-        if reserved.is_ok() && has_room { Ok(()) } else { Err(out_of_memory(self.max_len)) }
-    }
-
-    /// Fails if there is no memory to parse a long piece.
-    fn check_memory(&self, piece: &[u8]) -> io::Result<()> {
-        limits::check_memory_to_parse(piece).map_err(|_| out_of_memory(self.max_len))
+        reserved.map_err(|_| out_of_memory(self.max_len))
     }
 
     /// Waits for more text. Returns `false` if nothing arrived in time.

@@ -12,7 +12,7 @@ use snapshot_io::tools::FromUtf16;
 use crate::archive::{self, Member};
 use crate::failure::Failure;
 use crate::layout;
-use crate::limits::{Bounded, MemoryWatch, PIPED_SNAPSHOT};
+use crate::limits::{Bounded, PIPED_SNAPSHOT};
 use crate::output::escape::shown_path;
 use crate::output::progress::Progress;
 use crate::snapshot::file_type;
@@ -46,7 +46,6 @@ pub struct Input {
     /// The size, unless it is a pipe or a device.
     size: Option<u64>,
     progress: Progress,
-    memory: MemoryWatch,
 }
 
 impl Input {
@@ -81,15 +80,7 @@ impl Input {
         let source = if regular { source } else { Box::new(Bounded::new(source, PIPED_SNAPSHOT)) };
         let progress = Progress::new(total);
         let (path, source) = (path.to_owned(), wrap(source));
-        let mut input = Self {
-            path,
-            source,
-            head: Vec::new(),
-            returned: 0,
-            size: total,
-            progress,
-            memory: MemoryWatch::if_limited(),
-        };
+        let mut input = Self { path, source, head: Vec::new(), returned: 0, size: total, progress };
         input.read_head()?;
         Ok(input)
     }
@@ -166,7 +157,6 @@ impl Read for Input {
         let read = if head.is_empty() { self.source.read(space)? } else { head.read(space)? };
         self.returned = (self.returned + read).min(self.head.len());
         self.progress.advance(read);
-        self.memory.advance(read)?;
         Ok(read)
     }
 }

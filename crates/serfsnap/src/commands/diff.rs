@@ -7,7 +7,6 @@ use serde::Serialize;
 use serfsnap_analysis::state::difference::{ClockChange, Difference};
 use serfsnap_analysis::state::node_status::{Change, ChangeKind, NodeStatus, NodeStatusRow};
 use serfsnap_files::failure::{Failure, Outcome, printed};
-use serfsnap_files::limits::{CHANGE_BYTES, ROW_BYTES, check_memory_for_nodes};
 use serfsnap_files::locate;
 use serfsnap_files::output::escape::{count, shown_path};
 use serfsnap_files::output::format::Format;
@@ -62,9 +61,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
         Ok::<_, Failure>((path, reading.state))
     };
     let ((path_a, a), (path_b, b)) = (read(&args.a)?, read(&args.b)?);
-    check_memory_for_nodes(&args.a, a.len() + b.len(), CHANGE_BYTES)?;
     let report = Report { args, paths: [path_a, path_b], difference: Difference::between(&a, &b) };
-    check_memory_for_nodes(&args.a, report.difference.nodes.len(), ROW_BYTES)?;
     let mut out = Out::new();
     let written = match args.format {
         Format::Table => report.print(&mut out),

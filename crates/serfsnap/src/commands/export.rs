@@ -15,7 +15,6 @@ use serfsnap_analysis::state::content::sorted;
 use serfsnap_analysis::state::node_status::NodeStatus;
 use serfsnap_files::address::host_and_port;
 use serfsnap_files::failure::Outcome;
-use serfsnap_files::limits::{ROW_BYTES, check_memory_for_nodes};
 use serfsnap_files::locate;
 use serfsnap_files::output::cell::{cell, without_formula};
 use serfsnap_files::output::json;
@@ -88,9 +87,6 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let mut input = Input::open(argument.path(), args.read.reader)?;
     let reading = Reading::new(&mut input, args.read.rules())?;
     let startup = Startup::new(argument, &Shared::default(), args.read.rules(), &reading);
-    if matches!(args.to, Form::RetryJoin) {
-        check_memory_for_nodes(argument.path(), reading.state.len(), ROW_BYTES)?;
-    }
     let dialling = Dialling::new(args.read.reader, &startup.owner, &startup.pool);
     let state = &reading.state;
     destination.write(|mut out| match args.to {

@@ -1,7 +1,6 @@
 //! The planned contents of a file, and the changes.
 
 use serfsnap_files::failure::Failure;
-use serfsnap_files::limits::{ROW_BYTES, check_memory_for_nodes};
 use serfsnap_files::output::escape::{shown_path, shown_start};
 use serfsnap_files::output::time::now;
 use serfsnap_files::snapshot::file_argument::FileArgument;
@@ -76,11 +75,6 @@ impl Plan {
         let original = Original::read(argument, E::NEEDS, takes_damage)?;
         let mut edited = edit.edit(&original).map_err(|why| Failure::at(argument.path(), why))?;
         take_last_line::<E>(&original, &mut edited);
-        if let Some(document) = &edited.document {
-            let nodes = document.state(true).len().max(original.document.state(true).len());
-            // Changes are listed for both settings of `rejoin_after_leave`.
-            check_memory_for_nodes(argument.path(), nodes, 2 * ROW_BYTES)?;
-        }
         let mut plan = Self { original, edited, new_bytes: 0, new_lines: 0 };
         if !allow_empty && edit.is_needed(&plan) && plan.empties() {
             let path = shown_path(argument.path());

@@ -5,16 +5,12 @@ use std::net::{IpAddr, SocketAddr};
 use serde_json::Value;
 
 use super::columns::{Columns, ambiguous, is_wording};
-use crate::limits::check_memory;
 use crate::lists::address_map::{Map, WANTED, doubt};
 use crate::lists::cells::{Cells, Separator, is_layout};
 use crate::lists::list::{List, without_comment};
 use crate::lists::pasted::{unquoted, visible};
 use crate::lists::yaml;
 use crate::output::escape::shown_start;
-
-/// The memory for an entry: in the list, in the index of all moves, and in a note.
-const ENTRY_BYTES: usize = 1024;
 
 /// Parses a list. Unless it `is_trusted`, a new host name is refused if it may be something else.
 pub(super) fn parse(list: &List, is_trusted: bool) -> Result<Vec<Map>, String> {
@@ -150,10 +146,6 @@ impl Reader {
                     doubt(&new, "is a word among IP addresses")
                 ));
             }
-        }
-        if self.maps.len().is_power_of_two() {
-            check_memory(self.maps.len().saturating_mul(2 * ENTRY_BYTES))
-                .map_err(|error| error.to_string())?;
         }
         self.maps.push(map);
         Ok(())

@@ -9,7 +9,7 @@ use agent_client::members::{Member, Product};
 use super::json;
 use super::list::{MemberList, Problem, USE};
 use super::table::{self, Titles};
-use crate::limits::{self, DOCUMENT_BYTES, LINE_BYTES, MIB};
+use crate::limits::{DOCUMENT_BYTES, LINE_BYTES, MIB};
 use crate::lists::pasted::{Remarks, has_colours, is_prompt, visible};
 use crate::lists::source::Source;
 use crate::lists::stream::{Piece, Stream};
@@ -19,9 +19,6 @@ use crate::output::escape::shown_start;
 ///
 /// A table has no end mark, but programs print it without pauses, so after this time it is complete.
 const PAUSE: Duration = Duration::from_millis(500);
-
-/// The memory for a member of a table besides its text: in the list, in the set of names, and in the results.
-const MEMBER_BYTES: usize = 512;
 
 /// The member lists of a text, in JSON or as tables.
 pub struct MemberLists<S> {
@@ -52,8 +49,6 @@ pub enum Next {
 struct Table {
     first_line: u64,
     bytes: usize,
-    /// The memory that was available at the last check.
-    checked_bytes: usize,
     titles: Option<Titles>,
     list: MemberList,
     /// The names in a table without titles. A repeated name begins the next table.
@@ -110,7 +105,6 @@ impl<S: Source> MemberLists<S> {
             let step = self.step()?;
             let is_end = matches!(step, Step::End);
             self.take(step);
-            self.table.as_mut().map_or(Ok(()), Table::check_memory)?;
             if is_end && self.found.is_empty() {
                 return Ok(None);
             }
@@ -252,18 +246,6 @@ impl Step {
             (None, None) if is_prompt(text) => Self::Prompt,
             (None, None) => Self::Bad(None, why_no_member(line)),
         }
-    }
-}
-
-impl Table {
-    /// Fails if there is no memory for the table to double.
-    fn check_memory(&mut self) -> io::Result<()> {
-        let used = 2 * self.bytes + MEMBER_BYTES * self.list.members.len();
-        if used <= self.checked_bytes {
-            return Ok(());
-        }
-        self.checked_bytes = 2 * used;
-        limits::check_memory(self.checked_bytes)
     }
 }
 

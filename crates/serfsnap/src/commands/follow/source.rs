@@ -6,7 +6,6 @@ use std::io;
 use std::path::Path;
 
 use serfsnap_files::failure::{Cause, Failure};
-use serfsnap_files::limits::MemoryWatch;
 use serfsnap_files::snapshot::input::{Input, not_open};
 use serfsnap_files::snapshot::rules::Reader;
 use serfsnap_files::system::files::Identity;
@@ -28,7 +27,6 @@ pub(crate) struct Source {
     changed: bool,
     /// Space for the last bytes and the new ones after them.
     buffer: Vec<u8>,
-    memory: MemoryWatch,
 }
 
 enum From {
@@ -69,15 +67,7 @@ impl Source {
     }
 
     fn new(path: OsString, from: From) -> Self {
-        Self {
-            path,
-            from,
-            position: 0,
-            last: Vec::new(),
-            changed: false,
-            buffer: Vec::new(),
-            memory: MemoryWatch::if_limited(),
-        }
+        Self { path, from, position: 0, last: Vec::new(), changed: false, buffer: Vec::new() }
     }
 
     /// Compares the file at the path with the open one.
@@ -153,7 +143,6 @@ impl Source {
             }
         };
         let read = read.map_err(|error| self.failure(error))?;
-        self.memory.advance(read).map_err(|error| self.failure(error))?;
         self.position += read as u64;
         Ok(read)
     }

@@ -6,7 +6,6 @@ use agent_client::members::host_port;
 use agent_client::rpc::Change;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
-use serfsnap_files::limits::check_memory_to_parse;
 use serfsnap_files::output::escape::shortened;
 use snapshot_engine::{Coordinate, Event, LamportTime};
 use snapshot_format::Addr;
@@ -21,7 +20,6 @@ pub(crate) fn record_object(line: &[u8], recorder: &mut impl Recorder) -> Result
     if !line.trim_ascii_start().starts_with(b"{") {
         return Err("not a JSON object".to_owned());
     }
-    check_memory_to_parse(line).map_err(|error| error.to_string())?;
     let line: Line = serde_json::from_slice(line).map_err(|error| why(&error))?;
     let number = |value: Option<u64>, key| value.map(LamportTime).ok_or_else(|| needs(&line, key));
     let event = match &*line.event {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use agent_client::members::Product;
 use serfsnap_files::failure::{self, Failure, Outcome};
-use serfsnap_files::limits::{EVENT_BYTES, MemoryWatch};
+use serfsnap_files::limits::EVENT_BYTES;
 use serfsnap_files::lists::members::{MemberList, MemberLists, Next};
 use serfsnap_files::lists::stdin::Stdin;
 use serfsnap_files::lists::stream::{Piece, Stream};
@@ -39,13 +39,10 @@ pub(crate) struct Session {
     /// The last message about a list; it is not repeated.
     complaint: String,
     acks: Option<Acks>,
-    memory: MemoryWatch,
 }
 
 impl Session {
     pub(crate) fn open(path: &Path, policy: Policy, assume_stopped: bool) -> Result<Self, Failure> {
-        // The nodes that are already in the file count, too.
-        let memory = MemoryWatch::if_limited();
         let log = open(path, &policy, assume_stopped)?;
         Ok(Self {
             path: path.to_owned(),
@@ -55,7 +52,6 @@ impl Session {
             bad: 0,
             complaint: String::new(),
             acks: None,
-            memory,
         })
     }
 
@@ -69,7 +65,6 @@ impl Session {
             match piece {
                 Piece::End => objects.end(|found| self.record_event(found)),
                 Piece::Line(line) => {
-                    self.memory.advance(line.len()).map_err(|error| self.stopped(error))?;
                     // The line number is available only after the line is no longer borrowed, hence the copy.
                     let line = line.to_vec();
                     objects.line(lines.first_line(), &line, |found| self.record_event(found));
@@ -99,10 +94,7 @@ impl Session {
         let mut lists = MemberLists::new(stdin);
         while let Some(next) = lists.next().map_err(unreadable)? {
             match next {
-                Next::List(line, list) => {
-                    self.check_memory()?;
-                    self.record_list(&place(line), &list);
-                }
+                Next::List(line, list) => self.record_list(&place(line), &list),
                 Next::Bad(problem) => self.note(&place(problem.line), true, Err(problem.why)),
                 Next::Nothing => {}
             }
@@ -145,10 +137,6 @@ impl Session {
         closed?;
         recorded?;
         failure::printed(acked, u8::from(self.bad > 0))
-    }
-
-    fn stopped(&self, error: io::Error) -> Failure {
-        Failure::at(&self.path, error).context("closed, and the rest of the input is not recorded")
     }
 
     /// Reports an error. Messages about lists are reported only if they differ from the last one.
@@ -194,10 +182,6 @@ impl Recorder for Session {
 impl Log for Session {
     fn note(&mut self, place: &str, repeats: bool, outcome: Result<(), String>) {
         Self::note(self, place, repeats, outcome);
-    }
-
-    fn check_memory(&mut self) -> Result<(), Failure> {
-        self.memory.check().map_err(|error| self.stopped(error))
     }
 
     fn begin_again(&mut self) -> Result<(), Failure> {

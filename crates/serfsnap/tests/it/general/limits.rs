@@ -32,18 +32,12 @@ fn endless_lists_are_refused() {
     {
         check(256, "true", &format!("{option} /dev/zero file"), "longer than");
         check(64, "tr '\\0' ' ' < /dev/zero", &format!("{option} - file"), MEMORY);
-        check(64, "seq -f '%0100.0f 10.0.0.1:1 alive' inf", &format!("{option} - file"), MEMORY);
     }
+    let rows = "seq -f '%0100.0f 10.0.0.1:1 alive' inf";
+    check(64, rows, "prune --keep-names - file", MEMORY);
+    check(64, rows, "readdress --map-file - file", MEMORY);
+    check(512, rows, "check --members - file", "the table is longer than 32 MiB");
     check(256, "yes ''", "prune --keep-names - file", "more than 4000000 lines");
-}
-
-#[test]
-fn short_lists_that_need_much_memory_are_refused() {
-    let objects = "{ echo [; yes '{\"\":0},' | head -n 150000; echo '{}]'; }";
-    for option in ["prune --keep-names", "readdress --map-file", "check --members"] {
-        check(64, objects, &format!("{option} - file"), MEMORY);
-    }
-    check(64, "seq -f 'a%.0f=b1' 500000", "readdress --map-file - file", MEMORY);
 }
 
 #[test]
@@ -53,32 +47,19 @@ fn endless_events_and_snapshots_are_refused() {
     check(96, "true", "follow - < /dev/zero", "line 1 has more than 512 MiB");
     check(96, "true", "inspect /dev/zero", "more than 1024 MiB");
     check(96, "true", "import - < /dev/zero", "more than 1024 MiB");
-    check(96, "seq -f 'alive: %0100.0f 10.0.0.1:1' inf", "inspect -", MEMORY);
 }
 
 #[test]
-fn more_nodes_than_fit_into_memory_are_refused() {
-    let nodes = "seq -f 'alive: %0400.0f 10.0.0.1:1'";
-    check(64, &format!("{nodes} inf"), "follow - > /dev/null", MEMORY);
-    for command in ["inspect file", "compact --yes file", "follow file", "record file"] {
-        check(64, &format!("{nodes} 150000 > file && true"), command, MEMORY);
+fn input_that_fits_into_memory_is_read() {
+    if program::lacks("ulimit") {
+        return;
     }
-}
-
-#[test]
-fn results_that_do_not_fit_into_memory_are_refused() {
-    let large = "seq -f 'alive: n%.0f 10.0.0.2:1' 300000 > large && true";
-    check(112, large, "diff large file", MEMORY);
-    check(112, large, "fleet large", MEMORY);
-}
-
-#[test]
-fn record_closes_its_file_if_memory_is_short() {
-    let members = r#""members":[{"name":"%0400.0f","addr":"::1","port":1}]"#;
-    let events = format!(r#"seq -f '{{"event":"member-join",{members}}}' inf"#);
-    let is_whole =
-        format!("{} check --json file | grep -q 'verdict.:.clean'", program::command_line());
-    check(64, &events, &format!("record file; code=$?; {is_whole} || exit 1; exit $code"), MEMORY);
+    let directory = tempfile::tempdir().unwrap();
+    let nodes = "seq -f 'alive: n%.0f 10.0.0.2:1' 300000 > large";
+    let program = program::command_line();
+    let script = format!("{nodes} && ulimit -v 114688 && {program} diff large large");
+    let output = run_with_input(command("sh").args(["-c", &script]).current_dir(&directory), b"");
+    assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
 }
 
 #[test]

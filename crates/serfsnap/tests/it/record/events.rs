@@ -105,24 +105,20 @@ fn a_lack_of_memory_is_an_error_and_loses_no_record() {
     if program::lacks("ulimit") {
         return;
     }
-    // The test build takes about 45 MiB, and records a list only with 16 MiB to spare. So both limits are enough for
-    // the list. The first is not enough to read a line of 32 MiB, and the second not enough to parse it.
-    for limit_kib in [70 * 1024, 96 * 1024] {
-        let directory = tempfile::tempdir().unwrap();
-        let program = program::command_line();
-        let long = "head -c 33554432 /dev/zero | tr '\\0' x";
-        let script = format!(
-            "ulimit -v {limit_kib} && {{ cat; {long}; }} | {program} record --members - short.snap"
-        );
-        let mut command = test_support::command("sh");
-        command.args(["-c", &script]).current_dir(&directory);
-        let list = b"[{\"Name\":\"a\",\"Addr\":\"10.0.0.1\",\"Port\":7946,\"Status\":1}]\n";
-        let output = run_with_input(&mut command, list);
-        assert_code(&output, 2);
-        let expect = "not enough memory: a line or a JSON document may have 32 MiB";
-        assert!(stderr(&output).contains(expect), "{limit_kib}: {}", stderr(&output));
-        assert_eq!(names(&directory.path().join("short.snap")), ["a"]);
-    }
+    let directory = tempfile::tempdir().unwrap();
+    let program = program::command_line();
+    let long = "head -c 33554432 /dev/zero | tr '\\0' x";
+    // The test build takes about 45 MiB, so the limit is enough for the list, but not for a line of 32 MiB.
+    let script =
+        format!("ulimit -v 71680 && {{ cat; {long}; }} | {program} record --members - short.snap");
+    let mut command = test_support::command("sh");
+    command.args(["-c", &script]).current_dir(&directory);
+    let list = b"[{\"Name\":\"a\",\"Addr\":\"10.0.0.1\",\"Port\":7946,\"Status\":1}]\n";
+    let output = run_with_input(&mut command, list);
+    assert_code(&output, 2);
+    let expect = "not enough memory: a line or a JSON document may have 32 MiB";
+    assert!(stderr(&output).contains(expect), "{}", stderr(&output));
+    assert_eq!(names(&directory.path().join("short.snap")), ["a"]);
 }
 
 #[test]

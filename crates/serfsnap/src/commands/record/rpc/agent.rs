@@ -18,8 +18,6 @@ pub(crate) struct Agent {
 pub(crate) trait Log: Recorder {
     /// Reports what could not be recorded. If `repeats` is true, the same message is reported only once.
     fn note(&mut self, place: &str, repeats: bool, outcome: Result<(), String>);
-    /// Fails if there is no memory for more nodes.
-    fn check_memory(&mut self) -> Result<(), Failure>;
     /// Closes the log after a leave and opens it again.
     fn begin_again(&mut self) -> Result<(), Failure>;
 }

@@ -90,7 +90,6 @@ impl<'a> Connection<'a> {
             if repeats || matches!(incoming, Incoming::Stats(_)) {
                 self.waiting_since = None;
             }
-            log.check_memory().map_err(End::Failure)?;
             let outcome = self.follower.take(incoming, awaits_list, log);
             if repeats || outcome.is_err() {
                 log.note(&place, repeats, outcome);
