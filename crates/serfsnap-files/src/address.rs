@@ -124,20 +124,9 @@ pub fn is_mistyped_ip(addr: &[u8]) -> bool {
 pub struct Networks(JointPrefixSet<IpNet>);
 
 impl Networks {
-    /// Creates a set in which no IPv6 network has IPv4 addresses, as `prune` needs it.
+    /// Creates a set in which no IPv6 network has IPv4 addresses, not even `::/0`.
     pub fn new(networks: &[IpNet]) -> Self {
         Self(networks.iter().copied().collect())
-    }
-
-    /// Creates a set in which an IPv6 network such as `::/0` has the IPv4 addresses, too, by their mapped form.
-    ///
-    /// Only `history` counts so. Both meanings are released: with this one, `prune --cidr ::/0` would begin to remove
-    /// all IPv4 nodes, and with the other, `history` would hide lines that it has shown.
-    pub fn with_mapped_ipv4(networks: &[IpNet]) -> Self {
-        let mapped = IpAddr::V6(Ipv4Addr::UNSPECIFIED.to_ipv6_mapped());
-        let has_ipv4 = networks.iter().any(|net| net.contains(&mapped));
-        let all_ipv4 = has_ipv4.then(|| IpNet::V4(Ipv4Net::default()));
-        Self(networks.iter().copied().chain(all_ipv4).collect())
     }
 
     /// Returns whether there is no network.
@@ -252,8 +241,7 @@ mod tests {
     fn addresses_inside_and_outside() {
         let check = |cidr: &str, addr: &str, expect: bool| {
             let cidr = network(cidr).unwrap();
-            let found =
-                Networks::with_mapped_ipv4(&[cidr]).contains(Addr::new(addr.as_bytes()).unwrap());
+            let found = Networks::new(&[cidr]).contains(Addr::new(addr.as_bytes()).unwrap());
             assert_eq!(found, expect, "{cidr:?} {addr}");
         };
         check("10.0.0.0/8", "10.255.0.1:1", true);
@@ -266,10 +254,7 @@ mod tests {
         check("fd00::/8", "[fdff::1%eth0]:5", true);
         check("fd00::/8", "[fe80::1%eth0]:5", false);
         check("10.0.0.0/8", "[::ffff:10.0.0.1]:5", true);
-        check("::/0", "1.2.3.4:5", true);
-        assert!(
-            !Networks::new(&[network("::/0").unwrap()]).contains(Addr::new(b"1.2.3.4:5").unwrap())
-        );
+        check("::/0", "1.2.3.4:5", false);
         check("::/0", "web-1:5", false);
         check("::/0", "web%1]x", false);
     }

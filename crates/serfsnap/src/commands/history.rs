@@ -77,7 +77,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let names = || args.node.iter().map(|name| name.as_encoded_bytes());
     let mut history = History {
         names: names().collect(),
-        networks: Networks::with_mapped_ipv4(&args.cidr),
+        networks: Networks::new(&args.cidr),
         printer,
         missing_names: MissingNames::new(names()),
         flapping: Flapping::default(),
