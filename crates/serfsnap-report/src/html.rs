@@ -1,5 +1,6 @@
 //! Formats values for the page. The templates escape them.
 
+use bytesize::ByteSize;
 use maud::{Markup, PreEscaped, html};
 use serde::Serialize;
 use serfsnap_files::output::escape::shown_name;
@@ -78,16 +79,7 @@ pub(crate) fn tenths(pixels: f64) -> String {
 
 /// Formats a size, such as `129 MiB` or `1.5 KiB`.
 pub(crate) fn size(bytes: u64) -> String {
-    let (unit, name) = match bytes {
-        0..1024 => return format!("{bytes} B"),
-        1024..1_048_576 => (1024, "KiB"),
-        _ => (1024 * 1024, "MiB"),
-    };
-    let (whole, tenth) = (bytes / unit, bytes % unit * 10 / unit);
-    if whole < 10 && tenth > 0 {
-        return format!("{whole}.{tenth} {name}");
-    }
-    format!("{} {name}", number(whole))
+    ByteSize(bytes).display().iec().to_string().replace(".0 ", " ")
 }
 
 #[cfg(test)]

@@ -2,40 +2,27 @@
 
 use std::time::Duration;
 
-/// Parses a whole number with its unit: `500ms`, `5s`, `2m`, `1h`.
+use bytesize::ByteSize;
+
+/// Parses a number with its unit: `500ms`, `5s`, `2m`, `1h`.
 pub fn duration(text: &str) -> Result<Duration, String> {
-    const UNITS: [(&str, u64); 4] = [("ms", 1), ("s", 1000), ("m", 60_000), ("h", 3_600_000)];
-    let ms = number_with_unit(text, &UNITS)
-        .ok_or("expected a whole number with its unit, such as 500ms, 5s, 2m or 1h")?;
-    Ok(Duration::from_millis(ms))
+    // humantime reads `5M` as five months. A time above the limit would overflow a deadline.
+    let is_usable = |time: &Duration| !text.contains('M') && time.as_millis() <= u64::MAX.into();
+    let time = humantime::parse_duration(text).ok().filter(is_usable);
+    time.ok_or_else(|| "expected a number with its unit, such as 500ms, 5s, 2m or 1h".to_owned())
 }
 
 /// Parses a number of bytes, with or without a unit: `4096`, `128KiB`, `8MiB`, `1GiB`.
 pub fn size(text: &str) -> Result<u64, String> {
-    const UNITS: [(&str, u64); 8] = [
-        ("", 1),
-        ("B", 1),
-        ("KiB", 1 << 10),
-        ("MiB", 1 << 20),
-        ("GiB", 1 << 30),
-        ("kB", 1000),
-        ("MB", 1_000_000),
-        ("GB", 1_000_000_000),
-    ];
-    let size = number_with_unit(text, &UNITS);
+    // bytesize returns the maximum for any larger number.
+    let is_exact = |size: &u64| *size < u64::MAX || text.parse() == Ok(*size);
+    let size = text.parse().ok().map(|ByteSize(size)| size).filter(is_exact);
     size.ok_or_else(|| "expected a number of bytes, such as 4096, 128KiB or 8MiB".to_owned())
 }
 
 /// Parses the size of a buffer in memory.
 pub fn memory(text: &str) -> Result<usize, String> {
     usize::try_from(size(text)?).map_err(|_| "too large for the memory of this machine".to_owned())
-}
-
-fn number_with_unit(text: &str, units: &[(&str, u64)]) -> Option<u64> {
-    let digits = text.find(|character: char| !character.is_ascii_digit()).unwrap_or(text.len());
-    let (digits, unit) = text.split_at(digits);
-    let (_, factor) = units.iter().find(|(name, _)| *name == unit)?;
-    digits.parse::<u64>().ok()?.checked_mul(*factor)
 }
 
 #[cfg(test)]
@@ -47,7 +34,10 @@ mod tests {
         for (text, ms) in [("500ms", 500), ("5s", 5000), ("2m", 120_000), ("1h", 3_600_000)] {
             assert_eq!(duration(text), Ok(Duration::from_millis(ms)), "{text}");
         }
-        for text in ["", "5", "s", "-1s", "1.5s", "5 s", "5S", "18446744073709551615h"] {
+        for (text, ms) in [("0s", 0), ("1.5s", 1500), ("5 s", 5000), ("1m30s", 90_000)] {
+            assert_eq!(duration(text), Ok(Duration::from_millis(ms)), "{text}");
+        }
+        for text in ["", "5", "s", "-1s", "5S", "5M", "18446744073709551615s"] {
             assert!(duration(text).is_err(), "{text}");
         }
     }
@@ -59,7 +49,11 @@ mod tests {
         {
             assert_eq!(size(text), Ok(bytes), "{text}");
         }
-        for text in ["", "KiB", "1kib", "+1", "1 KiB", "99999999999999999999"] {
+        for (text, bytes) in [("7B", 7), ("2kB", 2000), ("1GiB", 1 << 30), ("1.5 kib", 1536)] {
+            assert_eq!(size(text), Ok(bytes), "{text}");
+        }
+        assert_eq!(size("18446744073709551615"), Ok(u64::MAX));
+        for text in ["", "KiB", "-1", "1,5KiB", "99999999999999999999"] {
             assert!(size(text).is_err(), "{text}");
         }
     }
