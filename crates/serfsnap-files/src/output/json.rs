@@ -1,10 +1,12 @@
 //! The JSON objects that several commands print. Their keys keep the documented order.
 
+pub mod streamed;
+
 use std::borrow::Cow;
 use std::io::{self, Write};
 
 use serde::Serialize;
-use serde::ser::{SerializeMap, SerializeSeq};
+use serde::ser::SerializeMap;
 use serde_json::ser::{Formatter, Serializer};
 use snapshot_engine::{Coordinate, Finding, UnixMillis};
 use snapshot_format::{Addr, Name};
@@ -58,10 +60,13 @@ impl Serialize for Text<'_> {
 /// A node, alive or failed.
 #[derive(Serialize)]
 pub struct Node<'a> {
-    #[serde(flatten)]
-    name: Text<'a>,
-    #[serde(flatten)]
-    addr: Text<'a>,
+    // A flattened `Text` gives the same keys, but is too slow for a million nodes.
+    name: Cow<'a, str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    name_hex: Option<String>,
+    addr: Cow<'a, str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    addr_hex: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     failed_at_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -69,59 +74,16 @@ pub struct Node<'a> {
 }
 
 impl<'a> Node<'a> {
+    #[inline]
     pub fn new(name: Name<'a>, addr: Addr<'a>, failed_at: Option<UnixMillis>) -> Self {
-        let (name, addr) = (Text::new("name", name.as_bytes()), Text::new("addr", addr.as_bytes()));
-        Self { name, addr, failed_at_ms: failed_at.map(|at| at.0), probe: None }
+        let ((name, name_hex), (addr, addr_hex)) = (text(name.as_bytes()), text(addr.as_bytes()));
+        Self { name, name_hex, addr, addr_hex, failed_at_ms: failed_at.map(|at| at.0), probe: None }
     }
 
     /// Adds what answers at the address.
     pub fn probed(mut self, answer: Option<AnswerRow<'a>>) -> Self {
         self.probe = answer;
         self
-    }
-}
-
-/// Serialises nodes like [`Node`], but several times faster if they need no escapes, as nearly all do.
-pub fn nodes<'a, S: serde::Serializer>(
-    nodes: impl Iterator<Item = (Name<'a>, Addr<'a>)>,
-    serializer: S,
-) -> Result<S::Ok, S::Error> {
-    let mut list = serializer.serialize_seq(None)?;
-    let mut object = Vec::new();
-    for (name, addr) in nodes {
-        if is_plain(name.as_bytes()) && is_plain(addr.as_bytes()) {
-            object.clear();
-            object.extend_from_slice(b"{\"name\":\"");
-            object.extend_from_slice(name.as_bytes());
-            object.extend_from_slice(b"\",\"addr\":\"");
-            object.extend_from_slice(addr.as_bytes());
-            object.extend_from_slice(b"\"}");
-            list.serialize_element(&Verbatim(&object))?;
-        } else {
-            list.serialize_element(&Node::new(name, addr, None))?;
-        }
-    }
-    list.end()
-}
-
-/// Returns whether text is printable ASCII that needs no escapes.
-#[inline]
-fn is_plain(text: &[u8]) -> bool {
-    let byte = |byte: u8| (b' '..=b'~').contains(&byte) && byte != b'"' && byte != b'\\';
-    // Without a branch for each byte, the compiler checks a part at once.
-    let part = |part: &[u8; 8]| part.iter().fold(true, |all, &next| all & byte(next));
-    match text.last_chunk() {
-        Some(last) => text.as_chunks().0.iter().all(part) && part(last),
-        None => text.iter().copied().all(byte),
-    }
-}
-
-/// Finished JSON, which [`TerminalSafe`] writes as it is.
-struct Verbatim<'a>(&'a [u8]);
-
-impl Serialize for Verbatim<'_> {
-    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_bytes(self.0)
     }
 }
 
@@ -185,6 +147,7 @@ impl From<&Finding> for Found {
 }
 
 /// Returns bytes as text, and also in hexadecimal if they are not UTF-8.
+#[inline]
 pub(super) fn text(bytes: &[u8]) -> (Cow<'_, str>, Option<String>) {
     match str::from_utf8(bytes) {
         Ok(text) => (Cow::Borrowed(text), None),
@@ -208,15 +171,7 @@ pub fn hex(bytes: &[u8]) -> String {
 struct TerminalSafe;
 
 impl Formatter for TerminalSafe {
-    /// Only [`Verbatim`] is serialised as bytes.
-    fn write_byte_array<W: ?Sized + Write>(
-        &mut self,
-        writer: &mut W,
-        json: &[u8],
-    ) -> io::Result<()> {
-        writer.write_all(json)
-    }
-
+    #[inline]
     fn write_string_fragment<W: ?Sized + Write>(
         &mut self,
         writer: &mut W,
@@ -225,20 +180,37 @@ impl Formatter for TerminalSafe {
         if is_plain(fragment.as_bytes()) {
             return writer.write_all(fragment.as_bytes());
         }
-        for character in fragment.chars() {
-            let mut utf8 = [0; 4];
-            let utf8 = character.encode_utf8(&mut utf8);
-            // The rules for names decide here, too.
-            if crate::output::escape::shown(utf8.as_bytes()) == *utf8 {
-                writer.write_all(utf8.as_bytes())?;
-                continue;
-            }
-            for unit in character.encode_utf16(&mut [0; 2]) {
-                write!(writer, "\\u{unit:04x}")?;
-            }
-        }
-        Ok(())
+        write_escaped(writer, fragment)
     }
+}
+
+/// Returns whether text is printable ASCII.
+#[inline]
+fn is_plain(text: &[u8]) -> bool {
+    let byte = |byte: u8| (b' '..=b'~').contains(&byte);
+    // Without a branch for each byte, the compiler checks a part at once.
+    let part = |part: &[u8; 8]| part.iter().fold(true, |all, &next| all & byte(next));
+    match text.last_chunk() {
+        Some(last) => text.as_chunks().0.iter().all(part) && part(last),
+        None => text.iter().copied().all(byte),
+    }
+}
+
+#[cold]
+fn write_escaped<W: ?Sized + Write>(writer: &mut W, text: &str) -> io::Result<()> {
+    for character in text.chars() {
+        let mut utf8 = [0; 4];
+        let utf8 = character.encode_utf8(&mut utf8);
+        // The rules for names decide here, too.
+        if crate::output::escape::shown(utf8.as_bytes()) == *utf8 {
+            writer.write_all(utf8.as_bytes())?;
+            continue;
+        }
+        for unit in character.encode_utf16(&mut [0; 2]) {
+            write!(writer, "\\u{unit:04x}")?;
+        }
+    }
+    Ok(())
 }
 
 #[cfg(test)]
@@ -259,20 +231,15 @@ mod tests {
     }
 
     #[test]
-    fn a_list_of_nodes_is_written_like_each_of_them() {
-        for byte in (0..=u8::MAX).filter(|byte| !b"\n ".contains(byte)) {
-            let place = usize::from(byte) % 12;
-            let mut texts = [b"a".repeat(place + 1 + usize::from(byte) % 7), b"b".to_vec()];
-            texts[0][place] = byte;
-            let all = [(0, 1), (1, 0), (1, 1)].map(|(name, addr)| {
-                (Name::new(&texts[name]).unwrap(), Addr::new(&texts[addr]).unwrap())
-            });
-            let (mut found, mut expect) = (Vec::new(), Vec::new());
-            nodes(all.into_iter(), &mut Serializer::with_formatter(&mut found, TerminalSafe))
-                .unwrap();
-            piece(&mut expect, &all.map(|(name, addr)| Node::new(name, addr, None))).unwrap();
-            assert_eq!(found, expect, "{byte}");
-        }
+    fn a_node_has_hexadecimal_digits_after_each_text_that_is_not_utf8() {
+        let check = |name: &[u8], addr: &[u8], expect: &str| {
+            let node = Node::new(Name::new(name).unwrap(), Addr::new(addr).unwrap(), None);
+            let mut found = Vec::new();
+            piece(&mut found, &node).unwrap();
+            assert_eq!(String::from_utf8(found).unwrap().replace('\u{fffd}', "?"), expect);
+        };
+        check(b"a\"long name\x7f", b"h:1", r#"{"name":"a\"long name\u007f","addr":"h:1"}"#);
+        check(b"\xff", b"\xfe", r#"{"name":"?","name_hex":"ff","addr":"?","addr_hex":"fe"}"#);
     }
 
     #[test]

@@ -6,7 +6,7 @@ use std::io::{self, Write};
 use serde::Serialize;
 
 use crate::output::format::Format;
-use crate::output::json;
+use crate::output::json::{self, streamed};
 use crate::output::stdio::{Out, Tone};
 use crate::output::table::{self, Column};
 
@@ -39,12 +39,12 @@ impl<const N: usize> Listing<N> {
             Format::Table => self.titles(),
             Format::Json => {
                 let (path, hex) = json::text(path.as_encoded_bytes());
-                write!(self.out, "{{\"schema\":{},\"path\":", json::SCHEMA)?;
-                json::piece(&mut self.out, &path)?;
+                streamed::begin(&mut self.out)?;
+                streamed::field(&mut self.out, "path", &path)?;
                 if let Some(hex) = hex {
-                    write!(self.out, ",\"path_hex\":\"{hex}\"")?;
+                    streamed::field(&mut self.out, "path_hex", &hex)?;
                 }
-                write!(self.out, ",\"{key}\":[")
+                streamed::begin_list(&mut self.out, key)
             }
         }
     }
@@ -69,9 +69,6 @@ impl<const N: usize> Listing<N> {
         if self.format == Format::Jsonl {
             return json::line(&mut self.out, row);
         }
-        if self.rows > 1 {
-            write!(self.out, ",")?;
-        }
-        json::piece(&mut self.out, row)
+        streamed::row(&mut self.out, row, self.rows == 1)
     }
 }

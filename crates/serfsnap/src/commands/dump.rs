@@ -10,6 +10,7 @@ use serfsnap_files::failure::{Failure, Outcome};
 use serfsnap_files::hash_seed::random_seed;
 use serfsnap_files::locate;
 use serfsnap_files::output::format::Format;
+use serfsnap_files::output::json::streamed;
 use serfsnap_files::output::listing::Listing;
 use serfsnap_files::output::table::Column;
 use serfsnap_files::snapshot::blocks::for_each_block;
@@ -120,7 +121,8 @@ fn print_row(
 
 fn end(listing: &mut Listing<6>) -> io::Result<()> {
     if listing.format == Format::Json {
-        writeln!(listing.out, "]}}")?;
+        streamed::end_list(&mut listing.out)?;
+        streamed::end(&mut listing.out)?;
     }
     listing.out.flush()
 }

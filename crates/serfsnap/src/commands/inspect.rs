@@ -261,9 +261,6 @@ fn conclusion<'a, S: Serializer>(
 }
 
 fn alive<S: Serializer>(nodes: &Nodes<'_>, serializer: S) -> Result<S::Ok, S::Error> {
-    if nodes.answers.is_none() {
-        return json::nodes(sorted(nodes.state), serializer);
-    }
     let node =
         |(name, addr)| Node::new(name, addr, None).probed(nodes.answer(addr).map(Answer::row));
     serializer.collect_seq(sorted(nodes.state).map(node))

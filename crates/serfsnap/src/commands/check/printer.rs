@@ -9,7 +9,7 @@ use serfsnap_analysis::diagnosis::known::Overlap;
 use serfsnap_analysis::diagnosis::raft_data::doctor_command;
 use serfsnap_files::failure::Failure;
 use serfsnap_files::output::escape::shown_path;
-use serfsnap_files::output::json::{self, Text};
+use serfsnap_files::output::json::{self, Text, streamed};
 use serfsnap_files::output::stdio::{Out, Tone};
 use serfsnap_files::shell::Command;
 use serfsnap_files::snapshot::file_argument::FileArgument;
@@ -60,7 +60,8 @@ impl Printer {
 
     pub(crate) fn begin(&mut self) -> Result<(), Failure> {
         if self.format == Shape::Json {
-            let begun = write!(self.out, "{{\"schema\":{},\"files\":[", json::SCHEMA);
+            let out = &mut self.out;
+            let begun = streamed::begin(out).and_then(|()| streamed::begin_list(out, "files"));
             return self.written(begun);
         }
         Ok(())
@@ -82,11 +83,7 @@ impl Printer {
                 Ok(())
             }
             Shape::Jsonl => json::line(&mut self.out, &row(argument, result)),
-            Shape::Json => {
-                let comma = if self.files > 1 { "," } else { "" };
-                write!(self.out, "{comma}")
-                    .and_then(|()| json::piece(&mut self.out, &row(argument, result)))
-            }
+            Shape::Json => streamed::row(&mut self.out, &row(argument, result), self.files == 1),
         };
         let written = written.and_then(|()| self.out.flush());
         self.written(written)
@@ -132,8 +129,11 @@ impl Printer {
             return self.written(said);
         }
         if self.format == Shape::Json && !self.closed {
-            let ended = writeln!(self.out, "],\"exit_code\":{exit_code}}}");
-            let ended = ended.and_then(|()| self.out.flush());
+            let out = &mut self.out;
+            let ended = streamed::end_list(out)
+                .and_then(|()| streamed::field(out, "exit_code", &exit_code))
+                .and_then(|()| streamed::end(out))
+                .and_then(|()| out.flush());
             return self.written(ended);
         }
         Ok(())

@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use serde::Serialize;
 use serfsnap_files::output::escape::{count, shown};
 use serfsnap_files::output::format::Format;
-use serfsnap_files::output::json::{self, Text};
+use serfsnap_files::output::json::{Text, streamed};
 use serfsnap_files::output::listing::Listing;
 use serfsnap_files::output::stdio::Tone;
 use serfsnap_files::output::table::{Column, Table};
@@ -124,9 +124,11 @@ impl Printer {
                     .iter()
                     .map(|&(name, back)| Flaps { name: Text::new("name", name), back })
                     .collect();
-                write!(self.listing.out, "],\"flapping\":")?;
-                json::piece(&mut self.listing.out, &rows)?;
-                writeln!(self.listing.out, ",\"flapping_complete\":{complete}}}")?;
+                let out = &mut self.listing.out;
+                streamed::end_list(out)?;
+                streamed::field(out, "flapping", &rows)?;
+                streamed::field(out, "flapping_complete", &complete)?;
+                streamed::end(out)?;
             }
         }
         self.listing.out.flush()
