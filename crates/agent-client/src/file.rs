@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind, Read};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
-use snapshot_format::Utf16;
+use encoding_rs::UTF_8;
 
 use crate::http::OptionsError;
 
@@ -61,17 +61,19 @@ impl std::fmt::Debug for Followed {
     }
 }
 
-/// Reads UTF-8 or UTF-16, with or without a byte-order mark. Fails with `FileTooLarge` at the limit.
+/// Reads UTF-8, or UTF-16 with a byte-order mark. Fails with `FileTooLarge` at the limit.
 pub(crate) fn text(source: impl Read, max_bytes: usize) -> io::Result<String> {
     let mut bytes = Vec::new();
     source.take(max_bytes as u64 + 1).read_to_end(&mut bytes)?;
     if bytes.len() > max_bytes {
         return Err(too_large(max_bytes));
     }
-    let text = match Utf16::by_first_character(&bytes) {
-        Some(order) => order.decode(&bytes),
-        None => String::from_utf8_lossy(&bytes).into_owned(),
-    };
+    if matches!(bytes[..], [1..=0x7f, 0, 1..=0x7f, 0, ..] | [0, 1..=0x7f, 0, 1..=0x7f, ..]) {
+        let why = "it is UTF-16 without a byte-order mark; save the file as UTF-8";
+        return Err(io::Error::new(ErrorKind::InvalidData, why));
+    }
+    // A mark at the start chooses the encoding.
+    let (text, ..) = UTF_8.decode(&bytes);
     // Joined files have a mark in the middle, too.
     Ok(text.replace('\u{feff}', ""))
 }

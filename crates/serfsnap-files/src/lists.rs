@@ -1,12 +1,12 @@
 //! Reads lists that people type, save or pipe into the tool.
 //!
-//! Each step has its own module: [`source`] reads bytes, [`encoding`] decodes them, [`stream`] splits the text into
+//! Each step has its own module: [`source`] reads bytes, `encoding` decodes them, [`stream`] splits the text into
 //! lines and JSON documents, and modules such as [`members`] and [`names`] interpret them.
 //! Pipes can stay open, because each document is processed as soon as it is complete.
 
 pub mod address_map;
 pub(crate) mod cells;
-pub mod encoding;
+pub(crate) mod encoding;
 pub mod facts;
 mod file;
 mod json;

@@ -71,7 +71,6 @@ pub mod serialization;
 mod text;
 mod time;
 mod typos;
-mod utf16;
 
 pub use blocks::Blocks;
 #[doc(hidden)]
@@ -94,5 +93,3 @@ pub use time::{LamportTime, UnixMillis};
 pub use typos::intended;
 #[doc(hidden)]
 pub use typos::{LineEnd, may_be_mistyped};
-#[doc(hidden)]
-pub use utf16::Utf16;

@@ -3,8 +3,6 @@
 use std::fmt;
 use std::io::{self, Read};
 
-use snapshot_format::Utf16;
-
 /// Converts a source to UTF-8 if it starts with a byte-order mark of UTF-16. Any other source is passed through.
 ///
 /// The mark is passed on, too, so that a reader can report it.
@@ -23,7 +21,8 @@ pub struct FromUtf16<R> {
 enum Encoding {
     Unknown,
     Other,
-    Utf16(Utf16),
+    LittleEndian,
+    BigEndian,
 }
 
 impl<R: Read> FromUtf16<R> {
@@ -40,7 +39,7 @@ impl<R: Read> FromUtf16<R> {
 
     /// Returns whether the source is UTF-16, once its first bytes were read.
     pub const fn is_utf16(&self) -> bool {
-        matches!(self.encoding, Encoding::Utf16(_))
+        matches!(self.encoding, Encoding::LittleEndian | Encoding::BigEndian)
     }
 
     /// Returns the source, for example to add bytes to one that has failed with `WouldBlock`.
@@ -55,7 +54,11 @@ impl<R: Read> FromUtf16<R> {
         {
             self.bytes.extend_from_slice(&space[..read]);
         }
-        self.encoding = Utf16::by_mark(&self.bytes).map_or(Encoding::Other, Encoding::Utf16);
+        self.encoding = match self.bytes[..] {
+            [0xff, 0xfe, ..] => Encoding::LittleEndian,
+            [0xfe, 0xff, ..] => Encoding::BigEndian,
+            _ => Encoding::Other,
+        };
         if self.is_utf16() {
             self.decode(false);
         } else {
@@ -66,9 +69,10 @@ impl<R: Read> FromUtf16<R> {
 
     /// Decodes all complete characters; at the end of the source, everything.
     fn decode(&mut self, at_end: bool) {
-        let Encoding::Utf16(order) = self.encoding else { return };
+        let is_big = self.encoding == Encoding::BigEndian;
+        let unit = if is_big { u16::from_be_bytes } else { u16::from_le_bytes };
         let (pairs, odd) = self.bytes.as_chunks::<2>();
-        let mut units: Vec<u16> = pairs.iter().map(|pair| order.unit(*pair)).collect();
+        let mut units: Vec<u16> = pairs.iter().map(|pair| unit(*pair)).collect();
         let is_half = |unit: &u16| (0xd800..0xdc00).contains(unit);
         let half = if at_end { None } else { units.pop_if(|unit| is_half(unit)) };
         let left = odd.len() + 2 * usize::from(half.is_some());

@@ -69,7 +69,9 @@ impl Options {
         self
     }
 
-    /// Reads the token from a file in UTF-8 or UTF-16, and sends it with each request.
+    /// Reads the token from a file, and sends it with each request.
+    ///
+    /// The file is UTF-8, or UTF-16 with a byte-order mark.
     ///
     /// A request fails with [`Cause::Options`](super::Cause::Options) while the file is missing or has become empty.
     ///

@@ -6,8 +6,8 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
+use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
 use serde::de::IgnoredAny;
-use snapshot_format::Utf16;
 
 use super::hcl;
 use crate::facts::Product;
@@ -107,8 +107,8 @@ impl Settings {
         let (mut settings, mut lines) = (Self::default(), Self::default());
         for path in files(path).ok()? {
             let Ok(bytes) = content(&path) else { continue };
-            let bytes = match Utf16::by_two_characters(&bytes) {
-                Some(order) => order.decode(&bytes).into_bytes(),
+            let bytes = match utf16(&bytes) {
+                Some(encoding) => encoding.decode(&bytes).0.into_owned().into_bytes(),
                 None => bytes,
             };
             if settings.add(&path, &bytes).is_err() {
@@ -129,7 +129,7 @@ impl Settings {
     /// Fails if the content is invalid. The values before the invalid line have been added.
     pub fn add(&mut self, path: &Path, bytes: &[u8]) -> Result<(), SettingsError> {
         let invalid = |(line, cause)| SettingsError::Invalid { path: path.to_owned(), line, cause };
-        if Utf16::by_two_characters(bytes).is_some() {
+        if utf16(bytes).is_some() {
             return Err(invalid((1, UTF16)));
         }
         if bytes.len() > MAX_FILE_BYTES {
@@ -195,6 +195,17 @@ impl Settings {
 impl fmt::Debug for Settings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Settings").field("keys", &self.values.len()).finish_non_exhaustive()
+    }
+}
+
+/// Returns the byte order of a file in UTF-16.
+///
+/// Such a file is refused with or without a mark. It is decoded only to learn which agent it would stop.
+fn utf16(bytes: &[u8]) -> Option<&'static Encoding> {
+    match bytes {
+        [0xff, 0xfe, ..] | [1..=0x7f, 0, 1..=0x7f, 0, ..] => Some(UTF_16LE),
+        [0xfe, 0xff, ..] | [0, 1..=0x7f, 0, 1..=0x7f, ..] => Some(UTF_16BE),
+        _ => None,
     }
 }
 

@@ -7,11 +7,12 @@ use std::path::Path;
 
 use cluster_recovery::{Facts, Gossip, Log, Node, host_of};
 use serfsnap_files::hash_seed::random_seed;
-use serfsnap_files::lists::encoding::Decoder;
+use serfsnap_files::snapshot::file_type;
 use serfsnap_files::snapshot::rules::policy;
 use serfsnap_files::snapshot::self_records::{LogOwner, MAX_BYTES};
 use snapshot_engine::{Mode, Replay, State};
-use snapshot_format::{Addr, Lines, Name, Record, Utf16};
+use snapshot_format::{Addr, Lines, Name, Record};
+use snapshot_io::tools::FromUtf16;
 
 use super::LongLists;
 use super::arrivals::Order;
@@ -162,11 +163,15 @@ pub fn edited(
 
 /// Returns the text of a file in UTF-16, as an editor of Windows saves it, and `None` for any other. Rewinds the file.
 ///
+/// Fails for UTF-16 without a byte-order mark.
 /// An agent reads no line of such a file, but appends its own lines in UTF-8. They begin after the last zero byte.
 fn from_utf16(file: &mut (impl Read + Seek)) -> io::Result<Option<Vec<u8>>> {
     let mut bytes = Vec::new();
     file.by_ref().take(4).read_to_end(&mut bytes)?;
-    let is_utf16 = Utf16::by_two_characters(&bytes).is_some();
+    if file_type::is_unmarked_utf16(&bytes) {
+        return Err(io::Error::other(format!("this is {}", file_type::UNMARKED_UTF_16)));
+    }
+    let is_utf16 = file_type::is_utf16(&bytes);
     if is_utf16 {
         file.by_ref().take(MAX_UTF16_BYTES).read_to_end(&mut bytes)?;
     }
@@ -178,10 +183,9 @@ fn from_utf16(file: &mut (impl Read + Seek)) -> io::Result<Option<Vec<u8>>> {
     }
     let end = memchr::memrchr(0, &bytes).map_or(2, |last| (last + 1).next_multiple_of(2));
     let (saved, appended) = bytes.split_at(end.min(bytes.len()));
-    let mut text = Vec::new();
-    Decoder::Unknown(None).decode(saved, true, &mut text);
-    let text = String::from_utf8_lossy(&text);
-    let lines = text.lines().flat_map(|line| [line, "\n"]);
+    let text = io::read_to_string(FromUtf16::new(saved))?;
+    let lines =
+        text.strip_prefix('\u{feff}').unwrap_or(&text).lines().flat_map(|line| [line, "\n"]);
     Ok(Some([lines.collect::<String>().as_bytes(), appended].concat()))
 }
 

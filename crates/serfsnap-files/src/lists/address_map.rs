@@ -436,6 +436,20 @@ mod tests {
     }
 
     #[test]
+    fn a_code_page_is_read_if_the_addresses_are_ascii() {
+        let parse = |text: &[u8]| map_file::parse(&List::read(text, "list").unwrap(), true);
+        let found = parse(b"Gr\xf6\xdfe;old;new\r\nZ\xfcrich;10.0.0.1;10.9.0.1\r\n");
+        assert_eq!(found.unwrap(), ["10.0.0.1=10.9.0.1".parse().unwrap()]);
+        for text in [&b"10.0.0.1;z\xfcrich.example"[..], b"z\xfcrich=b", b"10.0.0.1\xa010.9.0.1"] {
+            let why = parse(text).unwrap_err();
+            assert!(
+                why.starts_with("line 1: ") && why.ends_with("save the file as UTF-8"),
+                "{why}"
+            );
+        }
+    }
+
+    #[test]
     fn files_from_editors_and_spreadsheets() {
         let parse =
             |text: &str| map_file::parse(&List::read(text.as_bytes(), "list").unwrap(), false);

@@ -11,7 +11,6 @@ use std::path::Path;
 use memchr::{memchr, memchr_iter, memmem, memrchr};
 use serde_json::Value;
 
-use super::encoding::Decoder;
 use super::json::{self, Extent};
 use super::source::Whole;
 use super::stream::{Piece, Stream};
@@ -35,8 +34,8 @@ const KEY: &[u8] = START.split_at(1).1;
 
 /// Returns whether the first bytes of a file have facts.
 pub(crate) fn are_in(head: &[u8]) -> bool {
-    let mut text = Vec::new();
-    Decoder::Unknown(None).decode(head, true, &mut text);
+    // Without its zero bytes, the key is the same in UTF-16. `read` decodes or refuses such a file.
+    let text: Vec<_> = head.iter().copied().filter(|byte| *byte != 0).collect();
     has_key(&text)
 }
 
@@ -201,6 +200,9 @@ impl<T, F: Fn(Value) -> Result<T, Failure>> Reader<'_, T, F> {
 
     /// Adds the facts of a JSON object, or of an array of them.
     fn add(&mut self, json: &[u8], line: u64) -> Result<(), Failure> {
+        if str::from_utf8(json).is_err() {
+            return Err(self.broken(line, "damaged or not saved as UTF-8"));
+        }
         let parsed =
             serde_json::from_slice::<UniqueKeys>(json).and_then(|_| serde_json::from_slice(json));
         let values =

@@ -6,6 +6,7 @@ use std::io::Read;
 use serde_json::Value;
 
 use super::cells::DELIMITERS;
+use super::encoding::SAVE_AS_UTF_8;
 use super::file;
 use super::source::Whole;
 use super::stream::{Piece, Stream};
@@ -91,6 +92,9 @@ impl List {
                 "the JSON has more than {} MiB; write one entry per line",
                 DOCUMENT_BYTES / MIB
             ));
+        }
+        if str::from_utf8(&self.0).is_err() {
+            return Err(format!("the JSON is not UTF-8; {SAVE_AS_UTF_8}"));
         }
         let broken = |error| format!("broken JSON: {error}; create the list again");
         let parser = || serde_json::Deserializer::from_slice(&self.0);

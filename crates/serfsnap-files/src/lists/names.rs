@@ -153,7 +153,8 @@ mod tests {
             "\u{feff}web-1\nweb-2\n",
         ] {
             check(nodes, list.as_bytes(), Ok("web-1 web-2"));
-            let utf16 = list.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>();
+            let marked = format!("\u{feff}{list}");
+            let utf16 = marked.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>();
             check(nodes, &utf16, Ok("web-1 web-2"));
         }
         check(nodes, b"web-1\nweb-9\n", Ok("web-1 ?web-9"));
@@ -172,9 +173,34 @@ mod tests {
     }
 
     #[test]
-    fn windows_1252_is_decoded_if_a_node_has_the_name() {
-        check(&["z\u{fc}rich"], b"z\xfcrich\n", Ok("z\u{fc}rich"));
-        check(&["zurich"], b"z\xfcrich\n", Ok("?z\u{fc}rich"));
+    fn a_code_page_is_read_if_the_names_are_ascii() {
+        let nodes = &["web-1", "z\u{fc}rich"];
+        for list in [
+            &b"Gr\xf6\xdfe;Name;Ort\r\n1;web-1;Z\xfcrich\r\n"[..],
+            b"Name   Ort\nweb-1  Z\xfcrich\n",
+            b"# K\xf6ln\nweb-1 # Z\xfcrich\n",
+        ] {
+            check(nodes, list, Ok("web-1"));
+        }
+        for list in [&b"z\xfcrich"[..], b"web-1,z\xfcrich", b"name;dc\nz\xfcrich;a", b"web-1\xa0"] {
+            check(nodes, list, Err("save the file as UTF-8"));
+        }
+        check(&["z\u{fffd}rich"], b"z\xfcrich", Err("save the file as UTF-8"));
+    }
+
+    #[test]
+    fn a_name_that_is_not_utf8_matches_by_its_bytes() {
+        let nodes = Nodes::new([&b"z\xfcrich"[..], b"z\xe4rich"].into_iter());
+        for list in [
+            &b"z\xfcrich"[..],
+            b" Z\xfcrich # first",
+            b"other, z\xfcrich",
+            b"name;dc\n\"z\xfcrich\";a",
+            b"z\xfcrich  10.0.0.1:1  \x1b[32malive\x1b[0m",
+        ] {
+            let found = Selection::of_list(&List::read(list, "list").unwrap(), &nodes).unwrap();
+            assert_eq!(found.names, [b"z\xfcrich".to_vec()].into(), "{}", list.escape_ascii());
+        }
     }
 
     #[test]

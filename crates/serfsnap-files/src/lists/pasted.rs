@@ -1,11 +1,18 @@
 //! Recognises what terminals, web pages and editors add to text.
 
-use super::encoding::from_windows;
+/// Cleans text as [`visible`] does, but keeps bytes that are not UTF-8, which a name may have.
+pub(super) fn visible_bytes(text: &[u8]) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(text.len());
+    for chunk in text.utf8_chunks() {
+        bytes.extend_from_slice(visible(chunk.valid().as_bytes()).as_bytes());
+        bytes.extend_from_slice(chunk.invalid());
+    }
+    bytes
+}
 
 /// Returns text as it looks: without colour codes and invisible characters, and with ordinary spaces.
 pub(crate) fn visible(text: &[u8]) -> String {
-    let decoded = from_windows(text);
-    let mut text = String::from_utf8_lossy(decoded.as_deref().unwrap_or(text)).into_owned();
+    let mut text = String::from_utf8_lossy(text).into_owned();
     if has_colours(&text) {
         text = anstream::adapter::strip_str(&text).to_string();
     }

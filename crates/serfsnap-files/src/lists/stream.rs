@@ -3,9 +3,10 @@
 use std::io::{self, Read};
 use std::time::Duration;
 
+use encoding_rs::Decoder;
 use memchr::memchr2;
 
-use super::encoding::Decoder;
+use super::encoding::{self, MARK_BYTES};
 use super::json::{self, Extent};
 use super::source::{Arrived, Source};
 use crate::limits::{MIB, SKIPPED_BYTES};
@@ -25,11 +26,14 @@ const CUT: &str = "it ends in the middle";
 /// A text that is returned piece by piece. Lines end in LF, CRLF or CR.
 pub struct Stream<S> {
     source: S,
-    decoder: Decoder,
+    /// `None` unless the text is in UTF-16.
+    decoder: Option<Decoder>,
     /// The maximum length of a piece in bytes.
     max_len: usize,
     raw: Vec<u8>,
-    /// Whether the first bytes were checked, to refuse compressed files.
+    /// The number of bytes in `raw` that wait for more, because they are too few for a byte-order mark.
+    held: usize,
+    /// Whether the first bytes were checked for the type of the file and its encoding.
     has_begun: bool,
     text: Vec<u8>,
     /// The beginning of the text that was not returned yet.
@@ -90,9 +94,10 @@ impl<S: Source> Stream<S> {
     pub fn new(source: S, max_len: usize) -> Self {
         Self {
             source,
-            decoder: Decoder::Unknown(None),
+            decoder: None,
             max_len,
             raw: vec![0; CHUNK],
+            held: 0,
             has_begun: false,
             text: Vec::new(),
             start: 0,
@@ -305,24 +310,36 @@ impl<S: Source> Stream<S> {
             self.text.drain(..self.start);
             self.start = 0;
         }
-        match self.source.read(&mut self.raw, patience)? {
-            Arrived::Bytes(len) => {
-                self.reserve(len)?;
-                if !self.has_begun && len > 0 {
-                    file_type::refuse_in_text(&self.raw[..len])
-                        .map_err(|why| io::Error::new(io::ErrorKind::InvalidData, why))?;
-                    self.has_begun = true;
-                }
-                self.decoder.decode(&self.raw[..len], false, &mut self.text);
-            }
+        match self.source.read(&mut self.raw[self.held..], patience)? {
+            Arrived::Bytes(len) => self.append(self.held + len, false)?,
             Arrived::Quiet => return Ok(false),
             Arrived::Interrupted => self.state = State::Interrupted,
             Arrived::End => {
-                self.decoder.decode(&[], true, &mut self.text);
+                self.append(self.held, true)?;
                 self.state = State::Ended;
             }
         }
         Ok(true)
+    }
+
+    /// Appends the first `len` bytes of `raw` to the text.
+    fn append(&mut self, len: usize, is_last: bool) -> io::Result<()> {
+        if !self.has_begun {
+            if len < MARK_BYTES && !is_last {
+                self.held = len;
+                return Ok(());
+            }
+            file_type::refuse_in_text(&self.raw[..len])
+                .map_err(|why| io::Error::new(io::ErrorKind::InvalidData, why))?;
+            (self.decoder, self.held) = (encoding::decoder(&self.raw[..len]), 0);
+            self.has_begun = true;
+        }
+        self.reserve(len)?;
+        match &mut self.decoder {
+            Some(decoder) => encoding::decode(decoder, &self.raw[..len], is_last, &mut self.text),
+            None => self.text.extend_from_slice(&self.raw[..len]),
+        }
+        Ok(())
     }
 }
 

@@ -3,10 +3,11 @@
 use std::io::Read;
 use std::path::Path;
 
-use snapshot_format::{Record, Utf16};
+use snapshot_format::Record;
 use snapshot_io::tools::FromUtf16;
 
 use crate::layout;
+use crate::lists::encoding::SAVE_AS_UTF_8;
 use crate::snapshot::serf_crate;
 
 /// The number of bytes that are checked.
@@ -36,7 +37,7 @@ pub(crate) fn other_compression(head: &[u8]) -> Option<&'static str> {
 
 /// Returns whether a file among others is probably a snapshot: it begins with records, or its name says so.
 pub(crate) fn may_be_snapshot(path: &Path, head: &[u8]) -> bool {
-    if recognise(head).is_some_and(|what| what != UTF_16) {
+    if recognise(head).is_some_and(|what| what != UTF_16 && what != UNMARKED_UTF_16) {
         return false;
     }
     let name = path.as_os_str().as_encoded_bytes();
@@ -58,8 +59,16 @@ pub(crate) fn begins_like_tar(head: &[u8]) -> bool {
     (is_name && is_mode) || is_tar(head)
 }
 
-/// Refuses a file whose first bytes show that it is not text, such as a compressed one.
+/// Refuses a file whose first bytes show that it is not text, such as a compressed one, or has another encoding.
 pub(crate) fn refuse_in_text(head: &[u8]) -> Result<(), String> {
+    let encoding = match head {
+        [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => Some("UTF-32"),
+        [1..=0x7f, 0, ..] | [0, 1..=0x7f, ..] => Some("UTF-16 without a byte-order mark"),
+        _ => None,
+    };
+    if let Some(encoding) = encoding {
+        return Err(format!("this is {encoding}; {SAVE_AS_UTF_8}"));
+    }
     let known = AT_START.iter().find(|(magic, _)| head.starts_with(magic));
     let what = known.map(|(_, what)| *what).or_else(|| other_compression(head));
     let what = what.and_then(|what| what.split(['(', ';']).next());
@@ -100,6 +109,9 @@ const AT_START: [(&[u8], &str); 17] = [
 
 const UTF_16: &str = "UTF-16 text, as Notepad and PowerShell save it, which agents cannot read; convert it with `serfsnap repair`";
 
+pub const UNMARKED_UTF_16: &str =
+    "UTF-16 text without a byte-order mark, which agents cannot read; save the file as UTF-8";
+
 pub(crate) const RAFT_ARCHIVE: &str = "a Raft archive of `consul snapshot save` or `nomad operator snapshot save`, which has no members; use serf/local.snapshot in the agent's data directory";
 
 pub(crate) const HTML: &str = "an HTML page, probably an error or a login page instead of the file; look at it in a browser, then fetch the file again";
@@ -107,8 +119,9 @@ pub(crate) const HTML: &str = "an HTML page, probably an error or a login page i
 type Shape = fn(&[u8]) -> bool;
 
 /// File types that are recognised by more than a magic number.
-const BY_SHAPE: [(Shape, &str); 8] = [
-    (|head| Utf16::by_mark(head).is_some(), UTF_16),
+const BY_SHAPE: [(Shape, &str); 9] = [
+    (is_utf16, UTF_16),
+    (is_unmarked_utf16, UNMARKED_UTF_16),
     (is_html, HTML),
     (
         has_only_returns,
@@ -137,6 +150,16 @@ const BY_SHAPE: [(Shape, &str); 8] = [
         "a binary snapshot of the serf crate for Rust; convert it first: serfsnap import FILE -o OUT",
     ),
 ];
+
+/// Returns whether a file begins with a byte-order mark of UTF-16.
+pub const fn is_utf16(head: &[u8]) -> bool {
+    matches!(head, [0xff, 0xfe, ..] | [0xfe, 0xff, ..])
+}
+
+/// Returns whether a file begins with two characters of ASCII in UTF-16. The zeros that a crash leaves do not match.
+pub const fn is_unmarked_utf16(head: &[u8]) -> bool {
+    matches!(head, [1..=0x7f, 0, 1..=0x7f, 0, ..] | [0, 1..=0x7f, 0, 1..=0x7f, ..])
+}
 
 /// Returns whether these are lines of a snapshot that end in carriage returns only.
 fn has_only_returns(head: &[u8]) -> bool {
@@ -222,6 +245,9 @@ mod tests {
         check(b"[\"c2VjcmV0IG9mIDMyIGJ5dGVzIGZvciBhIGtleS4=\"]", "local.keyring");
         check(b"\n { \"retry_join\" : [] }\n", "JSON");
         check(b"[]\n", "JSON");
+        check(b"\xff\xfea\0", "serfsnap repair");
+        check(b"a\0l\0", "without a byte-order mark");
+        check(b"\0a\0l", "without a byte-order mark");
         check(b"clock: 1\rclock: 2\r", "carriage returns");
         check(b"\x02\x05\0\0\0\0\0\0\0\x03", "serf crate");
     }
@@ -255,6 +281,7 @@ mod tests {
         let overwritten = b"{\"level\":\"error\"}\nalive: a 1.1.1.1:1\n";
         assert_eq!(recognise(overwritten), None, "it contains a record");
         assert_eq!(recognise(b"\x02\x05 control characters"), None);
+        assert_eq!(recognise(b"a\0\0\0"), None, "zeros after the first byte");
         assert_eq!(recognise(&[0; HEAD]), None, "a lost block leaves zeros");
     }
 }

@@ -6,7 +6,6 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use snapshot_engine::Mode;
-use snapshot_format::Utf16;
 use snapshot_io::tools::FromUtf16;
 
 use crate::archive::{self, Member};
@@ -66,6 +65,10 @@ impl Input {
             return Ok(None);
         }
         let input = Self::with(path.as_os_str(), |source| Source::Text(FromUtf16::new(source)))?;
+        // Skipping a snapshot in this encoding would hide its agent.
+        if file_type::is_unmarked_utf16(&input.head) {
+            input.check_type(Reader::Ours)?;
+        }
         Ok(file_type::recognise(&input.head).is_none().then_some(input))
     }
 
@@ -97,7 +100,7 @@ impl Input {
 
     /// Returns whether FILE is UTF-16 and not converted, as an agent reads it.
     pub fn is_raw_utf16(&self) -> bool {
-        Utf16::by_mark(&self.head).is_some()
+        file_type::is_utf16(&self.head)
     }
 
     /// Returns whether FILE can be opened and read again.

@@ -7,6 +7,7 @@ use serde_json::Value;
 use super::columns::{Columns, ambiguous, is_wording};
 use crate::lists::address_map::{Map, WANTED, doubt};
 use crate::lists::cells::{Cells, Separator, is_layout};
+use crate::lists::encoding::with_cause;
 use crate::lists::list::{List, without_comment};
 use crate::lists::pasted::{unquoted, visible};
 use crate::lists::yaml;
@@ -27,7 +28,7 @@ pub(super) fn parse(list: &List, is_trusted: bool) -> Result<Vec<Map>, String> {
         Some(documents) => documents.iter().try_for_each(|document| reader.json(document)),
         None => list.rows().try_for_each(|(number, row)| {
             reader.place = format!("line {number}");
-            reader.row(&visible(row))
+            reader.row(&visible(row)).map_err(|why| with_cause(why, row))
         }),
     };
     let read = read.map_err(|why| format!("{}: {why}", reader.place));

@@ -10,7 +10,8 @@ use super::json;
 use super::list::{MemberList, Problem, USE};
 use super::table::{self, Titles};
 use crate::limits::{DOCUMENT_BYTES, LINE_BYTES, MIB};
-use crate::lists::pasted::{Remarks, has_colours, is_prompt, visible};
+use crate::lists::encoding::with_cause;
+use crate::lists::pasted::{Remarks, has_colours, is_prompt, visible_bytes};
 use crate::lists::source::Source;
 use crate::lists::stream::{Piece, Stream};
 use crate::output::escape::shown_start;
@@ -130,7 +131,7 @@ impl<S: Source> MemberLists<S> {
                     Some(row) if !has_colours(&String::from_utf8_lossy(line)) => {
                         Step::Row(line.len(), row)
                     }
-                    _ => Step::of_text(&visible(line), titles, &mut self.remarks),
+                    _ => Step::of_text(&visible_bytes(line), titles, &mut self.remarks),
                 }
             }
         })
@@ -237,14 +238,14 @@ impl<S: Source> MemberLists<S> {
 }
 
 impl Step {
-    fn of_text(text: &str, titles: &Titles, remarks: &mut Remarks) -> Self {
-        let line = text.as_bytes();
+    fn of_text(line: &[u8], titles: &Titles, remarks: &mut Remarks) -> Self {
+        let text = &*String::from_utf8_lossy(line);
         match (Titles::parse(line), table::row(line, titles)) {
             (_, Some(row)) => Self::Row(line.len(), row),
             (Some(titles), None) => Self::Titles(titles),
             (None, None) if text.trim().is_empty() || remarks.is_remark(text) => Self::Blank,
             (None, None) if is_prompt(text) => Self::Prompt,
-            (None, None) => Self::Bad(None, why_no_member(line)),
+            (None, None) => Self::Bad(None, with_cause(why_no_member(line), line)),
         }
     }
 }

@@ -5,9 +5,10 @@ use serde_json::{Map, Value};
 
 use super::nodes::Nodes;
 use crate::lists::cells::{Cells, Separator, is_layout};
+use crate::lists::encoding::SAVE_AS_UTF_8;
 use crate::lists::list::{List, without_comment};
 use crate::lists::members::table::{self, Titles};
-use crate::lists::pasted::{Remarks, is_prompt, unquoted, visible};
+use crate::lists::pasted::{Remarks, is_prompt, unquoted, visible, visible_bytes};
 use crate::output::cell::restored;
 use crate::output::escape::shown_start;
 
@@ -70,9 +71,11 @@ impl<F: FnMut(Entry<'_>) -> Outcome> Reader<'_, F> {
         if self.nodes.has(row) {
             return (self.each)(Entry::Node(row));
         }
-        let whole = visible(row);
-        let text = String::from_utf8_lossy(without_comment(whole.as_bytes()));
-        if let Some(node) = self.nodes.find(text.as_bytes())? {
+        let cleaned = visible_bytes(row);
+        let whole = String::from_utf8_lossy(&cleaned);
+        let bytes = without_comment(&cleaned);
+        let text = String::from_utf8_lossy(bytes);
+        if let Some(node) = self.nodes.find(bytes)? {
             return (self.each)(Entry::Node(node));
         }
         if self.remarks.is_remark(&whole) {
@@ -94,11 +97,11 @@ impl<F: FnMut(Entry<'_>) -> Outcome> Reader<'_, F> {
         if let Some(table) = table.as_ref().filter(|table| table.separator != Separator::Gap) {
             return self.table_row(row, table);
         }
-        if let Some(member) = table::row(text.as_bytes(), &Titles::default()) {
+        if let Some(member) = table::row(bytes, &Titles::default()) {
             // `echo $(serf members)` joins all rows into one line.
             let states = text.split_whitespace().map(Status::parse);
             let is_joined = states.filter(|status| !matches!(status, Status::Other(_))).count() > 1;
-            return if is_joined { self.line(&text) } else { self.name(&member.name).map(drop) };
+            return if is_joined { self.line(bytes) } else { self.name(&member.name).map(drop) };
         }
         if text.is_empty() {
             return Ok(());
@@ -108,8 +111,8 @@ impl<F: FnMut(Entry<'_>) -> Outcome> Reader<'_, F> {
             return (self.each)(Entry::Skipped(text.as_bytes()));
         }
         match table {
-            Some(table) => self.table_row(text.as_bytes(), table),
-            None => self.line(&text),
+            Some(table) => self.table_row(bytes, table),
+            None => self.line(bytes),
         }
     }
 
@@ -139,7 +142,7 @@ impl<F: FnMut(Entry<'_>) -> Outcome> Reader<'_, F> {
         // A row that begins like a comment may have a number, such as `#1`, before its name.
         let may_match = |(_, name): &(_, &[u8])| self.nodes.find(name) != Ok(None);
         if names.is_empty() || (without_comment(row).is_empty() && !names.iter().any(may_match)) {
-            return self.line(&visible(without_comment(row)));
+            return self.line(&visible_bytes(without_comment(row)));
         }
         // In an irregular row, another cell may have the name, or the rows after a stray quote.
         if !self.columns(&names)? || cells.len() != table.width || row.contains(&b'\n') {
@@ -167,8 +170,8 @@ impl<F: FnMut(Entry<'_>) -> Outcome> Reader<'_, F> {
     }
 
     /// Takes a line that is not in a table.
-    fn line(&mut self, line: &str) -> Outcome {
-        let line = line.strip_prefix("- ").unwrap_or(line).as_bytes();
+    fn line(&mut self, line: &[u8]) -> Outcome {
+        let line = line.strip_prefix(b"- ").unwrap_or(line);
         let cells = match Separator::of(line) {
             separator @ Separator::Delimiter(_) => self.cells.split(line, separator)?,
             _ => vec![line.to_vec()],
@@ -208,6 +211,12 @@ impl<F: FnMut(Entry<'_>) -> Outcome> Reader<'_, F> {
     fn name(&mut self, name: &[u8]) -> Outcome<bool> {
         if let Some(node) = self.nodes.find(name)? {
             return (self.each)(Entry::Node(node)).map(|()| true);
+        }
+        if str::from_utf8(name).is_err() {
+            let name = shown_start(name);
+            return Err(format!(
+                "`{name}` is not UTF-8, and no node has these bytes; {SAVE_AS_UTF_8}"
+            ));
         }
         match unquoted(&visible(name)) {
             "" => Ok(false),

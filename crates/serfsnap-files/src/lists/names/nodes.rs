@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use crate::lists::encoding::from_windows;
 use crate::lists::pasted::{unquoted, visible};
 use crate::output::escape::shown_name;
 
@@ -17,8 +16,7 @@ impl<'n> Nodes<'n> {
         let exact: BTreeSet<_> = names.collect();
         let mut folded: HashMap<Vec<u8>, Vec<&[u8]>> = HashMap::new();
         for name in &exact {
-            let key = from_windows(name).as_deref().unwrap_or(name).to_ascii_lowercase();
-            folded.entry(key).or_default().push(name);
+            folded.entry(name.to_ascii_lowercase()).or_default().push(name);
         }
         Self { exact, folded }
     }
@@ -31,7 +29,9 @@ impl<'n> Nodes<'n> {
     /// Returns the node that a name means. It is an error if it can mean several.
     pub fn find(&self, name: &[u8]) -> Result<Option<&'n [u8]>, String> {
         let text = visible(name);
-        let plain = unquoted(&text).as_bytes();
+        // Text in another encoding is compared by its bytes, because `visible` makes different bytes equal.
+        let is_utf8 = str::from_utf8(name).is_ok();
+        let plain = if is_utf8 { unquoted(&text).as_bytes() } else { name.trim_ascii() };
         if let Some(found) =
             [name, name.trim_ascii(), plain].iter().find_map(|name| self.exact.get(*name))
         {

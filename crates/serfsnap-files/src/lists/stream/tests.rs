@@ -45,6 +45,27 @@ fn lines_end_in_lf_crlf_or_cr() {
 }
 
 #[test]
+fn utf16_needs_a_mark() {
+    for unit in [u16::to_le_bytes, u16::to_be_bytes] {
+        let text: Vec<_> = "\u{feff}a\r\n\u{1f600}".encode_utf16().flat_map(unit).collect();
+        check(&text, &["1 line a", r"2 line \xf0\x9f\x98\x80"]);
+        check(&text[..text.len() - 1], &["1 line a", r"2 line \xef\xbf\xbd"]);
+        check(&text[..2], &[]);
+        for size in [1, CHUNK] {
+            let error = Stream::new(Whole(Drip(&text[2..], size)), 40).line().unwrap_err();
+            assert!(error.to_string().contains("UTF-16 without a byte-order mark"), "{error}");
+        }
+    }
+}
+
+#[test]
+fn other_bytes_are_unchanged() {
+    check(b"x", &["1 line x"]);
+    check(b"\xff", &[r"1 line \xff"]);
+    check(b"\xef\xbb\xbfa\xfc\0\n", &[r"1 line a\xfc\x00"]);
+}
+
+#[test]
 fn documents_can_share_a_line_or_have_several() {
     check(b"[1][2]\n", &["1 json [1]", "1 json [2]", "1 line "]);
     check(

@@ -276,14 +276,8 @@ fn a_refusal_of_yaml_names_a_conversion_whose_output_is_read() {
 #[test]
 fn a_token_is_sent_however_it_was_saved() {
     let text = "\u{feff}example-token\r\n";
-    let utf16 =
-        |skip, unit: fn(u16) -> [u8; 2]| text.encode_utf16().skip(skip).flat_map(unit).collect();
-    let files: [Vec<u8>; 4] = [
-        text.into(),
-        utf16(0, u16::to_le_bytes),
-        utf16(0, u16::to_be_bytes),
-        utf16(1, u16::to_le_bytes),
-    ];
+    let utf16 = |unit: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(unit).collect();
+    let files: [Vec<u8>; 3] = [text.into(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)];
     for file in files {
         let agent = Server::start(|_| (500, String::new()));
         let directory = tempfile::tempdir().unwrap();

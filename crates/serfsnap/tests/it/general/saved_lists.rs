@@ -16,6 +16,42 @@ fn names_are_kept_however_the_list_was_saved() {
 }
 
 #[test]
+fn an_encoding_that_needs_a_guess_is_named() {
+    let dir = tempfile::tempdir().unwrap();
+    let [list, snapshot, state] = ["list", "snapshot", "state"].map(|name| dir.path().join(name));
+    std::fs::write(&snapshot, "alive: a 10.0.0.1:1\n").unwrap();
+    let [file, snapshot, state] = [&list, &snapshot, &state].map(quoted);
+    let (_listener, addr) = test_support::listener();
+    let of_lists = [
+        format!("prune --keep-names {file} {snapshot}"),
+        format!("readdress --map-file {file} {snapshot}"),
+        format!("check --members {file} {snapshot}"),
+        format!("record --members {file} {snapshot}"),
+    ];
+    let others = [
+        format!("doctor {file}"),
+        format!("doctor {}", quoted(dir.path())),
+        format!("guard --once --consul {addr} --token-file {file} --state {state}"),
+        format!("members --keyring {file} {addr}"),
+    ];
+    let text = "{\"serfsnap_facts\":1}\n";
+    for unit in [u16::to_le_bytes, u16::to_be_bytes] {
+        std::fs::write(&list, text.encode_utf16().flat_map(unit).collect::<Vec<_>>()).unwrap();
+        for line in of_lists.iter().chain(&others) {
+            check_text(line, 2, &["UTF-16 without a byte-order mark; save the file as UTF-8"]);
+        }
+    }
+    std::fs::write(&list, b"\xff\xfe\0\0a\0\0\0").unwrap();
+    for line in &of_lists {
+        check_text(line, 2, &["this is UTF-32; save the file as UTF-8"]);
+    }
+    std::fs::write(&list, b"{\"serfsnap_facts\":1,\"host\":\"z\xfcrich\"}\n").unwrap();
+    for line in of_lists[..2].iter().chain(&others[..2]) {
+        check_text(line, 2, &["as UTF-8"]);
+    }
+}
+
+#[test]
 fn maps_are_read_however_they_were_typed() {
     for list in ["moved-tab.txt", "moved-spaces-eq.txt", "moved-trailcomment.txt"] {
         let arguments = format!("readdress --map-file lists/{list} snapshots/web-and-db.snapshot");

@@ -89,7 +89,7 @@ fn lists_are_read_in_all_formats_and_encodings() {
         let text = String::from_utf8(saved(name)).unwrap();
         let dos = text.replace('\n', "\r\n");
         let marked = format!("\u{feff}{text}");
-        let forms = [text.clone().into_bytes(), utf16(&text), utf16(&format!("\u{feff}{dos}"))];
+        let forms = [text.clone().into_bytes(), utf16(&marked), utf16(&format!("\u{feff}{dos}"))];
         let forms = forms.into_iter().chain([dos.into_bytes(), marked.repeat(2).into_bytes()]);
         for form in forms {
             let (_directory, path) = temporary("members.snap");

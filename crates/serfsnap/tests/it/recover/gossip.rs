@@ -76,10 +76,9 @@ fn says(plan: &Value, field: &str, part: &str) -> bool {
 fn snapshots_in_utf_16_are_converted_without_a_loss() {
     type Encode = fn(u16) -> [u8; 2];
     let late = "alive: node-1 10.1.0.2:8301\nalive: late 10.1.9.9:8301\n";
-    let forms: [(&str, &str, Encode, &str); 4] = [
+    let forms: [(&str, &str, Encode, &str); 3] = [
         ("\u{feff}", "\n", u16::to_le_bytes, ""),
         ("\u{feff}", "\r\n", u16::to_be_bytes, ""),
-        ("", "\n", u16::to_le_bytes, ""),
         // The agent has run on the file, and appended lines of its own.
         ("\u{feff}", "\r\n", u16::to_le_bytes, late),
     ];
@@ -99,6 +98,23 @@ fn snapshots_in_utf_16_are_converted_without_a_loss() {
         assert_eq!(site.alive(1), expected);
         assert!(fs::read_to_string(site.snapshot(1)).unwrap().contains("\nclock: 7\n"));
         assert_code(&site.run("doctor"), 0);
+    }
+}
+
+#[test]
+fn a_snapshot_in_utf_16_without_a_mark_gets_no_verdict() {
+    for encode in [u16::to_le_bytes, u16::to_be_bytes] {
+        let site = Site::new(SERVERS);
+        let text = fs::read_to_string(site.snapshot(1)).unwrap();
+        let saved: Vec<_> = text.encode_utf16().flat_map(encode).collect();
+        fs::write(site.snapshot(1), &saved).unwrap();
+        for command in ["doctor", "recover --yes", "check", "fleet"] {
+            let output = site.run(command);
+            assert_code(&output, 2);
+            let text = stdout(&output) + &stderr(&output);
+            assert!(text.contains("UTF-16 text without a byte-order mark"), "{command}: {text}");
+        }
+        assert_eq!(fs::read(site.snapshot(1)).unwrap(), saved);
     }
 }
 
