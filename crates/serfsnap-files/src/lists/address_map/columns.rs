@@ -19,6 +19,8 @@ pub(super) struct Columns {
     pub titles: Vec<String>,
     /// Whether the titles have chosen the columns. Otherwise they are the first two.
     pub(super) is_titled: bool,
+    /// Whether there are titles, but none says which side is old or new.
+    pub(super) is_ambiguous: bool,
     /// Whether the title of the new side says that it has addresses or hosts.
     pub(super) has_hosts: bool,
 }
@@ -38,6 +40,7 @@ impl Columns {
         ports: [None; 2],
         titles: Vec::new(),
         is_titled: false,
+        is_ambiguous: false,
         has_hosts: false,
     };
 
@@ -65,7 +68,8 @@ impl Columns {
         };
         let host = |side| find(Some(side), &[Kind::Address, Kind::Host, Kind::Other]);
         let ports = [find(Some(0), &[Kind::Port])?, find(Some(1), &[Kind::Port])?];
-        let (hosts, is_titled) = match (host(0)?, host(1)?) {
+        let sides = (host(0)?, host(1)?);
+        let (hosts, is_titled) = match sides {
             (Some(old), Some(new)) => ([old, new], true),
             (None | Some(0), None | Some(1)) => ([0, 1], false),
             _ => return Err(ambiguous(titles.iter())),
@@ -80,7 +84,8 @@ impl Columns {
         {
             return Err(ambiguous(titles.iter()));
         }
-        Ok(Self { hosts, ports, titles, is_titled, has_hosts })
+        let is_ambiguous = sides == (None, None);
+        Ok(Self { hosts, ports, titles, is_titled, is_ambiguous, has_hosts })
     }
 
     /// Returns whether other cells are before the addresses, which shift if one of them is split or missing.

@@ -31,6 +31,10 @@ pub(super) fn parse(list: &List, is_trusted: bool) -> Result<Vec<Map>, String> {
             reader.row(&visible(row)).map_err(|why| with_cause(why, row))
         }),
     };
+    // Without a move after them, unknown titles may be a move themselves, such as `alpha,beta`.
+    let read = read.and_then(|()| {
+        if reader.maps.is_empty() { reader.refuse_ambiguous_titles() } else { Ok(()) }
+    });
     let read = read.map_err(|why| format!("{}: {why}", reader.place));
     read.map_err(|why| {
         if yaml::is_structured(list) { format!("{why}; {}", yaml::CONVERT) } else { why }
@@ -74,11 +78,19 @@ impl Reader {
             && (Columns::are_titles(&cells)
                 || (may_be_titles && cells.len() > 1 && cells.iter().all(|cell| is_wording(cell))));
         if !are_titles {
+            // The order of `planned,current` is not that of `old,new`. An arrow shows its direction itself.
+            if arrow.is_none() {
+                self.refuse_ambiguous_titles()?;
+            }
             return self.entry(&cells);
         }
         self.separator = Some(Separator::of(text.as_bytes()));
         self.columns = Columns::titled(cells)?;
         Ok(())
+    }
+
+    fn refuse_ambiguous_titles(&self) -> Result<(), String> {
+        if self.columns.is_ambiguous { Err(ambiguous(self.columns.titles.iter())) } else { Ok(()) }
     }
 
     fn split(&mut self, row: &str) -> Result<Vec<String>, String> {
