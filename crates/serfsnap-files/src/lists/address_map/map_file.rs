@@ -23,12 +23,13 @@ pub(super) fn parse(list: &List, is_trusted: bool) -> Result<Vec<Map>, String> {
         maps: Vec::new(),
         place: String::new(),
         first_word: None,
+        heading: None,
     };
     let read = match list.json()? {
         Some(documents) => documents.iter().try_for_each(|document| reader.json(document)),
         None => list.rows().try_for_each(|(number, row)| {
             reader.place = format!("line {number}");
-            reader.row(&visible(row)).map_err(|why| with_cause(why, row))
+            reader.row(row)
         }),
     };
     // Without a move after them, unknown titles may be a move themselves, such as `alpha,beta`.
@@ -36,7 +37,7 @@ pub(super) fn parse(list: &List, is_trusted: bool) -> Result<Vec<Map>, String> {
         if reader.maps.is_empty() { reader.refuse_ambiguous_titles() } else { Ok(()) }
     });
     let read = read.map_err(|why| format!("{}: {why}", reader.place));
-    read.map_err(|why| {
+    reader.heading.map_or(read, Err).map_err(|why| {
         if yaml::is_structured(list) { format!("{why}; {}", yaml::CONVERT) } else { why }
     })?;
     // A word among IP addresses is more often a remark than a host.
@@ -55,10 +56,13 @@ struct Reader {
     place: String,
     /// The refusal of the first new host that has only letters.
     first_word: Option<String>,
+    /// The refusal of the first line that may be a heading. Titles before the first move withdraw it.
+    heading: Option<String>,
 }
 
 impl Reader {
-    fn row(&mut self, row: &str) -> Result<(), String> {
+    fn row(&mut self, raw: &[u8]) -> Result<(), String> {
+        let row = &visible(raw);
         let text = String::from_utf8_lossy(without_comment(row.as_bytes()));
         if is_layout(&text) {
             return Ok(());
@@ -79,10 +83,19 @@ impl Reader {
                 || (may_be_titles && cells.len() > 1 && cells.iter().all(|cell| is_wording(cell))));
         if !are_titles {
             // The order of `planned,current` is not that of `old,new`. An arrow shows its direction itself.
-            if arrow.is_none() {
-                self.refuse_ambiguous_titles()?;
-            }
-            return self.entry(&cells);
+            let directed = if arrow.is_some() { Ok(()) } else { self.refuse_ambiguous_titles() };
+            let entry = directed.and_then(|()| self.entry(&cells));
+            return match entry {
+                Err(why) if may_be_titles && may_be_heading(&text, &cells) => {
+                    let why = with_cause(why, raw);
+                    self.heading.get_or_insert_with(|| format!("{}: {why}", self.place));
+                    Ok(())
+                }
+                entry => entry.map_err(|why| with_cause(why, raw)),
+            };
+        }
+        if self.maps.is_empty() {
+            self.heading = None;
         }
         self.separator = Some(Separator::of(text.as_bytes()));
         self.columns = Columns::titled(cells)?;
@@ -193,6 +206,13 @@ impl Reader {
             _ => Err(WANTED.to_owned()),
         }
     }
+}
+
+/// Returns whether a row that is no move may be a heading above a table: one cell or some words, without an address.
+fn may_be_heading(text: &str, cells: &[String]) -> bool {
+    let is_text = cells.iter().filter(|cell| !cell.is_empty()).count() == 1
+        || !matches!(Separator::of(text.as_bytes()), Separator::Delimiter(_));
+    is_text && !cells.iter().flat_map(|cell| cell.split(' ')).any(is_address)
 }
 
 /// Returns whether a cell is an IP address, perhaps with a port or the length of a prefix.
