@@ -81,8 +81,15 @@ impl Timeline {
         let rejoining = reader.rejoining.map(|replay| replay.finish(torn).0);
         // An approximation: `revive` also finds nodes that were alive before the owner left.
         let has_removed_nodes = reader.nodes.values().any(|history| history.losses > 0);
-        let reading =
-            Reading { state, report, rejoining, has_removed_nodes, last_line: None, itself: None };
+        let reading = Reading {
+            state,
+            report,
+            rejoining,
+            has_removed_nodes,
+            last_line: None,
+            itself: None,
+            without_port: None,
+        };
         let shared = Shared::default();
         let misread =
             misread::compare(&input, argument, &shared, rules, &reading, &serf.finish(torn).0);

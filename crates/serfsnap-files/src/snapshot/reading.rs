@@ -23,6 +23,8 @@ pub struct Reading {
     pub last_line: Option<Vec<u8>>,
     /// The owner that the log of a pipe shows; a file can be read again for it.
     pub itself: Option<LogOwner>,
+    /// The name and the host of a node without a port, if the file does not show that port.
+    pub without_port: Option<(Vec<u8>, Vec<u8>)>,
 }
 
 impl Reading {
@@ -112,6 +114,9 @@ impl ReadingReader {
     }
 
     fn finish(self, decoder: &Decoder) -> Reading {
+        let without_port = self.rejoining.as_ref().unwrap_or(&self.replay).node_with_unknown_port();
+        let without_port =
+            without_port.map(|(name, host)| (name.as_bytes().into(), host.as_bytes().into()));
         let (state, report) = self.replay.finish(decoder.torn());
         let rejoining = self.rejoining.map(|replay| replay.finish(decoder.torn()).0);
         let itself = self.head.and_then(|head| LogOwner::of_head(&head));
@@ -125,6 +130,7 @@ impl ReadingReader {
             has_removed_nodes: self.has_removed_nodes,
             last_line,
             itself,
+            without_port,
         }
     }
 }

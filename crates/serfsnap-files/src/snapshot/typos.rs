@@ -2,7 +2,7 @@
 
 use std::ffi::OsStr;
 
-use snapshot_format::{Addr, Line, LineEnd, Name, ParseError, Record, intended, may_be_mistyped};
+use snapshot_format::{Line, LineEnd, Name, ParseError, Record, intended, may_be_mistyped};
 
 use crate::failure::Failure;
 use crate::output::escape::{shown_name, shown_path};
@@ -30,8 +30,8 @@ pub fn meant(
 }
 
 /// Refuses to write a node whose address has no port, if its file does not show that port.
-pub fn unknown_port(path: &OsStr, (name, host): (Name<'_>, Addr<'_>)) -> Failure {
-    let (path, name) = (shown_path(path), shown_name(name.as_bytes()));
+pub fn unknown_port(path: &OsStr, (name, host): (&[u8], &[u8])) -> Failure {
+    let (path, name, host) = (shown_path(path), shown_name(name), shown_name(host));
     Failure::new(format!(
         "{path}: the address {host} of {name} has no port, and the other lines do not show which one is meant; \
          add the node's gossip port in an editor (by default 7946 for Serf, 8301 for Consul, 4648 for Nomad)"

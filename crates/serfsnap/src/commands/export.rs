@@ -21,6 +21,7 @@ use serfsnap_files::output::json;
 use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::reading::Reading;
+use serfsnap_files::snapshot::typos::unknown_port;
 use serfsnap_files::write::{Generated, Output};
 use snapshot_engine::State;
 use snapshot_format::Name;
@@ -86,6 +87,9 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let argument = FileArgument { path: &path, ..argument };
     let mut input = Input::open(argument.path(), args.read.reader)?;
     let reading = Reading::new(&mut input, args.read.rules())?;
+    if let (Form::RetryJoin, Some((name, host))) = (args.to, &reading.without_port) {
+        return Err(unknown_port(argument.path(), (name, host)));
+    }
     let startup = Startup::new(argument, &Shared::default(), args.read.rules(), &reading);
     let dialling = Dialling::new(args.read.reader, &startup.owner, &startup.pool);
     let state = &reading.state;

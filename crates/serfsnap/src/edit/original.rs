@@ -72,8 +72,8 @@ impl Original {
             }
             Ok(())
         })?;
-        if let Some(node) = hardened.node_with_unknown_port() {
-            return Err(unknown_port(path, node));
+        if let Some((name, host)) = hardened.node_with_unknown_port() {
+            return Err(unknown_port(path, (name.as_bytes(), host.as_bytes())));
         }
         departures.add_ports(&hardened);
         let (document, report) = hardened.finish(decoder.torn());

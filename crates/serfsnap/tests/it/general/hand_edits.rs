@@ -52,7 +52,7 @@ fn no_edit_writes_a_port_that_the_file_does_not_show() {
     for others in ["", several] {
         let text = format!("alive: s2 10.0.0.2\n{others}");
         fs::write(&path, &text).unwrap();
-        for edit in ["repair --yes", "compact --yes", "revive --yes"] {
+        for edit in ["repair --yes", "compact --yes", "revive --yes", "export --to retry-join"] {
             check_text(
                 &format!("{edit} {file}"),
                 2,
