@@ -68,8 +68,15 @@ pub(crate) fn text(source: impl Read, max_bytes: usize) -> io::Result<String> {
     if bytes.len() > max_bytes {
         return Err(too_large(max_bytes));
     }
-    if matches!(bytes[..], [1..=0x7f, 0, 1..=0x7f, 0, ..] | [0, 1..=0x7f, 0, 1..=0x7f, ..]) {
-        let why = "it is UTF-16 without a byte-order mark; save the file as UTF-8";
+    let refused = match bytes[..] {
+        [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => Some("UTF-32"),
+        [1..=0x7f, 0, 1..=0x7f, 0, ..] | [0, 1..=0x7f, 0, 1..=0x7f, ..] => {
+            Some("UTF-16 without a byte-order mark")
+        }
+        _ => None,
+    };
+    if let Some(encoding) = refused {
+        let why = format!("it is {encoding}; save the file as UTF-8");
         return Err(io::Error::new(ErrorKind::InvalidData, why));
     }
     // A mark at the start chooses the encoding.

@@ -37,7 +37,7 @@ pub(crate) fn other_compression(head: &[u8]) -> Option<&'static str> {
 
 /// Returns whether a file among others is probably a snapshot: it begins with records, or its name says so.
 pub(crate) fn may_be_snapshot(path: &Path, head: &[u8]) -> bool {
-    if recognise(head).is_some_and(|what| what != UTF_16 && what != UNMARKED_UTF_16) {
+    if recognise(head).is_some_and(|what| ![UTF_16, UNMARKED_UTF_16, UTF_32].contains(&what)) {
         return false;
     }
     let name = path.as_os_str().as_encoded_bytes();
@@ -51,6 +51,11 @@ pub(crate) fn may_be_snapshot(path: &Path, head: &[u8]) -> bool {
         || (is_text && text.split(|&byte| byte == b'\n').any(is_record))
 }
 
+/// Returns whether a text begins with a mark of UTF-32, even after [`FromUtf16`] has taken it for one of UTF-16.
+pub(crate) fn is_utf32(head: &[u8]) -> bool {
+    [b"\xff\xfe\0\0", b"\0\0\xfe\xff", b"\xef\xbb\xbf\0"].iter().any(|mark| head.starts_with(*mark))
+}
+
 /// Returns whether these bytes begin a tar archive, even if its first header is cut off or damaged.
 pub(crate) fn begins_like_tar(head: &[u8]) -> bool {
     let Some((name, mode)) = head.get(..100).zip(head.get(100..108)) else { return false };
@@ -62,7 +67,7 @@ pub(crate) fn begins_like_tar(head: &[u8]) -> bool {
 /// Refuses a file whose first bytes show that it is not text, such as a compressed one, or has another encoding.
 pub(crate) fn refuse_in_text(head: &[u8]) -> Result<(), String> {
     let encoding = match head {
-        [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => Some("UTF-32"),
+        _ if is_utf32(head) => Some("UTF-32"),
         [1..=0x7f, 0, ..] | [0, 1..=0x7f, ..] => Some("UTF-16 without a byte-order mark"),
         _ => None,
     };
@@ -109,6 +114,8 @@ const AT_START: [(&[u8], &str); 17] = [
 
 const UTF_16: &str = "UTF-16 text, as Notepad and PowerShell save it, which agents cannot read; convert it with `serfsnap repair`";
 
+const UTF_32: &str = "UTF-32; save the file as UTF-8";
+
 pub const UNMARKED_UTF_16: &str =
     "UTF-16 text without a byte-order mark, which agents cannot read; save the file as UTF-8";
 
@@ -119,7 +126,8 @@ pub(crate) const HTML: &str = "an HTML page, probably an error or a login page i
 type Shape = fn(&[u8]) -> bool;
 
 /// File types that are recognised by more than a magic number.
-const BY_SHAPE: [(Shape, &str); 9] = [
+const BY_SHAPE: [(Shape, &str); 10] = [
+    (is_utf32, UTF_32),
     (is_utf16, UTF_16),
     (is_unmarked_utf16, UNMARKED_UTF_16),
     (is_html, HTML),

@@ -65,8 +65,8 @@ impl Input {
             return Ok(None);
         }
         let input = Self::with(path.as_os_str(), |source| Source::Text(FromUtf16::new(source)))?;
-        // Skipping a snapshot in this encoding would hide its agent.
-        if file_type::is_unmarked_utf16(&input.head) {
+        // Skipping a snapshot in these encodings would hide its agent.
+        if file_type::is_unmarked_utf16(&input.head) || file_type::is_utf32(&input.head) {
             input.check_type(Reader::Ours)?;
         }
         Ok(file_type::recognise(&input.head).is_none().then_some(input))

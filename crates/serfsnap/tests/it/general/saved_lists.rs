@@ -42,8 +42,8 @@ fn an_encoding_that_needs_a_guess_is_named() {
         }
     }
     std::fs::write(&list, b"\xff\xfe\0\0a\0\0\0").unwrap();
-    for line in &of_lists {
-        check_text(line, 2, &["this is UTF-32; save the file as UTF-8"]);
+    for line in of_lists.iter().chain(&others[2..]).chain([&format!("inspect {file}")]) {
+        check_text(line, 2, &["is UTF-32; save the file as UTF-8"]);
     }
     std::fs::write(&list, b"{\"serfsnap_facts\":1,\"host\":\"z\xfcrich\"}\n").unwrap();
     for line in of_lists[..2].iter().chain(&others[..2]) {
