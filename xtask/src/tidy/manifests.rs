@@ -26,9 +26,9 @@ const LAYERS: &[(&str, &[&str])] = &[
     // The oracle must share no code with the crates that it checks.
     (MODEL, &[]),
     (TEST_SUPPORT, &[ENGINE, MODEL]),
-    (AGENT_CLIENT, &[FORMAT]),
+    (AGENT_CLIENT, &[]),
     (CLUSTER_GUARD, &[FORMAT, ENGINE]),
-    (CLUSTER_RECOVERY, &[FORMAT]),
+    (CLUSTER_RECOVERY, &[]),
     (LEASE, &[]),
     (FILES, &[FORMAT, ENGINE, IO, AGENT_CLIENT, CLUSTER_GUARD, CLUSTER_RECOVERY, LEASE]),
     (ANALYSIS, &[FORMAT, ENGINE, IO, AGENT_CLIENT, CLUSTER_GUARD, CLUSTER_RECOVERY, FILES]),
