@@ -19,6 +19,7 @@ mod draft;
 mod election;
 mod emptying;
 mod files;
+mod finish;
 mod gossip;
 mod history;
 mod ids;
@@ -31,8 +32,11 @@ mod new_cluster;
 mod order;
 mod outcome;
 mod outside;
+mod planner;
 mod restored;
 mod salvage;
+mod stages;
+mod stand_ins;
 mod startup;
 mod terms;
 
@@ -40,12 +44,10 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use self::draft::{Agent, Draft, Rules, StandIns};
-use self::lost::Lost;
 pub use self::outside::{Outside, Source};
 pub(crate) use self::startup::loaded_paths;
 use crate::details::Emptied;
-use crate::facts::{Facts, Node, Product};
+use crate::facts::{Node, Product};
 use crate::log::{Position, Server, Store};
 
 /// What is wrong with a cluster, and how to bring it back. Agents are numbered in the order of the given facts.
@@ -154,7 +156,7 @@ pub struct Side {
 pub struct Fallback {
     /// The number of an agent that has it.
     pub agent: usize,
-    /// Its folder; see [`Facts::path`].
+    /// Its folder; see [`Facts::path`](crate::Facts::path).
     pub folder: String,
     /// Its last entry, whose index [`Plan::back_to`] takes.
     pub at: Position,
@@ -354,66 +356,6 @@ pub struct Missing {
 }
 
 impl Plan {
-    /// Judges the agents, each given as a label for people and its facts.
-    ///
-    /// The steps depend neither on the order nor on the labels, so every machine arrives at the same plan.
-    /// If only a snapshot is left, this refuses and names it as [`fallback`](Self::fallback).
-    #[must_use]
-    pub fn new(agents: &[(&str, &Facts)], circumstances: Circumstances<'_>) -> Self {
-        Self::judge(agents, circumstances, Rules::default())
-    }
-
-    /// Judges the agents as [`new`](Self::new) does, but may give up all writes after the entry `index`.
-    ///
-    /// The index must be one that a refusal has named. The caller must carry out [`Step::empty_log_term`].
-    #[must_use]
-    pub fn back_to(
-        index: u64,
-        agents: &[(&str, &Facts)],
-        circumstances: Circumstances<'_>,
-    ) -> Self {
-        Self::judge(agents, circumstances, Rules { back_to: Some(index), ..Rules::default() })
-    }
-
-    /// Judges the agents as `serfsnap` does. The caller must carry out [`Step::empty_log_term`].
-    ///
-    /// Unlike in the other plans, a server whose `raft` moves away gets an empty log, with which it cannot begin a
-    /// cluster of its own.
-    #[must_use]
-    pub fn with_empty_logs(
-        choices: Choices,
-        agents: &[(&str, &Facts)],
-        circumstances: Circumstances<'_>,
-    ) -> Self {
-        let Choices { any_order, back_to, keeps_lost_nodes, keeps_old_address } = choices;
-        let rules =
-            Rules { may_empty: true, any_order, back_to, keeps_lost_nodes, keeps_old_address };
-        let mut warning = None;
-        // A recovery for any order still holds without the choice, unless it would have to give up a further log.
-        if !any_order && agents.iter().any(|(_, facts)| emptying::is_for_any_order(facts)) {
-            let plan = Self::judge(agents, circumstances, Rules { any_order: true, ..rules });
-            warning = any_order::half_done(&plan);
-            if plan.refusal.is_none() && warning.is_none() {
-                return plan;
-            }
-        }
-        let mut plan = Self::judge(agents, circumstances, rules);
-        plan.warnings.splice(..0, warning);
-        plan
-    }
-
-    /// Says why the logs of these servers may not be of one history. A plan then refuses until one side is chosen.
-    ///
-    /// This looks for no other fault, so `None` does not mean that the servers may start.
-    #[must_use]
-    pub fn fork(agents: &[(&str, &Facts)]) -> Option<String> {
-        let unknown =
-            Circumstances { lost: &[], now: 0, moved: &|_| None, reach: &|_, _| Vec::new() };
-        let stand_ins = StandIns::of(agents);
-        let draft = Draft::new(agents, &stand_ins, unknown, Rules::default()).ok()?;
-        history::first_conflict(&draft).map(|(_, why)| why)
-    }
-
     /// Returns the numbers of the agents whose files change, in the order in which their machines should do that.
     #[must_use]
     pub fn machines(&self) -> Vec<usize> {
@@ -462,22 +404,6 @@ impl Plan {
         self.steps.clear();
         self.outside.clear();
     }
-
-    fn judge(agents: &[(&str, &Facts)], circumstances: Circumstances<'_>, rules: Rules) -> Self {
-        let stand_ins = StandIns::of(agents);
-        match Draft::new(agents, &stand_ins, circumstances, rules) {
-            Ok(mut draft) => {
-                let refusal = run_stages(&mut draft).and_then(|lost| {
-                    let after = outcome::facts_after(&draft);
-                    draft.plan.outside = outside::list(&draft, &after);
-                    draft.plan.server_names = lost::names_without_log(&draft);
-                    outcome::check(&draft, &after, lost)
-                });
-                draft.finish(refusal.err())
-            }
-            Err(refusal) => Self { refusal: Some(refusal), ..Self::default() },
-        }
-    }
 }
 
 impl Action {
@@ -501,84 +427,4 @@ impl std::fmt::Debug for Circumstances<'_> {
         let mut shown = f.debug_struct("Circumstances");
         shown.field("lost", &self.lost).field("now", &self.now).finish_non_exhaustive()
     }
-}
-
-/// Runs the stages of a plan, each of which adds causes and steps to the draft. An error is a refusal.
-///
-/// A refusal has no steps, but it keeps the causes that were found before it. So the faults of single machines are
-/// looked for as early as possible, and the operator learns of them in the first run.
-fn run_stages(draft: &mut Draft<'_>) -> Result<Lost, String> {
-    // The files of each machine.
-    files::metadata(draft);
-    startup::check(draft)?;
-    emptying::require_newest(draft)?;
-    terms::refuse_begun_again(draft)?;
-    logs::check_readable(draft)?;
-    // No stage for Raft needs the keys, and a doubt about the data is the more urgent one. For example, with a tie
-    // between two keyrings and with forked logs, the refusal is about the fork. So this refusal waits.
-    let keyrings_checked = keys::keyrings(draft);
-
-    // Which server of Raft each directory belongs to, and where it will run.
-    ids::restore(draft)?;
-    let mut lost = if let Some(first) = draft.first {
-        first.repeat_places(draft)
-    } else {
-        addresses::locate(draft)?;
-        lost::resolve(draft)?
-    };
-
-    // Which log becomes that of the cluster.
-    choose_history(draft, &mut lost)?;
-    let peers = plan_election(draft, &lost)?;
-    if let Some(first) = draft.first {
-        first.repeat_order(draft);
-    }
-    terms::check_election(draft, peers.as_deref())?;
-    keyrings_checked?;
-
-    // What depends on which servers keep their logs, and on their turns.
-    emptying::give_empty_logs(draft)?;
-    emptying::warn_of_versions(draft, peers.is_some());
-    ids::renew(draft, peers.as_deref());
-    lists::warn(draft);
-    addresses::warn_of_return(draft);
-    logs::forbid_bootstrap(draft);
-    keys::keystore(draft);
-    gossip::connect(draft, &lost)?;
-    startup::start_join::check(draft, &lost);
-    startup::owners(draft);
-    Ok(lost)
-}
-
-/// Leaves only logs of one history in the draft. If a snapshot stands in for a damaged log, the cluster goes back to it.
-fn choose_history(draft: &mut Draft<'_>, lost: &mut Lost) -> Result<(), String> {
-    if draft.agents.iter().any(Agent::is_salvaged) {
-        salvage::go_back(draft, lost)
-    } else {
-        history::settle(draft, &lost.with_logs(draft))
-    }
-}
-
-/// Plans the election and the files in each `raft` that stays. Returns the servers of a `peers.json`, if one is needed.
-///
-/// The election decides which logs stay, so their files are checked after it, but also if it ends in a refusal. For
-/// example, s1 is given alone, and has a leftover `peers.json`. The plan asks for the other voters, and still reports
-/// the file, with which s1 would take writes alone at its next start.
-fn plan_election(draft: &mut Draft<'_>, lost: &Lost) -> Result<Option<Vec<Server>>, String> {
-    let decision = match draft.newest() {
-        // Only clients were given.
-        None => Ok(None),
-        Some(newest) => {
-            draft.plan.missing = lost::missing_voters(draft);
-            let decide = if draft.rules.any_order { any_order::decide } else { election::decide };
-            decide(draft, lost, newest)
-        }
-    };
-    let peers = match &decision {
-        Ok(peers) => peers.as_deref(),
-        Err(_) => None,
-    };
-    logs::set_snapshots_aside(draft);
-    files::peers(draft, peers);
-    decision
 }

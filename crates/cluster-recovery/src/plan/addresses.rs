@@ -9,28 +9,14 @@
 
 mod moves;
 mod questions;
+mod traces;
 
 use self::moves::Moves;
 pub(super) use self::questions::{require_confirmed, warn_of_return};
+use self::traces::{Place, Traces, planned};
 use super::draft::{Agent, Draft};
-use super::{Action, Kind, lists};
-use crate::facts::{PeersFile, at_host_of, host_of};
-
-/// What the files of an agent say about its addresses.
-struct Traces {
-    /// The RPC address that Raft has for it.
-    listed: Option<String>,
-    /// Where it last ran, or where an earlier plan has put it.
-    recorded: Place,
-    configured: Place,
-}
-
-/// The addresses of an agent, as far as they are known.
-#[derive(Clone, Default, PartialEq)]
-struct Place {
-    rpc: Option<String>,
-    gossip: Option<String>,
-}
+use super::{Action, Kind};
+use crate::facts::{at_host_of, host_of};
 
 /// Gives each agent its name and its addresses.
 pub(super) fn locate(draft: &mut Draft<'_>) -> Result<(), String> {
@@ -81,50 +67,6 @@ fn place_all(draft: &mut Draft<'_>) -> Result<(), String> {
     require_distinct(draft)
 }
 
-/// Returns the RPC address that the newest log has for an agent, or that a log had before a recovery set it aside.
-pub(super) fn in_raft<'a>(draft: &Draft<'a>, at: usize) -> Option<&'a str> {
-    let agent = &draft.agents[at];
-    let known = draft.ever_known().into_iter().find(|server| agent.has_id(&server.id));
-    // An agent without a log may have copied the id of a server.
-    known
-        .filter(|known| {
-            agent.facts.is_server && (agent.log.is_some() || draft.holder(known).is_none())
-        })
-        .map(|known| known.address.as_str())
-        .or_else(|| agent.facts.details.raft.emptied.as_ref()?.address.as_deref())
-        .or_else(|| by_kept_name(draft, at))
-}
-
-/// Returns the RPC address of the server whose name an agent without a log has, as a recovery has noted it.
-///
-/// Without that, nothing shows that the snapshot of an agent without an id has moved, and an exchange would move it back.
-fn by_kept_name<'a>(draft: &Draft<'a>, at: usize) -> Option<&'a str> {
-    let agent = &draft.agents[at];
-    let owner = agent.facts.gossip.owner.as_ref().filter(|_| agent.lacks_log())?;
-    let names = &agent.facts.details.gossip.server_names;
-    let known = draft.ever_known().into_iter().find(|it| names.get(&it.id) == Some(&owner.name));
-    known.filter(|known| draft.holder(known).is_none()).map(|known| known.address.as_str())
-}
-
-/// Returns the RPC address that an earlier plan has given a server, if the server has not started since.
-fn planned<'a>(draft: &Draft<'a>, at: usize) -> Option<&'a str> {
-    let agent = &draft.agents[at];
-    let Some(PeersFile::Planned(servers)) = &agent.facts.peers_file else { return None };
-    servers.iter().find(|server| agent.has_id(&server.id)).map(|own| own.address.as_str())
-}
-
-/// Returns the addresses in an agent's files, and gives it the name that they have unless it has one.
-fn recorded(draft: &mut Draft<'_>, at: usize, old: Option<&str>, planned: Option<&str>) -> Place {
-    // A compacted snapshot does not show its owner, but Raft does.
-    let own =
-        draft.agents[at].facts.gossip.owner.as_ref().or_else(|| draft.node_of(old?, Some(at)));
-    let agent = &mut draft.agents[at];
-    agent.name = agent.name.take().or_else(|| own.map(|own| own.name.clone()));
-    let gossip = own.map(|own| at_host_of(&own.address, planned.unwrap_or(&own.address)));
-    let inferred = old.map(|old| at_host_of(old, gossip.as_deref().unwrap_or(old)));
-    Place { rpc: planned.map(str::to_owned).or(inferred), gossip }
-}
-
 /// Asks to change a configuration that is from before a move, and refuses one that has a third address.
 fn compare_with_map(
     draft: &mut Draft<'_>,
@@ -135,8 +77,8 @@ fn compare_with_map(
 ) -> Result<(), String> {
     let Some((own, new)) = configured.differences(mapped).next() else { return Ok(()) };
     let title = draft.title(at);
-    let old_hosts = [recorded.host(), in_raft(draft, at).map(host_of)];
-    if in_raft(draft, at).is_none_or(|old| Some(old) == mapped.rpc.as_deref()) && mapped == recorded
+    let old_hosts = [recorded.host(), draft.in_raft(at).map(host_of)];
+    if draft.in_raft(at).is_none_or(|old| Some(old) == mapped.rpc.as_deref()) && mapped == recorded
     {
         let text = format!(
             "{title} stays at {new} by --map, so a flag must override the {own} of its configuration"
@@ -185,7 +127,7 @@ fn shared_owner(draft: &Draft<'_>) -> Option<String> {
     draft.logs().into_iter().find_map(|(at, _)| {
         let agent = &draft.agents[at];
         let owner = agent.facts.gossip.owner.as_ref()?;
-        let listed = in_raft(draft, at).filter(|listed| host_of(listed) != host_of(&owner.address))?;
+        let listed = draft.in_raft(at).filter(|listed| host_of(listed) != host_of(&owner.address))?;
         let mut others = draft.agents.iter().filter(|other| other.number != agent.number);
         let other = others.find(|other| other.facts.gossip.owner.as_ref() == Some(owner))?;
         let file = agent.facts.path(draft.product, draft.product.snapshot());
@@ -233,7 +175,7 @@ fn require_distinct(draft: &mut Draft<'_>) -> Result<(), String> {
         };
         let is_listed_here = |it: &&Agent<'_>| {
             let at = draft.agents.iter().position(|found| found.number == it.number);
-            at.and_then(|at| in_raft(draft, at)) == Some(address.as_str())
+            at.and_then(|at| draft.in_raft(at)) == Some(address.as_str())
         };
         let is_reused =
             agent.facts.id != other.facts.id && [agent, other].into_iter().all(is_listed_here);
@@ -259,40 +201,4 @@ fn require_distinct(draft: &mut Draft<'_>) -> Result<(), String> {
         return Err(refusal);
     }
     Ok(())
-}
-
-impl Traces {
-    /// Reads the traces of an agent, and gives it the name that they have unless it has one.
-    fn of(draft: &mut Draft<'_>, at: usize) -> Result<Self, String> {
-        let listed =
-            in_raft(draft, at).map(|listed| lists::with_rpc_port(draft, at, listed)).transpose()?;
-        let recorded = recorded(draft, at, listed.as_deref(), planned(draft, at));
-        let configured = draft.agents[at].config().map_or_else(Place::default, |config| Place {
-            rpc: config.rpc_address.clone(),
-            gossip: config.gossip_address.clone(),
-        });
-        Ok(Self { listed, recorded, configured })
-    }
-
-    fn listed_host(&self) -> Option<&str> {
-        self.listed.as_deref().map(host_of)
-    }
-}
-
-impl Place {
-    fn addresses(&self) -> impl Iterator<Item = &String> {
-        self.rpc.iter().chain(&self.gossip)
-    }
-
-    fn host(&self) -> Option<&str> {
-        self.gossip.as_deref().or(self.rpc.as_deref()).map(host_of)
-    }
-
-    /// Returns the pairs of addresses that both know, and that differ.
-    fn differences<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = (&'a str, &'a str)> {
-        let pairs = [(&self.rpc, &other.rpc), (&self.gossip, &other.gossip)];
-        let known =
-            pairs.into_iter().filter_map(|(ours, theirs)| ours.as_deref().zip(theirs.as_deref()));
-        known.filter(|(ours, theirs)| ours != theirs)
-    }
 }

@@ -11,7 +11,7 @@
 
 use super::draft::{Agent, Draft, listed};
 use super::lost::{self, Lost};
-use super::{Action, Kind, Plan, election, emptying};
+use super::{Action, Kind, Plan, election};
 use crate::log::{Configuration, Log, Server};
 
 /// Sets every stale log aside, and returns the servers for a `peers.json` if the newest logs need one.
@@ -126,7 +126,7 @@ pub(super) fn half_done(plan: &Plan) -> Option<String> {
 /// Otherwise a confirmed write can be missing from all of them.
 fn has_seen_majority(draft: &Draft<'_>, newest: &Log) -> bool {
     let is_seen = |voter: &&Server| {
-        draft.holder(voter).is_some() || emptying::has_compared(draft, voter, newest.last)
+        draft.holder(voter).is_some() || lost::has_compared(draft, voter, newest.last)
     };
     newest.voters().filter(is_seen).count() >= newest.majority()
 }

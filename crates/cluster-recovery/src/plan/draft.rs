@@ -13,20 +13,19 @@
 //! | emptied | a server that starts with an empty log, and takes the data of the leader |
 //! | title | the node name of an agent, or else its label |
 
-use std::collections::HashSet;
+use std::collections::BTreeSet;
 
-use super::order::Group;
 use super::outcome::FirstJudgement;
-use super::{
-    Action, Cause, Circumstances, Kind, Member, Plan, Role, Step, Turn, addresses, any_order,
-    lists, salvage,
-};
+use super::{Action, Cause, Circumstances, Kind, Plan, Step, Turn};
 use crate::details::Emptied;
-use crate::facts::{Config, Facts, Gossip, Node, Product, host_of, short_hash};
+use crate::facts::{Config, Facts, Gossip, Node, Product, Raft, host_of};
 use crate::log::{Log, Server};
 
 /// The maximum number of names in a sentence.
 const MAX_NAMES: usize = 7;
+
+/// Servers, each by its place in the draft.
+pub(super) type Group = BTreeSet<usize>;
 
 /// The agents as the steps so far leave them.
 pub(super) struct Draft<'a> {
@@ -53,7 +52,7 @@ pub(super) struct Rules {
 }
 
 /// For each agent, the log that the plan judges in place of the one in its facts, if there is one.
-pub(super) struct StandIns(Vec<Option<Log>>);
+pub(super) struct StandIns(pub(super) Vec<Option<Log>>);
 
 #[derive(Clone)]
 #[expect(clippy::struct_excessive_bools, reason = "each is the result of another stage")]
@@ -86,18 +85,6 @@ pub(super) struct Agent<'a> {
     pub(super) emptied: Option<Emptied>,
 }
 
-impl StandIns {
-    /// Takes the snapshot for a damaged log, and the real ids for those of a wrong `peers.json`.
-    pub(super) fn of(given: &[(&str, &Facts)]) -> Self {
-        let servers: Vec<_> =
-            given.iter().map(|(_, facts)| *facts).filter(|facts| facts.is_server).collect();
-        let stand_in = |(_, facts): &(&str, &Facts)| {
-            salvage::log_of(facts).or_else(|| lists::with_real_ids(facts, &servers))
-        };
-        Self(given.iter().map(stand_in).collect())
-    }
-}
-
 impl<'a> Draft<'a> {
     pub(super) fn new(
         given: &[(&'a str, &'a Facts)],
@@ -121,25 +108,6 @@ impl<'a> Draft<'a> {
         let plan =
             Plan { product: Some(product), is_any_order: rules.any_order, ..Plan::default() };
         Ok(Self { product, agents, circumstances, rules, first: None, plan })
-    }
-
-    /// Returns the plan, which has no steps if it is refused.
-    pub(super) fn finish(mut self, refusal: Option<String>) -> Plan {
-        if let Some(why) = refusal {
-            self.plan.refuse(why);
-        }
-        self.refuse_if_running();
-        self.note_limits();
-        // A repeated argument, or a fault in both keyrings of an agent, gives the same warning again.
-        let mut seen = HashSet::new();
-        self.plan.warnings.retain(|text| seen.insert(text.clone()));
-        if self.rules.any_order {
-            any_order::sort_steps(&mut self);
-        }
-        self.plan.steps.sort_by_key(|step| phase(&step.action));
-        self.plan.causes.sort_by_key(|cause| cause.kind);
-        let agents = (0..self.agents.len()).map(|at| self.member(at)).collect();
-        Plan { id: self.id(), agents, ..self.plan }
     }
 
     /// Notes that a refusal may end with or without `--any-order`, whichever this plan lacks, and returns the refusal.
@@ -245,6 +213,31 @@ impl<'a> Draft<'a> {
         logs.into_iter().flat_map(Log::ever_known).collect()
     }
 
+    /// Returns the RPC address that the newest log has for an agent, or that a log had before a recovery set it aside.
+    pub(super) fn in_raft(&self, at: usize) -> Option<&'a str> {
+        let agent = &self.agents[at];
+        let known = self.ever_known().into_iter().find(|server| agent.has_id(&server.id));
+        // An agent without a log may have copied the id of a server.
+        known
+            .filter(|known| {
+                agent.facts.is_server && (agent.log.is_some() || self.holder(known).is_none())
+            })
+            .map(|known| known.address.as_str())
+            .or_else(|| agent.facts.details.raft.emptied.as_ref()?.address.as_deref())
+            .or_else(|| self.by_kept_name(at))
+    }
+
+    /// Returns the RPC address of the server whose name an agent without a log has, as a recovery has noted it.
+    ///
+    /// Without that, nothing shows that the snapshot of an agent without an id has moved, and an exchange would move it back.
+    fn by_kept_name(&self, at: usize) -> Option<&'a str> {
+        let agent = &self.agents[at];
+        let owner = agent.facts.gossip.owner.as_ref().filter(|_| agent.lacks_log())?;
+        let names = &agent.facts.details.gossip.server_names;
+        let known = self.ever_known().into_iter().find(|it| names.get(&it.id) == Some(&owner.name));
+        known.filter(|known| self.holder(known).is_none()).map(|known| known.address.as_str())
+    }
+
     /// Returns the node that the gossip snapshots have at the host of an address, unless they have several.
     ///
     /// Only the hosts are compared, because Raft and gossip use different ports. Former nodes count only if no alive
@@ -307,89 +300,6 @@ impl<'a> Draft<'a> {
                 && (agent.log.is_some() || is_known(agent))
         })
     }
-
-    /// Replaces any other refusal if an agent runs, and withdraws the choices that it has offered.
-    ///
-    /// They rest on files that may have changed since. For example, a log that is being written can look damaged, and
-    /// the operator must not be asked to give it up.
-    fn refuse_if_running(&mut self) {
-        let running = self.titles(|agent| agent.facts.is_running);
-        if running.is_empty() {
-            return;
-        }
-        let has_client = self.agents.iter().any(|it| !it.facts.is_server && !it.facts.is_running);
-        let or_else = if has_client { "; to repair a client, give only its directory" } else { "" };
-        self.plan.withdraw(format!(
-            "an agent still runs on {running}, so its files can change; if the cluster has no leader, stop all \
-             servers without a leave, and try again{or_else}"
-        ));
-    }
-
-    /// Returns a hash of each agent's facts and actions. Labels and sentences are no part of it.
-    fn id(&self) -> String {
-        let mut text = String::new();
-        for agent in &self.agents {
-            let own = self.plan.steps.iter().filter(|step| step.agent == agent.number);
-            // A journal of version 0.3.0 must give the same id, although its plan only moves `raft` away.
-            let is_added = |step: &&Step| {
-                step.empty_log_term.is_some() && agent.is_discarded && !self.rules.any_order
-            };
-            let actions: Vec<_> =
-                own.filter(|step| !is_added(step)).map(|step| &step.action).collect();
-            // A journal of version 0.2.0 must give the same id, so the details count only through the steps.
-            text += &serde_json::json!([agent.facts.without_details(), actions]).to_string();
-        }
-        short_hash(text.as_bytes())
-    }
-
-    fn member(&self, at: usize) -> Member {
-        let agent = &self.agents[at];
-        Member {
-            agent: agent.number,
-            title: agent.title().to_owned(),
-            address: agent.rpc.clone(),
-            turn: agent.turn(),
-            id: agent.id.clone(),
-            role: self.role(agent),
-            emptied: agent.emptied.clone(),
-            raft_address: addresses::in_raft(self, at).map(str::to_owned),
-            is_mapped: agent.is_mapped,
-        }
-    }
-
-    fn role(&self, agent: &Agent<'_>) -> Role {
-        let mut servers = self.newest().map_or(&[][..], Log::servers).iter();
-        match servers.find(|server| agent.has_id(&server.id)) {
-            _ if !agent.facts.is_server => Role::Client,
-            Some(server) if server.is_voter => Role::Voter,
-            Some(_) => Role::NonVoter,
-            None => Role::Unlisted,
-        }
-    }
-
-    /// Adds the warnings of each agent's facts, and lists what the facts do not show.
-    fn note_limits(&mut self) {
-        for agent in &self.agents {
-            let own = agent.facts.warnings.iter().map(|text| format!("{}: {text}", agent.title()));
-            self.plan.warnings.extend(own);
-        }
-        let unseen = self.titles(|agent| agent.config().is_none());
-        if !unseen.is_empty() {
-            self.plan.not_checked.push(format!(
-                "the configuration of {unseen}: an address that has changed needs --map"
-            ));
-        }
-        let open = self.titles(|agent| {
-            agent.log.is_some() && agent.config().is_some_and(|config| config.rpc_address.is_none())
-        });
-        if !open.is_empty() {
-            self.plan.not_checked.push(format!(
-                "the address of {open}, which the configuration leaves open: if it has changed, add --map"
-            ));
-        }
-        let rest = super::startup::limits(self);
-        self.plan.not_checked.extend(rest);
-    }
 }
 
 impl<'a> Agent<'a> {
@@ -442,6 +352,13 @@ impl<'a> Agent<'a> {
         self.facts.is_server && self.log.is_none()
     }
 
+    /// Returns the term of a store without entries that stays, or 0.
+    pub(super) fn stored_term(&self) -> u64 {
+        let ballot = self.facts.details.raft.ballot.as_ref();
+        let stays = self.facts.raft == Raft::Empty && !self.is_discarded;
+        ballot.filter(|_| stays).map_or(0, |ballot| ballot.term)
+    }
+
     pub(super) fn turn(&self) -> Turn {
         match self.log {
             Some(_) if self.waits => Turn::Later,
@@ -450,17 +367,6 @@ impl<'a> Agent<'a> {
             None if self.facts.is_server => Turn::Later,
             None => Turn::Client,
         }
-    }
-}
-
-/// Returns a key that sorts the steps. Those with equal keys keep the order in which the stages have added them.
-fn phase(action: &Action) -> u8 {
-    match action {
-        // If `recover` is interrupted, no server may find a `peers.json` while a stale one still has its log.
-        Action::WritePeers { .. } => 1,
-        // A join needs running agents, and so comes after all changes of files.
-        Action::Join { .. } => 2,
-        _ => 0,
     }
 }
 

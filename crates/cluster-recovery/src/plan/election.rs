@@ -8,9 +8,9 @@
 
 use std::collections::BTreeSet;
 
-use super::draft::{Agent, Draft, listed};
+use super::draft::{Agent, Draft, Group, listed};
 use super::lost::{self, Lost};
-use super::order::{self, Group, Order};
+use super::order::{self, Order};
 use super::{Kind, addresses, files, lists, restored};
 use crate::facts::{PeersFile, Product};
 use crate::log::{Log, Position, Server};

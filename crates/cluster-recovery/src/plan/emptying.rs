@@ -6,13 +6,11 @@
 //! The term is one above that of all servers. An empty log has no vote, so in a term that was used it could elect a
 //! second leader, whose log `doctor` might not tell from that of the first.
 
-use std::cmp::Ordering;
-
 use super::draft::{Agent, Draft, listed};
-use super::{Kind, addresses, lists, lost};
+use super::{Kind, lists};
 use crate::details::Emptied;
-use crate::facts::{Facts, Product, Raft};
-use crate::log::{Position, Server, Store};
+use crate::facts::{Facts, Product};
+use crate::log::{Position, Store};
 
 /// Returns whether a recovery for any order has emptied a server, which has not caught up since.
 pub(super) fn is_for_any_order(facts: &Facts) -> bool {
@@ -91,7 +89,8 @@ pub(super) fn give_empty_logs(draft: &mut Draft<'_>) -> Result<(), String> {
             kept: facts.log().map(|log| log.last),
             newest: newest.last,
             is_any_order,
-            address: addresses::in_raft(draft, at)
+            address: draft
+                .in_raft(at)
                 .and_then(|listed| lists::with_rpc_port(draft, at, listed).ok()),
         };
         // A second recovery must not hide the better log of the first one.
@@ -142,20 +141,7 @@ pub(super) fn warn_of_versions(draft: &mut Draft<'_>, has_peers_file: bool) {
 /// Returns whether a server cannot begin a cluster of its own after the steps, although it has no entries.
 pub(super) fn has_term(draft: &Draft<'_>, agent: &Agent<'_>) -> bool {
     let mut steps = draft.plan.steps.iter().filter(|step| step.agent == agent.number);
-    steps.any(|step| step.empty_log_term.is_some()) || stored_term(agent) > 0
-}
-
-/// Returns whether a recovery has emptied a voter, and shows that it has no write that the newest log lacks.
-pub(super) fn has_compared(draft: &Draft<'_>, voter: &Server, newest: Position) -> bool {
-    draft.agents.iter().filter(|agent| lost::is_same(draft, agent, voter)).any(|agent| {
-        let emptied = agent.facts.details.raft.emptied.as_ref();
-        emptied.is_some_and(|emptied| match emptied.newest.cmp(&newest) {
-            Ordering::Equal => true,
-            // The others have run since. This server has confirmed nothing, if it still has the empty log.
-            Ordering::Less => stored_term(agent) > 0,
-            Ordering::Greater => emptied.kept.is_some_and(|kept| kept <= newest),
-        })
-    })
+    steps.any(|step| step.empty_log_term.is_some()) || agent.stored_term() > 0
 }
 
 /// Returns whether a server already has an empty log that is as good as a new one.
@@ -166,16 +152,9 @@ fn has_empty_log(draft: &Draft<'_>, agent: &Agent<'_>) -> bool {
     let emptied = agent.facts.details.raft.emptied.as_ref();
     let is_waiting = emptied.is_some_and(|emptied| emptied.newest == newest.last);
     // The terms of other empty logs are not in use.
-    let others = draft.agents.iter().filter(|it| it.emptied.is_none() || stored_term(it) == 0);
+    let others = draft.agents.iter().filter(|it| it.emptied.is_none() || it.stored_term() == 0);
     let needed = if is_waiting { newest.last.term } else { highest_term(others) };
-    stored_term(agent) >= needed.max(1)
-}
-
-/// Returns the term of a store without entries that stays, or 0.
-fn stored_term(agent: &Agent<'_>) -> u64 {
-    let ballot = agent.facts.details.raft.ballot.as_ref();
-    let stays = agent.facts.raft == Raft::Empty && !agent.is_discarded;
-    ballot.filter(|_| stays).map_or(0, |ballot| ballot.term)
+    agent.stored_term() >= needed.max(1)
 }
 
 fn highest_term<'a>(agents: impl Iterator<Item = &'a Agent<'a>>) -> u64 {

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::draft::{Agent, Draft, listed};
 use super::lost::Lost;
 use super::lost_nodes::LostNodes;
-use super::{Action, Contacts, Kind, Turn, addresses, restored};
+use super::{Action, Contacts, Kind, Turn, restored};
 use crate::facts::{Gossip, Node, Product, at_host_of, host_of, without_suffix};
 
 /// What one agent needs to find the others.
@@ -208,8 +208,7 @@ fn arrived_hosts(draft: &Draft<'_>, agent: &Agent<'_>) -> BTreeSet<String> {
     };
     let Gossip { owner, alive, .. } = &agent.facts.gossip;
     let shows_move = |(at, server): (usize, &Agent<'_>)| {
-        let host =
-            server.facts.is_server.then(|| new_host(addresses::in_raft(draft, at)?)).flatten();
+        let host = server.facts.is_server.then(|| new_host(draft.in_raft(at)?)).flatten();
         let mut own = owner.iter().chain(alive).filter(|node| is_own(server, node));
         host.is_some_and(|host| own.any(|node| host_of(&node.address) == host))
     };
@@ -323,7 +322,7 @@ fn moved_in_wan(draft: &Draft<'_>, known: &Node, arrived: &BTreeSet<String>) -> 
     let short = without_suffix(&known.name);
     let server = draft.agents.iter().position(|agent| agent.name.as_deref() == Some(short));
     let now = server.and_then(|server| draft.agents[server].gossip.as_deref());
-    let in_raft = server.and_then(|server| addresses::in_raft(draft, server));
+    let in_raft = server.and_then(|server| draft.in_raft(server));
     let in_lan = server.and_then(|server| draft.agents[server].facts.gossip.owner.as_ref());
     let hosts = [now, in_raft, in_lan.map(|own| own.address.as_str())];
     let follows = hosts.into_iter().flatten().any(|own| host_of(own) == host_of(&known.address));

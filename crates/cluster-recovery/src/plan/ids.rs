@@ -3,12 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::draft::{Agent, Draft};
+use super::lost::MIN_PREFIX;
 use super::{Action, Kind, any_order, emptying};
 use crate::facts::{PeersFile, Raft, host_of, is_id};
 use crate::log::{Log, Server};
-
-/// The minimum number of characters that identify an id: its first group, 32 random bits.
-pub(super) const MIN_PREFIX: usize = 8;
 
 /// Follows each advice to leave a directory out, because the files can make the newest log look like a copy.
 const MAY_BE_NEWEST: &str =

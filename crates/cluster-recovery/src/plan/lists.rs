@@ -8,7 +8,7 @@
 //! A wrong host looks like a move, and a server too many like a lost one. They need no rule of their own.
 
 use super::draft::{Agent, Draft};
-use super::{addresses, lost};
+use super::lost;
 use crate::facts::{Facts, Product, host_of, is_id};
 use crate::log::{Log, Server};
 
@@ -101,7 +101,7 @@ pub(super) fn warn(draft: &mut Draft<'_>) {
     }
     let all: Vec<_> = draft.agents.iter().map(|agent| agent.facts).collect();
     let is_unconfirmed = |(at, agent): &(usize, &Agent<'_>)| {
-        let port = addresses::in_raft(draft, *at).and(agent.rpc.as_deref()).map(port_of);
+        let port = draft.in_raft(*at).and(agent.rpc.as_deref()).map(port_of);
         port.is_some_and(|port| port != draft.product.rpc_port())
             && agent.facts.details.raft.emptied.is_none()
             && agent.config().is_none_or(|config| config.rpc_address.is_none())

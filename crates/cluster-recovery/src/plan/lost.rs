@@ -3,14 +3,16 @@
 //! The files of a stale survivor do not show that it is stale. For example, s1 was down while s2 and s3 confirmed more
 //! writes. Recovered alone, it serves without them. So only the operator can say that a voter's log is gone for good.
 
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Missing;
 use super::draft::{Agent, Draft, listed};
-use super::emptying::has_compared;
-use super::ids::MIN_PREFIX;
 use crate::facts::{PeersFile, Raft, host_of, without_suffix};
-use crate::log::{Log, Server};
+use crate::log::{Log, Position, Server};
+
+/// The minimum number of characters that identify an id: its first group, 32 random bits.
+pub(super) const MIN_PREFIX: usize = 8;
 
 /// Servers whose Raft data the operator has given up.
 #[derive(Clone, Default)]
@@ -244,6 +246,19 @@ pub(super) fn unnamed(draft: &Draft<'_>, lost: &Lost) -> Vec<Missing> {
         !lost.ids.contains(id) && !is_left_out(id) && !is_emptied(id)
     };
     draft.plan.missing.iter().filter(is_unnamed).cloned().collect()
+}
+
+/// Returns whether a recovery has emptied a voter, and shows that it has no write that the newest log lacks.
+pub(super) fn has_compared(draft: &Draft<'_>, voter: &Server, newest: Position) -> bool {
+    draft.agents.iter().filter(|agent| is_same(draft, agent, voter)).any(|agent| {
+        let emptied = agent.facts.details.raft.emptied.as_ref();
+        emptied.is_some_and(|emptied| match emptied.newest.cmp(&newest) {
+            Ordering::Equal => true,
+            // The others have run since. This server has confirmed nothing, if it still has the empty log.
+            Ordering::Less => agent.stored_term() > 0,
+            Ordering::Greater => emptied.kept.is_some_and(|kept| kept <= newest),
+        })
+    })
 }
 
 /// Returns the word for a missing voter: its name, unless that also means another server.

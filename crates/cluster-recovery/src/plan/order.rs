@@ -13,18 +13,13 @@
 //! one of them. So s3 and s1 start first: s1 needs the vote of s3, which it does not get. When s2 starts, both others
 //! are ahead of it. But if s3 has last voted for s1, in a term that s1 has forgotten, s3 must start with s2.
 
-use std::collections::BTreeSet;
-
-use super::draft::{Agent, Draft, listed};
+use super::draft::{Agent, Draft, Group, listed};
 use crate::details::Ballot;
 use crate::log::{Log, Server};
 
 /// The maximum number of logs that are tried in the first group, in all combinations. Clusters have at most seven
 /// voters; older logs start later.
 const MAX_CANDIDATES: usize = 10;
-
-/// Servers, each by its place in the draft.
-pub(super) type Group = BTreeSet<usize>;
 
 /// When the servers with a log start. Those in neither group start after the election, with their logs.
 pub(super) struct Order {

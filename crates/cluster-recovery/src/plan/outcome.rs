@@ -8,7 +8,8 @@ use std::borrow::Cow;
 
 use super::draft::{Draft, StandIns};
 use super::lost::{self, Lost};
-use super::{Action, Circumstances, Step, run_stages, salvage};
+use super::stages::run_stages;
+use super::{Action, Circumstances, Step, salvage};
 use crate::details::{Ballot, Owners, RaftDetails};
 use crate::facts::{Facts, Gossip, Keyring, Node, PeersFile, Product, Raft};
 use crate::log::{Server, Store};

@@ -16,7 +16,7 @@ use std::net::IpAddr;
 
 use super::super::draft::Draft;
 use super::super::lists;
-use super::{Place, Traces};
+use super::traces::{Place, Traces};
 use crate::facts::{at_host_of, host_of};
 
 /// The operator's moves, and what the files show of them.

@@ -4,7 +4,7 @@
 
 use super::super::draft::{Draft, listed};
 use super::super::{Kind, MoveAnswer};
-use super::{Traces, in_raft};
+use super::traces::Traces;
 use crate::facts::{at_host_of, host_of};
 
 /// Returns the refusal for the servers with these titles, whose snapshots leave open where they last ran.
@@ -145,7 +145,7 @@ fn way_back(draft: &Draft<'_>) -> Option<MoveAnswer> {
     let back: Vec<_> =
         inferred.filter_map(|at| Some((at, raft_host(draft, at)?.to_owned()))).collect();
     let rpc_of = |at: usize| match &draft.agents[at] {
-        agent if agent.is_rpc_inferred => in_raft(draft, at),
+        agent if agent.is_rpc_inferred => draft.in_raft(at),
         agent => agent.rpc.as_deref(),
     };
     // Raft may have given the address of a removed server to another one.
@@ -191,7 +191,7 @@ fn as_moves(draft: &Draft<'_>, places: &[(usize, String)], by_id: bool) -> Vec<(
 }
 
 fn raft_host<'a>(draft: &Draft<'a>, at: usize) -> Option<&'a str> {
-    in_raft(draft, at).map(host_of)
+    draft.in_raft(at).map(host_of)
 }
 
 /// Returns whether the operator's map already has an entry for a host.
