@@ -11,6 +11,7 @@
 //!
 //! [`any_order`] replaces the third with one sentence: every server that can stand for election has the newest log.
 //! The argument needs terms that never fall, so [`terms`] refuses servers whose terms have begun again.
+//! [`planner`] begins a [`draft`], and [`stages`] runs these modules and the others on it.
 //! At the end, [`outcome`] judges the files that the steps would leave, and [`outside`] lists where else they lead.
 
 mod addresses;

@@ -15,8 +15,7 @@
 
 use std::collections::BTreeSet;
 
-use super::outcome::FirstJudgement;
-use super::{Action, Cause, Circumstances, Kind, Plan, Step, Turn};
+use super::{Action, Cause, Circumstances, Kind, Plan, Restored, Step, Turn};
 use crate::details::Emptied;
 use crate::facts::{Config, Facts, Gossip, Node, Product, Raft, host_of};
 use crate::log::{Log, Server};
@@ -34,7 +33,7 @@ pub(super) struct Draft<'a> {
     pub(super) circumstances: Circumstances<'a>,
     pub(super) rules: Rules,
     /// The plan whose outcome is judged, if this is the second judgement.
-    pub(super) first: Option<&'a FirstJudgement<'a>>,
+    pub(super) first: Option<&'a FirstJudgement>,
     pub(super) plan: Plan,
 }
 
@@ -51,8 +50,24 @@ pub(super) struct Rules {
     pub(super) keeps_old_address: bool,
 }
 
-/// For each agent, the log that the plan judges in place of the one in its facts, if there is one.
-pub(super) struct StandIns(pub(super) Vec<Option<Log>>);
+/// What the second judgement takes over from the plan whose outcome it judges, because no file shows it.
+pub(super) struct FirstJudgement {
+    /// What that plan has found of each agent, by number.
+    pub(super) agents: Vec<Judged>,
+    /// The ids of the servers that the operator has given up.
+    pub(super) lost_ids: BTreeSet<String>,
+    pub(super) restored: Option<Restored>,
+}
+
+/// What the first judgement has found of an agent. The fields are those of [`Agent`], apart from the last.
+pub(super) struct Judged {
+    pub(super) name: Option<String>,
+    pub(super) rpc: Option<String>,
+    pub(super) gossip: Option<String>,
+    pub(super) waits: bool,
+    /// The servers of Raft that the agent was taken for. Only the map may have shown that.
+    pub(super) servers: Vec<Server>,
+}
 
 #[derive(Clone)]
 #[expect(clippy::struct_excessive_bools, reason = "each is the result of another stage")]
@@ -86,9 +101,10 @@ pub(super) struct Agent<'a> {
 }
 
 impl<'a> Draft<'a> {
+    /// Begins a plan. `stand_ins` has, for each given agent, the log to judge in place of the one in its facts.
     pub(super) fn new(
         given: &[(&'a str, &'a Facts)],
-        stand_ins: &'a StandIns,
+        stand_ins: &'a [Option<Log>],
         circumstances: Circumstances<'a>,
         rules: Rules,
     ) -> Result<Self, String> {
@@ -99,7 +115,7 @@ impl<'a> Draft<'a> {
             return Err("these are directories of Consul and of Nomad; judge each alone".into());
         }
         let mut agents: Vec<_> = given.iter().enumerate().map(Agent::new).collect();
-        for (agent, log) in agents.iter_mut().zip(&stand_ins.0) {
+        for (agent, log) in agents.iter_mut().zip(stand_ins) {
             agent.stored = log.as_ref().or(agent.log).filter(|_| agent.facts.is_server);
             agent.log = agent.log.and(agent.stored);
         }

@@ -324,7 +324,9 @@ pub(super) fn is_same(draft: &Draft<'_>, agent: &Agent<'_>, server: &Server) -> 
     agent.has_id(&server.id)
         || (agent.log.is_none()
             && (agent.rpc == Some(draft.after_move(&server.address))
-                || draft.first.is_some_and(|first| first.is_same(agent.number, server))
+                || draft
+                    .first
+                    .is_some_and(|first| first.agents[agent.number].servers.contains(server))
                 || name_of(draft, server).is_some_and(|known| is_name(name, known))))
 }
 

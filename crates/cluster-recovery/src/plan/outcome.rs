@@ -5,20 +5,15 @@
 //! the agents run, who they are, what is lost, the start order, and that the steps by hand are done.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
-use super::draft::{Draft, StandIns};
+use super::draft::{Draft, FirstJudgement, Judged};
 use super::lost::{self, Lost};
 use super::stages::run_stages;
-use super::{Action, Circumstances, Step, salvage};
+use super::{Action, Circumstances, Step, salvage, stand_ins};
 use crate::details::{Ballot, Owners, RaftDetails};
 use crate::facts::{Facts, Gossip, Keyring, Node, PeersFile, Product, Raft};
-use crate::log::{Server, Store};
-
-/// The plan whose outcome is judged.
-pub(super) struct FirstJudgement<'a> {
-    draft: &'a Draft<'a>,
-    lost: Lost,
-}
+use crate::log::Store;
 
 /// Refuses a plan after which `doctor` would refuse, or ask for more than the steps by hand that it already has.
 pub(super) fn check(draft: &Draft<'_>, after: &[Cow<'_, Facts>], lost: Lost) -> Result<(), String> {
@@ -29,9 +24,10 @@ pub(super) fn check(draft: &Draft<'_>, after: &[Cow<'_, Facts>], lost: Lost) -> 
     given.sort_unstable();
     let given: Vec<_> =
         given.iter().zip(after).map(|((_, label), facts)| (*label, &**facts)).collect();
-    let (stand_ins, first) = (StandIns::of(&given), FirstJudgement { draft, lost });
+    let stand_ins = stand_ins::of(&given);
     let circumstances = Circumstances { moved: &|_| None, ..draft.circumstances };
     let mut second = Draft::new(&given, &stand_ins, circumstances, draft.rules)?;
+    let first = first_judgement(draft, &second, lost);
     second.first = Some(&first);
     let by_hand = |draft: &Draft<'_>, agent: usize| {
         let own = draft.plan.steps.iter().filter(|step| step.agent == agent);
@@ -50,32 +46,24 @@ pub(super) fn check(draft: &Draft<'_>, after: &[Cow<'_, Facts>], lost: Lost) -> 
     })
 }
 
-impl FirstJudgement<'_> {
-    /// Gives each agent the name and the addresses of the first judgement, and returns its lost servers.
-    pub(super) fn repeat_places(&self, second: &mut Draft<'_>) -> Lost {
-        let places = self.draft.places();
-        for agent in &mut second.agents {
-            let first = &self.draft.agents[places[agent.number]];
-            (agent.name, agent.rpc, agent.gossip) =
-                (first.name.clone(), first.rpc.clone(), first.gossip.clone());
+/// Returns what the `second` judgement takes over from the `first`.
+fn first_judgement(first: &Draft<'_>, second: &Draft<'_>, lost: Lost) -> FirstJudgement {
+    let known: BTreeSet<_> = second.ever_known().into_iter().collect();
+    let judged = |at: usize| {
+        let agent = &first.agents[at];
+        // No stage asks this about other clients, of which there can be thousands.
+        let may_be_server = agent.facts.is_server || agent.emptied.is_some();
+        let servers = known.iter().filter(|it| may_be_server && lost::is_same(first, agent, it));
+        Judged {
+            name: agent.name.clone(),
+            rpc: agent.rpc.clone(),
+            gossip: agent.gossip.clone(),
+            waits: agent.waits,
+            servers: servers.copied().cloned().collect(),
         }
-        Lost { ids: self.lost.ids.clone(), ..Lost::default() }
-    }
-
-    /// Returns whether the agent with this number was taken for a server of Raft. Only the map may have shown that.
-    pub(super) fn is_same(&self, number: usize, server: &Server) -> bool {
-        let mut agents = self.draft.agents.iter();
-        agents.any(|agent| agent.number == number && lost::is_same(self.draft, agent, server))
-    }
-
-    /// Gives each agent its turn of the first judgement.
-    pub(super) fn repeat_order(&self, second: &mut Draft<'_>) {
-        let places = self.draft.places();
-        for agent in &mut second.agents {
-            agent.waits = self.draft.agents[places[agent.number]].waits;
-        }
-        second.plan.restored = self.draft.plan.restored;
-    }
+    };
+    let agents = first.places().into_iter().map(judged).collect();
+    FirstJudgement { agents, lost_ids: lost.ids, restored: first.plan.restored }
 }
 
 /// Returns the facts of all agents after the steps, by number.

@@ -1,8 +1,10 @@
 //! The functions that make a plan from facts.
 
-use super::draft::{Draft, Rules, StandIns};
+use super::draft::{Draft, Rules};
 use super::stages::run_stages;
-use super::{Choices, Circumstances, Plan, any_order, emptying, history, lost, outcome, outside};
+use super::{
+    Choices, Circumstances, Plan, any_order, emptying, history, lost, outcome, outside, stand_ins,
+};
 use crate::facts::Facts;
 
 impl Plan {
@@ -61,13 +63,13 @@ impl Plan {
     pub fn fork(agents: &[(&str, &Facts)]) -> Option<String> {
         let unknown =
             Circumstances { lost: &[], now: 0, moved: &|_| None, reach: &|_, _| Vec::new() };
-        let stand_ins = StandIns::of(agents);
+        let stand_ins = stand_ins::of(agents);
         let draft = Draft::new(agents, &stand_ins, unknown, Rules::default()).ok()?;
         history::first_conflict(&draft).map(|(_, why)| why)
     }
 
     fn judge(agents: &[(&str, &Facts)], circumstances: Circumstances<'_>, rules: Rules) -> Self {
-        let stand_ins = StandIns::of(agents);
+        let stand_ins = stand_ins::of(agents);
         match Draft::new(agents, &stand_ins, circumstances, rules) {
             Ok(mut draft) => {
                 let refusal = run_stages(&mut draft).and_then(|lost| {

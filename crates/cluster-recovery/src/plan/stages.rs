@@ -1,6 +1,6 @@
 //! The order in which the stages of a plan run.
 
-use super::draft::{Agent, Draft};
+use super::draft::{Agent, Draft, FirstJudgement};
 use super::lost::{self, Lost};
 use super::{
     addresses, any_order, election, emptying, files, gossip, history, ids, keys, lists, logs,
@@ -26,7 +26,7 @@ pub(super) fn run_stages(draft: &mut Draft<'_>) -> Result<Lost, String> {
     // Which server of Raft each directory belongs to, and where it will run.
     ids::restore(draft)?;
     let mut lost = if let Some(first) = draft.first {
-        first.repeat_places(draft)
+        repeat_places(first, draft)
     } else {
         addresses::locate(draft)?;
         lost::resolve(draft)?
@@ -36,7 +36,7 @@ pub(super) fn run_stages(draft: &mut Draft<'_>) -> Result<Lost, String> {
     choose_history(draft, &mut lost)?;
     let peers = plan_election(draft, &lost)?;
     if let Some(first) = draft.first {
-        first.repeat_order(draft);
+        repeat_order(first, draft);
     }
     terms::check_election(draft, peers.as_deref())?;
     keyrings_checked?;
@@ -86,4 +86,22 @@ fn plan_election(draft: &mut Draft<'_>, lost: &Lost) -> Result<Option<Vec<Server
     logs::set_snapshots_aside(draft);
     files::peers(draft, peers);
     decision
+}
+
+/// Gives each agent the name and the addresses of the first judgement, and returns its lost servers.
+fn repeat_places(first: &FirstJudgement, second: &mut Draft<'_>) -> Lost {
+    for agent in &mut second.agents {
+        let judged = &first.agents[agent.number];
+        (agent.name, agent.rpc, agent.gossip) =
+            (judged.name.clone(), judged.rpc.clone(), judged.gossip.clone());
+    }
+    Lost { ids: first.lost_ids.clone(), ..Lost::default() }
+}
+
+/// Gives each agent its turn of the first judgement.
+fn repeat_order(first: &FirstJudgement, second: &mut Draft<'_>) {
+    for agent in &mut second.agents {
+        agent.waits = first.agents[agent.number].waits;
+    }
+    second.plan.restored = first.restored;
 }
