@@ -1,6 +1,6 @@
 //! The details among the facts of an agent, with one module for each subject.
 //!
-//! Stored facts may lack any of them, so they count for the id of a plan only through its steps.
+//! Stored facts may lack any of them, so each has a default. Such facts are of an older edition, and give no plan.
 
 mod config;
 mod file_access;
@@ -18,14 +18,14 @@ pub use self::raft::{
     Ballot, Emptied, Hole, Oversized, RaftDetails, Snapshot, TermHead, WalFaults,
 };
 
-/// Further facts of an agent. Those that version 0.2.0 has stored have the default value.
+/// Further facts of an agent.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
 pub struct Details {
     /// Whether these facts were gathered at all.
     pub is_gathered: bool,
-    /// Which details were gathered: 0 for those of version 0.3.0, and [`Self::EDITION`] for all.
+    /// Which details were gathered. A plan needs [`Self::EDITION`].
     pub edition: u32,
     /// What the folder `raft` has beside the summary of its log.
     pub raft: RaftDetails,
@@ -45,5 +45,7 @@ pub struct Details {
 
 impl Details {
     /// The edition of the details that this version gathers.
-    pub const EDITION: u32 = 1;
+    ///
+    /// A release raises it if a verdict needs a detail that the previous release did not gather.
+    pub const EDITION: u32 = 2;
 }

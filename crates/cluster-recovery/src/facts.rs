@@ -3,7 +3,7 @@
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 
-use crate::details::{ClientState, ConfigDetails, Details, KeysInRaft, WalFaults};
+use crate::details::{ConfigDetails, Details};
 use crate::log::{Log, Server};
 
 /// The facts of one agent. They are small, and may be sent to other machines as JSON.
@@ -49,7 +49,7 @@ pub struct Facts {
     pub wan_gossip: Gossip,
     /// Faults that the caller has found, and that do not keep the cluster from serving.
     pub warnings: Vec<String>,
-    /// The facts that version 0.2.0 did not gather.
+    /// Further facts, and the edition of all.
     #[serde(default, skip_serializing_if = "is_default")]
     pub details: Details,
 }
@@ -143,7 +143,7 @@ pub struct Config {
     pub bootstraps_alone: bool,
     /// Consul's `server_rejoin_age_max`, in seconds.
     pub max_age_seconds: Option<u64>,
-    /// The settings that version 0.2.0 did not read.
+    /// Further settings.
     #[serde(default, skip_serializing_if = "is_default")]
     pub details: ConfigDetails,
 }
@@ -184,73 +184,26 @@ impl Facts {
         }
     }
 
-    /// Returns whether both describe the same files. A detail that one of them lacks is no difference.
+    /// Returns whether the facts are of [`Details::EDITION`]. Others can be read, but give no plan.
+    #[must_use]
+    pub const fn is_current(&self) -> bool {
+        self.details.edition == Details::EDITION
+    }
+
+    /// Returns whether both describe the same files, in the same edition.
     ///
-    /// Neither is a read-only mount that the configuration does not name, such as that of a helper container.
+    /// What a recovery has noted of names and addresses is no difference. Neither is a read-only mount that the
+    /// configuration does not name, such as that of a helper container.
     #[must_use]
     pub fn matches(&self, other: &Self) -> bool {
-        if !self.details.is_gathered || !other.details.is_gathered {
-            self.without_details() == other.without_details()
-        } else if self.details.edition == other.details.edition {
-            self == other || self.comparable() == other.comparable()
-        } else {
-            let comparable = |facts: &Self| {
-                let mut facts = facts.clone().first_edition();
-                // Version 0.3.0 also searched the free pages of the log.
-                facts.details.keystore.in_raft = KeysInRaft::Unknown;
-                facts
-            };
-            comparable(self) == comparable(other)
-        }
+        self == other || self.comparable() == other.comparable()
     }
 
-    /// Returns the facts without the details that version 0.3.0 did not gather.
-    #[must_use]
-    pub fn first_edition(mut self) -> Self {
-        self.drop_optional_details();
-        let details = &mut self.details;
-        (details.edition, details.raft.ballot, details.raft.emptied) = (0, None, None);
-        (details.raft.oversized, details.raft.wal) = (None, WalFaults::default());
-        (details.read_only, details.unread_config) = (None, None);
-        details.client_state = ClientState::Missing;
-        if let (Some(config), Some(product)) = (&mut self.config, self.product) {
-            (config.details.has_named_seeds, config.details.ignores_client_state) = (false, false);
-            for place in std::mem::take(&mut config.details.seeds_at_own_port) {
-                if let Some(seed) = config.retry_join.get_mut(place) {
-                    *seed = format!("{}:{}", host_of(seed), product.gossip_port());
-                }
-            }
-        }
-        self
-    }
-
-    /// Returns the facts that version 0.2.0 has, too.
-    pub(crate) fn without_details(&self) -> Self {
-        let facts = self.clone().first_edition();
-        let config =
-            facts.config.map(|config| Config { details: ConfigDetails::default(), ..config });
-        Self { details: Details::default(), config, ..facts }
-    }
-
-    /// Drops the details that version 0.4.0 did not gather.
-    fn drop_optional_details(&mut self) {
-        let raft = &mut self.details.raft;
-        (raft.wal.hole, raft.before_low_term, raft.outranked) = (None, None, None);
-        (raft.has_low_term, raft.has_deposed_tail) = (false, false);
-        let gossip = &mut self.details.gossip;
-        (gossip.owner_by_raft, gossip.arrivals, gossip.applied_map) = (None, None, None);
-        gossip.server_names.clear();
-        gossip.successors.clear();
-        if let Some(config) = &mut self.config {
-            config.details.other_seeds.clear();
-            config.details.bootstrap_expect = None;
-            config.details.start_join.clear();
-        }
-    }
-
-    fn comparable(&self) -> Self {
+    /// Returns the facts without the details that [`matches`](Self::matches) ignores.
+    pub(crate) fn comparable(&self) -> Self {
         let mut facts = self.clone();
-        facts.drop_optional_details();
+        facts.details.gossip.applied_map = None;
+        facts.details.gossip.server_names.clear();
         facts.details.read_only.take_if(|found| !found.is_configured);
         facts
     }

@@ -11,9 +11,9 @@
 //! |---|---|
 //! | gather the [`Facts`] of a directory | [`read::directory`] |
 //! | read only Raft's data, or a configuration | [`read::raft`], [`read::Settings`] |
-//! | judge a cluster | [`Plan::new`], a pure function of the facts |
+//! | judge a cluster | [`Plan::new`], a pure function of the facts, which gives the plan of `serfsnap` |
 //! | go back to a snapshot if no log is intact | [`Plan::back_to`] |
-//! | get the plan of `serfsnap`, also that of `--any-order` | [`Plan::with_empty_logs`] |
+//! | pass further [`Choices`], such as `--any-order` | [`Plan::with_empty_logs`] |
 //!
 //! ```
 //! use std::path::Path;

@@ -122,10 +122,6 @@ pub struct Choices {
     pub any_order: bool,
     /// The entry after which all writes are given up; see [`Plan::back_to`].
     pub back_to: Option<u64>,
-    /// Whether lost servers stay in the gossip snapshots. This is only to continue a recovery of version 0.4.0 or older.
-    pub keeps_lost_nodes: bool,
-    /// Whether Raft may keep the old address of a leader. This is only to continue a recovery of version 0.5.0 or older.
-    pub keeps_old_address: bool,
 }
 
 /// Whether a server was restored, copied, rolled back, wiped or damaged. Without that, Raft is safe in any order.
@@ -258,7 +254,7 @@ pub struct Step {
     pub text: String,
     /// If set, the file of this [`Action::Create`] gets the content [`empty_log`](crate::empty_log()) of this term.
     ///
-    /// [`Plan::new`] never returns such a step. It cannot be undone without a copy of the file's folder.
+    /// The caller must write that content. The step cannot be undone without a copy of the file's folder.
     pub empty_log_term: Option<u64>,
 }
 

@@ -37,11 +37,10 @@ pub struct ConfigDetails {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub other_seeds: Vec<String>,
     /// The number of servers for which the first election waits: 1 with `bootstrap`, and 0 if neither that nor
-    /// `bootstrap_expect` is set. Facts of version 0.5.0 or older have none.
+    /// `bootstrap_expect` is set.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bootstrap_expect: Option<u64>,
-    /// The entries of `start_join`, of which one must answer, or the agent exits. Facts of version 0.6.0 or older
-    /// have none.
+    /// The entries of `start_join`, of which one must answer, or the agent exits.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub start_join: Vec<String>,
 }

@@ -26,8 +26,7 @@ pub struct GossipDetails {
     pub server_names: BTreeMap<String, String>,
     /// The servers whose names have first appeared since the last start that the log clearly shows, in that order.
     ///
-    /// Each is a peer, or the agent itself under a new name. Facts of version 0.6.0 or older have `None`, and so have
-    /// those of a log that does not show this.
+    /// Each is a peer, or the agent itself under a new name. This is `None` if the log shows no such start.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub arrivals: Option<Vec<crate::Node>>,
     /// The names of the servers that were recorded last at an address which another node had before.

@@ -17,7 +17,7 @@ pub struct RaftDetails {
     /// sends an intact one.
     pub damaged_snapshots: Vec<String>,
     /// Whether the intact snapshot has a higher term than the server, than a later entry, or than a snapshot with more
-    /// entries, as after a deleted `raft.db`. Facts of version 0.6.7 and older lack this and the next three fields.
+    /// entries, as after a deleted `raft.db`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_low_term: bool,
     /// With a low term: the last entry of the old snapshot after which the log begins, if there is one.
@@ -35,7 +35,7 @@ pub struct RaftDetails {
     pub last_time: Option<u64>,
     /// The index of the last entry that has only a part of a large value of Consul.
     pub last_chunk: Option<u64>,
-    /// The term and the vote, also of a store without entries. `None` if they cannot be read, or were not gathered.
+    /// The term and the vote, also of a store without entries. `None` if they cannot be read.
     pub ballot: Option<Ballot>,
     /// What a recovery has moved away, while the server has not got it back. The caller fills this in.
     pub emptied: Option<Emptied>,
@@ -142,7 +142,7 @@ pub struct WalFaults {
     /// The last entry before a hole in the last segment. A start without a recovery drops all later ones.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub before_hole: Option<u64>,
-    /// Where that hole is. Facts of version 0.6.0 lack this.
+    /// Where that hole is.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hole: Option<Hole>,
 }

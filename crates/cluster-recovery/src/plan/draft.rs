@@ -15,7 +15,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Action, Cause, Circumstances, Kind, Plan, Restored, Step, Turn};
+use super::{Action, Cause, Choices, Circumstances, Kind, Plan, Restored, Step, Turn};
 use crate::details::Emptied;
 use crate::facts::{Config, Facts, Gossip, Node, Product, Raft, host_of};
 use crate::log::{Log, Server};
@@ -31,23 +31,10 @@ pub(super) struct Draft<'a> {
     pub(super) product: Product,
     pub(super) agents: Vec<Agent<'a>>,
     pub(super) circumstances: Circumstances<'a>,
-    pub(super) rules: Rules,
+    pub(super) choices: Choices,
     /// The plan whose outcome is judged, if this is the second judgement.
     pub(super) first: Option<&'a FirstJudgement>,
     pub(super) plan: Plan,
-}
-
-/// What a plan may do.
-#[derive(Clone, Copy, Default)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a choice of its own")]
-pub(super) struct Rules {
-    /// Whether the caller can write an empty log in place of a `raft` that moves away.
-    pub(super) may_empty: bool,
-    pub(super) any_order: bool,
-    /// The entry after which the operator gives up all writes.
-    pub(super) back_to: Option<u64>,
-    pub(super) keeps_lost_nodes: bool,
-    pub(super) keeps_old_address: bool,
 }
 
 /// What the second judgement takes over from the plan whose outcome it judges, because no file shows it.
@@ -106,7 +93,7 @@ impl<'a> Draft<'a> {
         given: &[(&'a str, &'a Facts)],
         stand_ins: &'a [Option<Log>],
         circumstances: Circumstances<'a>,
-        rules: Rules,
+        choices: Choices,
     ) -> Result<Self, String> {
         let mut products = given.iter().filter_map(|(_, facts)| facts.product);
         let product =
@@ -122,8 +109,8 @@ impl<'a> Draft<'a> {
         // Each machine may get the facts in another order, and must still break every tie in the same way.
         agents.sort_by_key(|agent| (&agent.facts.host, &agent.facts.directory, &agent.facts.id));
         let plan =
-            Plan { product: Some(product), is_any_order: rules.any_order, ..Plan::default() };
-        Ok(Self { product, agents, circumstances, rules, first: None, plan })
+            Plan { product: Some(product), is_any_order: choices.any_order, ..Plan::default() };
+        Ok(Self { product, agents, circumstances, choices, first: None, plan })
     }
 
     /// Notes that a refusal may end with or without `--any-order`, whichever this plan lacks, and returns the refusal.

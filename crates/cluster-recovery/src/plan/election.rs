@@ -161,9 +161,7 @@ pub(super) fn old_address(draft: &mut Draft<'_>, newest: &Log) -> Option<(Kind, 
     let can_be_listed = |agent: &&Agent<'_>| {
         agent.facts.is_server && moved.iter().all(|voter| !agent.is_at(&voter.address))
     };
-    if moved.is_empty()
-        || draft.rules.keeps_old_address
-        || draft.agents.iter().filter(can_be_listed).count() >= MIN_SERVERS_TO_MOVE
+    if moved.is_empty() || draft.agents.iter().filter(can_be_listed).count() >= MIN_SERVERS_TO_MOVE
     {
         return None;
     }
@@ -309,7 +307,7 @@ pub(super) fn peers_file(
         }
     }
     let Some(fault) = large_value(draft) else { return Ok(peers) };
-    if draft.rules.any_order {
+    if draft.choices.any_order {
         let why = format!(
             "--any-order needs a peers.json, but {fault}; these servers need a start order"
         );

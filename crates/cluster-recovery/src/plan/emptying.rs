@@ -54,9 +54,9 @@ pub(super) fn require_newest(draft: &mut Draft<'_>) -> Result<(), String> {
 
 /// Plans an empty log for each server whose `raft` moves away, and for any order also for each that has none.
 pub(super) fn give_empty_logs(draft: &mut Draft<'_>) -> Result<(), String> {
-    let Some(newest) = draft.newest().filter(|_| draft.rules.may_empty) else { return Ok(()) };
+    let Some(newest) = draft.newest() else { return Ok(()) };
     let term = highest_term(draft.agents.iter()).saturating_add(1);
-    let is_any_order = draft.rules.any_order;
+    let is_any_order = draft.choices.any_order;
     let mut emptied = Vec::new();
     for at in 0..draft.agents.len() {
         let agent = &draft.agents[at];

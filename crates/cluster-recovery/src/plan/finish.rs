@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use super::draft::{Agent, Draft};
-use super::{Action, Member, Plan, Role, Step, any_order, startup};
+use super::{Action, Member, Plan, Role, any_order, startup};
 use crate::facts::short_hash;
 use crate::log::Log;
 
@@ -18,7 +18,7 @@ impl Draft<'_> {
         // A repeated argument, or a fault in both keyrings of an agent, gives the same warning again.
         let mut seen = HashSet::new();
         self.plan.warnings.retain(|text| seen.insert(text.clone()));
-        if self.rules.any_order {
+        if self.choices.any_order {
             any_order::sort_steps(&mut self);
         }
         self.plan.steps.sort_by_key(|step| phase(&step.action));
@@ -49,14 +49,8 @@ impl Draft<'_> {
         let mut text = String::new();
         for agent in &self.agents {
             let own = self.plan.steps.iter().filter(|step| step.agent == agent.number);
-            // A journal of version 0.3.0 must give the same id, although its plan only moves `raft` away.
-            let is_added = |step: &&Step| {
-                step.empty_log_term.is_some() && agent.is_discarded && !self.rules.any_order
-            };
-            let actions: Vec<_> =
-                own.filter(|step| !is_added(step)).map(|step| &step.action).collect();
-            // A journal of version 0.2.0 must give the same id, so the details count only through the steps.
-            text += &serde_json::json!([agent.facts.without_details(), actions]).to_string();
+            let actions: Vec<_> = own.map(|step| &step.action).collect();
+            text += &serde_json::json!([agent.facts.comparable(), actions]).to_string();
         }
         short_hash(text.as_bytes())
     }

@@ -69,7 +69,7 @@ pub(super) fn connect(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), String> 
     // A lost server keeps no cluster from serving, so it is no reason to change one that needs nothing else.
     let lost = LostNodes::of(draft, lost);
     let is_changed = !is_untouched || needs.iter().any(Need::writes);
-    if is_changed && !lost.is_empty() && !draft.rules.keeps_lost_nodes {
+    if is_changed && !lost.is_empty() {
         (needs, wan) = in_both_pools(draft, &lost);
     }
     let mut faults: BTreeMap<Fault, Vec<String>> = BTreeMap::new();

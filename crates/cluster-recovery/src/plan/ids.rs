@@ -112,7 +112,7 @@ pub(super) fn renew(draft: &mut Draft<'_>, peers: Option<&[Server]>) {
         } else if !taken.insert(id) {
             // If the agent had a log, `restore` has reported this.
             agent.facts.log().is_none().then_some("has the node id of another agent")
-        } else if is_voter && !draft.rules.any_order && (may_win || !may_stay) {
+        } else if is_voter && !draft.choices.any_order && (may_win || !may_stay) {
             Some("would vote under its old node id, without the log that it had")
         } else {
             continue;

@@ -92,7 +92,7 @@ pub(super) fn warn(draft: &mut Draft<'_>) {
             && !newest.servers().iter().any(is_it)
     };
     let removed = draft.titles(is_removed);
-    let advice = if draft.rules.any_order { ", name it with --lost," } else { "" };
+    let advice = if draft.choices.any_order { ", name it with --lost," } else { "" };
     if !removed.is_empty() {
         draft.plan.warnings.push(format!(
             "Raft has removed {removed}, which this plan brings back; if it has left on purpose, leave out its \

@@ -26,7 +26,7 @@ pub(super) fn check_readable(draft: &mut Draft<'_>) -> Result<(), String> {
                     draft.discard_log(at);
                 }
             }
-            Raft::Empty if !draft.rules.any_order => {
+            Raft::Empty if !draft.choices.any_order => {
                 let text =
                     format!("{title} has no Raft data, so it must not take part in an election");
                 draft.cause(Kind::RaftData, text);
@@ -37,15 +37,6 @@ pub(super) fn check_readable(draft: &mut Draft<'_>) -> Result<(), String> {
     let servers: Vec<_> = draft.agents.iter().filter(|agent| agent.facts.is_server).collect();
     if draft.newest().is_some() || servers.is_empty() {
         return salvage;
-    }
-    // Old facts do not list the snapshots beside a damaged log.
-    if servers
-        .iter()
-        .any(|agent| agent.facts.raft != Raft::Empty && !agent.facts.details.is_gathered)
-    {
-        return Err("the given logs are damaged, and these facts do not show whether a snapshot is intact; run \
-                    `serfsnap facts` again with this version"
-            .into());
     }
     let is_damaged = servers.iter().any(|agent| agent.facts.raft != Raft::Empty);
     let fault = if is_damaged {

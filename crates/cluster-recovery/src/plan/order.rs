@@ -205,7 +205,7 @@ fn has_majority(
 
 /// Returns whether a candidate can reach the term of a voter's last vote, and has the address that got it.
 ///
-/// Each election that it loses raises its term by one. Older facts have no vote, so it may be for any server.
+/// Each election that it loses raises its term by one. A vote that cannot be read may be for any server.
 fn may_repeat_vote(voter: &Agent<'_>, candidate: &Agent<'_>) -> bool {
     let (Some(theirs), Some(own)) = (voter.log.and(voter.facts.log()), candidate.log) else {
         return false;
@@ -222,17 +222,15 @@ fn refusal(draft: &Draft<'_>) -> String {
     let stale = listed(draft.stale().into_iter().map(|at| draft.title(at)));
     let has_no_ballot =
         |agent: &Agent<'_>| agent.log.is_some() && agent.facts.details.raft.ballot.is_none();
-    if draft.agents.iter().any(has_no_ballot) {
-        format!(
-            "these facts do not show the stored votes, with which the older log of {stale} could win in every start \
-             order; run `serfsnap facts` again with this version"
-        )
+    let cause = if draft.agents.iter().any(has_no_ballot) {
+        "a stored vote cannot be read, and may be"
     } else {
-        format!(
-            "no start order is safe, because a server would repeat its last vote for the older log of {stale}; move \
-             the folder raft of {stale} out of the data directory, and ask again"
-        )
-    }
+        "a server would repeat its last vote"
+    };
+    format!(
+        "no start order is safe, because {cause} for the older log of {stale}; move the folder raft of {stale} out of \
+         the data directory, and ask again"
+    )
 }
 
 fn with_logs(draft: &Draft<'_>) -> Group {

@@ -26,7 +26,7 @@ pub(super) fn check(draft: &Draft<'_>, after: &[Cow<'_, Facts>], lost: Lost) -> 
         given.iter().zip(after).map(|((_, label), facts)| (*label, &**facts)).collect();
     let stand_ins = stand_ins::of(&given);
     let circumstances = Circumstances { moved: &|_| None, ..draft.circumstances };
-    let mut second = Draft::new(&given, &stand_ins, circumstances, draft.rules)?;
+    let mut second = Draft::new(&given, &stand_ins, circumstances, draft.choices)?;
     let first = first_judgement(draft, &second, lost);
     second.first = Some(&first);
     let by_hand = |draft: &Draft<'_>, agent: usize| {

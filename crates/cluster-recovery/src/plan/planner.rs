@@ -1,57 +1,60 @@
 //! The functions that make a plan from facts.
 
-use super::draft::{Draft, Rules};
+use std::collections::BTreeSet;
+
+use super::draft::{Draft, listed};
 use super::stages::run_stages;
 use super::{
     Choices, Circumstances, Plan, any_order, emptying, history, lost, outcome, outside, stand_ins,
 };
+use crate::details::Details;
 use crate::facts::Facts;
 
 impl Plan {
-    /// Judges the agents, each given as a label for people and its facts.
+    /// Judges the agents, each given as a label for people and its facts, with the default [`Choices`].
     ///
     /// The steps depend neither on the order nor on the labels, so every machine arrives at the same plan.
+    /// The caller must carry out [`Step::empty_log_term`](super::Step::empty_log_term).
+    /// Facts that are not [current](Facts::is_current) get a refusal.
     /// If only a snapshot is left, this refuses and names it as [`fallback`](Self::fallback).
     #[must_use]
     pub fn new(agents: &[(&str, &Facts)], circumstances: Circumstances<'_>) -> Self {
-        Self::judge(agents, circumstances, Rules::default())
+        Self::with_empty_logs(Choices::default(), agents, circumstances)
     }
 
     /// Judges the agents as [`new`](Self::new) does, but may give up all writes after the entry `index`.
     ///
-    /// The index must be one that a refusal has named. The caller must carry out [`Step::empty_log_term`].
+    /// The index must be one that a refusal has named.
     #[must_use]
     pub fn back_to(
         index: u64,
         agents: &[(&str, &Facts)],
         circumstances: Circumstances<'_>,
     ) -> Self {
-        Self::judge(agents, circumstances, Rules { back_to: Some(index), ..Rules::default() })
+        let choices = Choices { back_to: Some(index), ..Choices::default() };
+        Self::with_empty_logs(choices, agents, circumstances)
     }
 
-    /// Judges the agents as `serfsnap` does. The caller must carry out [`Step::empty_log_term`].
+    /// Judges the agents as [`new`](Self::new) does, with the operator's choices.
     ///
-    /// Unlike in the other plans, a server whose `raft` moves away gets an empty log, with which it cannot begin a
-    /// cluster of its own.
+    /// In every plan, a server whose `raft` moves away gets an empty log, with which it cannot begin a cluster of its
+    /// own. The exception is Nomad with `raft/wal`, which would not use that log.
     #[must_use]
     pub fn with_empty_logs(
         choices: Choices,
         agents: &[(&str, &Facts)],
         circumstances: Circumstances<'_>,
     ) -> Self {
-        let Choices { any_order, back_to, keeps_lost_nodes, keeps_old_address } = choices;
-        let rules =
-            Rules { may_empty: true, any_order, back_to, keeps_lost_nodes, keeps_old_address };
         let mut warning = None;
         // A recovery for any order still holds without the choice, unless it would have to give up a further log.
-        if !any_order && agents.iter().any(|(_, facts)| emptying::is_for_any_order(facts)) {
-            let plan = Self::judge(agents, circumstances, Rules { any_order: true, ..rules });
+        if !choices.any_order && agents.iter().any(|(_, facts)| emptying::is_for_any_order(facts)) {
+            let plan = Self::judge(agents, circumstances, Choices { any_order: true, ..choices });
             warning = any_order::half_done(&plan);
             if plan.refusal.is_none() && warning.is_none() {
                 return plan;
             }
         }
-        let mut plan = Self::judge(agents, circumstances, rules);
+        let mut plan = Self::judge(agents, circumstances, choices);
         plan.warnings.splice(..0, warning);
         plan
     }
@@ -64,15 +67,20 @@ impl Plan {
         let unknown =
             Circumstances { lost: &[], now: 0, moved: &|_| None, reach: &|_, _| Vec::new() };
         let stand_ins = stand_ins::of(agents);
-        let draft = Draft::new(agents, &stand_ins, unknown, Rules::default()).ok()?;
+        let draft = Draft::new(agents, &stand_ins, unknown, Choices::default()).ok()?;
         history::first_conflict(&draft).map(|(_, why)| why)
     }
 
-    fn judge(agents: &[(&str, &Facts)], circumstances: Circumstances<'_>, rules: Rules) -> Self {
+    fn judge(
+        agents: &[(&str, &Facts)],
+        circumstances: Circumstances<'_>,
+        choices: Choices,
+    ) -> Self {
         let stand_ins = stand_ins::of(agents);
-        match Draft::new(agents, &stand_ins, circumstances, rules) {
+        match Draft::new(agents, &stand_ins, circumstances, choices) {
             Ok(mut draft) => {
-                let refusal = run_stages(&mut draft).and_then(|lost| {
+                let judged = require_edition(agents).and_then(|()| run_stages(&mut draft));
+                let refusal = judged.and_then(|lost| {
                     let after = outcome::facts_after(&draft);
                     draft.plan.outside = outside::list(&draft, &after);
                     draft.plan.server_names = lost::names_without_log(&draft);
@@ -80,7 +88,31 @@ impl Plan {
                 });
                 draft.finish(refusal.err())
             }
-            Err(refusal) => Self { refusal: Some(refusal), ..Self::default() },
+            Err(refusal) => {
+                let refusal = require_edition(agents).err().unwrap_or(refusal);
+                Self { refusal: Some(refusal), ..Self::default() }
+            }
         }
     }
+}
+
+/// Refuses facts of another edition. A missing field looks like a missing fault, so they could give a false verdict.
+fn require_edition(agents: &[(&str, &Facts)]) -> Result<(), String> {
+    let others = || agents.iter().filter(|(_, facts)| !facts.is_current());
+    // One file can have the facts of several agents.
+    let labels: BTreeSet<_> = others().map(|(label, _)| label).collect();
+    if labels.is_empty() {
+        return Ok(());
+    }
+    let is_newer = others().any(|(_, facts)| facts.details.edition > Details::EDITION);
+    let (fault, version) = if is_newer {
+        ("another version of serfsnap, and can have faults that this one does not know", "the same")
+    } else {
+        ("an older version of serfsnap, and can lack faults that decide the verdict", "this")
+    };
+    Err(format!(
+        "the facts in {} are from {fault}; install {version} version on every machine, and run `serfsnap facts` again \
+         there",
+        listed(labels)
+    ))
 }

@@ -40,7 +40,7 @@ pub(super) fn consider(draft: &mut Draft<'_>) -> Result<(), String> {
     let beyond = snapshots
         .map(|log| log.last)
         .filter(|end| intact.is_none_or(|last| *end > last || end.index > last.index));
-    match (beyond.max(), intact, draft.rules.back_to) {
+    match (beyond.max(), intact, draft.choices.back_to) {
         (Some(end), Some(last), Some(index)) if index == last.index && index != end.index => {
             let text = format!(
                 "the confirmed writes after entry {index} are given up, although a snapshot has them up to entry {}",
@@ -88,7 +88,7 @@ pub(super) fn go_back(draft: &mut Draft<'_>, lost: &mut Lost) -> Result<(), Stri
             plain_start(draft, index)
         ));
     }
-    if draft.rules.back_to != Some(index) {
+    if draft.choices.back_to != Some(index) {
         return Err(format!(
             "no log is intact, but a snapshot has the data up to entry {index}; to go back to it and lose all later \
              writes, use --back-to {index}{}",
@@ -130,7 +130,7 @@ pub(super) fn plain_start(draft: &Draft<'_>, index: u64) -> String {
                  start, because it would erase the new writes"
             )
         }
-        None => "run `serfsnap facts` again with this version, and ask again".to_owned(),
+        None => "run `serfsnap facts` again, and ask again".to_owned(),
     };
     format!(
         "; if {} is the only server, a plain start loses less, because it keeps the entries up to {kept}, but the \

@@ -75,7 +75,7 @@ fn plan_election(draft: &mut Draft<'_>, lost: &Lost) -> Result<Option<Vec<Server
         None => Ok(None),
         Some(newest) => {
             draft.plan.missing = lost::missing_voters(draft);
-            let decide = if draft.rules.any_order { any_order::decide } else { election::decide };
+            let decide = if draft.choices.any_order { any_order::decide } else { election::decide };
             decide(draft, lost, newest)
         }
     };

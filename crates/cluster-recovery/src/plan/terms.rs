@@ -98,14 +98,6 @@ fn refuse_ignored_peers(draft: &Draft<'_>) -> Result<(), String> {
 /// Says what keeps the operator from the way out, or else names its servers and its numbers.
 fn refusal<'a>(draft: &mut Draft<'a>) -> String {
     let low: Vec<_> = low_servers(draft).collect();
-    let outdated = low.iter().filter(|(_, low)| !low.facts.details.raft.has_low_term);
-    let outdated = listed(outdated.map(|(at, _)| draft.title(*at)));
-    if !outdated.is_empty() {
-        return format!(
-            "the Raft snapshot of {outdated} has a higher term than the log, as after a deleted raft.db, and these \
-             facts do not show the way out; start no server, and run `serfsnap facts` again with this version"
-        );
-    }
     if let Some(why) = low.iter().find_map(|(at, low)| low.own_fork(draft, *at)) {
         return why;
     }
@@ -213,12 +205,8 @@ impl<'a> LowTerm<'a> {
         let (is_low, written) = match &facts.raft {
             Raft::Log(log) if log.last != snapshot => (log.has_low_term(), Some(log.last)),
             Raft::Log(log) => (log.has_low_term() || raft.outranked.is_some(), raft.outranked),
-            // A log that continues an outranked snapshot seems to lack entries. Older facts show only the low term.
-            Raft::Damaged(_) => {
-                let is_behind =
-                    raft.ballot.as_ref().is_some_and(|it| (1..snapshot.term).contains(&it.term));
-                (raft.outranked.is_some() || (is_behind && !raft.has_low_term), raft.outranked)
-            }
+            // A log that continues an outranked snapshot seems to lack entries.
+            Raft::Damaged(_) => (raft.outranked.is_some(), raft.outranked),
             Raft::Empty | Raft::Unknown(_) => return None,
         };
         is_low.then_some(Self { facts, snapshot, written })

@@ -46,8 +46,7 @@ fn the_oracle_repeats_a_stored_vote_unless_there_is_a_pre_vote() {
         }
     };
     let machines = vec![machine(0, 2), machine(1, 2), machine(2, 3)];
-    let world =
-        World { product: Product::Consul, machines, is_forked: false, has_old_facts: false };
+    let world = World { product: Product::Consul, machines, is_forked: false, hides_votes: false };
     assert_eq!(VERSIONS.map(|version| world.may_win(version, 0, 0b101)), [true, true, false]);
     assert_eq!(VERSIONS.map(|version| world.may_win(version, 1, 0b110)), [false; 3]);
     assert_eq!(world.check(false), Ok("order"));
@@ -181,7 +180,7 @@ impl World {
         let works = |first: u32| mended.try_order(first, first, &[&newest]).is_ok();
         // Moved servers have further rules, because leaders remove them.
         let has_stayed = self.given().iter().all(|number| self.machines[*number].host == *number);
-        if has_stayed && !plan.is_any_order && !self.has_old_facts {
+        if has_stayed && !plan.is_any_order && !self.hides_votes {
             if (writes_peers || sets_aside || plan.refusal.is_some())
                 && subsets(with_logs).any(works)
             {

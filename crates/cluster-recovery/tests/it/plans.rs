@@ -11,9 +11,9 @@ mod votes;
 
 use cluster_recovery::Product::{Consul, Nomad};
 use cluster_recovery::{
-    Action, Ballot, Block, Choices, Circumstances, Config, Configuration, Contacts, Facts, Gossip,
-    Keyring, Log, Metadata, Node, PeersFile, Plan, Position, Product, Raft, Restored, Server,
-    Snapshot, Store, TermHead, Turn, Verdict,
+    Action, Ballot, Block, Choices, Circumstances, Config, Configuration, Contacts, Details, Facts,
+    Gossip, Keyring, Log, Metadata, Node, PeersFile, Plan, Position, Product, Raft, Restored,
+    Server, Snapshot, Store, TermHead, Turn, Verdict,
 };
 
 const NOW: u64 = 2_000_000_000;
@@ -25,9 +25,7 @@ struct Outage {
     agents: Vec<(String, Facts)>,
     moved: Vec<usize>,
     lost: Vec<String>,
-    back_to: Option<u64>,
-    /// If set, the plan may have empty logs.
-    choices: Option<Choices>,
+    choices: Choices,
     /// Further old and new hosts, by their last numbers in 10.0.1.0/24.
     map: Vec<(usize, usize)>,
 }
@@ -99,10 +97,16 @@ fn damage(facts: &mut Facts) {
     facts.raft = Raft::Damaged("cut".into());
 }
 
+fn current_facts() -> Facts {
+    let mut facts = Facts::default();
+    (facts.details.is_gathered, facts.details.edition) = (true, Details::EDITION);
+    facts
+}
+
 fn cluster(product: Product, size: usize) -> Outage {
     let all: Vec<_> = (1..=size).collect();
     let server = |&n: &usize| {
-        let mut facts = Facts::default();
+        let mut facts = current_facts();
         (facts.host, facts.product, facts.id) = (format!("h{n}"), Some(product), Some(id(n)));
         (facts.is_server, facts.is_server_folder, facts.has_peers_info) = (true, true, true);
         facts.raft = Raft::Log(Log {
@@ -115,7 +119,7 @@ fn cluster(product: Product, size: usize) -> Outage {
             blocks: vec![Block { first: 1, last: at(2, 32), sum: 7 }],
         });
         facts.keyring = keys(&["a"]);
-        (facts.details.is_gathered, facts.details.raft.ballot) = (true, Some(Ballot::default()));
+        facts.details.raft.ballot = Some(Ballot::default());
         facts.gossip.owner = Some(node(n));
         facts.gossip.alive = all.iter().copied().map(node).collect();
         (format!("s{n}"), facts)
@@ -124,8 +128,7 @@ fn cluster(product: Product, size: usize) -> Outage {
         agents: all.iter().map(server).collect(),
         moved: Vec::new(),
         lost: Vec::new(),
-        back_to: None,
-        choices: None,
+        choices: Choices::default(),
         map: Vec::new(),
     }
 }
@@ -147,14 +150,14 @@ impl Outage {
 
     fn wiped(self, numbers: &[usize]) -> Self {
         self.with(numbers, |facts| {
-            let host = std::mem::take(facts).host;
+            let host = std::mem::replace(facts, current_facts()).host;
             (facts.host, facts.is_server, facts.is_server_folder) = (host, true, true);
         })
     }
 
     /// Adds the client s9, which knows these nodes.
     fn client(mut self, knows: &[usize]) -> Self {
-        let mut facts = Facts::default();
+        let mut facts = current_facts();
         (facts.host, facts.product, facts.id) = ("h9".into(), Some(Consul), Some(id(9)));
         (facts.keyring, facts.gossip.owner) = (keys(&["a"]), Some(node(9)));
         facts.gossip.alive = knows.iter().copied().map(node).collect();
@@ -170,14 +173,14 @@ impl Outage {
         Self { lost: words.iter().map(ToString::to_string).collect(), ..self }
     }
 
-    fn back_to(self, index: u64) -> Self {
-        Self { back_to: Some(index), ..self }
+    fn back_to(mut self, index: u64) -> Self {
+        self.choices.back_to = Some(index);
+        self
     }
 
-    fn with_empty_logs(self, any_order: bool) -> Self {
-        let mut choices = Choices::default();
-        (choices.any_order, choices.back_to) = (any_order, self.back_to);
-        Self { choices: Some(choices), ..self }
+    fn any_order(mut self, any_order: bool) -> Self {
+        self.choices.any_order = any_order;
+        self
     }
 
     fn map(self, map: &[(usize, usize)]) -> Self {
@@ -206,10 +209,10 @@ impl Outage {
             self.agents.iter().map(|(label, facts)| (label.as_str(), facts)).collect();
         let circumstances =
             Circumstances { lost: &self.lost, now: NOW, moved: &moved, reach: &reach };
-        match (self.choices, self.back_to) {
-            (Some(choices), _) => Plan::with_empty_logs(choices, &agents, circumstances),
-            (None, Some(index)) => Plan::back_to(index, &agents, circumstances),
-            (None, None) => Plan::new(&agents, circumstances),
+        match (self.choices.any_order, self.choices.back_to) {
+            (true, _) => Plan::with_empty_logs(self.choices, &agents, circumstances),
+            (false, Some(index)) => Plan::back_to(index, &agents, circumstances),
+            (false, None) => Plan::new(&agents, circumstances),
         }
     }
 
@@ -330,12 +333,12 @@ fn only_the_newest_logs_are_listed() {
     let stale = moved
         .clone()
         .with(&[1, 2], |facts| (log(facts).last, log(facts).current_term) = (at(2, 49), 90));
-    stale.check("s1 -raft, s2 -raft, s3 peers=3, s1 later, s2 later");
+    stale.check("s1 -raft, s2 -raft, s1 term=91, s2 term=91, s3 peers=3, s1 later, s2 later");
     let forked = moved
         .with(&[1], |facts| log(facts).last = at(2, 70))
         .with(&[2, 3], |facts| log(facts).last = at(3, 55));
     forked.check("!would replace entries 55 to 70 of s1");
-    forked.lost(&["s1"]).check("s1 -raft, s2 peers=23, s3 peers=23, s1 later");
+    forked.lost(&["s1"]).check("s1 -raft, s1 term=4, s2 peers=23, s3 peers=23, s1 later");
 }
 
 #[test]
@@ -381,10 +384,11 @@ fn no_warning_is_given_twice() {
 
 #[test]
 fn a_server_without_data_waits_for_a_leader() {
-    cluster(Consul, 3).with(&[3], damage).check("s3 -raft, s3 -node-id, s3 later");
+    cluster(Consul, 3).with(&[3], damage).check("s3 -raft, s3 term=3, s3 -node-id, s3 later");
     let two = cluster(Consul, 3).with(&[2, 3], damage);
     two.check("!needs the Raft data of s2");
-    two.lost(&["s2", "s3"]).check("s2 -raft, s3 -raft, s1 peers=1, s2 later, s3 later");
+    two.lost(&["s2", "s3"])
+        .check("s2 -raft, s3 -raft, s2 term=3, s3 term=3, s1 peers=1, s2 later, s3 later");
     cluster(Consul, 3).with(ALL, damage).check("!restore a backup");
     let wiped = cluster(Consul, 3).wiped(&[3]);
     wiped.check_gossip("s3 serf/local.keyring<s1, s3 +s1+s2, s3 later");
@@ -399,11 +403,10 @@ fn logs_that_contradict_each_other_are_not_judged() {
     let alone = base.clone().with(&[1], |facts| apply_peers(facts, &[1]));
     let split = alone.clone().with(&[1], |facts| log(facts).last = at(3, 60));
     split.check("!can each be elected");
-    split
-        .clone()
-        .lost(&["s2", "s3"])
-        .check("s2 -raft, s3 -raft, s2 -node-id, s3 -node-id, s2 later, s3 later");
-    split.lost(&["s1"]).check("s1 -raft, s1 -node-id, s1 later");
+    split.clone().lost(&["s2", "s3"]).check(
+        "s2 -raft, s3 -raft, s2 term=4, s3 term=4, s2 -node-id, s3 -node-id, s2 later, s3 later",
+    );
+    split.lost(&["s1"]).check("s1 -raft, s1 term=4, s1 -node-id, s1 later");
     // A lost server returns with writes that the survivor never had.
     alone
         .without(&[3])
@@ -468,7 +471,7 @@ fn ids_come_back_from_raft() {
         .check("!name its move with --map");
     let behind =
         cluster(Consul, 5).with(&[4, 5], unknown).with(&[1], |facts| log(facts).last = at(2, 51));
-    behind.check("s4 -raft, s5 -raft, s4 later, s5 later");
+    behind.check("s4 -raft, s5 -raft, s4 term=3, s5 term=3, s4 later, s5 later");
     base.clone().with(&[3], |facts| config(facts).id = Some(id(1))).check("s3 configure");
     // A copy of a whole directory must not vote for the server that it has replaced.
     let copy =
@@ -478,7 +481,7 @@ fn ids_come_back_from_raft() {
         (config(facts).name, config(facts).rpc_address) =
             (Some("s3".into()), Some("10.0.1.3:8300".into()));
     });
-    placed.check("s3 -raft, s3 -node-id, s3 later");
+    placed.check("s3 -raft, s3 term=3, s3 -node-id, s3 later");
 }
 
 const MAY_BE_NEWEST: &str =
@@ -733,7 +736,9 @@ fn a_server_at_the_address_of_another_voter_never_counts_twice() {
     for product in [Consul, Nomad] {
         let swapped = cluster(product, 3).map(&[(1, 2), (2, 1)]);
         swapped.check(PEERS_FOR_ALL);
-        swapped.with(&[1], ending(2, 30)).check("s1 -raft, s2 peers=23, s3 peers=23, s1 later");
+        swapped
+            .with(&[1], ending(2, 30))
+            .check("s1 -raft, s1 term=3, s2 peers=23, s3 peers=23, s1 later");
     }
     // At a new address, the same stale log cannot win, and stays.
     cluster(Nomad, 3)
@@ -754,7 +759,7 @@ fn a_voter_that_knows_the_candidate_as_a_non_voter_gives_no_vote() {
         log(facts).configurations.insert(0, all);
     };
     let outage = cluster(Nomad, 3).without(&[1]).with(&[2], behind).with(&[3], promoted);
-    outage.lost(&["s1"]).check("s2 -raft, s3 peers=3, s2 later");
+    outage.lost(&["s1"]).check("s2 -raft, s2 term=3, s3 peers=3, s2 later");
 }
 
 #[test]
@@ -773,8 +778,8 @@ fn after_a_peers_file_only_checksums_prove_a_common_history() {
     forked.check("!contradict each other at or before entry 53");
     let words: Vec<_> = forked.plan().sides.into_iter().map(|side| side.lost).collect();
     assert_eq!(words, [["s1"], ["s2"]]);
-    forked.clone().lost(&["s1", "s3"]).check("s1 -raft, s2 peers=2, s1 later");
-    forked.clone().lost(&["s2", "s3"]).check("s2 -raft, s2 -node-id, s2 later");
+    forked.clone().lost(&["s1", "s3"]).check("s1 -raft, s1 term=4, s2 peers=2, s1 later");
+    forked.clone().lost(&["s2", "s3"]).check("s2 -raft, s2 term=4, s2 -node-id, s2 later");
     forked.with(ALL, |facts| facts.details.raft.term_heads.clear()).check("!no checksum shows");
     assert_eq!(led(vec![0, 0, 1, 2], vec![0, 0, 1]).plan().refusal, None);
 }
@@ -798,8 +803,10 @@ fn backups_that_have_run_replace_no_entry_unasked() {
     let ahead = ran.with(&[3], ending(2, 51));
     ahead.check("!the newer log of s1 would replace entries 51 to 51 of s3");
     ahead.clone().lost(&["s1"]).check("!the newer log of s2 would replace");
-    ahead.clone().lost(&["s3"]).check("s3 -raft, s3 -node-id, s3 later");
-    ahead.lost(&["s1", "s2"]).check("s1 -raft, s2 -raft, s3 peers=3, s1 later, s2 later");
+    ahead.clone().lost(&["s3"]).check("s3 -raft, s3 term=4, s3 -node-id, s3 later");
+    ahead
+        .lost(&["s1", "s2"])
+        .check("s1 -raft, s2 -raft, s1 term=4, s2 term=4, s3 peers=3, s1 later, s2 later");
     let later = cluster(Consul, 3).with(&[1, 2], with_term(at(4, 51), vec![0, 0]));
     later.with(&[3], with_term(at(3, 51), vec![0, 0, 7])).check("!entries 51 to 53 of s3");
 }
@@ -813,10 +820,7 @@ fn the_only_server_learns_that_a_plain_start_keeps_more_than_its_snapshot() {
     };
     for product in [Consul, Nomad] {
         assert!(is_advised(cluster(product, 1).with(&[1], only_snapshot(40))));
-        assert!(is_advised(cluster(product, 1).with(&[1], |facts| {
-            damage(facts);
-            facts.details.is_gathered = true;
-        })));
+        assert!(is_advised(cluster(product, 1).with(&[1], damage)));
         assert!(!is_advised(cluster(product, 1).with(&[1], only_snapshot(45))));
         assert!(!is_advised(cluster(product, 3).with(ALL, only_snapshot(40))));
     }
@@ -839,9 +843,7 @@ fn the_advice_for_a_hole_zeroes_the_rest_of_the_file_before_any_start() {
     assert!(advice(Some("1-a.wal")).contains(command));
     assert!(advice(Some("1-a.wal")).contains("never repeat that command after a start"));
     for unusable in [None, Some("$(x).wal")] {
-        assert!(
-            advice(unusable).ends_with("`serfsnap facts` again with this version, and ask again")
-        );
+        assert!(advice(unusable).ends_with("`serfsnap facts` again, and ask again"));
     }
 }
 
@@ -869,9 +871,8 @@ fn a_start_join_at_which_nothing_will_answer_is_a_step_by_hand() {
 
 #[test]
 fn lost_servers_are_the_cause_with_any_order_too() {
-    let outage = |any_order| {
-        cluster(Nomad, 3).without(&[2, 3]).lost(&["s2", "s3"]).with_empty_logs(any_order)
-    };
+    let outage =
+        |any_order| cluster(Nomad, 3).without(&[2, 3]).lost(&["s2", "s3"]).any_order(any_order);
     assert_eq!(outage(true).plan().causes, outage(false).plan().causes);
     outage(true).check_warning("until their raft folder and their node-id are gone, or they can");
 }
@@ -894,7 +895,9 @@ fn only_the_newest_snapshots_get_an_empty_log() {
     all.without(&[3]).lost(&["s3"]).check("s1 term=2, s2 term=2, s1 peers=12, s2 peers=12");
     let ages = cluster(Consul, 3).with(&[1, 2], only_snapshot(20)).with(&[3], only_snapshot(40));
     ages.clone().back_to(20).check("!use --back-to 40");
-    ages.back_to(40).check("s1 -raft, s2 -raft, s3 term=2, s3 peers=3, s1 later, s2 later");
+    ages.back_to(40).check(
+        "s1 -raft, s2 -raft, s3 term=2, s1 term=3, s2 term=3, s3 peers=3, s1 later, s2 later",
+    );
     cluster(Consul, 3).back_to(40).check("!has no effect");
     let older = cluster(Consul, 3).with(ALL, |facts| {
         let list = Configuration { at: at(2, 40), servers: servers(ALL) };
@@ -907,7 +910,7 @@ fn only_the_newest_snapshots_get_an_empty_log() {
 #[test]
 fn no_log_is_emptied_beside_an_intact_one() {
     let behind = cluster(Consul, 3).with(&[1], only_snapshot(40));
-    behind.check("s1 -raft, s1 -node-id, s1 later");
+    behind.check("s1 -raft, s1 term=3, s1 -node-id, s1 later");
     behind.back_to(40).check("!has no effect");
     let beyond = cluster(Consul, 3).with(&[1], only_snapshot(60));
     for refused in [beyond.clone(), beyond.clone().lost(&["s1"]), beyond.clone().back_to(60)] {
@@ -916,11 +919,10 @@ fn no_log_is_emptied_beside_an_intact_one() {
     let sides: Vec<_> =
         beyond.plan().sides.into_iter().map(|it| (it.lost.join(","), it.back_to)).collect();
     assert_eq!(sides, [("s2,s3".into(), Some(60)), (String::new(), Some(50))]);
-    beyond.clone().back_to(50).check("s1 -raft, s1 -node-id, s1 later");
-    beyond
-        .lost(&["s2", "s3"])
-        .back_to(60)
-        .check("s2 -raft, s3 -raft, s1 term=2, s1 peers=1, s2 later, s3 later");
+    beyond.clone().back_to(50).check("s1 -raft, s1 term=3, s1 -node-id, s1 later");
+    beyond.lost(&["s2", "s3"]).back_to(60).check(
+        "s2 -raft, s3 -raft, s1 term=2, s2 term=3, s3 term=3, s1 peers=1, s2 later, s3 later",
+    );
 }
 
 #[test]
@@ -934,7 +936,6 @@ fn what_a_server_loads_from_raft_is_checked() {
     alone.check("!entry 45 of s1 is a part of a large value");
     alone.with(&[1], |facts| log(facts).snapshot = Some(at(2, 46))).check("s1 peers=1");
     let trapped = cluster(Consul, 1).with(&[1], |facts| log(facts).snapshot = Some(at(7, 40)));
-    trapped.check("!run `serfsnap facts` again");
     trapped.with(&[1], |facts| facts.details.raft.has_low_term = true).check("!`entry=40 term=2`");
     // A former server keeps a log that no other one shares.
     let former = |facts: &mut Facts| {
@@ -1042,7 +1043,7 @@ fn a_server_that_returns_after_its_entries_were_compacted_is_not_overwritten_una
     };
     let dropped = cluster(Nomad, 3).with(&[2, 3], went_on(&[2, 3]));
     dropped.check("!has dropped s1 and the entries to compare");
-    dropped.lost(&["s1"]).check("s1 -raft, s1 later");
+    dropped.lost(&["s1"]).check("s1 -raft, s1 term=4, s1 later");
     cluster(Nomad, 3).with(&[2, 3], went_on(ALL)).check("");
 }
 
@@ -1056,19 +1057,10 @@ fn an_old_address_that_leads_to_another_server_is_no_contact() {
 }
 
 #[test]
-fn a_repeated_map_moves_a_lost_server_only_once() {
-    let mut rotated =
+fn a_rotation_of_addresses_removes_both_lost_servers() {
+    let rotated =
         cluster(Nomad, 3).without(&[1, 2]).lost(&[&id(1), &id(2)]).map(&[(1, 3), (2, 1), (3, 2)]);
     rotated.check_gossip("s3 -s1-s2, s3 peers=3");
-    rotated.choices.get_or_insert_default().keeps_lost_nodes = true;
-    rotated.check_gossip("s3 +s1+s2, s3 peers=3");
-    let edited = rotated.with(&[3], |facts| {
-        let moved = |name, host| Node { address: node(host).address, ..node(name) };
-        (facts.gossip.owner, facts.gossip.alive) =
-            (Some(moved(3, 2)), vec![moved(1, 3), moved(2, 1)]);
-    });
-    edited.check_gossip("s3 peers=3");
-    edited.lost(&["s1", "s2"]).check_gossip("s3 peers=3");
 }
 
 #[test]

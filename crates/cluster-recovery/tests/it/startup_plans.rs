@@ -11,7 +11,8 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use cluster_recovery::Product::{Consul, Nomad};
 use cluster_recovery::read::{self, Content, Disk, FileKind, Files, Ownership, Settings};
 use cluster_recovery::{
-    Action, Circumstances, Facts, KeysInRaft, Log, Node, Plan, Product, Raft, Store, Verdict,
+    Action, AppliedMap, Circumstances, Details, Facts, KeysInRaft, Log, Node, Plan, Product, Raft,
+    Store, Verdict,
 };
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use serde_json::json;
@@ -364,30 +365,13 @@ fn names_in_retry_join_are_not_resolved() {
 }
 
 #[test]
-fn facts_of_the_first_edition_match_and_give_the_same_plan() {
+fn a_seed_without_a_port_gets_the_gossip_port_of_the_agent() {
     let mut servers = Servers::new(Nomad);
-    servers.write("s1/client/state.db", "");
-    servers.configs[0] = r#"ports { serf = 5648 }, client { enabled = false }
+    servers.configs[0] = r#"ports { serf = 5648 }
         server { retry_join = ["a.example", "10.0.1.12:1", "10.0.1.13"] }"#
         .into();
-    let new = servers.facts();
-    assert_eq!(new[0].config.as_ref().unwrap().retry_join, ["10.0.1.12:1", "10.0.1.13:5648"]);
-    let mut old = serde_json::to_value(&new).unwrap();
-    old[0]["config"]["retry_join"][1] = json!("10.0.1.13:4648");
-    for (object, fields) in [
-        (
-            "/0/config/details",
-            &["has_named_seeds", "seeds_at_own_port", "ignores_client_state"][..],
-        ),
-        ("/0/details", &["edition", "client_state", "read_only", "unread_config"]),
-        ("/0/details/raft", &["ballot", "emptied", "oversized", "wal"]),
-    ] {
-        let object = old.pointer_mut(object).unwrap().as_object_mut().unwrap();
-        object.retain(|name, _| !fields.contains(&name.as_str()));
-    }
-    let old: Vec<Facts> = serde_json::from_value(old).unwrap();
-    assert!(new[0].matches(&old[0]));
-    assert_eq!(plan(&new).id, plan(&old).id);
+    let config = servers.facts().remove(0).config.unwrap();
+    assert_eq!(config.retry_join, ["10.0.1.12:1", "10.0.1.13:5648"]);
 }
 
 #[test]
@@ -416,14 +400,37 @@ fn a_log_alone_may_be_of_another_product() {
 }
 
 #[test]
-fn facts_without_details_still_match() {
-    let mut servers = Servers::new(Consul);
-    servers.configs[0] = "datacenter = \"dc1\"".into();
-    let new = servers.facts().remove(0);
-    let mut old = serde_json::to_value(&new).unwrap();
-    old["config"].as_object_mut().unwrap().remove("details").unwrap();
-    old.as_object_mut().unwrap().remove("details").unwrap();
-    assert!(new.matches(&serde_json::from_value(old).unwrap()));
+fn facts_of_another_edition_are_listed_but_give_no_plan() {
+    let current = Servers::new(Consul).facts();
+    assert_eq!(plan(&current).refusal, None);
+    for (edition, version) in [(0, "an older"), (1, "an older"), (Details::EDITION + 1, "another")]
+    {
+        let mut mixed = current.clone();
+        mixed[1].details.edition = edition;
+        assert!(!mixed[1].matches(&current[1]));
+        let refused = plan(&mixed);
+        assert_eq!((refused.agents.len(), refused.steps.len(), refused.causes.len()), (3, 0, 0));
+        let why = refused.refusal.unwrap();
+        assert!(why.starts_with(&format!("the facts in s2 are from {version} version")), "{why}");
+        assert!(why.contains("run `serfsnap facts` again"), "{why}");
+    }
+}
+
+#[test]
+fn facts_that_differ_in_a_detail_do_not_match_and_give_another_id() {
+    let before = Servers::new(Consul).facts();
+    let changed = |change: fn(&mut Details)| {
+        let mut now = before.clone();
+        change(&mut now[0].details);
+        (now[0].matches(&before[0]), plan(&now).id == plan(&before).id)
+    };
+    assert_eq!(changed(|it| it.raft.has_deposed_tail = true), (false, false));
+    assert_eq!(changed(|it| it.gossip.successors.push("s4".into())), (false, false));
+    assert_eq!(changed(|it| it.gossip.applied_map = Some(AppliedMap::default())), (true, true));
+    assert_eq!(
+        changed(|it| it.gossip.server_names.extend([("1".into(), "s1".into())])),
+        (true, true)
+    );
 }
 
 /// Three healthy servers with the Raft data of the corpus, in the layout of a product.

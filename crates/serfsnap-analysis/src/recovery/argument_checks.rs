@@ -105,10 +105,7 @@ fn check_times(given: &[NamedAgent], now: u64, plan: &mut Plan) -> Result<(), St
     undated.dedup();
     if let Some(first) = undated.first() {
         let files = listed([first], undated.len());
-        plan.warnings.push(format!(
-            "the facts in {files} have no time, so they may be outdated; an older serfsnap wrote them, and \
-             checked less"
-        ));
+        plan.warnings.push(format!("the facts in {files} have no time, so they may be outdated"));
     }
     Ok(())
 }

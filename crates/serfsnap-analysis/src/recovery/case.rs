@@ -18,8 +18,8 @@ use super::mapping::{FactsOf, Mapping};
 use super::offers::{Flags, Offer, Search};
 use super::old_facts;
 use super::places::Configs;
-use super::undo_record::undo_command;
-use super::view::{self, OmittedMoves, Owners};
+use super::undo_record::{undo_advice, undo_command};
+use super::view::{self, OmittedMoves};
 use crate::fleet;
 
 const DOCTOR: &str = "serfsnap doctor";
@@ -161,13 +161,13 @@ impl Options {
         let now = now().0 / 1000;
         let mut choices = Choices::default();
         (choices.any_order, choices.back_to) = (self.any_order, self.back_to);
-        let plan_for = |choices: Choices, owners: Owners, facts: FactsOf<'_>| {
+        let plan_for = |facts: FactsOf<'_>| {
             let moved = mapping.once(given, facts);
             let circumstances =
                 Circumstances { lost: &self.lost, now, moved: &moved, reach: &fleet::reach };
             let agents: Vec<_> =
                 given.iter().map(|given| (given.label.as_str(), facts(given))).collect();
-            view::plan(&agents, lists, &moved, owners, |agents| {
+            view::plan(&agents, lists, &moved, |agents| {
                 let mut plan = Plan::with_empty_logs(choices, agents, circumstances);
                 argument_checks::warn_of_networks(agents, mapping, &mut plan);
                 plan
@@ -179,34 +179,18 @@ impl Options {
         let newest = journals().max_by_key(|journal| journal.folder.file_name());
         let repeats = continues && given.iter().all(|given| !given.has_later_facts_file);
         let begun = unfinished.or(newest.filter(|_| repeats)).and_then(|begun| {
-            // A recovery that an older version has begun must end with the plan of that version.
-            let versions =
-                [(Owners::ByEvidence, false), (Owners::ByOrder, false), (Owners::ByOrder, true)];
-            // Version 0.6.1 is the first with an applied map. If its plan differs, it may be for the wrong node.
-            let is_older = begun.after.is_none() && begun.applied_map.is_none();
-            let versions = versions.into_iter().take(if is_older { usize::MAX } else { 1 });
-            let mut plans = versions.map(|(owners, keeps_old_address)| {
-                let mut choices = choices;
-                choices.keeps_lost_nodes = !begun.removes_lost_nodes;
-                choices.keeps_old_address = keeps_old_address;
-                plan_for(choices, owners, &|given| {
-                    given.journal_of(&begun.plan).map_or(&given.facts, |journal| &journal.before)
-                })
+            let found = plan_for(&|given| {
+                given.journal_of(&begun.plan).map_or(&given.facts, |journal| &journal.before)
             });
-            plans.find(|(plan, _)| plan.id == begun.plan)
+            (found.0.id == begun.plan && !begun.needs_undo()).then_some(found)
         });
         let is_begun = begun.is_some();
-        let (mut plan, omitted_moves) =
-            begun.unwrap_or_else(|| plan_for(choices, Owners::ByEvidence, &|given| &given.facts));
-        let interrupted = unfinished.filter(|_| !is_begun).map(|journal| {
-            format!(
-                "an earlier recovery was interrupted; run it again with the same arguments and version, or undo it \
-                 with `{}`",
-                undo_command(&journal.folder)
-            )
-        });
-        if let Some(why) = interrupted
-            .or_else(|| argument_checks::check(given, lists, mapping, now, &mut plan).err())
+        let (mut plan, omitted_moves) = begun.unwrap_or_else(|| plan_for(&|given| &given.facts));
+        if let Some(journal) = unfinished.filter(|_| !is_begun) {
+            plan.withdraw(about_interruption(given, journal));
+        } else if given.iter().all(|given| given.facts.is_current())
+            // Other facts already have a refusal, which no change of the arguments would end.
+            && let Err(why) = argument_checks::check(given, lists, mapping, now, &mut plan)
         {
             plan.withdraw(why);
         }
@@ -320,4 +304,18 @@ impl NamedAgent {
     pub fn journal_of(&self, plan: &str) -> Option<&Journal> {
         self.journal.as_ref().filter(|journal| journal.plan == plan)
     }
+}
+
+/// Says how to go on after an interrupted recovery whose plan is not that of this command.
+fn about_interruption(given: &[NamedAgent], journal: &Journal) -> String {
+    if journal.needs_undo() {
+        // The recovery may have finished in some of the directories.
+        let all = given.iter().flat_map(|given| given.journal.iter().chain(&given.past));
+        let same = all.filter(|other| other.plan == journal.plan);
+        return undo_advice(same.map(|other| other.folder.as_path()));
+    }
+    format!(
+        "an earlier recovery was interrupted; run it again with the same arguments and version, or undo it with `{}`",
+        undo_command(&journal.folder)
+    )
 }

@@ -94,7 +94,7 @@ pub struct NamedAgent {
     pub directory: Option<PathBuf>,
     /// The recovery that has last changed the directory, unless the agent has run since.
     pub journal: Option<Journal>,
-    /// The newest recovery of the directory, if its files have changed since.
+    /// The newest recovery of the directory, if its files have changed since, or if another version has finished it.
     pub(super) past: Option<Journal>,
     /// The Unix time, in seconds, at which the facts were gathered. Those of version 0.2.0 have none.
     pub time: Option<u64>,
@@ -226,8 +226,10 @@ impl LocalDirectory {
         from_files: &[NamedAgent],
         continues: bool,
     ) -> Result<(Option<usize>, NamedAgent), Failure> {
+        let (current, others): (Vec<usize>, Vec<usize>) =
+            self.candidates.iter().partition(|at| from_files[**at].facts.is_current());
         let mut recovered = None;
-        for &at in &self.candidates {
+        for at in current {
             let described = &from_files[at];
             let mut own = directory(&self.path, Some(configs), Some(&described.facts), lists)?;
             // A recovery has changed the directory since, but its journal shows that it began with these facts.
@@ -235,37 +237,24 @@ impl LocalDirectory {
             let is_from_before = begun.is_some_and(|it| continues || it.after.is_none());
             if own.facts.matches(&described.facts) || is_from_before {
                 own.has_later_facts_file = own.journal.is_some() && !is_from_before;
-                // Every machine must judge alike: the age of the facts, and the name if older facts do not show a new one.
+                // Every machine must judge alike, also the age of the facts.
                 (own.time, own.has_facts_file) = (described.time, true);
                 // The facts decide whether the addresses are checked, but the machine may have got new ones since.
                 own.machine_addresses = described
                     .machine_addresses
                     .clone()
                     .map(|stored| own.machine_addresses.take().unwrap_or(stored));
-                if described.facts.details.gossip.newcomer.is_none() {
-                    own.facts.details.gossip.newcomer = None;
-                }
-                let (ours, theirs) =
-                    (&mut own.facts.details.gossip, &described.facts.details.gossip);
-                ours.owner_by_raft.take_if(|_| theirs.owner_by_raft.is_none());
-                if theirs.arrivals.is_none() {
-                    (ours.arrivals, ours.successors) = (None, Vec::new());
-                }
-                if let Some((ours, theirs)) =
-                    own.facts.config.as_mut().zip(described.facts.config.as_ref())
-                {
-                    ours.details.start_join.retain(|_| !theirs.details.start_join.is_empty());
-                }
-                if described.facts.details.edition == 0 {
-                    own.facts = own.facts.first_edition();
-                    if described.facts.details.is_gathered && !is_from_before {
-                        own.facts.details.keystore.in_raft =
-                            described.facts.details.keystore.in_raft;
-                    }
-                }
                 return Ok((Some(at), own));
             }
             recovered = recovered.or(begun.map(|journal| (&described.label, journal.plan.clone())));
+        }
+        // Facts of another edition cannot be compared. They stay, so that the plan refuses them as on other machines.
+        if let Some(&at) = others.first() {
+            let NamedAgent { label, facts, time, .. } = &from_files[at];
+            // The journal may show that new facts are not enough.
+            let own = directory(&self.path, Some(configs), None, lists)?;
+            let (label, facts, time) = (label.clone(), facts.clone(), *time);
+            return Ok((Some(at), NamedAgent { label, facts, time, has_facts_file: true, ..own }));
         }
         if let Some((label, plan)) = recovered {
             let path = shown_path(&self.path);

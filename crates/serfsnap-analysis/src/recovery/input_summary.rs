@@ -34,7 +34,8 @@ pub fn basis(case: &Case) -> Vec<String> {
         0 => String::new(),
         number => format!(" They lack the log of {}.", count(number, "voter")),
     };
-    let from_files = || case.given.iter().filter(|given| given.directory.is_none());
+    let from_files =
+        || case.given.iter().filter(|given| given.directory.is_none() || !given.facts.is_current());
     let age = match from_files().map(|given| given.time).min() {
         None => "as they are now".to_owned(),
         Some(None) => "as of facts without a time".to_owned(),

@@ -28,9 +28,6 @@ pub struct Journal {
     /// Set if this recovery or an earlier one has emptied the log. Without a folder, it was this one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub emptied: Option<Emptied>,
-    /// Whether the plan removes lost servers from the gossip snapshots, which those up to version 0.4.0 do not.
-    #[serde(default)]
-    pub removes_lost_nodes: bool,
     /// The names of servers by id, which the edited snapshots may no longer show. `--lost` still needs them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub server_names: BTreeMap<String, String>,
@@ -91,6 +88,13 @@ impl Journal {
         }
     }
 
+    /// Returns whether another version has begun this recovery and not finished it, so that it can only be undone.
+    ///
+    /// To continue it, this version would need a plan for the facts from before, which are of another edition.
+    pub fn needs_undo(&self) -> bool {
+        self.after.is_none() && !self.before.is_current()
+    }
+
     /// Returns whether the agent has not run since the recovery. A step by hand, such as the copy of a keyring, is no run.
     pub(super) fn has_left(&self, now: &Facts) -> bool {
         self.after
@@ -99,6 +103,8 @@ impl Journal {
     }
 
     /// Returns whether nothing but this recovery has changed the directory since `before`.
+    ///
+    /// The facts of a finished recovery of another edition never match, so its directory gets a new plan.
     pub(super) fn explains(&self, now: &Facts) -> bool {
         let is_untouched =
             || !now.is_running && (self.has_same_log(now) || now.raft == Raft::Empty);

@@ -87,6 +87,18 @@ pub fn undo_command(folder: &Path) -> Command {
     Command::new("serfsnap recover --yes --undo").file(folder)
 }
 
+/// Says how to go on after a recovery that [needs an undo](Journal::needs_undo), and has these folders here.
+pub fn undo_advice<'a>(folders: impl IntoIterator<Item = &'a Path>) -> String {
+    let commands: Vec<_> =
+        folders.into_iter().map(|it| format!("`{}`", undo_command(it))).collect();
+    format!(
+        "a recovery by another version of serfsnap was interrupted, and this version cannot continue it; start no \
+         agent, undo it with {}, and also on every other machine on which it has run; then begin again with this \
+         version",
+        commands.join(" and ")
+    )
+}
+
 /// Fails if an undo has stopped halfway. Such a directory is a mix of two states, which may well look healthy.
 pub(super) fn refuse_if_interrupted(journal: &Journal) -> Result<(), Failure> {
     if journal.undo.as_ref().is_some_and(|record| record.is_begun) {

@@ -16,14 +16,6 @@ const MAX_ENTRIES: usize = 100_000;
 /// A function that returns the new form of `host:port`, if it has moved.
 pub(super) type Moved<'a> = &'a dyn Fn(&str) -> Option<String>;
 
-/// How a plan finds out under which name each agent last ran.
-#[derive(Clone, Copy)]
-pub(super) enum Owners {
-    ByEvidence,
-    /// By the first and last lines of the logs alone. This is only to continue a recovery of version 0.6.0 or older.
-    ByOrder,
-}
-
 /// The nodes that the map moves, but that the plan has not seen in the snapshots of clients, by number.
 #[derive(Default)]
 pub struct OmittedMoves(Vec<Option<Node>>);
@@ -33,15 +25,11 @@ pub(super) fn plan(
     agents: &[(&str, &Facts)],
     lists: &LongLists,
     moved: Moved<'_>,
-    owners: Owners,
     make: impl FnOnce(&[(&str, &Facts)]) -> Plan,
 ) -> (Plan, OmittedMoves) {
     let lists = lists.so_far();
     let mut all: Vec<_> = agents.iter().map(|(_, facts)| Cow::Borrowed(*facts)).collect();
-    let mut warnings = match owners {
-        Owners::ByEvidence => owners::identify(&mut all, &lists, moved),
-        Owners::ByOrder => owners::by_order(&mut all, &lists, moved),
-    };
+    let mut warnings = owners::identify(&mut all, &lists, moved);
     let entries: usize = all.iter().map(|facts| lists.numbers(facts).count()).sum();
     let excerpts = (entries > MAX_ENTRIES).then(|| Excerpts::new(&all, &lists, moved));
     for facts in all.iter_mut().filter(|facts| facts.gossip.alive_key.is_some()) {

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use serfsnap_analysis::recovery::LongLists;
 use serfsnap_analysis::recovery::gather::{self, FactsDocument};
 use serfsnap_analysis::recovery::places::Configs;
+use serfsnap_analysis::recovery::undo_record::undo_advice;
 use serfsnap_files::archive;
 use serfsnap_files::failure::{Failure, Outcome, printed};
 use serfsnap_files::locate::{self, Agents};
@@ -36,7 +37,7 @@ Examples:
   kubectl exec helper-0 -- serfsnap facts /agent > consul-server-0.json
       In a pod that mounts the volume of a stopped server.
 
-Exit codes: 0 printed, also for damaged files; 2 the directory cannot be read.";
+Exit codes: 0 printed, also for damaged files; 2 the directory cannot be read, or needs an undo.";
 
 pub(crate) fn run(args: &Args) -> Outcome {
     let named = args.directory.as_deref().map(only_directory).transpose()?;
@@ -57,6 +58,10 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let given = gather::directory(path, Some(&configs), None, &lists)?;
     // Until an interrupted recovery is finished, all machines must keep to its plan.
     let unfinished = given.journal.filter(|journal| journal.after.is_none());
+    if let Some(journal) = unfinished.as_ref().filter(|journal| journal.needs_undo()) {
+        // `doctor` would refuse the journal's facts, and could only ask for them again.
+        return Err(Failure::at(path, undo_advice([journal.folder.as_path()])));
+    }
     let facts = unfinished.map_or(given.facts, |journal| journal.before);
     if facts.is_running {
         let path = shown_path(path);

@@ -230,9 +230,6 @@ fn begin(case: &Case, agent: usize, directory: &mut DataDirectory) -> Result<Jou
         emptied: member.and_then(|member| member.emptied.clone()),
         server_names: case.plan.server_names.clone(),
         applied_map: case.applied_map.clone(),
-        removes_lost_nodes: (0..case.given.len())
-            .filter_map(|other| case.earlier_journal(other))
-            .all(|earlier| earlier.removes_lost_nodes),
         after: None,
         undo: Some(record),
         folder: PathBuf::new(),

@@ -1,5 +1,7 @@
 //! Checks that the facts, the journals and the guard's record that a release has written are still read in full.
 //!
+//! Such facts give no plan, and such a recovery is undone, not continued.
+//!
 //! `corpus/released/README.md` says how they were written.
 
 use std::collections::BTreeMap;
@@ -9,12 +11,12 @@ use std::process::{Command, Output};
 
 use cluster_guard::Status;
 use cluster_guard::file::{Condition, Reader};
-use cluster_recovery::Facts;
+use cluster_recovery::{Details, Facts};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use test_support::{command, contained, has_programs, paths_in, skip};
 
-use crate::common::{assert_code, corpus, inspect, nodes, serfsnap};
+use crate::common::{assert_code, corpus, inspect, nodes, serfsnap, stderr};
 use crate::session::copy_tree;
 
 const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
@@ -28,10 +30,16 @@ const VOTERS: [(&str, &str); 3] = [
     ("8a5a32cf-eac0-1557-9550-4e0f7aa53833", "10.0.2.13:4647"),
 ];
 
+/// The releases with the facts of `corpus/nomad-servers`.
+const WITH_FACTS: [&str; 3] = ["dc97166", "4342ba1", "71ca5e0"];
+/// The recoveries of these servers with [`MAP`] that were killed.
+const INTERRUPTED: [&str; 2] = ["dc97166/interrupted", "71ca5e0/interrupted"];
+/// The recoveries of these servers with [`MAP`] that ran to their end.
+const FINISHED: [&str; 2] = ["4342ba1/recovered", "71ca5e0/recovered"];
+
 const RELEASES: [Release; 2] = [
     Release {
         commit: "dc97166",
-        recovery: "interrupted",
         guard: GuardRecord {
             ids: [
                 "61df33b0-c2ea-561b-59a6-5b70a2efd767",
@@ -45,7 +53,6 @@ const RELEASES: [Release; 2] = [
     },
     Release {
         commit: "4342ba1",
-        recovery: "recovered",
         guard: GuardRecord {
             ids: [
                 "acd96037-1d09-693c-2eeb-8a03882dc06e",
@@ -62,11 +69,9 @@ const RELEASES: [Release; 2] = [
 /// The files of the first release with `--any-order`. The log of its s1 is stale, and its guard's server is ahead.
 const ANY_ORDER: &str = "released/8c62fcc";
 
-/// A release with files in `corpus/released`.
+/// A release with the record of a guard in `corpus/released`.
 struct Release {
     commit: &'static str,
-    /// The folder with the data directories on which its `recover` has run.
-    recovery: &'static str,
     guard: GuardRecord,
 }
 
@@ -82,15 +87,20 @@ struct GuardRecord {
 }
 
 #[test]
-fn released_facts_give_the_plan() {
-    for release in releases() {
-        let files = SERVERS.map(|name| release.path(&format!("facts/{name}.json")));
-        let doctor = |options: &[&str], code| {
-            plan(
-                &serfsnap().args(["doctor", "--json"]).args(options).args(&files).output().unwrap(),
-                code,
-            )
-        };
+fn released_facts_list_their_servers_and_give_no_plan() {
+    for release in released(WITH_FACTS).chain([corpus(ANY_ORDER)]) {
+        for flags in [&[][..], &[MAP], &["--any-order"]] {
+            let mut doctor = serfsnap();
+            doctor.current_dir(release.join("facts")).args(["doctor", "--json"]).args(flags);
+            assert_asks_for_new_facts(&doctor.args(FACTS).output().unwrap());
+        }
+    }
+}
+
+#[test]
+fn released_facts_have_all_that_their_plan_needed() {
+    for release in released(WITH_FACTS) {
+        let doctor = |flags: &[&str], code| plan_as_current(&release, flags, code);
         let agent = |number| {
             let (name, address) = (format!("s{number}.global"), format!("10.0.1.1{number}:4647"));
             json!({ "name": name, "address": address, "last": { "term": 2, "index": 7 } })
@@ -109,9 +119,9 @@ fn released_facts_give_the_plan() {
 /// The fields of facts have defaults, so a renamed one would be dropped without an error.
 #[test]
 fn released_facts_keep_every_field() {
-    for release in releases() {
+    for release in released(WITH_FACTS) {
         for name in SERVERS {
-            let mut stored = read_json(&release.path(&format!("facts/{name}.json")));
+            let mut stored = read_json(&release.join(format!("facts/{name}.json")));
             let facts: Facts = serde_json::from_value(stored.clone()).unwrap();
             // The tool adds these fields to those of `Facts`.
             stored
@@ -124,59 +134,69 @@ fn released_facts_keep_every_field() {
 }
 
 #[test]
-fn released_facts_match_only_their_unchanged_directories() {
-    for release in releases() {
+fn released_facts_change_no_directory() {
+    for release in released(WITH_FACTS) {
         let Some(host) = Host::with(&corpus("nomad-servers")) else { return };
-        copy_tree(&release.path("facts"), host.0.path());
-
-        let id = host.0.path().join("s2/server/node-id");
-        let unchanged = fs::read(&id).unwrap();
-        fs::write(&id, "00000000-0000-4000-8000-000000000000").unwrap();
-        assert_code(&host.recover(FACTS), 2);
-        fs::write(&id, unchanged).unwrap();
-
-        host.assert_recovers(FACTS);
-    }
-}
-
-#[test]
-fn a_recovery_that_a_release_began_is_continued() {
-    for release in releases() {
-        let Some(host) = Host::with(&release.path(release.recovery)) else { return };
-        host.assert_recovers(SERVERS);
-        // Users may repeat a command that has succeeded.
+        copy_tree(&release.join("facts"), host.0.path());
+        let before = contents(host.0.path());
+        assert_asks_for_new_facts(&host.recover(FACTS));
+        assert!(contents(host.0.path()) == before, "the refusal has changed files");
         host.assert_recovers(SERVERS);
     }
 }
 
-/// Servers on several machines get their facts as files, which must match those in the journals.
+/// Servers on several machines get their facts as files, and `facts` is the first step of a new attempt.
 #[test]
-fn a_recovery_that_a_release_began_is_continued_with_its_facts() {
-    for release in releases() {
-        let Some(host) = Host::with(&release.path(release.recovery)) else { return };
-        copy_tree(&release.path("facts"), host.0.path());
-        host.assert_recovers(FACTS);
+fn every_command_advises_the_undo_of_an_interrupted_recovery_of_a_release() {
+    for recovery in released(INTERRUPTED) {
+        let Some(host) = Host::with(&recovery) else { return };
+        copy_tree(&recovery.with_file_name("facts"), host.0.path());
+        let before = contents(host.0.path());
+        let folders = SERVERS.map(|name| host.relative_undo_folder(name));
+        for agents in [SERVERS, FACTS] {
+            let doctor = host.serfsnap().args(["doctor", "--json"]).args(agents).output().unwrap();
+            for output in [doctor, host.recover(agents)] {
+                let refused = plan(&output, 2);
+                let commands = undo_commands(refused["refusal"].as_str().unwrap());
+                assert_eq!((commands.len(), &refused["steps"]), (3, &json!([])), "{refused}");
+                assert!(
+                    commands.iter().zip(&folders).all(|(it, end)| it.contains(end)),
+                    "{refused}"
+                );
+            }
+        }
+        let facts = host.serfsnap().args(["facts", "s1"]).output().unwrap();
+        assert_code(&facts, 2);
+        assert!(facts.stdout.is_empty() && undo_commands(&stderr(&facts))[0].contains(&folders[0]));
+        assert!(contents(host.0.path()) == before, "a refusal has changed files");
+    }
+}
+
+#[test]
+fn a_finished_recovery_of_a_release_needs_no_further_step() {
+    for recovery in released(FINISHED) {
+        let Some(host) = Host::with(&recovery) else { return };
+        host.assert_is_done(&[MAP], &SERVERS);
+        for (name, file) in SERVERS.into_iter().zip(FACTS) {
+            fs::write(host.0.path().join(file), host.facts(name).to_string()).unwrap();
+        }
+        host.assert_is_done(&[MAP], &FACTS);
     }
 }
 
 #[test]
 fn a_recovery_of_a_release_is_undone() {
-    for release in releases() {
-        let Some(host) = Host::with(&release.path(release.recovery)) else { return };
+    for recovery in released(INTERRUPTED).chain(released(FINISHED)) {
+        let Some(host) = Host::with(&recovery) else { return };
         for name in SERVERS {
             let original = contents(&corpus("nomad-servers").join(name).join("server"));
             let is_original = || contents(&host.0.path().join(name).join("server")) == original;
             assert!(!is_original(), "the recovery has not changed {name}");
-            let folder = host.undo_folder(name);
-            // The mount may hide the path outside of the namespace.
-            let folder = folder.strip_prefix(&host.0).unwrap();
-            let mut undo = host.serfsnap();
-            assert_code(
-                &undo.args(["recover", "--yes", "--undo"]).arg(folder).output().unwrap(),
-                0,
-            );
+            let words = ["recover", "--yes", "--undo", &host.relative_undo_folder(name)];
+            assert_code(&host.serfsnap().args(words).output().unwrap(), 0);
             assert!(is_original(), "{name} does not have its original files");
         }
+        host.assert_recovers(SERVERS);
     }
 }
 
@@ -212,10 +232,7 @@ fn the_record_of_a_released_guard_is_read() {
 }
 
 #[test]
-fn released_facts_give_the_plan_for_any_order() {
-    let mut doctor = serfsnap();
-    doctor.current_dir(corpus(ANY_ORDER).join("facts"));
-    doctor.args(["doctor", "--json", "--any-order", MAP]).args(FACTS);
+fn released_facts_have_all_that_their_plan_for_any_order_needed() {
     let voters =
         [VOTERS[0], VOTERS[2]].map(|(id, address)| json!({ "id": id, "address": address }));
     let steps = json!([
@@ -229,7 +246,7 @@ fn released_facts_give_the_plan_for_any_order() {
     ]);
     let start = json!({ "first": FACTS, "later": [] });
     let expected = json!({ "any_order": true, "machines": FACTS, "start": start, "steps": steps });
-    contained(&expected, &plan(&doctor.output().unwrap(), 1)).unwrap();
+    contained(&expected, &plan_as_current(&corpus(ANY_ORDER), &["--any-order", MAP], 1)).unwrap();
 }
 
 #[test]
@@ -253,7 +270,7 @@ fn released_details_of_faults_keep_every_field() {
         "read_only": { "folder": ".", "is_configured": true },
         "unread_config": { "fault": "s1.hcl: permission denied", "is_fatal": true },
     });
-    let details: cluster_recovery::Details = serde_json::from_value(stored.clone()).unwrap();
+    let details: Details = serde_json::from_value(stored.clone()).unwrap();
     contained(&stored, &json!(details)).unwrap();
 }
 
@@ -275,7 +292,7 @@ fn released_new_names_and_start_join_and_the_place_of_a_hole_are_kept() {
         "gossip": { "arrivals": [{ "name": "s4", "address": "10.0.1.12:8301" }], "successors": ["s4"] },
         "raft": { "wal": { "hole": { "file": "last.wal", "kept_bytes": 216, "size_bytes": 4096 } } },
     });
-    let details: cluster_recovery::Details = serde_json::from_value(stored.clone()).unwrap();
+    let details: Details = serde_json::from_value(stored.clone()).unwrap();
     contained(&stored, &json!(details)).unwrap();
 
     let stored = json!({ "start_join": ["10.0.1.12:8301"] });
@@ -296,106 +313,84 @@ fn the_released_details_of_low_terms_are_kept() {
 }
 
 #[test]
-fn the_released_addresses_of_a_machine_are_still_compared() {
-    let mut doctor = serfsnap();
-    doctor.args(["doctor", "--json", "--lost=s2,s3"]).arg(corpus("released/7b8f186/facts/s1.json"));
-    let warnings = plan(&doctor.output().unwrap(), 1)["warnings"].to_string();
-    assert!(warnings.contains("10.0.7.11"), "{warnings}");
+fn the_released_addresses_of_a_machine_are_read() {
+    let plan = plan_as_current(&corpus("released/7b8f186"), &["--lost=s2,s3"], 1);
+    assert!(plan["warnings"].to_string().contains("10.0.7.11"), "{plan}");
 }
 
 #[test]
-fn repeating_a_released_recovery_for_any_order_changes_nothing() {
+fn a_released_recovery_for_any_order_needs_no_further_step() {
     let Some(host) = Host::after_any_order() else { return };
-    let before = contents(host.0.path());
-    for agents in [SERVERS, FACTS] {
-        let mut recover = host.serfsnap();
-        recover.args(["recover", "--yes", "--json", "--any-order", MAP]).args(agents);
-        let expected = json!({ "any_order": true, "undo": ["<text>", "<text>", "<text>"] });
-        contained(&expected, &plan(&recover.output().unwrap(), 0)).unwrap();
-        let is_unchanged = contents(host.0.path()) == before;
-        assert!(is_unchanged, "the run with {agents:?} has changed files");
-    }
+    host.assert_is_done(&["--any-order", MAP], &SERVERS);
+    assert_asks_for_new_facts(&host.recover(FACTS));
 }
 
+/// That release has left the lost servers in the snapshot.
 #[test]
-fn new_facts_after_a_released_recovery_for_any_order_need_no_step() {
-    let Some(host) = Host::after_any_order() else { return };
-    let mut doctor = host.serfsnap();
-    doctor.args(["doctor", "--json", "--any-order", MAP]).args(SERVERS);
-    assert_eq!(plan(&doctor.output().unwrap(), 0)["steps"], json!([]));
-}
-
-/// That release has left the lost servers in the snapshot, so its plan has other steps than a new one.
-#[test]
-fn a_released_recovery_with_lost_servers_is_repeated_and_continued() {
+fn a_released_recovery_with_lost_servers_is_kept_or_undone() {
     check_recovery_with_lost_servers(ANY_ORDER, &json!([{ "name": "s2.global" }, {}]));
 }
 
 /// Only the journal still has the names that `--lost` gives.
 #[test]
-fn a_released_recovery_that_has_removed_lost_servers_is_repeated_and_continued() {
-    check_recovery_with_lost_servers("released/e65f74b", &json!([]));
-}
-
-#[test]
-fn a_recovery_of_version_0_6_3_is_repeated_and_continued() {
-    check_recovery_with_lost_servers("released/7b8f186", &json!([]));
-}
-
-#[test]
-fn a_recovery_of_version_0_6_4_is_repeated_and_continued() {
-    check_recovery_with_lost_servers("released/3987ca8", &json!([]));
+fn a_released_recovery_that_has_removed_lost_servers_is_kept_or_undone() {
+    for release in ["released/e65f74b", "released/7b8f186", "released/3987ca8"] {
+        check_recovery_with_lost_servers(release, &json!([]));
+    }
 }
 
 fn check_recovery_with_lost_servers(release: &str, outside: &Value) {
     let Some(host) = Host::with(&corpus(release).join("lost")) else { return };
-    let run = |words: &[&str]| {
-        let flags = ["--json", MAP, "--lost=s2,s3", "s1"];
-        plan(&host.serfsnap().args(words).args(flags).output().unwrap(), 0)
-    };
-    let finished = Finished::read(&host, "s1");
-    assert_eq!(run(&["recover", "--yes"])["plan"], finished.journal["plan"]);
-    contained(outside, &run(&["doctor"])["outside"]).unwrap();
-    finished.assert_is_continued_by(|| run(&["recover", "--yes"]));
+    let verdict = host.assert_is_done(&[MAP, "--lost=s2,s3"], &["s1"]);
+    contained(outside, &verdict["outside"]).unwrap();
+    let peers = || read_json(&host.0.path().join("s1/server/raft/peers.json"));
+    let released = peers();
+    undo_and_recover(&host, &[]);
+    assert_eq!(peers(), released);
 }
 
 /// That release has left the old addresses in Raft, so a new plan has a `peers.json`, and its plan has none.
 #[test]
-fn a_released_recovery_of_two_moved_servers_is_continued_and_then_completed() {
-    let Some(host) = Host::with(&corpus("released/e65f74b/pair")) else { return };
-    let run = |words: &[&str], code| {
-        plan(&host.serfsnap().args(words).args(["--json", MAP, "s1", "s2"]).output().unwrap(), code)
-    };
-    let (folder, file) = (host.undo_folder("s2"), host.0.path().join("s2/serf/local.snapshot"));
-    let (mut journal, finished) =
-        (read_json(&folder.join("journal.json")), fs::read(&file).unwrap());
-    journal["after"] = Value::Null;
-    fs::write(folder.join("journal.json"), journal.to_string()).unwrap();
-    fs::copy(folder.join("serf-local.snapshot.bak"), &file).unwrap();
-    assert_eq!(run(&["recover", "--yes"], 0)["plan"], journal["plan"]);
-    assert_eq!(fs::read(&file).unwrap(), finished);
-
-    let peers = json!([{ "action": "write-peers" }, { "action": "write-peers" }]);
-    contained(&peers, &run(&["doctor"], 1)["steps"]).unwrap();
-    contained(&peers, &run(&["recover", "--yes"], 0)["steps"]).unwrap();
-    assert_eq!(run(&["doctor"], 0)["steps"], json!([]));
+fn a_released_recovery_of_two_moved_servers_is_completed_or_undone() {
+    for is_interrupted in [false, true] {
+        let Some(host) = Host::with(&corpus("released/e65f74b/pair")) else { return };
+        let run = |words: &[&str], code| {
+            let flags = ["--json", MAP, "s1", "s2"];
+            plan(&host.serfsnap().args(words).args(flags).output().unwrap(), code)
+        };
+        let mut steps = vec![json!({ "action": "write-peers" }); 2];
+        if is_interrupted {
+            host.mark_unfinished("s2");
+            host.undo_as_advised(&run(&["recover", "--yes"], 2));
+            steps.splice(..0, vec![json!({ "action": "edit-snapshot" }); 4]);
+        }
+        contained(&json!(steps), &run(&["doctor"], 1)["steps"]).unwrap();
+        contained(&json!(steps), &run(&["recover", "--yes"], 0)["steps"]).unwrap();
+        assert_eq!(run(&["doctor"], 0)["steps"], json!([]));
+    }
 }
 
 /// That release is the first whose journal has the applied map.
 #[test]
-fn a_released_exchange_of_addresses_is_not_repeated_and_is_continued() {
+fn a_released_exchange_of_addresses_is_not_repeated_and_is_undone() {
     let Some(host) = Host::with(&corpus("released/ad01f03/exchanged")) else { return };
-    let run = |words: &[&str]| {
-        let flags = ["--json", "--map=10.0.1.11=10.0.1.12", "--map=10.0.1.12=10.0.1.11"];
-        plan(&host.serfsnap().args(words).args(flags).args(SERVERS).output().unwrap(), 0)
-    };
-    let finished = Finished::read(&host, "s2");
+    let flags = ["--map=10.0.1.11=10.0.1.12", "--map=10.0.1.12=10.0.1.11"];
+    let journal = read_json(&host.undo_folder("s2").join("journal.json"));
     let applied = &host.facts("s2")["details"]["gossip"]["applied_map"];
     assert_eq!(applied["addresses"][VOTERS[0].0], "10.0.1.11:4647");
-    contained(&finished.journal["applied_map"], applied).unwrap();
+    contained(&journal["applied_map"], applied).unwrap();
     let agents = [12, 11, 13].map(|host| json!({ "address": format!("10.0.1.{host}:4647") }));
-    contained(&json!({ "steps": [], "agents": agents }), &run(&["doctor"])).unwrap();
-    finished.assert_is_continued_by(|| run(&["recover", "--yes"]));
+    contained(&json!(agents), &host.assert_is_done(&flags, &SERVERS)["agents"]).unwrap();
+
+    // The advice must also name the two directories in which the recovery has finished.
+    host.mark_unfinished("s2");
+    let mut doctor = host.serfsnap();
+    doctor.args(["doctor", "--json"]).args(flags).args(SERVERS);
+    host.undo_as_advised(&plan(&doctor.output().unwrap(), 2));
+    for name in SERVERS {
+        let files = |root: &Path| contents(&root.join(name).join("server"));
+        assert!(files(host.0.path()) == files(&corpus("nomad-servers")), "{name} is not as before");
+    }
 }
 
 /// That release has written the address of another node into `peers.json`, so its plan must not be continued.
@@ -422,10 +417,11 @@ fn an_interrupted_recovery_against_a_move_in_raft_is_refused_with_its_undo() {
 #[test]
 fn an_interrupted_recovery_without_the_facts_of_a_clone_is_refused_with_its_undo() {
     let Some(host) = Host::with(&corpus("released/3987ca8/cloned")) else { return };
-    // The facts of s1 are from today, and `recover` refuses facts that are more than a day apart.
+    // The facts of s1 are from today, and `recover` refuses facts that are more than a day apart, or of an older edition.
     let path = host.0.path().join("clone.json");
     let mut clone = read_json(&path);
     clone["time"] = host.facts("s1")["time"].take();
+    clone["details"]["edition"] = Details::EDITION.into();
     fs::write(path, clone.to_string()).unwrap();
     undo_and_recover(&host, &["--config=s1.hcl", "clone.json"]);
     let expected = json!({ "id": null, "peers_file": null });
@@ -446,11 +442,9 @@ fn undo_and_recover(host: &Host, flags: &[&str]) {
         let words = ["recover", "--yes", "--json", MAP, "--lost=s2,s3", "s1"];
         plan(&host.serfsnap().args(words).args(flags).output().unwrap(), code)
     };
-    Finished::read(host, "s1").interrupt();
-    let refused = recover(2);
-    let undo = refused["refusal"].as_str().unwrap().split('`').nth(1).unwrap();
-    assert!(undo.starts_with("serfsnap recover --yes --undo "), "{refused}");
-    assert_code(&host.serfsnap().args(undo.split(' ').skip(1)).output().unwrap(), 0);
+    host.mark_unfinished("s1");
+    fs::remove_file(host.0.path().join("s1/server/raft/peers.json")).unwrap();
+    host.undo_as_advised(&recover(2));
     recover(0);
 }
 
@@ -589,13 +583,48 @@ impl Host {
         plan(&self.serfsnap().args(["facts", name]).output().unwrap(), 0)
     }
 
-    /// Returns the folder of the only recovery of a server.
+    /// Returns the folder of the only recovery of a server, apart from those that are undone.
     #[track_caller]
     fn undo_folder(&self, name: &str) -> PathBuf {
         let mut folders = paths_in(self.0.path().join(name).join("serfsnap-recover"));
-        folders.retain(|path| path.is_dir());
+        folders.retain(|path| path.join("journal.json").is_file());
         assert_eq!(folders.len(), 1, "not one recovery: {folders:?}");
         folders.remove(0)
+    }
+
+    /// Returns that folder as a path from `/srv`, because the mount may hide the path outside of the namespace.
+    fn relative_undo_folder(&self, name: &str) -> String {
+        self.undo_folder(name).strip_prefix(&self.0).unwrap().to_str().unwrap().to_owned()
+    }
+
+    /// Changes a journal as if its recovery was interrupted before the end.
+    fn mark_unfinished(&self, name: &str) {
+        let path = self.undo_folder(name).join("journal.json");
+        let mut journal = read_json(&path);
+        journal["after"] = Value::Null;
+        fs::write(path, journal.to_string()).unwrap();
+    }
+
+    /// Runs the commands for an undo that a refusal has.
+    #[track_caller]
+    fn undo_as_advised(&self, refused: &Value) {
+        let commands = undo_commands(refused["refusal"].as_str().unwrap());
+        assert!(!commands.is_empty(), "{refused}");
+        for undo in commands {
+            assert_code(&self.serfsnap().args(undo.split(' ').skip(1)).output().unwrap(), 0);
+        }
+    }
+
+    /// Asserts that the cluster will serve, and that `recover` changes nothing. Returns the output of `doctor`.
+    #[track_caller]
+    fn assert_is_done(&self, flags: &[&str], agents: &[&str]) -> Value {
+        let before = contents(self.0.path());
+        let run = |words: &[&str]| {
+            plan(&self.serfsnap().args(words).args(flags).args(agents).output().unwrap(), 0)
+        };
+        assert_eq!(run(&["recover", "--yes", "--json"])["steps"], json!([]));
+        assert!(contents(self.0.path()) == before, "`recover` has changed files");
+        run(&["doctor", "--json"])
     }
 
     /// Asserts that `recover` succeeds, and leaves each server moved, with its log and with one undo folder.
@@ -628,42 +657,48 @@ impl Host {
     }
 }
 
-/// What a finished recovery of a release has left on a server of Nomad.
-struct Finished {
-    journal_path: PathBuf,
-    journal: Value,
-    server: PathBuf,
-    files: BTreeMap<PathBuf, Vec<u8>>,
-}
-
-impl Finished {
-    fn read(host: &Host, name: &str) -> Self {
-        let journal_path = host.undo_folder(name).join("journal.json");
-        let server = host.0.path().join(name).join("server");
-        Self { journal: read_json(&journal_path), files: contents(&server), journal_path, server }
-    }
-
-    /// Takes back the last step, as if it was interrupted.
-    fn interrupt(&mut self) {
-        self.journal["after"] = Value::Null;
-        fs::write(&self.journal_path, self.journal.to_string()).unwrap();
-        fs::remove_file(self.server.join("raft/peers.json")).unwrap();
-    }
-
-    /// Interrupts the recovery, and asserts that `recover` ends the same plan with the same files.
-    #[track_caller]
-    fn assert_is_continued_by(mut self, recover: impl FnOnce() -> Value) {
-        self.interrupt();
-        assert_eq!(recover()["plan"], self.journal["plan"]);
-        let is_equal = contents(&self.server) == self.files;
-        assert!(is_equal, "the files differ from those of the release");
-    }
-}
-
 /// Returns the releases, and prints each commit, so that the output of a failed test names it.
 #[expect(clippy::print_stdout, reason = "the test runner shows the output only after a failure")]
 fn releases() -> impl Iterator<Item = Release> {
     RELEASES.into_iter().inspect(|release| println!("files of {}", release.commit))
+}
+
+/// Returns these paths of `corpus/released`, and prints each, so that the output of a failed test names it.
+#[expect(clippy::print_stdout, reason = "the test runner shows the output only after a failure")]
+fn released<const N: usize>(paths: [&str; N]) -> impl Iterator<Item = PathBuf> {
+    let shown = paths.into_iter().inspect(|path| println!("files of {path}"));
+    shown.map(|path| corpus("released").join(path))
+}
+
+/// Returns the plan for the facts of a release after their edition is raised, which shows what was read of them.
+#[track_caller]
+fn plan_as_current(release: &Path, flags: &[&str], code: i32) -> Value {
+    let folder = tempfile::tempdir().unwrap();
+    let mut doctor = serfsnap();
+    doctor.current_dir(&folder).args(["doctor", "--json"]).args(flags);
+    for path in paths_in(release.join("facts")) {
+        let (mut facts, name) = (read_json(&path), path.file_name().unwrap());
+        facts["details"]["edition"] = Details::EDITION.into();
+        fs::write(folder.path().join(name), facts.to_string()).unwrap();
+        doctor.arg(name);
+    }
+    plan(&doctor.output().unwrap(), code)
+}
+
+/// Asserts that the output lists the three servers, has no plan, and says what to do.
+#[track_caller]
+fn assert_asks_for_new_facts(output: &Output) {
+    let refused = plan(output, 2);
+    let agents = SERVERS.map(|name| json!({ "name": format!("{name}.global") }));
+    let expected = json!({ "verdict": "unknown", "steps": [], "offers": [], "agents": agents });
+    contained(&expected, &refused).unwrap();
+    let why = refused["refusal"].as_str().unwrap();
+    assert!(why.contains("older version") && why.contains("`serfsnap facts` again"), "{why}");
+}
+
+/// Returns the commands for an undo that a sentence has in backticks.
+fn undo_commands(sentence: &str) -> Vec<&str> {
+    sentence.split('`').filter(|part| part.starts_with("serfsnap recover --yes --undo ")).collect()
 }
 
 /// Returns the stored facts of a server, without the fields that the tool adds to those of `Facts`.

@@ -1,8 +1,8 @@
 //! What the tool would read of a cluster, and what its steps would do to it.
 
 use cluster_recovery::{
-    Action, Ballot, Choices, Circumstances, Configuration, Contacts, Facts, Log, Node, Plan,
-    Position, Product, Raft, Server, Snapshot, Store, TermHead,
+    Action, Ballot, Choices, Circumstances, Configuration, Contacts, Details, Facts, Log, Node,
+    Plan, Position, Product, Raft, Server, Snapshot, Store, TermHead,
 };
 
 use super::world::{Machine, Peer, World};
@@ -43,7 +43,7 @@ impl Machine {
         (facts.is_server, facts.is_server_folder, facts.has_peers_info) = (true, true, true);
         (facts.gossip.owner, facts.gossip.alive) =
             (Some(node(number)), (0..size).map(node).collect());
-        facts.details.is_gathered = true;
+        (facts.details.is_gathered, facts.details.edition) = (true, Details::EDITION);
         if !self.is_damaged && self.term > 0 {
             let mut ballot = Ballot::default();
             (ballot.term, ballot.vote_term) = (self.term, self.vote.map_or(0, |(term, _)| term));
@@ -104,8 +104,9 @@ impl World {
     pub(super) fn plan(&self, any_order: bool, further: &[String]) -> Plan {
         let size = self.machines.len();
         let facts = |number: usize| {
-            let facts = self.machines[number].facts(number, self.product, size);
-            if self.has_old_facts { facts.first_edition() } else { facts }
+            let mut facts = self.machines[number].facts(number, self.product, size);
+            facts.details.raft.ballot.take_if(|_| self.hides_votes);
+            facts
         };
         let facts: Vec<_> = self.given().into_iter().map(facts).collect();
         let gone = (0..size).filter(|number| self.machines[*number].log.is_empty()).map(id);
@@ -127,7 +128,7 @@ impl World {
 
     /// Returns the cluster after the steps of these agents.
     pub(super) fn after(&self, plan: &Plan, agents: &[usize]) -> Self {
-        let mut world = Self { has_old_facts: false, ..self.clone() };
+        let mut world = Self { hides_votes: false, ..self.clone() };
         for step in plan.steps.iter().filter(|step| agents.contains(&step.agent)) {
             let machine = &mut world.machines[self.given()[step.agent]];
             match &step.action {

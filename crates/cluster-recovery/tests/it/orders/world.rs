@@ -50,8 +50,8 @@ pub(super) struct World {
     pub(super) product: Product,
     pub(super) machines: Vec<Machine>,
     pub(super) is_forked: bool,
-    /// Whether the facts have no votes, as those of version 0.3.0.
-    pub(super) has_old_facts: bool,
+    /// Whether the stored votes cannot be read.
+    pub(super) hides_votes: bool,
 }
 
 impl World {
@@ -90,7 +90,7 @@ impl World {
             }
         }
         let product = [Product::Consul, Product::Nomad][rng.index(2)];
-        Self { product, machines, is_forked, has_old_facts: rng.one_in(6) }
+        Self { product, machines, is_forked, hides_votes: rng.one_in(6) }
     }
 }
 

@@ -6,7 +6,7 @@ use cluster_recovery::{Ballot, Configuration, Emptied, Facts, Raft, Store, Verdi
 use super::{ALL, Outage, at, cluster, config, damage, ending, log, node, only_snapshot, servers};
 
 fn any_order(size: usize) -> Outage {
-    cluster(Consul, size).with_empty_logs(true)
+    cluster(Consul, size).any_order(true)
 }
 
 /// Returns a change that leaves what `recover --any-order` does, when the newest log ended at entry 60.
@@ -50,14 +50,14 @@ fn servers_that_catch_up_are_no_majority_of_any_list() {
         log(facts).configurations.push(Configuration { at: at(1, 1), servers: servers(&[1]) });
     };
     let founded = cluster(Consul, 3).with(ALL, began_alone);
-    let behind = founded.clone().with(&[2, 3], ending(2, 60)).with_empty_logs(true);
+    let behind = founded.clone().with(&[2, 3], ending(2, 60)).any_order(true);
     behind.check("s1 -raft, s1 term=3, s2 peers=23, s3 peers=23");
     // Without the choice, a new id keeps it from standing, also if the configuration has the id.
     let damaged = founded.with(&[1], damage);
-    damaged.check("s1 -raft, s1 -node-id, s1 later");
+    damaged.check("s1 -raft, s1 term=3, s1 -node-id, s1 later");
     damaged
         .with(&[1], |facts| config(facts).id = facts.id.clone())
-        .check("s1 -raft, s1 configure, s1 later");
+        .check("s1 -raft, s1 term=3, s1 configure, s1 later");
 }
 
 #[test]
@@ -92,14 +92,14 @@ fn lost_writes_and_forks_still_need_the_operator() {
 fn a_second_run_goes_on_where_the_first_has_stopped() {
     let half = any_order(3).with(&[3], ending(2, 60)).with(&[1], emptied(50));
     half.check("s2 -raft, s2 term=3, s3 peers=3");
-    half.clone().with_empty_logs(false).check("s1 -node-id, s1 later");
+    half.clone().any_order(false).check("s1 -node-id, s1 later");
     let both = half.with(&[2], emptied(50));
     both.check("s3 peers=3");
-    both.with_empty_logs(false).check("s3 peers=3");
+    both.any_order(false).check("s3 peers=3");
     let done = any_order(3).with(&[2, 3], ending(2, 60)).with(&[1], emptied(50));
     for outage in [
         done.clone(),
-        done.clone().with_empty_logs(false),
+        done.clone().any_order(false),
         done.with(&[2], |it| log(it).current_term = 7),
     ] {
         assert_eq!(outage.plan().verdict(), Verdict::Serves);
@@ -112,7 +112,7 @@ fn a_second_run_without_the_choice_needs_no_word_for_emptied_servers() {
     let half = cluster(Consul, 3).with(&[1, 2], emptied(50)).with(&[1, 2], |facts| {
         facts.details.raft.emptied.as_mut().unwrap().is_any_order = false;
     });
-    let half = half.with_empty_logs(false);
+    let half = half.any_order(false);
     half.clone().with(&[3], ending(2, 60)).check("s3 peers=3, s1 later, s2 later");
     let later = half.with(&[3], ending(2, 70));
     later.check("s3 peers=3, s1 later, s2 later");
@@ -123,7 +123,7 @@ fn a_second_run_without_the_choice_needs_no_word_for_emptied_servers() {
 #[test]
 fn a_newest_log_that_was_rolled_back_after_a_recovery_is_reported() {
     let rolled_back = any_order(3).with(&[1], emptied(50));
-    for outage in [rolled_back.clone(), rolled_back.with_empty_logs(false)] {
+    for outage in [rolled_back.clone(), rolled_back.any_order(false)] {
         outage.check_warning("up to entry 60 of term 2, but the newest here ends at entry 50");
     }
 }
@@ -160,12 +160,11 @@ fn kept_logs_come_before_a_snapshot_and_a_new_cluster() {
 }
 
 #[test]
-fn only_a_caller_that_asks_gets_empty_logs() {
+fn an_empty_log_keeps_a_server_from_beginning_its_own_cluster() {
     let damaged = cluster(Consul, 3)
         .with(&[3], damage)
         .with(&[3], |facts| config(facts).bootstraps_alone = true);
-    damaged.check("s3 -raft, s3 -node-id, s3 configure, s3 later");
-    damaged.with_empty_logs(false).check("s3 -raft, s3 term=3, s3 -node-id, s3 later");
+    damaged.check("s3 -raft, s3 term=3, s3 -node-id, s3 later");
 }
 
 #[test]
@@ -176,16 +175,16 @@ fn only_consul_takes_an_empty_log_in_place_of_a_wal() {
             .with(ALL, |facts| config(facts).details.store = Some(Store::Wal))
             .with(&[2, 3], ending(2, 60))
     };
-    stale(Consul).with_empty_logs(true).check("s1 -raft, s1 term=3");
-    stale(Consul).with_empty_logs(true).check_warning("s1 will use raft.db in place of raft/wal");
-    stale(Nomad).with_empty_logs(true).check("!Nomad with raft/wal");
-    stale(Nomad).with(&[1], damage).with_empty_logs(false).check("s1 -raft, s1 -node-id, s1 later");
+    stale(Consul).any_order(true).check("s1 -raft, s1 term=3");
+    stale(Consul).any_order(true).check_warning("s1 will use raft.db in place of raft/wal");
+    stale(Nomad).any_order(true).check("!Nomad with raft/wal");
+    stale(Nomad).with(&[1], damage).check("s1 -raft, s1 -node-id, s1 later");
 }
 
 #[test]
 fn a_half_done_recovery_is_named_also_without_the_choice() {
     let half = cluster(Consul, 3).with(&[3], ending(2, 60)).with(&[1], emptied(50));
-    half.with_empty_logs(false).check_warning("--any-order is not done on s2");
+    half.any_order(false).check_warning("--any-order is not done on s2");
 }
 
 #[test]
@@ -211,7 +210,7 @@ fn a_server_that_gets_a_snapshot_needs_the_version_of_its_sender() {
     let warning = "s1 may not load the data with an older version of Nomad than that of s2 and s3";
     let stale = cluster(Nomad, 3).with(&[2, 3], ending(2, 60));
     assert!(!stale.plan().warnings.concat().contains("version"));
-    stale.clone().with_empty_logs(true).check_warning(warning);
+    stale.clone().any_order(true).check_warning(warning);
     stale.moved(ALL).check_warning(warning);
     cluster(Nomad, 3).wiped(&[1]).check_warning(warning);
 }

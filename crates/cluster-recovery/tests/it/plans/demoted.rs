@@ -12,7 +12,7 @@ fn demoted(product: Product, numbers: &[usize]) -> Outage {
 fn the_refusal_names_the_setting_before_lost() {
     for (product, setting) in [(Consul, "`server = true`"), (Nomad, "{ enabled = true }`")] {
         for any_order in [false, true] {
-            let refusal = demoted(product, &[2, 3]).with_empty_logs(any_order).plan().refusal;
+            let refusal = demoted(product, &[2, 3]).any_order(any_order).plan().refusal;
             let refusal = refusal.unwrap();
             assert!(refusal.starts_with("the configuration of s2 and s3 is that of a client"));
             assert!(refusal.find(setting).unwrap() < refusal.find("--lost").unwrap(), "{refusal}");
@@ -23,7 +23,7 @@ fn the_refusal_names_the_setting_before_lost() {
 #[test]
 fn a_plan_names_each_intact_log_that_lost_gives_up() {
     for any_order in [false, true] {
-        let outage = demoted(Consul, &[2, 3]).with_empty_logs(any_order).lost(&[&id(2), &id(3)]);
+        let outage = demoted(Consul, &[2, 3]).any_order(any_order).lost(&[&id(2), &id(3)]);
         assert_eq!(outage.plan().refusal, None);
         for name in ["s2", "s3"] {
             outage.check_warning(&format!(

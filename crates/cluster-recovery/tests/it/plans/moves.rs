@@ -23,7 +23,7 @@ fn check_hosts(outage: &Outage, hosts: &[usize]) {
 fn a_leader_of_fewer_than_three_servers_gets_its_new_address() {
     for product in [Consul, Nomad] {
         for any_order in [false, true] {
-            let outage = |size| cluster(product, size).with_empty_logs(any_order);
+            let outage = |size| cluster(product, size).any_order(any_order);
             outage(1).moved(&[1]).check("s1 peers=1");
             outage(2).moved(&[2]).check("s1 peers=12, s2 peers=12");
             ran_at(outage(1), &[7]).check("!confirm the moves");
@@ -33,12 +33,9 @@ fn a_leader_of_fewer_than_three_servers_gets_its_new_address() {
     cluster(Consul, 2).with(&[2], ending(2, 40)).moved(&[2]).check("");
     let solo = cluster(Consul, 1).moved(&[1]);
     assert!(solo.plan().causes[0].text.ends_with("the peers.json is only a precaution"));
-    let large = solo.clone().with(&[1], |facts| facts.details.raft.last_chunk = Some(45));
+    let large = solo.with(&[1], |facts| facts.details.raft.last_chunk = Some(45));
     large.check("");
     large.check_warning("a peers.json would mend that, but is not safe");
-    let mut begun = solo;
-    begun.choices.get_or_insert_default().keeps_old_address = true;
-    begun.check("");
 }
 
 #[test]
@@ -50,8 +47,7 @@ fn an_entry_that_has_moved_one_server_moves_no_other() {
         log(facts).configurations.insert(0, Configuration { at: at(2, 51), servers: list });
         ending(2, 60)(facts);
     };
-    let rotated =
-        ran_at(cluster(Consul, 3), &[2, 3, 1]).with(&[1, 2], corrected).with_empty_logs(true);
+    let rotated = ran_at(cluster(Consul, 3), &[2, 3, 1]).with(&[1, 2], corrected).any_order(true);
     for map in [&[(1, 2)][..], &[(1, 2), (3, 1)], &[(1, 2), (2, 3), (3, 1)]] {
         check_hosts(&rotated.clone().map(map), &[2, 3, 1]);
     }
@@ -87,7 +83,7 @@ fn a_server_without_an_id_does_not_get_that_of_the_one_whose_address_it_takes() 
 fn servers_that_last_ran_at_one_address_are_named_by_their_addresses_in_raft() {
     // While s1 was down, the others have got the lowest free addresses.
     for hosts in [&[1, 2, 1], &[1, 1, 2]] {
-        let taken = ran_at(cluster(Consul, 3), hosts).with_empty_logs(true);
+        let taken = ran_at(cluster(Consul, 3), hosts).any_order(true);
         taken.check("!Raft has s1 at 10.0.1.1, s2 at 10.0.1.2 and s3 at 10.0.1.3");
         check_hosts(&taken.clone().map(&[(1, 7), (2, 8), (3, 9)]), &[7, 8, 9]);
         check_hosts(&taken.clone().map(&[(1, 1), (2, 2), (3, 3)]), ALL);
@@ -130,8 +126,7 @@ fn a_removed_server_whose_address_another_one_has_is_left_out() {
         log(facts).configurations.insert(0, Configuration { at: at(2, 51), servers: list });
         ending(2, 60)(facts);
     };
-    let shifted =
-        ran_at(cluster(Consul, 3), &[1, 1, 2]).with(&[2, 3], corrected).with_empty_logs(true);
+    let shifted = ran_at(cluster(Consul, 3), &[1, 1, 2]).with(&[2, 3], corrected).any_order(true);
     shifted.check("!leave out the removed server, name its id with --lost");
     check_hosts(&shifted.without(&[1]).lost(&[&id(1)]), &[1, 2]);
 }

@@ -45,7 +45,7 @@ fn lost_servers_leave_the_snapshots_of_both_pools_and_of_clients() {
 #[test]
 fn servers_stay_that_are_given_or_not_named() {
     let damaged = cluster(Consul, 3).with(&[2], damage).without(&[3]).lost(&["s2", "s3"]);
-    damaged.check_gossip("s2 -raft, s1 -s3, s2 -s3, s1 peers=1, s2 later");
+    damaged.check_gossip("s2 -raft, s2 term=3, s1 -s3, s2 -s3, s1 peers=1, s2 later");
     let repaired = cluster(Consul, 3).without(&[3]).with(&[1], |facts| facts.id = None);
     repaired.check_gossip("s1 id=1");
     let replaced = repaired.with(ALL, |facts| {

@@ -47,7 +47,7 @@ fn wrong_ids_never_reach_a_node_id() {
         check_right_peers(&cluster(Nomad, 3).with(ALL, applied(mistake)));
         check_right_peers(&cluster(Consul, 3).with(&[2], applied(mistake)));
         let behind = cluster(Consul, 3).with(&[1], applied(mistake)).with(&[2, 3], ending(2, 60));
-        behind.check("s1 -raft, s1 -node-id, s1 later");
+        behind.check("s1 -raft, s1 term=3, s1 -node-id, s1 later");
     }
     let names = cluster(Consul, 3).with(ALL, applied(mistakes[0]));
     names
@@ -133,7 +133,7 @@ fn a_server_that_has_left_itself_out_keeps_its_id() {
         log(facts).configurations[0].servers = servers(&[1]);
         facts.details.raft.snapshot.as_mut().unwrap().servers = servers(&[1]);
     };
-    let outage = cluster(Nomad, 2).with(&[2], only_s1).with_empty_logs(true);
+    let outage = cluster(Nomad, 2).with(&[2], only_s1).any_order(true);
     let plan = outage.plan();
     assert_eq!((plan.refusal, plan.agents[1].id.clone()), (None, Some(id(2))));
 }

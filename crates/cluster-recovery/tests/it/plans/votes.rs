@@ -24,11 +24,11 @@ fn a_server_never_starts_with_the_one_that_has_its_stored_vote() {
 }
 
 #[test]
-fn facts_without_votes_may_have_any() {
-    let forget = |facts: &mut Facts| *facts = facts.clone().first_edition();
-    let old = restored_before_vote(3).with(ALL, forget);
-    old.check("!run `serfsnap facts` again");
-    old.with_empty_logs(true).check("s1 -raft, s1 term=4, s2 -raft, s2 term=4, s3 peers=3");
+fn a_vote_that_cannot_be_read_may_be_any() {
+    let forget = |facts: &mut Facts| facts.details.raft.ballot = None;
+    let unread = restored_before_vote(3).with(ALL, forget);
+    unread.check("!a stored vote cannot be read");
+    unread.any_order(true).check("s1 -raft, s1 term=4, s2 -raft, s2 term=4, s3 peers=3");
     cluster(Consul, 3).with(&[3], ending(2, 52)).with(ALL, forget).check("s2 later");
 }
 

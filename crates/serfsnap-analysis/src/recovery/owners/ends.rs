@@ -10,7 +10,7 @@ use super::super::view::Moved;
 use crate::fleet::{Ending, Evidence, weigh};
 
 /// Corrects the owners, and returns warnings.
-pub(in crate::recovery) fn by_order(
+pub(super) fn by_order(
     all: &mut [Cow<'_, Facts>],
     lists: &ListTable,
     moved: Moved<'_>,

@@ -299,12 +299,12 @@ fn every_seed_of_the_configuration_is_listed_without_secrets() {
     let facts = stdout(&site.run("facts --config node-0=own.json"));
     assert!(facts.contains("consul.example") && !facts.contains("hidden"), "{facts}");
 
-    // Facts of version 0.4.0 lack these seeds, and still describe the directory.
+    // The seeds are part of the facts, so facts without them are of another configuration.
     let mut facts: Value = serde_json::from_str(&facts).unwrap();
     facts["config"]["details"].as_object_mut().unwrap().remove("other_seeds").unwrap();
     fs::write(site.root.path().join("old.json"), facts.to_string()).unwrap();
-    let again = site.plan("--config node-0=own.json --lost node-1,node-2 old.json");
-    assert_eq!(again["plan"], plan["plan"]);
+    let again = site.run("doctor --config node-0=own.json --lost node-1,node-2 old.json");
+    assert!(stderr(&again).contains("no longer match"), "{again:?}");
 }
 
 #[test]

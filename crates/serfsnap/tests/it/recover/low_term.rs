@@ -252,9 +252,10 @@ fn facts_of_an_earlier_release_give_no_numbers() {
         let new = ["has_low_term", "before_low_term", "outranked", "has_deposed_tail"];
         let raft = facts["details"]["raft"].as_object_mut().unwrap();
         raft.retain(|name, _| !new.contains(&name.as_str()));
-        // On its own machine, the directory must still match these facts.
+        facts["details"]["edition"] = 1.into();
+        // On its own machine, the cause is the edition, too.
         write_file(site.root().join("own.json"), facts.to_string());
-        let own = site.run(&format!("doctor {ALONE} own.json"), 2, &[]);
+        let own = site.run(&format!("doctor {ALONE} own.json"), 2, &["an older version"]);
         assert!(!own.contains("no longer match"), "{own}");
         facts["host"] = "other".into();
         write_file(site.root().join("old.json"), facts.to_string());

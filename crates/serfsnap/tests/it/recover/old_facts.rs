@@ -1,7 +1,9 @@
-//! The facts from before a recovery, which the operator still has after it.
+//! Facts that the operator still has: those from before a recovery, and those of an older edition.
 
+use std::fs;
 use std::path::Path;
 
+use serde_json::Value;
 use tempfile::TempDir;
 use test_support::write_file;
 
@@ -48,6 +50,31 @@ fn recover_takes_them_and_warns_if_the_plan_is_another() {
     assert!(!again.contains(OLD), "{again}");
     let corrected = format!("{RECOVER} --map 10.0.1.0/24=10.0.3.0/24 {FACTS}");
     check_in(&root, &corrected, 0, &["Done: 2 steps", OLD, &plan]);
+}
+
+#[test]
+fn one_file_of_an_older_edition_stops_every_command() {
+    let root = tempfile::tempdir().unwrap();
+    copy_directory(&corpus("nomad-servers"), &root.path().join("all"));
+    // The first is of this machine, and the second of another one.
+    for older in ["s1", "s2"] {
+        for server in ["s1", "s2", "s3"] {
+            collect(root.path(), server);
+        }
+        let path = root.path().join(format!("{older}.json"));
+        let mut facts: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+        facts["details"]["edition"] = 1.into();
+        write_file(path, facts.to_string());
+        let cause = format!("the facts in {older}.json are from an older version");
+        let pieces = ["Cannot judge", "s1.global", "s3.global", &cause, "serfsnap facts"];
+        for (command, code) in [("doctor", 2), (RECOVER, 2), ("report -o -", 0)] {
+            // The second map matches nothing, which is not the cause.
+            for arguments in [MOVE, "--map 10.9.0.1=10.9.0.2", "all/s1"] {
+                check_in(&root, &format!("{command} {arguments} {FACTS}"), code, &pieces);
+            }
+        }
+    }
+    assert!(!root.path().join("all/s1/serfsnap-recover").exists());
 }
 
 /// Recovers s1 with the facts of three machines, and returns the words that name the plan.

@@ -37,7 +37,7 @@ fn the_name_of_the_host_or_of_the_configuration_shows_who_a_server_is() {
             facts["host"] = json!("one-machine");
         });
         assert_eq!(site.places(""), Ok(site.now.clone()));
-        // Version 0.6.0 did not gather the order of the names.
+        // The host name is enough, also if the log does not show the order of the names.
         site.use_facts(&hosts, |facts| {
             facts["details"]["gossip"].as_object_mut().unwrap().remove("arrivals");
         });

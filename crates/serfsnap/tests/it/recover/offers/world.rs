@@ -138,7 +138,8 @@ impl World {
         });
         let log = self.log(machine);
         let details = &mut facts.details;
-        (details.is_gathered, details.edition, details.raft.store) = (true, 1, Some(self.store));
+        (details.is_gathered, details.edition, details.raft.store) =
+            (true, cluster_recovery::Details::EDITION, Some(self.store));
         details.raft.last_chunk = self.has_large_value.then_some(COMMON.index);
         if machine.is_damaged {
             let mut snapshot = Snapshot::default();
