@@ -10,6 +10,7 @@ use serde_json::Value;
 use test_support::{Rng, in_parallel, is_tried, number, paths_in, rounds};
 
 use self::world::World;
+use super::stored_plans::as_current;
 use crate::common::offers::{End, NO_PLAN, Place, follow_all, places};
 use crate::common::{serfsnap, stderr, stdout};
 
@@ -49,7 +50,8 @@ fn offers_lead_to_a_plan_after_each_stored_outage() {
     let plans = in_parallel(files, 2, |(at, file)| {
         let stored: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
         let flags = Vec::from_iter((at % 2 == 1).then(|| "--any-order".to_owned()));
-        let ends = follow(stored["facts"].as_array().unwrap(), &flags);
+        let facts: Vec<_> = stored["facts"].as_array().unwrap().iter().map(as_current).collect();
+        let ends = follow(&facts, &flags);
         let ends = ends.unwrap_or_else(|why| panic!("{}: {why}", file.display()));
         assert!(
             ends.iter().all(|end| !end.output.contains(NO_PLAN)),
@@ -67,7 +69,7 @@ fn a_plan_offers_no_way_that_ends_at_the_same_start_order() {
     let with_wal = |name: &str| {
         let facts = fs::read_to_string(folder.join(format!("{name}.json"))).unwrap();
         let facts = facts.replace(r#""bolt""#, r#""wal""#).replace("example", name);
-        serde_json::from_str(&facts).unwrap()
+        as_current(&serde_json::from_str(&facts).unwrap())
     };
     let ends = follow(&["s1", "s2"].map(with_wal), &[]).unwrap();
     let [end] = ends.as_slice() else { panic!("{ends:#?}") };

@@ -29,13 +29,19 @@ fn check(file: &Path) -> Result<(), String> {
     doctor.args(stored["flags"].as_array().unwrap().iter().map(|flag| flag.as_str().unwrap()));
     for facts in stored["facts"].as_array().unwrap() {
         let agent = facts["directory"].as_str().unwrap().rsplit('/').next().unwrap();
-        // Facts of an older edition can hide a fault, but the real outage has shown that these hide none.
-        let mut facts = facts.clone();
-        facts["details"]["edition"] = Details::EDITION.into();
-        fs::write(directory.path().join(agent), facts.to_string()).unwrap();
+        fs::write(directory.path().join(agent), as_current(facts).to_string()).unwrap();
         doctor.arg(agent);
     }
     let output = doctor.output().unwrap();
     let plan = serde_json::from_slice(&output.stdout);
     contained(&stored["plan"], &plan.map_err(|_| format!(" is missing: {}", stderr(&output)))?)
+}
+
+/// Returns stored facts with the edition of this version, so that they give a plan.
+///
+/// Facts of an older edition can hide a fault, but the real outage has shown that these hide none.
+pub(super) fn as_current(stored: &Value) -> Value {
+    let mut facts = stored.clone();
+    facts["details"]["edition"] = Details::EDITION.into();
+    facts
 }
