@@ -417,7 +417,7 @@ fn an_interrupted_recovery_against_a_move_in_raft_is_refused_with_its_undo() {
 #[test]
 fn an_interrupted_recovery_without_the_facts_of_a_clone_is_refused_with_its_undo() {
     let Some(host) = Host::with(&corpus("released/3987ca8/cloned")) else { return };
-    // The facts of s1 are from today, and `recover` refuses facts that are more than a day apart, or of an older edition.
+    // `recover` refuses facts of an older edition, and facts that are a day older than those of s1.
     let path = host.0.path().join("clone.json");
     let mut clone = read_json(&path);
     clone["time"] = host.facts("s1")["time"].take();
