@@ -10,10 +10,13 @@ fn words(code: &str) -> impl Iterator<Item = &str> {
     code.split(|c: char| !c.is_alphanumeric() && c != '_').filter(|word| !word.is_empty())
 }
 
-/// Returns the types that the root of a crate exports.
+/// Returns the types that a crate exports at its root, or in its module `tools`.
 fn exports(krate: &str) -> BTreeSet<String> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(krate).join("src/lib.rs");
-    let text = fs::read_to_string(root).unwrap();
+    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(krate).join("src");
+    let mut text = fs::read_to_string(source.join("lib.rs")).unwrap();
+    if text.contains("\npub mod tools;") {
+        text += &fs::read_to_string(source.join("tools.rs")).unwrap();
+    }
     let uses = text.split("\npub use ").skip(1).map(|rest| rest.split(';').next().unwrap());
     let is_type = |word: &&str| word.starts_with(|first: char| first.is_ascii_uppercase());
     uses.flat_map(words).filter(is_type).map(str::to_owned).collect()
