@@ -115,7 +115,8 @@ fn check_failed_renames(keeps_open_files: bool, rewrites: usize, faults: &[Fault
         stepper.run();
         let position = stepper.record(join("b"));
         stepper.engine().request_sync();
-        stepper.run();
+        // After two failed rewrites in a row, a request waits a second.
+        stepper.advance(Duration::from_secs(u64::from(rewrites > 1)));
         assert!(stepper.engine().progress().durable >= position, "{}", storage.journal());
         for image in storage.crash_images(1, 64) {
             let names = alive(&read(&image.storage.contents("/snapshot").unwrap()));
