@@ -230,6 +230,13 @@ impl Engine {
         if compares { self.recorder.log.checks_ended } else { u64::MAX }
     }
 
+    /// Returns whether the last three new files were [gone](Outcome::Gone) right after their rename. An open request then
+    /// no longer skips the back-off, so a host should fail its waits.
+    #[must_use]
+    pub const fn loses_new_files(&self) -> bool {
+        self.recorder.log.loses_new_files()
+    }
+
     /// Declares that the host recognises file systems whose inode numbers change, so that [`Outcome::Gone`] always
     /// means a change by another program.
     ///
@@ -237,6 +244,15 @@ impl Engine {
     /// with [`Warning::CheckOff`](crate::Warning::CheckOff).
     pub const fn trust_checks(&mut self) {
         self.recorder.log.trusts_checks = true;
+    }
+
+    /// Gives this engine positions of its own, which are lower than those of the runs with a lower number. Returns the
+    /// first one. Call it once, before the first event.
+    #[doc(hidden)]
+    pub fn separate_positions(&mut self, run: u64) -> Position {
+        self.recorder.progress.accepted = Position::first_of(run);
+        self.recorder.skip_gap();
+        self.recorder.progress.accepted
     }
 
     /// Handles that the disk has refused to open the log for writing. Call it before the first effect is polled.

@@ -5,7 +5,8 @@ use core::time::Duration;
 /// A position in the sequence of accepted events. It covers this event and all earlier ones.
 ///
 /// It holds only for the [`Engine`](crate::Engine) or `Snapshotter` that returned it, and for the clones of that one.
-/// After you have opened the snapshot again, record the event again: a wait for its old position proves nothing.
+/// Another `Snapshotter` never reaches it, and its wait fails at once. So after you have opened the snapshot again, record
+/// the event again.
 ///
 /// An event that was [dropped](Self::dropped) has a position that is never reached. It is higher than all others, so
 /// the maximum of several positions is reached only if none of their events was dropped.
@@ -42,6 +43,15 @@ impl From<Dropped> for std::io::Error {
 }
 
 impl Position {
+    /// Returns the first position of a run.
+    ///
+    /// The runs descend, so a position of an earlier run is never reached, like that of a dropped event. Each run has room
+    /// for 2^44 positions, which is 500 years of a thousand a second. The ranges repeat after 2^19 runs.
+    pub(crate) const fn first_of(run: u64) -> Self {
+        const RUNS: u64 = 1 << 19;
+        Self((RUNS - run % RUNS) << 44)
+    }
+
     /// Returns why the event was dropped, if this position is never reached.
     #[must_use]
     pub fn dropped(self) -> Option<Dropped> {

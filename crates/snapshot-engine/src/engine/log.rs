@@ -4,6 +4,9 @@ use alloc::collections::VecDeque;
 
 use crate::{Instant, Position};
 
+/// After this many new files in a row have disappeared at once, the next one will hardly stay.
+const MAX_LOST_FILES: u32 = 3;
+
 /// The log at the path.
 #[derive(Clone, Debug)]
 pub(super) struct Log {
@@ -26,6 +29,8 @@ pub(super) struct Log {
     pub(super) in_doubt: bool,
     /// When other programs were last found to have changed the file.
     pub(super) foreign: VecDeque<Instant>,
+    /// The number of new files in a row that were missing right after their rename.
+    pub(super) lost_files: u32,
 }
 
 /// The effect that is in progress.
@@ -50,6 +55,12 @@ impl Log {
             just_replaced: false,
             in_doubt: false,
             foreign: VecDeque::new(),
+            lost_files: 0,
         }
+    }
+
+    /// Returns whether another program deletes each new file as soon as it has the name of the log.
+    pub(super) const fn loses_new_files(&self) -> bool {
+        self.lost_files >= MAX_LOST_FILES
     }
 }
