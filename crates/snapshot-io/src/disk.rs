@@ -9,6 +9,7 @@ use snapshot_engine::{Cause, Effect, Health, LogFile, Outcome, Warning};
 use snapshot_format::Seal;
 
 use crate::aside::{KeptFiles, UNKNOWN_TEXT, exists};
+use crate::incarnation::Incarnations;
 use crate::storage::{Access, Comparison, Storage, StorageFile};
 
 mod any_file;
@@ -48,6 +49,9 @@ pub(crate) struct Disk {
     lacks_copy: bool,
     own_seals: OwnSeals,
     last_writer: LastWriter,
+    /// Whether the log is from an earlier run, and has had no write in this one.
+    is_inherited: bool,
+    incarnations: Incarnations,
 }
 
 /// Which snapshotter has written the log last.
@@ -102,6 +106,7 @@ impl Disk {
         let next_path = beside(&path, NEXT);
         let model = path.clone();
         let log = log.map(|(file, len)| OpenFile::new(file, len));
+        let is_inherited = log.is_some();
         let directory = Directory::new(Lock::new(lock));
         let (next, old, replaced) = (None, None, None);
         Self {
@@ -118,6 +123,8 @@ impl Disk {
             lacks_copy: false,
             own_seals: OwnSeals::default(),
             last_writer: LastWriter::This,
+            is_inherited,
+            incarnations: Incarnations::default(),
         }
     }
 
@@ -129,6 +136,17 @@ impl Disk {
     /// Sets whether the file at the path must be kept under another name before it is replaced.
     pub(crate) fn lacking_copy(self, lacks_copy: bool) -> Self {
         Self { lacks_copy, ..self }
+    }
+
+    /// Returns the incarnation numbers. From now on, their file is restored before each new log if it is missing.
+    pub(crate) fn keep_incarnations(&mut self) -> Incarnations {
+        self.incarnations = Incarnations::new(self);
+        self.incarnations.clone()
+    }
+
+    /// Writes the file of the incarnation again if it was deleted or set back.
+    pub(crate) fn restore_incarnation(&self) -> io::Result<()> {
+        self.incarnations.restore()
     }
 
     /// Gives new files the owner and mode of `model`.
@@ -191,27 +209,17 @@ impl Disk {
 
     /// Carries out an effect. The error is present unless the outcome is `Done` or `Gone`.
     pub(crate) fn carry_out(&mut self, effect: &Effect) -> (Outcome, Option<io::Error>) {
+        use io::ErrorKind::{QuotaExceeded, StorageFull};
         if *effect == Effect::Check {
             return self.check();
         }
         match self.call(effect) {
             Ok(()) if self.is_gone_after(effect) => (Outcome::Gone, None),
             Ok(()) => (Outcome::Done, None),
-            Err(error) => (self.outcome_of(effect, &error), Some(error)),
-        }
-    }
-
-    /// Returns what an error means for the engine.
-    fn outcome_of(&self, effect: &Effect, error: &io::Error) -> Outcome {
-        // After `Busy`, the engine keeps trusting the old log. That needs evidence that the rename has not happened.
-        match error.kind() {
-            io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Outcome::NoSpace,
-            io::ErrorKind::ResourceBusy | io::ErrorKind::CrossesDevices
-                if *effect == Effect::Replace && self.is_not_renamed() =>
-            {
-                Outcome::Busy
+            Err(error) if matches!(error.kind(), StorageFull | QuotaExceeded) => {
+                (Outcome::NoSpace, Some(error))
             }
-            _ => Outcome::Failed,
+            Err(error) => (Outcome::Failed, Some(error)),
         }
     }
 
@@ -265,6 +273,8 @@ impl Disk {
             Effect::Create => {
                 self.refuse_log_of_another()?;
                 self.make_missing_copy()?;
+                // The directory may be a new one. A snapshot there without its incarnation would repeat numbers.
+                self.restore_incarnation()?;
                 // It may be left over from an interrupted rewrite. If it cannot be removed, the next call fails.
                 let _ = self.storage.remove(&self.next_path);
                 let file = self.storage.create(&self.next_path, &self.model, self.mode)?;
@@ -273,6 +283,9 @@ impl Disk {
                 if self.is_locked() { Ok(()) } else { self.refuse_log_of_another() }
             }
             Effect::Write(file, bytes) => {
+                if *file == LogFile::Log && std::mem::take(&mut self.is_inherited) {
+                    self.file(*file)?.file.erase_beyond_end()?;
+                }
                 self.own_seals.handle_batch(bytes);
                 let open = self.file(*file)?;
                 let mut rest = open.write(bytes)?;
@@ -295,6 +308,7 @@ impl Disk {
                     return Err(error);
                 }
                 self.next.iter_mut().for_each(OpenFile::renamed);
+                self.is_inherited = false;
                 self.old = std::mem::replace(&mut self.log, self.next.take());
                 Ok(())
             }
@@ -394,7 +408,7 @@ impl Disk {
     /// be lost meanwhile, because only the caller writes to the log.
     ///
     /// The path always has a complete file, except on NFS and SMB. There a rename over an open file takes two steps, so
-    /// a crash between them can leave no snapshot. The SMB client of older Linux kernels even deletes the open log, and
+    /// a crash between them leaves only the new file, which `open` adopts. The SMB client of older Linux kernels even deletes the open log, and
     /// refuses with `NotFound`. Only the second rename gives the path a file again.
     ///
     /// If the second rename fails, too, the log is opened again and continues. That needs evidence that the path still

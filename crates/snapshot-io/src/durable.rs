@@ -12,7 +12,7 @@ use snapshot_engine::{Dropped, Engine, Instant, Position};
 use crate::NotDurable;
 use crate::callbacks::Callbacks;
 use crate::readings::{Hold, Readings};
-use crate::slot::Slot;
+use crate::slot::{Request, Slot};
 use crate::sync::Notify;
 
 type Answer = Result<(), NotDurable>;
@@ -21,13 +21,14 @@ type Answer = Result<(), NotDurable>;
 ///
 /// It fails with [`NotDurable`] at the first attempt that fails after the call, while the writer keeps retrying. A
 /// failed rewrite fails only the requests for that rewrite, as long as the log is good. A request for an event that was
-/// [dropped](NotDurable::dropped) fails at once. Dropping a request has no effect.
+/// [dropped](NotDurable::dropped) fails at once, and so does one for the position of another snapshotter.
+/// Dropping a request has no effect.
 ///
 /// After two failed rewrites in a row, a request for events waits up to a second for the next attempt.
 /// A [`close`](crate::Snapshotter::close) usually outlasts the failure of an attempt that began before it.
 #[derive(Debug)]
 #[must_use = "wait for it to know that the events are durable"]
-pub struct Durable(Arc<Slot<Answer>>);
+pub struct Durable(Request<Answer>);
 
 /// The condition that a request waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -103,14 +104,14 @@ impl Durable {
     }
 
     pub(crate) fn ended(result: Result<(), NotDurable>) -> Self {
-        Self(Slot::ended(result))
+        Self(Request::new(Slot::ended(result)))
     }
 }
 
 impl Future for Durable {
     type Output = Result<(), NotDurable>;
 
-    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         self.0.poll(context)
     }
 }
@@ -148,7 +149,7 @@ impl Waiters {
         }
         let slot = Slot::waiting(Arc::clone(&self.notify));
         self.waiting.push(Waiter { until, hold, slot: Arc::clone(&slot) });
-        Durable(slot)
+        Durable(Request::new(slot))
     }
 
     /// Passes the requests whose hold is over to the engine. Returns when to look at the others again.

@@ -11,6 +11,8 @@ use std::sync::Arc;
 
 use snapshot_format::formatting::{pad, pad_with};
 
+use crate::disk::NEXT;
+
 /// Why a snapshot could not be opened. Nothing was changed unless the variant says otherwise.
 #[derive(Debug)]
 #[non_exhaustive]
@@ -29,7 +31,7 @@ pub enum OpenError {
         /// The file.
         path: PathBuf,
     },
-    /// The file belongs to another cluster, and the host has chosen to refuse it.
+    /// The file belongs to another cluster. [`OnForeignCluster`](crate::OnForeignCluster) has the other choices.
     ForeignCluster {
         /// The file.
         path: PathBuf,
@@ -37,6 +39,17 @@ pub enum OpenError {
         found: String,
         /// The cluster that the host belongs to.
         expected: String,
+    },
+    /// The file is itself a mount point, as in a container that mounts only this file. No rewrite could replace it, and
+    /// the files beside it would be lost with the container. Mount its directory instead.
+    MountPoint {
+        /// The file.
+        path: PathBuf,
+    },
+    /// The name of the file leaves no room for the suffix `.rewrite`, so no rewrite could succeed.
+    NameTooLong {
+        /// The file.
+        path: PathBuf,
     },
     /// A call to the operating system failed.
     ///
@@ -60,9 +73,22 @@ impl fmt::Display for OpenError {
             Self::NotASnapshot { path } => {
                 write!(f, "{} is no snapshot: none of its lines is a record", path.display())
             }
-            Self::ForeignCluster { path, found, expected } => {
-                write!(f, "{} belongs to cluster {found:?}, not to {expected:?}", path.display())
-            }
+            Self::ForeignCluster { path, found, expected } => write!(
+                f,
+                "{} belongs to cluster {found:?}, not to {expected:?}: correct the name, or set `on_foreign_cluster` to \
+                 `Adopt` if the cluster was renamed, or to `SetAside` to start without the file",
+                path.display()
+            ),
+            Self::MountPoint { path } => write!(
+                f,
+                "{} is a mount point, which cannot be replaced: mount its directory instead",
+                path.display()
+            ),
+            Self::NameTooLong { path } => write!(
+                f,
+                "the name of {} leaves no room for the suffix `{NEXT}`: give the file a shorter name",
+                path.display()
+            ),
             Self::Io { action, path, source } => {
                 write!(f, "cannot {action} {}: {source}", path.display())
             }
@@ -78,13 +104,16 @@ impl Error for OpenError {
 }
 
 /// Keeps the error inside, where `downcast` finds it. The kind is that of the operating system's error, `ResourceBusy`
-/// for a locked snapshot, and `InvalidData` for a file that was refused.
+/// for a locked snapshot, `InvalidData` for a file that was refused, and `InvalidInput` for a path that was refused.
 impl From<OpenError> for io::Error {
     fn from(error: OpenError) -> Self {
         let kind = match &error {
             OpenError::Locked { .. } => io::ErrorKind::ResourceBusy,
             OpenError::NotASnapshot { .. } | OpenError::ForeignCluster { .. } => {
                 io::ErrorKind::InvalidData
+            }
+            OpenError::MountPoint { .. } | OpenError::NameTooLong { .. } => {
+                io::ErrorKind::InvalidInput
             }
             OpenError::Io { source, .. } => source.kind(),
         };

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use snapshot_engine::{Document, DocumentReader, Report};
 use snapshot_format::seal_batch;
 
-use crate::aside::keep_aside;
-use crate::disk::{Disk, Left, Lock, OpenFile, partial_write};
+use crate::aside::{exists, keep_aside};
+use crate::disk::{Disk, Left, Lock, OpenFile, beside, partial_write};
 use crate::offline::read_document;
-use crate::open::{Reader, failed, lock};
+use crate::open::{Reader, lock, resolve};
 use crate::os::OsStorage;
 use crate::storage::{Access, Storage};
 use crate::{OpenError, time};
@@ -31,6 +31,8 @@ pub struct Exclusive {
 
 /// The mode of a new file if there is no file to copy it from.
 const MODE: u32 = 0o644;
+/// Suffix of a new file that replaces none. After a crash, `open` would adopt an unfinished one with the usual suffix.
+const FIRST: &str = ".new.rewrite";
 /// The length in bytes at which a batch is sealed. Damage costs the trust in a whole batch.
 const BATCH_BYTES: usize = 64 * 1024;
 
@@ -52,8 +54,7 @@ impl Exclusive {
         path: impl AsRef<Path>,
     ) -> Result<Self, OpenError> {
         let storage: Arc<dyn Storage> = Arc::new(storage);
-        let path = path.as_ref();
-        let path = storage.resolve(path).map_err(failed("find", path))?;
+        let path = resolve(&storage, path.as_ref())?;
         let lock = Lock::new(lock(&storage, &path, &path, MODE)?);
         Ok(Self { storage, model: path.clone(), path, lock, left: None })
     }
@@ -77,8 +78,7 @@ impl Exclusive {
         model: impl AsRef<Path>,
     ) -> Result<Self, OpenError> {
         let storage: Arc<dyn Storage> = Arc::new(storage);
-        let path = path.as_ref();
-        let path = storage.resolve(path).map_err(failed("find", path))?;
+        let path = resolve(&storage, path.as_ref())?;
         let exists = storage.open(&path, Access::Read).is_ok();
         let model = if exists { path.clone() } else { model.as_ref().to_owned() };
         let lock = Lock::new(lock(&storage, &path, &model, MODE)?);
@@ -192,6 +192,8 @@ impl Exclusive {
 
     fn replace_batches(&self, batches: impl Iterator<Item = Vec<u8>>) -> io::Result<u64> {
         let disk = Disk::new(Arc::clone(&self.storage), self.path.clone(), MODE, None, None);
+        let is_new = matches!(exists(&self.storage, &self.path), Ok(false));
+        let disk = if is_new { disk.next_at(beside(&self.path, FIRST)) } else { disk };
         disk.like(self.model.clone()).replace(batches.map(Ok))
     }
 }

@@ -25,15 +25,17 @@ pub(crate) struct Listeners {
 
 type OnError = Arc<dyn Fn(&io::Error) + Send + Sync>;
 
+impl Listeners {
+    /// Returns whether a report has no receiver, not even a subscriber of `tracing`.
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.on_health.is_none() && self.on_error.is_none() && !cfg!(feature = "tracing")
+    }
+}
+
 impl HealthReporter {
     /// Starts with the health at opening, which the host can read itself.
     pub(crate) fn new(health: Health, listeners: Listeners) -> Self {
         Self { reported: health, error: None, listeners }
-    }
-
-    /// Returns whether this health is not reported yet.
-    pub(crate) fn is_new(&self, health: Health) -> bool {
-        self.reported != health
     }
 
     /// Reports the health if it has changed, together with the failure that caused it.
@@ -72,9 +74,9 @@ impl HealthReporter {
         failure: Option<&NotDurable>,
         callbacks: &Callbacks,
     ) {
-        use Warning::{MountTheDirectory, NoSpace, RewriteFailed};
+        use Warning::{NoSpace, RewriteFailed};
         let Some(call) = &self.listeners.on_error else { return };
-        let is_retried = |warning| matches!(warning, MountTheDirectory | NoSpace | RewriteFailed);
+        let is_retried = |warning| matches!(warning, NoSpace | RewriteFailed);
         if let Some(NotDurable { source }) = failure {
             if self.error.replace(source.to_string()) != self.error {
                 callbacks.call(|| call(source));

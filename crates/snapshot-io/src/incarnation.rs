@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 
 use crate::Snapshotter;
 use crate::disk::Disk;
-use crate::slot::Slot;
+use crate::slot::{Request, Slot};
 
 mod error;
 mod file;
@@ -34,8 +34,9 @@ impl Snapshotter {
     /// the last run. The first one is 1; after an error or a crash, numbers may be skipped.
     ///
     /// The number is kept in `PATH.incarnation` beside the snapshot, whatever [`Durability`](crate::Durability) says.
-    /// It survives a leave, and a snapshot that is replaced or set aside. If that file is deleted, the next run begins at 1
-    /// again, as a new node does.
+    /// It survives a leave, and a snapshot that is replaced or set aside. If that file is deleted while the snapshot is
+    /// open, the next rewrite or the close restores it. If it is deleted between two runs, the next one begins at 1 again,
+    /// as a new node does.
     ///
     /// ```
     /// # use std::time::Duration;
@@ -67,7 +68,7 @@ impl Snapshotter {
     pub fn next_incarnation_above(&self, seen: u64) -> NextIncarnation {
         let counter = self.incarnations().0.as_ref().ok_or(IncarnationError::InMemory);
         let slot = counter.and_then(|counter| counter.request(seen));
-        NextIncarnation(slot.unwrap_or_else(|error| Slot::ended(Err(error))))
+        NextIncarnation(Request::new(slot.unwrap_or_else(|error| Slot::ended(Err(error)))))
     }
 }
 
@@ -76,7 +77,7 @@ impl Snapshotter {
 /// Dropping it may cancel the request.
 #[derive(Debug)]
 #[must_use = "wait for it to get the number"]
-pub struct NextIncarnation(Arc<Slot<Answer>>);
+pub struct NextIncarnation(Request<Answer>);
 
 impl NextIncarnation {
     /// Waits until the number is durable, at most for `limit`, and returns it.
@@ -91,20 +92,25 @@ impl NextIncarnation {
 impl Future for NextIncarnation {
     type Output = Result<u64, IncarnationError>;
 
-    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         self.0.poll(context)
     }
 }
 
 /// The incarnation numbers of a snapshot. The default is for a snapshot without a disk.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Incarnations(Option<Arc<Counter>>);
 
 impl Incarnations {
-    /// Makes no call to the storage: a host that needs no numbers gets no file.
+    /// Only reads: a host that needs no numbers gets no file.
     pub(crate) fn new(disk: &Disk) -> Self {
         let file = Mutex::new(IncarnationFile::new(disk));
         Self(Some(Arc::new(Counter { queue: Mutex::default(), file })))
+    }
+
+    /// Writes the file again if it was deleted or set back. Waits for a request that is being served.
+    pub(crate) fn restore(&self) -> io::Result<()> {
+        self.0.as_ref().map_or(Ok(()), |counter| counter.file.lock().restore())
     }
 }
 

@@ -17,7 +17,7 @@
 //!     let (log, _) = options.clone().open("serf.snapshot")?;
 //!     log.record_alive("web-2", "10.0.0.2:7946")?;
 //!     let position = log.record(Event::User(41.into()));
-//!     log.durable(position).wait(limit)?; // Event 41 now survives a crash, unless that leaves garbage in the file.
+//!     log.durable(position).wait(limit)?; // Event 41 now survives a crash.
 //!     log.close().wait(limit)?;
 //!
 //!     // After a restart, the agent recognises old events and rejoins its cluster.
@@ -98,6 +98,7 @@ mod orphan;
 mod os;
 mod readings;
 mod rejoin;
+mod report_queue;
 mod shared;
 #[cfg(feature = "sim")]
 pub mod sim;

@@ -4,14 +4,14 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use snapshot_engine::{Clocks, Engine, LogStart, Now, Outcome, Policy, Report, State};
+use snapshot_engine::{Clocks, Engine, Identity, LogStart, Now, Outcome, Policy, Report, State};
 use snapshot_format::{Coordinate, Text, UnixMillis};
 
 use crate::aside::{KeptFiles, UNKNOWN_TEXT, exists};
 use crate::contents::Contents;
-use crate::disk::{Disk, beside, lock_path, parent};
+use crate::disk::{Disk, NEXT, beside, lock_path, parent};
 use crate::options::{OnForeignCluster, Options};
-use crate::orphan::Orphan;
+use crate::orphan::{Orphan, is_sealed_rewrite};
 use crate::storage::{Access, Storage, StorageFile};
 use crate::{OpenError, time};
 
@@ -40,8 +40,8 @@ pub struct Recovery {
     /// At most ten files are kept for each reason: the first one, which is never removed, and the last nine of the
     /// others, numbered from the oldest.
     pub kept_aside: Option<PathBuf>,
-    /// Whether there was no file but one of Serf's own interrupted compactions, which was adopted. On a read-only disk
-    /// it was only read.
+    /// Whether there was no snapshot, and the complete new file of an interrupted compaction was adopted: our own
+    /// `NAME.rewrite`, or Serf's `NAME.compact`. On a read-only disk it was only read.
     pub adopted_orphan: bool,
     /// The path of `NAME.compact`, if there was no snapshot and that file is not a complete compaction of Serf, as after
     /// a power cut. The snapshot has started without nodes and clocks, and that file is unchanged.
@@ -59,7 +59,7 @@ pub(crate) struct Opened {
 /// Opens the snapshot at `path` without starting a thread. `wall` is the time for a new file.
 pub(crate) fn open(options: &Options, path: &Path, wall: UnixMillis) -> Result<Opened, OpenError> {
     let storage = &options.storage;
-    let path = storage.resolve(path).map_err(failed("find", path))?;
+    let path = resolve(storage, path)?;
     let lock_file = lock_path(&path);
     let is_new = matches!(exists(storage, &lock_file), Ok(false));
     let mut lock = lock(storage, &path, &path, options.file_mode)?;
@@ -103,6 +103,7 @@ fn read_locked(
 ) -> Result<Found, OpenError> {
     let (storage, path) = (&options.storage, recovery.path.clone());
     let policy = &options.policy;
+    let has_leftover = has_leftover(storage, &path)?;
     let Some(contents) = read_or_adopt(options, &path, &mut recovery)? else {
         let disk = Disk::new(Arc::clone(storage), path, options.file_mode, None, lock.take());
         let engine =
@@ -138,9 +139,14 @@ fn read_locked(
         // The agent needs its peers even on a full disk. Each rewrite tries again first, and reports the error.
         lacks_copy = kept.add(options.file_mode).is_err();
     }
-    if report.failed_dropped > 0 {
-        // The file has more nodes than the state. Dropped nodes would come back once others have gone.
+    // If the file has more nodes than the state, dropped nodes would come back once others have gone. An orphan may not
+    // be at the path yet.
+    if report.failed_dropped > 0 || recovery.adopted_orphan {
         start = other;
+    }
+    if has_leftover && lock.is_some() && !recovery.adopted_orphan {
+        // A later start would adopt this outdated file if the operator deleted the snapshot.
+        let _ = storage.remove(&beside(&path, NEXT));
     }
     // The previous process may have crashed between its rename and its sync of the directory. Everything that is synced
     // into a file without a durable name would be lost with the name.
@@ -160,19 +166,52 @@ fn read_locked(
     recovery.alive = state.len();
     let disk = Disk::new(Arc::clone(storage), path, options.file_mode, log, lock.take());
     let disk = disk.after(last_seal).lacking_copy(lacks_copy);
-    let mut engine = Engine::new(policy.clone(), state, start);
+    let mut engine = start_engine(policy, state, start, &report);
     if is_unwritable {
         engine.handle_unwritable();
     }
-    if lacks_identity(policy, &report) {
+    recovery.report = report;
+    Ok(Found::Log(Opened { engine, disk, recovery }))
+}
+
+/// Creates the engine for the file with this report.
+fn start_engine(policy: &Policy, state: State, start: LogStart, report: &Report) -> Engine {
+    let mut continued = policy.clone();
+    continued.identity = with_cluster_of_file(&policy.identity, report);
+    let mut engine = Engine::new(continued, state, start);
+    if lacks_identity(policy, report) {
         // An identity has no effect until the file contains it.
         engine.request_identity();
     }
     if policy.rejoin_after_leave && report.left_at.is_some() {
         engine.handle_ignored_leave();
     }
-    recovery.report = report;
-    Ok(Found::Log(Opened { engine, disk, recovery }))
+    engine
+}
+
+/// Adds the cluster of the file to an identity that names none. Otherwise a rewrite would open the file to all clusters.
+fn with_cluster_of_file(own: &Identity, report: &Report) -> Identity {
+    let found = report.identity.cluster.as_deref().filter(|_| own.cluster().is_none());
+    found.and_then(|cluster| own.clone().in_cluster(cluster).ok()).unwrap_or_else(|| own.clone())
+}
+
+/// Makes the path of a snapshot absolute, and follows its links.
+pub(crate) fn resolve(storage: &dyn Storage, path: &Path) -> Result<PathBuf, OpenError> {
+    storage.resolve(path).map_err(|error| {
+        // The file itself may be missing.
+        let lacks_directory = error.kind() == io::ErrorKind::NotFound;
+        failed(if lacks_directory { "find the directory of" } else { "find" }, path)(error)
+    })
+}
+
+/// Returns whether the new file of a rewrite is beside the snapshot. Fails if there can be no file with its name.
+fn has_leftover(storage: &dyn Storage, path: &Path) -> Result<bool, OpenError> {
+    match storage.open(&beside(path, NEXT), Access::Read) {
+        Err(error) if error.kind() == io::ErrorKind::InvalidFilename => {
+            Err(OpenError::NameTooLong { path: path.to_owned() })
+        }
+        opened => Ok(opened.is_ok()),
+    }
 }
 
 /// Opens a file for appending. Returns `None` if the disk is read-only or full, which may pass.
@@ -206,42 +245,57 @@ pub(crate) fn lock(
     }
 }
 
-/// Reads the file at the path, or adopts the orphan that Serf left in its place.
+/// Reads the file at the path, or adopts the orphan that a compaction has left in its place.
 fn read_or_adopt(
     options: &Options,
     path: &Path,
     recovery: &mut Recovery,
 ) -> Result<Option<Contents>, OpenError> {
     let storage = &options.storage;
-    let read = |path: &Path| -> io::Result<Option<Contents>> {
-        match storage.open(path, Access::Read) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(error),
-            Ok(file) => Contents::read(Reader(file), &options.policy).map(Some),
-        }
-    };
-    if let Some(found) = read(path).map_err(failed("read", path))? {
+    if let Some(found) = read(options, path)? {
         return Ok(Some(found));
     }
-    let orphan = beside(path, ".compact");
-    match Orphan::at(storage, &orphan).map_err(failed("read", &orphan))? {
-        Orphan::Missing => return Ok(None),
-        Orphan::Incomplete => {
-            recovery.ignored_orphan = Some(orphan);
-            return Ok(None);
-        }
-        Orphan::Complete => {}
-    }
+    let Some(orphan) = find_orphan(options, path, recovery)? else { return Ok(None) };
     recovery.adopted_orphan = true;
     let Some(file) = open_if_writable(storage, &orphan).map_err(failed("adopt", &orphan))? else {
-        // It has no seals, so the first rewrite creates the file at the path. The orphan stays, and needs no copy.
-        let found = read(&orphan).map_err(failed("read", &orphan))?;
+        // The first rewrite creates the file at the path. Serf's orphan stays, and ours has no unknown text.
+        let found = read(options, &orphan)?;
         return Ok(found.map(|found| Contents { has_unknown_text: false, ..found }));
     };
-    // Up to 0.8.1, Serf does not sync it.
+    // It may not be synced: up to 0.8.1, Serf never does that.
     let disk = Disk::new(Arc::clone(storage), path.to_owned(), options.file_mode, None, None);
     disk.next_at(orphan.clone()).adopt(file).map_err(failed("adopt", &orphan))?;
-    read(path).map_err(failed("read", path))
+    read(options, path)
+}
+
+/// Returns the path of the complete new file of a compaction, for a snapshot that is missing.
+fn find_orphan(
+    options: &Options,
+    path: &Path,
+    recovery: &mut Recovery,
+) -> Result<Option<PathBuf>, OpenError> {
+    let (ours, of_serf) = (beside(path, NEXT), beside(path, ".compact"));
+    if is_sealed_rewrite(&options.storage, &ours).map_err(failed("read", &ours))? {
+        return Ok(Some(ours));
+    }
+    match Orphan::at(&options.storage, &of_serf).map_err(failed("read", &of_serf))? {
+        Orphan::Complete => return Ok(Some(of_serf)),
+        Orphan::Incomplete => recovery.ignored_orphan = Some(of_serf),
+        Orphan::Missing => {}
+    }
+    Ok(None)
+}
+
+/// Reads a snapshot. Returns `None` if there is no file.
+fn read(options: &Options, path: &Path) -> Result<Option<Contents>, OpenError> {
+    let file = match options.storage.open(path, Access::Read) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        opened => opened.map_err(failed("read", path))?,
+    };
+    if file.is_mount_point(path) {
+        return Err(OpenError::MountPoint { path: path.to_owned() });
+    }
+    Contents::read(Reader(file), &options.policy).map(Some).map_err(failed("read", path))
 }
 
 /// Creates the file by carrying out the first rewrite of the engine. Calls `discard_lock` if that fails.

@@ -38,9 +38,9 @@ pub struct Options {
 #[expect(clippy::exhaustive_enums, reason = "these are all possible reactions")]
 pub enum OnForeignCluster {
     /// Keep it under another name and start with an empty snapshot. [`Recovery::kept_aside`] says how many are kept.
-    #[default]
     SetAside,
-    /// Refuse to open it.
+    /// Refuse to open it, so that a mistyped name costs neither the peers nor the clocks.
+    #[default]
     Refuse,
     /// Replay it, because the cluster was renamed.
     Adopt,
@@ -162,15 +162,14 @@ impl Options {
 
     /// Sets [`Policy::identity`].
     ///
-    /// Name the cluster at every start. A start without it removes `#@cluster` at its next rewrite, and an agent of any
-    /// cluster then accepts the file.
+    /// If the identity names no cluster, the file keeps the one that it names.
     #[must_use]
     pub fn identity(mut self, identity: Identity) -> Self {
         self.policy.identity = identity;
         self
     }
 
-    /// Sets what to do with a file of another cluster. Default: keep it aside.
+    /// Sets what to do with a file of another cluster. Default: [`OnForeignCluster::Refuse`].
     #[must_use]
     pub fn on_foreign_cluster(self, on_foreign_cluster: OnForeignCluster) -> Self {
         Self { on_foreign_cluster, ..self }
@@ -240,10 +239,11 @@ impl Options {
         self
     }
 
-    /// Sets a function that the writer thread calls after each change of health, without holding a lock.
+    /// Sets a function that is called after each change of health.
     ///
-    /// Nothing is written until it returns. So it must not wait for the snapshot, drop its last clone, or take a lock that
-    /// the host holds during such a wait or drop. Send the health to another thread instead, through an unbounded channel.
+    /// This function and [`on_error`](Self::on_error) run in order on a thread of their own, for which nothing waits. So
+    /// they may block, and may use the snapshot. A call can come after the close has resolved, and the process may end
+    /// before it. If more than 64 reports wait for a call, the oldest ones are dropped.
     ///
     /// If it panics, recording continues, and the health gets
     /// [`Warning::CallbackPanicked`](crate::Warning::CallbackPanicked). It is not called for a close, or for a call
@@ -259,9 +259,7 @@ impl Options {
     ///
     /// It is not called while retries fail with the same error.
     ///
-    /// It runs on the writer thread, under the rules of [`on_health`](Self::on_health): it must not wait for the snapshot,
-    /// drop its last clone, or take a lock that the host holds during such a wait or drop. Send the news through an
-    /// unbounded channel instead.
+    /// It runs on the thread of [`on_health`](Self::on_health), under the same rules.
     #[must_use]
     pub fn on_error(mut self, call: impl Fn(&io::Error) + Send + Sync + 'static) -> Self {
         self.listeners.on_error = Some(Arc::new(call));
@@ -276,7 +274,8 @@ impl Options {
 
     /// Locks and reads the snapshot at `path`, or creates it if there is none, and starts its writer thread.
     ///
-    /// The path names a file, even if it ends with `/`. The directory of that file must exist.
+    /// The path names a file, even if it ends with `/`. The directory of that file must exist. In a container, mount that
+    /// directory, and not the file.
     ///
     /// When this returns, a file that was created or adopted is durable, including its name. The writer thread
     /// immediately rewrites a file that is not completely sealed. If that drops comments or invalid lines, the file is
@@ -291,7 +290,7 @@ impl Options {
     ///
     /// # Errors
     /// [`OpenError`]. A read error never counts as the end of the file. It is also an error if a missing file cannot be
-    /// created, or if a file of another cluster or of a newer format cannot be [kept aside](Recovery::kept_aside), as on a
+    /// created, or if a file that is set aside or of a newer format cannot be [kept aside](Recovery::kept_aside), as on a
     /// read-only disk.
     #[doc(alias = "NewSnapshotter")]
     pub fn open(self, path: impl AsRef<Path>) -> Result<(Snapshotter, Recovery), OpenError> {

@@ -1,4 +1,6 @@
-//! Recognises the new file of a compaction that Serf has not finished.
+//! Recognises the new file of a compaction that has not reached the path of the snapshot.
+//!
+//! On NFS and SMB, our own rename can take two steps, and a crash between them leaves only `PATH.rewrite`.
 //!
 //! Serf writes `PATH.compact`, removes PATH, and then renames the new file. A crash in between leaves only that *orphan*.
 //! It has the alive nodes and then the three clocks. From 0.7.0 to 0.8.1, a coordinate may follow, and Serf does not sync
@@ -7,7 +9,7 @@
 use std::io;
 use std::path::Path;
 
-use snapshot_format::Record;
+use snapshot_format::{Record, Trust};
 
 use crate::offline::read_blocks;
 use crate::open::Reader;
@@ -39,16 +41,10 @@ enum Kind {
 impl Orphan {
     pub(crate) fn at(storage: &dyn Storage, path: &Path) -> io::Result<Self> {
         use Kind::{Clock, Coordinate, EventClock, Other, QueryClock};
-        use io::ErrorKind::{InvalidInput, NotFound};
-        let file = match storage.open(path, Access::Read) {
-            Err(error) if matches!(error.kind(), NotFound | InvalidInput) => {
-                return Ok(Self::Missing);
-            }
-            opened => opened?,
-        };
+        let Some(file) = open_if_regular(storage, path)? else { return Ok(Self::Missing) };
         let (mut is_ours, mut last) = (false, [Other; 4]);
         let mut push = |kind| last = [last[1], last[2], last[3], kind];
-        let decoder = read_blocks(Reader(file), |block| {
+        let decoder = read_blocks(file, |block| {
             for line in block.lines {
                 is_ours |= line.bytes.starts_with(b"#@");
                 push(match line.record() {
@@ -70,6 +66,30 @@ impl Orphan {
             }
             _ => Self::Incomplete,
         })
+    }
+}
+
+/// Returns whether `path` has a file that valid seals cover to its last byte, and that has more than a header.
+pub(crate) fn is_sealed_rewrite(storage: &dyn Storage, path: &Path) -> io::Result<bool> {
+    use Record::{Cluster, Format, Node, Seal};
+    let Some(file) = open_if_regular(storage, path)? else { return Ok(false) };
+    let (mut is_sealed, mut has_state) = (true, false);
+    let decoder = read_blocks(file, |mut block| {
+        is_sealed &= matches!(block.trust, Trust::Sealed(_));
+        has_state = has_state
+            || block
+                .lines
+                .any(|it| !matches!(it.record(), Ok(Format(_) | Cluster(_) | Node(_) | Seal(_))));
+    })?;
+    Ok(is_sealed && has_state && decoder.torn().is_none())
+}
+
+/// Opens a file for reading. Returns `None` if there is none, or if it is not a regular file.
+pub(crate) fn open_if_regular(storage: &dyn Storage, path: &Path) -> io::Result<Option<Reader>> {
+    use io::ErrorKind::{InvalidInput, NotFound};
+    match storage.open(path, Access::Read) {
+        Err(error) if matches!(error.kind(), NotFound | InvalidInput) => Ok(None),
+        opened => opened.map(|file| Some(Reader(file))),
     }
 }
 

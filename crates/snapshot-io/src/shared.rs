@@ -1,6 +1,8 @@
 //! The data that the handles share with the threads of a snapshot, and its lock.
 
 use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use snapshot_engine::{Cause, Dropped, Engine, Event, Health, Now, Position, Sampler, Warning};
@@ -27,7 +29,9 @@ pub(crate) struct Shared {
     pub(crate) sources_read: Condvar,
     /// Notified when the writer has closed the files.
     pub(crate) files_closed: Condvar,
-    pub(crate) callbacks: Callbacks,
+    pub(crate) callbacks: Arc<Callbacks>,
+    /// The position before the first event. Other snapshotters have none between it and the accepted one.
+    first_position: Position,
     clocks: Clocks,
 }
 
@@ -70,7 +74,9 @@ pub(crate) enum Phase {
 }
 
 impl Shared {
-    pub(crate) fn new(engine: Engine, sources: Sources, disk_warnings: DiskWarnings) -> Self {
+    pub(crate) fn new(mut engine: Engine, sources: Sources, disk_warnings: DiskWarnings) -> Self {
+        static RUNS: AtomicU64 = AtomicU64::new(0);
+        let first_position = engine.separate_positions(RUNS.fetch_add(1, Ordering::Relaxed));
         let sampler = Sampler::new(
             sources.clock.is_some(),
             sources.coordinate.is_some(),
@@ -94,7 +100,8 @@ impl Shared {
             source_due: Condvar::new(),
             sources_read: Condvar::new(),
             files_closed: Condvar::new(),
-            callbacks: Callbacks::new(sources),
+            callbacks: Arc::new(Callbacks::new(sources)),
+            first_position,
             clocks: Clocks::new(),
         }
     }
@@ -187,6 +194,11 @@ impl Shared {
     ) -> Durable {
         if let Some(cause) = position.dropped() {
             return Durable::ended(Err(NotDurable::because(cause.into())));
+        }
+        let own = self.first_position..=inner.engine.progress().accepted;
+        if !own.contains(&position) && position != Position::default() {
+            let why = "the position is from another snapshotter; record the event again";
+            return Durable::ended(Err(NotDurable::new(io::ErrorKind::InvalidInput, why)));
         }
         let hold = inner.readings.hold_wait(self.now().instant, position);
         let until = until(inner.readings.with_values(position));

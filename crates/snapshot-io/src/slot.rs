@@ -49,25 +49,56 @@ impl<T: Clone> Slot<T> {
         }
         wakers
     }
+}
+
+/// The caller's end of a [`Slot`].
+///
+/// The destructor of a waker is code of the host, which may use the snapshot. So no waker is dropped under a lock, and none
+/// stays in the slot of a dropped request, because such slots are removed under a lock.
+#[derive(Debug)]
+pub(crate) struct Request<T> {
+    slot: Arc<Slot<T>>,
+    /// Whether the slot may have a waker.
+    is_polled: bool,
+}
+
+impl<T: Clone> Request<T> {
+    pub(crate) const fn new(slot: Arc<Slot<T>>) -> Self {
+        Self { slot, is_polled: false }
+    }
 
     /// Waits for the result. Returns `None` if the time limit is reached first.
     pub(crate) fn wait(&self, limit: Duration) -> Option<T> {
-        self.notify.wait(limit, || match &*self.state.lock() {
+        self.slot.notify.wait(limit, || match &*self.slot.state.lock() {
             State::Ended(result) => Some(result.clone()),
             State::Waiting(_) => None,
         })
     }
 
-    pub(crate) fn poll(&self, context: &Context<'_>) -> Poll<T> {
-        match &mut *self.state.lock() {
+    pub(crate) fn poll(&mut self, context: &Context<'_>) -> Poll<T> {
+        // Only the task that polled last is woken.
+        let mut spare = Some(context.waker().clone());
+        let poll = match &mut *self.slot.state.lock() {
             State::Ended(result) => Poll::Ready(result.clone()),
             State::Waiting(waker) => {
-                // Only the task that polled last is woken.
-                if waker.as_ref().is_none_or(|waker| !waker.will_wake(context.waker())) {
-                    *waker = Some(context.waker().clone());
-                }
+                mem::swap(waker, &mut spare);
                 Poll::Pending
             }
+        };
+        self.is_polled = poll.is_pending();
+        poll
+    }
+}
+
+impl<T> Drop for Request<T> {
+    fn drop(&mut self) {
+        if !self.is_polled {
+            return;
         }
+        let waker = match &mut *self.slot.state.lock() {
+            State::Waiting(waker) => waker.take(),
+            State::Ended(_) => None,
+        };
+        drop(waker);
     }
 }

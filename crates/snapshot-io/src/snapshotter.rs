@@ -93,9 +93,9 @@ impl Snapshotter {
 
     /// Starts the threads of an open snapshot.
     pub(crate) fn start(options: Options, opened: Opened) -> Result<(Self, Recovery), OpenError> {
-        let Opened { engine, disk, recovery } = opened;
+        let Opened { engine, mut disk, recovery } = opened;
         let shared = Arc::new(Shared::new(engine, options.sources, disk.warnings()));
-        let incarnations = Incarnations::new(&disk);
+        let incarnations = disk.keep_incarnations();
         // First, because a writer would wait for this thread at its close.
         source_reader::spawn(&shared)
             .map_err(failed("start the thread for the sources of", &recovery.path))?;
@@ -120,10 +120,8 @@ impl Snapshotter {
     /// changes nothing; its position is that of the events before it. The exception is a node's first join after a leave
     /// that [`rejoin_after_leave`](Options::rejoin_after_leave) has ignored.
     ///
-    /// It calls none of the functions in the [`Options`], so the caller may hold locks that these need. But release any
-    /// lock that [`on_health`](Options::on_health) or [`on_error`](Options::on_error) needs before you wait for the
-    /// snapshot or drop its last clone, because these two run on the writer thread. A wait for a member event also covers
-    /// the value of the [`clock_source`](Options::clock_source).
+    /// It calls none of the functions in the [`Options`], so the caller may hold locks that these need. A wait for a
+    /// member event also covers the value of the [`clock_source`](Options::clock_source).
     ///
     /// An event is [dropped](Position::dropped) after a close or a leave, and if its clock is higher than
     /// [`Policy::max_clock`]. Its position is never reached, and every wait for it fails with the cause.

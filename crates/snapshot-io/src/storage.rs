@@ -200,6 +200,25 @@ pub trait StorageFile: Debug + Send {
     fn backdate(&self) -> io::Result<()> {
         Ok(())
     }
+
+    /// Returns whether this file, which was opened at `at`, is itself a mount point.
+    ///
+    /// The default returns `false`, which also stands for a system that cannot tell.
+    fn is_mount_point(&self, _at: &Path) -> bool {
+        false
+    }
+
+    /// Durably erases what the disk has beyond the end of this file, which was opened for appending.
+    ///
+    /// A power cut can keep the bytes of an append without the new length, and the next one the length of another append
+    /// without its bytes. The first bytes would then become part of the file. The default does nothing.
+    ///
+    /// # Errors
+    ///
+    /// As [`sync`](StorageFile::sync).
+    fn erase_beyond_end(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// The result of [`StorageFile::compare`].

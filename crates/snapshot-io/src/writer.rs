@@ -9,8 +9,9 @@ use snapshot_engine::{Effect, Instant, Outcome};
 use crate::NotDurable;
 use crate::disk::Disk;
 use crate::durable::Failed;
-use crate::health_reporter::{HealthReporter, Listeners};
+use crate::health_reporter::Listeners;
 use crate::readings::Hold;
+use crate::report_queue::ReportQueue;
 use crate::shared::{Inner, Phase, Shared, Sleep};
 use crate::sync::{MutexGuard, thread};
 
@@ -18,7 +19,7 @@ use crate::sync::{MutexGuard, thread};
 #[derive(Debug)]
 struct Writer {
     shared: Arc<Shared>,
-    health_reporter: HealthReporter,
+    reports: ReportQueue,
 }
 
 /// What the thread does next.
@@ -34,8 +35,9 @@ enum Next {
 
 /// Starts the thread.
 pub(crate) fn spawn(shared: Arc<Shared>, mut disk: Disk, listeners: Listeners) -> io::Result<()> {
-    let health_reporter = HealthReporter::new(shared.health(&shared.lock()), listeners);
-    let writer = Writer { shared, health_reporter };
+    let health = shared.health(&shared.lock());
+    let reports = ReportQueue::new(health, listeners, Arc::clone(&shared.callbacks));
+    let writer = Writer { shared, reports };
     disk.keep_locked();
     let thread = thread::Builder::new().name("snapshot-writer".into());
     thread.spawn(move || writer.run(disk)).map(drop)
@@ -48,7 +50,7 @@ impl Writer {
         let result = catch_unwind(AssertUnwindSafe(|| self.write(disk)));
         self.shared.end(result.map_or(Phase::Stopped, Phase::Closed));
         let health = self.shared.health(&self.shared.lock());
-        self.health_reporter.report(health, None, &self.shared.callbacks);
+        self.reports.push(health, None);
     }
 
     /// Returns the result of the close. The files and the lock are released by then, so that threads that wait for the
@@ -65,7 +67,7 @@ impl Writer {
                     }
                 }
                 Next::CarryOutForClose(effect) => failure = self.carry_out(&mut disk, effect),
-                Next::Close => break Ok(()),
+                Next::Close => break disk.restore_incarnation().map_err(NotDurable::because),
                 Next::GiveUp(failure) => break Err(failure),
             }
         };
@@ -83,7 +85,7 @@ impl Writer {
 
     /// Waits until there is something to do. `failure` is that of the last effect, if it ends a close.
     fn next(&mut self, failure: Option<NotDurable>) -> Next {
-        let Self { shared, health_reporter } = self;
+        let Self { shared, reports } = self;
         let mut inner = shared.lock();
         if let (Phase::Closing(_), Some(failure)) = (&inner.phase, failure) {
             // No source may run after a close, even one that fails.
@@ -99,10 +101,10 @@ impl Writer {
             let ended = inner.settle(Failed::Nothing);
             // A source or a waker may have panicked.
             let health = shared.health(&inner);
-            if health_reporter.is_new(health) || !ended.is_empty() {
+            if reports.is_new(health) || !ended.is_empty() {
                 drop(inner);
                 ended.notify(&shared.callbacks);
-                health_reporter.report(health, None, &shared.callbacks);
+                reports.push(health, None);
                 inner = shared.lock();
                 continue;
             }
@@ -146,10 +148,16 @@ impl Writer {
     /// Carries out an effect and notifies the waiting threads. Returns the failure if the log is not good afterwards.
     fn carry_out(&mut self, disk: &mut Disk, effect: Effect) -> Option<NotDurable> {
         let (outcome, error) = disk.carry_out(&effect);
-        let failure = failed_attempt(&effect, error);
+        let mut failure = failed_attempt(&effect, error);
         let (health, ended) = {
             let mut inner = self.shared.lock();
             inner.engine.handle_outcome(self.shared.now(), effect, outcome);
+            if outcome == Outcome::Gone && inner.engine.loses_new_files() {
+                // Otherwise a wait or a close would never end.
+                let why =
+                    "another program deletes each new file; stop it, or use another directory";
+                failure = Some(NotDurable::new(io::ErrorKind::Other, why));
+            }
             inner.disk_warnings = disk.warnings();
             let health = self.shared.health(&inner);
             let failed = match &failure {
@@ -161,7 +169,7 @@ impl Writer {
             (health, inner.settle(failed))
         };
         ended.notify(&self.shared.callbacks);
-        self.health_reporter.report(health, failure.as_ref(), &self.shared.callbacks);
+        self.reports.push(health, failure.as_ref());
         disk.close_replaced_log();
         failure.filter(|_| health.stale.is_some())
     }

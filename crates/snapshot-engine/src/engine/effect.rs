@@ -60,8 +60,6 @@ pub enum Outcome {
     Failed,
     /// The disk or the quota is full (ENOSPC, EDQUOT).
     NoSpace,
-    /// The path cannot be replaced because it is a mount point (EBUSY, EXDEV).
-    Busy,
     /// [`Effect::Check`] found another file, another length, or no file.
     ///
     /// A host should compare the path after a successful sync of the log or its directory, too, and then report this

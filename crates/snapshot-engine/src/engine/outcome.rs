@@ -28,7 +28,11 @@ impl Recorder {
         // Such a sync has succeeded, but the host has not found the file at its path afterwards.
         let is_lost = outcome == Outcome::Gone
             && matches!(effect, Effect::Sync(LogFile::Log) | Effect::SyncDir);
-        let was_requested = self.has_open_request();
+        if effect == Effect::SyncDir {
+            self.log.lost_files = if is_lost { self.log.lost_files.saturating_add(1) } else { 0 };
+        }
+        // If a program deletes each new file, an open request would start rewrites without a pause.
+        let was_requested = self.has_open_request() && !self.log.loses_new_files();
         let done = outcome == Outcome::Done || is_lost;
         if !done && effect != Effect::Check {
             self.stats.failures += 1;
@@ -78,14 +82,11 @@ impl Recorder {
         running_call.end.filter(|_| self.health.stale.is_none())
     }
 
-    /// Handles a failed rename, which may have happened unless the path is a mount point.
+    /// Handles a failed rename, which may have happened.
     ///
     /// Only a comparison can tell. Without one, the log at the path may not be the open file.
     fn not_replaced(&mut self, now: Now, outcome: Outcome) {
         self.fail_rewrite(now, outcome);
-        if outcome == Outcome::Busy {
-            return;
-        }
         self.log.in_doubt = true;
         if !self.checks() {
             self.go_stale(Cause::InDoubt);
@@ -177,7 +178,7 @@ impl Recorder {
         self.stats.rewriting += new.duration;
         self.progress.durable = new.cut.max(self.progress.durable);
         self.health.stale = new.has_overflowed.then_some(Cause::Overflow);
-        for warning in [Warning::RewriteFailed, Warning::NoSpace, Warning::MountTheDirectory] {
+        for warning in [Warning::RewriteFailed, Warning::NoSpace] {
             self.warn(warning, false);
         }
         self.rewrite.retry = Retry::default();
@@ -204,10 +205,6 @@ impl Recorder {
             Outcome::NoSpace if is_good => {
                 retry.wait_for_space(now.instant, self.log.bytes);
                 Warning::NoSpace
-            }
-            Outcome::Busy => {
-                retry.wait_for_growth(now.instant, self.log.bytes);
-                Warning::MountTheDirectory
             }
             _ => {
                 retry.back_off(now.instant);

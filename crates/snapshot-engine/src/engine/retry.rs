@@ -29,7 +29,8 @@ impl Retry {
     pub(super) fn back_off(&mut self, now: Instant) {
         let wait = self.wait.map_or(FIRST_WAIT, |wait| (wait * 2).min(LAST_WAIT));
         self.wait = Some(wait);
-        self.wait_for(now, wait);
+        self.paced_at = self.at.map(|_| now + FIRST_WAIT);
+        self.at = Some(now + wait);
     }
 
     /// Waits until a good log has grown by half, or the disk may have space again.
@@ -38,24 +39,12 @@ impl Retry {
         self.any_size_at = Some(now + NO_SPACE_WAIT);
     }
 
-    /// Waits until a good log has doubled, since its path cannot be replaced. A stale log does not wait for that.
-    pub(super) fn wait_for_growth(&mut self, now: Instant, log_bytes: u64) {
-        self.min_log_bytes = log_bytes.saturating_mul(2);
-        self.any_size_at = None;
-        self.wait_for(now, LAST_WAIT);
-    }
-
     /// Shortens the back-off for a paced request. Returns `false` if that request need not wait at all.
     pub(super) const fn shorten(&mut self) -> bool {
         if self.paced_at.is_some() {
             self.at = self.paced_at;
         }
         self.paced_at.is_some()
-    }
-
-    fn wait_for(&mut self, now: Instant, wait: Duration) {
-        self.paced_at = self.at.map(|_| now + FIRST_WAIT);
-        self.at = Some(now + wait);
     }
 
     /// Returns whether the last rewrite failed, so that another one must follow.

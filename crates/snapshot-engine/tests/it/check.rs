@@ -278,12 +278,6 @@ fn a_failed_rename_is_followed_by_a_check() {
         driver.advance(5 * SECOND);
         assert_eq!(driver.engine.health().stale, None);
     }
-    // A mount point is never replaced, so there is no doubt.
-    let mut driver = rename_failed(0, Outcome::Busy);
-    driver.fail(Check, Failed);
-    assert_eq!(driver.run(), [Discard, Check, WriteLog]);
-    assert_eq!(driver.engine.health().stale, None);
-    driver.assert_settled();
 }
 
 #[test]

@@ -113,7 +113,7 @@ fn step(nodes: usize) -> impl Strategy<Value = Step> {
     let kinds = prop::sample::select(vec![join as Kind, join, fail, reap]);
     let numbers = (0..nodes, prop_oneof![1..20_usize, 1..nodes]);
     let members = (kinds, numbers, prop_oneof![Just(1), Just(65_535)]);
-    let failure = prop::sample::select(vec![Outcome::Failed, Outcome::NoSpace, Outcome::Busy]);
+    let failure = prop::sample::select(vec![Outcome::Failed, Outcome::NoSpace]);
     prop_oneof![
         40 => members.prop_map(|(kind, (from, len), port)| Step::Members(kind, from..from + len, port)),
         40 => (1..8_usize).prop_map(|count| Step::Calls(count, Outcome::Done)),

@@ -8,7 +8,7 @@ use crate::common::disk::Call::{
 use crate::common::disk::Fault;
 use crate::common::driver::Driver;
 use crate::common::{quiet, sealed};
-use snapshot_engine::Outcome::{self, Busy, Failed, NoSpace};
+use snapshot_engine::Outcome::{self, Failed, NoSpace};
 use snapshot_engine::{Cause, Durability, Event, LamportTime, LogFile, Policy, Warning};
 
 const MS: Duration = Duration::from_millis(1);
@@ -210,7 +210,7 @@ fn grown(outcome: Outcome) -> Driver {
     let mut policy = quiet();
     policy.min_compact_size = 1500;
     let mut driver = open(&policy, false);
-    driver.fail_always(if outcome == Busy { Replace } else { WriteNext }, outcome);
+    driver.fail_always(WriteNext, outcome);
     assert_eq!(grow(&mut driver, 1501), 1);
     driver
 }
@@ -318,40 +318,6 @@ fn a_full_disk_delays_retries_for_a_good_log() {
     driver.assert_settled();
     // The next rewrite for its size starts at once.
     assert_eq!(grow(&mut driver, 1501), 1);
-}
-
-#[test]
-fn a_good_log_at_a_mount_point_is_kept_until_it_has_doubled() {
-    let mut driver = grown(Busy).without_ledger();
-    let size = driver.engine.stats().log_bytes;
-    assert_eq!(times(&mut driver, Create, 3600 * SECOND), NEVER);
-    let warnings: Vec<_> = driver.engine.health().warnings().collect();
-    assert_eq!(warnings, [Warning::MountTheDirectory]);
-    assert_eq!(driver.engine.health().stale, None, "the log is good");
-    assert_eq!(grow(&mut driver, 2 * size - 100), 0);
-    assert_eq!(times(&mut driver, Create, 3600 * SECOND), NEVER);
-    assert_eq!(grow(&mut driver, 2 * size), 1);
-    // A log that grows within seconds is still not rewritten without a pause.
-    let size = driver.engine.stats().log_bytes;
-    assert_eq!(grow(&mut driver, 2 * size), 0);
-    assert_eq!(times(&mut driver, Create, 100 * SECOND), [30]);
-    driver.assert_settled();
-    driver.disk.heal();
-    driver.engine.request_rewrite();
-    driver.assert_settled();
-    assert!(driver.engine.health().is_good());
-}
-
-#[test]
-fn a_stale_log_at_a_mount_point_is_retried_every_30_seconds() {
-    let mut driver = open(&quiet(), true);
-    driver.fail_always(Replace, Busy);
-    assert_eq!(times(&mut driver, Create, 100 * SECOND), [0, 30, 60, 90]);
-    assert_eq!(driver.engine.health().stale, Some(Cause::NotSealed));
-    driver.disk.heal();
-    driver.advance(30 * SECOND);
-    driver.assert_settled();
-    assert!(driver.engine.health().is_good());
 }
 
 #[test]

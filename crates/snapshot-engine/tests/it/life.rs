@@ -49,12 +49,9 @@ fn fault() -> impl Strategy<Value = (Call, Fault)> {
     (call, 0_u8..4, done, any::<bool>()).prop_map(|(call, kind, done, lasting)| {
         let outcome = match (call, kind) {
             (Call::Check, 0) => Outcome::Gone,
-            (Call::Replace, 0) => Outcome::Busy,
             (Call::Check, _) | (_, 1..) => Outcome::Failed,
             _ => Outcome::NoSpace,
         };
-        // A mount point is never replaced.
-        let done = if outcome == Outcome::Busy { 0 } else { done };
         (call, Fault { outcome, done, lasting })
     })
 }

@@ -12,7 +12,7 @@ use std::sync::Arc;
 // Not the types of the model checker: its tests have only the writer, and would explore each use of the mutex.
 use parking_lot::{Mutex, MutexGuard};
 
-use super::{Disk, Lock, beside, parent};
+use super::{Disk, Lock, NEXT, beside, parent};
 use crate::storage::{Access, Storage, StorageFile};
 
 /// The writer's access to the directory of a snapshot. Dropping it waits for the current [`Turn`], and then releases
@@ -141,6 +141,11 @@ impl Companion {
 impl Turn<'_> {
     pub(crate) fn open(&self) -> io::Result<Box<dyn StorageFile>> {
         self.file.storage.open(&self.file.path, Access::Read)
+    }
+
+    /// Opens the new file of a replacement that a crash has interrupted.
+    pub(crate) fn open_leftover(&self) -> io::Result<Box<dyn StorageFile>> {
+        self.file.storage.open(&beside(&self.file.path, NEXT), Access::Read)
     }
 
     /// Replaces the file as [`Disk::replace`] does. It gets the owner and mode of the snapshot.

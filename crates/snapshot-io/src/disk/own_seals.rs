@@ -9,8 +9,8 @@ use std::path::Path;
 use snapshot_format::{Record, Seal, Trust};
 
 use crate::offline::read_blocks;
-use crate::open::Reader;
-use crate::storage::{Access, Storage};
+use crate::orphan::open_if_regular;
+use crate::storage::Storage;
 
 /// The newest seals that we have read or tried to write.
 #[derive(Debug, Default)]
@@ -43,13 +43,9 @@ impl OwnSeals {
 
     /// Returns whether the last seal of the file at `path` is that of another snapshotter.
     pub(super) fn are_superseded_at(&self, storage: &dyn Storage, path: &Path) -> io::Result<bool> {
-        use io::ErrorKind::{InvalidInput, NotFound};
-        let file = match storage.open(path, Access::Read) {
-            Err(error) if matches!(error.kind(), NotFound | InvalidInput) => return Ok(false),
-            opened => opened?,
-        };
+        let Some(file) = open_if_regular(storage, path)? else { return Ok(false) };
         let mut last = None;
-        read_blocks(Reader(file), |block| {
+        read_blocks(file, |block| {
             if let Trust::Sealed(seal) = block.trust {
                 last = Some(seal);
             }

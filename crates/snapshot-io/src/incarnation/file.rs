@@ -9,6 +9,7 @@ use std::sync::Arc;
 use super::{Answer, IncarnationError};
 use crate::disk::{Companion, Disk, Refused, Turn};
 use crate::open::Reader;
+use crate::storage::StorageFile;
 
 /// Suffix of the file after the name of the snapshot.
 const SUFFIX: &str = ".incarnation";
@@ -19,13 +20,29 @@ const MAX_BYTES: usize = 256;
 #[derive(Debug)]
 pub(super) struct IncarnationFile {
     file: Companion,
-    /// The highest number of this run, in case another program deletes the file or restores an old copy.
+    /// The highest number that this run has read or stored, in case another program deletes the file or restores an old copy.
     highest: u64,
 }
 
 impl IncarnationFile {
+    /// Reads the number of the earlier runs. If that fails, the first request reports the error.
     pub(super) fn new(disk: &Disk) -> Self {
-        Self { file: Companion::new(disk, SUFFIX), highest: 0 }
+        let unread = Self { file: Companion::new(disk, SUFFIX), highest: 0 };
+        let stored = unread.file.turn().ok().and_then(|turn| unread.read(&turn).ok());
+        Self { highest: stored.unwrap_or(0), ..unread }
+    }
+
+    /// Stores the highest number again if the file is missing or has a lower one.
+    ///
+    /// A file that is damaged or unreadable stays as it is, because it makes each request fail, and so repeats no number.
+    pub(super) fn restore(&self) -> io::Result<()> {
+        if self.highest == 0 {
+            return Ok(());
+        }
+        // The file may belong to another snapshotter by now.
+        let Ok(mut turn) = self.file.turn() else { return Ok(()) };
+        let is_behind = self.read(&turn).is_ok_and(|stored| stored < self.highest);
+        if is_behind { turn.replace(line(self.highest)) } else { Ok(()) }
     }
 
     /// Returns a new number above each of `seen`, once the highest of them is durable.
@@ -43,8 +60,7 @@ impl IncarnationFile {
         };
         let answers: Vec<Answer> = seen.iter().map(next).collect();
         if answers.iter().any(Result::is_ok) {
-            let line = format!("incarnation {last} {last}\n");
-            turn.replace(line.into_bytes()).map_err(|error| self.failed("write", error))?;
+            turn.replace(line(last)).map_err(|error| self.failed("write", error))?;
             self.highest = last;
         }
         Ok(answers)
@@ -52,26 +68,38 @@ impl IncarnationFile {
 
     /// Returns the stored number, or 0 if there is no file.
     fn read(&self, turn: &Turn<'_>) -> Result<u64, IncarnationError> {
-        let file = match turn.open() {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(0),
-            opened => opened.map_err(|error| self.failed("read", error))?,
-        };
-        // PowerShell writes UTF-16. `read_to_end` is not used, because it repeats an interrupted read without limit.
-        let mut file = crate::tools::FromUtf16::new(Reader(file));
-        let (mut bytes, mut len) = ([0; MAX_BYTES + 1], 0);
-        while len <= MAX_BYTES {
-            match file.read(&mut bytes[len..]).map_err(|error| self.failed("read", error))? {
-                0 => break,
-                read => len += read,
+        let number = match turn.open() {
+            // On SMB, a crash between the two steps of a rename can leave only the new file.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                return Ok(turn.open_leftover().and_then(read_number).ok().flatten().unwrap_or(0));
             }
-        }
-        let number = parse(&bytes[..len]).filter(|_| len <= MAX_BYTES);
+            opened => opened.and_then(read_number),
+        };
+        let number = number.map_err(|error| self.failed("read", error))?;
         number.ok_or_else(|| IncarnationError::Damaged { path: self.file.path().to_owned() })
     }
 
     fn failed(&self, action: &'static str, error: io::Error) -> IncarnationError {
         IncarnationError::Io { action, path: self.file.path().to_owned(), error: Arc::new(error) }
     }
+}
+
+fn line(number: u64) -> Vec<u8> {
+    format!("incarnation {number} {number}\n").into_bytes()
+}
+
+/// Reads the number of a file. Returns `None` if the file is damaged.
+fn read_number(file: Box<dyn StorageFile>) -> io::Result<Option<u64>> {
+    // PowerShell writes UTF-16. `read_to_end` is not used, because it repeats an interrupted read without limit.
+    let mut file = crate::tools::FromUtf16::new(Reader(file));
+    let (mut bytes, mut len) = ([0; MAX_BYTES + 1], 0);
+    while len <= MAX_BYTES {
+        match file.read(&mut bytes[len..])? {
+            0 => break,
+            read => len += read,
+        }
+    }
+    Ok(parse(&bytes[..len]).filter(|_| len <= MAX_BYTES))
 }
 
 /// Returns the number of a valid file. Editors may add a byte order mark and change the white space.

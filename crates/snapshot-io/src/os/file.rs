@@ -96,6 +96,19 @@ impl StorageFile for OsFile {
         let earlier = modified.checked_sub(std::time::Duration::from_nanos(1));
         self.file.set_modified(earlier.unwrap_or(modified))
     }
+
+    #[cfg(target_os = "linux")]
+    fn is_mount_point(&self, at: &Path) -> bool {
+        super::mount::is_mount_point(&self.file, at)
+    }
+
+    // Windows cannot truncate through a handle for appending, and NTFS reads zeros beyond the bytes that it has stored.
+    #[cfg(unix)]
+    fn erase_beyond_end(&mut self) -> io::Result<()> {
+        // A truncation zeroes the rest of the last block and frees later ones, even if the length stays.
+        let is_erased = system::kept(self.file.set_len(self.size()?))?;
+        if is_erased { self.sync() } else { Ok(()) }
+    }
 }
 
 /// Repeats a call that a signal interrupted before it had an effect. Fails if this happens every time.

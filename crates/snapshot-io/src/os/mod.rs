@@ -6,6 +6,8 @@
 mod attributes;
 mod file;
 mod lock;
+#[cfg(target_os = "linux")]
+mod mount;
 #[cfg_attr(unix, path = "unix.rs")]
 #[cfg_attr(windows, path = "windows.rs")]
 mod system;

@@ -18,8 +18,8 @@ const MANY: usize = 100_000;
 
 /// Drives the engine and the storage of a snapshot by hand, one system call at a time. Time advances only on request.
 ///
-/// It works like a [`Snapshotter`](crate::Snapshotter), since both share everything except the thread. Dropping it is a
-/// crash of the process.
+/// It works like a [`Snapshotter`](crate::Snapshotter), since both share everything except the threads, and so it
+/// calls the listeners itself. Dropping it is a crash of the process.
 pub struct Stepper {
     engine: Engine,
     disk: Disk,

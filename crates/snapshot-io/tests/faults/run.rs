@@ -426,12 +426,6 @@ impl Run {
         if self.stepper().health().warnings().any(|warning| warning == Warning::NoSpace) {
             self.advance(NO_SPACE);
         }
-        // If the path cannot be replaced, the next attempt is made when the log has doubled or when a caller requests
-        // it.
-        if self.is_warned(Warning::MountTheDirectory) {
-            self.rewrite();
-            self.run_due();
-        }
         let lasting = self.lasting_warnings();
         let warnings: Vec<_> = self.stepper().health().warnings().collect();
         assert_eq!(warnings, lasting, "it is over");

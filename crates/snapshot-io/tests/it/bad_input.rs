@@ -261,15 +261,15 @@ fn another_clusters_file_is_kept_byte_for_byte() {
     for (round, cluster) in (0..).zip([&b"blue"[..], b"green", b"red\x1b[31m", b"blue"]) {
         if round > 0 {
             let before = fs::read(&path).unwrap();
-            let refuse = of_cluster(cluster).on_foreign_cluster(OnForeignCluster::Refuse);
-            let error = refuse.open(&path).unwrap_err();
+            let error = of_cluster(cluster).open(&path).unwrap_err();
             assert!(matches!(error, OpenError::ForeignCluster { .. }), "{error}");
             assert!(error.to_string().contains("belongs to cluster"), "{error}");
             assert!(!error.to_string().contains('\x1b'), "a terminal must not obey it: {error}");
             assert_eq!(fs::read(&path).unwrap(), before);
         }
         let before = fs::read(&path).unwrap_or_default();
-        let (log, recovery) = of_cluster(cluster).open(&path).unwrap();
+        let set_aside = of_cluster(cluster).on_foreign_cluster(OnForeignCluster::SetAside);
+        let (log, recovery) = set_aside.open(&path).unwrap();
         assert_eq!((recovery.alive, log.clocks().event_clock.0), (0, 0), "round {round}");
         // The log continues at the path, and the copy does not change.
         log.record(join(&format!("node-{round}")));
@@ -361,7 +361,9 @@ fn without_links_a_copy_is_made_and_without_a_copy_nothing_changes() {
     };
     let (before, storage) = foreign();
     storage.fail(At::Nth(Call::Link, 1), Fault::error(errno::EPERM));
-    let options = of_cluster(b"green").storage(storage.clone());
+    let options = of_cluster(b"green")
+        .on_foreign_cluster(OnForeignCluster::SetAside)
+        .storage(storage.clone());
     let (_, recovery) = Stepper::open(&options, "/snapshot", START).unwrap();
     let aside = recovery.kept_aside.unwrap();
     assert_eq!(storage.contents(&aside).unwrap(), before);
@@ -372,7 +374,9 @@ fn without_links_a_copy_is_made_and_without_a_copy_nothing_changes() {
     let (before, storage) = foreign();
     storage.fail(At::Nth(Call::Link, 1), Fault::error(errno::EPERM));
     fail_next(&storage, Call::Create, Fault::error(errno::EROFS));
-    let options = of_cluster(b"green").storage(storage.clone());
+    let options = of_cluster(b"green")
+        .on_foreign_cluster(OnForeignCluster::SetAside)
+        .storage(storage.clone());
     let error = Stepper::open(&options, "/snapshot", START).unwrap_err();
     assert!(error.to_string().starts_with("cannot keep a copy at /snapshot.foreign: "), "{error}");
     assert_eq!(storage.contents("/snapshot").unwrap(), before);

@@ -213,7 +213,11 @@ fn errors_of_the_disk_convert_to_an_io_error_and_keep_their_cause() {
     let text = "f is no snapshot: none of its lines is a record";
     check_error(OpenError::NotASnapshot { path: path() }, InvalidData, text);
     let error = OpenError::ForeignCluster { path: path(), found: "a".into(), expected: "b".into() };
-    check_error(error, InvalidData, r#"f belongs to cluster "a", not to "b""#);
+    let text = "f belongs to cluster \"a\", not to \"b\": correct the name, or set `on_foreign_cluster` to `Adopt` if \
+                the cluster was renamed, or to `SetAside` to start without the file";
+    check_error(error, InvalidData, text);
+    let text = "f is a mount point, which cannot be replaced: mount its directory instead";
+    check_error(OpenError::MountPoint { path: path() }, ErrorKind::InvalidInput, text);
     // A number of the operating system must survive, too.
     let os = || io::Error::from_raw_os_error(2);
     let error = OpenError::Io { action: "open", path: path(), source: os() };

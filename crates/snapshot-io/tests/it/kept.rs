@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use snapshot_io::sim::{At, Call, Fault, SimStorage, Stepper, errno};
-use snapshot_io::{Identity, OpenError, Options};
+use snapshot_io::{Identity, OnForeignCluster, OpenError, Options};
 use test_support::snapshots::sealed;
 
 use crate::common::{RENAME_NOT_FOUND, START, stepper};
@@ -126,7 +126,9 @@ fn the_copies_are_bounded_and_the_first_one_stays() {
 }
 
 fn of_cluster(cluster: &str) -> Options {
-    Options::new().identity(Identity::new(Some(cluster.as_bytes()), None).unwrap())
+    Options::new()
+        .identity(Identity::new(Some(cluster.as_bytes()), None).unwrap())
+        .on_foreign_cluster(OnForeignCluster::SetAside)
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use snapshot_io::sim::SimStorage;
 use snapshot_io::tools::{DocumentReader, Exclusive, Mode};
-use snapshot_io::{Event, Identity, LamportClock, Options, Policy, Snapshotter};
+use snapshot_io::{Event, Identity, LamportClock, OnForeignCluster, Options, Policy, Snapshotter};
 use test_support::temporary;
 
 use crate::common::DEADLINE;
@@ -49,7 +49,12 @@ fn events_of_another_cluster_make_none_old() {
     let (_dir, path) = temporary("serf.snapshot");
     let of = |cluster: &str| {
         let identity = Identity::of_node("web-1").unwrap().in_cluster(cluster).unwrap();
-        Options::new().identity(identity).open(&path).unwrap().0
+        Options::new()
+            .identity(identity)
+            .on_foreign_cluster(OnForeignCluster::SetAside)
+            .open(&path)
+            .unwrap()
+            .0
     };
     of("east").record(Event::User(41.into()));
     assert!(of("east").is_old_event(41));

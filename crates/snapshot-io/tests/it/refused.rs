@@ -3,13 +3,13 @@
 use std::fs;
 
 use snapshot_io::sim::{At, Call, Fault, SimStorage};
-use snapshot_io::{Identity, OnForeignCluster, OpenError, Options, UnixMillis};
+use snapshot_io::{Identity, OpenError, Options, UnixMillis};
 use test_support::names_in;
 use test_support::snapshots::sealed_at;
 
 fn of_cluster(cluster: &str) -> Options {
     let identity = Identity::of_node("web-1").unwrap().in_cluster(cluster).unwrap();
-    Options::new().identity(identity).on_foreign_cluster(OnForeignCluster::Refuse)
+    Options::new().identity(identity)
 }
 
 #[test]

@@ -32,8 +32,6 @@ enum Work {
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Moment {
     During,
-    /// While `on_error` runs.
-    AtTheReport,
     After,
 }
 
@@ -50,12 +48,8 @@ struct Case {
 #[test]
 fn a_close_and_a_drop_make_their_own_attempt_around_each_failing_call() {
     for work in [Work::Append, Work::Compaction, Work::Repair] {
-        for (failing, call) in work.calls().iter().enumerate() {
-            for moment in [Moment::During, Moment::AtTheReport, Moment::After] {
-                // The library does not report these two.
-                if moment == Moment::AtTheReport && matches!(call, Compare | Remove) {
-                    continue;
-                }
+        for failing in 0..work.calls().len() {
+            for moment in [Moment::During, Moment::After] {
                 for (heals, drops) in [(true, false), (true, true), (false, false), (false, true)] {
                     Case { work, failing, moment, heals, drops }.check();
                 }
@@ -181,14 +175,8 @@ impl Case {
     fn check(self) {
         println!("{self:?}");
         let (disk, gate) = (SimStorage::new(), Gate::default());
-        let ((report, reports), (note_reading, readings)) = (mpsc::channel(), mpsc::channel());
-        let (resume, resumed) = mpsc::channel::<()>();
+        let (note_reading, readings) = mpsc::channel();
         let mut options = Options::new().storage(gate.before(disk.clone()));
-        if self.moment == Moment::AtTheReport {
-            let resumed = Mutex::new(resumed);
-            options =
-                options.on_error(move |_| _ = (report.send(()), resumed.lock().unwrap().recv()));
-        }
         if self.drops {
             // A drop blocks its thread, and only its reading of the coordinate shows that it has begun.
             options =
@@ -197,16 +185,9 @@ impl Case {
         let log = open(options);
         let failing = self.run_to_the_failing_call(&log, &disk, &gate);
         log.record(join("last"));
-        match self.moment {
-            Moment::During => {}
-            Moment::AtTheReport => {
-                gate.let_one_through();
-                reports.recv_timeout(DEADLINE).unwrap();
-            }
-            Moment::After => {
-                gate.open();
-                spin_until("the call fails", || disk.calls() >= failing);
-            }
+        if self.moment == Moment::After {
+            gate.open();
+            spin_until("the call fails", || disk.calls() >= failing);
         }
         readings.try_iter().for_each(drop);
         let closed = if self.drops {
@@ -217,7 +198,6 @@ impl Case {
             Some(log.close())
         };
         let rewrites = disk.journal().count(Create);
-        drop(resume);
         gate.open();
         if let Some(closed) = closed {
             let result = closed.wait(DEADLINE).map_err(|error| error.source.raw_os_error());

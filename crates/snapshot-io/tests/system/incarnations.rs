@@ -6,7 +6,7 @@ use std::time::Duration;
 use std::{fs, thread};
 
 use snapshot_io::sim::{At, Attributes, Call, Fault, SimStorage, errno};
-use snapshot_io::{Identity, IncarnationError, OpenError, Options, Snapshotter};
+use snapshot_io::{Identity, IncarnationError, OnForeignCluster, OpenError, Options, Snapshotter};
 use tempfile::TempDir;
 
 use crate::common::DEADLINE;
@@ -109,7 +109,11 @@ fn the_incarnation_outlasts_the_content_of_the_snapshot() {
     let (_dir, path, _) = paths();
     let open_in = |cluster: &str| {
         let identity = Identity::new(Some(cluster.as_bytes()), None).unwrap();
-        Options::new().identity(identity).open(&path).unwrap()
+        Options::new()
+            .identity(identity)
+            .on_foreign_cluster(OnForeignCluster::SetAside)
+            .open(&path)
+            .unwrap()
     };
     let (log, _) = open_in("east");
     assert_eq!(next(&log), 1);
@@ -135,6 +139,42 @@ fn a_running_agent_is_not_set_back_by_its_file() {
     assert_eq!(next(&log), 11);
     fs::remove_file(&file).unwrap();
     assert_eq!(log.next_incarnation_above(3).wait(DEADLINE).unwrap(), 12);
+}
+
+#[test]
+#[cfg(unix)]
+fn the_incarnation_follows_the_snapshot_into_a_new_directory() {
+    for is_requested_in_this_run in [true, false] {
+        let dir = tempfile::tempdir().unwrap();
+        let (data, path) = (dir.path().join("data"), dir.path().join("data/snap"));
+        fs::create_dir(&data).unwrap();
+        let mut log = open(&path);
+        assert_eq!(next(&log), 1);
+        if !is_requested_in_this_run {
+            log.close().wait(DEADLINE).unwrap();
+            log = open(&path);
+        }
+        fs::rename(&data, dir.path().join("old")).unwrap();
+        fs::create_dir(&data).unwrap();
+        log.sync().wait(DEADLINE).unwrap();
+        // The agent may be killed from here on.
+        let file = fs::read_to_string(data.join("snap.incarnation"));
+        assert_eq!(file.unwrap(), "incarnation 1 1\n");
+    }
+}
+
+#[test]
+fn a_close_restores_an_incarnation_that_was_deleted_or_set_back() {
+    let changes: [fn(&SimStorage); 2] =
+        [|disk| disk.unplant(SIM_FILE), |disk| disk.plant(SIM_FILE, "incarnation 2 2\n")];
+    for change in changes {
+        let disk = SimStorage::new();
+        let log = open_on(&disk);
+        assert_eq!(log.next_incarnation_above(9).wait(DEADLINE).unwrap(), 10);
+        change(&disk);
+        log.close().wait(DEADLINE).unwrap();
+        assert_eq!(next(&open_on(&disk)), 11);
+    }
 }
 
 #[test]

@@ -31,7 +31,7 @@ fn open_waits_for_a_lease_and_then_appends() {
         let log = log.unwrap();
         log.durable(log.record(join("b"))).wait(DEADLINE).unwrap();
         assert_eq!(alive(&read_at(&path)), ["a", "b"]);
-        assert_eq!(log.stats().rewrites, 0, "a bind-mounted file cannot be rewritten");
+        assert_eq!(log.stats().rewrites, 0, "the log is not stale");
     }
 }
 

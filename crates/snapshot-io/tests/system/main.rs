@@ -6,6 +6,7 @@
 #[path = "../common/mod.rs"]
 mod common;
 
+mod blocked_host;
 mod close_attempts;
 mod dropped;
 mod endings;
@@ -24,10 +25,12 @@ mod panics;
 // Links, modes and owners.
 #[cfg(unix)]
 mod places;
+mod power_cuts;
 mod promises;
 mod read_only;
 mod relative;
 mod replacement;
+mod restarts;
 mod slow_sources;
 mod sources;
 mod storage;

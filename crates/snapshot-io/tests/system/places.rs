@@ -44,6 +44,54 @@ fn a_link_stays_a_link() {
 }
 
 #[test]
+fn a_name_without_room_for_the_suffix_of_a_rewrite_is_refused() {
+    let (dir, _) = place();
+    for len in [247, 248, 250, 255] {
+        let path = dir.path().join("s".repeat(len));
+        fs::write(&path, "alive: a 10.0.0.1:7946\n").unwrap();
+        match Options::new().open(&path) {
+            Ok((log, _)) if len == 247 => log.compact().wait(DEADLINE).unwrap(),
+            Err(error) if len > 247 => assert!(error.to_string().contains("shorter"), "{error}"),
+            other => panic!("{len} bytes: {other:?}"),
+        }
+    }
+}
+
+#[test]
+fn the_error_for_a_missing_directory_names_the_directory() {
+    let (dir, _) = place();
+    let error = Options::new().open(dir.path().join("data/snapshot")).unwrap_err();
+    assert!(error.to_string().starts_with("cannot find the directory of "), "{error}");
+    assert_eq!(std::io::Error::from(error).kind(), std::io::ErrorKind::NotFound);
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_snapshot_that_is_a_mount_point_is_refused() {
+    const TEST: &str = "places::a_snapshot_that_is_a_mount_point_is_refused";
+    if let Some(dir) = child::given() {
+        let dir = Path::new(&dir);
+        let error = Options::new().open(dir.join("file")).unwrap_err();
+        assert!(error.to_string().contains("mount its directory"), "{error}");
+        assert!(!dir.join("file.lock").exists());
+        // The second start finds a file in the mounted directory.
+        return (0..2).for_each(|_| drop(open(&dir.join("folder/file"))));
+    }
+    let (dir, _) = place();
+    let dir = dir.path().to_str().unwrap();
+    let mounts = r#"cd "$0" && touch file && mkdir folder && mount --bind file file && mount --bind folder folder"#;
+    let namespace = match test_support::Namespace::with_mounts(mounts, dir) {
+        Ok(namespace) => namespace,
+        Err(need) => return test_support::skip(need),
+    };
+    let (test, prefix) = (child::command(TEST, dir), namespace.prefix());
+    let mut inside = test_support::command(&prefix[0]);
+    inside.args(&prefix[1..]).arg(std::env::current_exe().unwrap()).args(test.get_args());
+    inside.envs(test.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    child::passed(&inside.output().unwrap());
+}
+
+#[test]
 fn a_link_that_moves_does_not_move_the_log() {
     let (dir, path) = place();
     let (one, two) = (dir.path().join("one"), dir.path().join("two"));

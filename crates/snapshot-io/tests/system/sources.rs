@@ -8,7 +8,8 @@ use std::time::{Duration, Instant};
 use snapshot_engine::{Sample, Sampler};
 use snapshot_io::tools::Record;
 use snapshot_io::{
-    Coordinate, Event, Identity, LamportClock, LamportTime, Options, Snapshotter, State,
+    Coordinate, Event, Identity, LamportClock, LamportTime, OnForeignCluster, Options, Snapshotter,
+    State,
 };
 use test_support::{holds_within, wait_until};
 
@@ -297,7 +298,11 @@ fn the_coordinate_of_another_cluster_is_not_restored() {
     let (_dir, path) = place();
     let open = |cluster: &str| {
         let identity = Identity::default().in_cluster(cluster).unwrap();
-        Options::new().identity(identity).open(&path).unwrap()
+        Options::new()
+            .identity(identity)
+            .on_foreign_cluster(OnForeignCluster::SetAside)
+            .open(&path)
+            .unwrap()
     };
     open("blue").0.record(Event::Coordinate(coordinate(0.5)));
     assert_eq!(open("blue").1.coordinate, Some(coordinate(0.5)));

@@ -4,6 +4,7 @@ use snapshot_io::Durability;
 use snapshot_io::sim::SimStorage;
 use snapshot_model::Model;
 
+use crate::common::read;
 use crate::explorer::reopen::reopen;
 use crate::explorer::run::{NEXT, ORPHAN, PATH, Run, Settings};
 use crate::explorer::workloads::others::orphan;
@@ -42,7 +43,7 @@ fn cut(file: &[u8], beside: &str, log: Option<&[u8]>, check: impl Fn(usize, &Mod
 }
 
 #[test]
-fn a_truncated_leftover_is_ignored() {
+fn a_leftover_is_adopted_only_without_a_log_and_up_to_a_seal() {
     let (log, says) = log();
     cut(&log, NEXT, Some(&log), |length, found, storage| {
         assert_eq!(*found, says, "cut at {length}");
@@ -54,7 +55,10 @@ fn a_truncated_leftover_is_ignored() {
         assert_eq!(run.storage.contents(NEXT), None, "it goes with the next rewrite");
     });
     cut(&log, NEXT, None, |length, found, _| {
-        assert_eq!(*found, Model::default(), "cut at {length}");
+        let last_line = log[..length].split_inclusive(|byte| *byte == b'\n').next_back();
+        let is_sealed =
+            last_line.is_some_and(|line| line.starts_with(b"#@seal") && line.ends_with(b"\n"));
+        assert_eq!(*found, read(if is_sealed { &log[..length] } else { b"" }), "cut at {length}");
     });
 }
 

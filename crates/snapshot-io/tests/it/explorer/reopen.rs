@@ -11,7 +11,7 @@ use snapshot_io::tools::read_blocks;
 use snapshot_model::Model;
 
 use crate::common::{START, model_of};
-use crate::explorer::run::{ORPHAN, PATH, Run, Settings};
+use crate::explorer::run::{NEXT, ORPHAN, PATH, Run, Settings};
 use crate::explorer::{plain, show};
 
 /// What was recovered from a disk.
@@ -35,7 +35,7 @@ pub(crate) fn reopen(storage: &SimStorage, settings: Settings) -> Result<Found, 
     let files = files.filter_map(|path| Some((path.clone(), storage.contents(path)?))).collect();
     let file = storage.contents(PATH).or_else(|| storage.contents(ORPHAN)).unwrap_or_default();
     let adopts = storage.contents(PATH).is_some() || is_whole(&file);
-    let file = if adopts { file } else { Vec::new() };
+    let file = adopted_rewrite(storage).unwrap_or(if adopts { file } else { Vec::new() });
     let other = open(&storage.process_crash(), settings.other())?.0;
     let (first, report) = open(storage, settings)?;
     for (found, rules) in [(&first, settings.rules()), (&other, settings.other().rules())] {
@@ -128,6 +128,14 @@ fn check_report(file: &[u8], report: &Report) -> Result<(), String> {
     unreported.filter(|_| is_whole).map_or(Ok(()), |(start, end)| {
         Err(format!("bytes {start} to {end} are not sealed, and no finding names them"))
     })
+}
+
+/// Returns the new file of a rewrite if there is no snapshot, and each of its bytes is under a valid seal.
+pub(crate) fn adopted_rewrite(storage: &SimStorage) -> Option<Vec<u8>> {
+    let file = storage.contents(NEXT).filter(|_| storage.contents(PATH).is_none())?;
+    let mut is_sealed = true;
+    let end = read_blocks(&file[..], |block| is_sealed &= matches!(block.trust, Trust::Sealed(_)));
+    (is_sealed && end.expect("a slice can be read").torn().is_none()).then_some(file)
 }
 
 /// Returns whether this is a complete compaction of Serf.

@@ -69,13 +69,14 @@ fn a_failed_rename_leaves_the_old_handle_in_use() {
             &[join("b"), Event::MemberLeave(member("a", crate::common::ADDR))],
         );
         assert_eq!(alive(&read(&storage.contents(PATH).unwrap())), ["b"], "{what}");
-        let busy = matches!(error, errno::EBUSY | errno::EXDEV);
         let warnings: Vec<_> = stepper.engine().health().warnings().collect();
         if !done {
+            // After `ENOENT` the rename is repeated, and after `ENOSPC` the log has since grown enough for a new rewrite.
+            let is_rewritten = matches!(error, errno::ENOENT | errno::ENOSPC);
             assert_eq!(
-                warnings.contains(&Warning::MountTheDirectory),
-                busy,
-                "{what}: {warnings:?}"
+                warnings,
+                Vec::from_iter((!is_rewritten).then_some(Warning::RewriteFailed)),
+                "{what}"
             );
         }
         stepper.engine().request_rewrite();

@@ -89,15 +89,15 @@ fn clusters_are_not_connected() {
     let file = storage.contents(PATH).unwrap();
     assert!(file.starts_with(b"#@format: 1\n#@cluster: blue\n"), "{}", file.escape_ascii());
 
-    let refused =
-        own("green").on_foreign_cluster(OnForeignCluster::Refuse).storage(storage.clone());
+    let refused = own("green").storage(storage.clone());
     let error = Stepper::open(&refused, PATH, START).unwrap_err();
     assert!(
         matches!(&error, OpenError::ForeignCluster { found, expected, .. } if found == "blue" && expected == "green")
     );
     assert_eq!(storage.contents(PATH).unwrap(), file);
 
-    let (mut afresh, recovery) = stepper(&storage, PATH, own("green"));
+    let (mut afresh, recovery) =
+        stepper(&storage, PATH, own("green").on_foreign_cluster(OnForeignCluster::SetAside));
     assert_eq!((recovery.alive, recovery.clocks), (0, snapshot_io::Clocks::default()));
     let aside = recovery.kept_aside.unwrap();
     record_durably(&mut afresh, &[join("b")]);

@@ -171,7 +171,7 @@ fn an_orphan_beside_the_file_is_left_alone() {
 }
 
 #[test]
-fn our_own_leftover_is_never_adopted_and_the_next_rewrite_removes_it() {
+fn our_own_leftover_is_removed_if_it_has_no_seals_or_is_beside_the_file() {
     // Without a main file, the rewrite is that of the creation.
     let storage = SimStorage::new();
     storage.plant(NEXT, WHOLE);
@@ -179,7 +179,7 @@ fn our_own_leftover_is_never_adopted_and_the_next_rewrite_removes_it() {
     assert_eq!((recovery.alive, recovery.adopted_orphan), (0, false));
     assert_eq!(storage.contents(NEXT), None);
 
-    // With a good main file, nothing happens until a rewrite is due.
+    // With a good main file, no rewrite is due.
     let storage = storage.process_crash();
     let (mut first, _) = stepper(&storage, PATH, Options::new());
     record_durably(&mut first, &[join("c")]);
@@ -188,10 +188,7 @@ fn our_own_leftover_is_never_adopted_and_the_next_rewrite_removes_it() {
     let (mut second, recovery) = stepper(&storage, PATH, Options::new());
     assert_eq!((recovery.alive, recovery.report.verdict()), (1, Verdict::Clean));
     record_durably(&mut second, &[join("d")]);
-    assert_eq!(storage.contents(NEXT).unwrap(), WHOLE.as_bytes());
-    second.engine().request_rewrite();
-    second.run();
-    assert_eq!(second.engine().stats().rewrites, 1);
+    assert_eq!(second.engine().stats().rewrites, 0);
     assert_eq!(storage.contents(NEXT), None);
     assert_eq!(alive(&read(&storage.contents(PATH).unwrap())), ["c", "d"]);
     assert_eq!(second.now().wall, START, "no time was needed");

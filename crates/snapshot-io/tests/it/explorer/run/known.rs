@@ -8,7 +8,7 @@ use snapshot_model::{Model, Rules};
 use super::offline::Offline;
 use super::{Foreign, Line, ORPHAN, PATH, Run};
 use crate::common::model_of;
-use crate::explorer::reopen::sealed_part;
+use crate::explorer::reopen::{adopted_rewrite, sealed_part};
 use crate::explorer::show;
 
 /// What is known about the lines of a run at the moment of its crash.
@@ -90,7 +90,7 @@ impl Run {
             return;
         }
         let file = self.storage.contents(PATH).or_else(|| self.storage.contents(ORPHAN));
-        let file = file.unwrap_or_default();
+        let file = adopted_rewrite(&self.storage).or(file).unwrap_or_default();
         self.past.extend(self.lines.drain(..).map(|line| line.bytes));
         self.bases = self.read(&file);
         self.past.extend(lines_of(&self.bases[0]));
