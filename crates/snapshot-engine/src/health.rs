@@ -49,15 +49,11 @@ pub enum Cause {
 
 /// A problem that does not make the log stale.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[cfg_attr(feature = "serde", serde(rename_all = "kebab-case"))]
 #[non_exhaustive]
 #[repr(u8)]
 pub enum Warning {
     /// The path cannot be locked: a second agent on it would go unnoticed.
     Unlocked = 1,
-    /// The path is a mount point and cannot be replaced. Mount its directory instead of the file.
-    MountTheDirectory = 2,
     /// The inode number of the file keeps changing, so changes by other programs can go unnoticed.
     CheckOff = 4,
     /// The disk has no space for a new log.
@@ -66,19 +62,16 @@ pub enum Warning {
     RewriteFailed = 16,
     /// A function of the host has panicked since the start. Recording continues.
     CallbackPanicked = 32,
-    /// A call of the disk or of a function of the host has not returned for 30 s. If it is a source, the file gets no
-    /// new clock or coordinate. Otherwise, nothing is written.
+    /// A call of the disk or of a source of the host has not returned for 30 s. If it is a source, the file gets no new
+    /// clock or coordinate. Otherwise, nothing is written.
     Stalled = 64,
 }
 
 impl Health {
     /// Returns the current warnings.
     pub fn warnings(self) -> impl Iterator<Item = Warning> {
-        use Warning::{
-            CallbackPanicked, CheckOff, MountTheDirectory, NoSpace, RewriteFailed, Stalled,
-            Unlocked,
-        };
-        [Unlocked, MountTheDirectory, CheckOff, NoSpace, RewriteFailed, CallbackPanicked, Stalled]
+        use Warning::{CallbackPanicked, CheckOff, NoSpace, RewriteFailed, Stalled, Unlocked};
+        [Unlocked, CheckOff, NoSpace, RewriteFailed, CallbackPanicked, Stalled]
             .into_iter()
             .filter(move |warning| self.warnings & *warning as u8 != 0)
     }
@@ -150,9 +143,6 @@ impl fmt::Display for Warning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
             Self::Unlocked => "the path cannot be locked",
-            Self::MountTheDirectory => {
-                "the file is a mount point and cannot be replaced: mount its directory"
-            }
             Self::CheckOff => "changes by other programs can go unnoticed on this file system",
             Self::NoSpace => "no space for a new log",
             Self::RewriteFailed => "the last rewrite failed",

@@ -14,6 +14,7 @@ use snapshot_format::{Addr, Coordinate, Name, Record, UnixMillis};
 use crate::{Cause, Clocks, Health, Identity, Member, State, Warning};
 
 mod policy;
+mod warning;
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "State", bound(deserialize = "'de: 'a"))]

@@ -264,3 +264,14 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn warnings_that_the_last_release_has_stored_keep_their_meaning() {
+    use Warning::{CallbackPanicked, CheckOff, NoSpace, RewriteFailed, Stalled, Unlocked};
+    let found: Vec<Warning> = postcard::from_bytes(&[7, 0, 1, 2, 3, 4, 5, 6]).unwrap();
+    assert_eq!(
+        found,
+        [Unlocked, RewriteFailed, CheckOff, NoSpace, RewriteFailed, CallbackPanicked, Stalled]
+    );
+    assert_eq!(serde_json::from_str::<Warning>(r#""mount-the-directory""#).unwrap(), RewriteFailed);
+}
