@@ -118,6 +118,10 @@ pub(crate) fn of_open(path: &Path, error: OpenError) -> Failure {
         OpenError::Locked { .. } => {
             format!("another recorder holds its lock, {}.lock; stop it first", shown_path(path))
         }
+        OpenError::ForeignCluster { ref found, ref expected, .. } => format!(
+            "belongs to cluster {found:?}, not to {expected:?}; correct --cluster, leave it out to continue the file, or \
+             move the file away to begin a new one"
+        ),
         _ => return Failure::at(path, error),
     };
     Failure::at(path, error).in_other_words(words)

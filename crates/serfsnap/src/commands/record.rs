@@ -87,7 +87,7 @@ pub(crate) struct Args {
     #[arg(long)]
     rejoin_after_leave: bool,
 
-    /// Cluster of the file; if FILE belongs to another cluster, it is kept under another name and a new file is begun
+    /// Cluster of the file; a FILE of another cluster is refused
     #[arg(long, value_name = "ID")]
     cluster: Option<OsString>,
 

@@ -1,9 +1,11 @@
 //! Reads input and records it.
 
 use std::collections::HashSet;
+use std::convert::Infallible;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, Receiver};
 use std::time::Duration;
 
 use agent_client::members::Product;
@@ -12,11 +14,11 @@ use serfsnap_files::limits::EVENT_BYTES;
 use serfsnap_files::lists::members::{MemberList, MemberLists, Next};
 use serfsnap_files::lists::stdin::Stdin;
 use serfsnap_files::lists::stream::{Piece, Stream};
-use serfsnap_files::output::escape::{count, names, shown, shown_path};
+use serfsnap_files::output::escape::{count, names, shown_path};
 use serfsnap_files::output::stdio::print_error;
 use serfsnap_files::write::AgentFile;
 use snapshot_engine::{Cause, Event, InvalidEvent, Name, Policy, Position, Warning};
-use snapshot_io::{FoundIdentity, Health, Options, Recovery, Snapshotter};
+use snapshot_io::{Health, Options, Recovery, Snapshotter};
 
 use crate::commands::record::ack::Acks;
 use crate::commands::record::events;
@@ -28,11 +30,15 @@ use crate::commands::record::rpc::Log;
 /// Time limit for writing the last records.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// Time limit for printing the last reports of a closed log. They take longer only if standard error is blocked.
+const REPORTS_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// An open log and the state of its input.
 pub(crate) struct Session {
     path: PathBuf,
     policy: Policy,
     log: Snapshotter,
+    reports: Reports,
     /// The position after all recorded events.
     position: Position,
     bad: u64,
@@ -41,13 +47,17 @@ pub(crate) struct Session {
     acks: Option<Acks>,
 }
 
+/// A channel that ends when a log is closed, and its thread has printed the last report.
+struct Reports(Receiver<Infallible>);
+
 impl Session {
     pub(crate) fn open(path: &Path, policy: Policy, assume_stopped: bool) -> Result<Self, Failure> {
-        let log = open(path, &policy, assume_stopped)?;
+        let (log, reports) = open(path, &policy, assume_stopped)?;
         Ok(Self {
             path: path.to_owned(),
             policy,
             log,
+            reports,
             position: Position::default(),
             bad: 0,
             complaint: String::new(),
@@ -132,7 +142,7 @@ impl Session {
 
     /// Closes the log, even if reading the input failed.
     pub(crate) fn close(self, recorded: Result<(), Failure>) -> Outcome {
-        let closed = close(&self.path, self.log);
+        let closed = close(&self.path, self.log, &self.reports);
         let acked = self.acks.map_or(Ok(()), Acks::finish);
         closed?;
         recorded?;
@@ -187,9 +197,10 @@ impl Log for Session {
     fn begin_again(&mut self) -> Result<(), Failure> {
         // Any handle that remains would keep the file locked.
         let log = std::mem::replace(&mut self.log, Snapshotter::disabled());
-        close(&self.path, log)?;
+        close(&self.path, log, &self.reports)?;
         // The check for a running agent was made at the start.
-        self.log = open(&self.path, &self.policy, true)?;
+        (self.log, self.reports) = open(&self.path, &self.policy, true)?;
+        self.position = Position::default();
         Ok(())
     }
 }
@@ -202,9 +213,11 @@ pub(super) fn unreadable(error: io::Error) -> Failure {
     Failure::new(error).context("cannot read standard input")
 }
 
-/// Closes the log and waits until all records are durable.
-fn close(path: &Path, log: Snapshotter) -> Result<(), Failure> {
-    log.close().wait(CLOSE_TIMEOUT).map_err(|error| {
+/// Closes the log and waits until all records are durable, and all reports are printed.
+fn close(path: &Path, log: Snapshotter, reports: &Reports) -> Result<(), Failure> {
+    let closed = log.close().wait(CLOSE_TIMEOUT);
+    let _ = reports.0.recv_timeout(REPORTS_TIMEOUT);
+    closed.map_err(|error| {
         let path = shown_path(path);
         Failure::new(error)
             .context(format!("{path}: the last records may be lost"))
@@ -212,10 +225,17 @@ fn close(path: &Path, log: Snapshotter) -> Result<(), Failure> {
     })
 }
 
-fn open(path: &Path, policy: &Policy, assume_stopped: bool) -> Result<Snapshotter, Failure> {
+fn open(
+    path: &Path,
+    policy: &Policy,
+    assume_stopped: bool,
+) -> Result<(Snapshotter, Reports), Failure> {
     let shown = shown_path(path);
     let had_problem = AtomicBool::new(false);
+    let (is_reporting, reports) = mpsc::channel();
     let report_health = move |health: Health| {
+        // The log drops both listeners together, and so ends the channel.
+        let _is_reporting = &is_reporting;
         // Good health is reported only after a problem. A missing lock is reported at the start, and lasts.
         let is_good =
             health.stale.is_none() && health.warnings().all(|warning| warning == Warning::Unlocked);
@@ -227,25 +247,29 @@ fn open(path: &Path, policy: &Policy, assume_stopped: bool) -> Result<Snapshotte
     let shown = shown_path(path);
     let options = options.on_error(move |error| print_error(&format_args!("{shown}: {error}")));
     let (log, recovery) = AgentFile::continue_log(path, options, assume_stopped)?;
-    report_recovery(path, &recovery, policy);
+    let reports = Reports(reports);
+    report_recovery(path, &recovery);
     let shown = shown_path(path);
     // An agent starts without its disk for the sake of its peers, but this command would record nothing.
     if log.health().stale == Some(Cause::NotWritable) {
         let written = log.sync().wait(CLOSE_TIMEOUT);
-        written.map_err(|error| Failure::new(error).context(format!("cannot write {shown}")))?;
+        if let Err(error) = written {
+            let _ = close(path, log, &reports);
+            return Err(Failure::new(error).context(format!("cannot write {shown}")));
+        }
     }
     for warning in log.health().warnings().filter(|warning| *warning != Warning::Unlocked) {
         print_error(&format_args!("{shown}: {warning}"));
     }
-    Ok(log)
+    Ok((log, reports))
 }
 
 /// Reports what happened to the existing file.
-fn report_recovery(path: &Path, recovery: &Recovery, policy: &Policy) {
+fn report_recovery(path: &Path, recovery: &Recovery) {
     let (given, path) = (path, shown_path(path));
     if recovery.adopted_orphan {
         print_error(&format_args!(
-            "{path}: an interrupted compaction of Serf has left only {path}.compact; it is used instead"
+            "{path}: an interrupted compaction has left only {path}.compact or {path}.rewrite; it is used instead"
         ));
     }
     if recovery.ignored_orphan.is_some() {
@@ -259,7 +283,9 @@ fn report_recovery(path: &Path, recovery: &Recovery, policy: &Policy) {
         let name = aside.file_name().filter(|_| !given.is_symlink());
         let aside = name.map_or_else(|| aside.clone(), |name| given.with_file_name(name));
         let aside = shown_path(&aside);
-        let why = why_kept(&recovery.report.identity, policy);
+        let is_newer = recovery.report.identity.format > Some(snapshot_format::FORMAT);
+        let why =
+            if is_newer { "has a newer format" } else { "has lines that are not valid records" };
         print_error(&format_args!("{path}: the existing file {why}, and is kept as {aside}"));
     }
     if let Some(first) = recovery.report.findings.first() {
@@ -268,16 +294,5 @@ fn report_recovery(path: &Path, recovery: &Recovery, policy: &Policy) {
             "{path}: {total} in the existing file, the first in line {} at byte {}: {}; it is rewritten with the recovered state, {} nodes alive",
             first.line, first.offset, first.kind, recovery.alive
         ));
-    }
-}
-
-/// Returns why a file with this identity was kept under another name.
-fn why_kept(found: &FoundIdentity, policy: &Policy) -> String {
-    match (found.cluster.as_deref(), policy.identity.cluster()) {
-        (Some(whose), Some(own)) if whose != own.as_bytes() => {
-            format!("belongs to cluster {:?}", shown(whose))
-        }
-        _ if found.format > Some(snapshot_format::FORMAT) => "has a newer format".to_owned(),
-        _ => "has lines that are not valid records".to_owned(),
     }
 }

@@ -303,7 +303,7 @@ fn record_continues_the_snapshot_of_an_agent() {
 
 #[test]
 fn damaged_files_and_foreign_clusters_are_reported() {
-    let (directory, path) = temporary("found.snap");
+    let (_directory, path) = temporary("found.snap");
     fs::copy(corpus("42-torn-alive-line-glued-by-real-serf.snap"), &path).unwrap();
     let output = run_with_input(&mut recorder(&path, &["--cluster", "blue"]), b"");
     assert_code(&output, 0);
@@ -312,14 +312,11 @@ fn damaged_files_and_foreign_clusters_are_reported() {
             .contains("1 finding in the existing file, the first in line 2 at byte 25: glued")
     );
     let output = run_with_input(&mut recorder(&path, &["--cluster", "green"]), b"");
-    assert_code(&output, 0);
-    assert!(
-        stderr(&output).contains("belongs to cluster \"blue\", and is kept as "),
-        "{}",
-        stderr(&output)
-    );
-    assert_eq!((names(&path), &inspect(&path)["cluster"]), (vec![], &"green".into()));
-    assert_eq!(names(&directory.path().join("found.snap.foreign")), ["a"]);
+    assert_code(&output, 2);
+    let refusal = "belongs to cluster \"blue\", not to \"green\"; correct --cluster";
+    assert!(stderr(&output).contains(refusal), "{}", stderr(&output));
+    assert_eq!(names(&path), ["a"]);
+    assert_eq!(inspect(&path)["cluster"], "blue");
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Other programs that change the file while the real recorder runs.
 
 use std::fs::{self, OpenOptions};
-use std::os::unix::fs::{FileExt, MetadataExt};
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 use snapshot_model::Model;
@@ -173,49 +173,20 @@ fn only_one_recorder_gets_the_lock() {
 }
 
 #[test]
-fn a_bind_mounted_file_keeps_its_inode_and_its_events() {
+fn a_bind_mounted_file_is_refused_and_stays_as_it_is() {
     let case = Case("bind-mount");
     case.in_namespace(&["umount"], |case| {
-        let seed = seed();
-        let mut rng = Rng::new(seed);
         let (_dir, path) = temporary("touched.snap");
-        Recorder::start(&mut command(&path, &[])).close().assert_code(0);
-        let inode = fs::metadata(&path).unwrap().ino();
+        fs::write(&path, UNKNOWN_NODE).unwrap();
         let (_mount_dir, at) = temporary("bound.snap");
         fs::write(&at, "").unwrap();
-        let (from, to) = (path.to_str().unwrap(), at.to_str().unwrap());
-        run("mount", &["--bind", from, to]).unwrap();
-        let bound = Bound(at.clone());
-        // The file grows beyond the size at which it would be compacted.
-        let workload = Workload::random(&Model::default(), 300, &mut rng);
-        let options = ["--durability", "always", "--min-compact-size", "1KiB"];
-        let mut recorder = Recorder::start(&mut command(&at, &options));
-        for round in workload.input.chunks(50) {
-            recorder.send(round);
-        }
-        recorder.wait_acked(workload.len());
+        run("mount", &["--bind", path.to_str().unwrap(), at.to_str().unwrap()]).unwrap();
+        let _bound = Bound(at.clone());
+        let mut recorder = Recorder::start(&mut command(&at, &[]));
         recorder.wait_for_message("mount its directory");
-        recorder.close().assert_code(0);
-        assert_eq!(&read_model(&path), workload.model());
-        assert_eq!(fs::metadata(&path).unwrap().ino(), inode);
-        // A damaged file would have to be replaced, so nothing can be appended, and nothing may be lost.
-        append(&path, "alive: to");
-        let before = fs::read(&path).unwrap();
-        let more = Workload::random(workload.model(), 20, &mut rng);
-        let mut recorder = Recorder::start(&mut command(&at, &options));
-        recorder.send(&more.input);
-        recorder.wait_for_message("mount its directory");
-        let ended = recorder.close();
-        ended.assert_code(2);
-        assert_eq!(ended.acked, 0);
-        assert!(fs::read(&path).unwrap() == before);
-        // Without the mount the recorder can replace the file.
-        drop(bound);
-        let mut recorder = Recorder::start(&mut command(&path, &options));
-        recorder.send(&more.input);
-        recorder.close().assert_code(0);
-        assert_eq!(&read_model(&path), more.model());
-        case.proof(&format!("checks=3 seed={seed}"));
+        recorder.close().assert_code(2);
+        assert_eq!(fs::read_to_string(&path).unwrap(), UNKNOWN_NODE);
+        case.proof("checks=1");
     });
 }
 

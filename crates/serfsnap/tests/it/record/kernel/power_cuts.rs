@@ -96,7 +96,6 @@ fn acknowledged_lines_survive_a_power_cut_at_a_random_moment() {
             let context = format!("seed {seed}, cut {number}, {level}");
             acknowledged += cut_power_once(&disk, &path, level, &holds, &mut rng, &context);
             holds = read_model(&path);
-            zero_rest_of_block(&path);
         }
         case.proof(&format!("checks={cuts} cuts={cuts} acknowledged={acknowledged} seed={seed}"));
     });
@@ -178,16 +177,6 @@ fn cut_power_once(
     let result = workload.check(acked..=ended.sent, &read_model(path));
     result.unwrap_or_else(|why| panic!("{context}, journal {journal:?}: {why}"));
     acked
-}
-
-/// Zeroes the last block of a file beyond its end, as ext4 does for any truncation.
-///
-/// A cut can leave the lines of an append there, without the new length. If the next cut keeps the length of another
-/// append without its lines, the old ones return. DURABILITY allows that, but they are not of the next workload.
-fn zero_rest_of_block(path: &Path) {
-    let file = fs::File::options().write(true).open(path).unwrap();
-    file.set_len(file.metadata().unwrap().len()).unwrap();
-    file.sync_all().unwrap();
 }
 
 /// A waiting Perl script that cuts the power.
