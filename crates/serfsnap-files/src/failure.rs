@@ -122,6 +122,9 @@ pub(crate) fn of_open(path: &Path, error: OpenError) -> Failure {
             "belongs to cluster {found:?}, not to {expected:?}; correct --cluster, leave it out to continue the file, or \
              move the file away to begin a new one"
         ),
+        OpenError::MountPoint { .. } => {
+            "a mount point cannot be replaced; mount its directory instead".to_owned()
+        }
         _ => return Failure::at(path, error),
     };
     Failure::at(path, error).in_other_words(words)

@@ -408,8 +408,8 @@ impl Disk {
     /// be lost meanwhile, because only the caller writes to the log.
     ///
     /// The path always has a complete file, except on NFS and SMB. There a rename over an open file takes two steps, so
-    /// a crash between them leaves only the new file, which `open` adopts. The SMB client of older Linux kernels even deletes the open log, and
-    /// refuses with `NotFound`. Only the second rename gives the path a file again.
+    /// a crash between them leaves only the new file, which `open` adopts. The SMB client of older Linux kernels even
+    /// deletes the open log, and refuses with `NotFound`. Only the second rename gives the path a file again.
     ///
     /// If the second rename fails, too, the log is opened again and continues. That needs evidence that the path still
     /// has the log: a failed rename may have happened, and the name of the new file is then not durable. Without the

@@ -51,7 +51,8 @@ pub struct Recovery {
 /// A snapshot that is open but has no writer thread yet.
 #[derive(Debug)]
 pub(crate) struct Opened {
-    pub(crate) engine: Engine,
+    /// It is large, and would be copied into each frame of `open`, which overflows the small stacks of the model checker.
+    pub(crate) engine: Box<Engine>,
     pub(crate) disk: Disk,
     pub(crate) recovery: Recovery,
 }
@@ -108,7 +109,7 @@ fn read_locked(
         let disk = Disk::new(Arc::clone(storage), path, options.file_mode, None, lock.take());
         let engine =
             Engine::new(policy.clone(), State::new(policy, time::seed()), LogStart::Missing);
-        return Ok(Found::Nothing(Opened { engine, disk, recovery }));
+        return Ok(Found::Nothing(Opened { engine: Box::new(engine), disk, recovery }));
     };
     let Contents { mut state, report, last_seal, has_unknown_text } = contents;
     if !report.is_snapshot() {
@@ -175,10 +176,10 @@ fn read_locked(
 }
 
 /// Creates the engine for the file with this report.
-fn start_engine(policy: &Policy, state: State, start: LogStart, report: &Report) -> Engine {
+fn start_engine(policy: &Policy, state: State, start: LogStart, report: &Report) -> Box<Engine> {
     let mut continued = policy.clone();
     continued.identity = with_cluster_of_file(&policy.identity, report);
-    let mut engine = Engine::new(continued, state, start);
+    let mut engine = Box::new(Engine::new(continued, state, start));
     if lacks_identity(policy, report) {
         // An identity has no effect until the file contains it.
         engine.request_identity();

@@ -94,7 +94,7 @@ impl Snapshotter {
     /// Starts the threads of an open snapshot.
     pub(crate) fn start(options: Options, opened: Opened) -> Result<(Self, Recovery), OpenError> {
         let Opened { engine, mut disk, recovery } = opened;
-        let shared = Arc::new(Shared::new(engine, options.sources, disk.warnings()));
+        let shared = Arc::new(Shared::new(*engine, options.sources, disk.warnings()));
         let incarnations = disk.keep_incarnations();
         // First, because a writer would wait for this thread at its close.
         source_reader::spawn(&shared)

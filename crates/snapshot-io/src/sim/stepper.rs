@@ -21,7 +21,7 @@ const MANY: usize = 100_000;
 /// It works like a [`Snapshotter`](crate::Snapshotter), since both share everything except the threads, and so it
 /// calls the listeners itself. Dropping it is a crash of the process.
 pub struct Stepper {
-    engine: Engine,
+    engine: Box<Engine>,
     disk: Disk,
     now: Now,
     /// The call in progress: it was carried out, but the engine has not been informed of its result.

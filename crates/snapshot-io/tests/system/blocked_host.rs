@@ -64,7 +64,6 @@ fn a_listener_that_is_far_behind_gets_the_newest_reports_in_order() {
 /// A task whose destructor uses the snapshot.
 struct Task(Snapshotter);
 
-#[expect(clippy::manual_noop_waker, reason = "the test needs its destructor")]
 impl Wake for Task {
     fn wake(self: Arc<Self>) {}
 }

@@ -185,7 +185,8 @@ fn each_wrong_protocol_is_caught() {
     let table: [(Mistake, &[&Workload]); 15] = [
         (Mistake::NoFileSync, &[&FIRST_CREATION, &APPEND, &REWRITE, &EDIT]),
         (Mistake::NoDirectorySync, &[&FIRST_CREATION, &REWRITE, &SERFS_ORPHAN, &EDIT]),
-        (Mistake::DirectorySyncBeforeRename, &[&FIRST_CREATION, &REWRITE]),
+        // The first file survives this mistake, because `open` adopts it under its temporary name.
+        (Mistake::DirectorySyncBeforeRename, &[&REWRITE]),
         (Mistake::UnlinkBeforeRename, &[&REWRITE]),
         (Mistake::RenameBeforeSync, &[&REWRITE]),
         (Mistake::SyncRetriedOnTheSameFile, &[&DROPPED, &REVERTED]),

@@ -182,7 +182,7 @@ fn a_bind_mounted_file_is_refused_and_stays_as_it_is() {
         fs::write(&at, "").unwrap();
         run("mount", &["--bind", path.to_str().unwrap(), at.to_str().unwrap()]).unwrap();
         let _bound = Bound(at.clone());
-        let mut recorder = Recorder::start(&mut command(&at, &[]));
+        let recorder = Recorder::start(&mut command(&at, &[]));
         recorder.wait_for_message("mount its directory");
         recorder.close().assert_code(2);
         assert_eq!(fs::read_to_string(&path).unwrap(), UNKNOWN_NODE);
