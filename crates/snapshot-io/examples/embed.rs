@@ -32,7 +32,7 @@ fn live(path: &Path, heard: &[Heard], out: &mut impl Write) -> Result<(), Box<dy
     let clock = Arc::new(LamportClock::default());
     let source = Arc::clone(&clock);
     let (log, recovery) = Options::new()
-        .identity(Identity::of_node("web-1")?)
+        .identity(Identity::of_node("web-1")?.in_cluster("prod")?)
         .clock_source(move || source.time())
         .open(path)?;
     clock.witness(recovery.clocks.clock);
@@ -44,8 +44,9 @@ fn live(path: &Path, heard: &[Heard], out: &mut impl Write) -> Result<(), Box<dy
     }
     for message in heard {
         match *message {
-            Heard::Joined(name, addr) => _ = log.record_alive(name, addr)?,
-            Heard::Failed(name) => _ = log.record_failed(name)?,
+            // A peer chooses its name and address, so one that cannot be stored must not end the agent.
+            Heard::Joined(name, addr) => _ = log.record_alive(name, addr),
+            Heard::Failed(name) => _ = log.record_failed(name),
             Heard::Deploy(time) => {
                 let handles = if log.is_old_event(time) { "has handled" } else { "handles" };
                 log.record(Event::User(time.into()));

@@ -7,7 +7,7 @@ use std::io::{self, Write};
 use std::path::Path;
 use std::time::Duration;
 
-use snapshot_io::{Event, LamportTime, Options};
+use snapshot_io::{Event, Identity, LamportTime, Options};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
@@ -33,8 +33,9 @@ pub(crate) async fn run(path: &Path, out: &mut impl Write) -> Result<(), Box<dyn
 
 /// Runs the agent once, from the start of its process to the end.
 async fn live(path: &Path, heard: Vec<Heard>, out: &mut impl Write) -> Result<(), Box<dyn Error>> {
+    let options = Options::new().identity(Identity::of_node("web-1")?.in_cluster("prod")?);
     // This reads the file and blocks, so call it before the runtime has other work.
-    let (log, _) = Options::new().open(path)?;
+    let (log, _) = options.open(path)?;
     let addrs: Vec<_> = log.rejoin_candidates(16).into_iter().map(|node| node.addr).collect();
     writeln!(out, "starts and tries {addrs:?}")?;
     let (network, mut inbox) = mpsc::unbounded_channel();
@@ -42,7 +43,8 @@ async fn live(path: &Path, heard: Vec<Heard>, out: &mut impl Write) -> Result<()
     drop(network);
     while let Some(heard) = inbox.recv().await {
         match heard {
-            Heard::Join { name, addr } => _ = log.record_alive(name, addr)?,
+            // A peer chooses its name and address, so one that cannot be stored must not end the agent.
+            Heard::Join { name, addr } => _ = log.record_alive(name, addr),
             Heard::Deploy(time) if log.is_old_event(time) => {
                 writeln!(out, "  has handled deploy {time}")?;
             }

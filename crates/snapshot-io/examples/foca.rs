@@ -1,10 +1,13 @@
-//! A snapshot for another gossip engine. `foca` implements SWIM without I/O, and this event loop does the I/O. Three
-//! nodes run on loopback; one is declared down and returns, restarts with only what its files have, and gets a new id.
+//! A snapshot for another gossip engine. `foca` implements SWIM without I/O, and this event loop does the I/O.
+//! It keeps clusters apart, but neither encrypts nor authenticates its datagrams.
 //!
 //! `cargo run -p snapshot-io --example foca`
 
-use std::net::{SocketAddr, UdpSocket};
-use std::{error::Error, io, io::Write, iter, path::Path, time::Duration, time::Instant};
+#[path = "foca/scenario.rs"]
+pub(crate) mod scenario;
+
+use std::net::{SocketAddr, ToSocketAddrs, UdpSocket};
+use std::{error::Error, io, iter, path::Path, time::Duration, time::Instant};
 
 use foca::{AccumulatingRuntime as Runtime, Config, Foca, NoCustomBroadcast};
 use foca::{OwnedNotification as Heard, PostcardCodec, Timer};
@@ -42,7 +45,8 @@ impl foca::Identity for Id {
         self.addr
     }
     fn win_addr_conflict(&self, other: &Self) -> bool {
-        self.life > other.life
+        // Without the second field, old gossip about a dead node would replace its successor.
+        (self.life, self.node) > (other.life, other.node)
     }
 }
 
@@ -57,7 +61,8 @@ pub(crate) struct Node {
 
 impl Node {
     pub(crate) fn start(node: u128, addr: &str, path: &Path, seeds: &[&str]) -> Outcome<Self> {
-        let (log, _) = Options::new().identity(Identity::of_node(name(node))?).open(path)?;
+        let identity = Identity::of_node(name(node))?.in_cluster("prod")?;
+        let (log, _) = Options::new().identity(identity).open(path)?;
         let rejoiner = log.rejoin().with_seeds(seeds.iter().copied());
         let life = log.next_incarnation().wait(TIMEOUT)?;
         let config = Config { notify_down_members: true, ..Config::simple() };
@@ -67,7 +72,7 @@ impl Node {
         Ok(Self { log, rejoiner, foca, runtime: Runtime::new(), timers: Vec::new(), socket })
     }
 
-    /// Does everything that is due. It blocks only while waiting for a datagram or a new incarnation.
+    /// Does everything that is due. It blocks only for a datagram, a new incarnation or the address of a host name.
     fn step(&mut self) -> Outcome {
         let (now, mut packet) = (Instant::now(), [0; 1500]);
         let len = self.socket.recv(&mut packet).unwrap_or(0);
@@ -80,8 +85,9 @@ impl Node {
         due.into_iter().try_for_each(|(_, it)| self.foca.handle_timer(it, &mut self.runtime))?;
         // Each contact is dropped, and so repeated until `MemberUp` is recorded.
         while let Some(contact) = self.rejoiner.poll_contact() {
-            let unknown = Id { node: 0, addr: contact.addr().parse()?, life: 0 };
-            self.foca.announce(unknown, &mut self.runtime)?;
+            for addr in contact.addr().to_socket_addrs().into_iter().flatten() {
+                self.foca.announce(Id { node: 0, addr, life: 0 }, &mut self.runtime)?;
+            }
         }
         while let Some((to, message)) = self.runtime.to_send() {
             let _ = self.socket.send_to(&[LABEL, &message].concat(), to.addr);
@@ -90,14 +96,11 @@ impl Node {
         self.timers.extend(scheduled.map(|(after, timer)| (now + after, timer)));
         while let Some(heard) = self.runtime.to_notify() {
             match heard {
-                Heard::MemberUp(id) => _ = self.log.record_alive(name(id.node), id.addr)?,
-                Heard::MemberDown(id) => _ = self.log.record_failed(name(id.node))?,
-                // Another node has taken the address. No `MemberDown` comes for the old one.
-                Heard::Rename(old, new) if old.node != new.node => {
-                    self.log.record_gone(name(old.node))?;
-                    if self.foca.iter_members().any(|member| *member.id() == new) {
-                        self.log.record_alive(name(new.node), new.addr)?;
-                    }
+                Heard::MemberUp(id) | Heard::MemberDown(id) => self.record(id.node, false),
+                // Another node may have taken the address. No `MemberDown` comes for the old one.
+                Heard::Rename(old, new) => {
+                    self.record(old.node, old.node != new.node);
+                    self.record(new.node, false);
                 }
                 Heard::Idle => self.rejoiner.alone(), // `foca` sends it once for each isolation.
                 Heard::Defunct => {
@@ -110,41 +113,19 @@ impl Node {
         }
         Ok(())
     }
+
+    /// Records the newest live identity of a node. One that has moved is down only at its old address.
+    fn record(&self, node: u128, is_replaced: bool) {
+        let live = self.foca.iter_members().map(foca::Member::id).filter(|id| id.node == node);
+        // A peer chooses its address, so one that cannot be stored must not end this node.
+        _ = match live.max_by_key(|id| id.life) {
+            Some(id) => self.log.record_alive(name(node), id.addr),
+            None if is_replaced => self.log.record_gone(name(node)),
+            None => self.log.record_failed(name(node)),
+        };
+    }
 }
 
 fn main() -> Outcome {
-    run(tempfile::tempdir()?.path(), &mut io::stdout())
-}
-
-pub(crate) fn run(dir: &Path, out: &mut impl Write) -> Outcome {
-    let (addr, path) = (|n| format!("127.0.67.{n}:7946"), |n| dir.join(format!("node-{n}")));
-    let start = |n: u128, seeds: &[&str]| Node::start(0x0a00 + n, &addr(n), &path(n), seeds);
-    let mut nodes = vec![start(1, &[])?, start(2, &[&addr(1)])?, start(3, &[&addr(1)])?];
-    writeln!(out, "three nodes have found each other: {:?}", settle(&mut nodes)?)?;
-    writeln!(out, "node-3 hangs, and is declared down: {:?}", settle(&mut nodes[..2])?)?;
-    writeln!(out, "node-3 continues: {:?}", settle(&mut nodes)?)?;
-    drop(nodes.pop());
-    nodes.push(start(3, &[])?);
-    writeln!(out, "node-3 restarts, and looks for {} nodes", nodes[2].rejoiner.wanted())?;
-    writeln!(out, "all three are together: {:?}", settle(&mut nodes)?)?;
-    drop(nodes.pop());
-    nodes.push(Node::start(0x0a0a, &addr(3), &path(3), &[])?);
-    writeln!(out, "node-3 restarts with a new id: {:?}", settle(&mut nodes)?)?;
-    settle(&mut nodes[1..2])?;
-    Ok(writeln!(out, "node-2 is cut off, and looks for {} nodes", nodes[1].rejoiner.wanted())?)
-}
-
-/// Runs the nodes until each knows exactly the others in their current lives. Returns these lives.
-pub(crate) fn settle(nodes: &mut [Node]) -> Outcome<Vec<u64>> {
-    let deadline = Instant::now() + TIMEOUT;
-    while Instant::now() < deadline {
-        nodes.iter_mut().try_for_each(Node::step)?;
-        let ids: Vec<_> = nodes.iter().map(|node| node.foca.identity()).collect();
-        let mut known = nodes.iter().flat_map(|node| node.foca.iter_members());
-        let is_complete = nodes.iter().all(|node| node.foca.num_members() == ids.len() - 1);
-        if is_complete && known.all(|member| ids.contains(&member.id())) {
-            return Ok(ids.iter().map(|id| id.life).collect());
-        }
-    }
-    Err("it takes too long".into())
+    scenario::run(tempfile::tempdir()?.path(), &mut io::stdout())
 }

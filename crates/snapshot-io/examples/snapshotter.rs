@@ -47,7 +47,7 @@ fn start(path: &Path, out: &mut impl Write) -> Outcome<(Snapshotter, Arc<Lamport
     let clock = Arc::new(LamportClock::default());
     let source = Arc::clone(&clock);
     let (log, recovery) = Options::new()
-        .identity(Identity::of_node("web-1")?)
+        .identity(Identity::of_node("web-1")?.in_cluster("prod")?)
         .min_compact_size(128 * 1024)
         .rejoin_after_leave(false)
         .clock_source(move || source.time())

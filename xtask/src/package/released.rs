@@ -95,15 +95,17 @@ fn write_pages(source: &Path, libraries: &[Crate]) -> Outcome {
 fn write_examples(folder: &Path) -> Outcome {
     fs::create_dir(folder)?;
     fs::write(folder.join("quickstart.rs"), file(QUICKSTART)?)?;
-    for name in git(["ls-tree", "--name-only"], EXAMPLES)?.lines() {
-        fs::write(folder.join(name), file(&format!("{EXAMPLES}{name}"))?)?;
+    for name in git(&["ls-tree", "-r", "--name-only"], EXAMPLES)?.lines() {
+        let path = folder.join(name);
+        fs::create_dir_all(path.parent().unwrap_or(folder))?;
+        fs::write(path, file(&format!("{EXAMPLES}{name}"))?)?;
     }
     Ok(())
 }
 
 /// Returns a file of the release, after its upgrade steps.
 fn file(path: &str) -> Outcome<String> {
-    let mut text = git(["cat-file", "blob"], path)?;
+    let mut text = git(&["cat-file", "blob"], path)?;
     for (_, old, new) in UPGRADES.iter().filter(|(file, ..)| *file == path) {
         if !text.contains(old) {
             return Err(
@@ -116,7 +118,7 @@ fn file(path: &str) -> Outcome<String> {
 }
 
 /// Runs a command of Git on a path of the release.
-fn git(command: [&str; 2], path: &str) -> Outcome<String> {
+fn git(command: &[&str], path: &str) -> Outcome<String> {
     output(Command::new("git").args(command).arg(format!("{RELEASE}:{path}"))).map_err(|error| {
         format!("{error}\nIf the clone is shallow, `git fetch --unshallow` gets the release.")
             .into()

@@ -21,6 +21,7 @@ use std::path::Path;
 
 use snapshot_io::{LamportTime, Options, Recovery};
 
+use self::swim::scenario;
 use crate::common::{DEADLINE, child};
 
 #[test]
@@ -79,7 +80,7 @@ starts and tries [\"10.0.0.2:7946\"]
 fn a_node_of_another_engine_finds_its_cluster_again() {
     let dir = tempfile::tempdir().unwrap();
     let mut out = Vec::new();
-    swim::run(dir.path(), &mut out).unwrap();
+    scenario::run(dir.path(), &mut out).unwrap();
     let expect = "\
 three nodes have found each other: [1, 1, 1]
 node-3 hangs, and is declared down: [1, 1]
@@ -110,7 +111,7 @@ fn a_node_of_another_engine_drops_the_datagrams_of_other_clusters() {
     // Captures what a node sends when it dials an old address.
     let (socket, mut packet) = (UdpSocket::bind(&own).unwrap(), [0; 1500]);
     socket.set_read_timeout(Some(DEADLINE)).unwrap();
-    swim::settle(&mut [start(1, &stranger, &[&own])]).unwrap();
+    scenario::settle(&mut [start(1, &stranger, &[&own])]).unwrap();
     let len = socket.recv(&mut packet).unwrap();
     let message = packet[..len].strip_prefix(b"prod\n").expect("the name of the cluster");
     drop(socket);
@@ -123,11 +124,83 @@ fn a_node_of_another_engine_drops_the_datagrams_of_other_clusters() {
     }
     // The datagrams of the peer arrive after those, so the node has handled them when it knows the peer.
     nodes.push(start(3, &peer, &[&own]));
-    swim::settle(&mut nodes).unwrap();
+    scenario::settle(&mut nodes).unwrap();
     drop(nodes);
     let (log, _) = Options::new().open(dir.path().join("2")).unwrap();
     let known: Vec<_> = log.rejoin_candidates(9).into_iter().map(|it| it.name).collect();
     assert_eq!(known, [format!("{:032x}", 3).into_bytes()]);
+}
+
+/// Nodes of the foca example, whose addresses end in a number that no other test uses.
+struct Swim(tempfile::TempDir);
+
+impl Swim {
+    fn new() -> Self {
+        Self(tempfile::tempdir().unwrap())
+    }
+
+    fn start(&self, node: u128, addr: &str, seeds: &[&str]) -> swim::Node {
+        swim::Node::start(node, addr, &self.0.path().join(node.to_string()), seeds).unwrap()
+    }
+
+    /// Returns the nodes in the file of a node that has stopped.
+    fn known_to(&self, node: u128) -> Vec<String> {
+        let (log, _) = Options::new().open(self.0.path().join(node.to_string())).unwrap();
+        let nodes = log.rejoin_candidates(9).into_iter().map(|node| node.to_string());
+        let mut nodes: Vec<_> = nodes.map(|node| node.trim_start_matches('0').to_owned()).collect();
+        nodes.sort();
+        nodes
+    }
+}
+
+#[test]
+fn a_node_of_another_engine_joins_a_seed_with_a_host_name() {
+    let port = UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+    let swim = Swim::new();
+    let seed = swim.start(1, &format!("127.0.0.1:{port}"), &[]);
+    let node = swim.start(2, "127.0.67.21:7946", &["no-port", &format!("localhost:{port}")]);
+    scenario::settle(&mut [seed, node]).unwrap();
+    assert_eq!(swim.known_to(2), [format!("1 at 127.0.0.1:{port}")]);
+}
+
+#[test]
+fn a_node_of_another_engine_outlives_a_peer_with_an_invalid_address() {
+    let (swim, own) = (Swim::new(), "127.0.67.31:7946");
+    let first = swim.start(1, own, &[]);
+    // It announces port 0, before the other peer sends anything.
+    scenario::settle(&mut [swim.start(2, "127.0.67.32:0", &[own])]).unwrap();
+    scenario::settle(&mut [first, swim.start(3, "127.0.67.33:7946", &[own])]).unwrap();
+    assert_eq!(swim.known_to(1), ["3 at 127.0.67.33:7946"]);
+}
+
+#[test]
+fn a_node_of_another_engine_stores_a_peer_that_has_moved_as_alive() {
+    let (swim, own) = (Swim::new(), "127.0.67.41:7946");
+    let mut nodes = vec![swim.start(1, own, &[]), swim.start(2, "127.0.67.42:7946", &[own])];
+    scenario::settle(&mut nodes).unwrap();
+    drop(nodes.pop());
+    nodes.push(swim.start(2, "127.0.67.43:7946", &[]));
+    // This ends when the old address is declared down.
+    scenario::settle(&mut nodes).unwrap();
+    drop(nodes);
+    assert_eq!(swim.known_to(1), ["2 at 127.0.67.43:7946"]);
+}
+
+#[test]
+fn a_new_node_of_another_engine_replaces_a_dead_one_with_the_same_life() {
+    let [own, other, taken] = [51, 52, 53].map(|n| format!("127.0.67.{n}:7946"));
+    // With the lower id, the new node loses the tie, and needs its next life.
+    for (dead, new, life) in [(3, 4, 1), (4, 3, 2)] {
+        let swim = Swim::new();
+        let start = |node, addr: &str| swim.start(node, addr, &[&own]);
+        let mut nodes = vec![start(1, &own), start(2, &other), start(dead, &taken)];
+        scenario::settle(&mut nodes).unwrap();
+        drop(nodes.pop());
+        nodes.push(start(new, &taken));
+        assert_eq!(scenario::settle(&mut nodes).unwrap(), [1, 1, life]);
+        drop(nodes);
+        assert_eq!(swim.known_to(1), [format!("2 at {other}"), format!("{new} at {taken}")]);
+    }
 }
 
 /// Returns what the next run of a node would recover.
