@@ -1,4 +1,4 @@
-//! Runs an agent: it opens its snapshot, rejoins the cluster, and leaves on request.
+//! Runs an agent: it opens its snapshot, rejoins the cluster, and stops at a signal or leaves on request.
 
 use std::net::SocketAddr;
 use std::process::ExitCode;
@@ -6,15 +6,18 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use snapshot_io::{Identity, Member, Membership};
+use snapshot_io::{Identity, Member, Membership, Recovery};
 use tokio::net::TcpListener;
 use tokio::sync::{Notify, OnceCell};
+use tokio::task::JoinHandle;
 use tracing::{error, info, warn};
 
-use crate::config::Config;
+use crate::config::{Config, Foreign};
+use crate::credentials::Credentials;
 use crate::delivery::Delivery;
 use crate::engine::{self, ContactError, Started};
 use crate::events::{self, Line};
+use crate::exchange::early_file::EarlyFile;
 use crate::exchange::{self, Exchange};
 use crate::metrics::Timer;
 use crate::search::{Progress, Search};
@@ -24,10 +27,12 @@ use crate::{clock_announcer, guard, http, log, snapshot};
 
 /// Maximum time to announce the leave to the cluster.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(15);
+/// Maximum time to stop the engine and record its last events. A service manager may wait only ten seconds in all.
+const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 
 type Outcome<T = ()> = Result<T, String>;
 
-/// Runs an agent until it has left. The exit code reports whether everything succeeded.
+/// Runs an agent until it is stopped or has left. The exit code reports whether everything succeeded.
 pub(crate) fn run(config: Config) -> ExitCode {
     if config.die_with_parent {
         process::die_with_parent();
@@ -52,6 +57,7 @@ pub(crate) fn run(config: Config) -> ExitCode {
 async fn live(config: Config) -> Outcome {
     let signals = Signals::new().map_err(|error| format!("cannot wait for signals: {error}"))?;
     let identity = identity(&config)?;
+    let credentials = Credentials::new(&config)?;
     let access = http::Access::new(&config)?;
     let listener = listen(config.http.0).await?;
     let http = listener.as_ref().and_then(|http| http.local_addr().ok());
@@ -62,26 +68,26 @@ async fn live(config: Config) -> Outcome {
         // This reads the file and waits for the disk.
         tokio::task::spawn_blocking(move || snapshot::open(&config, &identity, clock))
             .await
-            .map_err(|error| error.to_string())?
-            .map_err(|error| error.to_string())?
+            .map_err(|error| error.to_string())??
     };
+    let unsent = unsent_events(&config, &recovery)?;
     let search = Search::new(log.rejoin().with_seeds(seeds(&config)?));
-    let Started { engine, events, exchanges, clock_file } =
-        engine::start(&config, recovery.clocks).await?;
+    let Started { engine, events, exchanges } =
+        engine::start(&config, &credentials, recovery.clocks).await?;
     let pause = engine::gossip_interval(&config);
 
-    let guard = guard::start(engine.clone(), engine::label(&config)?)
+    let guard = guard::start(engine.clone(), credentials.clone())
         .map_err(|error| format!("cannot start a thread: {error}"))?;
 
     let delivery = Delivery::start(log.clone(), config.durability(), tokio::io::stdout());
     let addr = engine.advertise_node().address().to_string();
     info!(name = config.name, addr, http = ?http, "ready");
+    let has_seeds = config.join.iter().any(|seed| *seed != addr);
     let http = http.map(|http| http.to_string());
     delivery.send(&Line::Ready { name: &config.name, addr, http }, None);
     let seen = recovery.clocks.event_clock;
     let has_met_others = search.progress().remaining > 0;
-    let has_joined = has_met_others || config.join.is_empty();
-    let exchange = Exchange::new(seen.0, has_joined, config.cluster.as_deref().unwrap_or_default());
+    let exchange = Exchange::new(seen.0, has_met_others, has_seeds, unsent, &credentials);
     let agent = Arc::new(Agent {
         name: config.name,
         engine,
@@ -99,7 +105,9 @@ async fn live(config: Config) -> Outcome {
         left: OnceCell::new(),
         leaving: Notify::new(),
     });
-    tokio::spawn(events::follow(Arc::clone(&agent), events));
+    let follower =
+        tokio::spawn(events::follow(Arc::clone(&agent), events, recovery.clocks.query_clock));
+    tokio::spawn(exchange::early::send(Arc::clone(&agent)));
     tokio::spawn(exchange::serve(Arc::clone(&agent), exchanges));
     tokio::spawn(exchange::run(Arc::clone(&agent), pause));
     tokio::spawn(read_clock(Arc::clone(&agent)));
@@ -108,15 +116,22 @@ async fn live(config: Config) -> Outcome {
     if let Some(listener) = listener {
         tokio::spawn(http::serve(listener, http::routes(Arc::clone(&agent), access)));
     }
-    let outcome = match wait_for_end(signals, &agent).await {
-        Ok(()) => leave(&agent).await,
-        // The agent did not leave on purpose, so its next start rejoins the cluster.
-        failed => failed.and(close(&agent).await),
-    };
+    let ended = wait_for_end(signals, &agent).await;
+    exchange::close(&agent).await;
+    let outcome =
+        if agent.is_leaving() { leave(&agent).await } else { stop(&agent, follower).await };
     // Delivers the last events, too.
     agent.delivery.drain().await;
-    drop(clock_file);
-    outcome
+    ended.and(outcome)
+}
+
+/// Returns the user events that earlier runs could not send, unless they were meant for another cluster.
+fn unsent_events(config: &Config, recovery: &Recovery) -> Outcome<EarlyFile> {
+    let mut file = EarlyFile::open(config.snapshot.as_deref())?;
+    if matches!(config.on_foreign_cluster, Foreign::SetAside) && recovery.kept_aside.is_some() {
+        file.take();
+    }
+    Ok(file)
 }
 
 /// Opens the port for HTTP, if there is one.
@@ -172,10 +187,21 @@ async fn read_clock(agent: Arc<Agent>) {
     }
 }
 
+/// Stores the last events without a leave. The cluster takes this node for failed, and its next start rejoins.
+async fn stop(agent: &Agent, follower: JoinHandle<()>) -> Outcome {
+    agent.guard.stop();
+    let last_events = async { agent.engine.shutdown().await.is_ok() && follower.await.is_ok() };
+    if tokio::time::timeout(STOP_TIMEOUT, last_events).await != Ok(true) {
+        warn!("the gossip engine has not stopped in time");
+    }
+    close(agent).await?;
+    info!("stopped; the next start rejoins the cluster");
+    Ok(())
+}
+
 /// Records the leave before announcing it: once other nodes know of it, this one must not rejoin by accident.
 async fn leave(agent: &Agent) -> Outcome {
     let kept = agent.note_leave().await;
-    exchange::say_farewell(agent).await;
     let farewell = async {
         let left = agent.engine.leave().await;
         left.and(agent.engine.shutdown().await)
@@ -221,7 +247,7 @@ fn seeds(config: &Config) -> Outcome<&[String]> {
     Ok(&config.join)
 }
 
-/// Waits for a reason to leave. A second signal ends the process immediately.
+/// Waits for a signal or a request to leave. A further signal ends the process immediately.
 async fn wait_for_end(mut signals: Signals, agent: &Agent) -> Outcome {
     let engine_ended = agent.engine.shutdown_rx();
     tokio::select! {
@@ -231,7 +257,7 @@ async fn wait_for_end(mut signals: Signals, agent: &Agent) -> Outcome {
     }
     tokio::spawn(async move {
         signals.next().await;
-        warn!("ended by a second signal: the leave may not have reached the cluster");
+        warn!("ended by a second signal: the snapshot and the cluster may lack the latest events");
         std::process::exit(1);
     });
     Ok(())

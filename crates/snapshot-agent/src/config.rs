@@ -25,10 +25,10 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Run the agent until it leaves the cluster.
+    /// Run the agent until it is stopped, or leaves the cluster.
     ///
-    /// Events go to stdout as one JSON object per line, logs to stderr. SIGINT, SIGTERM and SIGHUP make the agent leave
-    /// its cluster; a second signal ends it immediately.
+    /// Events go to stdout as one JSON object per line, logs to stderr. SIGINT, SIGTERM and SIGHUP stop the agent,
+    /// and its next start rejoins the cluster; a second signal ends it immediately. Only `POST /v1/leave` makes it leave.
     // Scripts append their own flags to given ones, so the last value counts.
     #[command(args_override_self = true)]
     Run(Box<Config>),
@@ -61,10 +61,20 @@ pub(crate) struct Config {
     /// Node to join through; can be repeated. Each is retried until it answers.
     #[arg(long, env = "SNAPSHOT_AGENT_JOIN", value_name = "HOST:PORT", value_delimiter = ',')]
     pub(crate) join: Vec<String>,
-    /// File for the snapshot. Without it, the agent knows no nodes after a restart.
+    /// File for the snapshot; a missing directory is created. Without it, the agent knows no nodes after a restart.
     #[arg(long, env = "SNAPSHOT_AGENT_SNAPSHOT", value_name = "PATH")]
     pub(crate) snapshot: Option<PathBuf>,
-    /// Name of the cluster; agents and snapshots of other clusters are ignored.
+    /// File with the key that all agents of the cluster share, from `openssl rand -base64 32`.
+    ///
+    /// All messages between agents are encrypted with it, and agents with another key are ignored.
+    #[arg(long, env = "SNAPSHOT_AGENT_KEY_FILE", value_name = "PATH")]
+    pub(crate) key_file: Option<PathBuf>,
+    /// Allow a start without a key, so that any host can join, and POST requests if no token is set.
+    #[arg(long, env = "SNAPSHOT_AGENT_INSECURE", value_name = "BOOL")]
+    #[arg(num_args = 0..=1, require_equals = true)]
+    #[arg(default_value = "false", default_missing_value = "true")]
+    pub(crate) insecure: bool,
+    /// Name of the cluster; agents of other clusters are ignored.
     #[arg(long, env = "SNAPSHOT_AGENT_CLUSTER", value_name = "ID")]
     pub(crate) cluster: Option<String>,
     /// What to do with the snapshot of another cluster.
@@ -102,6 +112,7 @@ pub(crate) struct Config {
     pub(crate) http_name: Vec<String>,
     /// File with a token that all POST requests must send as `Authorization: Bearer TOKEN`.
     ///
+    /// Without a token, POST requests are refused.
     /// The token can also be in the configuration file as `http-token`, or in the variable `SNAPSHOT_AGENT_HTTP_TOKEN`.
     #[arg(long, env = "SNAPSHOT_AGENT_HTTP_TOKEN_FILE", value_name = "PATH")]
     pub(crate) http_token_file: Option<PathBuf>,
@@ -130,9 +141,9 @@ pub(crate) struct Config {
 #[derive(Clone, Copy, Debug, Default, ValueEnum)]
 pub(crate) enum Foreign {
     /// Keep it under another name and start with an empty one.
-    #[default]
     SetAside,
     /// Do not start.
+    #[default]
     Refuse,
     /// Use it, because the cluster was renamed.
     Adopt,

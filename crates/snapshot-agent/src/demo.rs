@@ -51,7 +51,7 @@ impl Demo {
     fn new() -> Outcome<Self> {
         let directory = tempfile::Builder::new().prefix("snapshot-agent-demo-").tempdir()?;
         let names = NAMES.map(str::to_owned);
-        let mut cluster = Cluster::new(&env::current_exe()?, directory.path(), &names);
+        let mut cluster = Cluster::new(&env::current_exe()?, directory.path(), &names)?;
         flag_signals(&cluster.interrupted)?;
         let screen = Screen::new();
         cluster.on_change = screen.live(&cluster.nodes);

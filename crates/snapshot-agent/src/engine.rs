@@ -4,7 +4,6 @@ use std::fmt::{self, Display};
 use std::time::Duration;
 
 use memberlist_core::delegate::EventDelegate;
-use memberlist_core::proto::Label;
 use serf::event::{EventProducer, EventSubscriber};
 use serf::net::{NetTransportOptions, TokioNetTransport};
 use serf::tokio::TokioSocketAddrResolver;
@@ -12,12 +11,13 @@ use serf::types::{MaybeResolvedAddress, SmolStr};
 use serf::{DefaultDelegate, MemberlistOptions, Options, Serf};
 use snapshot_io::Clocks;
 use tokio::sync::mpsc::{Receiver, channel};
+use tokio::sync::watch;
 
-use crate::clock_file::{self, ClockFile};
 use crate::config::{Config, Profile};
-use crate::event_id;
+use crate::credentials::Credentials;
 use crate::exchange::TAG;
 use crate::exchange::port::{SharedPort, Stream};
+use crate::{engine_clocks, event_id};
 
 pub(crate) type Transport = TokioNetTransport<SmolStr, TokioSocketAddrResolver, SharedPort>;
 pub(crate) type Engine = Serf<Transport>;
@@ -44,38 +44,41 @@ pub(crate) struct Started {
     pub(crate) events: Events,
     /// Connections of agents that exchange user events.
     pub(crate) exchanges: Receiver<Stream>,
-    /// Must exist as long as the engine runs.
-    pub(crate) clock_file: ClockFile,
 }
 
 /// Starts the engine with clocks later than these times.
 ///
 /// It does not contact any node on its own.
-pub(crate) async fn start(config: &Config, clocks: Clocks) -> Result<Started, String> {
+pub(crate) async fn start(
+    config: &Config,
+    credentials: &Credentials,
+    clocks: Clocks,
+) -> Result<Started, String> {
     let mut tries = if config.bind.port() == 0 { PORT_TRIES } else { 1 };
     loop {
         tries -= 1;
-        match try_start(config, clocks).await {
+        match try_start(config, credentials, clocks).await {
             Err(_) if tries > 0 => {}
             outcome => return outcome,
         }
     }
 }
 
-async fn try_start(config: &Config, clocks: Clocks) -> Result<Started, String> {
-    let failed = |what: &str, error: &dyn Display| format!("cannot {what}: {error}");
-    let clock_file =
-        clock_file::with_clocks(clocks).map_err(|error| failed("set the clocks", &error))?;
+async fn try_start(
+    config: &Config,
+    credentials: &Credentials,
+    clocks: Clocks,
+) -> Result<Started, String> {
     let (incoming, exchanges) = channel(MAX_EXCHANGES);
+    let (ready, is_ready) = watch::channel(false);
+    let port = SharedPort { exchanges: incoming, is_ready };
     let name = SmolStr::new(&config.name);
-    let mut transport = NetTransportOptions::with_stream_layer_options(name, incoming);
+    let mut transport = NetTransportOptions::with_stream_layer_options(name, port);
     transport.add_bind_address(config.bind);
     let transport = transport.maybe_advertise_address(config.advertise);
     let (gossip, reconnect_interval) = network(config.profile);
     let gossip = gossip.with_dead_node_reclaim_time(RECLAIM);
-    // Messages of other clusters are dropped unread. So clusters stay separate even if an address moves from one to
-    // another.
-    let gossip = gossip.with_label(label(config)?);
+    let gossip = protect(gossip, credentials);
     let options = Options::new()
         .with_tags([TAG].into_iter())
         .with_memberlist_options(gossip)
@@ -84,16 +87,29 @@ async fn try_start(config: &Config, clocks: Clocks) -> Result<Started, String> {
         .with_max_user_event_size(MAX_EVENT + FRAME)
         // Otherwise the other nodes would reject a node that returns with another address before they have noticed its
         // failure.
-        .with_enable_id_conflict_resolution(false)
-        .with_snapshot_path(Some(clock_file.path()));
+        .with_enable_id_conflict_resolution(false);
     // The receiver never blocks for long. With a bounded channel the engine would drop events.
     let (producer, events) = EventProducer::unbounded();
     let engine = Serf::with_event_producer(transport, options, producer)
         .await
-        .map_err(|error| failed(&format!("listen on {}", config.bind), &error))?;
-    clock_file.seal().map_err(|error| failed("seal the clocks", &error))?;
+        .map_err(|error| format!("cannot listen on {}: {error}", config.bind))?;
+    engine_clocks::restore(&engine, clocks).await;
     add_early_members(&engine).await;
-    Ok(Started { engine, events, exchanges, clock_file })
+    ready.send_replace(true);
+    Ok(Started { engine, events, exchanges })
+}
+
+/// Makes the engine drop all messages that lack the label or the key. So clusters stay separate even if an address moves
+/// from one to another.
+fn protect(gossip: MemberlistOptions, credentials: &Credentials) -> MemberlistOptions {
+    let gossip = gossip.with_label(credentials.label.clone());
+    let Some((algorithm, key)) = credentials.of_engine() else { return gossip };
+    // A key alone has no effect: by default, the engine sends and accepts plain messages.
+    gossip
+        .with_primary_key(key)
+        .with_encryption_algo(algorithm)
+        .with_gossip_verify_outgoing(true)
+        .with_gossip_verify_incoming(true)
 }
 
 /// Returns the time between two rounds of gossip.
@@ -123,15 +139,9 @@ fn network(profile: Profile) -> (MemberlistOptions, Duration) {
     }
 }
 
-/// Returns the label of all messages: the name of the cluster, or an empty one.
-pub(crate) fn label(config: &Config) -> Result<Label, String> {
-    let cluster = config.cluster.as_deref().unwrap_or_default();
-    Label::try_from(cluster).map_err(|error| format!("--cluster {cluster:?}: {error}"))
-}
-
 /// Adds members that contacted the engine before it was ready.
 ///
-/// The engine listens before it can handle joins. A node that contacts it in between takes part in gossip but would
+/// The engine listens before it can handle joins. A node whose packet arrives in between takes part in gossip but would
 /// never become a member.
 async fn add_early_members(engine: &Engine) {
     let members = engine.members().await;
@@ -195,20 +205,24 @@ pub(crate) mod tests {
     use serf::event::MemberEventType;
 
     use super::*;
+    use crate::credentials::Key;
 
     /// Maximum time that a test waits for an event.
     pub(crate) const LIMIT: Duration = Duration::from_secs(60);
 
+    /// Returns the credentials of an agent of this cluster.
+    pub(crate) fn credentials(cluster: &str) -> Credentials {
+        Credentials { label: cluster.try_into().unwrap(), key: Some(Key([1; 32])) }
+    }
+
     /// Starts an engine with the settings of an agent.
     pub(crate) async fn start(name: &str, bind: &str, cluster: &str) -> (Engine, Events) {
-        let mut args = vec!["run", "--profile", "local", "--name", name, "--bind", bind];
-        if !cluster.is_empty() {
-            args.extend(["--cluster", cluster]);
-        }
+        let args = ["run", "--profile", "local", "--name", name, "--bind", bind];
         // The user's variables may have the settings of a real agent.
         let flags = Config::augment_args(clap::Command::new("run")).mut_args(|flag| flag.env(None));
         let config = Config::from_arg_matches(&flags.try_get_matches_from(args).unwrap()).unwrap();
-        let started = super::start(&config, Clocks::default()).await.unwrap();
+        let started =
+            super::start(&config, &credentials(cluster), Clocks::default()).await.unwrap();
         (started.engine, started.events)
     }
 

@@ -39,14 +39,13 @@ pub(crate) struct MemberLine<'a> {
     port: u16,
 }
 
-/// Handles all events of the engine in order until it ends.
-pub(crate) async fn follow(agent: Arc<Agent>, events: Events) {
+/// Handles all events of the engine in order until it ends. `seen` is the time of the last query of the previous run.
+pub(crate) async fn follow(agent: Arc<Agent>, events: Events, seen: LamportTime) {
     let start = Instant::now();
     while let Ok(event) = events.recv().await {
         match event {
             Event::Member(event) => {
                 agent.read_clock().await;
-                exchange::check_members(&agent).await;
                 members(&agent, &event);
                 if event.ty() != MemberEventType::Join && agent.alive().await == 1 {
                     // All nodes that were found are lost again, so the search starts from the beginning.
@@ -57,6 +56,10 @@ pub(crate) async fn follow(agent: Arc<Agent>, events: Events) {
                 let (time, name) = (event.ltime().into(), event.name().to_string());
                 let event = window::Event { time, name, payload: event.payload().to_vec() };
                 exchange::take(&agent, &[event]).await;
+            }
+            // Gossip repeats a query for a while, also to an agent that has restarted.
+            Event::Query(event) if u64::from(event.lamport_time()) <= seen.0 => {
+                agent.repeated.fetch_add(1, Ordering::Relaxed);
             }
             Event::Query(event) => {
                 let time = u64::from(event.lamport_time());
@@ -114,6 +117,7 @@ fn members(agent: &Agent, event: &MemberEvent<SmolStr, std::net::SocketAddr>) {
             MemberEventType::Leave | MemberEventType::Reap => Membership::Gone,
         };
         agent.search.member(name, membership);
+        agent.exchange.member(member, membership == Membership::Alive);
         if membership == Membership::Alive && **name != *agent.name {
             agent.has_met_others.store(true, Ordering::Relaxed);
         }
@@ -149,6 +153,6 @@ fn remember(
     Ok(())
 }
 
-fn record(agent: &Agent, event: Record<'_>) -> Position {
+pub(crate) fn record(agent: &Agent, event: Record<'_>) -> Position {
     agent.recording.time(|| agent.log.record(event))
 }

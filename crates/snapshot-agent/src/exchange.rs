@@ -5,13 +5,15 @@
 //! [`Window`] and compare it with those of others, soon after each event and from time to time. The engine sends
 //! events only while a member of the cluster takes no part in this, such as an agent of an earlier version.
 
-mod engine_clock;
+mod cipher;
+pub(crate) mod early;
+pub(crate) mod early_file;
 mod load;
 pub(crate) mod port;
 pub(crate) mod window;
 mod wire;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -22,18 +24,23 @@ use memberlist_core::transport::Connection;
 use rand::seq::IteratorRandom;
 use serf::net::stream_layer::StreamLayer;
 use serf::tokio::TokioTcp;
-use serf::types::MemberStatus;
+use serf::types::{Member, MemberStatus, SmolStr};
+use snapshot_io::{Event as Record, LamportTime};
 use tokio::sync::mpsc::Receiver;
 use tokio::sync::{Notify, Semaphore, watch};
-use tokio::time::{Instant, interval, sleep, timeout, timeout_at};
-use tracing::debug;
+use tokio::time::{interval, sleep, timeout};
+use tracing::{debug, info};
 
+use self::cipher::Cipher;
+use self::early::Early;
+use self::early_file::EarlyFile;
 use self::load::Load;
 use self::port::{MARK, Stream};
 use self::window::{Event, Offer, Window};
 use self::wire::{Batch, Hello, receive, send};
-use crate::events;
+use crate::credentials::Credentials;
 use crate::shared::Agent;
+use crate::{engine_clocks, events};
 
 /// The tag of agents that exchange events.
 pub(crate) const TAG: (&str, &str) = ("events", "1");
@@ -50,9 +57,7 @@ const MAX_RUNNING: usize = 16;
 const MAX_QUEUED: usize = 256;
 /// Maximum time that an exchange waits until this agent has joined its cluster.
 const JOIN: Duration = Duration::from_secs(1);
-/// Time after the start in which new events wait for the first join. Later, an agent without peers is its own cluster.
-const FIRST_JOIN: Duration = Duration::from_secs(3);
-/// Maximum time to pass on the last events before a leave.
+/// Maximum time to pass on the last events before the agent ends.
 const FAREWELL: Duration = Duration::from_secs(2);
 
 /// The events of an agent and the state of their exchange.
@@ -64,11 +69,14 @@ pub(crate) struct Exchange {
     changed: Notify,
     /// Whether it is known which events are older than the membership of this agent.
     has_joined: watch::Sender<bool>,
-    /// Whether a member takes no part, so that the engine must send events.
-    needs_engine: AtomicBool,
+    early: Early,
+    /// The alive members that take no part, so that the engine must send events.
+    outsiders: Mutex<HashSet<SmolStr>>,
+    /// Whether the agent is ending. It changes only under the lock of the window.
+    is_closed: AtomicBool,
     /// The name of the cluster.
     label: Vec<u8>,
-    started: Instant,
+    cipher: Cipher,
 }
 
 /// Why an event was not sent.
@@ -76,21 +84,35 @@ pub(crate) struct Exchange {
 pub(crate) enum Refusal {
     /// Other agents could miss events if there were more of them.
     Busy,
+    /// Too many events wait until the agent finds its cluster.
+    Alone,
+    /// The event cannot be stored until the agent finds its cluster.
+    Disk(io::Error),
+    /// The agent is ending, and could not store the event or pass it on.
+    Ending,
     Engine(String),
 }
 
 impl Exchange {
-    /// Creates an empty window for events after the Lamport time `seen`. An agent that has joined its cluster before
-    /// gets the events of its absence.
-    pub(crate) fn new(seen: u64, has_joined: bool, label: &str) -> Self {
+    /// Creates an empty window for events after the Lamport time `seen`. An agent that has met others before gets the
+    /// events of its absence.
+    pub(crate) fn new(
+        seen: u64,
+        has_met_others: bool,
+        has_seeds: bool,
+        unsent: EarlyFile,
+        credentials: &Credentials,
+    ) -> Self {
         Self {
             window: Mutex::new(Window::new(seen)),
             load: Mutex::default(),
             changed: Notify::new(),
-            has_joined: watch::Sender::new(has_joined),
-            needs_engine: AtomicBool::new(false),
-            label: label.as_bytes().to_vec(),
-            started: Instant::now(),
+            has_joined: watch::Sender::new(has_met_others || !has_seeds),
+            early: Early::new(unsent, has_met_others || has_seeds),
+            outsiders: Mutex::default(),
+            is_closed: AtomicBool::new(false),
+            label: credentials.label.as_bytes().to_vec(),
+            cipher: Cipher::new(credentials.key.as_ref()),
         }
     }
 
@@ -112,6 +134,27 @@ impl Exchange {
         }
     }
 
+    /// Notes whether a member takes part, and compares events soon. Called when a member changes.
+    pub(crate) fn member(&self, member: &Member<SmolStr, SocketAddr>, is_alive: bool) {
+        let mut outsiders = self.outsiders.lock().unwrap_or_else(PoisonError::into_inner);
+        if is_alive && member.tags().get(TAG.0).is_none() {
+            outsiders.insert(member.node().id().clone());
+        } else {
+            outsiders.remove(member.node().id());
+        }
+        self.changed.notify_one();
+    }
+
+    fn needs_engine(&self) -> bool {
+        !self.outsiders.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
+    }
+
+    /// Returns the window for new events, unless the agent is ending.
+    fn open_window(&self) -> Result<MutexGuard<'_, Window>, Refusal> {
+        let window = self.window();
+        if self.is_closed.load(Ordering::Relaxed) { Err(Refusal::Ending) } else { Ok(window) }
+    }
+
     fn window(&self) -> MutexGuard<'_, Window> {
         self.window.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -128,12 +171,17 @@ pub(crate) async fn post(
     payload: Vec<u8>,
     coalesce: bool,
 ) -> Result<(), Refusal> {
-    wait_for_first_join(agent).await;
+    early::wait_for_cluster(agent).await;
     let stats = agent.engine.stats().await;
+    agent.exchange.open_window()?.witness(stats.get_event_time());
+    if early::keep(agent, &name, &payload)? {
+        announce(agent).await;
+        return Ok(());
+    }
     if agent.exchange.load().is_full() {
         return Err(Refusal::Busy);
     }
-    if agent.exchange.needs_engine.load(Ordering::Relaxed) {
+    if agent.exchange.needs_engine() {
         if stats.get_event_queue() >= MAX_QUEUED {
             return Err(Refusal::Busy);
         }
@@ -141,8 +189,7 @@ pub(crate) async fn post(
         return sent.map_err(|error| Refusal::Engine(error.to_string()));
     }
     {
-        let mut window = agent.exchange.window();
-        window.witness(stats.get_event_time());
+        let mut window = agent.exchange.open_window()?;
         let time = window.span().clock;
         offer(agent, &mut window, &Event { time, name, payload });
     }
@@ -150,23 +197,11 @@ pub(crate) async fn post(
     Ok(())
 }
 
-/// Waits until a new agent has the clock of its cluster. The join discards all events with an earlier time.
-async fn wait_for_first_join(agent: &Agent) {
-    let mut has_joined = agent.exchange.has_joined.subscribe();
-    let deadline = agent.exchange.started + FIRST_JOIN;
-    let is_late =
-        timeout_at(deadline, has_joined.wait_for(|has_joined| *has_joined)).await.is_err();
-    if is_late && agent.alive().await > 1 {
-        agent.exchange.joined().await;
-    }
-}
-
 /// Takes events from other agents. Those that are new are recorded and delivered.
 pub(crate) async fn take(agent: &Agent, events: &[Event]) {
-    let has_news = {
-        let mut window = agent.exchange.window();
+    let has_news = agent.exchange.open_window().is_ok_and(|mut window| {
         events.iter().filter(|event| offer(agent, &mut window, event)).count() > 0
-    };
+    });
     if has_news {
         announce(agent).await;
     }
@@ -175,6 +210,10 @@ pub(crate) async fn take(agent: &Agent, events: &[Event]) {
 /// Returns whether the event is new.
 fn offer(agent: &Agent, window: &mut Window, event: &Event) -> bool {
     match window.insert(event.clone()) {
+        Offer::New if agent.exchange.early.is_echo(event) => {
+            events::record(agent, Record::User(LamportTime(event.time)));
+            true
+        }
         Offer::New => {
             agent.exchange.load().add();
             events::user(agent, event.time, &event.name, &event.payload);
@@ -192,24 +231,16 @@ fn offer(agent: &Agent, window: &mut Window, event: &Event) -> bool {
 async fn announce(agent: &Agent) {
     agent.exchange.changed.notify_one();
     let clock = agent.exchange.window().span().clock;
-    engine_clock::advance(&agent.engine, clock).await;
+    engine_clocks::advance_events(&agent.engine, clock).await;
 }
 
+/// Takes the clock of another agent.
 async fn witness(agent: &Agent, clock: u64) {
     let is_later = agent.exchange.window().witness(clock);
+    agent.exchange.early.meet();
     if is_later {
         announce(agent).await;
     }
-}
-
-/// Finds out whether all members exchange events, and compares events with them soon. Called when members change.
-pub(crate) async fn check_members(agent: &Agent) {
-    let members = agent.engine.members().await;
-    let needs_engine = members.iter().any(|member| {
-        *member.status() == MemberStatus::Alive && member.tags().get(TAG.0).is_none()
-    });
-    agent.exchange.needs_engine.store(needs_engine, Ordering::Relaxed);
-    agent.exchange.changed.notify_one();
 }
 
 /// Compares events with other agents as long as this one runs. `pause` is the time between two rounds.
@@ -221,6 +252,11 @@ pub(crate) async fn run(agent: Arc<Agent>, pause: Duration) {
             () = agent.exchange.changed.notified() => FAN_OUT,
             _ = ticks.tick() => 1,
         };
+        if agent.exchange.needs_engine() {
+            // The cluster may have no agent for an exchange, so the clock comes from the engine.
+            agent.exchange.joined().await;
+            witness(&agent, agent.engine.stats().await.get_event_time()).await;
+        }
         for peer in peers(&agent, count).await {
             let Ok(slot) = Arc::clone(&slots).try_acquire_owned() else {
                 agent.exchange.changed.notify_one();
@@ -254,9 +290,14 @@ pub(crate) async fn serve(agent: Arc<Agent>, mut incoming: Receiver<Stream>) {
     }
 }
 
-/// Passes on the last events before this agent leaves.
-pub(crate) async fn say_farewell(agent: &Agent) {
+/// Takes no more events, because the snapshot is about to close, and passes on the last ones.
+pub(crate) async fn close(agent: &Agent) {
+    if let Ok(_window) = agent.exchange.open_window() {
+        agent.exchange.is_closed.store(true, Ordering::Relaxed);
+    }
+    info!("taking no more events");
     let exchanges = async {
+        early::wait_for_cluster(agent).await;
         for peer in peers(agent, FAN_OUT).await {
             if let Err(error) = ask(agent, peer).await {
                 debug!(%peer, %error, "could not pass on the last user events");
@@ -264,6 +305,9 @@ pub(crate) async fn say_farewell(agent: &Agent) {
         }
     };
     let _ = timeout(FAREWELL, exchanges).await;
+    if agent.is_leaving() {
+        agent.exchange.early.discard();
+    }
 }
 
 /// Returns random other agents that exchange events.
@@ -283,14 +327,14 @@ async fn limited(exchange: impl Future<Output = io::Result<()>>) -> io::Result<(
 
 /// Compares the events of this agent with those of another one, and sends and receives what is missing.
 async fn ask(agent: &Agent, addr: SocketAddr) -> io::Result<()> {
-    let exchange = &agent.exchange;
+    let (exchange, cipher) = (&agent.exchange, &agent.exchange.cipher);
     exchange.joined().await;
     let mut peer = TokioTcp::new().connect(addr).await?;
     let own = exchange.window().span();
     peer.write_all(&[MARK]).await?;
     let hello = Hello { span: own, label: exchange.label.clone(), digest: Vec::new() };
-    send(&mut peer, &hello.encode()).await?;
-    let theirs = receive(&mut peer, Hello::decode).await?;
+    send::<Hello>(&mut peer, cipher, hello.encode()).await?;
+    let theirs: Hello = receive(&mut peer, cipher).await?;
     let span = own.common(theirs.span);
     let (batch, is_equal) = {
         let window = exchange.window();
@@ -298,19 +342,19 @@ async fn ask(agent: &Agent, addr: SocketAddr) -> io::Result<()> {
         let events = window.differing(span, &digest, &theirs.digest);
         (Batch::encode(&digest, events), digest == theirs.digest)
     };
-    send(&mut peer, &batch).await?;
+    send::<Batch>(&mut peer, cipher, batch).await?;
     witness(agent, theirs.span.clock).await;
     if !is_equal {
-        take(agent, &receive(&mut peer, Batch::decode).await?.events).await;
+        take(agent, &receive::<Batch>(&mut peer, cipher).await?.events).await;
     }
     Ok(())
 }
 
 /// Does the part of the other agent in [`ask`].
 async fn answer(agent: &Agent, mut peer: Stream) -> io::Result<()> {
-    let exchange = &agent.exchange;
+    let (exchange, cipher) = (&agent.exchange, &agent.exchange.cipher);
     peer.read_exact(&mut [0]).await?;
-    let theirs = receive(&mut peer, Hello::decode).await?;
+    let theirs: Hello = receive(&mut peer, cipher).await?;
     if theirs.label != exchange.label {
         return Err(io::Error::other("the agent is in another cluster"));
     }
@@ -320,8 +364,8 @@ async fn answer(agent: &Agent, mut peer: Stream) -> io::Result<()> {
         (window.span(), window.digest(window.span().common(theirs.span)))
     };
     let hello = Hello { span: own, label: theirs.label, digest: digest.clone() };
-    send(&mut peer, &hello.encode()).await?;
-    let batch = receive(&mut peer, Batch::decode).await?;
+    send::<Hello>(&mut peer, cipher, hello.encode()).await?;
+    let batch: Batch = receive(&mut peer, cipher).await?;
     witness(agent, theirs.span.clock).await;
     if batch.digest != digest {
         let missing = {
@@ -330,7 +374,7 @@ async fn answer(agent: &Agent, mut peer: Stream) -> io::Result<()> {
             let events = window.differing(own.common(theirs.span), &digest, &batch.digest);
             Batch::encode(&[], events.into_iter().filter(|event| !known.contains(event)))
         };
-        send(&mut peer, &missing).await?;
+        send::<Batch>(&mut peer, cipher, missing).await?;
         take(agent, &batch.events).await;
     }
     Ok(())

@@ -9,8 +9,8 @@ use toml::de::{DeTable, DeValue};
 
 /// The maximum length of the settings, enough for ten thousands of addresses to join.
 const SETTINGS_BYTES: u64 = 1 << 20;
-/// The maximum length of a token file. A token must fit into a header of HTTP.
-pub(crate) const TOKEN_BYTES: u64 = 64 << 10;
+/// The maximum length of a file with a key or a token. A token must fit into a header of HTTP.
+pub(crate) const SECRET_BYTES: u64 = 64 << 10;
 
 /// The settings of a file, a list as one setting for each of its values.
 ///

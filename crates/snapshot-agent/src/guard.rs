@@ -11,35 +11,33 @@ use cluster_guard::{
     Agents, Encryption, Handle, Journal, Member, Members, Notice, OwnList, Pool, Record, Run,
     Runner, Settings, State,
 };
-use memberlist_core::proto::Label;
 use serf::types::MemberStatus;
 use tokio::sync::oneshot;
 use tracing::{debug, info, warn};
 
+use crate::credentials::Credentials;
 use crate::engine::{self, Engine};
 use crate::peer_list;
 
-/// Names and addresses identify a node, as they do in the engine. With `--cluster`, agents of other clusters do not
-/// answer at all.
-const SETTINGS: Settings =
-    Settings { pool: Pool::Serf, encryption: Encryption::Off, trust_names: true };
-
-/// Starts a guard in a thread. `label` is the name of the cluster, or empty.
+/// Starts a guard in a thread.
 ///
 /// It looks for the nodes that have been members since this start.
-pub(crate) fn start(engine: Engine, label: Label) -> std::io::Result<Handle> {
-    run(engine, label, Record::default(), Log)
+pub(crate) fn start(engine: Engine, credentials: Credentials) -> std::io::Result<Handle> {
+    run(engine, credentials, Record::default(), Log)
 }
 
 fn run(
     engine: Engine,
-    label: Label,
+    credentials: Credentials,
     record: Record,
     mut journal: impl Journal + Send + 'static,
 ) -> std::io::Result<Handle> {
-    let runner = Runner::new(SETTINGS, Run::default(), record);
+    let encryption = if credentials.key.is_some() { Encryption::On } else { Encryption::Off };
+    // Names and addresses identify a node, as they do in the engine. Agents with other credentials do not answer at all.
+    let settings = Settings { pool: Pool::Serf, encryption, trust_names: true };
+    let runner = Runner::new(settings, Run::default(), record);
     let handle = runner.handle();
-    let calls = Calls { engine, label, runtime: tokio::runtime::Handle::current() };
+    let calls = Calls { engine, credentials, runtime: tokio::runtime::Handle::current() };
     thread::Builder::new().name("guard".into()).spawn(move || runner.run(calls, &mut journal))?;
     Ok(handle)
 }
@@ -47,7 +45,7 @@ fn run(
 /// The calls of the guard, which come from its own threads.
 struct Calls {
     engine: Engine,
-    label: Label,
+    credentials: Credentials,
     runtime: tokio::runtime::Handle,
 }
 
@@ -82,8 +80,8 @@ impl Agents for Calls {
     }
 
     fn ask(&self, addr: SocketAddr) -> Option<Members> {
-        let label = self.label.clone();
-        self.wait(async move { peer_list::ask(addr, &label).await })?.ok()
+        let credentials = self.credentials.clone();
+        self.wait(async move { peer_list::ask(addr, &credentials).await })?.ok()
     }
 
     fn join(&self, addr: SocketAddr) -> bool {
@@ -128,7 +126,7 @@ mod tests {
     use super::*;
     use crate::engine::{
         contact,
-        tests::{LIMIT, start, wait_for},
+        tests::{LIMIT, credentials, start, wait_for},
     };
 
     /// Reports each change of the record, and each notice about a node.
@@ -162,7 +160,7 @@ mod tests {
         contact(&a, &addr, false).await.unwrap();
         wait_for(&events, MemberEventType::Join, "b").await;
         let (sender, reports) = channel();
-        run(a.clone(), Label::empty(), Record::default(), Reporter(sender)).unwrap();
+        run(a.clone(), credentials(""), Record::default(), Reporter(sender)).unwrap();
         find(&reports, |report| report == "a b");
 
         b.shutdown().await.unwrap();
@@ -192,7 +190,7 @@ mod tests {
         };
         let (sender, reports) = channel();
         let record = Record::new(Some(b"a"), [b_was_here]);
-        run(a.clone(), Label::empty(), record, Reporter(sender)).unwrap();
+        run(a.clone(), credentials(""), record, Reporter(sender)).unwrap();
         let is_about_b =
             |report: &str| report.starts_with("b at ") || report.starts_with("joined ");
         let report = find(&reports, is_about_b);

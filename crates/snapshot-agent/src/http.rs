@@ -28,6 +28,8 @@ use crate::shared::{Agent, TIMEOUT, wait};
 
 /// Maximum time during which a query collects answers.
 const MAX_QUERY: Duration = Duration::from_secs(60);
+/// The beginning of the names of the engine's own queries. Some of them list and replace the keys.
+const INTERNAL_QUERY: &str = "_serf_";
 const VERSION: u8 = 1;
 
 type Shared = State<Arc<Agent>>;
@@ -52,6 +54,27 @@ impl IntoResponse for Failure {
 impl From<JsonRejection> for Failure {
     fn from(rejection: JsonRejection) -> Self {
         Self(rejection.status(), rejection.body_text())
+    }
+}
+
+impl From<Refusal> for Failure {
+    fn from(refusal: Refusal) -> Self {
+        let message = match refusal {
+            Refusal::Busy => {
+                let message = "the cluster has too many new events; send it again later";
+                return Self(StatusCode::TOO_MANY_REQUESTS, message.to_owned());
+            }
+            Refusal::Alone => format!(
+                "{} events already wait until this agent finds its cluster; start a node of --join or of the snapshot, or start this agent without these nodes",
+                exchange::early::MAX
+            ),
+            Refusal::Disk(error) => format!(
+                "this agent has not found its cluster yet, and cannot store the event: {error}; send it again later"
+            ),
+            Refusal::Ending => "the agent is ending; send the event to another one".to_owned(),
+            Refusal::Engine(error) => error,
+        };
+        Self(StatusCode::SERVICE_UNAVAILABLE, message)
     }
 }
 
@@ -168,13 +191,7 @@ async fn event(State(agent): Shared, body: Body<NewEvent>) -> Result<Json<Value>
         Ok(()) => tokio::time::timeout(TIMEOUT, time).await.ok().and_then(Result::ok),
         Err(refusal) => {
             posted().remove(&id);
-            return Err(match refusal {
-                Refusal::Busy => {
-                    let message = "the cluster has too many new events; send it again later";
-                    Failure(StatusCode::TOO_MANY_REQUESTS, message.to_owned())
-                }
-                Refusal::Engine(error) => Failure(StatusCode::SERVICE_UNAVAILABLE, error),
-            });
+            return Err(refusal.into());
         }
     };
     posted().remove(&id);
@@ -196,6 +213,10 @@ struct NewQuery {
 
 async fn query(State(agent): Shared, body: Body<NewQuery>) -> Result<Json<Value>, Failure> {
     let Json(NewQuery { name, payload, timeout_ms }) = body?;
+    if name.starts_with(INTERNAL_QUERY) {
+        let message = format!("names that begin with `{INTERNAL_QUERY}` are reserved; use another");
+        return Err(Failure(StatusCode::BAD_REQUEST, message));
+    }
     let mut params = agent.engine.default_query_param().await;
     if let Some(timeout) = timeout_ms {
         params = params.with_timeout(Duration::from_millis(timeout).min(MAX_QUERY));

@@ -10,8 +10,7 @@ use crate::config::{Config, LogFormat};
 pub(crate) const FATAL: &str = "snapshot_agent::fatal";
 
 pub(crate) fn start(config: &Config) {
-    // The engine cannot append to its snapshot, which is sealed: see `clock_file`.
-    let filter = EnvFilter::new(format!("{},serf_core::snapshot=off,{FATAL}=error", config.log));
+    let filter = EnvFilter::new(format!("{},{FATAL}=error", config.log));
     let log = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_ansi(false)

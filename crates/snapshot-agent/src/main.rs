@@ -6,11 +6,12 @@
 
 mod agent;
 mod clock_announcer;
-mod clock_file;
 mod config;
+mod credentials;
 mod delivery;
 mod demo;
 mod engine;
+mod engine_clocks;
 mod event_id;
 mod events;
 mod exchange;

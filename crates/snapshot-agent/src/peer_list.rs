@@ -10,13 +10,14 @@ use std::time::Duration;
 
 use cluster_guard::{Member, Members, State};
 use memberlist_core::proto::{
-    self, Data, DataRef, Label, Message, MessageRef, ProtoDecoder, ProtoEncoder, PushPull,
+    self, Data, DataRef, Message, MessageRef, ProtoDecoder, ProtoEncoder, PushPull,
 };
 use memberlist_core::transport::Connection;
 use serf::net::stream_layer::StreamLayer;
 use serf::tokio::TokioTcp;
 use serf::types::SmolStr;
 
+use crate::credentials::Credentials;
 use crate::engine::Transport;
 
 type Runtime = <Transport as memberlist_core::transport::Transport>::Runtime;
@@ -26,14 +27,18 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum size of a packet. The question is much smaller.
 const MAX_PACKET: usize = 1400;
 
-/// Returns the members that the agent at this address lists. `label` is the name of its cluster, or empty.
-pub(crate) async fn ask(addr: SocketAddr, label: &Label) -> io::Result<Members> {
-    tokio::time::timeout(TIMEOUT, exchange(addr, label)).await?
+/// Returns the members that the agent at this address lists. It answers only if it has the same credentials.
+pub(crate) async fn ask(addr: SocketAddr, credentials: &Credentials) -> io::Result<Members> {
+    tokio::time::timeout(TIMEOUT, exchange(addr, credentials)).await?
 }
 
-async fn exchange(addr: SocketAddr, label: &Label) -> io::Result<Members> {
+async fn exchange(addr: SocketAddr, credentials: &Credentials) -> io::Result<Members> {
+    let (label, encryption) = (&credentials.label, credentials.of_engine());
     let question: Message<SmolStr, SocketAddr> = PushPull::new(false, iter::empty()).into();
-    let encoder = ProtoEncoder::new(MAX_PACKET).with_messages([question]).with_label(label.clone());
+    let encoder = ProtoEncoder::new(MAX_PACKET)
+        .with_messages([question])
+        .with_label(label.clone())
+        .maybe_encryption(encryption);
     let question = encoder.encode().collect::<Result<Vec<_>, _>>().map_err(io::Error::other)?;
 
     let mut connection = TokioTcp::new().connect(addr).await?;
@@ -44,6 +49,9 @@ async fn exchange(addr: SocketAddr, label: &Label) -> io::Result<Members> {
     let (mut reader, _writer) = connection.split();
     let mut decoder = ProtoDecoder::new();
     decoder.with_label(label.clone());
+    if let Some((_, key)) = encryption {
+        decoder.with_encryption(vec![key]).with_verify_incoming(true);
+    }
     let answer = decoder.decode_from_reader::<_, Runtime>(&mut reader).await?;
     members(&answer)
 }
@@ -77,9 +85,10 @@ mod tests {
     use serf::event::MemberEventType;
 
     use super::*;
+    use crate::credentials::Key;
     use crate::engine::{
         contact,
-        tests::{start, wait_for},
+        tests::{credentials, start, wait_for},
     };
 
     fn names(members: &Members) -> Vec<&str> {
@@ -91,12 +100,12 @@ mod tests {
         for cluster in ["", "red"] {
             let (a, events) = start("a", "127.0.0.1:0", cluster).await;
             let (b, _) = start("b", "127.0.0.1:0", cluster).await;
-            let (label, addr) = (Label::try_from(cluster).unwrap(), *a.advertise_node().address());
-            assert_eq!(names(&ask(addr, &label).await.unwrap()), ["a"]);
+            let (ours, addr) = (credentials(cluster), *a.advertise_node().address());
+            assert_eq!(names(&ask(addr, &ours).await.unwrap()), ["a"]);
             contact(&b, &addr.to_string(), false).await.unwrap();
             // The contact ends when `b` has the members of `a`, which adds `b` a moment later.
             wait_for(&events, MemberEventType::Join, "b").await;
-            let there = ask(addr, &label).await.unwrap();
+            let there = ask(addr, &ours).await.unwrap();
             assert_eq!(names(&there), ["a", "b"]);
             assert_eq!(there.named(b"b").unwrap().addr, *b.advertise_node().address());
             assert_eq!(a.memberlist().num_members().await, 2);
@@ -108,7 +117,10 @@ mod tests {
         let (a, _) = start("a", "127.0.0.1:0", "red").await;
         let addr = *a.advertise_node().address();
         for label in ["", "blue"] {
-            ask(addr, &Label::try_from(label).unwrap()).await.unwrap_err();
+            ask(addr, &credentials(label)).await.unwrap_err();
+        }
+        for key in [None, Some(Key([2; 32]))] {
+            ask(addr, &Credentials { key, ..credentials("red") }).await.unwrap_err();
         }
     }
 }

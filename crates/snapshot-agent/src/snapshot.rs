@@ -1,25 +1,27 @@
 //! Opens the snapshot and logs the findings.
 
+use std::fs::{self, File};
+use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use snapshot_io::{Identity, LamportTime, OpenError, Options, Recovery, Snapshotter};
-use tracing::{error, info, warn};
+use tracing::{info, warn};
 
 use crate::config::Config;
 
 /// Maximum number of findings that are logged. A damaged file may have one for each line.
 const MAX_LOGGED_FINDINGS: usize = 20;
 
-/// Opens the configured snapshot. If there is none, or its disk is broken, the snapshot is kept in memory.
+/// Opens the configured snapshot. If none is configured, the snapshot is kept in memory.
 ///
 /// The snapshot reads the engine's clock of membership from `clock`.
 pub(crate) fn open(
     config: &Config,
     identity: &Identity,
     clock: Arc<AtomicU64>,
-) -> Result<(Snapshotter, Recovery), OpenError> {
+) -> Result<(Snapshotter, Recovery), String> {
     let Some(path) = &config.snapshot else {
         warn!("no snapshot: after a restart this agent knows no nodes; see --snapshot");
         return Ok((Snapshotter::disabled(), Recovery::default()));
@@ -32,18 +34,41 @@ pub(crate) fn open(
         .rejoin_after_leave(config.rejoin_after_leave)
         .on_foreign_cluster(config.on_foreign_cluster.into())
         .clock_source(move || LamportTime(clock.load(Ordering::Relaxed)));
-    match options.open(path) {
-        Ok((log, recovery)) => {
-            log_recovery(path, &recovery);
-            Ok((log, recovery))
-        }
-        // An agent without a snapshot is better than none.
-        Err(error @ OpenError::Io { .. }) => {
-            error!(%error, "the snapshot is kept in memory only, until the next start");
-            Ok((Snapshotter::disabled(), Recovery::default()))
-        }
-        Err(error) => Err(error),
+    if let Some(directory) = path.parent() {
+        create(directory).map_err(|error| {
+            format!("cannot create the directory {} for --snapshot: {error}", directory.display())
+        })?;
     }
+    // An agent that ran without its snapshot would forget its cluster, and deliver events again.
+    let (log, recovery) = options.open(path).map_err(|error| match error {
+        OpenError::ForeignCluster { path, found, expected } => format!(
+            "{} belongs to cluster {found:?}, not to {expected:?}; correct --cluster, or set --on-foreign-cluster to `adopt` if the cluster was renamed, or to `set-aside` if this agent has moved",
+            path.display()
+        ),
+        error => format!("{error}; mend that, or choose another --snapshot"),
+    })?;
+    log_recovery(path, &recovery);
+    Ok((log, recovery))
+}
+
+/// Creates a directory and its parents if they are missing, so that they survive a power failure.
+fn create(directory: &Path) -> io::Result<()> {
+    // The empty path is the current directory.
+    let is_missing = |path: &&Path| !path.as_os_str().is_empty() && !path.exists();
+    let missing: Vec<&Path> = directory.ancestors().take_while(is_missing).collect();
+    fs::create_dir_all(directory)?;
+    missing.into_iter().try_for_each(sync_entry)
+}
+
+/// Makes the creation or the removal of a file or directory durable.
+pub(crate) fn sync_entry(path: &Path) -> io::Result<()> {
+    // Windows cannot sync a directory.
+    if cfg!(unix)
+        && let Some(parent) = std::path::absolute(path)?.parent()
+    {
+        File::open(parent)?.sync_all()?;
+    }
+    Ok(())
 }
 
 fn log_recovery(path: &Path, recovery: &Recovery) {

@@ -4,6 +4,7 @@ use std::error::Error;
 use std::io::{BufRead, BufReader};
 use std::net::{IpAddr, SocketAddr};
 use std::process::{Child, Command, Stdio};
+use std::sync::LazyLock;
 use std::thread;
 use std::time::Duration;
 
@@ -16,6 +17,10 @@ pub(crate) type Outcome<T = ()> = Result<T, Box<dyn Error + Send + Sync>>;
 
 /// Maximum time for an answer over loopback.
 const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The HTTP token of the agents that this process starts.
+pub(crate) static TOKEN: LazyLock<String> =
+    LazyLock::new(|| format!("{:x}", rand::random::<u128>()));
 
 /// A line printed by an agent.
 #[derive(Clone, Debug, Deserialize)]
@@ -100,7 +105,8 @@ impl Drop for Process {
 /// Sends a user event through the agent with this endpoint.
 pub(crate) fn send(http: SocketAddr, payload: &str) -> Outcome {
     let event = json!({ "name": "deploy", "payload": payload });
-    let answer = client(TIMEOUT).post(format!("http://{http}/v1/event")).send_json(event)?;
+    let request = client(TIMEOUT).post(format!("http://{http}/v1/event"));
+    let answer = request.header("Authorization", format!("Bearer {}", *TOKEN)).send_json(event)?;
     if answer.status().is_success() {
         return Ok(());
     }

@@ -3,7 +3,9 @@
 //! The demo and the process tests share this. It never sleeps: the output of the agents ends each wait.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::env;
 use std::fs::{self, File};
+use std::io::Write;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -12,7 +14,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::{Duration, Instant};
 
-use super::agent::{Event, Outcome, Process, health, send};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use tempfile::{NamedTempFile, TempPath};
+
+use super::agent::{Event, Outcome, Process, TOKEN, health, send};
 
 /// Time between checks for an interrupt by the user, or for a change of a file.
 const LOOK: Duration = Duration::from_millis(100);
@@ -22,6 +28,7 @@ const LOG_LINES: usize = 10;
 /// A group of agents that are killed on drop.
 pub(crate) struct Cluster {
     program: PathBuf,
+    key_file: TempPath,
     pub(crate) nodes: Vec<Node>,
     /// Called after each line of an agent.
     pub(crate) on_change: OnChange,
@@ -61,8 +68,11 @@ struct Output {
 }
 
 impl Cluster {
-    /// Creates agents with these names. Their snapshots and logs are in the directory.
-    pub(crate) fn new(program: &Path, directory: &Path, names: &[String]) -> Self {
+    /// Creates agents with these names. Their new key, their snapshots and their logs are in the directory.
+    pub(crate) fn new(program: &Path, directory: &Path, names: &[String]) -> Outcome<Self> {
+        // Only its owner can read such a file.
+        let mut key_file = NamedTempFile::new_in(directory)?;
+        key_file.write_all(STANDARD.encode(rand::random::<[u8; 32]>()).as_bytes())?;
         let node = |(index, name): (usize, &String)| Node {
             name: name.clone(),
             snapshot: directory.join(format!("{name}.snap")),
@@ -78,7 +88,8 @@ impl Cluster {
         let nodes = names.iter().enumerate().map(node).collect();
         let (sender, outputs) = channel();
         let (on_change, interrupted) = (Box::new(|_: &[Node]| ()), Arc::default());
-        Self { program: program.to_owned(), nodes, on_change, interrupted, sender, outputs }
+        let (program, key_file) = (program.to_owned(), key_file.into_temp_path());
+        Ok(Self { program, key_file, nodes, on_change, interrupted, sender, outputs })
     }
 
     /// Starts an agent with these seed nodes and its snapshot, and waits until it listens.
@@ -113,6 +124,13 @@ impl Cluster {
             Command::new(&self.program)
         };
         command.args(["run", "--die-with-parent", "--profile", "local", "--http", "127.0.0.1:0"]);
+        // The user's variables may have the seeds and the secrets of a real agent.
+        for (variable, _) in env::vars_os() {
+            if variable.to_string_lossy().starts_with("SNAPSHOT_AGENT_") {
+                command.env_remove(variable);
+            }
+        }
+        command.env("SNAPSHOT_AGENT_HTTP_TOKEN", &*TOKEN).arg("--key-file").arg(&self.key_file);
         command.arg("--name").arg(name);
         command.arg("--bind").arg(bind.to_string()).arg("--snapshot").arg(snapshot).args(options);
         let log = File::options().create(true).append(true).open(snapshot.with_extension("log"))?;

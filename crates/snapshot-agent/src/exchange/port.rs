@@ -7,8 +7,8 @@ use std::time::Duration;
 use memberlist_core::transport::Connection;
 use serf::net::stream_layer::{Listener, StreamLayer};
 use serf::tokio::TokioTcp;
-use tokio::sync::Mutex;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
+use tokio::sync::{Mutex, watch};
 
 pub(crate) type Stream = <TokioTcp as StreamLayer>::Stream;
 
@@ -20,18 +20,22 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_WAITING: usize = 16;
 
 /// The TCP layer of the engine, without the connections for exchanges.
-#[derive(Debug)]
-pub(crate) struct SharedPort(Sender<Stream>);
+#[derive(Clone, Debug)]
+pub(crate) struct SharedPort {
+    /// Receives the connections for exchanges.
+    pub(crate) exchanges: Sender<Stream>,
+    /// Connections wait until the engine has its clocks, because it sends them to each node that joins.
+    pub(crate) is_ready: watch::Receiver<bool>,
+}
 
 impl StreamLayer for SharedPort {
     type Runtime = <TokioTcp as StreamLayer>::Runtime;
     type Listener = Sorter;
     type Stream = Stream;
-    /// Receives the connections for exchanges.
-    type Options = Sender<Stream>;
+    type Options = Self;
 
-    async fn new(exchanges: Self::Options) -> io::Result<Self> {
-        Ok(Self(exchanges))
+    async fn new(port: Self) -> io::Result<Self> {
+        Ok(port)
     }
 
     async fn connect(&self, addr: SocketAddr) -> io::Result<Stream> {
@@ -41,12 +45,7 @@ impl StreamLayer for SharedPort {
     async fn bind(&self, addr: SocketAddr) -> io::Result<Sorter> {
         let port = TokioTcp::new().bind(addr).await?;
         let (to_engine, for_engine) = channel(MAX_WAITING);
-        Ok(Sorter {
-            port,
-            exchanges: self.0.clone(),
-            to_engine,
-            for_engine: Mutex::new(for_engine),
-        })
+        Ok(Sorter { port, shared: self.clone(), to_engine, for_engine: Mutex::new(for_engine) })
     }
 
     fn is_secure() -> bool {
@@ -57,7 +56,7 @@ impl StreamLayer for SharedPort {
 /// A listener that sorts connections by their first byte.
 pub(crate) struct Sorter {
     port: <TokioTcp as StreamLayer>::Listener,
-    exchanges: Sender<Stream>,
+    shared: SharedPort,
     to_engine: Sender<(Stream, SocketAddr)>,
     for_engine: Mutex<Receiver<(Stream, SocketAddr)>>,
 }
@@ -73,8 +72,12 @@ impl Listener for Sorter {
                 Some(connection) = for_engine.recv() => return Ok(connection),
                 accepted = self.port.accept() => {
                     let (mut stream, from) = accepted?;
-                    let (exchanges, to_engine) = (self.exchanges.clone(), self.to_engine.clone());
+                    let SharedPort { exchanges, mut is_ready } = self.shared.clone();
+                    let to_engine = self.to_engine.clone();
                     tokio::spawn(async move {
+                        if is_ready.wait_for(|is_ready| *is_ready).await.is_err() {
+                            return;
+                        }
                         let mut first = [0];
                         let peeked = tokio::time::timeout(TIMEOUT, stream.peek_exact(&mut first)).await;
                         // If a receiver is gone, the agent ends.

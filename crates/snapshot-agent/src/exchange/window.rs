@@ -88,6 +88,13 @@ impl Window {
         is_later
     }
 
+    /// Advances the clock by this number of new events, and returns the time of the first one.
+    pub(crate) fn reserve(&mut self, count: u64) -> u64 {
+        let first = self.span.clock;
+        self.witness(first.saturating_add(count));
+        first
+    }
+
     pub(crate) fn insert(&mut self, event: Event) -> Offer {
         let time = event.time;
         if time <= self.span.after || time.saturating_add(LEN) < self.span.clock {

@@ -4,11 +4,19 @@ use std::io;
 
 use memberlist_core::transport::Connection;
 
+use super::cipher::{Cipher, OVERHEAD};
 use super::port::Stream;
 use super::window::{Event, Span};
 
 /// Maximum length of a message. Longer lists of events are divided among several exchanges.
 const MAX_MESSAGE: usize = 4 * 1024 * 1024;
+
+/// The two kinds of messages. Each is encrypted for its kind, so that a recorded one cannot pass for the other.
+pub(super) trait Message: Sized {
+    const KIND: &str;
+
+    fn decode(message: &[u8]) -> Option<Self>;
+}
 
 /// The first message of either side.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,8 +44,12 @@ impl Hello {
         put_digest(&mut out, &self.digest);
         out
     }
+}
 
-    pub(super) fn decode(message: &[u8]) -> Option<Self> {
+impl Message for Hello {
+    const KIND: &str = "hello";
+
+    fn decode(message: &[u8]) -> Option<Self> {
         let mut rest = Reader(message);
         let span = Span { after: rest.number()?, clock: rest.number()? };
         Some(Self { span, label: rest.bytes()?.to_vec(), digest: rest.digest()? })
@@ -62,8 +74,12 @@ impl Batch {
         }
         out
     }
+}
 
-    pub(super) fn decode(message: &[u8]) -> Option<Self> {
+impl Message for Batch {
+    const KIND: &str = "batch";
+
+    fn decode(message: &[u8]) -> Option<Self> {
         let mut rest = Reader(message);
         let digest = rest.digest()?;
         let mut events = Vec::new();
@@ -76,25 +92,33 @@ impl Batch {
     }
 }
 
-pub(super) async fn send(to: &mut Stream, message: &[u8]) -> io::Result<()> {
+/// Sends an encoded message of the kind `M`.
+pub(super) async fn send<M: Message>(
+    to: &mut Stream,
+    cipher: &Cipher,
+    message: Vec<u8>,
+) -> io::Result<()> {
+    let message = cipher
+        .encrypt(M::KIND, message)
+        .map_err(|_| io::Error::other("cannot encrypt the message"))?;
     let len = u32::try_from(message.len()).map_err(io::Error::other)?;
-    to.write_all(&[&len.to_le_bytes(), message].concat()).await?;
+    to.write_all(&[&len.to_le_bytes(), &message[..]].concat()).await?;
     to.flush().await
 }
 
-pub(super) async fn receive<T>(
-    from: &mut Stream,
-    decode: impl Fn(&[u8]) -> Option<T>,
-) -> io::Result<T> {
+pub(super) async fn receive<M: Message>(from: &mut Stream, cipher: &Cipher) -> io::Result<M> {
     let mut len = [0; 4];
     from.read_exact(&mut len).await?;
     let len = u32::from_le_bytes(len) as usize;
-    if len > MAX_MESSAGE {
+    if len > MAX_MESSAGE + OVERHEAD {
         return Err(io::Error::other("the message is too long"));
     }
     let mut message = vec![0; len];
     from.read_exact(&mut message).await?;
-    decode(&message).ok_or_else(|| io::Error::other("the message is invalid"))
+    let message = cipher
+        .decrypt(M::KIND, &mut message)
+        .map_err(|_| io::Error::other("the message lacks the key of this cluster"))?;
+    M::decode(message).ok_or_else(|| io::Error::other("the message is invalid"))
 }
 
 fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {

@@ -1,4 +1,4 @@
-//! Decides which requests are answered: none of web pages, and changes only with the token, if there is one.
+//! Decides which requests are answered: none of web pages, and changes only with the token.
 
 use std::net::IpAddr;
 use std::path::Path;
@@ -15,7 +15,7 @@ use subtle::ConstantTimeEq;
 
 use super::Failure;
 use crate::config::{Config, Token};
-use crate::file::{TOKEN_BYTES, read_text};
+use crate::file::{SECRET_BYTES, read_text};
 
 /// Maximum time until a client has sent the body of a request. Loopback needs milliseconds.
 const BODY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -29,6 +29,8 @@ pub(crate) struct Access {
     names: Vec<String>,
     /// Needed by requests that change something.
     token: Option<Token>,
+    /// Whether such requests are answered if there is no token.
+    is_insecure: bool,
 }
 
 impl Access {
@@ -50,7 +52,7 @@ impl Access {
         if token.as_ref().is_some_and(|token| !is_valid(token)) {
             return Err("the HTTP token must be one word of ASCII characters".to_owned());
         }
-        Ok(Self { names: config.http_name.clone(), token })
+        Ok(Self { names: config.http_name.clone(), token, is_insecure: config.insecure })
     }
 
     fn check(&self, request: &Request) -> Result<(), Failure> {
@@ -69,9 +71,15 @@ impl Access {
             return Err(Failure(StatusCode::FORBIDDEN, message));
         }
         match &self.token {
-            Some(token) if !request.method().is_safe() && !has_token(headers, token) => {
+            _ if request.method().is_safe() => Ok(()),
+            Some(token) if !has_token(headers, token) => {
                 let message = "this request needs the header `Authorization: Bearer TOKEN` with the agent's HTTP token";
                 Err(Failure(StatusCode::UNAUTHORIZED, message.to_owned()))
+            }
+            // All users of the machine can reach loopback.
+            None if !self.is_insecure => {
+                let message = "this agent has no HTTP token, so it refuses all changes; start it with --http-token-file, or with --insecure to allow them for all users of this machine";
+                Err(Failure(StatusCode::FORBIDDEN, message.to_owned()))
             }
             _ => Ok(()),
         }
@@ -132,7 +140,7 @@ fn has_token(headers: &HeaderMap, token: &Token) -> bool {
 }
 
 fn read(file: &Path) -> Result<Token, String> {
-    read_text(file, TOKEN_BYTES).map(|text| Token(text.trim().to_owned()))
+    read_text(file, SECRET_BYTES).map(|text| Token(text.trim().to_owned()))
 }
 
 #[cfg(test)]
@@ -141,7 +149,8 @@ mod tests {
 
     #[track_caller]
     fn check(host: &str, is_own: bool) {
-        let access = Access { names: vec!["Agent.example".to_owned()], token: None };
+        let access =
+            Access { names: vec!["Agent.example".to_owned()], token: None, is_insecure: false };
         let request = Request::builder().header(header::HOST, host).body(Body::empty()).unwrap();
         assert_eq!(access.check(&request).is_ok(), is_own, "{host}");
     }
@@ -159,13 +168,17 @@ mod tests {
             check(host, false);
         }
         let request = Request::builder().uri("http://evil.example/").body(Body::empty()).unwrap();
-        let access = Access { names: Vec::new(), token: None };
+        let access = Access { names: Vec::new(), token: None, is_insecure: false };
         assert!(access.check(&request).is_err());
     }
 
     #[test]
     fn only_changes_need_the_token() {
-        let access = Access { names: Vec::new(), token: Some(Token("secret".to_owned())) };
+        let access = Access {
+            names: Vec::new(),
+            token: Some(Token("secret".to_owned())),
+            is_insecure: true,
+        };
         let status = |method: &str, value: Option<&str>| {
             let mut request = Request::builder().method(method);
             if let Some(value) = value {

@@ -1,14 +1,18 @@
 //! An agent as a process. Tests follow its output instead of waiting for a fixed time.
 
 use std::ffi::OsStr;
-use std::io::{BufRead, BufReader, Read};
+use std::io::{BufRead, BufReader, Read, Write};
+use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
 use std::sync::LazyLock;
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
+use tempfile::NamedTempFile;
 use test_support::{TIMEOUT, wait_until};
 
 use crate::process::{self, Process};
@@ -22,8 +26,35 @@ pub(crate) struct Agent {
     http: String,
 }
 
-/// Returns a command that starts an agent on a free port, with little logging.
+/// The key of the agents in these tests.
+pub(crate) const KEY: [u8; 32] = [1; 32];
+
+/// A file with [`KEY`]. It is replaced in one step, because another test program may be reading it.
+pub(crate) static KEY_FILE: LazyLock<PathBuf> = LazyLock::new(|| {
+    let directory = Path::new(env!("CARGO_TARGET_TMPDIR"));
+    let mut file = NamedTempFile::new_in(directory).unwrap();
+    file.write_all(STANDARD.encode(KEY).as_bytes()).unwrap();
+    let path = directory.join("agent.key");
+    file.persist(&path).unwrap();
+    path
+});
+
+/// Returns a command that starts an agent that has [`KEY`], and needs no token.
 pub(crate) fn program() -> Command {
+    let mut command = insecure();
+    command.arg("--key-file").arg(&*KEY_FILE);
+    command
+}
+
+/// Returns a command that starts an agent that needs neither a key nor a token.
+pub(crate) fn insecure() -> Command {
+    let mut command = without_secrets();
+    command.arg("--insecure");
+    command
+}
+
+/// Returns a command for an agent on a free port, with the default settings for keys and tokens.
+pub(crate) fn without_secrets() -> Command {
     let mut command = test_support::command(env!("CARGO_BIN_EXE_snapshot-agent"));
     command.args(["run", "--profile", "local", "--bind", "127.0.0.1:0", "--http", "127.0.0.1:0"]);
     command
@@ -105,6 +136,14 @@ impl Agent {
             event["event"] == "member-join" && members.is_some_and(|all| all[0]["name"] == name)
         };
         self.events_until(is_it);
+    }
+
+    /// Returns the names of all members that the agent lists, alive or not.
+    #[track_caller]
+    pub(crate) fn members(&self) -> Vec<String> {
+        let list = self.get_json("/v1/members");
+        let members = list["members"].as_array().unwrap().iter();
+        members.map(|member| member["name"].as_str().unwrap().to_owned()).collect()
     }
 
     /// Asks the agent until its next user event would have at least this Lamport time.

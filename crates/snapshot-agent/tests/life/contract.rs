@@ -10,7 +10,7 @@ use std::process::Command;
 use serde_json::{Value, json};
 use test_support::contained;
 
-use crate::agent::{Agent, client};
+use crate::agent::{Agent, KEY_FILE, client};
 
 /// Returns the text of this file for each release that has it. A release repeats no promise of an earlier one.
 fn promises(name: &str) -> Vec<String> {
@@ -69,8 +69,10 @@ fn settings_are_obeyed_as_flags_variables_and_keys_of_the_file() {
         for way in ["flags", "variables", "file"] {
             let dir = tempfile::tempdir().unwrap();
             let [snapshot, file] = ["snapshot", "agent.toml"].map(|name| dir.path().join(name));
-            let text =
-                text.replace("JOIN", &a.addr).replace("SNAPSHOT", snapshot.to_str().unwrap());
+            let text = text
+                .replace("KEY", KEY_FILE.to_str().unwrap())
+                .replace("JOIN", &a.addr)
+                .replace("SNAPSHOT", snapshot.to_str().unwrap());
             let settings = text.lines().map(|line| line.split_once(" = ").unwrap());
             let settings = settings.map(|(key, value)| (key, value.trim_matches('"')));
             let mut command = command();

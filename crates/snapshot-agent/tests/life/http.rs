@@ -5,7 +5,9 @@ use std::net::TcpStream;
 
 use serde_json::json;
 
-use crate::agent::{Agent, client, program, program_after, read, refused};
+use crate::agent::{
+    Agent, KEY_FILE, client, program, program_after, read, refused, without_secrets,
+};
 
 #[test]
 fn invalid_requests_get_an_explanation() {
@@ -94,6 +96,20 @@ fn a_web_page_whose_name_points_to_loopback_is_refused() {
     assert_eq!(status("evil.example:7373"), 403);
     // They are accepted, but there is no snapshot.
     assert_eq!([status("localhost:7373"), status("agent.example")], [503, 503]);
+}
+
+#[test]
+fn without_a_token_nothing_can_be_changed() {
+    let mut command = without_secrets();
+    command.arg("--key-file").arg(&*KEY_FILE);
+    let a = Agent::run(command);
+    for path in ["/v1/event", "/v1/query", "/v1/sync", "/v1/leave"] {
+        let (status, answer) = a.post(path, "{\"name\":\"n\"}");
+        let error = answer["error"].as_str().unwrap_or_default();
+        assert!(status == 403 && error.contains("--http-token-file"), "{path}: {status} {answer}");
+    }
+    let health = a.get_json("/v1/health");
+    assert_eq!((&health["status"], &health["event_clock"]), (&json!("ok"), &json!(1)));
 }
 
 #[test]

@@ -1,13 +1,16 @@
-//! Tests that accepted user events arrive, under load and during a join.
+//! Tests that accepted user events and members arrive, under load and around a join.
 
+use std::fs;
 use std::io::{BufRead, BufReader, Write};
-use std::net::TcpStream;
+use std::net::{TcpListener, TcpStream};
 use std::thread;
 
 use rustix::process::Signal;
 use serde_json::json;
+use test_support::temporary;
 
-use crate::agent::{Agent, client, read};
+use crate::agent::{Agent, KEY, client, program, read};
+use crate::gossip::{ask, encode, join};
 
 /// More than the engine alone would deliver.
 const EVENTS: usize = 1600;
@@ -78,11 +81,151 @@ fn an_event_during_the_first_join_reaches_the_cluster() {
     assert_eq!(b.user_events("early"), ["early"]);
 }
 
+/// Returns a port that accepts connections and never answers, and its address.
+fn silent_node() -> (TcpListener, String) {
+    let port = TcpListener::bind("127.0.0.1:0").unwrap();
+    let addr = port.local_addr().unwrap().to_string();
+    (port, addr)
+}
+
+/// Lets `b` accept an event while it is alone. After `connect`, `a` must get it, and neither agent may get it twice.
+#[track_caller]
+fn check_early_event(b: &Agent, connect: impl FnOnce() -> Agent) {
+    b.send("early");
+    assert_eq!(b.user_events("early"), ["early"]);
+    let a = connect();
+    assert_eq!(a.user_events("early"), ["early"]);
+    a.send("later");
+    assert_eq!([a.user_events("later"), b.user_events("later")], [["later"], ["later"]]);
+}
+
 #[test]
-fn an_agent_whose_seed_is_down_accepts_events() {
+fn an_event_before_the_first_join_is_sent_after_it() {
+    let (dir, file) = temporary("a");
+    for (case, is_own_seed) in [("new", false), ("own seed", true), ("restarted", false)] {
+        // The cluster takes all events up to this time for old ones.
+        fs::write(&file, "event-clock: 100\n").unwrap();
+        let a = Agent::start("a", &[&"--snapshot", &file]);
+        a.signal(Signal::STOP);
+        let own = silent_node().1;
+        let snapshot = dir.path().join(case);
+        let mut command = program();
+        command.args(["--name", "b", "--snapshot"]).arg(&snapshot);
+        if case == "restarted" {
+            fs::write(&snapshot, format!("alive: a {}\n", a.addr)).unwrap();
+        } else {
+            command.args(["--join", &a.addr]);
+        }
+        if is_own_seed {
+            command.args(["--bind", &own, "--join", &own]);
+        }
+        check_early_event(&Agent::run(command), || {
+            a.signal(Signal::CONT);
+            a
+        });
+    }
+}
+
+#[test]
+fn an_early_event_reaches_a_new_agent_that_joins_its_sender() {
+    let (_port, seed) = silent_node();
+    let b = Agent::start("b", &[&"--join", &seed]);
+    check_early_event(&b, || Agent::start("a", &[&"--join", &b.addr]));
+}
+
+#[test]
+fn early_events_survive_restarts_and_are_sent_once() {
+    let (dir, file) = temporary("b");
+    let early = dir.path().join("b.early");
+    let (_port, seed) = silent_node();
+    let start = |seed: &str| Agent::start("b", &[&"--snapshot", &file, &"--join", &seed]);
+    let b = start(&seed);
+    b.send("before a kill");
+    b.kill();
+    fs::write(&early, [&fs::read(&early).unwrap()[..], b"\n[\"torn"].concat()).unwrap();
+    let b = start(&seed);
+    b.send("before a signal");
+    b.terminate();
+    assert!(b.end().success());
+
     let a = Agent::start("a", &[]);
-    a.signal(Signal::STOP);
-    let b = Agent::start("b", &[&"--join", &a.addr]);
-    b.send("alone");
-    assert_eq!(b.user_events("alone"), ["alone"]);
+    let b = start(&a.addr);
+    assert_eq!(a.user_events("before a signal"), ["before a kill", "before a signal"]);
+    b.kill();
+    assert!(!early.exists());
+    let b = start(&a.addr);
+    b.send("later");
+    assert_eq!([a.user_events("later"), b.user_events("later")], [["later"], ["later"]]);
+}
+
+#[test]
+fn an_early_event_that_cannot_be_stored_is_refused() {
+    let (dir, file) = temporary("b");
+    let (_port, seed) = silent_node();
+    let b = Agent::start("b", &[&"--snapshot", &file, &"--join", &seed]);
+    fs::create_dir(dir.path().join("b.early")).unwrap();
+    let (status, answer) = b.post("/v1/event", "{\"name\":\"n\"}");
+    assert!(
+        status == 503 && answer["error"].as_str().unwrap().contains("cannot store"),
+        "{answer}"
+    );
+}
+
+#[test]
+fn early_events_reach_no_other_cluster() {
+    let (_port, seed) = silent_node();
+    for leaves in [true, false] {
+        let (_dir, file) = temporary("b");
+        let before = if leaves { "west" } else { "east" };
+        let b = Agent::start("b", &[&"--snapshot", &file, &"--join", &seed, &"--cluster", &before]);
+        b.send("early");
+        if leaves {
+            b.post("/v1/leave", "");
+        } else {
+            b.terminate();
+        }
+        assert!(b.end().success());
+        let a = Agent::start("a", &[&"--cluster", &"west"]);
+        let moves = "--on-foreign-cluster=set-aside";
+        let b = Agent::start(
+            "b",
+            &[&"--snapshot", &file, &"--join", &a.addr, &"--cluster=west", &moves],
+        );
+        b.send("later");
+        assert_eq!(a.user_events("later"), ["later"]);
+    }
+}
+
+#[test]
+fn an_agent_refuses_more_early_events_than_it_can_keep() {
+    const MAX: usize = 4096;
+    let (_port, seed) = silent_node();
+    let b = Agent::start("b", &[&"--join", &seed]);
+    let sent: Vec<String> = (0..MAX).map(|event| event.to_string()).collect();
+    for event in &sent {
+        b.send(event);
+    }
+    let (status, answer) = b.post("/v1/event", "{\"name\":\"n\"}");
+    assert!(status == 503 && answer["error"].as_str().unwrap().contains("4096 events"), "{answer}");
+    let a = Agent::start("a", &[&"--join", &b.addr]);
+    assert_eq!(a.user_events(&sent[MAX - 1]), sent);
+}
+
+#[test]
+fn all_members_of_a_burst_are_reported_and_stored() {
+    let (_dir, file) = temporary("a");
+    // With this profile, the members stay alive for long enough.
+    let a = Agent::start("a", &[&"--snapshot", &file, &"--profile", &"wan", &"--log", &"off"]);
+    let (_port, addr) = silent_node();
+    let names: Vec<String> = (0..20_000).map(|node| format!("node-{node}")).collect();
+    ask(&a, &encode(join(&names, addr.parse().unwrap()), Some(KEY)));
+    let mut missing = names.len() + 1;
+    a.events_until(|event| {
+        missing -= usize::from(event["event"] == "member-join");
+        missing == 0
+    });
+    a.terminate();
+    assert!(a.end().success());
+    let text = fs::read_to_string(&file).unwrap();
+    assert_eq!(text.matches("\nalive: node-").count(), names.len());
 }

@@ -8,8 +8,10 @@ mod process;
 
 mod agent;
 mod contract;
+mod gossip;
 mod hostile_members;
 mod http;
+mod keys;
 mod load;
 mod mistakes;
 mod restarts;

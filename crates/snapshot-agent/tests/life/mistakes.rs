@@ -5,6 +5,7 @@ use std::fs;
 use test_support::temporary;
 
 use crate::agent::{Agent, program, refused};
+use crate::gossip::{ask, encode, join};
 
 #[test]
 fn no_log_filter_hides_a_fatal_error() {
@@ -19,9 +20,11 @@ fn no_log_filter_hides_a_fatal_error() {
 
 #[test]
 fn a_filter_for_one_module_keeps_the_errors_of_the_others() {
-    let (_dir, snapshot) = temporary("no/such/directory");
-    let agent = Agent::start("a", &[&"--log", &"serf_core=warning", &"--snapshot", &snapshot]);
-    agent.log_line("the snapshot is kept in memory only");
+    // The refusal of a message is an error of the engine's gossip layer.
+    let agent = Agent::start("a", &[&"--log", &"serf_core=warning"]);
+    ask(&agent, &encode(join(&[], agent.addr.parse().unwrap()), None));
+    let line = agent.log_line("memberlist_core");
+    assert!(line.contains("ERROR"), "{line}");
 }
 
 #[test]
@@ -45,8 +48,12 @@ fn errors_do_not_show_the_token() {
 
 #[cfg(target_os = "linux")]
 #[test]
-fn endless_settings_and_tokens_are_refused() {
-    for (flag, expect, limit) in [("--config", 2, "1024 KiB"), ("--http-token-file", 1, "64 KiB")] {
+fn endless_settings_keys_and_tokens_are_refused() {
+    for (flag, expect, limit) in [
+        ("--config", 2, "1024 KiB"),
+        ("--key-file", 1, "64 KiB"),
+        ("--http-token-file", 1, "64 KiB"),
+    ] {
         // Each thread takes address space.
         let mut command = crate::agent::program_after("ulimit -v 524288");
         let (code, message) =

@@ -4,7 +4,7 @@ use std::fs;
 
 use rustix::process::Signal;
 use serde_json::json;
-use test_support::temporary;
+use test_support::{temporary, wait_until};
 
 use crate::agent::{Agent, program_after};
 
@@ -79,14 +79,73 @@ fn an_agent_that_has_left_stays_away_unless_it_is_told_to_come_back() {
     b.kill();
     let b = Agent::start("b", &[&"--snapshot", &file, &"--join", &a.addr]);
     b.wait_for_join("a");
-    b.terminate();
+    b.post("/v1/leave", "");
     assert!(b.end().success());
     let b = Agent::start("b", &[&"--snapshot", &file, &"--rejoin-after-leave"]);
     b.wait_for_join("a");
 }
 
 #[test]
-fn an_agent_leaves_when_its_terminal_closes_unless_it_ignores_that() {
+fn agents_that_signals_have_stopped_meet_again() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = |name: &str| dir.path().join(name);
+    let a = Agent::start("a", &[&"--snapshot", &file("a")]);
+    let addr = a.addr.clone();
+    let [b, c] = ["b", "c"].map(|name| {
+        let agent = Agent::start(name, &[&"--snapshot", &file(name), &"--join", &addr]);
+        agent.wait_for_join("a");
+        a.wait_for_join(name);
+        agent
+    });
+    for (agent, signal) in [(a, Signal::TERM), (b, Signal::INT), (c, Signal::HUP)] {
+        let file = file(&agent.name);
+        agent.signal(signal);
+        assert!(agent.end().success());
+        let text = fs::read_to_string(file).unwrap();
+        assert!(!text.contains("\nleave\n"), "{text}");
+    }
+    let a = Agent::start("a", &[&"--snapshot", &file("a"), &"--bind", &addr]);
+    let _others = ["b", "c"].map(|name| Agent::start(name, &[&"--snapshot", &file(name)]));
+    wait_until("they are one cluster", || a.members() == ["a", "b", "c"]);
+}
+
+#[test]
+fn an_agent_that_is_stopping_confirms_no_event() {
+    let a = Agent::start("a", &[]);
+    let b = Agent::start("b", &[&"--join", &a.addr]);
+    b.send("before");
+    // It now takes a while to pass on the last events.
+    a.signal(Signal::STOP);
+    b.terminate();
+    b.log_line("taking no more events");
+    let (status, answer) = b.post("/v1/event", "{\"name\":\"n\"}");
+    assert!(status == 503 && answer["error"].as_str().unwrap().contains("ending"), "{answer}");
+}
+
+#[test]
+fn a_query_of_the_last_run_is_not_delivered_again() {
+    let (_dir, file) = temporary("b");
+    let query = |agent: &Agent, name: &str| {
+        agent.post("/v1/query", &json!({ "name": name, "timeout_ms": 1 }).to_string());
+    };
+    // The agent has no peer yet, so the query waits in its queue for gossip.
+    let a = Agent::start("a", &[]);
+    query(&a, "old");
+    fs::write(
+        &file,
+        format!("alive: a {}\nquery-clock: {}\n", a.addr, a.wait_for("query")["ltime"]),
+    )
+    .unwrap();
+    let b = Agent::start("b", &[&"--snapshot", &file]);
+    wait_until("the old query has arrived", || {
+        !b.get("/metrics").1.contains("\nserfsnap_events_repeated_total 0\n")
+    });
+    query(&b, "new");
+    assert_eq!(b.wait_for("query")["name"], "new");
+}
+
+#[test]
+fn an_agent_stops_when_its_terminal_closes_unless_it_ignores_that() {
     let a = Agent::start("a", &[]);
     let mut command = program_after("trap '' HUP");
     command.args(["--name", "b", "--join", &a.addr]);
@@ -94,7 +153,7 @@ fn an_agent_leaves_when_its_terminal_closes_unless_it_ignores_that() {
     a.wait_for_join("b");
     b.signal(Signal::HUP);
     a.signal(Signal::HUP);
-    b.wait_for("member-leave");
+    b.wait_for("member-failed");
     assert!(a.end().success());
     assert_eq!(b.get("/v1/health").0, 200);
 }

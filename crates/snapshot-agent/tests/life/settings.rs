@@ -2,9 +2,9 @@
 
 use std::fs;
 
-use test_support::temporary;
+use test_support::{temporary, wait_until};
 
-use crate::agent::{Agent, program, refused};
+use crate::agent::{Agent, program, program_after, refused};
 
 #[test]
 fn flags_win_over_variables_and_variables_over_the_file() {
@@ -57,9 +57,52 @@ fn a_snapshot_has_one_agent_and_a_broken_disk_stops_none() {
     let (code, message) = refused(program().arg("--snapshot").arg(&file));
     assert!(code == Some(1) && message.contains("is in use"), "{code:?} {message}");
 
-    let b = Agent::start("b", &[&"--snapshot", &dir.path().join("no/such/directory")]);
-    b.log_line("the snapshot is kept in memory only");
+    let mut command = program_after("ulimit -f 0");
+    fs::write(dir.path().join("full"), "clock: 1\n").unwrap();
+    command.arg("--snapshot").arg(dir.path().join("full"));
+    let b = Agent::run(command);
+    wait_until("a write has failed", || b.get("/v1/health").0 != 200);
     let (status, health) = b.get("/v1/health");
     assert_eq!((status, health.contains("\"status\":\"degraded\"")), (503, true), "{health}");
     b.send("all the same");
+}
+
+#[test]
+fn a_missing_directory_is_created() {
+    let dir = tempfile::tempdir().unwrap();
+    for path in ["no/such/directory/snapshot", "snapshot"] {
+        let mut command = program();
+        command.current_dir(dir.path()).args(["--name", "a", "--snapshot", path]);
+        let a = Agent::run(command);
+        a.wait_for_join("a");
+        assert_eq!(a.post("/v1/sync", "").0, 200);
+        assert!(fs::read_to_string(dir.path().join(path)).unwrap().contains("alive: a "));
+    }
+}
+
+#[test]
+fn an_agent_does_not_start_without_its_snapshot() {
+    let (dir, file) = temporary("file");
+    fs::write(&file, "").unwrap();
+    fs::create_dir(dir.path().join("directory")).unwrap();
+    for (path, cause) in [
+        ("file/data/snapshot", "cannot create the directory"),
+        ("directory", "choose another --snapshot"),
+    ] {
+        let (code, message) = refused(program().arg("--snapshot").arg(dir.path().join(path)));
+        assert!(code == Some(1) && message.contains(cause), "{message}");
+    }
+}
+
+#[test]
+fn a_mistyped_cluster_name_changes_nothing() {
+    let (_dir, file) = temporary("snapshot");
+    let a = Agent::start("a", &[&"--snapshot", &file, &"--cluster", &"east"]);
+    a.post("/v1/sync", "");
+    a.kill();
+    let before = fs::read(&file).unwrap();
+    let (code, message) = refused(program().args(["--cluster", "eats", "--snapshot"]).arg(&file));
+    let words = ["\"east\"", "\"eats\"", "--on-foreign-cluster"];
+    assert!(code == Some(1) && words.iter().all(|word| message.contains(word)), "{message}");
+    assert_eq!(fs::read(&file).unwrap(), before);
 }

@@ -12,7 +12,7 @@ use rand::{RngExt, SeedableRng};
 use serde_json::json;
 use test_support::Halves;
 
-use crate::agent::health;
+use crate::agent::{TOKEN, health};
 use crate::cluster::Cluster;
 use crate::files::Disk;
 use crate::fixture::{Fixture, seed, skip, volume};
@@ -187,7 +187,9 @@ impl Run {
             let client: ureq::Agent = client.timeout_global(Some(PATIENCE)).build().into();
             let post = |event: String| {
                 let body = json!({ "name": "load", "payload": event });
-                let answer = client.post(format!("http://{http}/v1/event")).send_json(body);
+                let request = client.post(format!("http://{http}/v1/event"));
+                let answer =
+                    request.header("Authorization", format!("Bearer {}", *TOKEN)).send_json(body);
                 (event, answer.unwrap().status().as_u16())
             };
             let start = Instant::now();

@@ -33,10 +33,11 @@ fn a_damaged_snapshot_is_used_and_its_findings_are_logged() {
 }
 
 #[test]
-fn the_snapshot_of_another_cluster_is_set_aside() {
+fn the_snapshot_of_another_cluster_is_set_aside_on_request() {
     let mut fixture = Fixture::new("foreign", 4);
     for (node, cluster) in ["red", "red", "red", "blue"].into_iter().enumerate() {
-        fixture.cluster.nodes[node].options = vec!["--cluster".to_owned(), cluster.to_owned()];
+        fixture.cluster.nodes[node].options =
+            ["--cluster", cluster, "--on-foreign-cluster=set-aside"].map(str::to_owned).into();
     }
     // The last agent is not started yet.
     fixture.cluster.start(0, &[]).unwrap();

@@ -38,7 +38,7 @@ impl Fixture {
         let dir = tempfile::tempdir().unwrap();
         let names: Vec<String> = (0..agents).map(|agent| format!("n{agent}")).collect();
         let program = Path::new(env!("CARGO_BIN_EXE_snapshot-agent"));
-        let cluster = Cluster::new(program, dir.path(), &names);
+        let cluster = Cluster::new(program, dir.path(), &names).unwrap();
         Self {
             cluster,
             dir,
