@@ -163,22 +163,68 @@ impl<W: AsyncWrite + Unpin> Writer<W> {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Barrier;
+    use std::io;
+    use std::path::{Path, PathBuf};
+    use std::sync::{Barrier, Mutex};
 
     use super::*;
-    use snapshot_io::{Event, LamportTime, Options};
+    use snapshot_io::tools::OsStorage;
+    use snapshot_io::{Access, Event, LamportTime, Options, Storage, StorageFile};
     use tokio::io::{AsyncBufReadExt, BufReader, duplex};
     use tokio::time::Instant;
+
+    /// A disk whose first rename waits at a barrier twice.
+    #[derive(Debug)]
+    struct SlowRename(Mutex<Option<Arc<Barrier>>>);
+
+    type File = Box<dyn StorageFile>;
+
+    impl Storage for SlowRename {
+        fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+            if let Some(barrier) = self.0.lock().unwrap().take() {
+                barrier.wait();
+                barrier.wait();
+            }
+            OsStorage.rename(from, to)
+        }
+
+        fn resolve(&self, path: &Path) -> io::Result<PathBuf> {
+            OsStorage.resolve(path)
+        }
+
+        fn lock(&self, path: &Path, like: &Path, mode: u32) -> io::Result<Option<File>> {
+            OsStorage.lock(path, like, mode)
+        }
+
+        fn open(&self, path: &Path, access: Access) -> io::Result<File> {
+            OsStorage.open(path, access)
+        }
+
+        fn create(&self, path: &Path, like: &Path, mode: u32) -> io::Result<File> {
+            OsStorage.create(path, like, mode)
+        }
+
+        fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
+            OsStorage.link(from, to)
+        }
+
+        fn remove(&self, path: &Path) -> io::Result<()> {
+            OsStorage.remove(path)
+        }
+
+        fn sync_dir(&self, dir: &Path) -> io::Result<()> {
+            OsStorage.sync_dir(dir)
+        }
+    }
 
     #[tokio::test(start_paused = true)]
     async fn an_event_waits_for_the_snapshot_for_a_limited_time() {
         let dir = tempfile::tempdir().unwrap();
-        // The rewrite of this file changes the health, and the report of that blocks the writer.
+        // This file has no seals, so the writer replaces it.
         let path = dir.path().join("snapshot");
         std::fs::write(&path, "clock: 1\n").unwrap();
         let barrier = Arc::new(Barrier::new(2));
-        let theirs = Arc::clone(&barrier);
-        let options = Options::new().on_health(move |_| (0..2).for_each(|_| _ = theirs.wait()));
+        let options = Options::new().storage(SlowRename(Mutex::new(Some(Arc::clone(&barrier)))));
         let (log, _) = options.open(path).unwrap();
         barrier.wait();
         let (out, lines) = duplex(1024);

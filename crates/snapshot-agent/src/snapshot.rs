@@ -45,7 +45,7 @@ pub(crate) fn open(
             "{} belongs to cluster {found:?}, not to {expected:?}; correct --cluster, or set --on-foreign-cluster to `adopt` if the cluster was renamed, or to `set-aside` if this agent has moved",
             path.display()
         ),
-        error => format!("{error}; mend that, or choose another --snapshot"),
+        error => format!("{error}; see --snapshot"),
     })?;
     log_recovery(path, &recovery);
     Ok((log, recovery))

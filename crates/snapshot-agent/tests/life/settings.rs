@@ -85,10 +85,9 @@ fn an_agent_does_not_start_without_its_snapshot() {
     let (dir, file) = temporary("file");
     fs::write(&file, "").unwrap();
     fs::create_dir(dir.path().join("directory")).unwrap();
-    for (path, cause) in [
-        ("file/data/snapshot", "cannot create the directory"),
-        ("directory", "choose another --snapshot"),
-    ] {
+    for (path, cause) in
+        [("file/data/snapshot", "cannot create the directory"), ("directory", "see --snapshot")]
+    {
         let (code, message) = refused(program().arg("--snapshot").arg(dir.path().join(path)));
         assert!(code == Some(1) && message.contains(cause), "{message}");
     }
