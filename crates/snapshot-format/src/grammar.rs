@@ -14,7 +14,7 @@ use nom::{Err, IResult, Input, Parser};
 
 use crate::common_lines::last_space;
 use crate::{
-    Addr, Coordinate, LamportTime, Name, ParseError, Problem, Record, Seal, Text, UnixMillis,
+    Addr, Coordinate, LamportTime, Name, ParseError, Problem, Record, Runs, Seal, Text, UnixMillis,
     Verbatim,
 };
 
@@ -143,6 +143,7 @@ fn extension(body: &[u8]) -> Parsed<'_, Record<'_>> {
         preceded(tag("node: "), rest.map(|name| Record::Node(Name::trusted(name)))),
         preceded(tag("failed: "), failed),
         preceded(tag("seal: "), seal),
+        preceded(tag("seen: "), seen),
         rest.map(|text| Record::Extension(Verbatim::trusted(text))),
     ))
     .parse(body)
@@ -156,6 +157,17 @@ fn failed(body: &[u8]) -> Parsed<'_, Record<'_>> {
             name: Name::trusted(name),
             addr: Addr::trusted(addr),
             at: UnixMillis(at),
+        })
+        .parse(body)
+}
+
+/// Parses `NAME FIRST LAST`, split at the last two spaces.
+fn seen(body: &[u8]) -> Parsed<'_, Record<'_>> {
+    let head = separated_pair(until_last_space, tag(" "), all_consuming(number));
+    separated_pair(until_last_space.and_then(head), tag(" "), all_consuming(number))
+        .map(|((name, first), last)| Record::Seen {
+            name: Name::trusted(name),
+            runs: Runs { first, last },
         })
         .parse(body)
 }

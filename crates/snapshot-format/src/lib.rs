@@ -85,7 +85,7 @@ pub use grammar::PARSED_LINES;
 pub use lines::{Line, Lines, MAX_LINE};
 #[doc(hidden)]
 pub use record::KEYWORDS;
-pub use record::{FORMAT, MAX_NAME, Record};
+pub use record::{FORMAT, MAX_NAME, Record, Runs};
 pub use salvage::salvage;
 pub use seal::{MAX_BATCH, MAX_SEAL_LINE, Seal, SealFault, Sealer, seal_batch};
 pub use text::{Addr, InvalidText, Name, Text, Verbatim};

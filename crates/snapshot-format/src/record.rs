@@ -75,6 +75,24 @@ pub enum Record<'a> {
         #[cfg_attr(feature = "serde", serde(deserialize_with = "crate::serialization::extension"))]
         Verbatim<'a>,
     ),
+    /// `#@seen: NAME FIRST LAST`: the owner saw the node in these runs, which orders the contacts after a start.
+    Seen {
+        /// The node.
+        name: Name<'a>,
+        /// When the owner saw it.
+        runs: Runs,
+    },
+}
+
+/// The first and the last run in which the owner of a file saw a node. Each run has a higher number than the one before.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[expect(clippy::exhaustive_structs, reason = "the line has these two numbers")]
+pub struct Runs {
+    /// The number of the first run.
+    pub first: u64,
+    /// The number of the last run.
+    pub last: u64,
 }
 
 /// The starts of all lines that have a meaning.
@@ -126,6 +144,11 @@ impl<'a> Record<'a> {
                 let mut digits = [0; 20];
                 let at = decimal(at.0, &mut digits);
                 line(out, &[b"#@failed: ", name.as_bytes(), b" ", addr.as_bytes(), b" ", at]);
+            }
+            Self::Seen { name, runs } => {
+                let [first, last] = &mut [[0; 20]; 2];
+                let (first, last) = (decimal(runs.first, first), decimal(runs.last, last));
+                line(out, &[b"#@seen: ", name.as_bytes(), b" ", first, b" ", last]);
             }
             Self::Seal(seal) => seal.encode(out),
             Self::Extension(text) => line(out, &[b"#@", text.as_bytes()]),

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use snapshot_format::{
     Addr, Coordinate, InvalidCoordinate, LamportTime, Line, Name, ParseError, Problem, Record,
-    Seal, Text, UnixMillis, intended, salvage,
+    Runs, Seal, Text, UnixMillis, intended, salvage,
 };
 
 fn alive<'a>(name: &'a [u8], addr: &'a [u8]) -> Record<'a> {
@@ -58,6 +58,10 @@ fn records_are_parsed_and_encoded() {
         failed(b"web 1", b"10.0.0.1:7946", 1_763_867_000_000),
     );
     check(b"#@failed:   7", failed(b"", b"", 7));
+    let seen =
+        |name| Record::Seen { name: Name::new(name).unwrap(), runs: Runs { first: 3, last: 14 } };
+    check(b"#@seen: web 1 2 3 14", seen(b"web 1 2"));
+    check(b"#@seen:  3 14", seen(b""));
     let seal = Seal { len: 104, at: UnixMillis(1_763_867_000_000), crc: 0x00c0_ffee };
     check(b"#@seal: 104 1763867000000 00c0ffee", Record::Seal(seal));
     let numbers = [0.5, 0.0, -1.0, 0.0, 0.0, 0.0, 0.0, 1e-300];
@@ -88,6 +92,9 @@ fn comments_and_unknown_extensions_always_parse() {
     check(b"#alive: b 2.2.2.2:2", false);
     for line in [
         &b"#@"[..],
+        b"#@seen: a 1",
+        b"#@seen: a x 1",
+        b"#@seen: a 1 2 ",
         b"#@what: ever",
         b"#@format:1",
         b"#@format: x",
@@ -292,6 +299,7 @@ proptest! {
             Record::EventClock(time), Record::QueryClock(time), Record::Leave, Record::Format(number),
             Record::Cluster(Text::new(&name).unwrap()), Record::Node(name_of),
             Record::Failed { name: name_of, addr: addr_of, at: UnixMillis(number) },
+            Record::Seen { name: name_of, runs: Runs { first: crc.into(), last: number } },
             Record::Seal(Seal { len: number, at: UnixMillis(number), crc }),
         ];
         let vec = <[f64; 8]>::try_from(&floats[..8]).unwrap();
