@@ -21,6 +21,12 @@ pub(crate) enum Fields<'a> {
     Number {
         value: u64,
     },
+    Seen {
+        #[serde(flatten)]
+        name: Text<'a>,
+        first_run: u64,
+        last_run: u64,
+    },
     Coordinate {
         coordinate: Place,
     },
@@ -57,6 +63,10 @@ impl<'a> Parts<'a> {
             Ok(Record::Node(name)) => ("node", Fields::name(name.as_bytes())),
             Ok(Record::Failed { name, addr, at }) => {
                 ("failed", Fields::Node(Node::new(name, addr, Some(at))))
+            }
+            Ok(Record::Seen { name, runs }) => {
+                let name = Text::new("name", name.as_bytes());
+                ("seen", Fields::Seen { name, first_run: runs.first, last_run: runs.last })
             }
             Ok(Record::Seal(seal)) => {
                 let (covered_bytes, UnixMillis(sealed_at_ms)) = (seal.len, seal.at);
@@ -98,7 +108,7 @@ pub(crate) fn body(kind: &str, bytes: &[u8]) -> String {
         "invalid" | "torn" | "leave" => 0,
         "comment" => 1,
         "extension" => 2,
-        "format" | "cluster" | "node" | "failed" | "seal" => "#@: ".len() + kind.len(),
+        "format" | "cluster" | "node" | "failed" | "seen" | "seal" => "#@: ".len() + kind.len(),
         _ => kind.len() + ": ".len(),
     };
     cut(&shown(bytes.get(keyword..).unwrap_or_default()), MAX_SHOWN).into_owned()
