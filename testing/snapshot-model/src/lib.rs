@@ -57,8 +57,21 @@ pub struct Model {
 
 /// Reads a whole file.
 pub fn replay(file: &[u8], rules: &Rules) -> Model {
+    read_file(file, rules, rules.hardened)
+}
+
+/// Returns whether the hardened reading keeps a sealed clock that a later line lowers for Serf. No agent writes such a file.
+#[must_use]
+pub fn lowers_sealed_clock(file: &[u8], rejoin_after_leave: bool) -> bool {
+    let rules = Rules::hardened(rejoin_after_leave);
+    read_file(file, &rules, true).clocks() != read_file(file, &rules, false).clocks()
+}
+
+fn read_file(file: &[u8], rules: &Rules, keeps_sealed_clocks: bool) -> Model {
     let (mut model, mut owner, mut before_leave) = (Model::default(), &b""[..], None);
     let mut added = Added::default();
+    // The values below which the clocks do not fall, and those that the last `leave` has left.
+    let (mut lowest, mut after_leave) = ([0; 3], [0; 3]);
     for (index, (line, seal)) in lines(file).into_iter().enumerate() {
         added = added.after(line);
         let bom: &[u8] = if rules.hardened && index == 0 { b"\xef\xbb\xbf" } else { b"" };
@@ -67,17 +80,53 @@ pub fn replay(file: &[u8], rules: &Rules) -> Model {
         // Serf knows no seals and believes every line.
         let seal = if rules.hardened { seal } else { Some(true) };
         let line = line.strip_prefix(bom).unwrap_or(line);
-        let is_typed_leave = seal != Some(true) && line.trim_ascii().eq_ignore_ascii_case(b"leave");
-        if (line == b"leave" || is_typed_leave) && !rules.rejoin_after_leave {
+        let is_leave = is_leave(line, seal);
+        if is_leave && !rules.rejoin_after_leave {
             before_leave = model.port_of(owner).or(before_leave);
         }
+        if is_leave {
+            model.raise(std::mem::take(&mut lowest));
+        }
         model.read(line, seal, added, rules);
+        if is_leave {
+            after_leave = model.clocks();
+        }
+        if keeps_sealed_clocks && seal == Some(true) && check_seal(line, line).is_some() {
+            model.raise(lowest);
+            for at in (0..3).filter(|&at| model.clocks()[at] != after_leave[at]) {
+                lowest[at] = model.clocks()[at];
+            }
+        }
     }
+    model.raise(lowest);
     if rules.hardened {
         model.add_ports(model.port_of(owner).or(before_leave));
     }
     model.limit(rules.max_failed);
     model
+}
+
+/// Returns the first and the last run of each name in a sealed `#@seen` line, for the hardened reading.
+#[must_use]
+pub fn seen(file: &[u8], rejoin_after_leave: bool) -> BTreeMap<Vec<u8>, (u64, u64)> {
+    let mut seen = BTreeMap::new();
+    for (index, (line, seal)) in lines(file).into_iter().enumerate() {
+        let bom: &[u8] = if index == 0 { b"\xef\xbb\xbf" } else { b"" };
+        let line = line.strip_prefix(bom).unwrap_or(line);
+        if is_leave(line, seal) && !rejoin_after_leave {
+            seen.clear();
+        }
+        let fields = line.strip_prefix(b"#@seen: ").filter(|_| seal == Some(true));
+        seen.extend(fields.and_then(split_last).and_then(|(head, last)| {
+            let (name, first) = split_last(head)?;
+            Some((name.to_vec(), (number(first)?, number(last)?)))
+        }));
+    }
+    seen
+}
+
+fn is_leave(line: &[u8], seal: Seal) -> bool {
+    line == b"leave" || seal != Some(true) && line.trim_ascii().eq_ignore_ascii_case(b"leave")
 }
 
 /// How many lines Serf's reading warns about; one over 1 MiB, which it skips, is among them.
@@ -134,6 +183,18 @@ impl Model {
     pub fn apply_line(&mut self, line: &[u8], rules: &Rules) {
         self.read(line, Some(true), Added::default(), rules);
         self.limit(rules.max_failed);
+    }
+
+    /// Returns the clocks of membership, of user events and of queries.
+    #[must_use]
+    pub const fn clocks(&self) -> [u64; 3] {
+        [self.clock, self.event_clock, self.query_clock]
+    }
+
+    fn raise(&mut self, [clock, event_clock, query_clock]: [u64; 3]) {
+        self.clock = self.clock.max(clock);
+        self.event_clock = self.event_clock.max(event_clock);
+        self.query_clock = self.query_clock.max(query_clock);
     }
 
     fn read(&mut self, line: &[u8], seal: Seal, added: Added, rules: &Rules) {
