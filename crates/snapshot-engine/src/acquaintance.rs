@@ -27,6 +27,11 @@ impl Acquaintance {
         self.has_met_another = false;
     }
 
+    /// Returns the name of the host, or of the node that may be the host.
+    pub(crate) fn own(&self) -> Option<&[u8]> {
+        self.own.as_deref()
+    }
+
     pub(crate) const fn has_met_another(&self) -> bool {
         self.has_met_another
     }

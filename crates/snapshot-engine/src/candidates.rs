@@ -1,5 +1,6 @@
 //! The nodes to contact after a restart.
 
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::fmt;
 
@@ -10,6 +11,7 @@ use snapshot_format::formatting::pad;
 use snapshot_format::{Addr, Name, UnixMillis};
 
 use crate::State;
+use crate::nodes::Ranked;
 
 /// A node to contact after a restart.
 ///
@@ -35,20 +37,33 @@ impl fmt::Display for Candidate<'_> {
     }
 }
 
+/// The nodes to contact before all others.
+#[derive(Default)]
+pub(crate) struct Ranking<'a> {
+    pub(crate) nodes: Vec<Ranked<'a>>,
+    /// Whether the other alive nodes are less promising than these.
+    pub(crate) is_reliable: bool,
+}
+
 impl State {
     /// Returns the nodes to contact after a restart, without `own`.
     ///
-    /// Alive nodes come first, in random order so that agents do not all start with the same one. Failed nodes follow,
-    /// the newest first. The shuffle takes time and 4 bytes for each alive node, however few the caller uses.
+    /// Alive nodes come first: those that earlier runs have [seen](Self::seen), the most promising first, and then the
+    /// others, in random order so that agents do not all start with the same one. Failed nodes follow, the newest first.
+    /// The shuffle takes time and 4 bytes for each alive node, however few the caller uses.
     pub fn rejoin_candidates(
         &self,
         own: Option<Name<'_>>,
         seed: u64,
     ) -> impl Iterator<Item = Candidate<'_>> {
-        let own = own.map(|own| own.as_bytes().to_vec());
         let mut order: Vec<_> = self.alive.places().collect();
         order.shuffle(&mut SmallRng::seed_from_u64(seed));
-        let alive = order.into_iter().filter_map(|place| self.alive.at(place));
+        let ranked = self.contact_ranking(own, seed).nodes.into_iter();
+        let ranked: Vec<_> =
+            ranked.filter_map(|it| Some((it.name, self.addr_of(it.name)?))).collect();
+        let early: BTreeSet<_> = ranked.iter().map(|&(name, _)| name).collect();
+        let others = order.into_iter().filter_map(|place| self.alive.at(place));
+        let alive = ranked.into_iter().chain(others.filter(move |(name, _)| !early.contains(name)));
         let alive = alive.map(|(name, addr)| Candidate { name, addr, failed: None });
         let failed = self.failed.newest_first();
         let failed = failed.map(|node| Candidate {
@@ -56,8 +71,26 @@ impl State {
             addr: node.addr,
             failed: Some(node.failure.at),
         });
+        let own = own.map(|own| own.as_bytes().to_vec());
         alive
             .chain(failed)
             .filter(move |candidate| own.as_deref() != Some(candidate.name.as_bytes()))
+    }
+
+    /// Returns the nodes to contact before all others, without `own`.
+    ///
+    /// Only a node that has returned shows that the host records the nodes that it knows. Without one, its real peers may
+    /// have no rank, so only a few nodes go before them.
+    pub(crate) fn contact_ranking(&self, own: Option<Name<'_>>, seed: u64) -> Ranking<'_> {
+        const ON_TRIAL: usize = 4;
+        let mut nodes = self.ranking(|nodes| nodes.shuffle(&mut SmallRng::seed_from_u64(seed)));
+        nodes.retain(|it| Some(it.name) != own);
+        // Without the name of the host, one of the nodes may be the host.
+        let returned = nodes.iter().filter(|it| it.has_returned()).count();
+        let is_reliable = returned > usize::from(own.is_none());
+        if !is_reliable {
+            nodes.truncate(ON_TRIAL);
+        }
+        Ranking { nodes, is_reliable }
     }
 }

@@ -264,13 +264,15 @@ impl Document {
         let failed = self.rejoining.failed().filter(|node| !self.leaving.failed.contains(node.0));
         let alive = sorted(&self.rejoining)
             .filter(|(name, addr)| self.leaving.addr_of(*name) != Some(*addr));
-        let records = failed.map(failed_record).chain(alive.map(alive_record));
+        let seen = self.rejoining.seen_records();
+        let records = failed.map(failed_record).chain(alive.map(alive_record)).chain(seen);
         self.left.then(|| records.chain([Record::Leave])).into_iter().flatten()
     }
 
     /// Returns the nodes that are read under both settings.
     fn nodes_after_leave(&self) -> impl Iterator<Item = Record<'_>> {
-        self.leaving.failed().map(failed_record).chain(sorted(&self.leaving).map(alive_record))
+        let (failed, alive) = (self.leaving.failed(), sorted(&self.leaving));
+        failed.map(failed_record).chain(alive.map(alive_record)).chain(self.leaving.seen_records())
     }
 }
 

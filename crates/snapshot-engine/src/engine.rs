@@ -8,6 +8,7 @@
 //! | `recorder` | events become changes of the state, and records |
 //! | `failure_clock` | the age of failures, whatever the wall clock shows |
 //! | `missing` | nodes that went while the host was off |
+//! | `sightings` | the nodes that this run has seen, for the order of contacts after the next start |
 //! | `pending` | the write buffer |
 //! | `schedule` | which file operation comes next |
 //! | `outcome` | what follows from the result of an operation |
@@ -16,6 +17,8 @@
 //! | `effect` | file operations as values |
 
 use core::fmt;
+
+use snapshot_format::Name;
 
 use crate::nodes::GROUP;
 use crate::{
@@ -36,6 +39,7 @@ mod retry;
 mod rewrite;
 mod scan;
 mod schedule;
+mod sightings;
 
 pub(crate) use batches::{batches, clocks, header};
 use deferred::Deferred;
@@ -110,6 +114,7 @@ impl Engine {
     ///
     /// An event that changes nothing writes nothing, and its position is reached with that of the event before.
     /// The exception is a node's first join after an [ignored leave](Self::handle_ignored_leave).
+    /// Some time after a join, the engine may also write a few `#@seen` lines for the order of contacts.
     /// The position of an event that is [dropped](Position::dropped) is never reached.
     pub fn handle_event(&mut self, now: Now, event: Event<'_>) -> Position {
         if self.deferred.push(&self.recorder, &event) {
@@ -120,6 +125,14 @@ impl Engine {
         }
         self.catch_up_at(now);
         self.recorder.handle_event(now, event)
+    }
+
+    /// Handles that an alive node has answered a contact, or is a member, although the host records no event for it.
+    ///
+    /// The next run then contacts it early. A host that records every member in each run need not call this.
+    pub fn handle_seen(&mut self, now: Now, name: Name<'_>) {
+        self.catch_up_at(now);
+        self.recorder.handle_seen(now.instant, name);
     }
 
     /// Records the answer to a [`Sample`](crate::Sample), and returns its position.
@@ -279,8 +292,11 @@ impl Engine {
 
     /// Handles that the host begins to close the log. Call it before the last [`request_sync`](Self::request_sync).
     ///
-    /// No more missing nodes fail, and a request starts the rewrite of a stale log at once, however many have failed.
+    /// The order of contacts is recorded, and no more missing nodes fail. A request starts the rewrite of a stale log at
+    /// once, however many have failed.
     pub fn handle_close(&mut self) {
+        self.catch_up();
+        self.recorder.end_sightings(self.deferred.now);
         self.recorder.missing = None;
         self.recorder.rewrite.is_closing = true;
     }
@@ -321,7 +337,8 @@ impl Engine {
             let failed = state.failed.of(candidate.name);
             (candidate, failed.map(|node| failure_clock.age(now, node.failure)))
         });
-        let mut rejoin = Rejoin::with_ages(with_age, policy, seed, now.instant);
+        let ranking = state.contact_ranking(policy.identity.node(), seed);
+        let mut rejoin = Rejoin::with_ages(with_age, &ranking, policy, seed, now.instant);
         if let Some(missing) = missing {
             let after = missing.remaining(now.instant);
             rejoin.fail_unreported_after(after, |name| missing.contains(name));

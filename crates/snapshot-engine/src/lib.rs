@@ -70,7 +70,7 @@ pub use sampler::{Sample, Sampler};
 pub use snapshot_format as format;
 pub use snapshot_format::{
     Addr, Block, Coordinate, Decoder, InvalidCoordinate, InvalidText, LamportTime, Line, Lines,
-    MAX_NAME, Name, ParseError, Problem, Record, Seal, SealFault, Text, Trust, UnixMillis,
+    MAX_NAME, Name, ParseError, Problem, Record, Runs, Seal, SealFault, Text, Trust, UnixMillis,
     Verbatim,
 };
 pub use state::{Clocks, State};

@@ -7,14 +7,18 @@
 //! | `arena`, `frame` | names and addresses in chunks of memory, and the layout of a node |
 //! | `memory` | the fast path: group prefetching and large pages |
 //! | `failed` | the failed nodes |
+//! | `seen` | the runs in which the most promising nodes were seen |
 
 mod arena;
 mod failed;
 mod frame;
 mod index;
 mod memory;
+mod seen;
 mod table;
 
 pub(crate) use failed::{Failed, FailedNode, Failure};
+pub(crate) use index::Hash;
 pub(crate) use memory::{GROUP, Queue};
+pub(crate) use seen::{CHOSEN, Entry, MAX_RANKED, Ranked, Seen};
 pub(crate) use table::{Change, Table};

@@ -54,8 +54,8 @@ pub struct Policy {
     pub identity: Identity,
     /// How long the host must have had a peer until its missing nodes count as failed. Default: `None`, which is never.
     ///
-    /// No event reports a node that goes while the host is off. Without this option, such a node stays alive in the file
-    /// for ever, and after each start it is dialled as urgently as the real peers.
+    /// No event reports a node that goes while the host is off. Without this option, such a node stays alive in the file,
+    /// and is dialled after the nodes that recent runs have seen. The option keeps the file small.
     ///
     /// A node is *missing* if the file had it as alive at the start, it is not the owner, and no event about it was recorded
     /// in this run. A *peer* is another node whose join was recorded in this run, and which is still alive. Without an

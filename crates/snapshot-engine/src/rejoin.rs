@@ -14,13 +14,18 @@ use core::time::Duration;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 
+use self::addresses::Displaced;
 use self::groups::{Group, LastAlive, Turns};
+use self::ranks::Unranked;
 use self::targets::{Phase, Target, Targets};
 use self::unreported::Unreported;
 use crate::acquaintance::Acquaintance;
+use crate::candidates::Ranking;
 use crate::{Candidate, Event, Instant, Policy, UnixMillis};
 
+mod addresses;
 mod groups;
+mod ranks;
 mod targets;
 mod unreported;
 
@@ -82,13 +87,18 @@ pub enum Membership {
 /// - Seeds alternate with nodes. With `s` seeds, fewer than `2s` other attempts begin between the time at which a seed is
 ///   due and its own attempt, however many nodes there are.
 /// - The nodes are in up to three groups, which share the turns of the nodes. The first has the four that were alive
-///   last, or all alive candidates. The second has the rest of the last 32, and all that failed within five minutes before
-///   the newest failure. No node comes before one of an earlier group that has been due at least as long.
+///   last. The second has the rest of the last 32, and all that failed within five minutes before the newest failure. No
+///   node comes before one of an earlier group that has been due at least as long.
+/// - [`Engine::rejoin`](crate::Engine::rejoin) ranks the candidates that earlier runs have [seen](crate::State::seen), and
+///   they count as alive last. The other alive candidates share the turn of the third group, and wait only for the first.
+///   If no run has seen a node again, they are all in the first group, until the host has reported one of them and has lost
+///   a member.
+/// - If a member or the host has the address of a missing node, that node rests after one answer or two attempts, until the
+///   address is free again or the host is alone. No node rests while the host has no other member.
 ///
-/// A target is given up after 24 hours in which the host has had a peer. Only a reported member is a peer, so a host with
-/// an [identity](Policy::identity) that reports no members never gives up. Without an identity, a successful contact with
-/// a node also counts as a peer, until the host reports its first member. Call [`handle_alone`](Self::handle_alone) after
-/// the loss of the last peer, or the 24 hours keep running.
+/// A target is given up after 24 hours in which the host has had a peer. Only a reported member is a peer, so a host that
+/// reports no members never gives up. Call [`handle_alone`](Self::handle_alone) after the loss of the last peer, so that
+/// the nodes that were given up are tried again.
 ///
 /// A failed node is forgotten if more than [`Policy::max_failed`] have failed, or after [`Policy::failed_retention`].
 /// Only the time in which the host has had another member since its start counts for the retention. So the ages of the
@@ -130,6 +140,10 @@ pub struct Rejoin {
     failed_retention: Duration,
     max_failed: usize,
     unreported: Unreported,
+    unranked: Unranked,
+    displaced: Displaced,
+    /// Whether the host has reported a member without its address since it was last alone. Such a node is no target.
+    has_unlisted_member: bool,
     /// For how long the host has had another member, up to the time `updated`. It measures the ages of failures.
     in_cluster: Duration,
     updated: Instant,
@@ -178,12 +192,13 @@ impl Rejoin {
             let age = |at: UnixMillis| newest.get_or_insert(at).0.saturating_sub(at.0);
             (candidate, candidate.failed.map(age).map(Duration::from_millis))
         });
-        Self::with_ages(with_age, &Policy::default(), seed, now)
+        Self::with_ages(with_age, &Ranking::default(), &Policy::default(), seed, now)
     }
 
     /// Creates a rejoin for candidates, of which the failed ones come with the time since their failure.
     pub(crate) fn with_ages<'a>(
         candidates: impl Iterator<Item = (Candidate<'a>, Option<Duration>)>,
+        ranking: &Ranking<'_>,
         policy: &Policy,
         seed: u64,
         now: Instant,
@@ -197,9 +212,12 @@ impl Rejoin {
             failed_retention: policy.failed_retention,
             max_failed: policy.max_failed,
             unreported: Unreported::default(),
+            unranked: if ranking.is_reliable { Unranked::Apart } else { Unranked::MayBeMembers },
+            displaced: Displaced::new(),
+            has_unlisted_member: false,
             in_cluster: Duration::ZERO,
             updated: now,
-            losses: 0,
+            losses: ranks::TOP.into(),
             owner: None,
             start: now,
             random: SmallRng::seed_from_u64(seed),
@@ -224,7 +242,13 @@ impl Rejoin {
             rejoin.targets.change(index, |target| {
                 (target.phase, target.is_sought) = (Phase::Due(now), true);
                 target.miss(last_alive, failure.is_some());
+                if ranking.is_reliable && failure.is_none() {
+                    target.group = Group::Unseen;
+                }
             });
+        }
+        if ranking.is_reliable {
+            rejoin.rank(&ranking.nodes);
         }
         rejoin.candidates = rejoin.targets.len();
         // The caller of `new` may have a higher limit than the default.
@@ -239,8 +263,7 @@ impl Rejoin {
     ///
     /// Without its name, the first member that is reported does not count, because it may be the host.
     ///
-    /// With its name, a successful contact never counts, because it may have reached the host itself. So a host that has
-    /// a name and reports no members never gives up.
+    /// With its name, a successful contact never ends the fast retries, because it may have reached the host itself.
     #[must_use]
     pub fn with_owner(mut self, name: &[u8]) -> Self {
         self.acquaintance = Acquaintance::new(Some(name));
@@ -264,8 +287,7 @@ impl Rejoin {
         self.seeds.insert(addr.into(), index);
         self.enter(index, Phase::Due(self.start));
         let is_there = |target: &Target| target.phase == Phase::Found && *target.addr == *addr;
-        let is_own = self.owner.as_ref().is_some_and(|owner| owner.addr.as_deref() == Some(addr));
-        if is_own || self.targets.iter().any(is_there) {
+        if self.is_own_address(addr) || self.targets.iter().any(is_there) {
             self.handle_member_at(addr);
         }
     }
@@ -283,6 +305,7 @@ impl Rejoin {
         if self.poll_timeout().is_none_or(|due| now < due) {
             return Next::Wait(self.poll_timeout());
         }
+        self.set_unranked_apart();
         self.targets.assign_groups();
         let Self { targets, turns, .. } = self;
         let due = |group| targets.first(group).map(|(due, _)| due).filter(|due| *due <= now);
@@ -316,6 +339,8 @@ impl Rejoin {
             self.evidence = Evidence::Answer;
         }
         let is_connected = self.is_connected();
+        // An answer may be from the host itself, so it is no reason to give a node up.
+        let has_peer = self.has_peer();
         self.targets.change(index, |target| {
             target.has_answered = success;
             if is_seed && success && is_connected {
@@ -325,11 +350,14 @@ impl Rejoin {
             // Once connected, retry slowly: only other partitions are left to find.
             let wait = if is_connected { LAST_WAIT } else { target.wait };
             target.wait = (target.wait * 2).min(LAST_WAIT);
-            target.since = is_connected.then(|| target.since.unwrap_or(now));
+            target.since = has_peer.then(|| target.since.unwrap_or(now));
             let in_vain = target.since.is_some_and(|since| since + GIVE_UP_AFTER <= now);
             let wait = wait.mul_f64(self.random.random_range(0.5..=1.0));
             target.phase = if in_vain { Phase::Resting } else { Phase::Due(now + wait) };
         });
+        if !is_seed {
+            self.rest_if_displaced(index);
+        }
     }
 
     /// Handles an event that the host records: does what [`handle_member`](Self::handle_member) does, and follows a
@@ -345,8 +373,10 @@ impl Rejoin {
         let (name, addr) = (member.name().as_bytes(), member.addr().as_bytes());
         // If the retention of this node is over, forget it before the event, so that it gets the address in the event.
         self.forget_old(now);
+        let held = self.held_address(name);
         self.note_address(name, addr, membership);
         self.handle_member(now, name, membership);
+        self.resume_displaced(now, held);
         if membership == Membership::Alive {
             self.handle_member_at(addr);
         }
@@ -359,12 +389,23 @@ impl Rejoin {
         if membership == Membership::Alive && !self.acquaintance.has_met_another() {
             self.meet(name);
         }
-        let Some(&index) = self.nodes.get(name).filter(|_| !self.is_owner(name)) else { return };
+        if self.is_owner(name) {
+            return;
+        }
+        let Some(&index) = self.nodes.get(name) else {
+            self.has_unlisted_member |= membership == Membership::Alive;
+            return;
+        };
+        let held = self.held_address(name);
         match membership {
-            Membership::Alive => self.end_search(index, Phase::Found),
+            Membership::Alive => {
+                self.handle_return(index);
+                self.end_search(index, Phase::Found);
+            }
             Membership::Failed => self.fail(now, index),
             Membership::Gone => self.forget(index),
         }
+        self.resume_displaced(now, held);
         self.forget_old(now);
     }
 
@@ -374,6 +415,8 @@ impl Rejoin {
     pub fn handle_alone(&mut self, now: Instant) {
         self.forget_old(now);
         self.acquaintance.forget_others();
+        self.has_unlisted_member = false;
+        self.displaced.clear();
         self.evidence = match self.evidence {
             Evidence::None | Evidence::Answer => Evidence::None,
             // The host will also report its next peer, so an answer still proves nothing.
@@ -506,7 +549,7 @@ impl Rejoin {
     fn end_search(&mut self, index: usize, phase: Phase) {
         self.targets.change(index, |target| {
             (target.phase, target.last_alive, target.has_failed) = (phase, None, false);
-            target.is_unreported = false;
+            (target.is_unreported, target.rank) = (false, 0);
             (target.wait, target.since) = (FIRST_WAIT, None);
         });
     }
@@ -514,6 +557,14 @@ impl Rejoin {
     fn has_other_member(&self) -> bool {
         // Without the name of the host, one of the members may be the host.
         self.targets.members() > usize::from(self.owner.is_none())
+    }
+
+    /// Returns whether a node that is surely not the host was reported, and is still a member.
+    fn has_peer(&self) -> bool {
+        let own = self.acquaintance.own().and_then(|name| self.nodes.get(name));
+        let is_own_listed = own.is_some_and(|&index| self.targets[index].phase == Phase::Found);
+        let has_member = self.targets.members() > usize::from(is_own_listed);
+        self.acquaintance.has_met_another() && (has_member || self.has_unlisted_member)
     }
 
     fn is_owner(&self, name: &[u8]) -> bool {

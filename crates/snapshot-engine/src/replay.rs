@@ -8,6 +8,7 @@
 //! | `hardened` | the default reader |
 //! | `ports` | addresses without a port |
 //! | `report` | what was found besides the state |
+//! | `sealed_clocks` | the values below which no clock falls |
 
 use snapshot_format::{
     Block, CommonLine, KEYWORDS, Line, LineEnd, LineSorter, Lines, ParseError, Problem, Record,
@@ -20,11 +21,13 @@ use crate::{Clocks, Finding, FindingKind, Policy, State};
 mod hardened;
 mod ports;
 mod report;
+mod sealed_clocks;
 
 pub(crate) use hardened::{BYTE_ORDER_MARK, has_nul_run};
 use hardened::{hidden_node, is_lost};
 use ports::Ports;
 pub use report::{FoundIdentity, MAX_FINDINGS, Report, Verdict};
+use sealed_clocks::SealedClocks;
 
 /// The rules by which a replay reads a file: those of Serf's library, or those of this crate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -74,6 +77,7 @@ pub struct Replay {
     sorter: LineSorter,
     line_end: LineEnd,
     ports: Ports,
+    sealed_clocks: SealedClocks,
 }
 
 impl Replay {
@@ -94,6 +98,7 @@ impl Replay {
             sorter: LineSorter::default(),
             line_end: LineEnd::default(),
             ports: Ports::default(),
+            sealed_clocks: SealedClocks::default(),
         }
     }
 
@@ -222,6 +227,7 @@ impl Replay {
             self.report.unrecognized += u64::from(!is_remainder(torn.bytes));
             self.judge_zeros(&torn);
         }
+        self.sealed_clocks.raise(&mut self.state.clocks);
         self.add_ports(Self::port_so_far);
         self.report.failed_dropped = self.state.failed.limit(self.policy.max_failed) as u64;
         (self.state, self.report)
@@ -264,7 +270,7 @@ impl Replay {
             Ok(Record::Leave) if self.policy.rejoin_after_leave => None,
             // Serf ignores everything after `#`.
             Ok(record) => {
-                if !matches!(record, Record::Failed { .. }) {
+                if !matches!(record, Record::Failed { .. } | Record::Seen { .. }) {
                     self.state.apply(record);
                 }
                 None
@@ -279,6 +285,9 @@ impl Replay {
         let end = line.offset + line.len + 1;
         match trust {
             Trust::Sealed(seal) => {
+                if self.mode == Mode::Hardened {
+                    self.sealed_clocks.seal(&mut self.state.clocks);
+                }
                 self.report.seals += 1;
                 self.report.sealed_until = end;
                 self.report.first_seal.get_or_insert(seal.at);
@@ -311,7 +320,7 @@ impl Replay {
         let report = &mut self.report;
         let sealed = matches!(trust, Trust::Sealed(_));
         match parsed {
-            Ok(Record::Comment(_) | Record::Extension(_)) => return,
+            Ok(Record::Comment(_) | Record::Extension(_) | Record::Seen { .. }) => return,
             Ok(Record::Alive { .. }) => report.left = false,
             Ok(Record::Leave) => self.count_leave(line),
             Ok(Record::Format(format)) => {

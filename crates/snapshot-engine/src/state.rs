@@ -2,16 +2,19 @@
 
 use alloc::sync::Arc;
 
-use snapshot_format::{Addr, Coordinate, LamportTime, Name, Record, UnixMillis};
+use snapshot_format::{Addr, Coordinate, LamportTime, Name, Record, Runs, UnixMillis};
 
 use crate::Policy;
-use crate::nodes::{Change, Failed, FailedNode, Failure, Queue, Table};
+use crate::nodes::{Change, Entry, Failed, FailedNode, Failure, Queue, Seen, Table};
 
 /// The alive and failed nodes, the clocks, and the owner's coordinate.
 #[derive(Clone)]
 pub struct State {
     pub(crate) alive: Table,
     pub(crate) failed: Failed,
+    pub(crate) seen: Seen,
+    /// The approximate length of their lines when they were last trimmed.
+    pub(crate) seen_bytes: usize,
     pub(crate) clocks: Clocks,
     pub(crate) zero_seen: ZeroSeen,
     coordinate: Option<Coordinate>,
@@ -61,7 +64,15 @@ impl State {
     pub(crate) fn with_room(max_failed: usize, seed: u64) -> Self {
         let failed = Failed::new(max_failed);
         let (clocks, zero_seen) = Default::default();
-        Self { alive: Table::new(seed), failed, clocks, zero_seen, coordinate: None }
+        Self {
+            alive: Table::new(seed),
+            failed,
+            seen: Seen::new(),
+            seen_bytes: 0,
+            clocks,
+            zero_seen,
+            coordinate: None,
+        }
     }
 
     /// Applies a record whatever the settings are, and returns whether it changed anything.
@@ -82,12 +93,16 @@ impl State {
             Record::Failed { name, addr, at } => {
                 self.fail(name, addr, Failure { seen: None, at }).0
             }
+            Record::Seen { name, runs } => {
+                let old = self.seen.insert(name.as_bytes().into(), Entry { runs, is_stored: true });
+                old.is_none_or(|old| old.runs != runs)
+            }
             Record::Leave => {
                 let changed =
                     !self.is_empty() || self.failed.len() > 0 || self.clocks != Clocks::default();
                 self.alive.clear();
                 self.failed.clear();
-                (self.clocks, self.zero_seen) = Default::default();
+                (self.seen, self.seen_bytes, self.clocks, self.zero_seen) = Default::default();
                 changed
             }
             _ => false,
@@ -103,7 +118,7 @@ impl State {
         }
     }
 
-    fn change_one(&mut self, member: &Change<'_>) -> bool {
+    pub(crate) fn change_one(&mut self, member: &Change<'_>) -> bool {
         let failed = self.failed.len() > 0 && self.failed.remove(member.name);
         self.alive.change_one(member) || failed
     }
@@ -171,6 +186,13 @@ impl State {
         self.failed.len()
     }
 
+    /// Returns the runs of the last `#@seen` line of each name, by name. Some of these nodes may have gone since.
+    ///
+    /// They only order the [contacts](Self::rejoin_candidates). Equality, [`records`](Self::records) and serde ignore them.
+    pub fn seen(&self) -> impl Iterator<Item = (Name<'_>, Runs)> {
+        self.seen.iter().map(|(name, entry)| (Name::unchecked(name), entry.runs))
+    }
+
     /// Returns the highest Lamport times seen.
     #[must_use]
     pub const fn clocks(&self) -> Clocks {
@@ -217,7 +239,7 @@ impl State {
         [clock, event.map(Record::EventClock), query.map(Record::QueryClock)].into_iter().flatten()
     }
 
-    /// Returns the approximate length of the [`records`](Self::records), in bytes.
+    /// Returns the approximate length of the [`records`](Self::records) and of the order of contacts, in bytes.
     #[must_use]
     pub fn live_bytes(&self) -> u64 {
         const FAILED: usize = "#@failed:   \n".len() + 13;
@@ -226,7 +248,7 @@ impl State {
         const COORDINATE: usize = 300;
         let coordinate = self.coordinate.map_or(0, |_| COORDINATE);
         let failed = self.failed.len() * FAILED + self.failed.text_bytes();
-        self.alive_bytes() + (failed + coordinate + CLOCKS) as u64
+        self.alive_bytes() + (failed + self.seen_bytes + coordinate + CLOCKS) as u64
     }
 
     /// Returns the exact length of the `alive` lines among the [`records`](Self::records), in bytes.

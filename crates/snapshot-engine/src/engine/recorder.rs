@@ -11,6 +11,7 @@ use super::log::{Log, RunningCall};
 use super::missing::Missing;
 use super::pending::Pending;
 use super::rewrite::Rewrite;
+use super::sightings::Sightings;
 use crate::acquaintance::Acquaintance;
 use crate::health::{Cause, Health, Warning};
 use crate::nodes::Failure;
@@ -48,6 +49,7 @@ pub(super) struct Recorder {
     pub(super) not_rejoined: Option<State>,
     /// The nodes that will fail unless an event reports them.
     pub(super) missing: Option<Box<Missing>>,
+    pub(super) sightings: Option<Box<Sightings>>,
     pub(super) health: Health,
     pub(super) stats: Stats,
     /// Until the host has met another node, it cannot tell that a failed one is gone for good.
@@ -56,7 +58,7 @@ pub(super) struct Recorder {
 }
 
 impl Recorder {
-    pub(super) fn new(policy: Policy, state: State, start: LogStart) -> Self {
+    pub(super) fn new(policy: Policy, mut state: State, start: LogStart) -> Self {
         let (bytes, cause) = match start {
             LogStart::Missing => (0, Some(Cause::Missing)),
             LogStart::Sealed { bytes } => (bytes, None),
@@ -68,6 +70,7 @@ impl Recorder {
         let acquaintance = Acquaintance::new(policy.identity.node().map(|own| own.as_bytes()));
         Self {
             missing: Missing::new(&policy, &state),
+            sightings: Sightings::new(&policy, &mut state),
             policy,
             state,
             log: Log::new(bytes),
@@ -188,8 +191,13 @@ impl Recorder {
         let record = Record::Alive { name: member.name(), addr: member.addr() };
         let removal = Record::NotAlive { name: member.name() };
         let is_first = self.not_rejoined.as_mut().is_some_and(|nodes| nodes.apply(&removal));
-        if self.state.apply(&record) || is_first {
+        let change = self.state.alive.to(member.name(), Some(member.addr()));
+        let is_new = self.state.change_one(&change);
+        if is_new || is_first {
             self.accept(now, &record);
+        }
+        if let Some(sightings) = &mut self.sightings {
+            sightings.note(now.instant, change.hash, is_new);
         }
         self.acquaintance.meet(member.name().as_bytes());
         self.forget_old(now);
@@ -251,6 +259,10 @@ impl Recorder {
     /// Records the leave and requests a sync. The clock follows in the same batch, since a reader that does not rejoin
     /// forgets the one before the leave.
     fn leave(&mut self, now: Now) {
+        if self.policy.rejoin_after_leave {
+            self.end_sightings(now);
+        }
+        self.sightings = None;
         let clock = self.state.clocks().clock;
         self.pending.make_room("leave\nclock: \n".len() + 20, now.wall);
         if !self.policy.rejoin_after_leave {

@@ -37,7 +37,7 @@ pub(super) struct Seeds {
 pub(crate) struct Change<'a> {
     pub(crate) name: Name<'a>,
     pub(super) addr: Option<Addr<'a>>,
-    pub(super) hash: Hash,
+    pub(crate) hash: Hash,
     /// The probable place of the node.
     pub(super) place: Option<Place>,
 }
@@ -140,6 +140,16 @@ impl Table {
     pub(crate) fn addr_of(&self, name: Name<'_>) -> Option<Addr<'_>> {
         let place = self.find(hash(&self.hasher, name.as_bytes()), name)?;
         self.arena.addr(place).map(Addr::unchecked)
+    }
+
+    pub(crate) fn hash_of(&self, name: Name<'_>) -> Hash {
+        hash(&self.hasher, name.as_bytes())
+    }
+
+    /// Returns an alive node whose name has this hash. Rarely, that is another node than the one that was hashed.
+    pub(crate) fn name_with(&self, hash: Hash) -> Option<Name<'_>> {
+        let is_it = |place| self.at(place).is_some_and(|(name, _)| self.hash_of(name) == hash);
+        Some(self.at(self.index.find(hash, is_it)?)?.0)
     }
 
     pub(crate) const fn len(&self) -> usize {

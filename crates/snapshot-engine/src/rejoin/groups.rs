@@ -13,7 +13,7 @@ use crate::Instant;
 
 /// The size of [`Group::Latest`]. Each of its nodes waits for up to six attempts per node in it, if all groups are due.
 /// With a timeout of 10 s and the longest back-off, four keep that below five minutes.
-const LATEST: usize = 4;
+pub(super) const LATEST: usize = 4;
 
 /// The minimum number of nodes in the first two groups together. Nodes on this side of a partition may outlive the peers
 /// on the other side. With a timeout of 10 s, a round through this many takes a quarter of an hour.
@@ -26,13 +26,16 @@ const OUTAGE_SPAN: Duration = Duration::from_secs(300);
 /// Targets that share one turn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Group {
-    /// The [`LATEST`] nodes that were alive last, and all that share a place with them, as the alive nodes of a file do.
+    /// The [`LATEST`] nodes that were alive last, and all that share a place with them, as the alive nodes of a file without
+    /// a ranking do.
     Latest,
     /// The rest of the [`RECENT`] nodes that were alive last, and all that were alive [`OUTAGE_SPAN`] before the newest
     /// failure.
     Recent,
     /// The nodes that have been missing for longer.
     Earlier,
+    /// The alive nodes of the file that have [no rank](super::ranks). They share the turn of [`Earlier`](Self::Earlier).
+    Unseen,
     Seed,
 }
 
@@ -54,6 +57,8 @@ pub(super) struct Turns {
     is_turn_of_seeds: bool,
     /// A position in [`OF_NODES`].
     next_of_nodes: usize,
+    /// Whether [`Group::Unseen`] had the last turn that it shares.
+    was_unseen: bool,
 }
 
 impl LastAlive {
@@ -73,21 +78,32 @@ impl Turns {
     ///
     /// Seeds and nodes alternate, and the groups of nodes share the turns of the nodes. A group skips its turn while an
     /// earlier group has a node that has waited at least as long. So live nodes come first, and are dialled no less often.
+    /// The unseen nodes wait only for the first group, because they may be as promising as the failed ones.
     pub(super) fn take(&mut self, due: impl Fn(Group) -> Option<Instant>) -> Option<Group> {
         let dues = OF_NODES.map(&due);
-        let may_take = |&position: &usize| {
+        let may_take = |position: usize| {
             dues[position]
                 .is_some_and(|at| dues[..position].iter().flatten().all(|other| at < *other))
         };
+        let has_unseen = due(Group::Unseen).is_some_and(|at| dues[0].is_none_or(|it| at < it));
+        let group_at = |position: usize| {
+            let own = may_take(position).then_some(OF_NODES[position]);
+            let is_shared = OF_NODES[position] == Group::Earlier && has_unseen;
+            let is_unseen = is_shared && (own.is_none() || !self.was_unseen);
+            Some((position, if is_unseen { Group::Unseen } else { own? }))
+        };
         let of_nodes =
-            (self.next_of_nodes..OF_NODES.len()).chain(0..self.next_of_nodes).find(may_take);
+            (self.next_of_nodes..OF_NODES.len()).chain(0..self.next_of_nodes).find_map(group_at);
         if due(Group::Seed).is_some() && (self.is_turn_of_seeds || of_nodes.is_none()) {
             self.is_turn_of_seeds = false;
             return Some(Group::Seed);
         }
-        let position = of_nodes?;
-        *self = Self { is_turn_of_seeds: true, next_of_nodes: (position + 1) % OF_NODES.len() };
-        Some(OF_NODES[position])
+        let (position, group) = of_nodes?;
+        (self.is_turn_of_seeds, self.next_of_nodes) = (true, (position + 1) % OF_NODES.len());
+        if OF_NODES[position] == Group::Earlier {
+            self.was_unseen = group == Group::Unseen;
+        }
+        Some(group)
     }
 }
 

@@ -5,6 +5,7 @@ use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
+use core::hash::BuildHasher;
 use core::mem::{replace, take};
 use core::ops::Index;
 use core::time::Duration;
@@ -27,6 +28,8 @@ pub(super) struct Target {
     pub(super) phase: Phase,
     /// When a missing node was last alive. It is `None` for a member, a node that is gone, and a seed.
     pub(super) last_alive: Option<LastAlive>,
+    /// The [rank](super::ranks) of a candidate until it is a member, or 0. A higher one is more promising.
+    pub(super) rank: u8,
     /// Whether the node was reported as failed. Only such a node is forgotten for its age.
     pub(super) has_failed: bool,
     /// Whether the node [will fail](super::unreported) unless an event reports it.
@@ -65,14 +68,16 @@ pub(super) struct Targets {
     /// The indices of removed targets, which are used again.
     unused: Vec<usize>,
     /// The waiting targets of each [`Group`].
-    queues: [BTreeSet<Waiting>; 4],
-    /// The nodes that are missing, and those of them that have failed.
+    queues: [BTreeSet<Waiting>; 5],
+    /// The nodes that are missing, apart from the unseen ones, and those that have failed.
     missing: BTreeSet<(LastAlive, usize)>,
     failed: BTreeSet<(LastAlive, usize)>,
     /// Whether a node has gone missing since the groups were assigned.
     has_new_missing: bool,
     in_progress: usize,
     members: usize,
+    /// The members by the hash of their address. It is made when it is first needed, because it slows each join down.
+    by_addr: Option<BTreeSet<(u64, usize)>>,
     unreported: usize,
 }
 
@@ -85,6 +90,7 @@ impl Target {
             group,
             phase: Phase::Gone,
             last_alive: None,
+            rank: 0,
             has_failed: false,
             is_unreported: false,
             is_sought: false,
@@ -100,10 +106,20 @@ impl Target {
         self.wait == FIRST_WAIT
     }
 
+    /// Returns the place of a missing node in the order of contacts. A rank counts as the moment before this run.
+    fn standing(&self) -> Option<LastAlive> {
+        let ranked = LastAlive::new(Duration::ZERO, Duration::ZERO, self.rank.into());
+        self.last_alive.map(|at| if self.rank > 0 { at.max(ranked) } else { at })
+    }
+
+    fn is_member(&self) -> bool {
+        self.phase == Phase::Found && self.group != Group::Seed
+    }
+
     /// Marks a node as missing. It is in the first group until [`Targets::assign_groups`] moves it.
     pub(super) const fn miss(&mut self, last_alive: LastAlive, has_failed: bool) {
         (self.last_alive, self.has_failed) = (Some(last_alive), has_failed);
-        self.group = Group::Latest;
+        (self.group, self.rank) = (Group::Latest, 0);
     }
 }
 
@@ -124,11 +140,11 @@ impl Targets {
     }
 
     pub(super) fn change(&mut self, index: usize, change: impl FnOnce(&mut Target)) {
-        let before = self.all[index].last_alive;
+        let before = self.all[index].standing();
         self.set_listed(index, false);
         change(&mut self.all[index]);
         self.set_listed(index, true);
-        self.has_new_missing |= self.all[index].last_alive > before;
+        self.has_new_missing |= self.all[index].standing() > before;
     }
 
     /// Marks a node as unreported. This is faster than a [`change`](Self::change), because no set depends on the mark.
@@ -183,6 +199,16 @@ impl Targets {
         self.members
     }
 
+    pub(super) fn has_member_at(&mut self, addr: &[u8]) -> bool {
+        let Self { all, by_addr, .. } = self;
+        let by_addr = by_addr.get_or_insert_with(|| {
+            let members = all.iter().zip(0..).filter(|(target, _)| target.is_member());
+            members.map(|(target, index)| (hash(&target.addr), index)).collect()
+        });
+        let key = hash(addr);
+        by_addr.range((key, 0)..=(key, usize::MAX)).any(|&(_, index)| *all[index].addr == *addr)
+    }
+
     pub(super) const fn unreported(&self) -> usize {
         self.unreported
     }
@@ -203,19 +229,27 @@ impl Targets {
         }
         let count = |count: &mut usize| if is_listed { *count += 1 } else { *count -= 1 };
         let Target { group, phase, last_alive, has_failed, is_unreported, .. } = self.all[index];
+        let standing = self.all[index].standing();
         if is_unreported {
             count(&mut self.unreported);
         }
         match phase {
             Phase::Due(at) => {
-                set(&mut self.queues[group as usize], (at, Reverse(last_alive), index), is_listed);
+                set(&mut self.queues[group as usize], (at, Reverse(standing), index), is_listed);
             }
             Phase::InProgress => count(&mut self.in_progress),
-            Phase::Found if group != Group::Seed => count(&mut self.members),
+            Phase::Found if group != Group::Seed => {
+                count(&mut self.members);
+                if let Some(by_addr) = &mut self.by_addr {
+                    set(by_addr, (hash(&self.all[index].addr), index), is_listed);
+                }
+            }
             Phase::Found | Phase::Gone | Phase::Resting => {}
         }
-        let Some(last_alive) = last_alive else { return };
-        set(&mut self.missing, (last_alive, index), is_listed);
+        let Some((last_alive, standing)) = last_alive.zip(standing) else { return };
+        if group != Group::Unseen {
+            set(&mut self.missing, (standing, index), is_listed);
+        }
         if has_failed {
             set(&mut self.failed, (last_alive, index), is_listed);
         }
@@ -228,4 +262,8 @@ impl Index<usize> for Targets {
     fn index(&self, index: usize) -> &Target {
         &self.all[index]
     }
+}
+
+fn hash(addr: &[u8]) -> u64 {
+    foldhash::fast::FixedState::default().hash_one(addr)
 }

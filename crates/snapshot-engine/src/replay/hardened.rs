@@ -8,6 +8,7 @@ use snapshot_format::{
 };
 
 use super::kind_of;
+use super::sealed_clocks::SealedClocks;
 use crate::{FindingKind, Mode, Replay};
 
 pub(crate) const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
@@ -162,8 +163,13 @@ impl Replay {
                     matches!(trust, Trust::Damaged(_)).then_some(FindingKind::ClockInDamage);
                 damaged.or((time > self.policy.max_clock).then_some(FindingKind::ClockTooHigh))
             }
-            Record::Leave if self.policy.rejoin_after_leave => return None,
+            Record::Leave if self.policy.rejoin_after_leave => {
+                self.sealed_clocks.raise(&mut self.state.clocks);
+                self.sealed_clocks = SealedClocks::after_leave(self.state.clocks);
+                return None;
+            }
             Record::Leave => {
+                self.sealed_clocks = SealedClocks::default();
                 self.keep_own_port();
                 None
             }
@@ -176,6 +182,8 @@ impl Replay {
             Record::Extension(_) if !matches!(trust, Trust::Sealed(_)) => {
                 Some(FindingKind::UnknownExtension)
             }
+            // A crash may cut off the seal of an intact line, and nothing is lost without it.
+            Record::Seen { .. } if !matches!(trust, Trust::Sealed(_)) => return None,
             Record::Format(_) | Record::Cluster(_) | Record::Node(_)
                 if matches!(trust, Trust::Sealed(_)) =>
             {
