@@ -7,7 +7,7 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::batches::{clocks, header};
+use super::batches::{batches, clocks, header};
 use super::effect::{Effect, LogFile, Outcome};
 use super::log::RunningCall;
 use super::recorder::Recorder;
@@ -154,7 +154,8 @@ impl Recorder {
     /// Begins the scan, after the new file was created.
     fn begin_scan(&mut self, now: Now) {
         let first = [header(&self.policy.identity, now.wall)].into_iter();
-        let first = first.chain(clocks(&self.state, now.wall));
+        let seen: Vec<_> = batches(self.state.seen_records(), now.wall).collect();
+        let first = first.chain(clocks(&self.state, now.wall)).chain(seen);
         self.rewrite.begin_scan(now.instant, first, Cursor::new(&mut self.state));
     }
 

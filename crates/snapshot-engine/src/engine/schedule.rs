@@ -15,7 +15,8 @@ use crate::{Durability, Instant, Now, Position};
 impl Recorder {
     /// Returns the next file operation, if one is due. Only valid while none is in progress.
     pub(super) fn poll_effect(&mut self, now: Now) -> Option<Effect> {
-        let pause = self.fail_missing(now).then_some((Effect::Pause, None));
+        let has_worked = self.fail_missing(now) | self.store_due_sightings(now);
+        let pause = has_worked.then_some((Effect::Pause, None));
         if self.health.stale == Some(Cause::Disabled) {
             return None;
         }
@@ -30,14 +31,16 @@ impl Recorder {
         Some(effect)
     }
 
-    /// Returns when a file operation or a missing node will be due if nothing happens before.
+    /// Returns when a file operation, a missing node or the order of contacts will be due if nothing happens before.
     pub(super) fn poll_timeout(&self) -> Option<Instant> {
         if self.running_call.is_some() {
             return None;
         }
-        let effect_at = self.effect_due_at();
-        let Some(missing_at) = self.missing_due_at() else { return effect_at };
-        Some(effect_at.map_or(missing_at, |at| at.min(missing_at)))
+        let earlier = |one: Option<Instant>, other| match (one, other) {
+            (Some(one), Some(other)) => Some(one.min(other)),
+            _ => one.or(other),
+        };
+        earlier(earlier(self.effect_due_at(), self.missing_due_at()), self.sightings_due_at())
     }
 
     fn effect_due_at(&self) -> Option<Instant> {
