@@ -6,6 +6,7 @@
 mod agent;
 mod network;
 mod promises;
+mod replaced;
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -74,7 +75,11 @@ enum Step {
     Heal,
     /// This many nodes join and fail for good.
     Workers(usize),
+    /// This many nodes join each cluster. They go while its agents are off, so no event reports that.
+    Guests(usize),
     Pause(Duration),
+    /// All contacts are made for at most this long, until the agents that can reach each other are together.
+    Search(Duration),
 }
 
 impl Group {

@@ -115,7 +115,9 @@ fn check_after_failure(mut driver: Driver, call: Call, stale: bool, done: bool) 
         // The good log gets the records of the new file. Nothing else happens before the back-off ends.
         let accepted = driver.engine.progress().accepted;
         driver.advance(500 * MS);
-        assert_eq!(driver.engine.progress().written, accepted, "{call:?}");
+        // The order of contacts may have been accepted since.
+        let progress = driver.engine.progress();
+        assert!([accepted, progress.accepted].contains(&progress.written), "{call:?}");
         // A log this short soon grows by half.
         assert!(no_space || driver.count(Create, from) == 0, "{call:?}");
         assert_eq!(driver.engine.health().stale, None);

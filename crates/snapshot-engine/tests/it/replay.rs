@@ -301,6 +301,11 @@ fn file() -> impl Strategy<Value = Vec<u8>> {
         b"#@failed: c x 9\n",
         b"#@failed: d 1.1.1.1:1 3\r\n",
         b"#@what\n",
+        b"#@seen: a 1 2\n",
+        b"#@seen: a 3 3\n",
+        b"#@seen: b 1 2 3\n",
+        b"#@seen: c 4\n",
+        b"#@seen: d 1 2\r\n",
         b"\xef\xbb\xbf",
         b"alive: ",
         b"x",
@@ -347,6 +352,8 @@ proptest! {
         let rules = Rules { max_failed, ..Rules::hardened(rejoin) };
         let (state, _) = crate::common::decode_with(&file, Mode::Hardened, &policy);
         prop_assert_eq!(model_of(&state), snapshot_model::replay(&file, &rules));
+        let seen = state.seen().map(|(name, runs)| (name.as_bytes().to_vec(), (runs.first, runs.last)));
+        prop_assert!(seen.eq(snapshot_model::seen(&file, rejoin)));
         let (state, report) = crate::common::decode_with(&file, Mode::Serf, &policy);
         prop_assert_eq!(model_of(&state), snapshot_model::replay(&file, &Rules::serf(rejoin)));
         prop_assert_eq!(report.findings_total, snapshot_model::warnings(&file) as u64);
@@ -356,7 +363,7 @@ proptest! {
     fn a_file_without_findings_reads_alike_for_serf_and_us(file in file(), rejoin in any::<bool>()) {
         let (hardened, report) = decode(&file, Mode::Hardened, rejoin);
         let (serf, _) = decode(&file, Mode::Serf, rejoin);
-        if report.findings_total == 0 {
+        if report.findings_total == 0 && !snapshot_model::lowers_sealed_clock(&file, rejoin) {
             prop_assert_eq!(Model { failed: std::collections::BTreeMap::default(), ..model_of(&hardened) }, model_of(&serf));
         }
     }

@@ -262,7 +262,8 @@ fn records_after_the_last_swap_are_the_first_batch_of_the_new_log() {
     assert_eq!(
         lines(&driver.written(LogFile::Log, from)),
         "alive: late 1.1.1.1:1\nalive: during SyncNext 1.1.1.1:1\nalive: during Replace 1.1.1.1:1\n\
-         alive: during SyncDir 1.1.1.1:1"
+         alive: during SyncDir 1.1.1.1:1\n#@seen: during Replace 1 1\n#@seen: during SyncDir 1 1\n\
+         #@seen: during SyncNext 1 1\n#@seen: early 1 1\n#@seen: late 1 1"
     );
     assert_eq!(driver.written(LogFile::Next, from), b"");
     driver.assert_settled();

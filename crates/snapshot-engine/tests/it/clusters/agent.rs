@@ -122,7 +122,7 @@ impl Agent {
         &self.promises
     }
 
-    fn record(&mut self, node: Node, place: Place, is_alive: bool) {
+    pub(super) fn record(&mut self, node: Node, place: Place, is_alive: bool) {
         let (name, addr) = (name(node), address(place));
         let member = member(&name, &addr);
         let event = if is_alive { Event::MemberJoin(member) } else { Event::MemberFailed(member) };

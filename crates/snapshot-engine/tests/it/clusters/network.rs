@@ -71,6 +71,8 @@ impl Network {
             Step::CutOffAll => self.divide(|node| node),
             Step::Heal => self.divide(|_| 0),
             Step::Workers(count) => self.churn(count),
+            Step::Guests(count) => self.add_guests(count),
+            Step::Search(limit) => self.search(limit),
             Step::Pause(time) => self.pause(time),
         }
     }
@@ -160,6 +162,29 @@ impl Network {
             self.tick(TICK);
         }
         self.nodes += workers;
+    }
+
+    fn add_guests(&mut self, count: usize) {
+        let clusters: BTreeSet<_> = self.machines.iter().map(|it| it.cluster).collect();
+        for cluster in clusters {
+            let machines = self.machines.iter_mut().filter(|it| it.cluster == cluster);
+            for agent in machines.filter_map(|it| it.agent.as_mut()) {
+                (self.nodes..self.nodes + count).for_each(|it| agent.record(it, it, true));
+            }
+            self.nodes += count;
+        }
+    }
+
+    fn search(&mut self, limit: Duration) {
+        let end = self.now + limit;
+        let is_apart = |machines: &[Machine]| {
+            let running = || machines.iter().filter(|it| it.agent.is_some());
+            running()
+                .any(|one| running().any(|it| it.side == one.side && it.cluster != one.cluster))
+        };
+        while self.now < end && is_apart(&self.machines) {
+            self.tick(TICK);
+        }
     }
 
     fn pause(&mut self, time: Duration) {

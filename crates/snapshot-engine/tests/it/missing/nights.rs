@@ -67,7 +67,7 @@ fn after_sixty_nights_the_file_has_only_the_last_peers() {
 
     let (alive, longest) = sixty_nights(&without_rule());
     assert_eq!(alive, 11 + 60 * 9);
-    assert!(longest > 30 * MINUTE, "{longest:?}");
+    assert!(longest <= 2 * MINUTE, "{longest:?}");
 }
 
 /// Returns how long the agent stays alone after an outage of a minute, ten days after a stop in which 300 nodes have gone.
@@ -90,5 +90,5 @@ fn heals_after(policy: &Policy) -> Duration {
 #[test]
 fn nodes_that_went_long_ago_do_not_delay_the_end_of_an_outage() {
     let [with, without] = [with_rule(|_| {}), without_rule()].map(|policy| heals_after(&policy));
-    assert!(with <= MINUTE && without > 30 * MINUTE, "{with:?} and {without:?}");
+    assert!(with <= MINUTE && without <= MINUTE, "{with:?} and {without:?}");
 }
