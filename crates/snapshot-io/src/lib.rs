@@ -130,7 +130,7 @@ pub use snapshot_engine::{
     FoundIdentity, Health, Identity, InvalidEvent, InvalidMember, LamportTime, Member, Membership,
     Name, Policy, Position, Progress, Report, State, Stats, UnixMillis, Verdict, Warning,
 };
-pub use snapshot_format::{Addr, InvalidCoordinate, InvalidText, Text};
+pub use snapshot_format::{Addr, InvalidCoordinate, InvalidText, Runs, Text};
 pub use snapshotter::Snapshotter;
 pub use tee::tee;
 #[doc(inline)]

@@ -360,6 +360,10 @@ impl Snapshotter {
         look(&mut self.0.shared.lock().engine)
     }
 
+    pub(crate) fn shared(&self) -> &Arc<Shared> {
+        &self.0.shared
+    }
+
     /// Advances the time of the model checker.
     #[cfg(loom)]
     pub fn advance(&self, by: Duration) {
