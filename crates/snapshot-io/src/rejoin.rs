@@ -1,10 +1,10 @@
 //! Rejoining with a clock: on threads, in tasks or in the event loop of the host.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::task::Waker;
 use std::time::{Duration, Instant};
 
-use snapshot_engine::{Membership, Next, Rejoin};
+use snapshot_engine::{Membership, Name, Next, Rejoin};
 
 use crate::sync::{Condvar, Mutex};
 use crate::{Address, Snapshotter, time};
@@ -26,13 +26,12 @@ pub(crate) use rejoiners::Rejoiners;
 /// the seeds and with the nodes that failed earlier, so that dead nodes delay neither; [`Rejoin`] has the rules.
 /// Failed nodes are forgotten by [`failed_retention`](crate::Options::failed_retention) and
 /// [`max_failed`](crate::Options::max_failed). Only the time of this run in which the host has had another member counts
-/// for the retention. A node that went while the host was off fails only with
-/// [`fail_missing_after`](crate::Options::fail_missing_after).
+/// for the retention. A node that went while the host was off stays in the file, and comes after the nodes that recent
+/// runs have recorded or reached.
 ///
 /// A node or a seed is given up after 24 hours in which the host has had a peer. Only a recorded member is a peer,
-/// because a contact may reach the host itself. So a host with an [`identity`](crate::Options::identity) that records no
-/// members never gives up. Without an identity, a node that answers also counts, until the first join is recorded.
-/// Call [`alone`](Self::alone) after the loss of the last peer, or the 24 hours keep running.
+/// because a contact may reach the host itself. So a host that records no members never gives up. Call
+/// [`alone`](Self::alone) after the loss of the last peer, so that the nodes that were given up are tried again.
 ///
 /// **The rejoiner dials old addresses, at which a node of another cluster may now listen**, and
 /// [`in_cluster`](crate::Identity::in_cluster) checks only the file. So your gossip engine must refuse the nodes of other
@@ -59,6 +58,7 @@ struct Shared {
     schedule: Mutex<Schedule>,
     /// Wakes the threads that wait for a change.
     changed: Condvar,
+    snapshot: Weak<crate::shared::Shared>,
 }
 
 /// The data under the lock.
@@ -92,8 +92,8 @@ impl Snapshotter {
         let rejoin = self.with_engine(|engine| engine.rejoin(now, time::seed()));
         let schedule =
             Schedule { rejoin, origin: Instant::now(), lead: now.instant.0, wakers: Vec::new() };
-        let rejoiner =
-            Rejoiner(Arc::new(Shared { schedule: Mutex::new(schedule), changed: Condvar::new() }));
+        let (schedule, snapshot) = (Mutex::new(schedule), Arc::downgrade(self.shared()));
+        let rejoiner = Rejoiner(Arc::new(Shared { schedule, changed: Condvar::new(), snapshot }));
         self.rejoiners().add(&rejoiner);
         rejoiner
     }
@@ -212,6 +212,16 @@ impl Rejoiner {
                 Step::Contact(Contact::new(self.clone(), attempt, name, addr))
             }
         }
+    }
+
+    /// Lets the next run contact this node early, even if the host records only changes.
+    fn note_seen(&self, name: &[u8]) {
+        let (Some(snapshot), Ok(name)) = (self.0.snapshot.upgrade(), Name::new(name)) else {
+            return;
+        };
+        let mut inner = snapshot.lock();
+        inner.engine.handle_seen(snapshot.now(), name);
+        snapshot.wake_writer(&inner);
     }
 
     /// Changes the schedule, and wakes all runs.

@@ -30,6 +30,9 @@ impl Contact {
     /// An answer does not make a node a member; the event that the host records for it does.
     pub fn finish(mut self, success: bool) {
         self.success = success;
+        if success {
+            self.rejoiner.note_seen(&self.name);
+        }
     }
 
     /// Returns the name of the node, which is empty for a seed.

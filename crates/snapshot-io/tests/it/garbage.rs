@@ -10,7 +10,7 @@ use test_support::temporary;
 use crate::common::DEADLINE;
 
 #[test]
-fn garbage_can_lower_and_raise_a_clock_but_zeros_and_missing_bytes_cannot() {
+fn only_garbage_can_raise_a_clock_and_nothing_lowers_it() {
     let disk = SimStorage::new();
     let open = |disk| Options::new().storage(disk).open("/snapshot").unwrap();
     let (log, _) = open(disk.clone());
@@ -25,11 +25,11 @@ fn garbage_can_lower_and_raise_a_clock_but_zeros_and_missing_bytes_cannot() {
         (clocks.clone().min().unwrap(), clocks.max().unwrap())
     };
     assert_eq!([Fill::Missing, Fill::Zeros].map(range), [(41, 42); 2]);
-    assert!(matches!(range(Fill::Garbage), (..41, 43..)), "{found:?}");
+    assert!(matches!(range(Fill::Garbage), (41, 43..)), "{found:?}");
 }
 
 #[test]
-fn valid_lines_without_a_checksum_overrule_synced_ones_and_count_only_as_torn() {
+fn valid_lines_without_a_checksum_overrule_synced_nodes_and_count_only_as_torn() {
     let (_dir, path) = temporary("serf.snapshot");
     let (log, _) = Options::new().open(&path).unwrap();
     log.record_alive("stays", "10.0.0.1:1").unwrap();
@@ -41,7 +41,7 @@ fn valid_lines_without_a_checksum_overrule_synced_ones_and_count_only_as_torn() 
     fs::write(&path, fs::read_to_string(&path).unwrap() + garbage).unwrap();
 
     let (log, recovery) = Options::new().open(&path).unwrap();
-    assert_eq!((recovery.clocks.event_clock.0, recovery.report.verdict()), (4, Verdict::Torn));
+    assert_eq!((recovery.clocks.event_clock.0, recovery.report.verdict()), (41, Verdict::Torn));
     let nodes: Vec<_> = log.rejoin_candidates(9).iter().map(ToString::to_string).collect();
     assert_eq!(nodes, ["left at 10.0.0.2:1"]);
 }

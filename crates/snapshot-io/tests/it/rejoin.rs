@@ -326,10 +326,10 @@ async fn a_contact_with_itself_is_no_peer_for_an_agent_that_has_recorded_no_memb
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_an_identity_and_members_an_answer_counts_as_a_peer_until_the_agent_is_alone() {
+async fn an_answer_is_no_peer_for_an_agent_without_an_identity() {
     let log = Snapshotter::in_memory();
     let rejoiner = at_reused_address(&log);
-    check_dialled_after_days(&rejoiner, &[]).await;
+    check_dialled_after_days(&rejoiner, &["own:1", "peer:1", "seed:1"]).await;
     rejoiner.member(b"dead", Membership::Gone);
     rejoiner.alone();
     check_dialled_after_days(&rejoiner, &["peer:1", "seed:1"]).await;
@@ -414,4 +414,27 @@ async fn every_run_ends_at_a_leave_and_at_a_close() {
             log.rejoin().with_seeds(["seed:1"]).run(|_, _| panic!("it has ended"));
         }
     }
+}
+
+#[test]
+fn a_host_that_records_only_changes_first_contacts_the_node_that_has_answered() {
+    let options = Options::new().identity(Identity::of_node("own").unwrap());
+    let options = options.storage(SimStorage::new());
+    let run = |act: &dyn Fn(&Snapshotter)| {
+        let (log, _) = options.clone().open("/s").unwrap();
+        act(&log);
+        log.close().wait(Duration::from_secs(60)).unwrap();
+    };
+    run(&|log| {
+        for n in 0..500 {
+            log.record_alive(format!("node-{n}"), format!("host-{n}:1")).unwrap();
+        }
+    });
+    run(&|log| {
+        let rejoiner = log.rejoin();
+        let is_peer = |contact: &snapshot_io::Contact| contact.name() == b"node-123";
+        iter::from_fn(|| rejoiner.poll_contact()).find(is_peer).unwrap().finish(true);
+        log.record_alive("worker", "worker:1").unwrap();
+    });
+    run(&|log| assert_eq!(log.rejoin().poll_contact().unwrap().name(), b"node-123"));
 }
