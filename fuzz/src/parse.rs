@@ -69,9 +69,10 @@ fn check_encoding(record: &Record<'_>) {
     assert_eq!(twice.strip_suffix(b"\n"), Some(&line[..]), "{}", line.escape_ascii());
     // Members choose these texts, so their `Display` must not contain control characters for a terminal.
     let shown = match record {
-        Record::Alive { name, .. } | Record::NotAlive { name } | Record::Node(name) => {
-            name.to_string()
-        }
+        Record::Alive { name, .. }
+        | Record::NotAlive { name }
+        | Record::Node(name)
+        | Record::Seen { name, .. } => name.to_string(),
         Record::Cluster(text) => text.to_string(),
         Record::Comment(text) | Record::Extension(text) => text.to_string(),
         _ => return,

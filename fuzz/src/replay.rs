@@ -32,11 +32,18 @@ pub fn replay(data: &[u8]) {
     for (rejoin, (hardened, report)) in [false, true].into_iter().zip(&hardened) {
         check_report(&file, report);
         assert_same(&model_of(hardened), &snapshot_model::replay(&file, &Rules::hardened(rejoin)));
+        let seen =
+            hardened.seen().map(|(name, it)| (name.as_bytes().to_vec(), (it.first, it.last)));
+        assert!(seen.eq(snapshot_model::seen(&file, rejoin)), "{}", file.escape_ascii());
         check_sealed_records(hardened);
     }
-    let clean = hardened.iter().all(|(_, report)| report.findings_total == 0);
-    for ((hardened, report), (serf, _)) in hardened.iter().zip(&serf) {
-        if report.findings_total == 0 {
+    let is_clean = [false, true].map(|rejoin| {
+        hardened[usize::from(rejoin)].1.findings_total == 0
+            && !snapshot_model::lowers_sealed_clock(&file, rejoin)
+    });
+    let clean = is_clean == [true; 2];
+    for (((hardened, _), (serf, _)), is_clean) in hardened.iter().zip(&serf).zip(is_clean) {
+        if is_clean {
             assert_same(&without_failed(model_of(hardened)), &model_of(serf));
         }
     }

@@ -1,7 +1,7 @@
 //! Encodes generated records in sealed batches and reads them again.
 
 use snapshot_format::{
-    Addr, Coordinate, DIMENSIONS, LamportTime, Name, Record, Sealer, Text, Trust, UnixMillis,
+    Addr, Coordinate, DIMENSIONS, LamportTime, Name, Record, Runs, Sealer, Text, Trust, UnixMillis,
 };
 
 use crate::read::blocks;
@@ -97,6 +97,10 @@ impl<'a> Fields<'a> {
                 name: self.name(),
                 addr: self.addr(),
                 at: UnixMillis(self.number()),
+            },
+            b'S' => Record::Seen {
+                name: self.name(),
+                runs: Runs { first: self.number(), last: self.number() },
             },
             // Comments and extensions have no other constructor than the parser.
             b'x' => Record::parse(self.text()).ok().filter(is_verbatim)?,

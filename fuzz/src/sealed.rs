@@ -66,7 +66,9 @@ fn is_written(record: &Record<'_>) -> bool {
         Record::Alive { name, addr } | Record::Failed { name, addr, .. } => {
             Member::new(name.as_bytes(), addr.as_bytes()).is_ok()
         }
-        Record::NotAlive { name } => Member::new(name.as_bytes(), b"any:1").is_ok(),
+        Record::NotAlive { name } | Record::Seen { name, .. } => {
+            Member::new(name.as_bytes(), b"any:1").is_ok()
+        }
         Record::Clock(time) | Record::EventClock(time) | Record::QueryClock(time) => {
             (LamportTime(1)..=max_clock).contains(time)
         }

@@ -16,6 +16,7 @@ query-clock: 9
 # a person's
 #@failed: f 10.0.0.5:7946 1763867000000
 alive: a [::1]:7946
+#@seen: a 1 2
 not-alive: a
 #@failed: a [::1]:7946 1763867000001
 #@seal
@@ -36,6 +37,8 @@ fn batches() -> Vec<(&'static str, Vec<u8>)> {
     let followed_by = |lines: &[u8]| [SEALED, lines].concat();
     vec![
         ("all", followed_by(b"")),
+        ("old-clock", followed_by(b"event-clock: 9\n#@seal\nevent-clock: 3\n#@seal\nclock: 2\n")),
+        ("seen", followed_by(b"alive: b 1 h:1\n#@seen: b 1 2 3\n#@seal\n#@seen: b 1 4 4\n")),
         ("torn-batch", SEALED[..SEALED.len() - 10].to_vec()),
         ("false-crc", followed_by(b"event-clock: 9\n#@seal: 15 1 00000000\nclock: 10\n")),
         ("false-length", followed_by(b"event-clock: 9\n#@seal: 14 1 00000000\nclock: 10\n")),

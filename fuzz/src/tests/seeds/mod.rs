@@ -160,6 +160,9 @@ fn fields(file: &[u8]) -> Vec<u8> {
             Record::Failed { name, addr, at } => {
                 (b'F', vec![text(name.as_bytes()), text(addr.as_bytes()), number(at.0)])
             }
+            Record::Seen { name, runs } => {
+                (b'S', vec![text(name.as_bytes()), number(runs.first), number(runs.last)])
+            }
             // A seal mark is parsed as an extension. It ends a batch in this format, too.
             _ => (b'.', vec![]),
         };
