@@ -9,6 +9,7 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::ranks::TOP;
 use crate::Instant;
 
 /// The size of [`Group::Latest`]. Each of its nodes waits for up to six attempts per node in it, if all groups are due.
@@ -118,8 +119,11 @@ pub(super) fn regroup(
         let before = |newest: LastAlive| u128::from(newest.ms.abs_diff(at.ms));
         newest_failure.is_some_and(|newest| at < newest && before(newest) > OUTAGE_SPAN.as_millis())
     };
+    // A member of this run is far more promising than a node that only earlier runs have seen.
+    let has_lost_member = last_of(1).is_some_and(|at| at.order > TOP.into());
+    let yields = |at: LastAlive| has_lost_member && (1..=TOP.into()).contains(&at.order);
     let group_of = |at| match at {
-        _ if Some(at) >= last_of_latest => Group::Latest,
+        _ if Some(at) >= last_of_latest && !yields(at) => Group::Latest,
         _ if Some(at) < last_of_recent && is_earlier(at) => Group::Earlier,
         _ => Group::Recent,
     };
