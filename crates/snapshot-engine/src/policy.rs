@@ -72,6 +72,8 @@ pub struct Policy {
     ///   behind a partition. As a failed node it expires and counts towards [`max_failed`](Self::max_failed), so the cluster
     ///   can stay split.
     /// - Until no node is missing, the engine keeps a copy of the alive nodes, and a burst of events takes longer.
+    /// - Without an identity, record the host's own join again after each [`handle_alone`](crate::Rejoin::handle_alone).
+    /// - With [`Durability::Always`], there is a sync for about every hundred nodes that fail.
     pub fail_missing_after: Option<Duration>,
 }
 
