@@ -17,7 +17,6 @@ fn run(path: &Path) -> Result<(), Box<dyn Error>> {
     let source = Arc::clone(&clock);
     let (log, recovery) = Options::new()
         .identity(Identity::of_node("web-1")?.in_cluster("prod")?)
-        .fail_missing_after(Duration::from_secs(5 * 60))
         .clock_source(move || source.time())
         // Unlike `eprintln!`, this does not panic if standard error is closed.
         .on_health(|health| _ = writeln!(stderr(), "snapshot: {health}"))

@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use snapshot_io::sim::{Fill, SimStorage};
+use snapshot_io::sim::SimStorage;
 use snapshot_io::{Event, Options};
 
 #[test]
@@ -12,8 +12,7 @@ fn no_deploy_runs_twice_after_a_power_cut() {
     // The agent is in the middle of the next one when the power fails: any of these disks may be left.
     log.written(log.record(Event::User(42.into()))).wait(Duration::from_secs(5)).unwrap();
     let crashed = disk.process_crash();
-    let images = (1..=50).flat_map(|seed| crashed.crash_images(seed, 64));
-    for image in images.filter(|image| matches!(image.fill, Fill::Missing | Fill::Zeros)) {
+    for image in (1..=50).flat_map(|seed| crashed.crash_images(seed, 64)) {
         let (log, _) = Options::new().storage(image.storage).open("/serf.snapshot").unwrap();
         assert!(log.is_old_event(41));
     }
