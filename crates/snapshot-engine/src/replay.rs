@@ -138,7 +138,7 @@ impl Replay {
     /// Reads common lines up to the first other one. Changes of members may stay in the queue.
     fn usual<'a>(&mut self, lines: &mut Lines<'a>, members: &mut Queue<'a>, trust: Trust) {
         let is_ours = self.is_ours(trust);
-        let Self { sorter, state, report, .. } = self;
+        let Self { sorter, state, report, sealed_clocks, .. } = self;
         let usual = lines.take_common(sorter, |name, addr| {
             state.push(members, state.alive.to(name, addr));
         });
@@ -147,6 +147,7 @@ impl Replay {
         for (clock, last) in [clock, event_clock, query_clock].into_iter().zip(usual.clocks) {
             *clock = last.unwrap_or(*clock);
         }
+        sealed_clocks.handle_times(usual.clocks);
         let [_, event, query] = usual.clocks;
         for record in event.map(Record::EventClock).iter().chain(&query.map(Record::QueryClock)) {
             state.zero_seen.handle(record, is_ours);
@@ -177,6 +178,7 @@ impl Replay {
             self.report.left &= !matches!(record, Record::Alive { .. });
             self.count_usual(1, line.offset + line.len + 1);
             self.state.apply(record);
+            self.sealed_clocks.handle(record);
             self.state.zero_seen.handle(record, self.is_ours(trust));
             return None;
         }

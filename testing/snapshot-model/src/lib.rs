@@ -70,8 +70,8 @@ pub fn lowers_sealed_clock(file: &[u8], rejoin_after_leave: bool) -> bool {
 fn read_file(file: &[u8], rules: &Rules, keeps_sealed_clocks: bool) -> Model {
     let (mut model, mut owner, mut before_leave) = (Model::default(), &b""[..], None);
     let mut added = Added::default();
-    // The values below which the clocks do not fall, and those that the last `leave` has left.
-    let (mut lowest, mut after_leave) = ([0; 3], [0; 3]);
+    // The values below which the clocks do not fall, and what the lines since the last `leave` say on their own.
+    let (mut lowest, mut since_leave) = ([0; 3], None::<Model>);
     for (index, (line, seal)) in lines(file).into_iter().enumerate() {
         added = added.after(line);
         let bom: &[u8] = if rules.hardened && index == 0 { b"\xef\xbb\xbf" } else { b"" };
@@ -89,13 +89,14 @@ fn read_file(file: &[u8], rules: &Rules, keeps_sealed_clocks: bool) -> Model {
         }
         model.read(line, seal, added, rules);
         if is_leave {
-            after_leave = model.clocks();
+            since_leave = Some(Model::default());
+        } else if let Some(since_leave) = &mut since_leave {
+            since_leave.read(line, seal, added, rules);
         }
         if keeps_sealed_clocks && seal == Some(true) && check_seal(line, line).is_some() {
             model.raise(lowest);
-            for at in (0..3).filter(|&at| model.clocks()[at] != after_leave[at]) {
-                lowest[at] = model.clocks()[at];
-            }
+            let sealed = since_leave.as_ref().unwrap_or(&model).clocks();
+            lowest = [0, 1, 2].map(|at| lowest[at].max(sealed[at]));
         }
     }
     model.raise(lowest);

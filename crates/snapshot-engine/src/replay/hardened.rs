@@ -8,7 +8,6 @@ use snapshot_format::{
 };
 
 use super::kind_of;
-use super::sealed_clocks::SealedClocks;
 use crate::{FindingKind, Mode, Replay};
 
 pub(crate) const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
@@ -164,12 +163,11 @@ impl Replay {
                 damaged.or((time > self.policy.max_clock).then_some(FindingKind::ClockTooHigh))
             }
             Record::Leave if self.policy.rejoin_after_leave => {
-                self.sealed_clocks.raise(&mut self.state.clocks);
-                self.sealed_clocks = SealedClocks::after_leave(self.state.clocks);
+                self.sealed_clocks.leave(&mut self.state.clocks);
                 return None;
             }
             Record::Leave => {
-                self.sealed_clocks = SealedClocks::default();
+                self.sealed_clocks.leave(&mut self.state.clocks);
                 self.keep_own_port();
                 None
             }
@@ -193,6 +191,7 @@ impl Replay {
         };
         if refused.is_none() {
             self.state.apply(record);
+            self.sealed_clocks.handle(record);
         } else if refused == Some(FindingKind::ClockTooHigh) {
             self.report.count_poisoned(record);
         }

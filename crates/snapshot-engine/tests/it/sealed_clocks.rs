@@ -18,7 +18,7 @@ fn clocks(file: &[u8], mode: Mode, rejoin: bool) -> [u64; 3] {
 
 #[test]
 fn no_clock_falls_below_its_sealed_value() {
-    for start in [Vec::new(), sealed(b"clock: 7\nleave\n")] {
+    for start in [Vec::new(), sealed(b"clock: 100\nleave\n")] {
         for old in [LOW.to_vec(), sealed(LOW), [sealed(LOW), sealed(b"#\n")].concat()] {
             let file = [&start[..], &sealed(HIGH), &old].concat();
             for rejoin in [false, true] {
