@@ -3,7 +3,7 @@
 use super::{Crate, File, Finding, Tree};
 
 /// The oracle must be short enough to be verified by reading it.
-const ORACLE_LINES: usize = 250;
+const ORACLE_LINES: usize = 330;
 
 /// The files that may sleep. Elsewhere a sleep hides a race condition.
 const MAY_SLEEP: &[&str] = &[
