@@ -102,9 +102,14 @@ impl Agent {
     /// Handles an answer of a node in the gossip, which makes it a member.
     pub(super) fn hear(&mut self, node: Node, place: Place, now: Duration) {
         if self.members.insert(node, (place, now)).is_none_or(|(last, _)| last != place) {
-            self.record(node, place, true);
-            self.promises.join(node, place);
+            self.join(node, place);
         }
+    }
+
+    /// Handles the join of another node.
+    pub(super) fn join(&mut self, node: Node, place: Place) {
+        self.record(node, place, true);
+        self.promises.join(node, place);
     }
 
     /// Handles that a member has failed.
@@ -122,7 +127,7 @@ impl Agent {
         &self.promises
     }
 
-    pub(super) fn record(&mut self, node: Node, place: Place, is_alive: bool) {
+    fn record(&mut self, node: Node, place: Place, is_alive: bool) {
         let (name, addr) = (name(node), address(place));
         let member = member(&name, &addr);
         let event = if is_alive { Event::MemberJoin(member) } else { Event::MemberFailed(member) };

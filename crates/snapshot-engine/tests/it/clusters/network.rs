@@ -169,7 +169,7 @@ impl Network {
         for cluster in clusters {
             let machines = self.machines.iter_mut().filter(|it| it.cluster == cluster);
             for agent in machines.filter_map(|it| it.agent.as_mut()) {
-                (self.nodes..self.nodes + count).for_each(|it| agent.record(it, it, true));
+                (self.nodes..self.nodes + count).for_each(|it| agent.join(it, it));
             }
             self.nodes += count;
         }

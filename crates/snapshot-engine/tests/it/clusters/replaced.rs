@@ -1,5 +1,6 @@
 //! Clusters that are off each night, while most of their nodes are replaced.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use rand::rngs::SmallRng;
@@ -79,21 +80,25 @@ fn history(seed: u64) -> (Settings, Vec<Step>) {
 
 /// `HISTORIES` sets the number of histories, and `--nocapture` shows the times.
 #[test]
-fn random_clusters_with_replaced_peers_become_whole() {
+fn random_clusters_with_replaced_peers_become_whole_unless_a_limit_applies() {
     let count: usize = test_support::number("HISTORIES").unwrap_or(test_support::rounds(200));
     let (mut times, mut split) = (Vec::new(), Vec::new());
     for seed in 0..count as u64 {
         let (settings, steps) = history(seed);
-        match network_after(settings, &steps).reunite(PATIENCE) {
-            Some(time) => times.push(time),
-            None => split.push(seed),
+        let mut network = network_after(settings, &steps);
+        if let Some(time) = network.reunite(PATIENCE) {
+            times.push(time);
+        } else {
+            let limits = network.limits();
+            split.push(
+                limits.unwrap_or_else(|pair| panic!("no limit splits {pair:?}: seed {seed}")),
+            );
         }
     }
     times.sort();
     let [median, most, longest] = [50, 90, 100].map(|it| times[(times.len() - 1) * it / 100]);
     println!("{count} histories: median {median:?}, 90 % {most:?}, longest {longest:?}");
-    println!("{} stay split: {split:?}", split.len());
+    let limits: BTreeSet<_> = split.iter().flatten().collect();
+    println!("{} stay split, at these limits of the guide: {limits:?}", split.len());
     assert!(most <= MINUTE);
-    // Few agents have seeds, so long partitions and moves end about a quarter of the histories at a limit of the guide.
-    assert!(split.len() <= count * 2 / 5);
 }
