@@ -141,7 +141,7 @@ impl Options {
     ///
     /// Five minutes suit most agents, if their gossip engine learns of all members in that time.
     ///
-    /// Without it, a node that goes while the host is off stays alive in the file for ever, and delays each later rejoin.
+    /// Without it, a node that goes while the host is off stays alive in the file for ever, and is dialled last.
     /// With it, such a node fails once the host has had a peer for this long.
     ///
     /// The host must then record every member in each run. A node that is only cut off fails, too, and later expires. So
