@@ -28,6 +28,8 @@ pub(crate) struct Excuse {
     pub(crate) mended: Vec<u8>,
     /// The kinds of findings that can explain a difference, because Serf reads their lines differently.
     pub(crate) causes: BTreeSet<FindingKind>,
+    /// Whether a line would lower a sealed clock. We keep that clock without a finding, and Serf does not.
+    pub(crate) keeps_sealed_clock: bool,
     /// Findings whose lines do not have the damage that they name.
     pub(crate) unjustified: Vec<String>,
     /// The number of all findings.
@@ -71,6 +73,7 @@ pub(crate) fn excuse(file: &[u8], rejoin: bool) -> Outcome<Excuse> {
         }
     })?;
     excuse.add_ports(file, rejoin);
+    excuse.keep_sealed_clocks(file, rejoin);
     // Both readers ignore a last line without a newline, so it stays.
     excuse.mended.extend(decoder.torn().into_iter().flat_map(|torn| torn.bytes));
     Ok(excuse)
@@ -119,6 +122,18 @@ impl Excuse {
 }
 
 impl Excuse {
+    /// Adds the oracle's clocks as the last lines, if the file lowers a sealed one.
+    fn keep_sealed_clocks(&mut self, file: &[u8], rejoin: bool) {
+        self.keeps_sealed_clock = snapshot_model::lowers_sealed_clock(file, rejoin);
+        if self.keeps_sealed_clock {
+            let [clock, event, query] =
+                snapshot_model::replay(file, &Rules::hardened(rejoin)).clocks();
+            self.keep(
+                format!("clock: {clock}\nevent-clock: {event}\nquery-clock: {query}").as_bytes(),
+            );
+        }
+    }
+
     /// Replaces port 0 by the port that the oracle gives the node. For one that a later line changes, any port will do.
     ///
     /// If the oracle does not have the node, as for a file with several ports, a last line removes it.

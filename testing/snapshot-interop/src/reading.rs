@@ -182,7 +182,8 @@ impl Difference {
     /// damaged one.
     fn check(&self, repaired: &View) -> Outcome {
         let Self { ours, library, excuse, .. } = self;
-        if !excuse.causes.is_empty() && excuse.unjustified.is_empty() && repaired == ours {
+        let has_cause = !excuse.causes.is_empty() || excuse.keeps_sealed_clock;
+        if has_cause && excuse.unjustified.is_empty() && repaired == ours {
             return Ok(());
         }
         let (causes, unjustified) = (&excuse.causes, &excuse.unjustified);
