@@ -294,7 +294,7 @@ mod tests {
 
     /// The deterministic tests of the protocol: files below `crates`. A test of random histories may miss a mutant by
     /// chance.
-    const PROTOCOL_TESTS: [(&str, &str); 18] = [
+    const PROTOCOL_TESTS: [(&str, &str); 21] = [
         ("snapshot-engine/tests/it/damage.rs", "-p snapshot-engine --test it damage::"),
         ("snapshot-engine/tests/it/events.rs", "-p snapshot-engine --test it events::"),
         ("snapshot-engine/tests/it/failures.rs", "-p snapshot-engine --test it failures::"),
@@ -322,6 +322,9 @@ mod tests {
         ),
         ("snapshot-io/tests/system/leases.rs", "-p snapshot-io --test system leases::"),
         ("snapshot-io/tests/system/replacement.rs", "-p snapshot-io --test system replacement::"),
+        ("snapshot-io/tests/system/incarnations.rs", "-p snapshot-io --test system incarnations::"),
+        ("snapshot-io/tests/system/power_cuts.rs", "-p snapshot-io --test system power_cuts::"),
+        ("snapshot-io/tests/system/restarts.rs", "-p snapshot-io --test system restarts::"),
     ];
 
     #[test]

@@ -225,8 +225,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "every-join-after-a-leave-written",
         about: "After an ignored leave, each repeated join is written, so a host that polls grows its file.",
         test: "-p snapshot-io --test it returns::",
-        old: "if self.state.apply(&record) || is_first {",
-        new: "if self.state.apply(&record) || is_first || self.not_rejoined.is_some() {",
+        old: "if is_new || is_first {",
+        new: "if is_new || is_first || self.not_rejoined.is_some() {",
     },
     Mutant {
         name: "close-retried-without-the-lock",
