@@ -27,13 +27,13 @@ const UPGRADES: &[(&str, &str, &str)] = &[
 const QUICKSTART: &str = "examples/quickstart/src/main.rs";
 const EXAMPLES: &str = "crates/snapshot-io/examples/";
 
-/// What these programs use besides our libraries. The workspace's lock file chooses the versions.
+/// What these programs use besides our libraries. The workspace's lock file chooses the exact versions.
 const OTHER_DEPENDENCIES: &str = r#"
-foca = { version = "*", default-features = false, features = ["postcard-codec", "std"] }
-rand = { version = "*", default-features = false, features = ["std_rng"] }
-serde = { version = "*", features = ["derive"] }
-tempfile = "*"
-tokio = { version = "*", features = ["macros", "rt", "sync", "time"] }
+foca = { version = "2", default-features = false, features = ["postcard-codec", "std"] }
+rand = { version = "0.10", default-features = false, features = ["std_rng"] }
+serde = { version = "1", features = ["derive"] }
+tempfile = "3"
+tokio = { version = "1", features = ["macros", "rt", "sync", "time"] }
 "#;
 
 /// Builds the examples and the Rust blocks of the READMEs and the guide. Runs the READMEs' blocks and the guide's agent.
