@@ -19,7 +19,7 @@ pub(crate) fn read(file: &Path, known: &[&str]) -> Result<Vec<(String, String)>,
     parse(&read_text(file, SETTINGS_BYTES)?, known)
 }
 
-/// Reads a file in UTF-8 or UTF-16, and fails at the limit.
+/// Reads a file in UTF-8, or in UTF-16 with a byte-order mark, and fails at the limit.
 pub(crate) fn read_text(file: &Path, max_bytes: u64) -> Result<String, String> {
     let mut source = File::open(file).map_err(|error| error.to_string())?.take(max_bytes + 1);
     let mut bytes = Vec::new();

@@ -139,9 +139,9 @@ impl Options {
 
     /// Sets [`Policy::fail_missing_after`], which has the exact rule.
     ///
-    /// Five minutes suit most agents, if their gossip engine learns of all members in that time.
+    /// Most agents do not need it; it keeps the file small. Choose a time in which your engine learns of all members.
     ///
-    /// Without it, a node that goes while the host is off stays alive in the file for ever, and is dialled last.
+    /// Without it, a node that goes while the host is off stays alive in the file for ever.
     /// With it, such a node fails once the host has had a peer for this long.
     ///
     /// The host must then record every member in each run. A node that is only cut off fails, too, and later expires. So
