@@ -2,7 +2,7 @@
 
 use serfsnap_analysis::diagnosis::startup::verdict;
 use serfsnap_files::failure::Outcome;
-use snapshot_engine::{Report, Verdict};
+use snapshot_engine::Report;
 
 use crate::edit;
 use crate::edit::original::{Needs, Original};
@@ -42,7 +42,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
 struct Repair;
 
 impl Edit for Repair {
-    const NEEDS: Needs = Needs { serf_state: true, departures: false };
+    const NEEDS: Needs = Needs { serf_state: true, departures: false, lowered_clock: true };
     const KEEPS_LAST_LINE: bool = true;
 
     fn takes_damage(&self, _report: &Report) -> bool {
@@ -55,7 +55,7 @@ impl Edit for Repair {
 
     /// Lines after the last seal are no damage, because agents write them.
     fn is_needed(&self, plan: &Plan) -> bool {
-        plan.report().verdict() == Verdict::Damaged || plan.report().torn.is_some()
+        plan.is_damaged() || plan.report().torn.is_some()
     }
 
     fn heading(&self, plan: &Plan, done: bool) -> String {

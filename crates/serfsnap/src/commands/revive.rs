@@ -60,7 +60,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
 }
 
 impl Edit for Args {
-    const NEEDS: Needs = Needs { serf_state: true, departures: true };
+    const NEEDS: Needs = Needs { serf_state: true, departures: true, lowered_clock: false };
 
     fn takes_damage(&self, _report: &Report) -> bool {
         true

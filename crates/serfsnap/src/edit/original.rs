@@ -17,6 +17,7 @@ use serfsnap_files::snapshot::rules::{REJOIN_SETTINGS, Reader, policy};
 use serfsnap_files::snapshot::typos::unknown_port;
 use snapshot_engine::{Document, DocumentReader, Mode, Report, State, Verdict};
 use snapshot_format::{Addr, Name};
+use snapshot_io::tools::read_document;
 
 /// What an edit needs besides the state that our reader recovers.
 #[derive(Clone, Copy, Debug)]
@@ -25,6 +26,8 @@ pub(crate) struct Needs {
     pub(crate) serf_state: bool,
     /// The nodes that later lines have removed.
     pub(crate) departures: bool,
+    /// Whether it takes a file in which a later line lowers a sealed clock for Serf, but not for our reader.
+    pub(crate) lowered_clock: bool,
 }
 
 /// The file before an edit, for both settings of `rejoin_after_leave`.
@@ -79,7 +82,10 @@ impl Original {
         let (document, report) = hardened.finish(decoder.torn());
         refuse(path, &report, takes_damage)?;
         let is_damaged = report.verdict() == Verdict::Damaged;
-        let serf = serf.filter(|_| is_damaged).map(|serf| serf.finish(decoder.torn()).0);
+        let mut serf = serf.filter(|_| is_damaged).map(|serf| serf.finish(decoder.torn()).0);
+        if !is_damaged && report.is_sealed() {
+            serf = with_lowered_clock(path, &document, needs)?;
+        }
         let owner = Owner::of_document(argument, &document, &report);
         let torn = decoder.torn();
         let last_line =
@@ -89,7 +95,7 @@ impl Original {
         Ok(Self { document, report, last_line, serf, departures, owner, join_condition })
     }
 
-    /// Returns the state that an unmodified agent recovers. All readers agree on undamaged files.
+    /// Returns the state that an unmodified agent recovers. All readers agree on the nodes of undamaged files.
     pub(crate) fn serf_state(&self, rejoin_after_leave: bool) -> &State {
         self.serf.as_ref().unwrap_or(&self.document).state(rejoin_after_leave)
     }
@@ -97,6 +103,30 @@ impl Original {
     pub(crate) fn is_damaged(&self) -> bool {
         self.serf.is_some()
     }
+}
+
+/// Returns what Serf recovers from a sealed file, if that has other clocks than `ours`. No finding shows this.
+fn with_lowered_clock(
+    path: &OsStr,
+    ours: &Document,
+    needs: Needs,
+) -> Result<Option<Document>, Failure> {
+    let mut input = Input::open(path, Reader::Ours)?;
+    input.silence();
+    let reader = DocumentReader::new(Mode::Serf, &policy(false), random_seed());
+    let (serf, _) = read_document(&mut input, reader).map_err(|error| input.failure(error))?;
+    let differs = |rejoins: &bool| serf.state(*rejoins).clocks() != ours.state(*rejoins).clocks();
+    if !REJOIN_SETTINGS.iter().any(differs) {
+        return Ok(None);
+    }
+    if needs.lowered_clock {
+        return Ok(Some(serf));
+    }
+    let (repair, path) = (Command::new("serfsnap repair").file(path), shown_path(path));
+    Err(Failure::new(format!(
+        "{path}: a later line lowers a sealed clock, which only Serf, Consul and Nomad accept; run `{repair}` first, \
+         which restores the sealed clock, and lower it with `serfsnap set-clock` if you meant to"
+    )))
 }
 
 fn refuse(

@@ -22,7 +22,7 @@ pub(crate) struct Plan {
 /// A command that edits a file.
 pub(crate) trait Edit {
     /// What the edit needs besides the state that our reader recovers.
-    const NEEDS: Needs = Needs { serf_state: false, departures: false };
+    const NEEDS: Needs = Needs { serf_state: false, departures: false, lowered_clock: false };
 
     /// Whether a complete last line is kept if only its newline is missing. Otherwise, a note reports that it is
     /// dropped.
@@ -93,6 +93,11 @@ impl Plan {
         }
         (plan.new_bytes, plan.new_lines) = (bytes, lines);
         Ok(plan)
+    }
+
+    /// Returns whether the file is damaged, or lowers a sealed clock. Only an edit that needs Serf's state knows that.
+    pub(crate) fn is_damaged(&self) -> bool {
+        self.original.is_damaged()
     }
 
     /// Returns the new contents of the file.

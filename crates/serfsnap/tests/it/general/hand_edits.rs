@@ -64,6 +64,21 @@ fn no_edit_writes_a_port_that_the_file_does_not_show() {
     check_text(&format!("inspect {file}"), 0, &["3 alive", "the other nodes have several"]);
 }
 
+#[test]
+fn no_edit_undoes_a_lowered_clock_without_showing_it() {
+    let (_dir, path) = temporary("lowered");
+    let file = quoted(&path);
+    let sealed = test_support::snapshots::sealed(b"alive: a 10.0.0.1:8301\nclock: 9\n");
+    fs::write(&path, [&sealed[..], b"clock: 2\n"].concat()).unwrap();
+    for edit in ["compact --yes", "set-clock --clock 5 --yes"] {
+        check_text(&format!("{edit} {file}"), 2, &["lowers a sealed clock", "serfsnap repair"]);
+    }
+    check_text(&format!("repair --yes {file}"), 0, &["repaired"]);
+    check(&format!("inspect --as consul {file}"), 0, "/clock = 9");
+    check_text(&format!("set-clock --clock 2 --yes {file}"), 0, &["clock"]);
+    check(&format!("inspect {file}"), 0, "/clock = 2");
+}
+
 /// Both editors and crashes leave files without a newline at the end.
 #[test]
 fn a_complete_last_line_without_a_newline_is_kept() {
