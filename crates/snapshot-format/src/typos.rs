@@ -61,6 +61,7 @@ pub fn may_be_mistyped(parsed: &Result<Record<'_>, ParseError>) -> bool {
 ///
 /// Serf ends a line with white space only in a `not-alive` whose name ends with it. So white space there is an editor's
 /// only if the line before has it, too, and that line is of another kind, or has it from an editor.
+/// Empty lines between the two do not count.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct LineEnd {
     number: u64,
@@ -69,10 +70,11 @@ pub struct LineEnd {
 }
 
 impl LineEnd {
-    /// Moves on to this line. The caller may leave out lines that do not end in white space.
+    /// Moves on to this line. The caller may leave out lines that end in anything but white space.
     pub fn advance(&mut self, line: &Line<'_>) {
         let before = if self.number + 1 == line.number { *self } else { Self::default() };
-        *self = Self { number: line.number, ..Self::default() };
+        let kept = if line.len == 0 { before } else { Self::default() };
+        *self = Self { number: line.number, ..kept };
         let is_whole = line.len == line.bytes.len() as u64;
         if !is_whole || !line.bytes.last().is_some_and(u8::is_ascii_whitespace) {
             return;

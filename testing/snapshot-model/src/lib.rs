@@ -324,6 +324,9 @@ struct Added {
 impl Added {
     /// That of the next line. The end of a `not-alive` may belong to its name, unless the line before has the same.
     fn after(self, line: &[u8]) -> Self {
+        if line.is_empty() {
+            return self;
+        }
         let has_name = line.windows(11).any(|window| window == b"not-alive: ");
         let rest = line.strip_suffix(b"\r").unwrap_or(line);
         Self {

@@ -141,6 +141,12 @@ proptest! {
 }
 
 #[test]
+fn an_empty_line_hides_no_white_space_of_an_editor() {
+    let ((nodes, _), ..) = read(b"alive: a 10.0.0.1:1 \n\nnot-alive: a \n", false);
+    assert_eq!(nodes, BTreeMap::new());
+}
+
+#[test]
 fn each_line_that_was_interpreted_is_reported() {
     let file = b"alive: web-1 10.0.0.1\nAlive: web-2 10.0.0.2:8301\nalive: web-3 10.0.0.3:8301\nclock: 5 \n";
     let (state, report) =
