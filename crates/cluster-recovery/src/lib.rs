@@ -13,7 +13,7 @@
 //! | read only Raft's data, or a configuration | [`read::raft`], [`read::Settings`] |
 //! | judge a cluster | [`Plan::new`], a pure function of the facts, which gives the plan of `serfsnap` |
 //! | go back to a snapshot if no log is intact | [`Plan::back_to`] |
-//! | pass further [`Choices`], such as `--any-order` | [`Plan::with_empty_logs`] |
+//! | pass further [`Choices`], such as `--any-order` or `--give-up-snapshot` | [`Plan::with_empty_logs`] |
 //!
 //! ```
 //! use std::path::Path;
@@ -43,9 +43,9 @@ mod plan;
 pub mod read;
 
 pub use crate::details::{
-    AppliedMap, Ballot, ClientState, ConfigDetails, Details, Emptied, GossipDetails, Hole,
-    KeysInRaft, Keystore, OutsideKeyring, Oversized, Owners, RaftDetails, ReadOnly, Snapshot,
-    TermHead, UnreadConfig, Unusable, WalFaults,
+    AppliedMap, Ballot, ClientState, ConfigDetails, Details, Emptied, Entries, GossipDetails, Hole,
+    KeysInRaft, Keystore, OutsideKeyring, Oversized, Owners, RaftDetails, ReadOnly, Reading,
+    Restart, Snapshot, TermHead, UnreadConfig, Unusable, WalFaults,
 };
 pub use crate::empty_log::empty_log;
 pub use crate::facts::{
@@ -53,6 +53,6 @@ pub use crate::facts::{
 };
 pub use crate::log::{Block, Configuration, Log, Position, Server, Store};
 pub use crate::plan::{
-    Action, Cause, Choices, Circumstances, Contacts, Fallback, Kind, Member, Missing, MoveAnswer,
-    Outside, Plan, Reach, Restored, Role, Side, Source, Step, Turn, Verdict,
+    Action, Cause, Choices, Circumstances, Contacts, Fallback, GiveUp, Kind, Member, Missing,
+    MoveAnswer, Outside, Plan, Reach, Restored, Role, Side, Source, Step, Turn, Verdict,
 };

@@ -10,7 +10,7 @@
 //! | [`election`] | Will the newest log win then, or does it need a `peers.json`? |
 //!
 //! [`any_order`] replaces the third with one sentence: every server that can stand for election has the newest log.
-//! The argument needs terms that never fall, so [`terms`] refuses servers whose terms have begun again.
+//! The argument needs terms that never fall, so [`terms`] first mends servers whose terms have begun again.
 //! [`planner`] begins a [`draft`], and [`stages`] runs these modules and the others on it.
 //! At the end, [`outcome`] judges the files that the steps would leave, and [`outside`] lists where else they lead.
 
@@ -24,16 +24,19 @@ mod finish;
 mod gossip;
 mod history;
 mod ids;
+mod kept;
 mod keys;
 mod lists;
 mod logs;
 mod lost;
 mod lost_nodes;
+mod lowering;
 mod new_cluster;
 mod order;
 mod outcome;
 mod outside;
 mod planner;
+mod restart;
 mod restored;
 mod salvage;
 mod stages;
@@ -82,8 +85,12 @@ pub struct Plan {
     pub missing_start_later: bool,
     /// The two histories between which the operator can choose, if the logs may have forked.
     pub sides: Vec<Side>,
-    /// The newest snapshot, if no intact log reaches as far.
+    /// The newest snapshot, if no intact log reaches as far, or builds on it.
     pub fallback: Option<Fallback>,
+    /// The choice against that snapshot, if the servers have taken other writes since their terms began again.
+    pub give_up: Option<GiveUp>,
+    /// Whether the steps change which snapshots Raft loads, so that an undo needs a copy of each `raft`.
+    pub changes_snapshots: bool,
     /// Whether only servers with the newest log can stand for election after the steps.
     pub is_any_order: bool,
     /// Whether a server has lost data, if that decides how to start.
@@ -122,6 +129,18 @@ pub struct Choices {
     pub any_order: bool,
     /// The entry after which all writes are given up; see [`Plan::back_to`].
     pub back_to: Option<u64>,
+    /// The last entry of the snapshot whose writes are given up; see [`Plan::give_up`].
+    pub give_up_snapshot: Option<u64>,
+}
+
+/// Snapshots whose writes the operator can give up, to keep those since the terms began again.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct GiveUp {
+    /// A sentence for people, which names the writes. It quotes names from files, so escape it for a terminal.
+    pub condition: String,
+    /// The value for [`Choices::give_up_snapshot`].
+    pub index: u64,
 }
 
 /// Whether a server was restored, copied, rolled back, wiped or damaged. Without that, Raft is safe in any order.
@@ -282,6 +301,8 @@ pub enum Action {
     EditSnapshot { file: String, owner: Option<Node>, set: Vec<Node>, remove: Vec<String> },
     /// Writes a `peers.json` with these servers. It cannot be undone without a copy of its folder.
     WritePeers { file: String, servers: Vec<Server> },
+    /// Gives the snapshot in the folder `file` the term 1 and the name `to`: in its `meta.json`, and by a rename.
+    LowerTerm { file: String, to: String },
     /// Changes the configuration, which only the operator can do.
     Configure,
     /// Makes the running agent join this gossip address.
@@ -367,7 +388,7 @@ impl Plan {
     /// Refuses the plan for this reason, and withdraws its steps and the choices that it has offered.
     pub fn withdraw(&mut self, why: String) {
         self.refuse(why);
-        (self.fallback, self.needs_other_start) = (None, false);
+        (self.fallback, self.give_up, self.needs_other_start) = (None, None, false);
         self.sides.clear();
         self.kept_logs.clear();
         self.unconfirmed_losses.clear();
@@ -413,6 +434,7 @@ impl Action {
             | Self::Copy { file, .. }
             | Self::Create { file }
             | Self::EditSnapshot { file, .. }
+            | Self::LowerTerm { file, .. }
             | Self::WritePeers { file, .. } => Some(file),
             Self::Configure | Self::Join { .. } => None,
         }

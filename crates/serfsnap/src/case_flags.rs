@@ -43,6 +43,10 @@ pub(crate) struct Flags {
     #[arg(long, value_name = "ENTRY")]
     back_to: Option<u64>,
 
+    /// Agree to lose the writes that only the Raft snapshots up to this entry have, after a deleted log; `doctor` names it
+    #[arg(long, value_name = "ENTRY")]
+    give_up_snapshot: Option<u64>,
+
     /// Empty every stale, damaged or missing log of Raft, so that the servers may start in any order
     #[arg(long)]
     any_order: bool,
@@ -61,17 +65,20 @@ impl Arguments {
 
 impl Flags {
     pub(crate) fn are_given(&self) -> bool {
-        let Self { map, map_file, lost, back_to, any_order, config } = self;
+        let Self { map, map_file, lost, back_to, give_up_snapshot, any_order, config } = self;
         map.len() + lost.len() + config.len() > 0
             || map_file.is_some()
             || back_to.is_some()
+            || give_up_snapshot.is_some()
             || *any_order
     }
 
     /// Makes the plans for these paths, as [`Arguments::cases`] does.
     pub(crate) fn cases(&self, paths: &[OsString], continues: bool) -> Result<Vec<Case>, Failure> {
-        let Self { map, map_file, lost, back_to, any_order, config } = self.clone();
-        Options { map, map_file, lost, back_to, any_order, config }.cases(paths, continues)
+        let Self { map, map_file, lost, back_to, give_up_snapshot, any_order, config } =
+            self.clone();
+        Options { map, map_file, lost, back_to, give_up_snapshot, any_order, config }
+            .cases(paths, continues)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::log::{Position, Server, Store};
+use crate::log::{Log, Position, Server, Store};
 
 /// Further facts of the folder `raft`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +29,9 @@ pub struct RaftDetails {
     /// Whether the entries after the snapshot are unconfirmed ones of a deposed leader, which was sent that snapshot.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_deposed_tail: bool,
+    /// What else the files can mean, if the terms have begun again, or if they look like that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub restart: Option<Restart>,
     /// The beginnings of the newest terms, oldest first.
     pub term_heads: Vec<TermHead>,
     /// The Unix time, in seconds, at which the leader wrote the last entry, if the log has it.
@@ -43,6 +46,71 @@ pub struct RaftDetails {
     pub oversized: Option<Oversized>,
     /// The faults of `raft/wal` in spite of which the log can be read.
     pub wal: WalFaults,
+}
+
+/// The parts of a `raft` that may be of two histories.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Restart {
+    /// The stored entries after the last gap, whether or not a snapshot leads up to them.
+    pub entries: Option<Entries>,
+    /// The log with each single snapshot, and without any if it begins at the first entry.
+    pub readings: Vec<Reading>,
+}
+
+/// Consecutive entries of a log.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Entries {
+    /// The first one.
+    pub first: Position,
+    /// The last one.
+    pub last: Position,
+    /// The first one of each of the newest terms, oldest first.
+    pub terms: Vec<Position>,
+    /// The Unix time, in seconds, at which the leader wrote the last one, if the log has it.
+    pub last_time: Option<u64>,
+}
+
+/// What a server would have if all its snapshots but one moved away.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Reading {
+    /// The folder of that snapshot; `None` if all move away.
+    pub folder: Option<String>,
+    /// Its last entry.
+    pub end: Position,
+    /// The Unix time, in milliseconds, in its name.
+    pub time_ms: Option<u64>,
+    /// The log, unless it would be damaged.
+    pub log: Option<Log>,
+    /// The further facts. They have no `snapshot` if it is damaged.
+    pub details: RaftDetails,
+}
+
+impl Entries {
+    /// Returns the term of one of these entries.
+    pub(crate) fn term_at(&self, index: u64) -> Option<u64> {
+        let first = self.terms.iter().rfind(|first| first.index <= index)?;
+        (index <= self.last.index).then_some(first.term)
+    }
+
+    pub(crate) fn has(&self, entry: Position) -> bool {
+        self.term_at(entry.index) == Some(entry.term)
+    }
+
+    /// Returns whether they begin directly after a snapshot.
+    pub(crate) fn follow(&self, end: Position) -> bool {
+        end.index.checked_add(1) == Some(self.first.index)
+    }
+
+    /// Returns whether one of those after a snapshot has a lower term than it.
+    pub(crate) fn fall_below(&self, end: Position) -> bool {
+        let next = end.index.saturating_add(1);
+        let term =
+            if next <= self.first.index { Some(self.first.term) } else { self.term_at(next) };
+        term.is_some_and(|term| term < end.term)
+    }
 }
 
 /// An intact snapshot of Raft.

@@ -15,6 +15,7 @@
 
 use std::collections::BTreeSet;
 
+use super::kept::Lowering;
 use super::{Action, Cause, Choices, Circumstances, Kind, Plan, Restored, Step, Turn};
 use crate::details::Emptied;
 use crate::facts::{Config, Facts, Gossip, Node, Product, Raft, host_of};
@@ -34,6 +35,10 @@ pub(super) struct Draft<'a> {
     pub(super) choices: Choices,
     /// The plan whose outcome is judged, if this is the second judgement.
     pub(super) first: Option<&'a FirstJudgement>,
+    /// What the servers keep, if their terms have begun again. This draft then ends, and a second one goes on.
+    pub(super) lowering: Option<Lowering>,
+    /// That decision, in the second draft.
+    pub(super) lowered: Option<&'a Lowering>,
     pub(super) plan: Plan,
 }
 
@@ -110,7 +115,16 @@ impl<'a> Draft<'a> {
         agents.sort_by_key(|agent| (&agent.facts.host, &agent.facts.directory, &agent.facts.id));
         let plan =
             Plan { product: Some(product), is_any_order: choices.any_order, ..Plan::default() };
-        Ok(Self { product, agents, circumstances, choices, first: None, plan })
+        Ok(Self {
+            product,
+            agents,
+            circumstances,
+            choices,
+            first: None,
+            lowering: None,
+            lowered: None,
+            plan,
+        })
     }
 
     /// Notes that a refusal may end with or without `--any-order`, whichever this plan lacks, and returns the refusal.

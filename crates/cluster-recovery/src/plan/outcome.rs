@@ -96,7 +96,8 @@ pub(super) fn facts_after<'a>(draft: &Draft<'a>) -> Vec<Cow<'a, Facts>> {
             Action::WritePeers { servers, .. } => {
                 facts.peers_file = Some(PeersFile::Planned(servers.clone()));
             }
-            Action::Configure | Action::Join { .. } => {}
+            // The facts of the draft already have the lowered term.
+            Action::LowerTerm { .. } | Action::Configure | Action::Join { .. } => {}
         }
         facts.details.raft.emptied.clone_from(&agents[step.agent].emptied);
         facts.product = Some(draft.product);
@@ -143,7 +144,7 @@ fn copy(facts: &mut Facts, from: &Facts, product: Product, file: &str) {
 }
 
 fn empty(facts: &mut Facts, term: u64) {
-    facts.details.raft.store = Some(Store::Bolt);
+    (facts.details.raft.store, facts.details.raft.restart) = (Some(Store::Bolt), None);
     facts.details.raft.ballot = Some(Ballot { term, ..Ballot::default() });
     if let Some(log) = salvage::log_of(facts) {
         facts.raft = Raft::Log(log);

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::draft::{Draft, listed};
+use super::kept::Lowering;
 use super::stages::run_stages;
 use super::{
     Choices, Circumstances, Plan, any_order, emptying, history, lost, outcome, outside, stand_ins,
@@ -76,9 +77,25 @@ impl Plan {
         circumstances: Circumstances<'_>,
         choices: Choices,
     ) -> Self {
+        let (plan, lowering) = Self::draft(agents, circumstances, choices, None);
+        let Some(lowering) = lowering else { return plan };
+        let after = agents.iter().enumerate().map(|(number, &(label, facts))| {
+            (label, lowering.kept.get(&number).map_or(facts, |kept| &kept.facts))
+        });
+        Self::draft(&after.collect::<Vec<_>>(), circumstances, choices, Some(&lowering)).0
+    }
+
+    /// Runs the stages. They end early, with a [`Lowering`], if snapshots must change before the logs can be compared.
+    fn draft(
+        agents: &[(&str, &Facts)],
+        circumstances: Circumstances<'_>,
+        choices: Choices,
+        lowered: Option<&Lowering>,
+    ) -> (Self, Option<Lowering>) {
         let stand_ins = stand_ins::of(agents);
         match Draft::new(agents, &stand_ins, circumstances, choices) {
             Ok(mut draft) => {
+                draft.lowered = lowered;
                 let judged = require_edition(agents).and_then(|()| run_stages(&mut draft));
                 let refusal = judged.and_then(|lost| {
                     let after = outcome::facts_after(&draft);
@@ -86,11 +103,12 @@ impl Plan {
                     draft.plan.server_names = lost::names_without_log(&draft);
                     outcome::check(&draft, &after, lost)
                 });
-                draft.finish(refusal.err())
+                let lowering = draft.lowering.take();
+                (draft.finish(refusal.err()), lowering)
             }
             Err(refusal) => {
                 let refusal = require_edition(agents).err().unwrap_or(refusal);
-                Self { refusal: Some(refusal), ..Self::default() }
+                (Self { refusal: Some(refusal), ..Self::default() }, None)
             }
         }
     }

@@ -35,8 +35,8 @@ pub(super) fn log_of(facts: &Facts) -> Option<Log> {
 /// Uses the snapshots of damaged servers in place of their logs, if one has confirmed writes that no intact log has.
 pub(super) fn consider(draft: &mut Draft<'_>) -> Result<(), String> {
     let intact = draft.newest().map(|newest| newest.last);
-    let snapshots =
-        draft.agents.iter().filter_map(|agent| agent.stored.filter(|_| agent.log.is_none()));
+    let damaged = draft.agents.iter().filter(|agent| agent.log.is_none() && !agent.is_discarded);
+    let snapshots = damaged.filter_map(|agent| agent.stored);
     let beyond = snapshots
         .map(|log| log.last)
         .filter(|end| intact.is_none_or(|last| *end > last || end.index > last.index));
@@ -48,7 +48,10 @@ pub(super) fn consider(draft: &mut Draft<'_>) -> Result<(), String> {
             );
             draft.plan.warnings.push(text);
         }
-        (Some(_), ..) => draft.agents.iter_mut().for_each(|agent| agent.log = agent.stored),
+        (Some(_), ..) => {
+            let kept = draft.agents.iter_mut().filter(|agent| !agent.is_discarded);
+            kept.for_each(|agent| agent.log = agent.stored);
+        }
         (None, _, Some(index)) if !ends_at(draft, index) => {
             return Err(format!(
                 "--back-to {index} has no effect, because no snapshot reaches beyond the intact logs; leave it out; to \

@@ -17,7 +17,8 @@ pub(super) fn run_stages(draft: &mut Draft<'_>) -> Result<Lost, String> {
     files::metadata(draft);
     startup::check(draft)?;
     emptying::require_newest(draft)?;
-    terms::refuse_begun_again(draft)?;
+    terms::check_begun_again(draft)?;
+    terms::give_up_other_side(draft);
     logs::check_readable(draft)?;
     // No stage for Raft needs the keys, and a doubt about the data is the more urgent one. For example, with a tie
     // between two keyrings and with forked logs, the refusal is about the fork. So this refusal waits.
@@ -83,6 +84,7 @@ fn plan_election(draft: &mut Draft<'_>, lost: &Lost) -> Result<Option<Vec<Server
         Ok(peers) => peers.as_deref(),
         Err(_) => None,
     };
+    terms::change_snapshots(draft);
     logs::set_snapshots_aside(draft);
     files::peers(draft, peers);
     decision

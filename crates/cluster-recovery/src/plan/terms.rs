@@ -1,41 +1,70 @@
-//! Refuses a plan after which Raft would delete a new snapshot as the oldest.
+//! Finds the servers on which Raft would delete a new snapshot as the oldest, or load an old one in place of new entries.
 //!
 //! Raft sorts its snapshots by term, then by index, then by name, and keeps two. It shortens the log even if it has just
 //! deleted the new snapshot. For a `peers.json`, it writes a snapshot with the term of the last entry, and deletes the
 //! whole log. So the entries must never have a lower term than the snapshot before them.
 //!
-//! They do if a server starts without its `raft.db`, with an empty one, or with a much older one. For example, s1 has a
-//! snapshot up to entry 60 of term 51, and then writes entries 61 to 90 in term 2. A higher current term does not mend
-//! that, and an empty log would discard these entries. The *way out* is a section of `docs/DELETED.md`, which needs two
-//! numbers: the snapshots up to `entry` get the term 1, and later ones with a term above `term` are set aside.
+//! They do if a server starts without its `raft.db` or `raft/wal`, with an empty one, or with a much older one. For
+//! example, s1 has a snapshot up to entry 60 of term 51, and then writes entries 61 to 90 in term 2. A higher current
+//! term does not mend that, and an empty log would discard these entries. [`lowering`](super::lowering) mends it.
 
-use super::draft::{Agent, Draft, listed};
-use super::{Side, lost};
-use crate::facts::{Facts, Raft};
+use super::draft::{Draft, listed};
+use super::lowering::NewHistory;
+use super::restart::{self, Doubt, Restarted};
+use super::{Action, Kind, Side, lost};
 use crate::log::{Log, Position, Server};
 
-const SECTION: &str = "\"Stopped servers\" in docs/DELETED.md";
-
-/// A server whose terms have begun again.
-#[derive(Clone, Copy)]
-struct LowTerm<'a> {
-    facts: &'a Facts,
-    /// The end of the snapshot that it loads, which is of the old terms.
-    snapshot: Position,
-    /// Its last entry of the new terms, if it has one beyond that snapshot.
-    written: Option<Position>,
-}
-
-/// Refuses servers whose terms have begun again, unless an intact log of a high enough term has all that they have.
+/// Ends the draft if terms have begun again, unless an intact log of a high enough term has all that those servers have.
 ///
 /// Such a log passes its term on. This stage comes before any other compares logs, because old terms look newer.
-pub(super) fn refuse_begun_again(draft: &mut Draft<'_>) -> Result<(), String> {
-    let is_covered = |low: LowTerm<'_>| {
-        sound_logs(draft).any(|(_, log)| {
-            log.last.term >= low.snapshot.term && low.written.is_none_or(|end| has_entry(log, end))
+pub(super) fn check_begun_again(draft: &mut Draft<'_>) -> Result<(), String> {
+    let restarted = restart::all(draft, Doubt::None);
+    let (low, sound) = sort_logs(draft, &restarted, Doubt::None);
+    let is_covered = |(_, log): &(usize, &Log)| {
+        let written = Some(log.last).filter(|last| Some(*last) != log.snapshot);
+        sound.iter().any(|(_, other)| {
+            log.snapshot.is_none_or(|end| other.last.term >= end.term)
+                && written.is_none_or(|end| has_entry(other, end))
         })
     };
-    if low_servers(draft).all(|(_, low)| is_covered(low)) { Ok(()) } else { Err(refusal(draft)) }
+    let is_harmless = low.iter().all(is_covered)
+        && !restarted.iter().any(|server| hides_writes(draft, server))
+        && NewHistory::new(&restarted, &sound).rivals(draft).is_empty();
+    if is_harmless { Ok(()) } else { Err(decide(draft, Doubt::Earlier)) }
+}
+
+/// Gives up the intact logs that are named as lost, if the operator has chosen the servers whose terms have begun again.
+pub(super) fn give_up_other_side(draft: &mut Draft<'_>) {
+    for (at, _) in draft.logs() {
+        if draft.lowered.is_some() && lost::is_named(draft, &draft.agents[at]) {
+            let text = format!(
+                "{} is named as lost, so its writes since the split are given up",
+                draft.title(at)
+            );
+            draft.cause(Kind::RaftData, text);
+            draft.discard_log(at);
+        }
+    }
+}
+
+/// Plans the changes of the snapshots of the servers that keep their `raft`.
+pub(super) fn change_snapshots(draft: &mut Draft<'_>) {
+    let Some(lowering) = draft.lowered else { return };
+    draft.cause(Kind::RaftData, lowering.cause.clone());
+    draft.plan.warnings.extend(lowering.warning.clone());
+    draft.plan.changes_snapshots = true;
+    for (at, _) in draft.logs() {
+        let Some(kept) = lowering.kept.get(&draft.agents[at].number) else { continue };
+        // In this order, a server that starts halfway exits, or loads the snapshot that stays.
+        for folder in &kept.moved {
+            draft.move_away(at, folder);
+        }
+        if let Some((from, to)) = &kept.lowered {
+            let (file, to) = (draft.path(at, from), draft.path(at, to));
+            let text = format!("Lower the term of {file} to {}", Position::FIRST_TERM);
+            draft.step(at, Action::LowerTerm { file, to }, text);
+        }
+    }
 }
 
 /// Checks the logs that stay after the election is planned. `peers` are the servers of its `peers.json`.
@@ -44,7 +73,7 @@ pub(super) fn check_election(
     peers: Option<&[Server]>,
 ) -> Result<(), String> {
     // The log that would have passed its term on may have been set aside since.
-    refuse_begun_again(draft)?;
+    check_begun_again(draft)?;
     refuse_low_majority(draft, peers)?;
     if peers.is_some() { refuse_ignored_peers(draft) } else { Ok(()) }
 }
@@ -59,25 +88,19 @@ fn refuse_low_majority(draft: &mut Draft<'_>, peers: Option<&[Server]>) -> Resul
     let low = low.filter(|log| log.has_low_term() && log.snapshot == Some(log.last));
     let ends: Vec<_> = low.map(|log| log.last).collect();
     if 2 * ends.len() > voters.len() && ends.contains(&newest.last) {
-        return Err(refusal(draft));
+        return Err(decide(draft, Doubt::Earlier));
     }
     Ok(())
 }
 
 /// Refuses a `peers.json` whose snapshot Raft would not take for its newest, so that the old voters would stay.
-fn refuse_ignored_peers(draft: &Draft<'_>) -> Result<(), String> {
+fn refuse_ignored_peers(draft: &mut Draft<'_>) -> Result<(), String> {
+    let is_below = |log: &Log| log.snapshot.is_some_and(|end| end.term > log.last.term);
+    if draft.fresh_agents().filter_map(|agent| agent.log).any(is_below) {
+        return Err(decide(draft, Doubt::Deposed));
+    }
     for agent in draft.fresh_agents() {
         let (Some(log), title) = (agent.log, agent.title()) else { continue };
-        if let Some(end) = log.snapshot.filter(|end| end.term > log.last.term) {
-            return Err(format!(
-                "{title} needs a peers.json, but Raft would ignore it: the entries after its snapshot have an older \
-                 term, as unconfirmed ones of a former leader do; add a server with a newer log; or else, if its raft.db \
-                 was never deleted or replaced, move {} out of the data directory, and ask again before any start; if \
-                 it was, {}",
-                agent.facts.path(draft.product, "raft/raft.db"),
-                way_out(title, end.index, log.last.term)
-            ));
-        }
         // With the same last entry, the names decide. They are compared as text, and end with the time in milliseconds.
         let Position { term, index } = log.last;
         let next_ms = draft.circumstances.now.saturating_add(1).saturating_mul(1000);
@@ -95,59 +118,32 @@ fn refuse_ignored_peers(draft: &Draft<'_>) -> Result<(), String> {
     Ok(())
 }
 
-/// Says what keeps the operator from the way out, or else names its servers and its numbers.
-fn refusal<'a>(draft: &mut Draft<'a>) -> String {
-    let low: Vec<_> = low_servers(draft).collect();
-    if let Some(why) = low.iter().find_map(|(at, low)| low.own_fork(draft, *at)) {
-        return why;
-    }
-    let entry = last_old_entry(draft, &low);
-    let written = low.iter().filter_map(|(_, low)| low.written).max();
-    let end = written.unwrap_or(Position { term: Position::FIRST_TERM, index: entry });
-
+/// Asks the operator, or else leaves in the draft what each server keeps. Returns the refusal that ends this draft.
+fn decide(draft: &mut Draft<'_>, doubt: Doubt) -> String {
+    let restarted = restart::all(draft, doubt);
+    let (low, sound) = sort_logs(draft, &restarted, doubt);
+    let history = NewHistory::new(&restarted, &sound);
+    let base = Position { term: Position::FIRST_TERM, index: history.base.unwrap_or_default() };
+    let end = history.end.unwrap_or(base);
     // With lowered snapshots, these logs would still win an election, and erase the new entries.
-    let rivals = sound_logs(draft).filter(|(_, it)| it.last.term > end.term && !has_entry(it, end));
-    let rivals: Vec<_> = rivals.map(|(at, _)| at).collect();
+    let rivals = sound.iter().filter(|(_, it)| it.last.term > end.term && !has_entry(it, end));
+    let rivals: Vec<_> = rivals.map(|(at, _)| *at).collect();
+    let begun = restarted.iter().map(|server| server.at).chain(low.iter().map(|(at, _)| *at));
+    let mut begun: Vec<_> = begun.filter(|at| !rivals.contains(at)).collect();
+    begun.sort_unstable();
+    begun.dedup();
     if !rivals.is_empty() {
-        return choose_side(draft, &low.iter().map(|(at, _)| *at).collect::<Vec<_>>(), &rivals);
+        return choose_side(draft, &begun, &rivals);
     }
-    // A snapshot beside a damaged log would look newer than the new entries, too.
-    let is_old = |agent: &Agent<'a>| match low_term(draft, agent) {
-        Some(_) => true,
-        None => {
-            agent.facts.log().is_none() && agent.stored.is_some_and(|it| it.last.term > end.term)
-        }
-    };
-    let old = servers(draft).map(|(_, agent)| agent).filter(|agent| is_old(agent));
+    match history.lowering(draft) {
+        Ok(lowering) => draft.lowering = Some(lowering),
+        Err(question) => return question,
+    }
     format!(
-        "Raft's terms have begun again, as after a deleted raft.db, so a start, a backup or a peers.json can erase \
-         all writes since; {}",
-        way_out(&listed(old.map(Agent::title)), entry, end.term)
+        "Raft's terms have begun again on {}, and no change of the snapshots mends that; name those servers with \
+         --lost, or restore a backup into a new cluster",
+        listed(begun.iter().map(|at| draft.title(*at)))
     )
-}
-
-fn way_out(servers: &str, entry: u64, term: u64) -> String {
-    format!(
-        "on {servers}, follow {SECTION} with `entry={entry} term={term}`, and ask again with the same flags"
-    )
-}
-
-/// Returns the last entry of the old terms that stays. A later one is of a history that the new entries have replaced.
-fn last_old_entry(draft: &Draft<'_>, low: &[(usize, LowTerm<'_>)]) -> u64 {
-    // Some servers may have taken the way out already.
-    let lowered = sound_logs(draft).filter(|(_, log)| !log.terms.is_empty());
-    let lowered = lowered.filter_map(|(_, log)| log.beginning().filter(|end| end.is_lowered()));
-    let continued = low.iter().filter_map(|(_, low)| low.facts.details.raft.before_low_term);
-    let loaded = |needs_writes: bool| {
-        let counted = low.iter().filter(move |(_, low)| low.written.is_some() || !needs_writes);
-        counted.map(|(_, low)| low.snapshot.index).max()
-    };
-    // Of several, the highest counts, so that no server loses a snapshot on which its entries rest.
-    let continued = continued.max().or_else(|| lowered.map(|end| end.index).min());
-    // A server with an outranked snapshot has all new writes. On another one, a later old snapshot would hide some.
-    let hiding = low.iter().filter(|(_, low)| low.facts.details.raft.outranked.is_some());
-    let continued = continued.or_else(|| hiding.map(|(_, low)| low.snapshot.index).min());
-    continued.or_else(|| loaded(true)).or_else(|| loaded(false)).unwrap_or_default()
 }
 
 /// Asks whether the servers with the low terms keep their data, or their rivals.
@@ -160,74 +156,38 @@ fn choose_side(draft: &mut Draft<'_>, low: &[usize], rivals: &[usize]) -> String
     draft.plan.sides = vec![side(low, rivals), side(rivals, low)];
     let [low, rivals] = [low, rivals].map(|side| listed(side.iter().map(|at| draft.title(*at))));
     format!(
-        "the sides differ: Raft's terms have begun again on {low}, as after a deleted raft.db, but not on {rivals}; \
-         start no server, choose the side whose data counts, and add --lost for each server of the other; {SECTION} \
-         explains this"
+        "the sides differ: Raft's terms have begun again on {low}, as after a deleted raft.db or raft/wal, but not on \
+         {rivals}; start no server, choose the side whose data counts, and add --lost for each server of the other: \
+         the writes since the deletion are on the first side"
     )
 }
 
-/// Returns the given servers that keep their `raft` so far, and are not named as lost.
-fn servers<'d, 'a>(draft: &'d Draft<'a>) -> impl Iterator<Item = (usize, &'d Agent<'a>)> {
-    let servers = draft.agents.iter().enumerate().filter(|(_, agent)| agent.facts.is_server);
-    servers.filter(|(_, agent)| !agent.is_discarded && !lost::is_named(draft, agent))
+/// Returns whether the snapshot that a server would load leaves out new writes that the server has.
+fn hides_writes(draft: &Draft<'_>, server: &Restarted<'_>) -> bool {
+    let facts = draft.agents[server.at].facts;
+    match server.whole {
+        Some(whole) => whole.details.snapshot != facts.details.raft.snapshot,
+        None => server.written.is_some() && facts.log().is_some(),
+    }
 }
 
-fn low_servers<'a>(draft: &Draft<'a>) -> impl Iterator<Item = (usize, LowTerm<'a>)> {
-    servers(draft).filter_map(|(at, agent)| Some((at, low_term(draft, agent)?)))
-}
+/// Servers, each with its intact log.
+type Logs<'a> = Vec<(usize, &'a Log)>;
 
-/// Returns the intact logs of the servers whose terms have not begun again, or have been lowered.
-fn sound_logs<'a>(draft: &Draft<'a>) -> impl Iterator<Item = (usize, &'a Log)> {
-    let sound = servers(draft).filter(|(_, agent)| low_term(draft, agent).is_none());
-    sound.filter_map(|(at, agent)| Some((at, agent.facts.log()?)))
-}
-
-/// Returns the low term of a server, unless its entries are those of a deposed leader, which the next one replaces.
-///
-/// A server with a later old snapshot can look deposed. But then another server has begun again with the same term.
-fn low_term<'a>(draft: &Draft<'a>, agent: &Agent<'a>) -> Option<LowTerm<'a>> {
-    let written_term = |agent: &Agent<'_>| Some(LowTerm::of(agent.facts)?.written?.term);
-    let looks_deposed = |agent: &Agent<'_>| agent.facts.details.raft.has_deposed_tail;
-    let shares_term = |other| !looks_deposed(other) && written_term(other) == written_term(agent);
-    LowTerm::of(agent.facts)
-        .filter(|_| !looks_deposed(agent) || draft.agents.iter().any(shares_term))
+/// Returns the intact logs that cannot go on as they are, and the others.
+fn sort_logs<'a>(
+    draft: &Draft<'a>,
+    restarted: &[Restarted<'a>],
+    doubt: Doubt,
+) -> (Logs<'a>, Logs<'a>) {
+    let logs = restart::servers(draft).filter_map(|(at, agent)| Some((at, agent.facts.log()?)));
+    logs.partition(|(at, log)| {
+        let is_deposed = doubt != Doubt::Deposed && restart::is_deposed(draft, &draft.agents[*at]);
+        (log.has_low_term() && !is_deposed)
+            || restarted.iter().any(|server| server.at == *at && hides_writes(draft, server))
+    })
 }
 
 fn has_entry(log: &Log, entry: Position) -> bool {
     log.term_at(entry.index) == Some(entry.term)
-}
-
-impl<'a> LowTerm<'a> {
-    fn of(facts: &'a Facts) -> Option<Self> {
-        let raft = &facts.details.raft;
-        let snapshot =
-            facts.log().map_or(raft.snapshot.as_ref().map(|it| it.at), |it| it.snapshot)?;
-        let (is_low, written) = match &facts.raft {
-            Raft::Log(log) if log.last != snapshot => (log.has_low_term(), Some(log.last)),
-            Raft::Log(log) => (log.has_low_term() || raft.outranked.is_some(), raft.outranked),
-            // A log that continues an outranked snapshot seems to lack entries.
-            Raft::Damaged(_) => (raft.outranked.is_some(), raft.outranked),
-            Raft::Empty | Raft::Unknown(_) => return None,
-        };
-        is_low.then_some(Self { facts, snapshot, written })
-    }
-
-    /// Describes an outranked snapshot that the log does not continue, but that would be loaded after the way out.
-    ///
-    /// For example, a `peers.json` has moved entries 61 to 90 into that snapshot. The server has then loaded the old
-    /// one, and has written other entries from 61 on.
-    fn own_fork(self, draft: &Draft<'_>, at: usize) -> Option<String> {
-        let (log, Position { term, index }) =
-            self.facts.log().zip(self.facts.details.raft.outranked)?;
-        log.terms.iter().any(|first| first.term > term && first.index <= index).then(|| {
-            format!(
-                "{} has two histories after entry {}, as after a deleted raft.db and a peers.json: the earlier writes \
-                 are in {}, and the later ones in the log; move the one that you give up out of the data directory, \
-                 and ask again before any start",
-                draft.title(at),
-                self.snapshot.index,
-                draft.path(at, &format!("raft/snapshots/{term}-{index}-*"))
-            )
-        })
-    }
 }

@@ -36,6 +36,11 @@ pub trait Files {
         Ok(None)
     }
 
+    /// Returns whether a path is itself a symbolic link, also one that leads nowhere.
+    fn is_link(&self, _path: &Path) -> bool {
+        false
+    }
+
     /// Returns whether two paths are known to lead to the same folder. A copy is not the same.
     fn is_same(&self, _one: &Path, _other: &Path) -> bool {
         false
@@ -125,6 +130,10 @@ impl Files for Disk {
             mode: found.mode() & 0o7777,
             is_link,
         }))
+    }
+
+    fn is_link(&self, path: &Path) -> bool {
+        path.is_symlink()
     }
 
     fn is_same(&self, one: &Path, other: &Path) -> bool {

@@ -7,12 +7,20 @@ use super::files::{Disk, FileKind, Files};
 use super::key_search::KeySearch;
 pub use super::raft_files::RaftError;
 use super::raft_files::{at, has_extension, list, open};
-use super::snapshots::{Snapshots, folder_name};
+use super::snapshots::{Snapshots, folder_name, time_ms};
 use super::summary::{Summary, SummedLog};
 use super::wal::{Segment, Wal};
 use super::window::{Fault, Window, damaged, unknown};
 use super::{ballot, raft_db};
-use crate::{Ballot, Configuration, Log, Position, Raft, RaftDetails, Store, WalFaults};
+use crate::{
+    Ballot, Configuration, Entries, Log, Position, Raft, RaftDetails, Reading, Restart, Snapshot,
+    Store, WalFaults,
+};
+
+/// The number of snapshots with each of which a log is read, if its terms have begun again. Raft keeps two.
+const MAX_READINGS: usize = 8;
+const TOO_MANY: &str = "raft/snapshots: the terms have begun again, and it has more than 8 snapshots; move those that you \
+    have copied there out of the data directory";
 
 /// Returns a summary of the log and the snapshots in `raft_dir`, or `None` if it has neither.
 ///
@@ -40,11 +48,86 @@ pub(super) fn facts(
     search: Option<&KeySearch>,
 ) -> Result<(Raft, RaftDetails), RaftError> {
     let raft_dir = base.join("raft");
-    let mut details = RaftDetails::default();
+    let folders = || Snapshots::read(files, &raft_dir);
+    let (raft, details, entries) = reading(files, base, &folders, search)?;
+    let is_damaged = matches!(raft, Raft::Damaged(_));
+    let Some(loaded) = details.snapshot.as_ref().filter(|_| !matches!(raft, Raft::Unknown(_)))
+    else {
+        return Ok((raft, details));
+    };
+    let falls_below = |entries: &Option<Entries>, end: &Position| {
+        entries.as_ref().is_some_and(|entries| entries.fall_below(*end))
+    };
+    let listed = Snapshots::ends(files, &raft_dir)?;
+    let is_low =
+        |entries| details.has_low_term || listed.iter().any(|(end, _)| falls_below(entries, end));
+    if is_damaged || is_low(&entries) {
+        let entries = stored_entries(files, &raft_dir, loaded)?;
+        if is_low(&entries) {
+            return Ok(match restart(files, base, entries, listed)? {
+                Some(restart) => (raft, RaftDetails { restart: Some(restart), ..details }),
+                None => (Raft::Unknown(TOO_MANY.to_owned()), details),
+            });
+        }
+    }
+    Ok((raft, details))
+}
+
+/// Returns the entries of a log after its last gap, whichever snapshots there are.
+fn stored_entries(
+    files: &dyn Files,
+    raft_dir: &Path,
+    loaded: &Snapshot,
+) -> Result<Option<Entries>, RaftError> {
+    let servers = Configuration { at: Position::default(), servers: loaded.servers.clone() };
+    let mut summary = Summary::new(vec![servers]);
+    summary.allows_gaps = true;
+    match log(files, raft_dir, summary, &mut WalFaults::default()) {
+        Err(error @ RaftError::Io { .. }) => Err(error),
+        summed => Ok(summed.ok().flatten().and_then(|summed| summed.entries)),
+    }
+}
+
+/// Reads the log with each single snapshot. Returns `None` if these are too many.
+fn restart(
+    files: &dyn Files,
+    base: &Path,
+    entries: Option<Entries>,
+    listed: Vec<(Position, PathBuf)>,
+) -> Result<Option<Restart>, RaftError> {
+    if listed.len() > MAX_READINGS {
+        return Ok(None);
+    }
+    let is_whole = entries.as_ref().is_some_and(|entries| entries.first.index == 1);
+    let none = is_whole.then(|| (Position::default(), None));
+    let mut readings = Vec::new();
+    for (end, dir) in listed.into_iter().map(|(end, dir)| (end, Some(dir))).chain(none) {
+        let only = || Snapshots::of(files, dir.iter().cloned().collect());
+        let (raft, details, _) = reading(files, base, &only, None)?;
+        readings.push(Reading {
+            folder: dir.as_deref().map(folder_name),
+            end,
+            time_ms: dir.as_deref().and_then(time_ms),
+            log: if let Raft::Log(log) = raft { Some(log) } else { None },
+            details,
+        });
+    }
+    Ok(Some(Restart { entries, readings }))
+}
+
+/// Returns the facts that the log has with these snapshots, and its entries if it is intact.
+fn reading(
+    files: &dyn Files,
+    base: &Path,
+    snapshots: &dyn Fn() -> Result<Snapshots, RaftError>,
+    search: Option<&KeySearch>,
+) -> Result<(Raft, RaftDetails, Option<Entries>), RaftError> {
+    let raft_dir = base.join("raft");
+    let (mut details, mut entries) = (RaftDetails::default(), None);
     let mut read = || {
         details.store = store(files, &raft_dir)?;
         details.ballot = ballot(files, &raft_dir, details.store)?;
-        let mut snapshots = Snapshots::read(files, &raft_dir)?;
+        let mut snapshots = snapshots()?;
         details.snapshot = snapshots.intact.take();
         details.outranked = snapshots.outranked;
         let terms = details.ballot.as_ref().zip(details.snapshot.as_ref());
@@ -69,7 +152,7 @@ pub(super) fn facts(
         details.term_heads = summed.term_heads;
         details.last_time = summed.last_time;
         details.last_chunk = summed.last_chunk;
-        details.wal = faults;
+        (details.wal, entries) = (faults, summed.entries);
         Ok(Raft::Log(summed.log))
     };
     // The facts must not depend on how the path was typed.
@@ -83,7 +166,7 @@ pub(super) fn facts(
         Err(RaftError::UnknownLayout { path, cause }) => Raft::Unknown(told(&path, &cause)),
         Err(error) => return Err(error),
     };
-    Ok((raft, details))
+    Ok((raft, details, entries))
 }
 
 /// Returns the format of the log by the names of the files. Consul prefers `raft.db` if it has both.
@@ -125,8 +208,21 @@ fn complete_log(
     if let Some(error) = snapshots.unknown {
         return Err(error);
     }
-    let summed = match (log(files, raft_dir, snapshots.usable, search, faults), snapshots.obstacle)
-    {
+    let mut summary = Summary::new(snapshots.usable);
+    summary.search = search;
+    let summed = log(files, raft_dir, summary, faults);
+    let is_needed = |(end, _): &&(Position, PathBuf)| match &summed {
+        Ok(Some(summed)) => !reaches(&summed.log, *end),
+        Ok(None) | Err(RaftError::Damaged { .. }) => end.index > 0,
+        Err(_) => false,
+    };
+    if let Some((_, link)) = snapshots.links.iter().filter(is_needed).max() {
+        return Err(at(link)(unknown(
+            "it is a symbolic link, which Raft does not list, and the log lacks its entries; put the folder itself \
+             in its place, and ask again",
+        )));
+    }
+    let summed = match (summed, snapshots.obstacle) {
         // The log seems to lack its beginning, but the cause is the snapshot that had it.
         (Err(RaftError::Damaged { .. }) | Ok(None), Some(obstacle)) => return Err(obstacle),
         (summed, _) => summed?,
@@ -153,18 +249,15 @@ fn reaches(log: &Log, end: Position) -> bool {
         || (log.last.index >= end.index && term.is_none_or(|first| first.term == end.term))
 }
 
-/// Reads the log that continues the first of these snapshots.
+/// Reads the log that continues the first snapshot of the summary.
 fn log(
     files: &dyn Files,
     raft_dir: &Path,
-    snapshots: Vec<Configuration>,
-    search: Option<&KeySearch>,
+    mut summary: Summary<'_>,
     faults: &mut WalFaults,
 ) -> Result<Option<SummedLog>, RaftError> {
     let (bolt_path, wal_dir) = (raft_dir.join("raft.db"), raft_dir.join("wal"));
-    let has_snapshot = !snapshots.is_empty();
-    let mut summary = Summary::new(snapshots);
-    summary.search = search;
+    let has_snapshot = summary.snapshot_index() > 0;
     let bolt = open(files, &bolt_path)?;
     // Consul ignores `wal` if `raft.db` exists, but the newer entries may be in either.
     if bolt.is_some() && list(files, &wal_dir)?.iter().any(|path| has_extension(path, &["wal"])) {

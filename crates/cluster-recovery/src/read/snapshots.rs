@@ -34,6 +34,10 @@ pub(super) struct Snapshots {
     pub(super) usable: Vec<Configuration>,
     /// The end of the snapshot with the most entries, if Raft sorts it after the intact one because of its term.
     pub(super) outranked: Option<Position>,
+    /// The folders that the server lists, the newest first, each with its last entry.
+    listed: Vec<(Position, PathBuf)>,
+    /// The links to folders, which the server does not list, each with the last entry in its name.
+    pub(super) links: Vec<(Position, PathBuf)>,
     /// The damaged snapshots whose entries the log must have.
     pub(super) damaged: Vec<Damage>,
     /// The reason why the server would not start, or would load wrong data.
@@ -79,8 +83,24 @@ struct Meta {
 
 impl Snapshots {
     pub(super) fn read(files: &dyn Files, raft_dir: &Path) -> Result<Self, RaftError> {
+        Self::of(files, list(files, &raft_dir.join("snapshots"))?)
+    }
+
+    /// Returns [`listed`](Self::listed) alone, without the cost of a checksum.
+    pub(super) fn ends(
+        files: &dyn Files,
+        raft_dir: &Path,
+    ) -> Result<Vec<(Position, PathBuf)>, RaftError> {
         let mut snapshots = Self::default();
-        let listed = snapshots.list(files, &raft_dir.join("snapshots"))?;
+        snapshots.list(files, list(files, &raft_dir.join("snapshots"))?)?;
+        Ok(snapshots.listed)
+    }
+
+    /// Reads these folders as if the server had no others.
+    pub(super) fn of(files: &dyn Files, folders: Vec<PathBuf>) -> Result<Self, RaftError> {
+        let mut snapshots = Self::default();
+        snapshots.list(files, folders)?;
+        let listed: Vec<_> = snapshots.listed.iter().map(|(_, dir)| dir.clone()).collect();
         let all: BTreeSet<_> = listed.iter().collect();
         let mut listed = listed.iter();
         let (mut refused, mut is_misled) = (Vec::new(), false);
@@ -126,27 +146,26 @@ impl Snapshots {
         Ok(snapshots)
     }
 
-    /// Returns the folders whose `meta.json` can be parsed, the newest first.
+    /// Lists the folders whose `meta.json` can be parsed.
     ///
     /// The metadata is read again when it is needed, so that the memory does not grow with that of all folders.
-    fn list(&mut self, files: &dyn Files, folder: &Path) -> Result<Vec<PathBuf>, RaftError> {
-        let mut listed = Vec::new();
-        for dir in list(files, folder)? {
+    fn list(&mut self, files: &dyn Files, folders: Vec<PathBuf>) -> Result<(), RaftError> {
+        for dir in folders {
             if has_extension(&dir, &["tmp"]) || matches!(files.kind(&dir), Ok(FileKind::File)) {
                 continue;
             }
+            let named_end = Name::of(&dir).map(|name| name.end).unwrap_or_default();
+            if files.is_link(&dir) {
+                self.links.push((named_end, dir));
+                continue;
+            }
             match Meta::read(files, &dir) {
-                Ok(meta) => listed.push((meta.end(), dir)),
-                Err(error) => {
-                    self.add_failure(
-                        Name::of(&dir).map(|name| name.end).unwrap_or_default(),
-                        error,
-                    )?;
-                }
+                Ok(meta) => self.listed.push((meta.end(), dir)),
+                Err(error) => self.add_failure(named_end, error)?,
             }
         }
-        listed.sort();
-        Ok(listed.into_iter().rev().map(|(_, dir)| dir).collect())
+        self.listed.sort_by(|one, other| other.cmp(one));
+        Ok(())
     }
 
     /// Notes why a snapshot cannot be used, so that the search for an intact one can go on.
@@ -200,7 +219,7 @@ impl Meta {
         Snapshot {
             folder: folder_name(dir),
             at: self.end(),
-            time: Name::of(dir).and_then(|name| name.time_ms).map(|time_ms| time_ms / 1000),
+            time: time_ms(dir).map(|time_ms| time_ms / 1000),
             servers_index: self.configuration_index,
             servers: self.configuration.sorted(),
         }
@@ -221,6 +240,11 @@ impl Meta {
         };
         check(open(files, path)?).map_err(at(path))
     }
+}
+
+/// Returns the Unix time, in milliseconds, in the name of a snapshot's folder.
+pub(super) fn time_ms(dir: &Path) -> Option<u64> {
+    Name::of(dir)?.time_ms
 }
 
 /// Returns the folder of a snapshot as facts name it.

@@ -6,7 +6,7 @@ use std::num::NonZeroU16;
 use super::entry::{Entry, Servers};
 use super::key_search::KeySearch;
 use super::window::{Fault, damaged, unknown};
-use crate::{Block, Configuration, Log, Position, Store, TermHead};
+use crate::{Block, Configuration, Entries, Log, Position, Store, TermHead};
 
 /// The number of configurations that are kept. It covers the replacement of five servers, and keeps facts small.
 const MAX_CONFIGURATIONS: usize = 16;
@@ -30,6 +30,10 @@ pub(super) struct Summary<'a> {
     snapshot: Position,
     /// The index before the entries that follow the last gap.
     before_entries: u64,
+    /// The term of the first of those entries.
+    first_term: u64,
+    /// Whether entries may be missing, so that the pass only shows which ones are stored.
+    pub(super) allows_gaps: bool,
     /// The term of the entry at the end of the snapshot, if that is another entry than the snapshot has.
     replaced_term: Option<u64>,
     last: Position,
@@ -42,6 +46,8 @@ pub(super) struct Summary<'a> {
 /// The result of a pass: the log, and its part of [`RaftDetails`](crate::RaftDetails).
 pub(super) struct SummedLog {
     pub(super) log: Log,
+    /// The stored entries after the last gap. Their terms begin after a snapshot that has replaced one of them.
+    pub(super) entries: Option<Entries>,
     pub(super) before_low_term: Option<u64>,
     pub(super) has_deposed_tail: bool,
     pub(super) term_heads: Vec<TermHead>,
@@ -80,6 +86,8 @@ impl Summary<'_> {
             snapshot: snapshots.first().map(|snapshot| snapshot.at).unwrap_or_default(),
             snapshots,
             before_entries: 0,
+            first_term: 0,
+            allows_gaps: false,
             replaced_term: None,
             last: Position::default(),
             configurations: VecDeque::new(),
@@ -117,14 +125,14 @@ impl Summary<'_> {
             return Err(damaged(format!("entry {index} is out of order")));
         }
         let known = self.last.index.max(self.snapshot.index);
-        if index - 1 > known {
+        if index - 1 > known && !self.allows_gaps {
             return Err(damaged(format!("entries {} to {} are missing", known + 1, index - 1)));
         }
         let is_replaced = self.last.index == self.snapshot.index && self.last != self.snapshot;
         let follows_gap = !self.has_entries() || index - 1 != self.last.index;
         if follows_gap || is_replaced {
             if follows_gap {
-                self.before_entries = index - 1;
+                (self.before_entries, self.first_term) = (index - 1, term);
             } else {
                 self.replaced_term = Some(self.last.term);
             }
@@ -202,11 +210,19 @@ impl Summary<'_> {
             return Err(damaged("the last entry has a higher term than the server"));
         }
         let continued = self.continued_old_snapshot();
+        let entries = self.has_entries().then(|| Entries {
+            first: Position { term: self.first_term, index: self.before_entries + 1 },
+            last: self.last,
+            terms: self.run.terms.iter().copied().collect(),
+            last_time: self.last_time,
+        });
+        let is_old =
+            |it: &Configuration| it.at.index <= self.before_entries && it.at.term > self.first_term;
         // The leader that sent the snapshot has also passed on its term.
         let has_deposed_tail = self.replaced_term == Some(self.last.term)
             && self.last.term < self.snapshot.term
             && self.snapshot.term <= current_term
-            && continued.is_none_or(Position::is_lowered);
+            && !self.snapshots.iter().any(is_old);
         let last = if self.last.index > self.snapshot.index { self.last } else { self.snapshot };
         let last_time = self.last_time.filter(|_| last == self.last);
         let run = if last == self.last { self.run } else { Run::default() };
@@ -235,6 +251,7 @@ impl Summary<'_> {
         Ok(Some(SummedLog {
             before_low_term: continued.filter(|_| log.has_low_term()).map(|end| end.index),
             has_deposed_tail,
+            entries,
             log,
             term_heads: run.heads.into(),
             last_time,

@@ -246,6 +246,7 @@ impl Outage {
                     )
                 }
                 Action::Configure => "configure".to_owned(),
+                Action::LowerTerm { to, .. } => format!("lower {to}"),
                 Action::Join { address } => format!("join {address}"),
             };
             Some(format!("{} {what}", label(step.agent)))
@@ -936,7 +937,9 @@ fn what_a_server_loads_from_raft_is_checked() {
     alone.check("!entry 45 of s1 is a part of a large value");
     alone.with(&[1], |facts| log(facts).snapshot = Some(at(2, 46))).check("s1 peers=1");
     let trapped = cluster(Consul, 1).with(&[1], |facts| log(facts).snapshot = Some(at(7, 40)));
-    trapped.with(&[1], |facts| facts.details.raft.has_low_term = true).check("!`entry=40 term=2`");
+    trapped
+        .with(&[1], |facts| facts.details.raft.has_low_term = true)
+        .check("!terms have begun again on s1");
     // A former server keeps a log that no other one shares.
     let former = |facts: &mut Facts| {
         (facts.is_server, facts.id) = (false, Some(id(7)));

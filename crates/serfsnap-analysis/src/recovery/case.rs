@@ -35,6 +35,7 @@ pub struct Options {
     pub map_file: Option<OsString>,
     pub lost: Vec<String>,
     pub back_to: Option<u64>,
+    pub give_up_snapshot: Option<u64>,
     pub any_order: bool,
     pub config: Vec<OsString>,
 }
@@ -121,7 +122,6 @@ impl Options {
                 command: &|options, is_last| {
                     options.command(if is_last && is_here { RECOVER } else { DOCTOR }, paths)
                 },
-                has_low_term: &|agent| given[agent].facts.details.raft.has_low_term,
             };
             let flags = Flags { options: self.clone(), mapping: mapping.clone() };
             Ok(Case {
@@ -161,6 +161,7 @@ impl Options {
         let now = now().0 / 1000;
         let mut choices = Choices::default();
         (choices.any_order, choices.back_to) = (self.any_order, self.back_to);
+        choices.give_up_snapshot = self.give_up_snapshot;
         let plan_for = |facts: FactsOf<'_>| {
             let moved = mapping.once(given, facts);
             let circumstances =
@@ -230,9 +231,10 @@ impl Options {
         let maps = self.map.iter().map(|(text, _)| ("map", text.as_bytes()));
         let file = self.map_file.iter().map(|path| ("map-file", path.as_encoded_bytes()));
         let lost = self.lost.iter().map(|word| ("lost", word.as_bytes()));
-        let index = self.back_to.map(|index| index.to_string());
-        let back_to = index.iter().map(|index| ("back-to", index.as_bytes()));
-        let options = maps.chain(file).chain(lost).chain(back_to);
+        let entries = [("back-to", self.back_to), ("give-up-snapshot", self.give_up_snapshot)]
+            .map(|(name, index)| Some((name, index?.to_string())));
+        let entries = entries.iter().flatten().map(|(name, index)| (*name, index.as_bytes()));
+        let options = maps.chain(file).chain(lost).chain(entries);
         let command = Command::new(words);
         let command = if self.any_order { command.flag("any-order") } else { command };
         options.fold(command, |command, (name, value)| command.option(name, value))

@@ -120,7 +120,22 @@ impl Journal {
         let is_salvaged = matches!(self.before.raft, Raft::Damaged(_))
             && now.details.raft.snapshot == self.before.details.raft.snapshot
             && now.log().map_or(snapshot.is_some(), is_at_snapshot);
-        now.raft == self.before.raft || is_salvaged
+        now.raft == self.before.raft || is_salvaged || self.has_other_snapshots(now)
+    }
+
+    /// Returns whether only the snapshots differ, of a server whose terms have begun again.
+    fn has_other_snapshots(&self, now: &Facts) -> bool {
+        let before = &self.before.details.raft;
+        let Some(restart) = &before.restart else { return false };
+        let is_known = |log: &Log| {
+            let stored = restart.entries.iter().map(|entries| entries.last);
+            let mut ends = stored.chain(restart.readings.iter().map(|reading| reading.end));
+            ends.any(|end| end.index == log.last.index)
+        };
+        let is_emptied =
+            |log: &Log| log.snapshot == Some(log.last) && log.current_term == log.last.term;
+        let has_same_vote = now.details.raft.ballot == before.ballot;
+        now.log().map_or(has_same_vote, |log| is_known(log) && (has_same_vote || is_emptied(log)))
     }
 
     pub fn to_bytes(&self, lists: &LongLists) -> Result<Vec<u8>, Failure> {

@@ -6,7 +6,7 @@
 //! - A command that leads to no plan is not offered. The output has the last refusal in its place.
 //! - A command that leads to a plan only after more than three is replaced by those that it would offer.
 
-use cluster_recovery::{Fallback, MoveAnswer, Plan, Product, Restored, Side, Store, Turn};
+use cluster_recovery::{Fallback, GiveUp, MoveAnswer, Plan, Product, Restored, Side, Store, Turn};
 use serfsnap_files::lists::address_map::Map;
 use serfsnap_files::output::escape::shown;
 use serfsnap_files::shell::Command;
@@ -49,8 +49,6 @@ struct Answer {
     flags: Result<Flags, String>,
     /// Whether nothing is left to ask, so that the command may be `recover`.
     is_last: bool,
-    /// The numbers of the agents whose data stays, if the answer chooses a side.
-    keep: Vec<usize>,
 }
 
 /// Tries commands on the agents of one case.
@@ -58,8 +56,6 @@ pub(super) struct Search<'a> {
     pub(super) plan: &'a dyn Fn(&Flags) -> Plan,
     /// Returns the command line. The second argument says whether it may be `recover`.
     pub(super) command: &'a dyn Fn(&Options, bool) -> Command,
-    /// Returns whether an agent has a lower term than its snapshot. The refusal for that has steps by hand.
-    pub(super) has_low_term: &'a dyn Fn(usize) -> bool,
 }
 
 /// The state of one search.
@@ -81,7 +77,7 @@ impl Search<'_> {
     fn follow(&self, flags: &Flags, plan: &Plan, walk: &mut Walk) -> Vec<Offer> {
         walk.path.push(flags.options.clone());
         let mut offers = Vec::new();
-        for Answer { condition, flags, is_last, keep } in answers(flags, plan) {
+        for Answer { condition, flags, is_last } in answers(flags, plan) {
             let offer = |command, commands| Offer {
                 condition: condition.clone(),
                 further: Vec::new(),
@@ -112,9 +108,6 @@ impl Search<'_> {
             match leading.map(|later| later.commands).max() {
                 Some(commands) if commands < MAX_COMMANDS => {
                     offers.push(offer(Ok((self.command)(&next.options, false)), commands + 1));
-                }
-                None if later.is_empty() && keep.into_iter().any(self.has_low_term) => {
-                    offers.push(offer(Ok((self.command)(&next.options, false)), 1));
                 }
                 None if later.is_empty() => offers.push(offer(Err(refusal.clone()), 0)),
                 _ => offers.extend(later.into_iter().map(|later| later.after(&condition, refusal))),
@@ -149,6 +142,7 @@ fn has_steps_by_hand(plan: &Plan) -> bool {
 /// Returns the snapshot that must be restored by hand, if that is all that is left. Nomad's `raft/wal` needs that.
 pub(super) fn restore(plan: &Plan) -> Option<&Fallback> {
     let is_settled = plan.sides.is_empty()
+        && plan.give_up.is_none()
         && plan.unconfirmed_moves.is_empty()
         && plan.open_moves.is_empty()
         && plan.unconfirmed_losses.is_empty();
@@ -172,7 +166,7 @@ fn answers(flags: &Flags, plan: &Plan) -> Vec<Answer> {
     let answer = |condition: &str, is_last: bool, change: &dyn Fn(&mut Options)| {
         let mut flags = flags.clone();
         change(&mut flags.options);
-        Answer { condition: condition.to_owned(), flags: Ok(flags), is_last, keep: Vec::new() }
+        Answer { condition: condition.to_owned(), flags: Ok(flags), is_last }
     };
     let other_start = |options: &mut Options| options.any_order = !options.any_order;
     if plan.refusal.is_none() {
@@ -189,11 +183,10 @@ fn answers(flags: &Flags, plan: &Plan) -> Vec<Answer> {
         let choose = |side: &Side| {
             let members = plan.agents.iter().filter(|member| side.keep.contains(&member.agent));
             let names = listed(members.map(|member| member.title.as_str()));
-            let answer = answer(&format!("To keep the data of {names}"), false, &|options| {
+            answer(&format!("To keep the data of {names}"), false, &|options| {
                 options.lose(&side.lost);
                 options.back_to = side.back_to.or(options.back_to);
-            });
-            Answer { keep: side.keep.clone(), ..answer }
+            })
         };
         plan.sides.iter().map(choose).collect()
     } else if !plan.move_answers.is_empty() {
@@ -201,7 +194,6 @@ fn answers(flags: &Flags, plan: &Plan) -> Vec<Answer> {
             condition: shown(condition.as_bytes()),
             flags: flags.clone().with_moves(moves),
             is_last: false,
-            keep: Vec::new(),
         };
         plan.move_answers.iter().map(choose).collect()
     } else if !plan.unconfirmed_losses.is_empty() {
@@ -216,7 +208,11 @@ fn answers(flags: &Flags, plan: &Plan) -> Vec<Answer> {
         let go_back = |fallback: &Fallback| {
             answer(&way_back(fallback), true, &|options| options.back_to = Some(fallback.at.index))
         };
-        plan.fallback.iter().map(go_back).collect()
+        let give_up = |GiveUp { condition, index, .. }: &GiveUp| {
+            let condition = shown(condition.as_bytes());
+            answer(&condition, false, &|options| options.give_up_snapshot = Some(*index))
+        };
+        plan.give_up.iter().map(give_up).chain(plan.fallback.iter().map(go_back)).collect()
     }
 }
 

@@ -41,10 +41,11 @@ impl Record {
         let facts = &case.given[agent].facts;
         // Without these choices, an empty log only takes the place of one that the cluster does not need.
         let needs_old_logs = case.plan.is_any_order || case.plan.fallback.is_some();
-        let keeps_logs = case.plan.steps.iter().any(|step| {
-            matches!(step.action, Action::WritePeers { .. })
-                || (needs_old_logs && step.empty_log_term.is_some())
-        });
+        let keeps_logs = case.plan.changes_snapshots
+            || case.plan.steps.iter().any(|step| {
+                matches!(step.action, Action::WritePeers { .. })
+                    || (needs_old_logs && step.empty_log_term.is_some())
+            });
         let mut others = Vec::new();
         if let Some(product) = case.plan.product.filter(|_| facts.is_server) {
             let small = layout::server_files(product);

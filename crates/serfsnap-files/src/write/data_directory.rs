@@ -52,7 +52,8 @@ impl DataDirectory {
             let is_stuck = matches!(action, Action::MoveAway { .. })
                 && (tree::is_elsewhere(&path.join(file), path)
                     || tree::is_elsewhere(&folder, path));
-            if !is_plain(file) || is_stuck {
+            let is_odd = matches!(action, Action::LowerTerm { to, .. } if !is_plain(to));
+            if !is_plain(file) || is_odd || is_stuck {
                 return Err(Failure::at(
                     path.join(file).as_os_str(),
                     "it has an unusual name, is a link, or is on another disk, so move or copy its content by hand \
@@ -161,6 +162,21 @@ impl DataDirectory {
             fs::rename(&from, &to)?;
         }
         sync_name(&to).and_then(|()| sync_name(&from))
+    }
+
+    /// Replaces a file of a folder with what `edit` makes of it, and renames the folder, unless that is done.
+    pub fn edit_and_rename(
+        &self,
+        [folder, to]: [&str; 2],
+        name: &str,
+        edit: impl FnOnce(&[u8]) -> io::Result<Vec<u8>>,
+    ) -> io::Result<()> {
+        let (from, to) = (self.path.join(folder), self.path.join(to));
+        if from.try_exists()? {
+            self.replace(&from.join(name), &edit(&fs::read(from.join(name))?)?)?;
+            fs::rename(&from, &to)?;
+        }
+        sync_name(&to)
     }
 
     /// Moves a folder away, and puts one with this single file in its place, unless the old one has already moved.

@@ -27,6 +27,7 @@ use crate::case_output::{self, json};
 /// Carry out the plan of `doctor`, so that stopped Consul or Nomad agents serve again.
 ///
 /// It mends gossip snapshots, node ids and keyrings, and writes a peers.json only if no start order is enough.
+/// After a deleted raft.db or raft/wal, it lowers the term of the snapshot on which the writes since then rest.
 /// With --any-order, it empties every stale log, so that the servers may then start in any order.
 /// It never writes into an existing log of Raft and deletes nothing: old files go to serfsnap-recover/ in the data directory,
 /// from where --undo restores them. After an interruption, run the same command again.
@@ -272,6 +273,9 @@ fn apply(
         Action::WritePeers { file, servers } => {
             directory.write(file, peers_file(servers).as_bytes())
         }
+        Action::LowerTerm { file, to } => {
+            directory.edit_and_rename([file, to], "meta.json", |meta| lowered(meta, to))
+        }
         Action::Configure | Action::Join { .. } => Ok(()),
     }
 }
@@ -282,6 +286,14 @@ fn empty_log_in<'a>(case: &'a Case, agent: usize, folder: &str) -> Option<(&'a s
         let name = step.action.file()?.strip_prefix(folder)?.strip_prefix('/')?;
         Some((name, step.empty_log_term?))
     })
+}
+
+/// Returns the `meta.json` that a snapshot needs for the term 1, and for this folder.
+fn lowered(meta: &[u8], folder: &str) -> io::Result<Vec<u8>> {
+    let mut meta: serde_json::Map<_, _> = serde_json::from_slice(meta)?;
+    meta.insert("ID".to_owned(), folder.rsplit('/').next().into());
+    meta.insert("Term".to_owned(), 1.into());
+    Ok(serde_json::to_vec(&meta)?)
 }
 
 /// Returns the content of a `peers.json` for Raft protocol 3.

@@ -85,8 +85,7 @@ fn follow(
     let arguments = path.last().unwrap().clone();
     let (code, output) = doctor(&arguments);
     let (has_plan, offers) = (code != 2, offered(&output));
-    let has_steps_by_hand =
-        ["\n  1. ", " --undo ", "`entry="].iter().any(|words| output.contains(words));
+    let has_steps_by_hand = ["\n  1. ", " --undo "].iter().any(|words| output.contains(words));
     let fault = match () {
         () if has_plan || has_steps_by_hand => None,
         () if pasted > 0 && offers.is_empty() => Some("an offered command is refused"),

@@ -9,6 +9,7 @@ use std::process::Output;
 use tempfile::TempDir;
 use test_support::quoted;
 
+use super::low_term::Site;
 use crate::common::kernel::Case;
 use crate::common::nobody::NOBODY;
 use crate::common::{assert_code, copy_program, corpus, stderr, stdout};
@@ -110,6 +111,27 @@ fn a_recovery_continues_after_a_crash_or_an_error_at_any_change() {
     let outage = "rm -r s1/server/raft; truncate -s 5000 s2/server/raft/raft.db";
     let any_order = "./serfsnap recover --yes --assume-stopped --any-order --lost s1,s2 s1 s2 s3";
     let more = interrupt_recovery(outage, any_order, &["Move ", "empty log", "peers.json with"]);
+    assert!(more > 10, "only {more} changes");
+    case.proof(&format!("stops={}", stops + more));
+}
+
+#[test]
+fn a_recovery_that_lowers_terms_continues_after_a_crash_or_an_error_at_any_change() {
+    let case = Case("lowering-crash");
+    if !case.can_trace() {
+        return;
+    }
+    let site = Site::new(&[
+        "51-40 51-60 | 61-90@2 | 2",
+        "51-60 51-80 | 61-90@2 | 2",
+        "51-60 2-85 | 81-90@2 | 2",
+    ]);
+    let outage = format!("rm -r s?; cp -R {}/s? .", quoted(site.root()));
+    let recover = |flag| format!("./serfsnap recover --yes --assume-stopped {flag} s1 s2 s3");
+    let stops =
+        interrupt_recovery(&outage, &recover("--give-up-snapshot 80"), &["Move ", "Lower "]);
+    assert!(stops > 10, "only {stops} changes");
+    let more = interrupt_recovery(&outage, &recover("--back-to 80"), &["Move ", "empty log"]);
     assert!(more > 10, "only {more} changes");
     case.proof(&format!("stops={}", stops + more));
 }

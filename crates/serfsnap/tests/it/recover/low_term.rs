@@ -5,14 +5,13 @@ mod live;
 mod site;
 
 use std::fs;
-use std::os::unix::fs::{MetadataExt, chown};
-use std::path::Path;
-use std::process::Output;
+use std::os::unix::fs::{MetadataExt, chown, symlink};
 
-use test_support::{command, manual, names_in, paths_in, skip, write_file};
+use test_support::{names_in, paths_in, skip, write_file};
 
-use self::site::{MOVE, Site};
-use crate::common::{assert_code, contents, stderr, stdout};
+use self::site::MOVE;
+pub(super) use self::site::Site;
+use crate::common::offers::offered;
 
 /// A server that has begun again after entry 60, and has written 30 entries since.
 const WRITTEN: &str = "51-40 51-60 | 61-90@2 | 2";
@@ -23,43 +22,38 @@ const WAITING: &str = "51-40 51-60 | | 3";
 /// A leader of term 2 that was sent a snapshot.
 const DEPOSED: &str = "3-60 | 1-70@2 | 3";
 const ALONE: &str = "--lost s2,s3";
-const ALL: &str = "s1.global, s2.global and s3.global";
-const SECTION: &str = "\"Stopped servers\" in docs/DELETED.md";
+/// A server that has a later old snapshot than that on which its new entries rest.
+const HIDING: &str = "51-60 51-80 | 61-90@2 | 2";
+const KEPT: &str = "1-60 to 2-90";
 
-/// Returns the numbers that a refusal has for the way out.
-pub(crate) fn numbers(refusal: &str) -> Option<&str> {
-    refusal.split('`').find(|part| part.starts_with("entry="))
-}
-
-/// Returns the part of a refusal that names the servers for the way out.
-pub(crate) fn named(refusal: &str) -> &str {
-    refusal.split_once(", follow ").and_then(|(before, _)| before.rsplit_once(" on ")).unwrap().1
-}
-
-/// Takes the way out in a folder `raft`, as the manual has it.
+/// Checks the snapshots and the last entry of each server after `recover`, and that an undo brings back every file.
 #[track_caller]
-pub(crate) fn lower_terms(raft: &Path, numbers: &str) {
-    let output = paste(&raft.join("snapshots"), numbers);
-    assert_code(&output, 0);
-    assert_eq!((stdout(&output).as_str(), stderr(&output).as_str()), ("Done\n", ""));
-}
-
-/// Pastes some lines and then the block. Its `sync` would wait for the files of all other tests.
-fn paste(folder: &Path, first: &str) -> Output {
-    let script = format!("sync() {{ :; }}\n{first}\n{}", manual::block("lower-terms"));
-    command("sh").args(["-c", &script]).current_dir(folder).output().unwrap()
-}
-
-/// Checks the refusal, takes the way out, and checks the snapshots and the last entry of each server after `recover`.
-#[track_caller]
-fn check(servers: &[&str], flags: &str, expect: [&str; 2], after: &str) {
+fn check(servers: &[&str], flags: &str, after: &str) {
     let site = Site::new(servers);
-    let refusal = site.refusal(flags);
-    assert!(refusal.contains(SECTION), "{refusal}");
-    assert_eq!([named(&refusal), numbers(&refusal).unwrap()], expect, "{refusal}");
-    site.take_way_out(&refusal);
+    let before = site.agent_files();
     site.recover(flags);
-    assert_eq!(site.summary(), after);
+    assert_eq!(site.summary(), after, "{servers:?} {flags}");
+    site.undo();
+    assert!(site.agent_files() == before, "{servers:?} {flags} cannot be undone");
+}
+
+/// Checks that only consent sets a snapshot aside, which ends at the last of these `entries`. Then as [`check`].
+#[track_caller]
+fn check_consent(servers: &[&str], flags: &str, entries: [u64; 2], after: &str) {
+    let (site, [first, last]) = (Site::new(servers), entries);
+    for slip in [String::new(), format!("--give-up-snapshot {last}0")] {
+        let refusal = site.refusal(&format!("{flags} {slip}"));
+        assert!(refusal.contains(&format!("-{last}-")), "{refusal}");
+    }
+    let offers = &site.doctor(flags)["offers"];
+    let [keep, back] = [0, 1].map(|at| offers[at].to_string());
+    assert!(keep.contains(&format!("give up the writes of entries {first} to {last}")), "{keep}");
+    assert!(keep.contains(&format!("--give-up-snapshot={last}")), "{keep}");
+    assert!(
+        back.contains(&format!("--back-to={last}")) && back.contains("lose all later"),
+        "{back}"
+    );
+    check(servers, &format!("{flags} --give-up-snapshot {last}"), after);
 }
 
 /// Checks that `doctor` has a plan, and no word of terms that have begun again.
@@ -70,76 +64,117 @@ fn check_plan(servers: &[&str], flags: &str) {
 }
 
 #[test]
-fn the_way_out_keeps_the_new_entries() {
-    let (one, numbers, kept) = ("s1.global", "entry=60 term=2", "1-40 1-60 to 2-90");
-    let all = [kept; 3].join(", ");
+fn a_lowered_term_keeps_the_new_entries() {
     for flags in ["", MOVE, "--any-order"] {
-        check(&[WRITTEN; 3], flags, [ALL, numbers], &all);
+        check(&[WRITTEN; 3], flags, &[KEPT; 3].join(", "));
     }
-    check(&[WRITTEN], ALONE, [one, numbers], kept);
+    check(&[WRITTEN], ALONE, KEPT);
     // Elections have raised the current term.
-    check(&["51-40 51-60 | 61-90@2 | 100"], ALONE, [one, numbers], kept);
+    check(&["51-40 51-60 | 61-90@2 | 100"], ALONE, KEPT);
     // A much older log was put back.
-    check(
-        &["51-40 51-60 | 1-20@2 61-90@3 | 3"],
-        ALONE,
-        [one, "entry=60 term=3"],
-        "1-40 1-60 to 3-90",
-    );
+    check(&["51-40 51-60 | 1-20@2 61-90@3 | 3"], ALONE, "1-60 to 3-90");
     // No server has a new entry yet.
-    let waiting = ["1-40 1-60 to 1-60"; 3].join(", ");
-    check(&[WAITING; 3], "", [ALL, "entry=60 term=1"], &waiting);
+    check(&[WAITING; 3], "", &["1-60 to 1-60"; 3].join(", "));
+    check(&[WAITING, WAITING, "51-40 | | missing"], "", "1-60 to 1-60, 1-60 to 1-60, none");
+    check(&[WRITTEN, WRITTEN, WAITING], "", &format!("{KEPT}, {KEPT}, 1-60 to 1-60"));
+    // A failed backup has shortened the third log.
+    check(&[WRITTEN, WRITTEN, "51-40 51-60 | 86-90@2 | 2"], "", &format!("{KEPT}, {KEPT}, none"));
 }
 
 #[test]
-fn a_server_with_only_old_data_does_not_win() {
-    let check = |third, flags, after| {
-        let after = format!("1-40 1-60 to 2-90, 1-40 1-60 to 2-90, {after}");
-        check(&[WRITTEN, WRITTEN, third], flags, [ALL, "entry=60 term=2"], &after);
+fn a_later_old_snapshot_moves_away_only_with_consent() {
+    let check = |third, after| {
+        check_consent(
+            &[WRITTEN, WRITTEN, third],
+            "",
+            [61, 80],
+            &format!("{KEPT}, {KEPT}, {after}"),
+        );
     };
-    check(WAITING, "", "1-40 1-60 to 1-60");
-    check("51-60 51-80 | | 3", "", "1-60 to 1-60");
-    check("51-60 51-80 | 61-90@2 | 2", "", "1-60 to 2-90");
-    // With a current term above the old ones, these look like the log of a deposed leader.
-    check("51-60 51-80 | 61-90@2 | 100", "", "1-60 to 2-90");
-    check("51-40 51-80 | 61-90@2 | 100", "", "none");
-    check("51-60 51-80 | 61-75@2 | 2", "", "1-60 to 2-75");
-    check("51-60 51-80 | | missing", "", "none");
-    // A failed backup has shortened this log.
-    check("51-40 51-60 | 86-90@2 | 2", "", "none");
-}
-
-#[test]
-fn a_snapshot_that_the_server_needs_stays() {
-    let check = |server, numbers, after| check(&[server], ALONE, ["s1.global", numbers], after);
-    // An old snapshot hides a new one, whichever has the later time.
-    for server in ["51-40-1 2-90-2 | 86-95@2 | 2", "51-40-2 2-90-1 | 86-95@2 | 100"] {
-        check(server, "entry=40 term=2", "1-40 2-90 to 2-95");
-    }
-    check("51-40 2-90 | 41-95@2 | 2", "entry=40 term=2", "1-40 2-90 to 2-95");
-    check("51-40 2-90 | | 2", "entry=40 term=2", "1-40 2-90 to 2-90");
-    // Old snapshots were copied into a new cluster.
-    check("51-40 51-60 | 1-90@2 | 2", "entry=60 term=2", "1-40 1-60 to 2-90");
-    check("51-60 2-30 | 31-90@2 | 2", "entry=60 term=2", "1-30 1-60 to 2-90");
-    let copied = ["51-40 51-60 | 1-90@2 | 2", "51-70 51-80 | 75-90@2 | 2"];
-    assert_eq!(numbers(&Site::new(&copied).refusal("")), Some("entry=80 term=2"));
-}
-
-#[test]
-fn a_later_old_snapshot_is_not_kept_beside_a_hidden_new_one() {
+    check("51-60 51-80 | | 3", "1-60 to 1-60");
+    check(HIDING, KEPT);
+    check("51-60 51-80 | 61-75@2 | 2", "1-60 to 2-75");
+    check("51-60 51-80 | | missing", "none");
+    // With a current term above the old ones, these look like the logs of a deposed leader or of a follower.
+    check("51-60 51-80 | 61-90@2 | 100", KEPT);
+    check("51-40 51-80 | 61-90@2 | 100", "none");
+    check("51-80 | 61-90@2 | 100", "none");
+    check("51-60 51-80 | 61-75@2 | 100", "1-60 to 2-75");
+    check_consent(&[HIDING], ALONE, [61, 80], KEPT);
+    self::check(&[WRITTEN, WRITTEN, HIDING], "--back-to 80", "none, none, 51-80 to 51-80");
     // A backup has shortened every log. That of the third server now begins inside its later old snapshot.
     let (hidden, later) = ("51-55 2-82 | 78-102@2 | 2", "51-55 51-86 | 78-102@2 | 2");
-    let (expect, kept) = ("entry=55 term=2", "1-55 2-82 to 2-102");
-    check(&[hidden, hidden, later], "", [ALL, expect], &format!("{kept}, {kept}, none"));
-    assert_eq!(numbers(&Site::new(&[later, hidden, later]).refusal("")), Some(expect));
+    check_consent(&[hidden, hidden, later], "", [56, 86], "2-82 to 2-102, 2-82 to 2-102, none");
 }
 
 #[test]
-fn a_server_that_was_left_out_of_the_way_out_gets_the_same_entry() {
+fn a_later_old_snapshot_is_found_after_elections_have_reached_its_term() {
+    for (entries, end) in
+        [("61-90@2 91-95@6", "6-95"), ("61-70@2 71-95@6", "6-95"), ("61-90@2 91-95@7", "7-95")]
+    {
+        let [sound, hiding] =
+            ["6-40 6-60", "6-60-1200 6-80-1100"].map(|it| format!("{it} | {entries} | 7"));
+        let after = format!("6-40 6-60 to {end}, 6-40 6-60 to {end}, 6-60 to {end}");
+        check_consent(&[&sound, &sound, &hiding], "", [61, 80], &after);
+    }
+}
+
+#[test]
+fn new_writes_that_no_log_has_in_full_are_given_up_only_with_consent() {
+    let short = "51-40 51-55 | 78-102@2 | 2";
+    for (third, end) in [
+        ("51-55 51-86 | 78-102@2 | 2", 86),
+        ("51-55 51-86 | 78-102@2 | 100", 86),
+        ("51-55 51-206 | 78-102@2 | 2", 206),
+        ("51-55 51-206 | | 2", 206),
+        // By chance, this log begins directly after the later snapshot.
+        ("51-55 51-86 | 87-102@2 | 2", 86),
+    ] {
+        let servers = [short, short, third];
+        let refusal = Site::new(&servers).refusal("");
+        assert!(
+            refusal.contains(&format!("lose all later writes, use --back-to {end}")),
+            "{refusal}"
+        );
+        check(&servers, &format!("--back-to {end}"), &format!("none, none, 51-{end} to 51-{end}"));
+    }
+}
+
+#[test]
+fn a_new_snapshot_stays_in_place_of_an_old_one_that_hides_it() {
+    for server in [
+        "51-40-1 2-90-2 | 86-95@2 | 2",
+        "51-40-2 2-90-1 | 86-95@2 | 100",
+        "51-40 2-90 | 41-95@2 | 2",
+    ] {
+        check(&[server], ALONE, "2-90 to 2-95");
+    }
+    check(&["51-40 2-90 | | 2"], ALONE, "2-90 to 2-90");
+    check(&["51-40 2-90 | | missing"], &format!("{ALONE} --back-to 90"), "2-90 to 2-90");
+}
+
+#[test]
+fn snapshots_that_were_copied_into_a_new_cluster_need_a_choice() {
+    for (server, after) in [
+        ("51-40 51-60 | 1-90@2 | 2", " to 2-90"),
+        ("51-40 51-60 | 1-90@2 | 100", " to 2-90"),
+        ("51-40 51-60 | 1-30@2 | 2", " to 2-30"),
+        ("51-60 2-30 | 31-90@2 | 2", "2-30 to 2-90"),
+        ("51-60 2-80 | 50-90@2 | 2", "2-80 to 2-90"),
+    ] {
+        check_consent(&[server], ALONE, [1, 60], after);
+        check(&[server], &format!("{ALONE} --back-to 60"), "51-60 to 51-60");
+    }
+    check_consent(&["51-40 51-60 | 1-90@2 | 2"; 3], "", [1, 60], &[" to 2-90"; 3].join(", "));
+}
+
+#[test]
+fn a_server_on_which_recover_has_not_run_yet_gets_the_same_base() {
     for new_term in [1, 2] {
-        let done = format!("1-40 1-60 | 61-90@{new_term} | {new_term}");
-        let refusal = Site::new(&[&done, &done, "51-60 51-80 | | 3"]).refusal("");
-        assert_eq!([named(&refusal), numbers(&refusal).unwrap()], ["s3.global", "entry=60 term=1"]);
+        let done = format!("1-60 | 61-90@{new_term} | {new_term}");
+        let after = format!("1-60 to {new_term}-90, 1-60 to {new_term}-90, 1-60 to 1-60");
+        check_consent(&[&done, &done, "51-60 51-80 | | 3"], "", [61, 80], &after);
+        check(&[&done, &done, WAITING], "", &after);
     }
 }
 
@@ -148,20 +183,12 @@ fn sides_that_differ_need_a_choice() {
     // The third server may have gone so far that no entries are left to compare.
     for third in [INTACT, "51-40 51-60 | 55-60@51 | 51", "51-150 51-200 | 195-210@51 | 51"] {
         let site = Site::new(&[WRITTEN, WRITTEN, third]);
-        let text = site.run("doctor", 2, &["the sides differ", "add --lost", SECTION]);
-        assert!(!text.contains("entry=") && !text.contains("no safe plan"), "{text}");
-        let offers = crate::common::offers::offered(&text);
+        let text = site.run("doctor", 2, &["the sides differ", "add --lost"]);
+        assert!(!text.contains("no safe plan"), "{text}");
+        let offers = offered(&text);
         let lost: Vec<_> = offers.iter().map(|offer| offer[..offer.len() - 3].join(" ")).collect();
         assert_eq!(lost, ["--lost=s3.global", "--lost=s1.global --lost=s2.global"]);
-
-        let refusal = site.refusal("--lost s3");
-        assert_eq!(named(&refusal), "s1.global and s2.global");
-        site.take_way_out(&refusal);
-        assert!(site.refusal("").contains("contradict each other"));
-        site.recover("--lost s3");
-        assert_eq!(site.summary(), "1-40 1-60 to 2-90, 1-40 1-60 to 2-90, none");
-
-        let site = Site::new(&[WRITTEN, WRITTEN, third]);
+        check(&[WRITTEN, WRITTEN, third], "--lost s3", &format!("{KEPT}, {KEPT}, none"));
         site.recover("--lost s1,s2");
         assert!(site.summary().starts_with("none, none, 51-"), "{}", site.summary());
     }
@@ -172,17 +199,9 @@ fn sides_that_differ_need_a_choice() {
 
 #[test]
 fn a_server_with_two_histories_needs_a_choice() {
-    let site = Site::new(&["51-40 2-90 | 41-50@3 | 3"]);
-    let refusal = site.refusal(ALONE);
-    assert!(refusal.contains("two histories") && refusal.contains("snapshots/2-90-*"), "{refusal}");
-    check(&["51-40 | 41-50@3 | 3"], ALONE, ["s1.global", "entry=40 term=3"], "1-40 to 3-50");
-    let back = format!("{ALONE} --back-to 90");
-    check(
-        &["51-40 2-90 | | missing"],
-        &back,
-        ["s1.global", "entry=40 term=2"],
-        "1-40 2-90 to 2-90",
-    );
+    let server = "51-40 2-90 | 41-50@3 | 3";
+    check_consent(&[server], ALONE, [41, 90], "1-40 to 3-50");
+    check(&[server], &format!("{ALONE} --back-to 90"), "2-90 to 2-90");
 }
 
 #[test]
@@ -217,8 +236,7 @@ fn the_entries_of_a_deposed_leader_get_no_peers_file() {
 
     let site = Site::new(&[DEPOSED]);
     let refusal = site.refusal(ALONE);
-    assert!(refusal.contains("move server/raft/raft.db out"), "{refusal}");
-    fs::remove_file(site.raft(0).join("raft.db")).unwrap();
+    assert!(refusal.contains("never confirmed, so the snapshot counts"), "{refusal}");
     site.recover(&format!("{ALONE} --back-to 60"));
     assert_eq!(site.summary(), "3-60 to 3-60");
 }
@@ -244,12 +262,12 @@ fn a_damaged_newest_snapshot_moves_away() {
 }
 
 #[test]
-fn facts_of_an_earlier_release_give_no_numbers() {
+fn facts_of_an_earlier_release_lower_no_term() {
     let refusal = |server: &str| {
         let site = Site::new(&[server]);
         let mut facts: serde_json::Value =
             serde_json::from_str(&site.run("facts", 0, &[])).unwrap();
-        let new = ["has_low_term", "before_low_term", "outranked", "has_deposed_tail"];
+        let new = ["has_low_term", "before_low_term", "outranked", "has_deposed_tail", "restart"];
         let raft = facts["details"]["raft"].as_object_mut().unwrap();
         raft.retain(|name, _| !new.contains(&name.as_str()));
         facts["details"]["edition"] = 1.into();
@@ -263,51 +281,12 @@ fn facts_of_an_earlier_release_give_no_numbers() {
     };
     for server in [WRITTEN, WAITING, DEPOSED, "51-40 2-90 | 86-95@2 | 2"] {
         let text = refusal(server);
-        assert!(text.contains("`serfsnap facts` again") && !text.contains("entry="), "{text}");
+        assert!(text.contains("`serfsnap facts` again") && !text.contains("Lower"), "{text}");
     }
 }
 
 #[test]
-fn the_block_stops_without_its_numbers_or_its_folder() {
-    let site = Site::new(&[WRITTEN]);
-    let (raft, before) = (site.raft(0), site.files());
-    for first in ["", "entry=60", "term=2", "entry= term=2", "entry=N term=N", "entry=0 term=2"] {
-        let output = paste(&raft.join("snapshots"), first);
-        assert!(!output.status.success() && stdout(&output).is_empty(), "{first}");
-    }
-    assert!(stderr(&paste(&raft, "entry=60 term=2")).contains("raft/snapshots"));
-    assert_eq!(site.files(), before);
-}
-
-#[test]
-fn the_block_deletes_nothing_and_continues_after_each_interruption() {
-    let (server, numbers) = ("51-40 51-60 51-80 2-90 | 61-95@2 | 2", "entry=60 term=2");
-    let result = |site: &Site| {
-        let folders = paths_in(site.raft(0).join("snapshots"));
-        let bytes = |folder: &Path| contents(folder).into_iter().map(|(_, bytes)| bytes).collect();
-        let all: Vec<Vec<_>> = folders.iter().map(|folder| bytes(folder)).collect();
-        (names_in(site.raft(0).join("snapshots")), all)
-    };
-    let whole = Site::new(&[server]);
-    lower_terms(&whole.raft(0), numbers);
-    let expect = result(&whole);
-    assert_eq!(expect.0, ["1-40-1000", "1-60-1000", "2-90-1000", "51-80-1000.tmp"]);
-    for calls in 0..5 {
-        let site = Site::new(&[server]);
-        let stop = format!(
-            "{numbers} n=0; once() {{ [ $((n += 1)) -le {calls} ] && command \"$@\"; }}
-             sed() {{ once sed \"$@\"; }}; mv() {{ once mv \"$@\"; }}"
-        );
-        assert_eq!(stdout(&paste(&site.raft(0).join("snapshots"), &stop)), "", "{calls}");
-        for _ in 0..2 {
-            lower_terms(&site.raft(0), numbers);
-            assert_eq!(result(&site), expect, "{calls}");
-        }
-    }
-}
-
-#[test]
-fn the_block_keeps_the_owner() {
+fn a_lowered_snapshot_keeps_its_owner_and_its_other_fields() {
     let site = Site::new(&[WRITTEN]);
     let meta = |name: &str| site.raft(0).join(format!("snapshots/{name}-60-1000/meta.json"));
     if !rustix::process::geteuid().is_root() {
@@ -315,7 +294,32 @@ fn the_block_keeps_the_owner() {
     }
     chown(meta("51"), Some(4242), Some(4343)).unwrap();
     let owner = |name| fs::metadata(meta(name)).map(|it| (it.uid(), it.gid(), it.mode())).unwrap();
-    let before = owner("51");
-    lower_terms(&site.raft(0), "entry=60 term=2");
-    assert_eq!(owner("1"), before);
+    let text = |name| fs::read_to_string(meta(name)).unwrap();
+    let before = (owner("51"), text("51").replace("51-60", "1-60").replace(":51", ":1"));
+    site.recover(ALONE);
+    assert_eq!((owner("1"), text("1")), before);
+}
+
+#[test]
+fn a_link_in_place_of_a_needed_snapshot_is_named() {
+    let with_link = |server: &str, at: usize| {
+        let site = Site::new(&[server]);
+        let folder = paths_in(site.raft(0).join("snapshots")).remove(at);
+        fs::rename(&folder, site.root().join("volume")).unwrap();
+        symlink(site.root().join("volume"), &folder).unwrap();
+        (site, folder)
+    };
+    let (site, link) = with_link("2-40 2-60 | 55-70@2 | 2", 1);
+    assert!(site.refusal(ALONE).contains("raft/snapshots/2-60-1000: it is a symbolic link"));
+    // The volume is not mounted.
+    fs::rename(site.root().join("volume"), site.root().join("folder")).unwrap();
+    site.run(&format!("doctor {ALONE}"), 2, &["2-60-1000: it is a symbolic link"]);
+    fs::remove_file(&link).unwrap();
+    fs::rename(site.root().join("folder"), link).unwrap();
+    site.recover(ALONE);
+    for (server, at) in [("2-40 2-60 | 55-70@2 | 2", 0), ("2-40 2-60 | 30-70@2 | 2", 1)] {
+        let (site, _) = with_link(server, at);
+        site.recover(ALONE);
+        assert_eq!(names_in(site.raft(0).join("snapshots")).len(), 2);
+    }
 }

@@ -8,7 +8,6 @@ use std::fs;
 use serde_json::Value;
 use test_support::{Rng, rounds};
 
-use super::numbers;
 use super::site::{MOVE, Site};
 use crate::recover::outages::remains::Remains;
 
@@ -82,6 +81,8 @@ fn recovered(seed: u64) -> Option<Recovered> {
         flags += " --lost s2,s3";
     }
     let written = written.filter(|end| servers.iter().any(|server| server.has_all_to(*end)));
+    let mut ends = servers.iter().flat_map(|server| &server.snapshots).map(|[_, end, _]| *end);
+    let has_later_snapshot = ends.any(|end| base < end && end <= OLD_END);
     let lines: Vec<_> = servers.iter().map(Server::line).collect();
     let site = Site::new(&lines.iter().map(String::as_str).collect::<Vec<_>>());
     let mut context = format!("seed {seed}: {lines:?}");
@@ -96,25 +97,41 @@ fn recovered(seed: u64) -> Option<Recovered> {
             let mut snapshots = (0..site.servers).flat_map(|at| site.snapshots(at));
             let is_later = |[_, end, _]: [u64; 3]| base < end && end <= OLD_END;
             assert!(written.is_none() || !snapshots.any(is_later), "{context}");
+            let needs_consent = written.is_some() && has_later_snapshot;
+            assert!(
+                !needs_consent
+                    || flags.contains("--give-up-snapshot")
+                    || flags.contains("--lost \""),
+                "{context}"
+            );
             let number = |name: &Value| usize::from(name.as_str().unwrap().as_bytes()[1] - b'1');
             let first = plan["start"]["first"].as_array().unwrap().iter().map(number).collect();
             return Some(Recovered { site, first, context });
         };
         write!(context, "\n{flags}: {refusal}").unwrap();
-        if numbers(refusal).is_some() {
-            site.take_way_out(refusal);
-        } else if refusal.contains(&FUTURE_MS.to_string()) {
+        if refusal.contains("ahead of the clock") {
             return None;
-        } else {
-            let more = answer(&plan).filter(|more| !flags.contains(more));
-            flags += &more.unwrap_or_else(|| panic!("no way on: {context}"));
         }
+        let more = answer(&plan, written.is_some()).filter(|more| !flags.contains(more));
+        let more = more.unwrap_or_else(|| panic!("no way on: {context}"));
+        // An offered command has each of these flags once.
+        let is_replaced =
+            |word: &&str| word.split_once('=').is_some_and(|(flag, _)| more.contains(flag));
+        flags = flags.split(' ').filter(|word| !is_replaced(word)).collect::<Vec<_>>().join(" ")
+            + &more;
     }
     panic!("doctor does not come to a plan: {context}");
 }
 
 /// Returns the flags that answer a refusal. Of two sides, the operator keeps that of s1, which has any new entries.
-fn answer(plan: &Value) -> Option<String> {
+fn answer(plan: &Value, has_written: bool) -> Option<String> {
+    let first_offer = plan["offers"][0]["command"].as_str().unwrap_or_default();
+    let give_up = first_offer.split(' ').find(|word| word.starts_with("--give-up-snapshot"));
+    if let Some(flag) =
+        give_up.filter(|_| has_written && plan["refusal"].to_string().contains("do not build on"))
+    {
+        return Some(format!(" {flag}"));
+    }
     let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
     let sides = list(&plan["sides"]);
     let side =
@@ -125,7 +142,7 @@ fn answer(plan: &Value) -> Option<String> {
     let is_asked = side.is_some() || plan["refusal"].as_str()?.contains("--lost");
     let words = words.iter().filter(|_| is_asked).map(|word| format!(" --lost {word}"));
     let back_to = back_to.filter(|_| side.is_some() || !is_asked);
-    let flags: String = words.chain(back_to.map(|index| format!(" --back-to {index}"))).collect();
+    let flags: String = words.chain(back_to.map(|index| format!(" --back-to={index}"))).collect();
     (!flags.is_empty()).then_some(flags)
 }
 

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use test_support::raft_db::set_term;
 use test_support::{Agent, Cluster, Release, TIMEOUT, holds_within, unused_host, wait_until};
 
-use super::{lower_terms, named, numbers};
+use crate::common::offers::offered;
 use crate::common::{check_in, run_in, stdout};
 use crate::recover::outages::remains::snapshots;
 
@@ -48,7 +48,8 @@ fn a_later_old_snapshot_of_nomad_does_not_replace_the_new_writes() {
     run.cluster.kill(&["s3"]);
     run.start_and_write(&ALL[..2]);
     run.cluster.kill(&ALL[..2]);
-    run.recover("");
+    let refusal = check_in(run.cluster.root(), "doctor s1 s2 s3", 2, &["give up the writes"]);
+    run.recover(&offered(&refusal)[0][0]);
     run.check_through_snapshots_and_a_crash();
 }
 
@@ -86,21 +87,12 @@ impl Run {
         self.write(names);
     }
 
-    /// Follows `doctor` and the manual, and starts the servers as the plan says.
+    /// Runs `recover`, and starts the servers as the plan says.
     fn recover(&mut self, flags: &str) {
         let (root, arguments) =
             (self.cluster.root(), format!("{flags} {}", self.servers.join(" ")));
-        let doctor = || -> Value {
-            let output = run_in(root, &format!("doctor --json {arguments}"));
-            serde_json::from_str(&stdout(&output)).unwrap()
-        };
-        if let Some(refusal) = doctor()["refusal"].as_str() {
-            let numbers = numbers(refusal).unwrap_or_else(|| panic!("{refusal}"));
-            for name in self.servers.iter().filter(|name| named(refusal).contains(**name)) {
-                lower_terms(&self.cluster[name].raft_dir(), numbers);
-            }
-        }
-        let plan = doctor();
+        let output = run_in(root, &format!("doctor --json {arguments}"));
+        let plan: Value = serde_json::from_str(&stdout(&output)).unwrap();
         check_in(root, &format!("recover --yes --assume-stopped {arguments}"), 0, &[]);
         let is_later =
             |name: &&str| plan["start"]["later"].as_array().unwrap().contains(&json!(name));

@@ -6,9 +6,8 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use test_support::raft_db::{Entry, RaftDb};
-use test_support::{paths_in, write_file};
+use test_support::{names_in, paths_in, write_file};
 
-use super::{lower_terms, named, numbers};
 use crate::common::{check_in, copy_directory, corpus, run_in, stdout};
 use crate::recover::outages::remains::{Remains, snapshots};
 
@@ -16,7 +15,7 @@ use crate::recover::outages::remains::{Remains, snapshots};
 pub(super) const MOVE: &str = "--map 10.0.1.0/24=10.0.2.0/24";
 const NAMES: [&str; 3] = ["s1", "s2", "s3"];
 
-pub(super) struct Site {
+pub(crate) struct Site {
     root: TempDir,
     pub(super) servers: usize,
 }
@@ -26,7 +25,7 @@ impl Site {
     ///
     /// A snapshot is `TERM-INDEX` or `TERM-INDEX-TIME`, entries are `FIRST-LAST@TERM`, and the current term is `missing`
     /// without a `raft.db`.
-    pub(super) fn new(servers: &[&str]) -> Self {
+    pub(crate) fn new(servers: &[&str]) -> Self {
         let site = Self { root: tempfile::tempdir().unwrap(), servers: servers.len() };
         for (at, line) in servers.iter().enumerate() {
             copy_directory(&corpus("nomad-servers").join(NAMES[at]), site.root());
@@ -44,7 +43,7 @@ impl Site {
         site
     }
 
-    pub(super) fn root(&self) -> &Path {
+    pub(crate) fn root(&self) -> &Path {
         self.root.path()
     }
 
@@ -76,16 +75,29 @@ impl Site {
         doctor
     }
 
-    #[track_caller]
-    pub(super) fn take_way_out(&self, refusal: &str) {
-        for at in (0..self.servers).filter(|at| named(refusal).contains(NAMES[*at])) {
-            lower_terms(&self.raft(at), numbers(refusal).unwrap());
-        }
-    }
-
+    /// Runs `recover`, after which `doctor` must have nothing to change.
     #[track_caller]
     pub(super) fn recover(&self, flags: &str) {
         self.run(&format!("recover --yes --assume-stopped {flags}"), 0, &[]);
+        let plan = self.doctor(flags);
+        assert!(plan["refusal"].is_null() && plan["steps"] == json!([]), "{flags}: {plan}");
+    }
+
+    #[track_caller]
+    pub(super) fn undo(&self) {
+        for name in &NAMES[..self.servers] {
+            let folder = names_in(self.root().join(name).join("serfsnap-recover")).remove(0);
+            let undo =
+                format!("recover --yes --assume-stopped --undo {name}/serfsnap-recover/{folder}");
+            check_in(self.root(), &undo, 0, &["Undone"]);
+        }
+    }
+
+    /// Returns the files that the agents read.
+    pub(super) fn agent_files(&self) -> Vec<(PathBuf, Vec<u8>)> {
+        let mut files = self.files();
+        files.retain(|(path, _)| !path.to_str().unwrap().contains("serfsnap-recover"));
+        files
     }
 
     /// Lists the snapshots and the last entry of each server.
