@@ -24,7 +24,7 @@ const PRODUCTS: [Product; 2] = [Product::Consul, Product::Nomad];
 /// The versions of these products that most tests run.
 const RELEASES: [Release; 2] = [Release::Consul, Release::Nomad];
 /// The blocks that the page has once for each product.
-const OF_EACH_PRODUCT: [&str; 12] = [
+const OF_EACH_PRODUCT: [&str; 13] = [
     "variables",
     "verify",
     "compare",
@@ -37,6 +37,7 @@ const OF_EACH_PRODUCT: [&str; 12] = [
     "drill-verify",
     "choose",
     "save-memory",
+    "hold",
 ];
 
 #[test]
@@ -148,9 +149,11 @@ fn the_walk_through_finds_and_replaces_a_copy_that_differs() {
         cluster.connect(&SERVERS);
         cluster.assert_serves(&SERVERS);
         page.printed(&chosen[0], "verify", 0);
-        let read = &page.commands("compare")[0];
-        let has_value = |machine: &Machine| stdout(&machine.output(read)).contains("old");
-        assert_eq!(site.machines.iter().map(has_value).collect::<Vec<_>>(), [true, true, false]);
+        let sum = |machine: &Machine| page.checksum(machine);
+        wait_until("only the third copy differs", || {
+            let sums: Vec<_> = site.machines.iter().map(sum).collect();
+            sums.iter().all(Option::is_some) && sums[0] == sums[1] && sums[1] != sums[2]
+        });
 
         for step in ["stop", "copy"] {
             site.machines.iter().for_each(|machine| page.follow(machine, step));
@@ -354,20 +357,20 @@ impl Site {
         cluster.assert_serves(&SERVERS[..=at]);
     }
 
-    /// Reads both values on each server. Without a network, only its own copy can answer.
+    /// Compares the old value and the checksum of each server. Without a network, only its own copy can answer.
     fn compare_copies(&self) {
-        let last_write = |product: Product| {
-            let read = product.choose("consul kv get after", "nomad var get -item=value after");
-            (product, self.machines[0].run(read))
+        let agree = |page: &Page| {
+            let sums: Vec<_> = self.machines.iter().map(|machine| page.checksum(machine)).collect();
+            sums.iter().all(|sum| sum.is_some() && *sum == sums[0])
         };
-        let last_writes: Vec<_> = self.products().into_iter().map(last_write).collect();
+        let pages: Vec<_> = self.products().into_iter().map(Page::of).collect();
+        wait_until("each server has the last write", || pages.iter().all(agree));
         self.set_network("down");
-        for (product, after) in last_writes {
-            assert!(after.contains(':'), "no time: {after}");
+        for page in &pages {
+            assert!(agree(page));
             for machine in &self.machines {
-                let values = Page::of(product).printed(machine, "compare", 0);
-                let expect = [product.choose("old\n", ":\"old\""), after.trim()];
-                assert!(expect.iter().all(|value| values.contains(value)), "{values}");
+                let values = page.printed(machine, "compare", 0);
+                assert!(values.contains(page.product.choose("old\n", ":\"old\"")), "{values}");
             }
         }
         self.set_network("up");
@@ -471,6 +474,12 @@ impl Page {
             session.extend([text.trim_end(), "\n"]);
         }
         session
+    }
+
+    /// Returns the checksum of a server's own copy, as step 7 prints it.
+    fn checksum(&self, machine: &Machine) -> Option<String> {
+        let printed = stdout(&machine.output(&self.commands("compare")[1]));
+        printed.strip_suffix("  -\n").map(str::to_owned)
     }
 
     /// Runs a block whose commands succeed without a word.

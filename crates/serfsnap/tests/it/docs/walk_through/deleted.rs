@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use serde_json::json;
 use test_support::raft_db::set_term;
-use test_support::{Agent, Cluster, Machine, Release, TIMEOUT, holds_within, names_in, wait_until};
+use test_support::{Cluster, Machine, Release, TIMEOUT, holds_within, names_in, wait_until};
 
 use super::{Page, Site, address, check_output, commands_in, raft_addresses};
 use crate::common::stdout;
@@ -48,6 +48,7 @@ fn nomad_keeps_its_new_writes_with_short_logs_and_a_later_old_snapshot() {
     let chosen = run.leader();
     run.check_slips(chosen);
     run.save_memory(chosen);
+    let chosen = run.crash_and_choose_again(chosen);
     run.finish(chosen);
 }
 
@@ -68,6 +69,7 @@ fn consul_keeps_its_new_writes_with_short_logs_and_a_term_that_has_risen() {
     run.site.machines[chosen].run("rm .profile; mv consul-backup earlier");
     assert!(run.paste(chosen, "keep-new").contains("null or not set"));
     run.save_memory(chosen);
+    let chosen = run.crash_and_choose_again(chosen);
     run.finish(chosen);
 }
 
@@ -159,14 +161,43 @@ impl Run {
         machine.run(&format!("test -s {name}-recovery/{kept}/state.bin"));
     }
 
+    /// Restarts the chosen server after step 5, as systemd does after a crash. Returns the server for the next attempt.
+    fn crash_and_choose_again(&mut self, crashed: usize) -> usize {
+        let (machine, name) = (&self.site.machines[crashed], self.page.product.program());
+        self.page.follow(machine, "kill");
+        self.write_through(&[1, 2].map(|step| (crashed + step) % 3), 1);
+        self.site.machines[crashed].run(&format!("systemctl start {name}"));
+        assert_eq!(self.paste(crashed, "same-process"), "Begin again\n");
+        let chosen = (0..3).find(|at| *at != crashed).unwrap();
+        self.save_memory(chosen);
+        chosen
+    }
+
     /// Does steps 6 to 8, and checks the keys after a crash that follows each of the last two.
     fn finish(mut self, chosen: usize) {
         let saved = self.keys.len();
         self.write(WRITES);
         let others = [1, 2].map(|step| (chosen + step) % 3);
+        check_output(&self.page.block("same-process"), &self.paste(chosen, "same-process"));
+        assert_eq!(self.paste(chosen, "hold"), "");
         for at in others.into_iter().chain([chosen]) {
             // The last server would leave at SIGTERM.
-            self.page.follow(&self.site.machines[at], ["stop-chosen-last", "kill"][at / 2]);
+            if at == 2 {
+                self.page.follow(&self.site.machines[at], "kill");
+            }
+            let block = if at == chosen { "stop-chosen-last" } else { "hold" };
+            check_output(&self.page.block(block), &self.paste(at, block));
+        }
+        // A boot starts the agents of the held servers, which must exit.
+        let name = self.page.product.program();
+        for at in others {
+            let machine = &mut self.site.machines[at];
+            machine.power_off();
+            machine.boot();
+            machine.run(&format!("systemctl start {name}"));
+            wait_until("the agent exits", || {
+                machine.succeeds(&format!("systemctl is-failed {name}"))
+            });
         }
         self.recover_alone(chosen, others);
         self.check_keys();
@@ -232,7 +263,7 @@ impl Run {
 
     /// Pastes a block into a shell that keeps its variables and goes on after a failure. Returns what it prints.
     fn paste(&self, at: usize, name: &str) -> String {
-        let keep = "{ declare -p URL SNAPSHOTS KEPT; declare -f; } > .profile 2> /dev/null";
+        let keep = "{ declare -p URL SNAPSHOTS KEPT CHOSEN; declare -f; } > .profile 2> /dev/null";
         let lines = ["variables", name].map(|it| commands_in(&self.page.block(it)).join("\n"));
         let script = format!("set +e +o pipefail; exec 2>&1\n{}\n{keep}", lines.join("\n"));
         stdout(&self.site.machines[at].output(&script))
@@ -248,16 +279,24 @@ impl Run {
 
     /// Writes new keys, and waits until all servers have applied them.
     fn write(&mut self, count: usize) {
+        self.leader();
+        self.write_through(&[0, 1, 2], count);
+    }
+
+    /// Writes new keys, and waits until these servers have applied them.
+    fn write_through(&mut self, servers: &[usize], count: usize) {
+        let agents = &self.site.clusters[0].agents;
+        let servers: Vec<_> = servers.iter().map(|at| &agents[*at]).collect();
         // With the term in their names, the keys of the old and the new history differ.
-        let term = self.cluster().agents[self.leader()].raft().1;
+        let term = servers[0].raft().1;
         for _ in 0..count {
             let key = format!("key/{:03}-{term}", self.keys.len());
-            self.put(&key);
+            wait_until("a write succeeds", || servers[0].put(&key, "confirmed"));
             self.keys.push(key);
         }
         // Consul forwards even a stale read until it has heard from a leader, so the key alone proves nothing.
-        let servers = &self.cluster().agents;
-        let (end, key) = (servers.iter().map(Agent::last_index).max(), self.keys.last().unwrap());
+        let (end, key) =
+            (servers.iter().map(|it| it.last_index()).max(), self.keys.last().unwrap());
         wait_until("each server has applied the keys", || {
             servers.iter().all(|it| Some(it.last_index()) >= end && it.own_copy(key).is_some())
         });
