@@ -104,12 +104,14 @@ impl Entries {
         end.index.checked_add(1) == Some(self.first.index)
     }
 
-    /// Returns whether one of those after a snapshot has a lower term than it.
-    pub(crate) fn fall_below(&self, end: Position) -> bool {
+    /// Returns whether those after a snapshot cannot build on it: the next has a lower term, or follows another entry.
+    pub(crate) fn contradict(&self, end: Position) -> bool {
         let next = end.index.saturating_add(1);
         let term =
             if next <= self.first.index { Some(self.first.term) } else { self.term_at(next) };
-        term.is_some_and(|term| term < end.term)
+        term.is_some_and(|term| {
+            term < end.term || (term > end.term && self.term_at(end.index) == Some(term))
+        })
     }
 }
 

@@ -153,11 +153,11 @@ impl<'a> Restarted<'a> {
     }
 }
 
-/// Returns the entries if they follow a snapshot of a higher term, or one whose term was lowered for them.
+/// Returns the entries if they contradict a snapshot, or follow one whose term was lowered for them.
 fn shown_as_new(restart: &Restart) -> Option<&Entries> {
     let entries = restart.entries.as_ref()?;
     let shows =
-        |end: Position| entries.fall_below(end) || (end.is_lowered() && entries.follow(end));
+        |end: Position| entries.contradict(end) || (end.is_lowered() && entries.follow(end));
     restart.readings.iter().any(|it| shows(it.end)).then_some(entries)
 }
 

@@ -55,12 +55,12 @@ pub(super) fn facts(
     else {
         return Ok((raft, details));
     };
-    let falls_below = |entries: &Option<Entries>, end: &Position| {
-        entries.as_ref().is_some_and(|entries| entries.fall_below(*end))
+    let contradict = |entries: &Option<Entries>, end: &Position| {
+        entries.as_ref().is_some_and(|entries| entries.contradict(*end))
     };
     let listed = Snapshots::ends(files, &raft_dir)?;
     let is_low =
-        |entries| details.has_low_term || listed.iter().any(|(end, _)| falls_below(entries, end));
+        |entries| details.has_low_term || listed.iter().any(|(end, _)| contradict(entries, end));
     if is_damaged || is_low(&entries) {
         let entries = stored_entries(files, &raft_dir, loaded)?;
         if is_low(&entries) {

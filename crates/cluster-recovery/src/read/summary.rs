@@ -46,7 +46,7 @@ pub(super) struct Summary<'a> {
 /// The result of a pass: the log, and its part of [`RaftDetails`](crate::RaftDetails).
 pub(super) struct SummedLog {
     pub(super) log: Log,
-    /// The stored entries after the last gap. Their terms begin after a snapshot that has replaced one of them.
+    /// The stored entries after the last gap. Their terms begin at one that the snapshot has replaced, if there is one.
     pub(super) entries: Option<Entries>,
     pub(super) before_low_term: Option<u64>,
     pub(super) has_deposed_tail: bool,
@@ -210,10 +210,12 @@ impl Summary<'_> {
             return Err(damaged("the last entry has a higher term than the server"));
         }
         let continued = self.continued_old_snapshot();
+        let replaced = self.replaced_term.map(|term| Position { term, ..self.snapshot });
+        let replaced = replaced.filter(|it| it.index > self.before_entries);
         let entries = self.has_entries().then(|| Entries {
             first: Position { term: self.first_term, index: self.before_entries + 1 },
             last: self.last,
-            terms: self.run.terms.iter().copied().collect(),
+            terms: replaced.into_iter().chain(self.run.terms.iter().copied()).collect(),
             last_time: self.last_time,
         });
         let is_old =
