@@ -1,6 +1,7 @@
 //! Lists what an agent loads at its start, and checks what no other stage does.
 
 mod configuration;
+mod datacenter;
 pub(super) mod start_join;
 mod storage;
 
@@ -9,7 +10,7 @@ use self::Who::{All, Clients, Nobody, Servers};
 use super::draft::{Agent, Draft, listed};
 use super::{Action, Kind, keys};
 use crate::details::{ClientState, Owners, Unusable};
-use crate::facts::{Facts, Keyring, Product, Raft, host_of};
+use crate::facts::{Facts, Keyring, Product, Raft};
 
 /// The files that Consul and Nomad load at their start. `docs/DOCTOR.md` shows this table.
 #[rustfmt::skip]
@@ -87,7 +88,7 @@ pub(super) fn check(draft: &mut Draft<'_>) -> Result<(), String> {
     storage::report(draft);
     product(draft)?;
     storage::check(draft)?;
-    datacenter(draft)
+    datacenter::check(draft)
 }
 
 /// Asks the operator to mend owners and modes, after the other checks that depend on the steps so far.
@@ -186,78 +187,6 @@ fn product(draft: &Draft<'_>) -> Result<(), String> {
          it belongs to {}, add --config",
         draft.product.name()
     ))
-}
-
-/// Refuses if the agents would start in different datacenters or regions, or in another one than before.
-///
-/// Servers of different ones do not form a cluster, although they have the same log. A configuration that names none
-/// proves nothing, because a flag may do it; such an agent stays where it was.
-fn datacenter(draft: &mut Draft<'_>) -> Result<(), String> {
-    let (product, word) = (draft.product, draft.product.choose("datacenter", "region"));
-    let mut first: Option<(&str, &str)> = None;
-    for agent in &draft.agents {
-        let title = agent.title();
-        let configured = agent.config().and_then(|config| config.details.datacenter.as_deref());
-        let recorded = recorded_name(agent, product).and_then(suffix);
-        if let (Some(configured), Some(recorded)) = (configured, recorded)
-            && !is_same_datacenter(configured, recorded)
-        {
-            let snapshot = product.choose(Product::WAN_SNAPSHOT, product.snapshot());
-            return Err(format!(
-                "{title} is in the {word} {configured} by its configuration, but last ran in {recorded}; correct the \
-                 configuration, or move {} away if that run was the mistake",
-                agent.facts.path(product, snapshot)
-            ));
-        }
-        let Some(own) = configured.or(recorded) else { continue };
-        let (other, theirs) = *first.get_or_insert((title, own));
-        if !is_same_datacenter(own, theirs) {
-            return Err(format!(
-                "{other} is in the {word} {theirs}, but {title} in {own}; correct the configuration and add --config, \
-                 or judge each {word} alone"
-            ));
-        }
-    }
-    if let Some(region) = first.filter(|_| product == Product::Nomad).map(|(_, own)| own.to_owned())
-    {
-        for agent in &mut draft.agents {
-            keep_region(agent, &region);
-        }
-    }
-    Ok(())
-}
-
-/// Replaces the default region in the name of a Nomad agent whose configuration has none.
-fn keep_region(agent: &mut Agent<'_>, region: &str) {
-    let config = agent.config().filter(|config| config.details.datacenter.is_none());
-    if let Some(own) = config.and_then(|config| config.name.as_ref()?.strip_suffix("global")) {
-        let recorded = recorded_name(agent, Product::Nomad).filter(|name| name.starts_with(own));
-        agent.name = Some(recorded.map_or_else(|| format!("{own}{region}"), Into::into));
-    }
-}
-
-/// Returns the last name of a server in the pool whose names end in the datacenter or region.
-fn recorded_name<'a>(agent: &Agent<'a>, product: Product) -> Option<&'a str> {
-    let facts = agent.facts;
-    let gossip = product.choose(&facts.wan_gossip, &facts.gossip);
-    // A compacted snapshot does not show its owner, but Raft has its address.
-    let at_own_host = || {
-        let own = facts.log()?.ever_known().find(|server| agent.has_id(&server.id))?;
-        let mut there =
-            gossip.alive.iter().filter(|node| host_of(&node.address) == host_of(&own.address));
-        there.next().filter(|_| there.next().is_none())
-    };
-    let node = gossip.owner.as_ref().or_else(at_own_host).filter(|_| facts.is_server)?;
-    Some(&node.name)
-}
-
-fn suffix(name: &str) -> Option<&str> {
-    Some(name.rsplit_once('.')?.1)
-}
-
-/// Returns whether two names may be equal. A node name shows only the last part of a region with dots.
-fn is_same_datacenter(one: &str, other: &str) -> bool {
-    one == other || suffix(one) == Some(other) || suffix(other) == Some(one)
 }
 
 /// Returns the instruction that lets `user` use a file.

@@ -164,7 +164,8 @@ fn another_datacenter_or_region_stops_the_plan() {
         servers.configs[0] = format!("{key} = \"{old}\"");
         servers.check(&[]);
         servers.configs[0] = format!("{key} = \"east\"");
-        let recorded = format!("{key} east by its configuration, but last ran in {old}");
+        let recorded =
+            format!("{key} east by its configuration, but has its Raft data as s1.{old}");
         let mut facts = servers.facts();
         assert!(plan(&facts).refusal.unwrap().contains(&recorded));
         // After a compaction, and then without the node.
@@ -181,12 +182,63 @@ fn another_datacenter_or_region_stops_the_plan() {
 }
 
 #[test]
-fn a_region_from_a_flag_stays() {
+fn a_server_keeps_its_data_only_in_the_datacenter_or_region_of_that_data() {
+    for (product, key, default) in [(Consul, "datacenter", "dc1"), (Nomad, "region", "global")] {
+        let mut servers = Servers::new(product);
+        servers.suffix = "eu";
+        for (config, source) in [
+            ("log_level = \"info\"".to_owned(), "by default"),
+            (format!("{key} = \"{default}\""), "by its configuration"),
+        ] {
+            servers.configs = [(); 3].map(|()| config.clone());
+            let refusal = servers.plan().refusal.unwrap();
+            assert!(refusal.contains(&format!("{key} {default} {source}")), "{refusal}");
+            assert!(refusal.contains("returning server") && !refusal.contains("snapshot"));
+            let setting = refusal.split('`').nth(1).unwrap();
+            servers.configs = [(); 3].map(|()| setting.to_owned());
+            servers.check(&[]);
+        }
+
+        // s1 comes from another cluster, and has taken the steps of a returning server.
+        let mut facts = servers.facts();
+        let pool = if product == Nomad { &mut facts[0].gossip } else { &mut facts[0].wan_gossip };
+        pool.owner.as_mut().unwrap().name = "s1.us".into();
+        assert!(plan(&facts).refusal.unwrap().contains("as s1.us"));
+        (facts[0].raft, facts[0].id) = (Raft::Empty, None);
+        assert_eq!(plan(&facts).refusal, None);
+    }
+}
+
+#[test]
+fn a_region_with_dots_is_compared_whole() {
     let mut servers = Servers::new(Nomad);
-    (servers.suffix, servers.configs[0]) = ("us.east", "name = \"s1\"".into());
-    servers.configs[1] = "region = \"us.east\"".into();
+    (servers.suffix, servers.configs[0]) = ("us.east", "region = \"us.east\"".into());
     servers.check(&[]);
-    assert_eq!(servers.plan().agents[0].title, "s1.us.east");
+    servers.configs[0] = "region = \"eu.east\"".into();
+    let refusal = servers.plan().refusal.unwrap();
+    assert!(refusal.contains("as s1.us.east") && !refusal.contains("\"east\""), "{refusal}");
+}
+
+#[test]
+fn a_run_beside_the_servers_of_another_region_does_not_move_the_data() {
+    let refusal = |region: &str, peers: &'static str, stranger: Option<&str>| {
+        let mut servers = Servers::new(Nomad);
+        (servers.suffix, servers.configs[0]) = (peers, format!("region = \"{region}\""));
+        let mut facts = servers.facts();
+        let node = |name: &str, host| Node { name: name.into(), address: format!("{host}:4648") };
+        let gossip = &mut facts[0].gossip;
+        gossip.owner = Some(node("s1.global", "10.0.1.11"));
+        gossip.alive.extend(["s1.eu", "s1.global"].map(|name| node(name, "10.0.1.11")));
+        gossip.alive.extend(stranger.map(|name| node(name, "10.0.9.1")));
+        gossip.alive.sort_unstable();
+        gossip.alive.dedup();
+        plan(&facts).refusal
+    };
+    assert!(refusal("global", "eu", Some("far.global")).unwrap().contains("`region = \"eu\"`"));
+    assert_eq!(refusal("eu", "eu", Some("far.global")), None);
+    // Here, the run as s1.eu was the mistake.
+    assert_eq!(refusal("global", "global", Some("new.global")), None);
+    assert_eq!(refusal("global", "global", None), None);
 }
 
 #[test]
