@@ -57,7 +57,9 @@ fn place_all(draft: &mut Draft<'_>) -> Result<(), String> {
         let (place, configured) = (mapped.unwrap_or_else(|| recorded.clone()), configured.clone());
         let usual = format!(":{}", draft.product.gossip_port());
         let agent = &mut draft.agents[at];
-        agent.rpc = place.rpc.or(configured.rpc);
+        // If Raft does not know the agent, only its configuration has the RPC port.
+        let at_new_host = |rpc: String| at_host_of(&rpc, place.gossip.as_ref().unwrap_or(&rpc));
+        agent.rpc = place.rpc.or_else(|| configured.rpc.map(at_new_host));
         agent.gossip = (place.gossip.or(configured.gossip))
             .or_else(|| Some(at_host_of(&usual, agent.rpc.as_ref()?)));
     }
