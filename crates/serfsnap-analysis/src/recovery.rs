@@ -2,6 +2,8 @@
 //!
 //! cluster-recovery reads the directories and makes the plan. This module finds the inputs, and puts the plan in words.
 
+mod address_answers;
+mod address_check;
 mod argument_checks;
 mod arrivals;
 pub mod case;
@@ -9,7 +11,7 @@ pub mod gather;
 pub mod input_summary;
 pub mod journal;
 mod long_lists;
-mod machine;
+pub mod machine;
 mod mapping;
 pub mod offers;
 pub mod old_facts;
@@ -21,6 +23,6 @@ pub mod snapshot;
 pub mod undo_record;
 mod view;
 
+pub use self::address_check::AddressWarning;
 pub use self::case::Case;
 pub use self::long_lists::LongLists;
-pub use self::machine::AddressWarning;

@@ -56,14 +56,14 @@ pub const NOMAD_API_PORT: u16 = 4646;
 pub const SERF_RPC_ADDRESS: &str = "127.0.0.1:7373";
 
 /// The data directories of packages and container images, for agents that get `-data-dir` as a flag.
-pub const USUAL_DIRECTORIES: [&str; 6] = [
-    "/opt/consul",
-    "/var/lib/consul",
-    "/consul/data",
-    "/opt/nomad/data",
-    "/opt/nomad",
-    "/var/lib/nomad",
-];
+pub const USUAL_DIRECTORIES: [&str; 6] = {
+    let ([a, b], [c, d, e]) = (CONSUL_DIRECTORIES, NOMAD_DIRECTORIES);
+    [a, b, CONTAINER_DIRECTORY, c, d, e]
+};
+/// The data directory of Consul's container image.
+pub const CONTAINER_DIRECTORY: &str = "/consul/data";
+const CONSUL_DIRECTORIES: [&str; 2] = ["/opt/consul", "/var/lib/consul"];
+const NOMAD_DIRECTORIES: [&str; 3] = ["/opt/nomad/data", "/opt/nomad", "/var/lib/nomad"];
 
 /// The snapshots in a data directory, for messages.
 pub(crate) const USUAL_PLACES: &str =
@@ -202,6 +202,14 @@ pub const fn package_config(product: Product) -> &'static str {
     match product {
         Product::Consul => "/etc/consul.d",
         _ => "/etc/nomad.d",
+    }
+}
+
+/// Returns the data directories of the Linux packages of a product.
+pub const fn package_directories(product: Product) -> &'static [&'static str] {
+    match product {
+        Product::Consul => &CONSUL_DIRECTORIES,
+        _ => &NOMAD_DIRECTORIES,
     }
 }
 

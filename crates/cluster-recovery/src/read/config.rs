@@ -1,6 +1,7 @@
 //! Picks the settings that matter for a recovery from the configuration of an agent.
 
 use std::net::{IpAddr, SocketAddr};
+use std::path::Path;
 
 use super::Settings;
 use super::directory::fingerprint;
@@ -12,7 +13,15 @@ impl Settings {
     /// Returns the directory in which the agent keeps its Raft data, or would keep it as a server.
     #[must_use]
     pub fn data_dir(&self) -> Option<&str> {
-        self.value(Product::Nomad, "server.data_dir").or_else(|| self.text("data_dir"))
+        self.separate_server_dir().or_else(|| self.text("data_dir"))
+    }
+
+    /// Returns Nomad's `server.data_dir`, unless that is the default folder `server`, or the agent is no server.
+    #[must_use]
+    pub fn separate_server_dir(&self) -> Option<&str> {
+        let usual = self.text("data_dir").map(|top| Path::new(top).join("server"));
+        let own = self.value(Product::Nomad, "server.data_dir")?;
+        (usual.as_deref() != Some(Path::new(own)) && self.is_server() != Some(false)).then_some(own)
     }
 
     /// Returns the product, if a setting shows it.

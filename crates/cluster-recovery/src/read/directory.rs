@@ -68,8 +68,7 @@ pub fn directory_in(
     let is_server_folder = has(&["serf/snapshot", "serf.keyring", "keystore"])
         || (path.ends_with("server")
             && !has(&["serf/local.snapshot", "serf/local.keyring", "server"]))
-        || (settings
-            .is_some_and(|settings| settings.value(Product::Nomad, "server.data_dir").is_some())
+        || (settings.is_some_and(|settings| settings.separate_server_dir().is_some())
             && !has(&["server"]));
     let found = if is_server_folder || has(&["server", "client"]) {
         Some(Product::Nomad)

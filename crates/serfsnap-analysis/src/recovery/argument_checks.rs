@@ -146,7 +146,9 @@ fn check_map(
     let is_used_in_file =
         |old| !unused.contains(&old) && mapping.flags.iter().all(|flag| flag.old() != old);
     let repeats_flags = unused.is_empty() && !mapping.flags.is_empty();
-    if mapping.has_file && !repeats_flags && !mapping.moves.olds().into_iter().any(is_used_in_file)
+    if mapping.file.is_some()
+        && !repeats_flags
+        && !mapping.moves.olds().into_iter().any(is_used_in_file)
     {
         return Err(format!("no entry of --map-file matches an address in the files; {advice}"));
     }

@@ -9,17 +9,16 @@ use serfsnap_files::lists::address_map::{Map, moves};
 use serfsnap_files::output::time::now;
 use serfsnap_files::shell::Command;
 
-use super::argument_checks;
+use super::address_check::{AddressCheck, AddressWarning};
 use super::gather::{Inputs, NamedAgent, gather};
 use super::journal::Journal;
 use super::long_lists::LongLists;
-use super::machine::{self, AddressWarning};
 use super::mapping::{FactsOf, Mapping};
 use super::offers::{Flags, Offer, Search};
-use super::old_facts;
 use super::places::Configs;
 use super::undo_record::{undo_advice, undo_command};
 use super::view::{self, OmittedMoves};
+use super::{address_answers, argument_checks, old_facts};
 use crate::fleet;
 
 const DOCTOR: &str = "serfsnap doctor";
@@ -46,6 +45,8 @@ pub struct Case {
     /// The nodes of the packed facts among them.
     pub lists: LongLists,
     pub plan: Plan,
+    /// What the comparison of the planned addresses with those of the machines means for the verdict.
+    pub(super) addresses: Addresses,
     /// A warning for each server whose address in the plan may not work.
     pub address_warnings: Vec<AddressWarning>,
     /// Whether a recovery has begun this plan, so that the journals have the facts from which it was made.
@@ -70,6 +71,17 @@ pub struct Case {
     pub applied_map: Option<AppliedMap>,
 }
 
+/// The result of comparing the addresses of a plan with those of the machines.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Addresses {
+    /// Each machine has its address, or the plan is refused for another reason.
+    Settled,
+    /// The verdict holds only if the machines have addresses that they were not seen to have.
+    Unchecked,
+    /// The plan is refused because of an address.
+    Refused,
+}
+
 impl Options {
     /// Makes a plan; without paths, one for each agent of this machine. `continues` is for `recover`.
     pub fn cases(&self, paths: &[OsString], continues: bool) -> Result<Vec<Case>, Failure> {
@@ -89,16 +101,7 @@ impl Options {
         named: Inputs,
         continues: bool,
     ) -> Result<Vec<Case>, Failure> {
-        let maps: Vec<_> = self.map.iter().map(|(_, map)| map.clone()).collect();
-        let moves = moves(&maps, self.map_file.as_deref(), true)?;
-        // A leader removes a server whose address in Raft differs from the one in gossip.
-        if let Some(name) = moves.first_new_name() {
-            return Err(Failure::new(format!(
-                "the new address `{name}` is not an IP address, which Raft needs; correct the map"
-            )));
-        }
-        let mapping = Mapping { moves, flags: maps, has_file: self.map_file.is_some() };
-        let has_map = mapping.is_given();
+        let mapping = self.mapping()?;
         let groups = if paths.is_empty() {
             let found = configs.directories(!self.config.is_empty())?;
             found
@@ -111,30 +114,36 @@ impl Options {
         let case = |(paths, inputs): &(Vec<OsString>, Inputs)| {
             let lists = LongLists::default();
             let given = gather(inputs, configs, &lists, continues)?;
-            let (plan, omitted_moves, is_begun) = self.plan(&given, &lists, &mapping, continues);
+            let (mut plan, omitted_moves, is_begun) =
+                self.plan(&given, &lists, &mapping, continues);
             let recover_elsewhere =
                 inputs.arguments_with_facts.iter().fold(self.with_choices(RECOVER), Command::file);
             // On several machines, the operator must first see in which order to change them.
             let is_here =
                 given.iter().all(|given| given.directory.is_some()) && !inputs.has_archive();
             let search = Search {
+                given: &given,
                 plan: &|flags| flags.options.plan(&given, &lists, &flags.mapping, continues).0,
                 command: &|options, is_last| {
                     options.command(if is_last && is_here { RECOVER } else { DOCTOR }, paths)
                 },
             };
             let flags = Flags { options: self.clone(), mapping: mapping.clone() };
+            let offers = search.offers(&flags, &plan);
+            let address_warnings = AddressCheck::new(&given, &mapping, &plan).warnings();
+            let (addresses, options) = note_addresses(&given, &flags, &mut plan);
             Ok(Case {
-                offers: search.offers(&flags, &plan),
-                fill_in: self.fill_in(&plan, paths),
+                offers,
+                fill_in: options.fill_in(&plan, paths),
                 applied_map: mapping.applied(&given, &plan),
-                address_warnings: machine::warnings(&given, &mapping, &plan),
+                addresses,
+                address_warnings,
                 given,
                 lists,
                 plan,
                 is_begun,
                 omitted_moves,
-                has_map,
+                has_map: mapping.is_given(),
                 has_lost: !self.lost.is_empty(),
                 recover: self.recover_command(paths, inputs),
                 recover_elsewhere,
@@ -148,6 +157,20 @@ impl Options {
             configs.require_used(&read)?;
         }
         Ok(cases)
+    }
+
+    /// Reads the moves of `--map` and `--map-file`.
+    fn mapping(&self) -> Result<Mapping, Failure> {
+        let flags = self.map.iter().map(|(_, map)| map.clone()).collect();
+        let file = self.map_file.as_deref().map(|path| moves(&[], Some(path), true)).transpose()?;
+        let mapping = Mapping::new(flags, file).map_err(Failure::new)?;
+        // A leader removes a server whose address in Raft differs from the one in gossip.
+        if let Some(name) = mapping.moves.first_new_name() {
+            return Err(Failure::new(format!(
+                "the new address `{name}` is not an IP address, which Raft needs; correct the map"
+            )));
+        }
+        Ok(mapping)
     }
 
     /// Returns the plan, and whether a recovery has begun it. Only with `continues` may that be a finished one.
@@ -197,6 +220,13 @@ impl Options {
         }
         if unfinished.is_none() && !is_begun {
             old_facts::check(given, continues, &mut plan);
+        }
+        // An interrupted recovery accepts no other map, so it must be able to end.
+        if unfinished.is_none()
+            && plan.refusal.is_none()
+            && let Some(why) = AddressCheck::new(given, mapping, &plan).refusal()
+        {
+            plan.withdraw(why);
         }
         (plan, omitted_moves, is_begun)
     }
@@ -306,6 +336,22 @@ impl NamedAgent {
     pub fn journal_of(&self, plan: &str) -> Option<&Journal> {
         self.journal.as_ref().filter(|journal| journal.plan == plan)
     }
+}
+
+/// Adds to a plan which addresses were not checked, or which ones the operator must fill in.
+///
+/// Also returns the options to which the blanks for these addresses are added.
+fn note_addresses(given: &[NamedAgent], flags: &Flags, plan: &mut Plan) -> (Addresses, Options) {
+    if let Some(check) = AddressCheck::of_refusal(given, &flags.mapping, plan) {
+        let (kept, open) = address_answers::reopen(&check, flags);
+        plan.open_moves = open.iter().map(|it| (it.member.agent, it.key.clone())).collect();
+        return (Addresses::Refused, kept.unwrap_or_else(|_| flags.clone()).options);
+    }
+    let limit = AddressCheck::new(given, &flags.mapping, plan).limit();
+    let limit = limit.filter(|_| plan.refusal.is_none());
+    let addresses = if limit.is_some() { Addresses::Unchecked } else { Addresses::Settled };
+    plan.not_checked.splice(..0, limit);
+    (addresses, flags.options.clone())
 }
 
 /// Says how to go on after an interrupted recovery whose plan is not that of this command.

@@ -7,7 +7,6 @@ use std::collections::HashSet;
 use std::ffi::OsString;
 use std::io::{self, BufRead, Read};
 use std::mem;
-use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
@@ -27,9 +26,10 @@ use serfsnap_files::{archive, layout, tree};
 
 use super::journal::Journal;
 use super::long_lists::LongLists;
+use super::machine::Machine;
+use super::old_facts;
 use super::places::{Configs, is_for};
 use super::snapshot::{self, Snapshot};
-use super::{machine, old_facts};
 use crate::fleet::map_in_parallel;
 
 /// The version of the JSON of `facts`. Another one is refused, because a plan must know all facts.
@@ -98,8 +98,8 @@ pub struct NamedAgent {
     pub(super) past: Option<Journal>,
     /// The Unix time, in seconds, at which the facts were gathered. Those of version 0.2.0 have none.
     pub time: Option<u64>,
-    /// The IP addresses of its machine, if it is a server whose directory is in place there.
-    pub machine_addresses: Option<Vec<IpAddr>>,
+    /// Its machine, of which something is known only for a server.
+    pub machine: Machine,
     /// Whether a file of facts describes it, so that other machines can make the same plan.
     pub(super) has_facts_file: bool,
     /// Whether that file was made after the recovery of the journal. Other machines then know nothing of that plan.
@@ -112,17 +112,17 @@ pub struct FactsDocument {
     serfsnap_facts: u64,
     /// The Unix time, in seconds. It is not among the facts, so it changes neither a comparison nor a plan.
     time: Option<u64>,
-    /// These are not among the facts either; see [`machine`].
-    #[serde(skip_serializing_if = "Option::is_none")]
-    machine_addresses: Option<Vec<IpAddr>>,
+    /// This is not among the facts either.
+    #[serde(flatten)]
+    machine: Machine,
     #[serde(flatten)]
     facts: Facts,
 }
 
 impl FactsDocument {
-    pub fn new(facts: &Facts, machine_addresses: Option<Vec<IpAddr>>, lists: &LongLists) -> Self {
+    pub fn new(facts: &Facts, machine: Machine, lists: &LongLists) -> Self {
         let facts = lists.unpacked(facts).into_owned();
-        Self { serfsnap_facts: VERSION, time: Some(now().0 / 1000), machine_addresses, facts }
+        Self { serfsnap_facts: VERSION, time: Some(now().0 / 1000), machine, facts }
     }
 
     fn packed(mut self, lists: &LongLists) -> Self {
@@ -174,7 +174,7 @@ fn read_files(files: &[PathBuf], lists: &LongLists) -> Result<Vec<NamedAgent>, F
             journal: None,
             past: None,
             time: document.time,
-            machine_addresses: document.machine_addresses,
+            machine: document.machine,
             has_facts_file: true,
             has_later_facts_file: false,
         }));
@@ -239,11 +239,7 @@ impl LocalDirectory {
                 own.has_later_facts_file = own.journal.is_some() && !is_from_before;
                 // Every machine must judge alike, also the age of the facts.
                 (own.time, own.has_facts_file) = (described.time, true);
-                // The facts decide whether the addresses are checked, but the machine may have got new ones since.
-                own.machine_addresses = described
-                    .machine_addresses
-                    .clone()
-                    .map(|stored| own.machine_addresses.take().unwrap_or(stored));
+                own.machine = described.machine.updated(mem::take(&mut own.machine));
                 return Ok((Some(at), own));
             }
             recovered = recovered.or(begun.map(|journal| (&described.label, journal.plan.clone())));
@@ -322,6 +318,7 @@ pub fn directory(
     earlier: Option<&Facts>,
     lists: &LongLists,
 ) -> Result<NamedAgent, Failure> {
+    configs.map_or(Ok(()), |configs| configs.refuse_if_unused(path))?;
     let (label, settings) = (shown_path(path), configs.and_then(|configs| configs.of(path)));
     let mut facts = read::directory_in(tree::of(path), path, settings).map_err(|error| {
         Failure::new(match error {
@@ -351,7 +348,7 @@ pub fn directory(
         Some(journal) if !journal.explains(&facts) => (None, Some(journal)),
         journal => (journal, None),
     };
-    let is_in_place = facts.is_server && configs.is_some_and(|configs| configs.is_in_place(path));
+    let machine = configs.filter(|_| facts.is_server).map(|configs| Machine::of(path, configs));
     Ok(NamedAgent {
         label,
         facts,
@@ -359,7 +356,7 @@ pub fn directory(
         journal,
         past,
         time: Some(now().0 / 1000),
-        machine_addresses: is_in_place.then(machine::addresses).flatten(),
+        machine: machine.unwrap_or_default(),
         has_facts_file: false,
         has_later_facts_file: false,
     })

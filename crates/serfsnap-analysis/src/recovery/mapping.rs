@@ -19,13 +19,19 @@ pub(super) struct Mapping {
     pub moves: Moves,
     /// The entries of `--map`.
     pub flags: Vec<Map>,
-    pub(super) has_file: bool,
+    /// The entries of `--map-file`, if that is given.
+    pub(super) file: Option<Moves>,
 }
 
 impl Mapping {
+    /// Combines the entries, and refuses to move one OLD to two addresses.
+    pub(super) fn new(flags: Vec<Map>, file: Option<Moves>) -> Result<Self, String> {
+        Ok(Self { moves: file.clone().unwrap_or_default().with(flags.clone())?, flags, file })
+    }
+
     /// Returns whether the operator has named moves.
     pub(super) fn is_given(&self) -> bool {
-        self.has_file || !self.flags.is_empty()
+        self.file.is_some() || !self.flags.is_empty()
     }
 
     /// Returns the new form of `host:port`, if it has moved. A host that moves takes all its ports along.

@@ -11,7 +11,10 @@ use serfsnap_files::lists::address_map::Map;
 use serfsnap_files::output::escape::shown;
 use serfsnap_files::shell::Command;
 
+use super::address_answers;
+use super::address_check::AddressCheck;
 use super::case::Options;
+use super::gather::NamedAgent;
 use super::input_summary::time_text;
 use super::mapping::Mapping;
 use super::page::listed;
@@ -53,6 +56,7 @@ struct Answer {
 
 /// Tries commands on the agents of one case.
 pub(super) struct Search<'a> {
+    pub(super) given: &'a [NamedAgent],
     pub(super) plan: &'a dyn Fn(&Flags) -> Plan,
     /// Returns the command line. The second argument says whether it may be `recover`.
     pub(super) command: &'a dyn Fn(&Options, bool) -> Command,
@@ -77,7 +81,7 @@ impl Search<'_> {
     fn follow(&self, flags: &Flags, plan: &Plan, walk: &mut Walk) -> Vec<Offer> {
         walk.path.push(flags.options.clone());
         let mut offers = Vec::new();
-        for Answer { condition, flags, is_last } in answers(flags, plan) {
+        for Answer { condition, flags, is_last } in self.answers(flags, plan) {
             let offer = |command, commands| Offer {
                 condition: condition.clone(),
                 further: Vec::new(),
@@ -109,12 +113,25 @@ impl Search<'_> {
                 Some(commands) if commands < MAX_COMMANDS => {
                     offers.push(offer(Ok((self.command)(&next.options, false)), commands + 1));
                 }
+                // That output has a command in which the operator fills in the addresses.
+                None if AddressCheck::of_refusal(self.given, &next.mapping, &after).is_some() => {
+                    offers.push(offer(Ok((self.command)(&next.options, false)), 2));
+                }
                 None if later.is_empty() => offers.push(offer(Err(refusal.clone()), 0)),
                 _ => offers.extend(later.into_iter().map(|later| later.after(&condition, refusal))),
             }
         }
         walk.path.pop();
         offers
+    }
+
+    fn answers(&self, flags: &Flags, plan: &Plan) -> Vec<Answer> {
+        let Some(check) = AddressCheck::of_refusal(self.given, &flags.mapping, plan) else {
+            return answers(flags, plan);
+        };
+        let answer =
+            |(condition, flags)| Answer { condition, flags, is_last: false };
+        address_answers::answers(&check, flags).into_iter().map(answer).collect()
     }
 }
 
@@ -217,7 +234,14 @@ fn answers(flags: &Flags, plan: &Plan) -> Vec<Answer> {
 }
 
 impl Flags {
-    fn with_moves(mut self, moves: &[(String, String)]) -> Result<Self, String> {
+    /// Returns the flags without these entries of `--map`.
+    pub(super) fn without(mut self, maps: &[&Map]) -> Result<Self, String> {
+        self.options.map.retain(|(_, map)| !maps.contains(&map));
+        self.mapping.flags.retain(|map| !maps.contains(&map));
+        Ok(Self { mapping: Mapping::new(self.mapping.flags, self.mapping.file)?, ..self })
+    }
+
+    pub(super) fn with_moves(mut self, moves: &[(String, String)]) -> Result<Self, String> {
         for (old, new) in moves {
             let map = Map::new(old, new)?;
             if !self.mapping.flags.contains(&map) {

@@ -1,5 +1,6 @@
 //! A plan in words, for the terminal and for `report`.
 
+use std::borrow::Borrow;
 use std::collections::HashMap;
 use std::path::PathBuf;
 
@@ -7,8 +8,8 @@ use cluster_recovery::{Action, Fallback, Kind, Member, Product, Restored, Step, 
 use serfsnap_files::output::escape::{count, shown, shown_path};
 use serfsnap_files::shell::{Command, Sentence};
 
-use super::case::{BLANK, Case};
-use super::machine::AddressWarning;
+use super::address_check::AddressWarning;
+use super::case::{Addresses, BLANK, Case};
 use super::offers::{self, Offer};
 use super::outside;
 use super::undo_record::undo_command;
@@ -84,8 +85,13 @@ fn on_other_machines(case: &Case) -> Section {
     section(&format!("{title}{order}"), is_elsewhere(case).then_some(command))
 }
 
-/// Returns the first line, which says whether the cluster will serve.
+/// Returns the first line, which says whether the cluster will serve, and whether that rests on unchecked addresses.
 pub fn headline(case: &Case) -> String {
+    let is_open = case.addresses == Addresses::Unchecked;
+    format!("{}{}", verdict(case), if is_open { " (addresses not checked)" } else { "" })
+}
+
+fn verdict(case: &Case) -> String {
     let product = case.plan.product.map_or(String::new(), |product| format!("{} ", product.name()));
     let has_servers = case.plan.agents.iter().any(|member| member.turn != Turn::Client);
     let has_no_quorum = case.plan.causes.iter().any(|cause| cause.kind == Kind::NoQuorum);
@@ -112,12 +118,17 @@ pub fn headline(case: &Case) -> String {
 /// Says why there is no plan. Like all sections, this one may have no lines.
 pub fn refusal(case: &Case) -> Section {
     let lines = case.plan.refusal.iter().flat_map(|why| in_two_lines(why));
+    // A refusal for addresses has a clause for each server.
+    let clauses = if case.addresses == Addresses::Refused { usize::MAX } else { 1 };
+    let lines = lines.flat_map(|line| line.splitn(clauses, ", and "));
     section("Why", lines.map(|line| shown(line.as_bytes())))
 }
 
 /// Names the servers whose addresses may not work. It belongs directly below the table of the servers.
 pub fn address_warnings(case: &Case) -> Section {
-    let lines = AddressWarning::lines(&case.address_warnings).into_iter();
+    // A refusal for these addresses names them itself.
+    let is_news = case.addresses != Addresses::Refused;
+    let lines = AddressWarning::lines(&case.address_warnings).into_iter().filter(|_| is_news);
     section(
         "Warning: check these addresses before any server starts",
         lines.map(|line| shown(line.as_bytes())),
@@ -210,8 +221,11 @@ pub fn ways_on(case: &Case) -> Vec<Section> {
 fn fill_in(case: &Case) -> Section {
     let server = |(agent, _): &(usize, String)| {
         let member = case.plan.agents.iter().find(|member| member.agent == *agent)?;
-        let (id, address) = (member.id.as_deref().unwrap_or("-"), member.raft_address.as_ref()?);
-        let text = format!("Raft has {} at {address}, with the id {id}", member.title);
+        let (title, id) = (&member.title, member.id.as_deref().unwrap_or("-"));
+        let text = match &member.raft_address {
+            Some(address) => format!("Raft has {title} at {address}, with the id {id}"),
+            None => format!("Raft has no address for {title}"),
+        };
         Some(Line::from(format!("{}: {}", case.label(member), shown(text.as_bytes()))))
     };
     let lines = case.plan.open_moves.iter().filter_map(server);
@@ -383,9 +397,15 @@ fn start(case: &Case) -> Vec<String> {
 
 /// Joins all names as in "a, b and c".
 pub(super) fn listed<'a>(names: impl Iterator<Item = &'a str>) -> String {
-    let names: Vec<_> = names.map(|name| shown(name.as_bytes())).collect();
+    joined(&names.map(|name| shown(name.as_bytes())).collect::<Vec<_>>())
+}
+
+/// Joins names as [`listed`] does, for a sentence that is escaped as a whole.
+pub(super) fn joined<T: Borrow<str>>(names: &[T]) -> String {
     match names.split_last() {
-        Some((last, others)) if !others.is_empty() => format!("{} and {last}", others.join(", ")),
+        Some((last, others)) if !others.is_empty() => {
+            format!("{} and {}", others.join(", "), last.borrow())
+        }
         _ => names.concat(),
     }
 }

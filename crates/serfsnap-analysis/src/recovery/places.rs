@@ -1,6 +1,6 @@
 //! Finds data directories and their configurations, on the command line and where packages put them.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
 use cluster_recovery::read::Settings;
@@ -8,6 +8,7 @@ use cluster_recovery::{Plan, Product, UnreadConfig};
 use serfsnap_files::failure::Failure;
 use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::stdio::print_error;
+use serfsnap_files::shell::Command;
 use serfsnap_files::system::arguments::split_at_equals;
 use serfsnap_files::{archive, layout, tree, write};
 
@@ -16,9 +17,22 @@ use serfsnap_files::{archive, layout, tree, write};
 pub struct Configs {
     /// Those that were read, each with the directory that it belongs to.
     read: Vec<(PathBuf, Settings)>,
+    /// Those in the usual places that leave `data_dir` to a flag. Each belongs to the directories of its package.
+    of_packages: Vec<(Product, Settings)>,
     unread: Vec<Unread>,
-    /// The `data_dir` of each configuration that was found where a package puts it.
-    in_place: Vec<PathBuf>,
+    /// The arguments of `--config`.
+    arguments: Vec<OsString>,
+}
+
+/// What the path of a directory and the configurations say about the machine on which it is.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Place {
+    /// The agent runs here: a configuration names the directory, or it is that of a package.
+    Machine,
+    /// The directory is the volume of a container image.
+    Container,
+    /// The directory may be a copy.
+    Unknown,
 }
 
 /// A configuration in one of the usual places that cannot be read.
@@ -35,8 +49,7 @@ impl Configs {
     pub fn new(arguments: &[OsString], given: &[&Path]) -> Result<Self, Failure> {
         let mut groups: Vec<(Option<PathBuf>, Vec<PathBuf>)> = Vec::new();
         for argument in arguments {
-            let named = split_at_equals(argument).filter(|_| !Path::new(argument).exists());
-            let (directory, path) = match named {
+            let (directory, path) = match split(argument) {
                 Some((directory, path)) => {
                     (Some(String::from_utf8_lossy(directory).into_owned().into()), path)
                 }
@@ -49,7 +62,7 @@ impl Configs {
                 None => groups.push((directory, vec![path.into()])),
             }
         }
-        let mut configs = Self::default();
+        let mut configs = Self { arguments: arguments.into(), ..Self::default() };
         for (directory, paths) in groups {
             let directory = directory.map_or_else(|| last_own_directory(&paths), Ok)?;
             if !given.is_empty() && !given.iter().any(|given| is_same(given, &directory)) {
@@ -72,14 +85,72 @@ impl Configs {
     }
 
     pub(super) fn of(&self, directory: &Path) -> Option<&Settings> {
-        self.read.iter().find(|(own, _)| is_for(own, directory)).map(|(_, settings)| settings)
+        let named = self.read.iter().find(|(own, _)| is_for(own, directory));
+        let of_package = || self.of_packages.iter().find(|(it, _)| is_of_package(*it, directory));
+        named.map(|(_, settings)| settings).or_else(|| Some(&of_package()?.1))
     }
 
     /// Returns whether the agent of a directory will run on this machine, with this network.
     ///
-    /// Other configurations do not show that: a drill has `--config`, and a helper pod has `/consul/config`.
-    pub(super) fn is_in_place(&self, directory: &Path) -> bool {
-        self.in_place.iter().any(|own| is_for(own, directory))
+    /// A drill has a configuration, too, but its `data_dir` is another directory.
+    pub(super) fn place(&self, directory: &Path) -> Place {
+        let is = |own: &str| is_for(Path::new(own), directory);
+        let has_package = Path::new(layout::package_config(Product::Consul)).exists();
+        let mut configured = self.read.iter().filter_map(|(_, settings)| settings.data_dir());
+        let mut unread = self.unread.iter().filter_map(|unread| unread.directory.as_deref());
+        if is(layout::CONTAINER_DIRECTORY) && !has_package {
+            Place::Container
+        } else if configured.any(is)
+            || unread.any(|own| is_for(own, directory))
+            || layout::USUAL_DIRECTORIES.into_iter().any(is)
+        {
+            Place::Machine
+        } else {
+            Place::Unknown
+        }
+    }
+
+    /// Refuses the `data_dir` of a Nomad server whose files are in `server.data_dir`. Its folder `server` may be a leftover.
+    ///
+    /// Following the setting would hide that the operator's copy lacks the data.
+    pub(super) fn refuse_if_unused(&self, directory: &Path) -> Result<(), Failure> {
+        let Some(own) = self.server_folder_instead_of(directory) else { return Ok(()) };
+        let config = |command: Command, path: &OsString| {
+            let path = split(path).map_or(Path::new(path), |(_, path)| path);
+            command.option("config", path.as_os_str().as_encoded_bytes())
+        };
+        let command = self.arguments.iter().fold(Command::new("serfsnap facts"), config).file(own);
+        let has_raft = |folder: &Path| tree::has(folder)(layout::RAFT);
+        let is_left_behind =
+            !has_raft(own) && (has_raft(directory) || has_raft(&directory.join(layout::SERVER)));
+        let or_else = if is_left_behind {
+            "; that folder has no Raft data here, so if the setting is new, remove it instead"
+        } else {
+            ""
+        };
+        Err(Failure::at(
+            directory,
+            format!(
+                "Nomad keeps the files of this server in {}, because of its setting server.data_dir; make a copy of \
+                 that folder, too, and name it in place of this one, as in `{command}`{or_else}",
+                shown_path(own)
+            ),
+        ))
+    }
+
+    /// Returns the `server.data_dir` of an agent, if this directory is its `data_dir` or a copy of that.
+    fn server_folder_instead_of(&self, directory: &Path) -> Option<&Path> {
+        self.read.iter().find_map(|(given_for, settings)| {
+            let own = Path::new(settings.separate_server_dir()?);
+            let is_top = match settings.text("data_dir") {
+                Some(top) => is_for(Path::new(top), directory),
+                // A flag gives the directory.
+                None => is_of_package(Product::Nomad, directory),
+            };
+            let is_copy = is_same(given_for, directory) && tree::has(directory)(layout::SERVER);
+            let is_own = is_for(own, directory) || is_for(directory, own);
+            ((is_top || is_copy) && !is_own).then_some(own)
+        })
     }
 
     /// Returns the fault of a configuration that the agent of a directory may load, if none was read for it.
@@ -135,6 +206,7 @@ impl Configs {
     pub fn directories(&self, is_explicit: bool) -> Result<Vec<PathBuf>, Failure> {
         let usual = layout::USUAL_DIRECTORIES.iter().map(Path::new);
         let usual = usual.filter(|path| !is_explicit && layout::is_in_use(tree::has(path)));
+        let usual = usual.filter(|path| self.server_folder_instead_of(path).is_none());
         let unread = self.unread.iter().filter_map(|unread| unread.directory.as_deref());
         let configured = self
             .read
@@ -160,13 +232,11 @@ impl Configs {
     /// Reads a configuration that the command line does not name. It may be that of another agent, so a fault is no error.
     fn add_usual(&mut self, product: Product, path: &Path) {
         match Settings::read(&[path.into()]) {
-            Ok(settings) => {
-                let directory = settings.data_dir().map(PathBuf::from);
-                if path == Path::new(layout::package_config(product)) {
-                    self.in_place.extend(directory.clone());
-                }
-                self.read.extend(directory.map(|directory| (directory, settings)));
-            }
+            Ok(settings) => match settings.data_dir() {
+                Some(directory) => self.read.push((directory.into(), settings)),
+                None if settings == Settings::default() => {}
+                None => self.of_packages.push((product, settings)),
+            },
             Err(error) => {
                 let directory = Settings::data_dir_despite_faults(path).map(PathBuf::from);
                 let (fault, stops_agent) = (error.to_string(), error.stops_agent());
@@ -174,6 +244,11 @@ impl Configs {
             }
         }
     }
+}
+
+/// Splits an argument `DIR=PATH` of `--config`, unless a file has that name.
+fn split(argument: &OsStr) -> Option<(&[u8], &Path)> {
+    split_at_equals(argument).filter(|_| !Path::new(argument).exists())
 }
 
 fn read(paths: &[PathBuf]) -> Result<Settings, Failure> {
@@ -196,6 +271,11 @@ fn last_own_directory(paths: &[PathBuf]) -> Result<PathBuf, Failure> {
 /// Returns whether a configuration with the `data_dir` `own` belongs to a directory.
 pub(super) fn is_for(own: &Path, directory: &Path) -> bool {
     is_same(own, directory) || is_same(&own.join(layout::SERVER), directory)
+}
+
+/// Returns whether the Linux packages of a product keep their data in a directory.
+fn is_of_package(product: Product, directory: &Path) -> bool {
+    layout::package_directories(product).iter().any(|usual| is_for(Path::new(usual), directory))
 }
 
 /// Returns whether two paths lead to one directory. In an archive, each has only one path.

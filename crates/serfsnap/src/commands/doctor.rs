@@ -16,7 +16,8 @@ use crate::case_output::{self, json};
 /// ids, the keyrings and the gossip snapshots, so this command compares the data directories of all servers. Clients
 /// may be added. It only reads; `recover` carries out the steps.
 /// For servers on other machines, give the output of `serfsnap facts` instead of their directories.
-/// The configuration in /etc/consul.d or /etc/nomad.d is used if its `data_dir` is the given directory.
+/// The configuration in /etc/consul.d or /etc/nomad.d is used for its `data_dir`, or else for the package's directory.
+/// It refuses a plan with an address that the server's machine lacks; --map NODEID=ADDRESS confirms or corrects it.
 #[derive(clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Args {

@@ -69,7 +69,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
             "{path}: an agent runs here, so `doctor` will refuse these facts; stop it, and run this again"
         ));
     }
-    let document = FactsDocument::new(&facts, given.machine_addresses, &lists);
+    let document = FactsDocument::new(&facts, given.machine, &lists);
     let mut out = Out::new();
     printed(json::line(&mut out, &document).and_then(|()| out.flush()), 0)
 }

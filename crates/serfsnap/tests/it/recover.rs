@@ -26,6 +26,8 @@ mod own_cluster;
 mod peer_first;
 mod renamed;
 #[cfg(target_os = "linux")]
+mod server_folder;
+#[cfg(target_os = "linux")]
 mod settings;
 #[cfg(target_os = "linux")]
 mod small_clusters;

@@ -80,9 +80,14 @@ fn the_facts_have_a_configuration_that_cannot_be_read() {
         let (root, file) = (&root.path().join("all"), "/etc/nomad.d/nomad.hcl");
         copy_directory(&corpus("nomad-servers"), root);
         let fatal = "s1.global would exit: /etc/nomad.d/nomad.hcl, line 1: a string needs quotes";
+        // This machine lacks the addresses of the servers.
+        let [s1, s2] = [1, 2].map(|n| {
+            let id = fs::read_to_string(root.join(format!("s{n}/server/node-id"))).unwrap();
+            format!("--map {}=10.0.1.1{n}", id.trim())
+        });
         let check = |config: &dyn AsRef<[u8]>, code, piece: &str| {
             write_file(file, config);
-            let text = check_in(root, "doctor s1 s2 s3", code, &[piece]);
+            let text = check_in(root, &format!("doctor {s1} s1 s2 s3"), code, &[piece]);
             assert_eq!(text.matches(file).count(), 1, "{text}");
             // On another machine, only the facts show it.
             let facts = run_in(root, "facts s1").stdout;
@@ -90,7 +95,7 @@ fn the_facts_have_a_configuration_that_cannot_be_read() {
                 String::from_utf8(facts).unwrap().replacen(r#""host":""#, r#""host":"other-"#, 1);
             write_file(root.join("s1.json"), facts);
             fs::remove_file(file).unwrap();
-            check_in(root, "doctor s1.json s2 s3", code, &[piece]);
+            check_in(root, &format!("doctor {s1} s1.json s2 s3"), code, &[piece]);
             text
         };
         let own = format!("data_dir = {:?}", root.join("s1"));
@@ -111,17 +116,13 @@ fn the_facts_have_a_configuration_that_cannot_be_read() {
 
         // Without arguments, the broken file still shows the directory, and the journal of a recovery stays valid.
         write_file(file, format!("name = s1\n{own}"));
-        check_in(root, "recover --yes --assume-stopped --lost s2,s3", 0, &[fatal, "Done"]);
-        check_in(
-            root,
-            "recover --yes --assume-stopped --lost s2,s3",
-            0,
-            &["an earlier run has done"],
-        );
+        let recover = format!("recover --yes --assume-stopped {s1} --lost s2,s3");
+        check_in(root, &recover, 0, &[fatal, "Done"]);
+        check_in(root, &recover, 0, &["an earlier run has done"]);
         // A package's directory belongs to its configuration, also if a flag names it.
         write_file(file, "name = s1");
         copy_directory(&root.join("s2"), Path::new("/opt/nomad"));
-        check_in(root, "doctor --lost s1,s3", 1, &["s2.global would exit"]);
+        check_in(root, &format!("doctor {s2} --lost s1,s3"), 1, &["s2.global would exit"]);
     });
 }
 

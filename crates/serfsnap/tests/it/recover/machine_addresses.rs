@@ -9,15 +9,19 @@ use test_support::fleet::Fleet;
 use test_support::{Namespace, command, write_file};
 
 use crate::common::kernel::{Case, run};
+use crate::common::offers::{filled_in, offered, offered_if};
 use crate::common::{assert_code, copy_directory, corpus, stderr, stdout};
 
 const MAP: &str = "--map 10.0.1.0/24=10.0.2.0/24";
 const TYPO: &str = "--map 10.0.1.0/24=10.0.3.0/24";
 const ID: &str = "7832b7fc-e545-2983-f541-cfd3a9e9e92e";
 const WARNS: &str = "its machine has";
+const UNCHECKED: &str = "(addresses not checked)";
+const ON_LOOPBACK: &str = "no other machine can reach";
+const RECOVER: &str = "serfsnap recover --yes --assume-stopped";
 
 #[test]
-fn a_machine_that_lacks_the_planned_address_gets_a_warning_and_the_same_plan() {
+fn a_plan_with_an_address_that_its_machine_lacks_is_refused_until_that_is_confirmed() {
     Host::test(|host| {
         host.check("10.0.1.11", "", None);
         host.check("10.0.0.1 10.0.1.11 fd00::1", "", None);
@@ -60,25 +64,42 @@ fn of_hundreds_of_addresses_all_count_and_the_nearest_are_named() {
 }
 
 #[test]
-fn only_a_server_in_place_whose_addresses_can_be_read_is_checked() {
+fn the_first_line_says_if_a_server_may_start_on_another_machine() {
     Host::test(|host| {
         host.set_addresses("10.0.2.11");
-        let warns = |line: &str| host.printed(line, 0).contains(WARNS);
-        assert!(warns("serfsnap doctor s1 s2 s3") && warns("serfsnap doctor s1/server s2 s3"));
+        for line in [
+            "serfsnap doctor s1 s2 s3",
+            "serfsnap doctor s1/server s2 s3",
+            "serfsnap doctor --config /etc/nomad.d s1 s2 s3",
+            "mv /etc/nomad.d /etc/nomad; serfsnap doctor s1 s2 s3",
+            // Only a flag names the directory of the package.
+            "cp -a s1 /opt/nomad; serfsnap doctor --lost s2,s3 /opt/nomad",
+        ] {
+            assert!(host.printed(line, 2).contains(WARNS), "{line}");
+        }
         for line in [
             "cp -a s1 copy; serfsnap doctor copy s2 s3",
+            "serfsnap doctor --config copy=/etc/nomad copy s2 s3",
             "tar -cf all.tar s1 s2 s3; serfsnap doctor all.tar",
-            "serfsnap doctor --config /etc/nomad.d s1 s2 s3",
             "serfsnap facts s1 | jq -c 'del(.machine_addresses)' > old.json; serfsnap doctor old.json s1 s2 s3",
             "strace -fo trace -e inject=socket:error=EPERM serfsnap doctor s1 s2 s3",
-            "mv /etc/nomad.d /etc/nomad; serfsnap doctor s1 s2 s3",
+            "KUBERNETES_SERVICE_HOST=pod serfsnap doctor s1 s2 s3",
+            "ip address flush dev lo; serfsnap doctor s1 s2 s3",
         ] {
-            assert!(!warns(line), "{line}");
+            let text = host.printed(line, 0);
+            assert!(text.lines().next().unwrap().ends_with(UNCHECKED), "{line}: {text}");
+            assert!(text.contains("has the planned address") && !text.contains(WARNS), "{text}");
         }
+    });
+}
+
+#[test]
+fn only_the_facts_of_a_server_have_addresses_and_nothing_is_sent_for_them() {
+    Host::test(|host| {
+        host.set_addresses("10.0.2.11");
         let agents =
             Fleet { servers: 1, directories: 2, nodes: 2 }.write(host.root.path()).unwrap();
         for (directory, expect) in agents.iter().zip([Some(&json!(["10.0.2.11"])), None]) {
-            write_file("/etc/consul.d/consul.json", json!({ "data_dir": directory }).to_string());
             let name = directory.file_name().unwrap().display();
             let facts =
                 host.json(&format!("strace -fo trace -e trace=socket serfsnap facts {name}"));
@@ -90,94 +111,125 @@ fn only_a_server_in_place_whose_addresses_can_be_read_is_checked() {
 }
 
 #[test]
-fn the_warning_is_below_the_table_and_comes_before_the_first_write() {
+fn facts_of_different_machines_are_checked_without_a_configuration() {
+    Host::test(|host| {
+        host.collect("10.0.1.1$n 172.17.0.1");
+        let text = host.printed("serfsnap doctor s?.json", 0);
+        assert!(
+            text.starts_with("The Nomad cluster will serve: just start the agents\n"),
+            "{text}"
+        );
+
+        let is_true = |(name, at): &(String, String)| *at == format!("10.0.2.1{}", &name[1..2]);
+        for (addresses, flags, has_offer) in [
+            ("10.0.2.1$n", "", true),
+            ("10.0.2.1$n 172.17.0.1 fd00::$n", TYPO, true),
+            ("10.0.2.1$n", "--map 10.0.1.11=10.0.2.12 --map 10.0.1.12=10.0.2.11", true),
+            ("10.0.2.1$n", "--map-file typo.txt", true),
+            // The files do not show which interface the agents will use.
+            ("10.0.2.1$n 10.0.4.1$n", TYPO, false),
+        ] {
+            host.collect(addresses);
+            write_file(host.root.path().join("typo.txt"), "10.0.1.0/24=10.0.3.0/24\n");
+            let text = host.printed(&format!("serfsnap doctor {flags} s?.json"), 2);
+            let mut ways = offered_if(&text, is_true);
+            let counts = [ways.len(), offered(&text).len()];
+            assert_eq!(counts, if has_offer { [1, 2] } else { [0, 0] }, "{text}");
+            ways.push(filled_in(&text, |file| format!("10.0.2.1{}", &file[1..2])).unwrap());
+            for way in ways {
+                assert!(!way.concat().contains("10.0.3."), "{text}");
+                let plan = host.json(&format!("serfsnap doctor --json {}", way.join(" ")));
+                let planned = [0, 1, 2].map(|at| plan["agents"][at]["address"].clone());
+                assert_eq!(planned, [1, 2, 3].map(|n| json!(format!("10.0.2.1{n}:4647"))));
+                assert_eq!(plan["verdict"], "steps", "{plan}");
+                assert!(!plan.to_string().contains(UNCHECKED), "{plan}");
+            }
+        }
+    });
+}
+
+#[test]
+fn a_server_without_an_id_can_be_moved_or_confirmed() {
+    Host::test(|host| {
+        host.printed("rm -r s3/server/raft s3/server/node-id", 0);
+        host.collect("10.0.1.1$n");
+        host.set_addresses("10.0.2.13");
+        write_file("/etc/s3.hcl", "bind_addr = \"10.0.1.13\"");
+        host.printed("serfsnap facts --config /etc/s3.hcl s3 > s3.json", 0);
+        let text = host.printed("serfsnap doctor s?.json", 2);
+        let planned = offered(&text).into_iter().map(|way| {
+            let plan = host.json(&format!("serfsnap doctor --json {}", way.join(" ")));
+            assert_eq!(plan["verdict"], "steps", "{plan}");
+            plan["agents"][2]["address"].clone()
+        });
+        assert_eq!(planned.collect::<Vec<_>>(), ["10.0.2.13:4647", "10.0.1.13:4647"], "{text}");
+    });
+}
+
+#[test]
+fn a_refusal_for_an_address_writes_nothing_and_its_command_recovers() {
     Host::test(|host| {
         host.set_addresses("10.0.2.11");
-        // With only one server, `doctor` refuses, and offers `recover --yes`.
-        for (words, code) in [("doctor s1 s2 s3", 1), ("recover s1 s2 s3", 1), ("doctor s1", 2)] {
-            let text = host.printed(&format!("serfsnap {words} {TYPO}"), code);
-            let mut sections = text.split("\n\n").skip_while(|it| !it.starts_with("Servers"));
-            assert!(sections.nth(1).unwrap().contains(WARNS), "{text}");
-        }
-        let page = host.printed("serfsnap report -o page.html s1 s2 s3; cat page.html", 0);
-        assert!(page.contains(WARNS));
+        let files = || host.printed("find s? -type f | sort | xargs cksum", 0);
+        let before = files();
+        let text = host.printed(&format!("{RECOVER} {TYPO} --lost s2,s3 s1"), 2);
+        assert_eq!((files(), text.matches(WARNS).count()), (before, 1), "{text}");
+        let page = host.printed("serfsnap report -o page.html s1 s2 s3 || true; cat page.html", 0);
+        assert!(page.contains(WARNS) && page.contains("Cannot judge"));
 
-        let recover = "serfsnap recover --yes --assume-stopped s1 s2 s3";
-        let killed =
-            host.shell(&format!("strace -fo trace -e inject=/^mkdir:signal=KILL {recover} {TYPO}"));
-        assert!(stderr(&killed).contains(WARNS), "{killed:?}");
-        host.printed("test ! -e s1/serfsnap-recover", 0);
-        assert!(
-            host.json(&format!("{recover} --json {TYPO}"))["warnings"].to_string().contains(WARNS)
-        );
-        assert!(stdout(&host.shell(&format!("{recover} {TYPO}"))).contains(WARNS));
+        // The offers of an earlier question lead here, too.
+        let first = host.printed("serfsnap doctor s1", 2);
+        let second = host.printed(&format!("serfsnap doctor {}", offered(&first)[0].join(" ")), 2);
+        assert_eq!(offered(&second).len(), 2, "{second}");
 
-        // This is the way out that the warning names.
-        let ids = "$(for n in 1 2 3; do echo --map $(cat s$n/server/node-id)=10.0.2.1$n; done)";
-        assert!(!host.printed(&format!("{recover} {ids}"), 0).contains(WARNS));
-        assert_eq!(host.json("cat s1/server/raft/peers.json")[1]["address"], "10.0.2.11:4647");
+        let [moved, confirmed] = <[_; 2]>::try_from(offered(&text)).unwrap().map(|it| it.join(" "));
+        assert!(host.printed(&format!("serfsnap doctor {confirmed}"), 1).contains(WARNS));
+        assert!(!host.printed(&format!("{RECOVER} {moved}"), 0).contains(WARNS));
+        assert_eq!(host.json("cat s1/server/raft/peers.json")[0]["address"], "10.0.2.11:4647");
     });
 }
 
 #[test]
-fn the_advice_for_several_machines_stands_once_with_all_their_maps() {
+fn a_server_on_loopback_is_refused_unless_all_are_there_on_one_machine() {
     Host::test(|host| {
-        let facts =
-            r#"serfsnap facts $s | jq -c '.host = "other" | .machine_addresses = ["10.0.2.9"]'"#;
-        host.printed(&format!("for s in s?; do {facts} > $s.json; done"), 0);
-        let text = host.printed("serfsnap doctor s?.json", 0);
-        let count = |words: &str| text.matches(words).count();
-        assert_eq!([count(WARNS), count("NAT"), count("=ADDRESS")], [3, 1, 3], "{text}");
-        let warnings = host.json("serfsnap doctor --json s?.json")["warnings"].to_string();
-        assert_eq!(warnings.matches("NAT").count(), 3, "{warnings}");
-    });
-}
-
-#[test]
-fn a_server_on_loopback_gets_a_warning_unless_all_are_there() {
-    const ON_LOOPBACK: &str = "no other machine can reach";
-    Host::test(|host| {
-        let doctor = |flags: &str| host.printed(&format!("serfsnap doctor {flags} s1 s2 s3"), 1);
+        let doctor = |flags: &str, code| host.printed(&format!("serfsnap doctor {flags}"), code);
         for (new, shown) in [("127.0.0.1", "127.0.0.1"), ("[::1]", "::1")] {
-            let text = doctor(&format!("--map '10.0.1.11={new}'"));
-            let mut sections = text.split("\n\n").skip_while(|it| !it.starts_with("Servers"));
-            let warning = sections.nth(1).unwrap();
-            let finding = format!("s1.global is assumed to start at {shown}, but {ON_LOOPBACK}");
-            assert!(warning.contains(&finding) && !warning.contains("s2.global"), "{text}");
-            assert!(warning.contains(&format!("`--map {ID}=ADDRESS`")), "{text}");
+            let text = doctor(&format!("--map '10.0.1.11={new}' s1 s2 s3"), 2);
+            let finding = format!("s1.global would start at {shown}, but {ON_LOOPBACK}");
+            assert!(text.contains(&finding) && offered(&text).is_empty(), "{text}");
+            doctor(&filled_in(&text, |_| "10.0.2.11".into()).unwrap().join(" "), 1);
         }
-        let plan = host.json("serfsnap doctor --json --map 10.0.1.11=127.0.0.1 s1 s2 s3");
-        assert!(plan["warnings"].to_string().contains(ON_LOOPBACK));
-        for flags in [MAP, "--map 10.0.1.0/24=127.0.1.0/24"] {
-            assert!(!doctor(flags).contains(ON_LOOPBACK), "{flags}");
-        }
+        let all = "--map 10.0.1.0/24=127.0.1.0/24";
+        assert!(!doctor(&format!("{all} s1 s2 s3"), 1).contains(ON_LOOPBACK));
+        host.collect("10.0.1.1$n");
+        assert_eq!(doctor(&format!("{all} s?.json"), 2).matches(ON_LOOPBACK).count(), 3);
+
+        // The only survivor has last run there.
+        host.printed("echo 'alive: s1.global 127.0.0.1:4648' >> s1/server/serf/snapshot", 0);
+        write_file("/etc/s1.hcl", "bind_addr = \"127.0.0.1\"");
+        assert!(doctor("--config /etc/s1.hcl --lost s2,s3 s1", 2).contains(ON_LOOPBACK));
     });
 }
 
 #[test]
-fn a_new_address_after_the_facts_or_in_an_interrupted_recovery_causes_no_refusal() {
+fn a_new_address_after_the_facts_stops_only_a_recovery_that_has_not_begun() {
     Host::test(|host| {
         host.set_addresses("10.0.1.11");
         host.printed("for s in s?; do serfsnap facts $s > $s.json; done", 0);
-        let id = host.json(&format!("serfsnap doctor --json {MAP} s?.json"))["plan"].clone();
-        let recover = format!("serfsnap recover --yes --assume-stopped --json {MAP} s?.json");
+        let recover = format!("{RECOVER} --json {MAP} s?.json");
+        host.set_addresses("10.0.7.11");
+        assert!(host.printed(&recover, 2).contains(WARNS));
+        host.set_addresses("10.0.2.11");
+        let id = host.json(&recover)["plan"].clone();
+
         let interrupt =
             "j=$(echo s1/serfsnap-recover/*/journal.json); jq -c '.after = null' $j > j; mv j $j
             rm s1/server/raft/peers.json";
-        for (address, before, warns) in [
-            ("10.0.7.11", "", true),
-            ("10.0.8.11", interrupt, true),
-            ("10.0.2.11", &format!("{interrupt}; serfsnap facts s1 > s1.json"), false),
-        ] {
-            host.set_addresses(address);
-            let plan = host.json(&format!("{before}\n{recover}"));
-            assert_eq!([&plan["plan"], &plan["refusal"]], [&id, &Value::Null]);
-            assert_eq!(
-                plan["warnings"].to_string().contains(&format!("{WARNS} {address};")),
-                warns
-            );
-            host.printed("test -s s1/server/raft/peers.json", 0);
-        }
+        host.set_addresses("10.0.8.11");
+        let plan = host.json(&format!("{interrupt}\n{recover}"));
+        assert_eq!([&plan["plan"], &plan["refusal"]], [&id, &Value::Null]);
+        assert!(plan["warnings"].to_string().contains(&format!("{WARNS} 10.0.8.11;")));
+        host.printed("test -s s1/server/raft/peers.json", 0);
     });
 }
 
@@ -195,7 +247,9 @@ impl Host {
             for name in ["s1", "s2", "s3"] {
                 copy_directory(&corpus("nomad-servers").join(name), &root.path().join(name));
             }
-            run("mount", &["-t", "tmpfs", "tmpfs", "/etc"]).unwrap();
+            for folder in ["/etc", "/opt"] {
+                run("mount", &["-t", "tmpfs", "tmpfs", folder]).unwrap();
+            }
             write_file(
                 "/etc/nomad.d/nomad.json",
                 json!({ "data_dir": root.path().join("s1") }).to_string(),
@@ -206,7 +260,7 @@ impl Host {
 
     /// Compares the plan with that of a machine without addresses, here and from facts on another machine.
     ///
-    /// `expect` has the planned address and the present ones, as the only further warning names them.
+    /// `expect` has the planned address and the present ones, as the refusal names them. A map of the id confirms it.
     #[track_caller]
     fn check(&self, addresses: &str, flags: &str, expect: Option<[&str; 2]>) {
         let plans = |addresses| {
@@ -214,25 +268,36 @@ impl Host {
             let mut facts = self.json("serfsnap facts s1");
             facts["host"] = json!("another");
             fs::write(self.root.path().join("s1.json"), facts.to_string()).unwrap();
-            ["s1", "s1.json"].map(|own| {
-                let output = self.shell(&format!("serfsnap doctor --json {flags} {own} s2 s3"));
-                (parse(&output), output.status.code())
-            })
+            ["s1", "s1.json"]
+                .map(|own| self.json(&format!("serfsnap doctor --json {flags} {own} s2 s3")))
         };
-        for (unchecked, (mut plan, code)) in plans("").into_iter().zip(plans(addresses)) {
+        for (unchecked, mut plan) in plans("").into_iter().zip(plans(addresses)) {
             if let Some([planned, present]) = expect {
-                let warning = plan["warnings"].as_array_mut().unwrap().pop().unwrap().to_string();
-                for piece in [
-                    &format!("s1.global is assumed to start at {planned},"),
-                    &format!("{WARNS} {present};"),
-                    &format!("`--map {ID}=ADDRESS`"),
-                    "expected with NAT",
-                ] {
-                    assert!(warning.contains(piece), "no {piece:?} in {warning}");
+                let refusal = plan["refusal"].to_string();
+                for piece in
+                    [format!("s1.global would start at {planned},"), format!("{WARNS} {present};")]
+                {
+                    assert!(refusal.contains(&piece), "no {piece:?} in {plan}");
                 }
+                let own = plan["agents"][0]["agent"].as_str().unwrap();
+                let flags = format!("{flags} --map {ID}={planned} {own} s2 s3");
+                plan = self.json(&format!("serfsnap doctor --json {flags}"));
+                assert!(plan["text"].to_string().contains(UNCHECKED), "{plan}");
             }
-            assert!(plan["refusal"].is_null() && !plan.to_string().contains(WARNS), "{plan}");
-            assert_eq!((plan, code), unchecked);
+            assert!(plan["refusal"].is_null(), "{plan}");
+            assert_eq!(plan.to_string().contains(WARNS), expect.is_some(), "{plan}");
+            for field in ["verdict", "plan", "steps", "start"] {
+                assert_eq!(plan[field], unchecked[field]);
+            }
+        }
+    }
+
+    /// Writes the facts of three machines with one host name and no configuration. In their addresses, `$n` is 1, 2 or 3.
+    fn collect(&self, addresses: &str) {
+        for n in 1..=3 {
+            self.set_addresses(&addresses.replace("$n", &n.to_string()));
+            let facts = format!("serfsnap facts s{n} | jq -c '.host = \"image\"' > s{n}.json");
+            self.printed(&format!("rm -rf /etc/nomad.d; {facts}"), 0);
         }
     }
 

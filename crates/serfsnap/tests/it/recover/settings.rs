@@ -1,12 +1,14 @@
-//! Servers whose settings keep them from serving: a `start_join` without an answer, and an address that was not there.
+//! Servers whose settings keep them from serving: a `start_join` without an answer, a lost datacenter, a folder of
+//! their own, and an address that was not there.
 
 use std::fs;
+use std::path::Path;
 
 use serde_json::json;
-use test_support::{Cluster, Release, in_parallel, unused_host, wait_until};
+use test_support::{Cluster, Release, in_parallel, quoted, unused_host, wait_until};
 
 use crate::common::offers::offered_if;
-use crate::common::{check_in, run_in, stdout};
+use crate::common::{check_in, copy_directory, run_in, stdout};
 
 const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
 
@@ -51,6 +53,48 @@ fn an_agent_exits_if_its_start_join_names_only_a_lost_server() {
         wait_until("the survivors take a write", || cluster["s2"].put("after", "1"));
         Some(())
     });
+}
+
+#[test]
+fn a_server_whose_datacenter_was_removed_serves_with_the_advised_setting() {
+    let Some(mut cluster) = Cluster::of(Release::Consul, 1, 0) else { return };
+    cluster.configure(&json!({ "datacenter": "eu" }));
+    cluster.form();
+    cluster.stop(&["s1"]);
+    cluster["s1"].configure(&json!({ "datacenter": null }));
+    let mut config = cluster["s1"].configuration();
+    config.as_object_mut().unwrap().remove("datacenter");
+    let root = cluster.root().to_owned();
+    fs::write(root.join("s1.json"), config.to_string()).unwrap();
+    let text = check_in(&root, "doctor --config s1.json s1", 2, &["datacenter dc1 by default"]);
+
+    let setting = text.split('`').nth(1).unwrap();
+    fs::write(root.join("own.hcl"), setting).unwrap();
+    check_in(&root, "doctor --config s1.json --config own.hcl s1", 0, &[]);
+    cluster["s1"].configure(&json!({ "datacenter": setting.split('"').nth(1) }));
+    cluster.start(&["s1"]);
+    cluster.assert_serves(&["s1"]);
+}
+
+#[test]
+fn nomad_serves_after_a_recovery_of_the_folder_that_a_refusal_names() {
+    let Some(mut cluster) = Cluster::of(Release::Nomad, 1, 0) else { return };
+    cluster.form();
+    cluster.stop(&["s1"]);
+    let root = cluster.root().to_owned();
+    copy_directory(&root.join("s1/server"), &root.join("own"));
+    let new = unused_host().to_string();
+    let old = std::mem::replace(&mut cluster["s1"].addr, new.clone());
+    cluster["s1"].configure_server(&json!({ "data_dir": root.join("own") }));
+    fs::write(root.join("s1.json"), cluster["s1"].configuration().to_string()).unwrap();
+
+    let recover = format!("recover --yes --assume-stopped --map {old}={new} --config s1.json");
+    let text = check_in(&root, &format!("{recover} s1"), 2, &["server.data_dir"]);
+    let folder = shlex::split(text.split('`').nth(1).unwrap()).unwrap().pop().unwrap();
+    check_in(&root, &format!("{recover} {}", quoted(Path::new(&folder))), 0, &["Done"]);
+    cluster.start(&["s1"]);
+    cluster.assert_serves(&["s1"]);
+    assert_eq!(cluster["s1"].voters(), [cluster["s1"].raft_addr().to_string()]);
 }
 
 #[test]
