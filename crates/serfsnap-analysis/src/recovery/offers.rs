@@ -129,8 +129,7 @@ impl Search<'_> {
         let Some(check) = AddressCheck::of_refusal(self.given, &flags.mapping, plan) else {
             return answers(flags, plan);
         };
-        let answer =
-            |(condition, flags)| Answer { condition, flags, is_last: false };
+        let answer = |(condition, flags)| Answer { condition, flags, is_last: false };
         address_answers::answers(&check, flags).into_iter().map(answer).collect()
     }
 }

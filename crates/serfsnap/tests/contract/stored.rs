@@ -314,8 +314,8 @@ fn the_released_details_of_low_terms_are_kept() {
 
 #[test]
 fn the_released_addresses_of_a_machine_are_read() {
-    let plan = plan_as_current(&corpus("released/7b8f186"), &["--lost=s2,s3"], 1);
-    assert!(plan["warnings"].to_string().contains("10.0.7.11"), "{plan}");
+    let plan = plan_as_current(&corpus("released/7b8f186"), &["--lost=s2,s3"], 2);
+    assert!(plan["refusal"].to_string().contains("10.0.7.11"), "{plan}");
 }
 
 #[test]

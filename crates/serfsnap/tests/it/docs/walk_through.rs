@@ -6,6 +6,7 @@ mod directories;
 mod next_boot;
 mod notify;
 mod restore;
+mod unnamed_move;
 
 use std::path::Path;
 
