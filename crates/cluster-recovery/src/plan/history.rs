@@ -5,7 +5,7 @@
 //! function below looks for one trace of that.
 
 use super::draft::{Agent, Draft};
-use super::{Kind, Side, election, lost};
+use super::{Kind, Side, election, lost, twins};
 use crate::details::{RaftDetails, TermHead};
 use crate::log::{Log, Position, Server};
 
@@ -78,10 +78,16 @@ fn side(draft: &Draft<'_>, tip: usize) -> Side {
 }
 
 /// Describes why two logs may not be of one history. A trace of a fork comes first, because it rules out a mere tail.
-fn conflict(draft: &Draft<'_>, a: usize, b: usize) -> Option<String> {
-    let mut both_ways = [(a, b), (b, a)].into_iter();
-    let fork = both_ways.clone().find_map(|(one, other)| trace_of_fork(draft, one, other));
-    fork.or_else(|| both_ways.find_map(|(one, other)| replaced_tail(draft, one, other)))
+pub(super) fn conflict(draft: &Draft<'_>, a: usize, b: usize) -> Option<String> {
+    [trace_of_fork, replaced_tail, run_since_restore]
+        .into_iter()
+        .find_map(|trace| trace(draft, a, b).or_else(|| trace(draft, b, a)))
+}
+
+/// Returns whether checksums show that the log of `newer` has followed the last leader of the log of `older`.
+pub(super) fn has_followed(draft: &Draft<'_>, newer: usize, older: usize) -> bool {
+    let both = History::of(&draft.agents[newer]).zip(History::of(&draft.agents[older]));
+    both.is_some_and(|(newer, older)| older.shares_last_term(newer))
 }
 
 /// Describes why Raft alone cannot have written both logs, or why nothing shows that it has.
@@ -93,7 +99,7 @@ fn trace_of_fork(draft: &Draft<'_>, a: usize, b: usize) -> Option<String> {
     if has_begun_again_alone(one, other) {
         return Some(format!(
             "the logs of {first} and {second} may contradict each other: the terms of {first} have begun again, as \
-             after a deleted raft.db, and nothing shows that {second} has its writes"
+             after a deleted raft.db or raft/wal, and nothing shows that {second} has its writes"
         ));
     }
     if is_newest && !one.log.ever_known().any(|server| is_shared(&server.id)) {
@@ -165,6 +171,53 @@ fn replaced_tail(draft: &Draft<'_>, a: usize, b: usize) -> Option<String> {
         "the newer log of {first} would replace entries {from} to {to} of {second}: after an ordinary change of the \
          leader they were never confirmed, so keep {first}, unless it was restored from a backup and has run since"
     ))
+}
+
+/// Describes an older log that may have gone on after a restore, at entries that cannot be compared any more.
+///
+/// For example, s1 and s2 were restored from backups that end at entry 30, and wrote entries 31 to 50. The log of s3
+/// has a higher term, and begins at entry 100. Only the times of the entries show that s1 and s2 are not just behind.
+fn run_since_restore(draft: &Draft<'_>, a: usize, b: usize) -> Option<String> {
+    let (older, newer) = (History::of(&draft.agents[a])?, History::of(&draft.agents[b])?);
+    let end = older.log.last;
+    if end >= newer.log.last || older.log.terms.is_empty() || older.shares_last_term(newer) {
+        return None;
+    }
+    let snapshot = newer.details.snapshot.as_ref().filter(|it| it.at.index >= end.index);
+    let is_later = |time: u64| older.details.last_time.is_some_and(|written| written > time);
+    let (first, second) = (draft.title(a), draft.title(b));
+    // A backup can make a snapshot at any time, so the time of a snapshot can show a fork, but cannot rule one out.
+    let next_time = newer.time_after(end.index);
+    if next_time.or_else(|| snapshot?.time).is_some_and(is_later) {
+        return Some(format!(
+            "the log of {first} ends before that of {second}, but was written later, as if {first} has run since it \
+             was restored from a backup; each side may have writes that the other lacks"
+        ));
+    }
+    let has_times = older.details.last_time.and(next_time).is_some();
+    let is_open = !has_times && !twins::is_unused_copy(draft, a);
+    (is_open && is_majority_behind(draft, older.log, newer.log.snapshot?)).then(|| {
+        format!(
+            "most voters lack confirmed writes of {second}, as after a restore, and the logs have no times that show \
+             whether {first} has taken other writes since: keep {second}, unless the restored servers have run"
+        )
+    })
+}
+
+/// Returns whether a majority of a log's voters ends before a snapshot, so that it could take writes on its own.
+///
+/// A log that this or an earlier plan has set aside counts, too, so each server of the side must be named as lost.
+fn is_majority_behind(draft: &Draft<'_>, log: &Log, snapshot: Position) -> bool {
+    let is_behind = |voter: &&Server| {
+        draft.agents.iter().any(|agent| {
+            let emptied = agent.facts.details.raft.emptied.as_ref();
+            let is_voter = agent.has_id(&voter.id)
+                || emptied.is_some_and(|it| it.address.as_ref() == Some(&voter.address));
+            let end = agent.facts.log().map(|log| log.last).or_else(|| emptied?.kept);
+            is_voter && end.is_some_and(|end| end.index < snapshot.index)
+        })
+    };
+    log.last.index < snapshot.index && log.voters().filter(is_behind).count() >= log.majority()
 }
 
 /// Returns whether a log continues lowered snapshots, and the other one may win over it with the old terms.
@@ -297,6 +350,18 @@ impl<'a> History<'a> {
             _ => false,
         };
         places.map(|at| at.index).filter(differs).min()
+    }
+
+    /// Returns whether both logs have equal entries of the last term of this one, so that they had the same leader.
+    fn shares_last_term(self, other: Self) -> bool {
+        let Some(first) = self.log.terms.last() else { return false };
+        self.comparisons(other).any(|(index, is_equal)| is_equal && index >= first.index)
+    }
+
+    /// Returns the earliest known time of an entry after this index, which must be before the end of the log.
+    fn time_after(self, index: u64) -> Option<u64> {
+        let first = self.details.term_heads.first().filter(|head| head.first.index > index);
+        first.and_then(|head| head.time).or(self.details.last_time)
     }
 
     /// Compares the checksums that both logs have for the same entries. Each result has the last of those entries.

@@ -2,19 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::draft::{Agent, Draft};
-use super::lost::MIN_PREFIX;
-use super::{Action, Kind, any_order, emptying};
+use super::draft::{Agent, Draft, Group};
+use super::lost::{self, MIN_PREFIX};
+use super::{Action, Kind, any_order, emptying, twins};
 use crate::facts::{PeersFile, Raft, host_of, is_id};
 use crate::log::{Log, Server};
-
-/// Follows each advice to leave a directory out, because the files can make the newest log look like a copy.
-const MAY_BE_NEWEST: &str =
-    "that directory may have the newest writes, so first read \"Limits\" in docs/DOCTOR.md";
 
 /// Writes back the ids of servers with a log that are missing, cut, copied or newly generated.
 pub(super) fn restore(draft: &mut Draft<'_>) -> Result<(), String> {
     let (known, before) = (draft.ever_known(), draft.agents.clone());
+    let mut rightful = Group::new();
     for (at, log) in draft.logs() {
         let (agent, title) = (&before[at], draft.title(at));
         let id = agent.id.as_deref().unwrap_or_default();
@@ -49,44 +46,52 @@ pub(super) fn restore(draft: &mut Draft<'_>) -> Result<(), String> {
         let is_taken =
             |right: &str| before.iter().any(|it| it.facts.raft != Raft::Empty && it.has_id(right));
         let is_own = twin.is_none() && is_id(id);
+        rightful.extend((right == Some(id)).then_some(at));
         if right == Some(id) || (is_own && right.is_none_or(is_taken)) {
             continue;
         }
         draft.cause(Kind::NodeId, fault);
-        let keeps_id =
-            |twin: &Agent<'_>| twin.log.and_then(|log| right_id(draft, twin, log)) == Some(id);
-        let has_equal =
-            draft.logs().iter().any(|(other, new)| *other != at && new.last >= log.last);
         match right {
             Some(right) if !is_copy => set(draft, at, right),
-            _ if twin.is_some_and(keeps_id) && has_equal => draft.discard_log(at),
-            // A newer log has every confirmed write of this one.
-            None if twin.is_none() && draft.newest().is_some_and(|new| new.last > log.last) => {
-                draft.discard_log(at);
-            }
-            _ => {
-                let has_address = agent.config().is_some_and(|it| it.rpc_address.is_some());
-                let advice = if has_address {
-                    "if a server at another address wrote this data, name its move with --map OLD=NEW"
-                } else {
-                    "give its address with --config, and with --map OLD=NEW if that address is new"
-                };
-                return Err(format!(
-                    "no file shows the right node id of {title}; {advice}, or leave the directory out; {MAY_BE_NEWEST}"
-                ));
-            }
+            _ if twin.is_some() => {}
+            _ => give_up_nameless(draft, at, log)?,
         }
     }
-    let mut seen = BTreeMap::new();
-    for (at, _) in draft.logs() {
-        if let Some(other) = seen.insert(&draft.agents[at].id, at) {
-            return Err(format!(
-                "{} and {} are directories of the same server; leave out the copy; {MAY_BE_NEWEST}",
-                draft.agents[other].label, draft.agents[at].label
-            ));
-        }
+    twins::settle(draft, &rightful)
+}
+
+/// Sets the log of a server without a known id aside, if a newer log has its writes or the operator gives them up.
+fn give_up_nameless(draft: &mut Draft<'_>, at: usize, log: &Log) -> Result<(), String> {
+    let (agent, title) = (&draft.agents[at], draft.title(at));
+    let others: Group = draft.logs().iter().map(|it| it.0).filter(|other| *other != at).collect();
+    let is_covered = twins::is_covered(draft, at);
+    if is_covered && draft.newest().is_some_and(|newest| newest.last > log.last) {
+        draft.discard_log(at);
+        return Ok(());
     }
-    Ok(())
+    if !others.is_empty() && lost::is_named(draft, agent) {
+        twins::give_up(draft, at);
+        return Ok(());
+    }
+    let advice = advice_on_address(agent);
+    let or_else = match (others.is_empty(), is_covered) {
+        (true, _) => "",
+        (false, true) => "; or else name it with --lost, which loses no write",
+        (false, false) => "; or else name it with --lost, which loses the writes that only it has",
+    };
+    if !others.is_empty() {
+        draft.plan.sides = vec![twins::side(draft, &others, &Group::from([at]))];
+    }
+    Err(format!("no file shows the right node id of {title}; {advice}{or_else}"))
+}
+
+/// Says how the address of a server can show its id.
+pub(super) fn advice_on_address(agent: &Agent<'_>) -> &'static str {
+    if agent.config().is_some_and(|config| config.rpc_address.is_some()) {
+        "if a server at another address wrote this data, name its move with --map OLD=NEW"
+    } else {
+        "give its address with --config, and with --map OLD=NEW if that address is new"
+    }
 }
 
 /// Lets agents without a log generate a new id if theirs is damaged or taken. `peers` are the new voters, if any.
@@ -120,11 +125,16 @@ pub(super) fn renew(draft: &mut Draft<'_>, peers: Option<&[Server]>) {
         if let Some(fault) = fault {
             draft.cause(Kind::NodeId, format!("{title} {fault}"));
         }
-        if is_configured {
-            draft.step(at, Action::Configure, "Give it a new node_id in its configuration".into());
-        } else {
-            draft.move_away(at, "node-id");
-        }
+        ask_for_new(draft, at);
+    }
+}
+
+/// Plans that an agent gets a new id at its next start.
+pub(super) fn ask_for_new(draft: &mut Draft<'_>, at: usize) {
+    if draft.agents[at].config().is_some_and(|config| config.id.is_some()) {
+        draft.step(at, Action::Configure, "Give it a new node_id in its configuration".into());
+    } else {
+        draft.move_away(at, "node-id");
     }
 }
 

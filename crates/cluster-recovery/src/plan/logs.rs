@@ -1,6 +1,6 @@
 //! Decides which logs a server can start with, and gives up the smallest damaged piece of the others.
 
-use super::draft::Draft;
+use super::draft::{Agent, Draft};
 use super::{Action, Kind, emptying, keys, new_cluster, salvage};
 use crate::facts::Raft;
 
@@ -64,13 +64,25 @@ pub(super) fn set_snapshots_aside(draft: &mut Draft<'_>) {
     }
 }
 
-/// Asks to stop a server without data from beginning a cluster of its own.
+/// Asks to take a server without data out of the bootstrap mode, if it would begin a cluster of its own or stay outside.
+///
+/// A leader adds no server in that mode while another one is in it, as the clone of a lone server is.
 pub(super) fn forbid_bootstrap(draft: &mut Draft<'_>) {
+    let bootstraps = |agent: &Agent<'_>| agent.config().is_some_and(|it| it.bootstraps_alone);
     for at in 0..draft.agents.len() {
         let agent = &draft.agents[at];
-        let bootstraps = agent.config().is_some_and(|config| config.bootstraps_alone);
-        if agent.log.is_none() && bootstraps && !emptying::has_term(draft, agent) {
-            let text = format!("{} would begin an empty cluster of its own", draft.title(at));
+        if agent.log.is_some() || !bootstraps(agent) {
+            continue;
+        }
+        let keeps_mode = |other: &Agent<'_>| other.log.is_some() && bootstraps(other);
+        let harm = if emptying::has_term(draft, agent) {
+            let is_second = draft.agents.iter().any(keeps_mode);
+            is_second.then_some("would be a second server in bootstrap mode, which no leader adds")
+        } else {
+            Some("would begin an empty cluster of its own")
+        };
+        if let Some(harm) = harm {
+            let text = format!("{} {harm}", draft.title(at));
             draft.cause(Kind::Configuration, text);
             let text = "Remove bootstrap and bootstrap_expect from its configuration";
             draft.step(at, Action::Configure, text.into());

@@ -41,7 +41,9 @@ pub(super) fn resolve(draft: &mut Draft<'_>) -> Result<Lost, String> {
         let given: Vec<_> = given.filter(|(_, agent)| is_agent(word, agent)).collect();
         let is_meant = |server: &&Server| {
             let is_intact = draft.holder(server).is_some_and(|at| !draft.agents[at].is_salvaged());
-            given.iter().any(|(_, agent)| is_same(draft, agent, server))
+            // Of two directories with one id, the one that stays is that server.
+            let has_heir = draft.holder(server).is_some_and(|at| given.iter().all(|it| it.0 != at));
+            (!has_heir && given.iter().any(|(_, agent)| is_same(draft, agent, server)))
                 || (!is_intact && is_server(draft, word, server))
         };
         let ids: Vec<_> = draft.ever_known().into_iter().filter(is_meant).collect();
@@ -222,12 +224,13 @@ pub(super) fn described(voters: &[Missing]) -> String {
     listed(names)
 }
 
-/// Returns the word for a given server: its name, unless that also means another one.
+/// Returns the word for a given server: the first of its name, its id and its place that means no other one.
 pub(super) fn word_for_agent(draft: &Draft<'_>, at: usize) -> String {
     let agent = &draft.agents[at];
     let is_clear =
-        |name: &&str| draft.agents.iter().filter(|other| is_agent(name, other)).count() == 1;
-    agent.name.as_deref().filter(is_clear).or(agent.id.as_deref()).unwrap_or(agent.label).to_owned()
+        |word: &String| draft.agents.iter().filter(|other| is_agent(word, other)).count() == 1;
+    let words = [agent.name.clone(), agent.id.clone(), Some(place(agent))];
+    words.into_iter().flatten().find(is_clear).unwrap_or_else(|| agent.label.to_owned())
 }
 
 /// Returns the missing voters that the operator has not named, now or for the `peers.json` of an earlier plan.
@@ -293,9 +296,14 @@ pub(super) fn name_of<'a>(draft: &Draft<'a>, server: &Server) -> Option<&'a str>
 }
 
 fn is_agent(word: &str, agent: &Agent<'_>) -> bool {
-    let is_label = plain(agent.label) == word;
+    let is_label = plain(agent.label) == word || plain(&place(agent)) == word;
     let is_named = agent.name.as_deref().is_some_and(|name| is_name(word, name));
     agent.facts.is_server && (is_label || is_named || (agent.log.is_some() && agent.has_id(word)))
+}
+
+/// Returns the machine and the directory of an agent. Unlike its label, they are the same on every machine.
+fn place(agent: &Agent<'_>) -> String {
+    format!("{}:{}", agent.facts.host, agent.facts.directory)
 }
 
 fn is_server(draft: &Draft<'_>, word: &str, server: &Server) -> bool {

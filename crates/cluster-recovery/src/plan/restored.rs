@@ -83,6 +83,8 @@ fn trace(
         )
     } else if draft.plan.missing.len() > unseen || draft.agents.iter().any(has_no_log) {
         Some("the newest entries may have been confirmed by a server whose log is gone")
+    } else if draft.agents.iter().any(|agent| agent.facts.details.raft.lost_header.is_some()) {
+        Some("a log has a damaged header, so it may lack a write that its server has confirmed")
     } else if has_wrong_id(draft) {
         Some("a node id is lost or copied, so other files may be, too")
     } else {

@@ -23,6 +23,10 @@ const MAX_DEPTH: usize = 16;
 const MAX_WHOLE_PAGE_BYTES: u64 = 1 << 20;
 /// The number of leaves that are handed over together. Those of 1 GB fit, and need about 15 MB.
 const MAX_LEAVES: usize = 1 << 18;
+/// The size of the fields of a header, with their checksum.
+const HEADER_BYTES: u64 = 64;
+/// The offset of the number of the transaction among those fields.
+const TRANSACTION_AT: usize = 48;
 
 /// A BoltDB file, as of its last complete transaction.
 #[derive(Clone)]
@@ -35,6 +39,14 @@ pub(super) struct Bolt<'a> {
     inline: Option<Span>,
     /// The free pages. BoltDB will overwrite them, so it is damage if a walk meets one.
     free: Arc<PageSet>,
+}
+
+/// The last transaction of a file, which BoltDB silently drops because its header is damaged.
+pub(super) enum Dropped<'a> {
+    /// One bit has flipped, and this is the file as of that transaction.
+    Readable(Bolt<'a>),
+    /// The damage is larger. It may also have hit the older header, which drops nothing.
+    Unreadable,
 }
 
 /// A key and its value.
@@ -78,6 +90,10 @@ type VisitLeaves<'v, 'a> = &'v mut dyn FnMut(&mut Bolt<'a>, &[u64]) -> Result<()
 impl<'a> Bolt<'a> {
     pub(super) fn open(mut file: Window<'a>) -> Result<Self, Fault> {
         let header = Header::newest(&mut file)?;
+        Self::as_of(header, file)
+    }
+
+    fn as_of(header: Header, file: Window<'a>) -> Result<Self, Fault> {
         if header.pages.saturating_mul(header.page_bytes) > file.file_bytes() {
             return Err(damaged("the file is shorter than its header says"));
         }
@@ -91,6 +107,29 @@ impl<'a> Bolt<'a> {
             bolt.free = Arc::new(bolt.free_pages()?);
         }
         Ok(bolt)
+    }
+
+    /// Returns the transaction after that of the intact header, if the other header is damaged and may have had it.
+    pub(super) fn dropped(&mut self) -> Result<Option<Dropped<'a>>, Fault> {
+        let Header { transaction, page_bytes, .. } = self.header;
+        for at in [0, page_bytes] {
+            let fields = self.file.bytes(at + UNIT_BYTES, HEADER_BYTES)?.to_vec();
+            if Header::parse(&fields)?.is_some() {
+                continue;
+            }
+            // The flipped bit can be one of the number, so the number alone counts last.
+            let Some(header) = Header::before_flip(&fields) else {
+                let next = number::<8>(&fields, TRANSACTION_AT).checked_add(1);
+                return Ok((next != Some(transaction)).then_some(Dropped::Unreadable));
+            };
+            if header.transaction > transaction {
+                return match Self::as_of(header, self.file.clone()) {
+                    Err(Fault::Damaged(_) | Fault::Unknown(_)) => Ok(Some(Dropped::Unreadable)),
+                    newer => Ok(Some(Dropped::Readable(newer?))),
+                };
+            }
+        }
+        Ok(None)
     }
 
     /// Returns the end of the last page.
@@ -330,15 +369,24 @@ impl Header {
         let mut headers = Vec::new();
         for at in std::iter::once(0).chain(PAGE_BITS.map(|bits| 1 << bits)) {
             let first: Option<&Self> = headers.first();
-            if at + UNIT_BYTES + 64 <= file.file_bytes()
+            if at + UNIT_BYTES + HEADER_BYTES <= file.file_bytes()
                 && first.is_none_or(|first| first.page_bytes == at)
             {
-                let header = Self::parse(file.bytes(at + UNIT_BYTES, 64)?)?;
+                let header = Self::parse(file.bytes(at + UNIT_BYTES, HEADER_BYTES)?)?;
                 headers.extend(header.filter(|header| at == 0 || at == header.page_bytes));
             }
         }
         let newest = headers.into_iter().max_by_key(|header| header.transaction);
         newest.ok_or_else(|| damaged("it has no valid BoltDB header"))
+    }
+
+    /// Returns the header that differs from these bytes in one bit, if there is one.
+    fn before_flip(bytes: &[u8]) -> Option<Self> {
+        (0..8 * bytes.len()).find_map(|bit| {
+            let mut mended = bytes.to_vec();
+            mended[bit / 8] ^= 1 << (bit % 8);
+            Self::parse(&mended).ok()?
+        })
     }
 
     fn parse(bytes: &[u8]) -> Result<Option<Self>, Fault> {
@@ -354,7 +402,7 @@ impl Header {
             return Err(unknown(format!("BoltDB version {version}, page size {page_bytes}")));
         }
         let [root, freelist, pages, transaction] =
-            [16, 32, 40, 48].map(|at| number::<8>(bytes, at));
+            [16, 32, 40, TRANSACTION_AT].map(|at| number::<8>(bytes, at));
         Ok(Some(Self { transaction, page_bytes, pages, root, freelist }))
     }
 }

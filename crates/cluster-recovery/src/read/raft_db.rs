@@ -8,12 +8,12 @@ use std::sync::{Mutex, PoisonError};
 use std::{iter, thread};
 
 use super::ballot;
-use super::bolt::{Bolt, Pair};
+use super::bolt::{Bolt, Dropped, Pair};
 use super::entry::Entry;
 use super::key_search::KeySearch;
 use super::summary::{Stretch, Summary, SummedLog};
 use super::window::{Fault, Window, damaged};
-use crate::Store;
+use crate::{LostHeader, Position, Store};
 
 /// The maximum number of threads of the first pass. More would only wait for the disk.
 const MAX_THREADS: usize = 4;
@@ -42,6 +42,32 @@ pub(super) fn read(file: Window<'_>, mut summary: Summary<'_>) -> Result<Option<
         Ok(())
     })?;
     summary.finish(Store::Bolt, term)
+}
+
+/// Returns what a damaged header of `raft.db` or `wal-meta.db` hides, if it may be the newer of the two.
+pub(super) fn lost_header(bolt: &mut Bolt<'_>, store: Store) -> Result<Option<LostHeader>, Fault> {
+    let last = match bolt.dropped()? {
+        None => return Ok(None),
+        Some(Dropped::Readable(mut newer)) if store == Store::Bolt => {
+            match last_entry(&mut newer) {
+                Err(Fault::Damaged(_) | Fault::Unknown(_)) => None,
+                last => Some(last?),
+            }
+        }
+        // The list of segments does not show where the last segment ends.
+        Some(_) => None,
+    };
+    Ok(Some(LostHeader { last }))
+}
+
+/// Returns the position of the last entry, or the default one for a log without entries.
+fn last_entry(bolt: &mut Bolt<'_>) -> Result<Position, Fault> {
+    let mut last = Position::default();
+    bolt.leaves(b"logs", &mut |bolt, leaves| {
+        let Some(&leaf) = leaves.last() else { return Ok(()) };
+        bolt.pairs(leaf, |pair| entry(&pair).map(|entry| last = entry.at))
+    })?;
+    Ok(last)
 }
 
 /// Sums up each leaf. `None` means that it must be read again, which also reports any error.

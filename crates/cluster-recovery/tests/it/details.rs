@@ -36,6 +36,15 @@ fn entries_that_a_snapshot_has_replaced_have_no_head_and_no_time() {
 }
 
 #[test]
+fn the_head_of_a_term_has_the_time_of_its_first_entry() {
+    let extras = Extras { last_time: Some(b"\xA4\x65\x53\xF1\0".into()), ..Extras::default() };
+    let file = DB.file_with([log(500), commands(501..=501, 2)].concat(), &extras);
+    let heads = facts(&[raft_db(file)]).1.term_heads;
+    assert!(heads[0].time.is_some_and(|time| time < 1_700_000_000), "{heads:?}");
+    assert_eq!(heads[1].time, Some(1_700_000_000));
+}
+
+#[test]
 fn the_time_has_many_encodings() {
     let check = |time: &[u8], expect: Option<u64>| {
         let extras = Extras { last_time: Some(time.into()), ..Extras::default() };

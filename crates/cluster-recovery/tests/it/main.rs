@@ -6,6 +6,7 @@ mod agents;
 mod damage;
 mod details;
 mod free_pages;
+mod headers;
 mod oracle;
 mod orders;
 mod plans;

@@ -2,11 +2,14 @@
 
 mod any_order;
 mod demoted;
+mod headers;
 mod moves;
 mod new_cluster;
 mod outside;
 mod peers_by_hand;
+mod restored_ran;
 mod start_join;
+mod twins;
 mod votes;
 
 use cluster_recovery::Product::{Consul, Nomad};
@@ -276,6 +279,11 @@ impl Outage {
         self.compare(false, expect);
     }
 
+    /// Returns the words for `--lost` of each side.
+    fn sides(&self) -> Vec<String> {
+        self.plan().sides.into_iter().map(|side| side.lost.join(",")).collect()
+    }
+
     #[track_caller]
     fn check_warning(&self, part: &str) {
         let warnings = self.plan().warnings;
@@ -482,25 +490,7 @@ fn ids_come_back_from_raft() {
         (config(facts).name, config(facts).rpc_address) =
             (Some("s3".into()), Some("10.0.1.3:8300".into()));
     });
-    placed.check("s3 -raft, s3 term=3, s3 -node-id, s3 later");
-}
-
-const MAY_BE_NEWEST: &str =
-    "that directory may have the newest writes, so first read \"Limits\" in docs/DOCTOR.md";
-
-#[test]
-fn advice_to_leave_out_a_copy_warns_of_the_newest_writes() {
-    cluster(Consul, 3)
-        .with(&[3], |facts| (facts.id, facts.gossip.owner) = (Some(id(1)), Some(node(1))))
-        .check(&format!("!leave out the copy; {MAY_BE_NEWEST}"));
-}
-
-#[test]
-fn advice_to_leave_out_an_unknown_server_warns_of_the_newest_writes() {
-    cluster(Consul, 3)
-        .with(&[3], |facts| (facts.id, facts.gossip.owner) = (Some(id(1)), Some(node(8))))
-        .with(&[3], ending(2, 70))
-        .check(&format!("!leave the directory out; {MAY_BE_NEWEST}"));
+    placed.check("s3 -raft, s3 -node-id, s3 term=3, s3 later");
 }
 
 #[test]

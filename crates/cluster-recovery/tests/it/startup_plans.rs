@@ -361,6 +361,17 @@ fn a_sealed_log_moves_away_only_if_another_has_its_entries() {
     assert!(forked.refusal.unwrap().contains("contradict each other") && forked.sides.len() == 2);
 }
 
+#[test]
+fn a_log_that_ends_before_its_snapshot_is_renewed_as_a_sealed_one_is() {
+    let mut facts = Servers::new(Consul).facts();
+    facts[0].details.raft.wal.ends_before_snapshot = true;
+    let equal = plan(&facts);
+    assert!(steps(&equal)[0].starts_with("s1: Move raft away"));
+    assert!(equal.causes[0].text.contains("because that log ends before its snapshot"));
+    let alone = plan(&facts[..1]).refusal.unwrap();
+    assert!(alone.contains("give s1 a raft/peers.json that lists only itself"), "{alone}");
+}
+
 /// No agent runs here, because a client of Nomad probes the metadata services of clouds.
 #[test]
 fn a_server_that_is_a_client_needs_its_state() {

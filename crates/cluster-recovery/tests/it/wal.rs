@@ -203,6 +203,27 @@ fn a_tail_with_an_index_counts_but_takes_no_more_entries() {
 }
 
 #[test]
+fn a_log_that_ends_before_its_snapshot_takes_no_more_entries() {
+    let ends_before = |files: &[Files]| facts(files).1.wal.ends_before_snapshot;
+    assert!(ends_before(&[files("truncated"), snapshot(45, 4)]));
+    assert!(!ends_before(&[files("truncated"), snapshot(44, 4)]));
+    // A log without entries begins wherever the next one does.
+    assert!(!ends_before(&[files("emptied"), snapshot(900, 4)]));
+}
+
+#[test]
+fn the_list_of_segments_can_lose_its_newest_header() {
+    let is_lost = |is_newest: bool| {
+        let flipped = changed(META, |bytes| {
+            let is_first = (bytes[64] > bytes[4096 + 64]) == is_newest;
+            bytes[if is_first { 72 } else { 4096 + 72 }] ^= 1;
+        });
+        facts(&[flipped]).1.lost_header.map(|header| header.last)
+    };
+    assert_eq!([is_lost(true), is_lost(false)], [Some(None), None]);
+}
+
+#[test]
 fn other_formats_are_unknown() {
     check(&[edited(r#""Codec":1"#, r#""Codec":2"#)], "unknown layout: a segment has codec 2");
     check(&[edited("Segments", "Sections")], "unknown layout: the list of segments");

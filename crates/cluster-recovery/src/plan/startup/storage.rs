@@ -1,7 +1,7 @@
 //! Checks that an agent can open and write its files, although their content may be intact.
 
 use super::super::draft::{Agent, Draft};
-use super::super::{Action, Kind, history};
+use super::super::{Action, Kind, headers, history};
 use crate::details::{ClientState, Oversized};
 use crate::facts::{Product, Raft};
 use crate::log::Store;
@@ -34,13 +34,13 @@ pub(super) fn check(draft: &mut Draft<'_>) -> Result<(), String> {
             ));
         }
     }
-    renew_sealed_logs(draft)
+    renew_closed_logs(draft)
 }
 
-/// Asks for a new log for each server that still has a sealed one, as after the choice between two histories.
+/// Asks for a new log for each server that still has a closed one, as after the choice between two histories.
 pub(super) fn check_kept_logs(draft: &mut Draft<'_>) {
     for at in 0..draft.agents.len() {
-        if has_sealed_log(&draft.agents[at]) {
+        if why_closed(&draft.agents[at]).is_some() {
             let text = "Run `serfsnap doctor` again before any server starts, because this one needs a new log";
             draft.step(at, Action::Configure, text.into());
         }
@@ -163,23 +163,27 @@ fn backend(agent: &Agent<'_>, product: Product) -> Result<(), String> {
 /// Sets aside each log to which raft-wal would refuse to append, if another server has all its entries.
 ///
 /// Otherwise the entries must stay. An agent that applies a `peers.json` puts them into a snapshot and begins a new log.
-fn renew_sealed_logs(draft: &mut Draft<'_>) -> Result<(), String> {
-    let (sealed, usable): (Vec<_>, Vec<_>) =
-        draft.logs().into_iter().partition(|(at, _)| has_sealed_log(&draft.agents[*at]));
-    for (at, _) in &sealed {
-        let text = format!(
-            "{} cannot add entries to raft/wal, because it stopped between two segments, and needs a new log",
-            draft.title(*at)
-        );
+fn renew_closed_logs(draft: &mut Draft<'_>) -> Result<(), String> {
+    let (mut closed, mut usable) = (Vec::new(), Vec::new());
+    for (at, log) in draft.logs() {
+        let Some(why) = why_closed(&draft.agents[at]) else {
+            usable.push(log);
+            continue;
+        };
+        let title = draft.title(at);
+        let text =
+            format!("{title} cannot add entries to raft/wal, because {why}, and needs a new log");
         draft.cause(Kind::RaftData, text);
+        closed.push((at, log));
     }
-    let Some(&(newest, log)) = sealed.iter().max_by_key(|(_, log)| log.last) else { return Ok(()) };
+    let Some(&(newest, log)) = closed.iter().max_by_key(|(_, log)| log.last) else { return Ok(()) };
     // The end of a log shows that it has the entries of another only if both are of one history. A later stage asks
     // which side counts.
     if history::is_forked(draft) {
         return Ok(());
     }
-    if usable.iter().all(|(_, other)| other.last < log.last) {
+    if usable.iter().all(|other| other.last < log.last) {
+        headers::require_consent(draft)?;
         let title = draft.title(newest);
         return Err(format!(
             "{title} needs a new log, but no other log here has its entry {}; add any other server, and if none has \
@@ -188,15 +192,22 @@ fn renew_sealed_logs(draft: &mut Draft<'_>) -> Result<(), String> {
             log.last.index
         ));
     }
-    for (at, _) in sealed {
+    for (at, _) in closed {
         draft.discard_log(at);
     }
     Ok(())
 }
 
-fn has_sealed_log(agent: &Agent<'_>) -> bool {
-    let facts = agent.facts;
-    agent.log.is_some() && facts.details.raft.wal.is_tail_sealed && !facts.is_running
+/// Says why raft-wal would refuse to append to the log with which a server starts.
+fn why_closed(agent: &Agent<'_>) -> Option<&'static str> {
+    let faults = &agent.facts.details.raft.wal;
+    if agent.log.is_none() || agent.facts.is_running {
+        None
+    } else if faults.is_tail_sealed {
+        Some("it stopped between two segments")
+    } else {
+        faults.ends_before_snapshot.then_some("that log ends before its snapshot")
+    }
 }
 
 /// Returns whether an agent may be a client of Nomad with this file. A flag can give it that role.
