@@ -7,6 +7,7 @@ mod catch_up;
 mod compaction;
 mod damage;
 mod fault;
+mod hidden;
 mod load;
 mod named;
 mod operator;
@@ -31,7 +32,10 @@ use self::trial::Options;
 use test_support::{in_parallel, number};
 
 /// The outages of `cargo test`.
-const FEW: [&str; 9] = [
+const FEW: [&str; 12] = [
+    "nomad-restored_ran",
+    "consul-twins",
+    "nomad1.11-header",
     "nomad1.11-healthy",
     "nomad1.11-all_moved",
     "nomad-backups",

@@ -10,6 +10,7 @@ use super::attempt::{self, Mistake};
 use super::catch_up::write_long_log;
 use super::compaction::let_client_return;
 use super::damage::{Harm, Part};
+use super::hidden;
 use super::operator::Operator;
 use super::site::{QUORUM, SLOW, Site, USUAL};
 
@@ -56,6 +57,8 @@ pub(super) enum Fault {
     LeaveWriting,
     /// The followers are killed, and the leader appends a write that it cannot confirm.
     LeaderAhead,
+    /// The load ends, so that the last entry of each log is a confirmed write.
+    Quiet,
     /// The servers get new addresses. From here on, all agents are stopped.
     Move,
     /// Each server gets the address of the next one, and the last that of the first.
@@ -81,6 +84,16 @@ pub(super) enum Fault {
     Lose,
     /// Machines that were lost before the last recovery are back, with their old data.
     Return,
+    /// The cluster goes on and shortens its logs. The servers are then restored from backups of the time before.
+    Outdate,
+    /// The directory of the server, which has left, is a copy of that of the only voter.
+    Twin,
+    /// The servers take writes while all others are stopped.
+    WriteApart,
+    /// A bit flips in the newer header of `raft.db`.
+    FlipHeader,
+    /// All servers lose their `raft.db`, and take writes. This server has a later old snapshot than the others.
+    DeleteLogs,
     /// The operator first runs each of the servers alone, in vain.
     RunAlone,
     /// The operator first writes a wrong `peers.json` on the servers, and starts them.
@@ -111,18 +124,26 @@ impl Fault {
     }
 
     pub(super) fn restores_backup(self) -> bool {
-        matches!(self, Self::Promote | Self::ColdBackup | Self::Backup | Self::TermBackup)
+        use Fault::{Backup, ColdBackup, Outdate, Promote, TermBackup};
+        matches!(self, Promote | ColdBackup | Backup | TermBackup | Outdate)
+    }
+
+    /// Returns whether the servers are one of two sides that can both have confirmed writes.
+    pub(super) fn makes_side(self) -> bool {
+        matches!(self, Self::Return | Self::Outdate | Self::Twin)
     }
 
     /// Returns whether the operator knows that files were restored, copied, rolled back, wiped or damaged.
     pub(super) fn tampers(self) -> bool {
         self.restores_backup()
             || matches!(self, Self::CloneId | Self::Damage(..) | Self::Wipe | Self::Return)
+            || matches!(self, Self::Twin | Self::FlipHeader | Self::DeleteLogs)
     }
 
     /// Returns whether agents run with the earlier faults, before the tool is asked.
     pub(super) fn runs_agents(self) -> bool {
         matches!(self, Self::RunAlone | Self::WrongPeers(_) | Self::Restart | Self::Redeploy)
+            || matches!(self, Self::Outdate | Self::WriteApart | Self::DeleteLogs)
     }
 
     pub(super) fn runs_tool(self) -> bool {
@@ -145,20 +166,7 @@ impl Fault {
         match self {
             Self::BigValue => write_big_value(site),
             Self::Promote => promote(site, names[0], names[1]),
-            Self::ColdBackup => {
-                let running = site.running_servers();
-                site.end(&running, Signal::INT);
-                for name in names {
-                    site.back_up(name);
-                }
-                site.cluster.start(&running);
-                // The first to start finds no other, and autopilot would remove it if none dialled it.
-                for name in running.iter().skip(1) {
-                    let (agent, first) = (&site.cluster[name], &site.cluster[running[0]]);
-                    agent.wait_join(first);
-                }
-                site.write_keys();
-            }
+            Self::ColdBackup => back_up_stopped(site, names),
             Self::Backup => {
                 for name in names {
                     site.back_up(name);
@@ -190,6 +198,15 @@ impl Fault {
                     std::mem::swap(&mut site.cluster[name].addr, &mut free);
                 }
             }
+            Self::Quiet => {
+                site.load.stop();
+                site.write_keys();
+            }
+            Self::Outdate => hidden::outdate(site, names),
+            Self::Twin => hidden::clone_voter(site, names[0]),
+            Self::WriteApart => hidden::write_apart(site, names),
+            Self::FlipHeader => hidden::flip_headers(site, names),
+            Self::DeleteLogs => hidden::delete_logs(site, names[0]),
             Self::RunAlone => attempt::run_alone(site, names),
             Self::WrongPeers(mistake) => attempt::apply_peers(site, mistake, names),
             Self::Restart => attempt::restart(site),
@@ -261,6 +278,21 @@ impl Fault {
             _ => unreachable!("{self:?} changes more than one machine"),
         }
     }
+}
+
+fn back_up_stopped(site: &mut Site<'_>, names: &[&'static str]) {
+    let running = site.running_servers();
+    site.end(&running, Signal::INT);
+    for name in names {
+        site.back_up(name);
+    }
+    site.cluster.start(&running);
+    // The first to start finds no other, and autopilot would remove it if none dialled it.
+    for name in running.iter().skip(1) {
+        let (agent, first) = (&site.cluster[name], &site.cluster[running[0]]);
+        agent.wait_join(first);
+    }
+    site.write_keys();
 }
 
 fn write_big_value(site: &Site<'_>) {

@@ -63,6 +63,11 @@ impl Load {
         self.shared.ends.store(false, Ordering::Relaxed);
     }
 
+    /// Forgets the confirmed keys from this place on, because a fault has undone them.
+    pub(super) fn forget_from(&self, place: usize) {
+        self.shared.confirmed.lock().unwrap().truncate(place);
+    }
+
     /// Returns the confirmed keys, in the order of their confirmation.
     pub(super) fn confirmed(&self) -> Vec<String> {
         self.shared.confirmed.lock().unwrap().clone()

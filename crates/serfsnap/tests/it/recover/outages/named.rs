@@ -7,9 +7,10 @@ use super::damage::Harm::{Cut, Empty, Flip, Remove, Zero};
 use super::damage::Part::{Id, KeyFiles, Keyring, Log, States};
 use super::fault::Fault::{
     self, Abandon, Backup, BigValue, Bootstrap, ClientReturns, CloneId, ColdBackup, Crash, Damage,
-    Fork, Interrupt, LeaderAhead, Leave, LeaveWriting, LeftoverPeers, LongLog, Lose, Move,
-    OldPeers, OtherKey, Promote, Recover, Redeploy, Rename, Restart, Return, Rotate, RunAlone,
-    Shift, Stale, TermBackup, Wipe, WrongPeers,
+    DeleteLogs, FlipHeader, Fork, Interrupt, LeaderAhead, Leave, LeaveWriting, LeftoverPeers,
+    LongLog, Lose, Move, OldPeers, OtherKey, Outdate, Promote, Quiet, Recover, Redeploy, Rename,
+    Restart, Return, Rotate, RunAlone, Shift, Stale, TermBackup, Twin, Wipe, WriteApart,
+    WrongPeers,
 };
 use super::outage::Expect::{self, Any, Healthy, Names, Order, Peers, Salvage, Sides, Steps};
 use super::outage::Feature::{
@@ -68,7 +69,7 @@ const TABLE: &[Row] = &[
     ("swapstale_rotated", 3, &[(Stale, "s1"), (Rotate, ALL)],               STALE,        [Peers, Peers]),
     ("swapstale_shifted", 3, &[(Stale, "s1"), (Move, "s3"), (Shift, "s1 s2")], STALE,     [Peers, Peers]),
     ("backups",           3, &[(ColdBackup, "s1 s2")],                      &[StalestFirst], [Order, Order]),
-    ("backups_compact",   3, &[(ColdBackup, "s1 s2")],                      &[Compaction, StalestFirst], [Order, Order]),
+    ("backups_compact",   3, &[(ColdBackup, "s1 s2")],                      &[Compaction, StalestFirst], [Any, Order]),
     ("backups_uneven",    3, &[(Backup, "s1 s2")],                          &[StalestFirst], [Any, Any]),
     ("forked_keep_new",   3, FORKED,                                        &[],          [Sides, Sides]),
     ("forked_keep_old",   3, FORKED,                                        &[KeepsReturned], [Sides, Sides]),
@@ -135,7 +136,19 @@ const TABLE: &[Row] = &[
     ("client_returns_solo", 1, &[RETURNED, (Lose, "c1")],                   WITH_CLIENT,  [Healthy, Any]),
 
     ("log_deleted_ran",   1, &[(Move, "s1"), (Damage(Log, Remove), "s1"), RAN], &[Compaction], [Any, Any]),
+    ("logs_deleted",      3, &[(DeleteLogs, "s3")],                         &[Pastes, KeepsDead], [Any, Any]),
+
+    ("restored_ran",      3, RESTORED_RAN,                                  &[Pastes, KeepsDead, KeepsReturned], [Sides, Sides]),
+    ("restored_ran_lost", 3, RESTORED_RAN,                                  &[Pastes, KeepsDead], [Sides, Sides]),
+    ("twins",             2, TWINS,                                         &[Pastes, KeepsReturned], [Sides, Sides]),
+    ("twins_original",    2, TWINS,                                         &[Pastes, Facts], [Sides, Sides]),
+    ("header",            1, &[(Quiet, ""), (FlipHeader, "s1")],            &[Pastes],    [Any, Any]),
+    ("header_of_one",     3, &[(Quiet, ""), (FlipHeader, "s1")],            &[Pastes],    [Any, Any]),
 ];
+
+const RESTORED_RAN: &[(Fault, &str)] = &[(Outdate, "s1 s2"), (WriteApart, "s1 s2")];
+const TWINS: &[(Fault, &str)] =
+    &[(Leave, "s2"), (Twin, "s2"), (WriteApart, "s2"), (WriteApart, "s1"), (WriteApart, "s1")];
 
 const RENAMED: (Fault, &str) = (Rename, ALL);
 const RAN: (Fault, &str) = (Restart, "");

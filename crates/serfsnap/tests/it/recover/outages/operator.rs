@@ -14,11 +14,9 @@ use super::remains::Remains;
 use super::site::Site;
 use super::tool::run;
 use crate::common::offers::{Place, filled_in, follow_all, offered_if, places};
-use crate::common::{copy_directory, stderr};
-use crate::recover::low_term::{lower_terms, named, numbers};
+use crate::common::stderr;
 
-/// The word for the steps of the manual after a deleted `raft.db`.
-pub(super) const WAY_OUT: &str = "lowered terms";
+pub(super) const GIVE_UP: &str = "--give-up-snapshot=";
 
 #[derive(Clone, Debug)]
 pub(super) struct Operator {
@@ -32,12 +30,16 @@ pub(super) struct Operator {
     lost: Vec<String>,
     /// The value of `--back-to`.
     pub(super) back_to: Option<u64>,
+    /// The value of `--give-up-snapshot`.
+    given_up: Option<String>,
     /// A living server whose files the operator does not give.
     overlooked: Option<&'static str>,
     /// The machines on which the last plan wants `recover` to run first, in that order.
     machines: Vec<&'static str>,
     /// The servers of the side that was chosen.
     pub(super) kept: Option<Vec<&'static str>>,
+    /// Whether the operator has taken the flags of an offer that says which writes they give up.
+    pub(super) has_agreed_to_loss: bool,
     /// What the operator has done because `doctor` could not judge without it.
     pub(super) added: Vec<&'static str>,
 }
@@ -64,7 +66,9 @@ impl Operator {
             has_taken_moves: false,
             lost: lost.into_iter().map(word).collect(),
             back_to: None,
+            given_up: None,
             kept: None,
+            has_agreed_to_loss: false,
             added: Vec::new(),
         }
     }
@@ -139,6 +143,7 @@ impl Operator {
             let answer = (plan.verdict() == "unknown").then(|| self.answer(site, &plan)).flatten();
             let Some(answer) = answer else { return plan };
             self.added.push(answer);
+            self.has_agreed_to_loss |= plan.names_loss_of(&self.flags());
         }
     }
 
@@ -187,11 +192,15 @@ impl Operator {
         for word in chosen.into_iter().flat_map(|side| list(&side["lost"])) {
             offers.retain(|offer| offer.contains(&format!("--lost={}", text(word))));
         }
+        offers.retain(|_| chosen.is_none() || !self.lacks_config(plan));
+        // After a deleted log, the new terms count only if they have confirmed writes.
+        let has_written = site.round.has(|fault| fault == Fault::DeleteLogs);
+        offers.sort_by_key(|offer| values(offer, GIVE_UP).is_empty() == has_written);
         let Some(offer) = offers.first() else {
             if let Some(answer) = self.fill_in(site, &output) {
                 return Some(answer);
             }
-            let adds_config = !self.gives_config && plan.refusal().contains("--config");
+            let adds_config = self.lacks_config(plan);
             self.gives_config |= adds_config;
             return adds_config.then_some("--config");
         };
@@ -199,6 +208,7 @@ impl Operator {
         self.has_taken_moves |= self.moves != values("--map=");
         (self.moves, self.lost) = (values("--map="), values("--lost="));
         self.back_to = values("--back-to=").first().map(|index| index.parse().unwrap());
+        self.given_up = values(GIVE_UP).pop();
         self.gives_any_order = !values("--any-order").is_empty();
         self.kept =
             chosen.map(|side| list(&side["keep"]).map(agent).collect()).or(self.kept.take());
@@ -212,10 +222,10 @@ impl Operator {
         if plan.asks_for_undo() {
             return None;
         }
-        if let Some(numbers) = numbers(plan.refusal()) {
-            return self.take_way_out(site, named(plan.refusal()), numbers);
-        }
-        if site.outage.has(Feature::Pastes) {
+        let has_flag =
+            |offer: &Value| offer["command"].as_str().is_some_and(|it| it.contains(GIVE_UP));
+        let is_new_choice = self.given_up.is_none() && list(&plan.0["offers"]).any(has_flag);
+        if site.outage.has(Feature::Pastes) || is_new_choice {
             return self.paste(site, plan);
         }
         if self.overlooked.take().is_some() {
@@ -224,9 +234,11 @@ impl Operator {
         if let Some(answer) = self.answer_about_moves(site, plan) {
             return Some(answer);
         }
-        if let Some(side) = choose_side(site, plan).filter(|_| self.kept.is_none()) {
+        let side = choose_side(site, plan).filter(|_| !self.lacks_config(plan));
+        if let Some(side) = side.filter(|side| self.lacks(side)) {
             self.kept = Some(list(&side["keep"]).map(agent).collect());
             self.lost.extend(list(&side["lost"]).map(|word| text(word).to_owned()));
+            self.back_to = side["back_to"].as_u64().or(self.back_to);
             return Some("a side");
         }
         let fallback = plan.0["fallback"]["index"].as_u64();
@@ -245,6 +257,8 @@ impl Operator {
         let is_gone = |name: &str| is_gone(name) || wiped.contains(&name);
         gone.retain(|id| {
             site.void_ids.contains(id)
+                || list(&plan.0["agents"])
+                    .any(|it| it["id"] == *id && wiped.contains(&agent(&it["agent"])))
                 || site.ids.iter().any(|(name, own)| own == id && is_gone(name))
         });
         gone.retain(|id| !self.lost.contains(id));
@@ -277,23 +291,15 @@ impl Operator {
         (self.moves.len() < count).then_some("fewer --map")
     }
 
-    /// Follows the manual after a deleted `raft.db`, once.
-    fn take_way_out(&self, site: &Site<'_>, named: &str, numbers: &str) -> Option<&'static str> {
-        if self.added.contains(&WAY_OUT) {
-            return None;
-        }
-        site.note(&format!("lowering the terms on {named} with {numbers}"));
-        // The saved directories show whether the tool changes a file, so they get the operator's changes, too.
-        let is_saved = site.is_unchanged();
-        for name in site.servers().into_iter().filter(|name| named.contains(name)) {
-            let raft = site.cluster[name].raft_dir();
-            copy_directory(&raft, &site.path(&format!("{name}-raft-copy")));
-            lower_terms(&raft, numbers);
-            if is_saved {
-                lower_terms(&site.saved(&raft), numbers);
-            }
-        }
-        Some(WAY_OUT)
+    /// Returns whether a refusal asks for `--config`. That comes before any choice, because it can make one needless.
+    fn lacks_config(&self, plan: &Plan) -> bool {
+        !self.gives_config && plan.refusal().contains("--config")
+    }
+
+    /// Returns whether the flags lack a word or the entry with which a side is chosen.
+    fn lacks(&self, side: &Value) -> bool {
+        list(&side["lost"]).any(|word| !self.lost.iter().any(|own| word == own))
+            || (side["back_to"].is_u64() && self.back_to.is_none())
     }
 
     /// Takes the `moves` of a refusal if their condition is true, and otherwise the true offer or the whole map.
@@ -382,13 +388,14 @@ impl Operator {
         arguments
     }
 
-    /// Returns `--map` for each move, `--lost` and `--back-to` for what the operator has given up, and `--any-order`.
+    /// Returns `--map` for each move, the flags for what the operator has given up, and `--any-order`.
     pub(super) fn flags(&self) -> Vec<String> {
         let moves = self.moves.iter().map(|change| format!("--map={change}"));
         let lost = self.lost.iter().map(|word| format!("--lost={word}"));
         let back_to = self.back_to.map(|index| format!("--back-to={index}"));
         let any_order = self.gives_any_order.then(|| "--any-order".to_owned());
-        moves.chain(lost).chain(back_to).chain(any_order).collect()
+        let given_up = self.given_up.as_ref().map(|index| format!("{GIVE_UP}{index}"));
+        moves.chain(lost).chain(back_to).chain(given_up).chain(any_order).collect()
     }
 
     /// Returns the output of `facts` for a machine.
@@ -468,9 +475,9 @@ fn moves(site: &Site<'_>, counts: impl Fn(&str) -> bool) -> Vec<String> {
     moved.map(|name| format!("{}={}", site.addresses[name], site.cluster[name].addr)).collect()
 }
 
-/// Returns the side that the operator prefers: by the servers that have returned, and then by the confirmed writes.
+/// Returns the side that the operator prefers: by the restored, cloned or returned servers, and then by the writes.
 fn choose_side<'a>(site: &Site<'_>, plan: &'a Plan) -> Option<&'a Value> {
-    let returned = site.round.hit(|fault| fault == Fault::Return);
+    let returned = site.round.hit(Fault::makes_side);
     list(&plan.0["sides"]).max_by_key(|side| {
         let servers: Vec<_> = list(&side["keep"]).map(agent).collect();
         let has_returned = servers.iter().any(|name| returned.contains(name));

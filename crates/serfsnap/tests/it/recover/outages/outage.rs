@@ -73,7 +73,7 @@ pub(super) enum Feature {
     Repeats,
     /// The operator runs `doctor` after `recover`, and starts the agents as that output says.
     AsksAgain,
-    /// Of two sides, the operator keeps the one with the servers that have returned.
+    /// Of two sides, the operator keeps the one with the servers that have returned, or were restored or cloned.
     KeepsReturned,
     /// After each start of a server, there is time for an election and a write.
     Pauses,

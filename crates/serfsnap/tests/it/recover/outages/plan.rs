@@ -4,6 +4,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
+use super::operator::GIVE_UP;
 use super::outage::SERVERS;
 
 /// The JSON of `doctor` or `recover`.
@@ -33,6 +34,20 @@ impl Plan {
 
     pub(super) fn asks_for_undo(&self) -> bool {
         ["--undo", "undo.sh"].iter().any(|word| self.refusal().contains(word))
+    }
+
+    /// Returns whether these flags have the consent of an offer that says which writes they lose.
+    pub(super) fn names_loss_of(&self, flags: &[String]) -> bool {
+        list(&self.0["offers"]).any(|offer| {
+            let Some(command) = offer["command"].as_str() else { return false };
+            let mut words = shlex::split(command).unwrap();
+            words.retain(|word| {
+                ["--lost=", "--back-to=", GIVE_UP].iter().any(|it| word.starts_with(it))
+            });
+            list(&offer["conditions"]).any(|condition| {
+                [", and lose ", ", and give up "].iter().any(|it| text(condition).contains(it))
+            }) && words.iter().all(|word| flags.contains(word))
+        })
     }
 
     pub(super) fn has_action(&self, action: &str) -> bool {

@@ -11,9 +11,10 @@ use super::attempt::Mistake::{
 use super::damage::Harm::{self, Cut, Empty, Flip, Remove, Zero};
 use super::damage::Part::{AnyFile, Gossip, Id, KeyFiles, Keyring, Log, Meta, State};
 use super::fault::Fault::{
-    self, Backup, Bootstrap, CloneId, ColdBackup, Crash, Damage, Fork, Interrupt, LeaderAhead,
-    Leave, LeaveWriting, LeftoverPeers, LongLog, Lose, Move, OldPeers, OtherKey, Recover, Redeploy,
-    Rename, Restart, Return, Rotate, RunAlone, Shift, Stale, TermBackup, Wipe, WrongPeers,
+    self, Backup, Bootstrap, CloneId, ColdBackup, Crash, Damage, DeleteLogs, FlipHeader, Fork,
+    Interrupt, LeaderAhead, Leave, LeaveWriting, LeftoverPeers, LongLog, Lose, Move, OldPeers,
+    OtherKey, Outdate, Quiet, Recover, Redeploy, Rename, Restart, Return, Rotate, RunAlone, Shift,
+    Stale, TermBackup, Twin, Wipe, WriteApart, WrongPeers,
 };
 use super::outage::{Feature, FlagMistake, Hit, Outage, RELEASES, Resume, Round, SERVERS};
 
@@ -55,8 +56,54 @@ const FEATURES: [(Feature, u64); 17] = [
     (Feature::StalestFirst, 2),
 ];
 
+/// The number of outages of which one has faults that hide writes, in place of those of [`FAULTS`].
+const HIDING: u64 = 6;
+
 /// Returns the outage of a seed.
 pub(super) fn outage(seed: u64) -> Outage {
+    let (outage, rng) = (draw_outage(seed), &mut Rng::new(seed.rotate_left(16)));
+    if rng.one_in(HIDING) { with_hidden_writes(rng, outage) } else { outage }
+}
+
+/// Replaces the faults by a history after which a careless recovery loses confirmed writes without a sign.
+fn with_hidden_writes(rng: &mut Rng, mut outage: Outage) -> Outage {
+    use Feature::{Compaction, KeepsDead, KeepsReturned, LeaderCrashes, Snapshots};
+    let kind = rng.index(4);
+    let sizes: &[usize] = [&[3, 3, 5][..], &[2], &[1, 1, 3], &[3]][kind];
+    outage.servers = sizes[rng.index(sizes.len())];
+    let servers = rng.shuffled(SERVERS[..outage.servers].to_vec());
+    let (one, others) = (servers[..1].to_vec(), servers[1..].to_vec());
+    outage.faults = match kind {
+        0 => {
+            let restored = servers[..=outage.servers / 2].to_vec();
+            vec![(Outdate, restored.clone()), (WriteApart, restored)]
+        }
+        1 => {
+            let clone = [Leave, Twin, WriteApart].map(|fault| (fault, one.clone()));
+            [clone.into(), vec![(WriteApart, others); rng.index(3)]].concat()
+        }
+        2 => match rng.index(3) {
+            0 if !others.is_empty() => vec![(Quiet, Vec::new()), (Lose, others), (FlipHeader, one)],
+            1 => vec![(Quiet, Vec::new()), (FlipHeader, one)],
+            _ => vec![(Quiet, Vec::new()), (FlipHeader, servers)],
+        },
+        _ => vec![(DeleteLogs, one)],
+    };
+    // These histories decide when snapshots are made, and the rest belongs to the faults that were replaced.
+    outage.features.retain(|feature| match feature {
+        Snapshots | Compaction => kind == 1 || kind == 2,
+        Feature::StopsHalfWay(resume) => *resume != Resume::AfterStart && outage.servers > 1,
+        Feature::ExpectsThree => outage.servers == 5,
+        KeepsDead | KeepsReturned | LeaderCrashes | Feature::WrongFlags(_) => false,
+        _ => true,
+    });
+    // A side that removes the other one leaves a plain trace of the fork.
+    outage.features.push(KeepsDead);
+    outage.features.extend((kind < 2 && rng.one_in(2)).then_some(KeepsReturned));
+    outage
+}
+
+fn draw_outage(seed: u64) -> Outage {
     let mut rng = Rng::new(seed);
     let release = RELEASES[rng.index(RELEASES.len())];
     let servers = [1, 1, 2, 2, 3, 3, 3, 3, 3, 5][rng.index(10)];

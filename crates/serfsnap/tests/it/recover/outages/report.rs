@@ -7,7 +7,7 @@ use std::time::Duration;
 use test_support::Release;
 
 use super::fault::Fault;
-use super::operator::{Operator, WAY_OUT};
+use super::operator::Operator;
 use super::outage::{Feature, Outage, Round};
 use super::plan::Plan;
 use super::site::Site;
@@ -172,14 +172,22 @@ pub(super) fn enough_serve(reports: &[Report]) -> bool {
 
 /// Returns a table of counts, with the names of the outages that were not recovered.
 pub(super) fn figures(reports: &[Report]) -> String {
+    let mut table = String::new();
+    for (number, what) in kinds(reports).into_iter().chain(results(reports)) {
+        writeln!(table, "{number:>6}  {what}").unwrap();
+    }
+    for (failure, what) in FAILURES {
+        table += &row_with_names(reports, what, |report| report.is(failure));
+    }
+    table + &goal(reports)
+}
+
+/// Returns the rows that count the outages by what has happened.
+fn kinds(reports: &[Report]) -> Vec<(usize, &'static str)> {
     let count = |counts: &dyn Fn(&Report) -> bool| reports.iter().filter(|r| counts(r)).count();
-    let writes = |at: usize| reports.iter().map(|report| report.writes[at]).sum();
-    let has_control = |r: &Report, control| r.control == Some(control);
     let with = |counts: fn(Fault) -> bool| count(&|r| Round(&r.outage.faults).has(counts));
     let has = |feature| count(&|r| r.outage.has(feature));
-    let does = |action: &str| count(&|r| r.failure.is_none() && r.actions.contains(&action.into()));
-    let after = |answer| count(&|r| r.failure.is_none() && r.added.contains(&answer));
-    let rows = [
+    vec![
         (reports.len(), "outages"),
         (count(&|r| r.outage.release == Release::Nomad), "  on Nomad 1.6.3"),
         (count(&|r| r.outage.release == Release::CurrentNomad), "  on Nomad 1.11.3"),
@@ -197,6 +205,10 @@ pub(super) fn figures(reports: &[Report]) -> String {
         (has(Feature::Pastes), "  with an operator who only pastes"),
         (with(Fault::restores_backup), "  with restored backups"),
         (with(|fault| fault == Fault::TermBackup), "  with backups of one term ago"),
+        (with(|fault| fault == Fault::Outdate), "  with restored servers that have run"),
+        (with(|fault| fault == Fault::Twin), "  with a clone that has taken writes"),
+        (with(|fault| fault == Fault::FlipHeader), "  with a flipped bit in the newest header"),
+        (with(|fault| fault == Fault::DeleteLogs), "  with writes after a deleted raft.db"),
         (with(|fault| matches!(fault, Fault::WrongPeers(_))), "  with a wrong peers.json"),
         (with(Fault::runs_agents), "  with agents that ran before the tool"),
         (with(|fault| fault == Fault::Bootstrap), "  with a server in bootstrap mode"),
@@ -209,6 +221,17 @@ pub(super) fn figures(reports: &[Report]) -> String {
         (count(&|r| r.leader_has_crashed), "  in which the leader crashes while servers catch up"),
         (has(Feature::Secured), "  with ACLs and TLS"),
         (count(&|r| r.has_unequal_logs), "  with logs that end at different entries"),
+    ]
+}
+
+/// Returns the rows that count the outages by how they have ended, and their writes.
+fn results(reports: &[Report]) -> Vec<(usize, &'static str)> {
+    let count = |counts: &dyn Fn(&Report) -> bool| reports.iter().filter(|r| counts(r)).count();
+    let writes = |at: usize| reports.iter().map(|report| report.writes[at]).sum();
+    let has_control = |r: &Report, control| r.control == Some(control);
+    let does = |action: &str| count(&|r| r.failure.is_none() && r.actions.contains(&action.into()));
+    let after = |answer| count(&|r| r.failure.is_none() && r.added.contains(&answer));
+    vec![
         (count(&|r| r.is_beyond_help), "cannot be helped, and the tool says why"),
         (count(&Report::serves), "serve with their data"),
         (count(&|r| r.failure.is_none() && r.verdict == "serves"), "  as they are"),
@@ -219,7 +242,6 @@ pub(super) fn figures(reports: &[Report]) -> String {
         (after("--lost"), "  after doctor has asked for --lost"),
         (after("a filled-in map"), "  after doctor has asked for the whole map"),
         (after("a side"), "  after the choice of a side"),
-        (after(WAY_OUT), "  after the steps for a deleted raft.db"),
         (after("undo.sh"), "  after undo.sh"),
         (count(&|r| r.serves() && r.was_apart), "  after a join by hand"),
         (count(&|r| has_control(r, Control::Fails)), "controls fail without the steps"),
@@ -231,15 +253,7 @@ pub(super) fn figures(reports: &[Report]) -> String {
         (writes(0), "confirmed writes"),
         (writes(1), "  that an intact log or snapshot had"),
         (writes(2), "  of those are lost"),
-    ];
-    let mut table = String::new();
-    for (number, what) in rows {
-        writeln!(table, "{number:>6}  {what}").unwrap();
-    }
-    for (failure, what) in FAILURES {
-        table += &row_with_names(reports, what, |report| report.is(failure));
-    }
-    table + &goal(reports)
+    ]
 }
 
 /// Returns the rows by which a run is judged. An outage may count in several of them.

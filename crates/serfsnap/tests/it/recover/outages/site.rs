@@ -13,6 +13,7 @@ use test_support::{
 
 use super::fault::Fault;
 use super::load::{Load, PREFIX};
+use super::operator::Operator;
 use super::outage::{Feature, Outage, Round, SERVERS};
 use super::remains::Remains;
 use super::report::{Failed, Failure};
@@ -50,6 +51,8 @@ pub(super) struct Site<'a> {
     pub(super) addresses: BTreeMap<&'static str, String>,
     /// What the faults have left on the servers, before the tool has changed anything.
     pub(super) remains: BTreeMap<&'static str, Remains>,
+    /// Confirmed writes that a fault has hidden or shredded. A recovery may drop them only with the operator's consent.
+    pub(super) endangered: BTreeSet<String>,
     /// The agents that have exited by themselves since they were last started.
     pub(super) exited: BTreeSet<&'static str>,
     /// Whether a leader was killed while a server caught up.
@@ -71,6 +74,7 @@ impl<'a> Site<'a> {
             machines: [&SERVERS[..outage.servers], &["c1"][..clients]].concat(),
             ids: BTreeMap::new(),
             void_ids: BTreeSet::new(),
+            endangered: BTreeSet::new(),
             exited: BTreeSet::new(),
             leader_has_crashed: false,
             was_apart: false,
@@ -95,6 +99,10 @@ impl<'a> Site<'a> {
         self.set_timeouts(&self.machines.clone(), USUAL);
         if self.outage.has(Feature::KeepsDead) {
             self.cluster.configure(&json!({ "autopilot": { "cleanup_dead_servers": false } }));
+        }
+        if self.outage.has(Feature::StaleAsksFirst) {
+            // A slow leader sends few heartbeats, so by default autopilot would seldom find a server fit for a vote.
+            self.cluster.configure(&json!({ "autopilot": { "last_contact_threshold": "5s" } }));
         }
         for agent in self.cluster.agents.iter_mut().filter(|_| self.outage.has(Feature::Advertises))
         {
@@ -137,6 +145,7 @@ impl<'a> Site<'a> {
     /// Causes the faults in a cluster that serves, and leaves all agents stopped.
     pub(super) fn cause_outage(&mut self, round: Round<'a>) {
         self.round = round;
+        self.endangered.clear();
         self.note(&format!("outage: {:?}", round.0));
         let earlier = self.load.confirmed().len();
         self.warm_up();
@@ -149,15 +158,11 @@ impl<'a> Site<'a> {
         self.end(&self.machines.clone(), signal);
         self.load.stop();
         // This checks the witness: so far, each confirmed write is on some disk.
-        self.examine();
-        let found = self.surviving_writes(None);
+        let found = self.writes_on_disks();
         let unseen =
             self.load.confirmed().into_iter().skip(earlier).find(|key| !found.contains(key));
         assert_eq!(unseen, None, "no server has a confirmed write");
-        for name in SERVERS.into_iter().filter(|name| self.path(BACKUPS).join(name).exists()) {
-            fs::remove_dir_all(self.path(name)).unwrap();
-            fs::rename(self.path(BACKUPS).join(name), self.path(name)).unwrap();
-        }
+        self.restore_backups();
         self.examine();
         self.configure_retry_join();
         let mut has_run_tool = false;
@@ -240,6 +245,14 @@ impl<'a> Site<'a> {
             copied.success() && are_equal(&agent.dir, &backup)
         });
         signal(Signal::CONT);
+    }
+
+    /// Replaces the directories of stopped servers by their backups.
+    pub(super) fn restore_backups(&self) {
+        for name in SERVERS.into_iter().filter(|name| self.path(BACKUPS).join(name).exists()) {
+            fs::remove_dir_all(self.path(name)).unwrap();
+            fs::rename(self.path(BACKUPS).join(name), self.path(name)).unwrap();
+        }
     }
 
     pub(super) fn configure_retry_join(&mut self) {
@@ -378,11 +391,6 @@ impl<'a> Site<'a> {
         }
     }
 
-    /// Returns where [`save`](Self::save) keeps a folder.
-    pub(super) fn saved(&self, folder: &Path) -> PathBuf {
-        self.path(SAVED).join(folder.strip_prefix(self.cluster.root()).unwrap())
-    }
-
     /// Replaces the data directories by those that the outage left.
     pub(super) fn restore(&self) {
         for name in &self.machines {
@@ -450,12 +458,21 @@ impl<'a> Site<'a> {
         })
     }
 
-    /// Returns the confirmed writes that an intact log or snapshot has.
+    /// Returns the confirmed writes that an intact log or snapshot of the stopped servers has now.
+    pub(super) fn writes_on_disks(&mut self) -> BTreeSet<String> {
+        self.examine();
+        self.writes_of(&SERVERS)
+    }
+
+    /// Returns the confirmed writes that a recovery must keep.
     ///
-    /// If a server has returned, two sides may have confirmed writes, and only those of the `kept` one can survive.
-    pub(super) fn surviving_writes(&self, kept: Option<&[&str]>) -> BTreeSet<String> {
-        let kept = kept.filter(|_| self.round.has(|fault| fault == Fault::Return));
-        self.writes_of(kept.unwrap_or(&SERVERS))
+    /// The operator can give up those of another side and the endangered ones, but only with an offer that names the loss.
+    pub(super) fn due_writes(&self, operator: &Operator) -> BTreeSet<String> {
+        if !operator.has_agreed_to_loss {
+            return &self.writes_of(&SERVERS) | &self.endangered;
+        }
+        let kept = operator.kept.as_deref().filter(|_| self.round.has(Fault::makes_side));
+        &self.writes_of(kept.unwrap_or(&SERVERS)) - &self.endangered
     }
 
     /// Returns the confirmed writes that the faults have left on these servers.

@@ -9,7 +9,6 @@ use super::outage::Feature;
 use super::plan::{Plan, agent};
 use super::remains::Remains;
 use super::site::{SLOW, Site, USUAL};
-use super::tool;
 
 /// An agent that must join, and its target.
 type Join = (&'static str, &'static str);
@@ -65,8 +64,9 @@ fn start_servers(
         return Err(format!("{name} exits at its start"));
     }
     join_running(site, joins)?;
-    // Old releases say "one after another" in place of the warning.
-    if names.len() > 1 && (plan.warns_of("join") || !tool::has_any_order()) {
+    // A plan warns that these servers may need a join, or else has asked for a few seconds between their starts.
+    let has_hurried = plan.0["any_order"] != true && !site.outage.has(Feature::RetryJoin);
+    if names.len() > 1 && (plan.warns_of("join") || has_hurried) {
         join_those_apart(site);
     }
     laggards.map_or(Ok(()), |laggards| laggards.crash_leader(site))

@@ -109,7 +109,7 @@ fn recover(
     }
     let stores = options.stores && site.outage.flag_mistake().is_none();
     let facts = stores.then(|| stored::collect(site, &operator, &plan));
-    let mut due = site.surviving_writes(operator.kept.as_deref());
+    let mut due = site.due_writes(&operator);
     if plan.verdict() != "serves" {
         report.control = options.control.map(|limit| control(site, limit, &due));
     }
