@@ -22,6 +22,7 @@ mod emptying;
 mod files;
 mod finish;
 mod gossip;
+mod headers;
 mod history;
 mod ids;
 mod kept;
@@ -43,6 +44,7 @@ mod stages;
 mod stand_ins;
 mod startup;
 mod terms;
+mod twins;
 
 use std::collections::BTreeMap;
 
@@ -85,7 +87,8 @@ pub struct Plan {
     pub missing_start_later: bool,
     /// The two histories between which the operator can choose, if the logs may have forked.
     pub sides: Vec<Side>,
-    /// The newest snapshot, if no intact log reaches as far, or builds on it.
+    /// The newest snapshot, if no intact log reaches as far, or builds on it; or the newest log, if a damaged header has
+    /// shortened it.
     pub fallback: Option<Fallback>,
     /// The choice against that snapshot, if the servers have taken other writes since their terms began again.
     pub give_up: Option<GiveUp>,

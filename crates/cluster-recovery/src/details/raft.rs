@@ -36,6 +36,9 @@ pub struct RaftDetails {
     pub term_heads: Vec<TermHead>,
     /// The Unix time, in seconds, at which the leader wrote the last entry, if the log has it.
     pub last_time: Option<u64>,
+    /// The damaged header of a BoltDB file, if the server may silently drop its last write because of it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lost_header: Option<LostHeader>,
     /// The index of the last entry that has only a part of a large value of Consul.
     pub last_chunk: Option<u64>,
     /// The term and the vote, also of a store without entries. `None` if they cannot be read.
@@ -141,6 +144,9 @@ pub struct TermHead {
     pub first: Position,
     /// The checksum of that entry and of each following one of the term, at most [`Self::MAX_ENTRIES`].
     pub sums: Vec<u32>,
+    /// The Unix time, in seconds, at which the leader wrote the first of them, if the log has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time: Option<u64>,
 }
 
 impl TermHead {
@@ -180,6 +186,15 @@ pub struct Emptied {
     pub address: Option<String>,
 }
 
+/// A damaged header of `raft.db` or `wal-meta.db`, which may be the newer of the two.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct LostHeader {
+    /// The last entry that the log had with this header, if that can still be read.
+    pub last: Option<Position>,
+}
+
 /// A BoltDB file that goes on far beyond its last page, as after damage to the file system.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -209,6 +224,9 @@ pub struct WalFaults {
     pub missing_tail: Option<String>,
     /// Whether the last segment has its index, but no successor. The server then cannot add entries.
     pub is_tail_sealed: bool,
+    /// Whether the entries end before the snapshot does. The server then cannot add entries.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub ends_before_snapshot: bool,
     /// The last entry before a hole in the last segment. A start without a recovery drops all later ones.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub before_hole: Option<u64>,

@@ -130,6 +130,10 @@ fn needs(draft: &Draft<'_>, agents: &[Agent<'_>], lost: &LostNodes) -> Vec<Need>
             .iter()
             .copied()
             .filter(|other| *other != at && !reached.contains(other))
+            // The snapshot of a copy cannot have its original as another node.
+            .filter(|other| {
+                agent.log.is_some() || agent.name.is_none() || agents[*other].name != agent.name
+            })
             .collect();
         if agent.turn() != Turn::First && unreached.len() < first.len() {
             unreached.clear();

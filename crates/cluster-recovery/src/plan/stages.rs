@@ -3,8 +3,8 @@
 use super::draft::{Agent, Draft, FirstJudgement};
 use super::lost::{self, Lost};
 use super::{
-    addresses, any_order, election, emptying, files, gossip, history, ids, keys, lists, logs,
-    salvage, startup, terms,
+    addresses, any_order, election, emptying, files, gossip, headers, history, ids, keys, lists,
+    logs, salvage, startup, terms,
 };
 use crate::log::Server;
 
@@ -36,6 +36,7 @@ pub(super) fn run_stages(draft: &mut Draft<'_>) -> Result<Lost, String> {
     // Which log becomes that of the cluster.
     choose_history(draft, &mut lost)?;
     let peers = plan_election(draft, &lost)?;
+    headers::require_consent(draft)?;
     if let Some(first) = draft.first {
         repeat_order(first, draft);
     }

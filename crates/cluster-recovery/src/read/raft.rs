@@ -13,8 +13,8 @@ use super::wal::{Segment, Wal};
 use super::window::{Fault, Window, damaged, unknown};
 use super::{ballot, raft_db};
 use crate::{
-    Ballot, Configuration, Entries, Log, Position, Raft, RaftDetails, Reading, Restart, Snapshot,
-    Store, WalFaults,
+    Ballot, Configuration, Entries, Log, LostHeader, Position, Raft, RaftDetails, Reading, Restart,
+    Snapshot, Store, WalFaults,
 };
 
 /// The number of snapshots with each of which a log is read, if its terms have begun again. Raft keeps two.
@@ -126,7 +126,7 @@ fn reading(
     let (mut details, mut entries) = (RaftDetails::default(), None);
     let mut read = || {
         details.store = store(files, &raft_dir)?;
-        details.ballot = ballot(files, &raft_dir, details.store)?;
+        (details.ballot, details.lost_header) = ballot(files, &raft_dir, details.store)?;
         let mut snapshots = snapshots()?;
         details.snapshot = snapshots.intact.take();
         details.outranked = snapshots.outranked;
@@ -178,19 +178,21 @@ fn store(files: &dyn Files, raft_dir: &Path) -> Result<Option<Store>, RaftError>
     Ok(list(files, &raft_dir.join("wal"))?.iter().any(is_of_wal).then_some(Store::Wal))
 }
 
-/// Returns the term and the vote, unless damage hides them. The reader of the log reports that.
+/// Returns the term and the vote, and a lost header of their file, unless damage hides them. The reader of the log reports that.
 fn ballot(
     files: &dyn Files,
     raft_dir: &Path,
     store: Option<Store>,
-) -> Result<Option<Ballot>, RaftError> {
-    let Some(store) = store else { return Ok(None) };
+) -> Result<(Option<Ballot>, Option<LostHeader>), RaftError> {
+    let Some(store) = store else { return Ok((None, None)) };
     let path = raft_dir.join(if store == Store::Bolt { "raft.db" } else { "wal/wal-meta.db" });
-    let Some(file) = open(files, &path)? else { return Ok(None) };
-    let bolt = Window::new(&*file).and_then(Bolt::open);
-    match bolt.and_then(|mut bolt| ballot::read(&mut bolt, store)) {
-        Err(Fault::Damaged(_) | Fault::Unknown(_)) => Ok(None),
-        read => read.map(Some).map_err(at(&path)),
+    let Some(file) = open(files, &path)? else { return Ok((None, None)) };
+    let read = |mut bolt| {
+        Ok((Some(ballot::read(&mut bolt, store)?), raft_db::lost_header(&mut bolt, store)?))
+    };
+    match Window::new(&*file).and_then(Bolt::open).and_then(read) {
+        Err(Fault::Damaged(_) | Fault::Unknown(_)) => Ok((None, None)),
+        read => read.map_err(at(&path)),
     }
 }
 
@@ -338,6 +340,7 @@ fn wal(
         let cause = format!("the batch with the last entry, {last}, has a wrong checksum");
         return Err(at(wal_dir)(damaged(cause)));
     }
+    faults.ends_before_snapshot = (1..summary.snapshot_index()).contains(&summary.last_index());
     Ok(Some(wal.current_term))
 }
 

@@ -288,7 +288,11 @@ impl Run {
             if self.heads.len() == TermHead::MAX_TERMS {
                 self.heads.pop_front();
             }
-            self.heads.push_back(TermHead { first: entry.at, sums: Vec::new() });
+            self.heads.push_back(TermHead {
+                first: entry.at,
+                sums: Vec::new(),
+                time: entry.time(),
+            });
         }
         let sum = entry.sum();
         if let Some(head) = self.open_head() {

@@ -199,7 +199,13 @@ fn answers(flags: &Flags, plan: &Plan) -> Vec<Answer> {
         let choose = |side: &Side| {
             let members = plan.agents.iter().filter(|member| side.keep.contains(&member.agent));
             let names = listed(members.map(|member| member.title.as_str()));
-            answer(&format!("To keep the data of {names}"), false, &|options| {
+            let others = match listed(side.lost.iter().map(String::as_str)) {
+                words if words.is_empty() => "other servers".to_owned(),
+                words => words,
+            };
+            let condition =
+                format!("To keep the data of {names}, and lose the writes that only {others} had");
+            answer(&condition, false, &|options| {
                 options.lose(&side.lost);
                 options.back_to = side.back_to.or(options.back_to);
             })

@@ -1,7 +1,7 @@
 //! Reads the addresses that the files of an agent have for it.
 
 use super::super::draft::Draft;
-use super::super::lists;
+use super::super::{lists, twins};
 use crate::facts::{PeersFile, at_host_of, host_of};
 
 /// What the files of an agent say about its addresses.
@@ -68,9 +68,11 @@ pub(super) fn planned<'a>(draft: &Draft<'a>, at: usize) -> Option<&'a str> {
 
 /// Returns the addresses in an agent's files, and gives it the name that they have unless it has one.
 fn recorded(draft: &mut Draft<'_>, at: usize, old: Option<&str>, planned: Option<&str>) -> Place {
+    let owner = draft.agents[at].facts.gossip.owner.as_ref();
     // A compacted snapshot does not show its owner, but Raft does.
-    let own =
-        draft.agents[at].facts.gossip.owner.as_ref().or_else(|| draft.node_of(old?, Some(at)));
+    let own = owner
+        .filter(|_| !twins::is_unused_copy(draft, at))
+        .or_else(|| draft.node_of(old?, Some(at)));
     let agent = &mut draft.agents[at];
     agent.name = agent.name.take().or_else(|| own.map(|own| own.name.clone()));
     let gossip = own.map(|own| at_host_of(&own.address, planned.unwrap_or(&own.address)));
