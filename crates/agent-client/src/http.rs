@@ -2,6 +2,7 @@
 //!
 //! [`consul::Client`](crate::consul::Client) and [`nomad::Client`](crate::nomad::Client) send them.
 //! They contact only the agent of their [`Options`]: they use no proxy and follow no redirect.
+//! A token or a password goes to another host without TLS only if the address begins with `http://`.
 //! An answer has a time limit and a maximum length.
 //! The files with tokens, certificates and keys may change while a client is in use.
 
@@ -11,6 +12,7 @@ mod counter;
 mod error;
 mod options;
 mod raft;
+mod resolver;
 mod stats;
 mod tls;
 mod token;

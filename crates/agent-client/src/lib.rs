@@ -21,4 +21,7 @@ pub mod members;
 pub mod nomad;
 pub mod raft;
 pub mod rpc;
+mod secrets;
 mod text;
+
+pub use secrets::without_secrets;

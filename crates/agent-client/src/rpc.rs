@@ -25,7 +25,7 @@ mod message;
 mod protocol;
 
 pub use change::Change;
-pub use client::{Client, open};
+pub use client::{Client, open, open_for_key};
 pub use error::Error;
 pub use message::Stats;
 pub use protocol::{Incoming, Protocol};

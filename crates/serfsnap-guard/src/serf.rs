@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use agent_client::members::{Member, Status};
 use agent_client::rpc::{Change, Client, Error};
+use agent_client::without_secrets;
 use cluster_guard::Handle;
 use serfsnap_files::failure::{Cause, Failure};
 
@@ -143,7 +144,7 @@ impl Follower {
 
 fn explain(addr: &str, error: Error) -> Failure {
     let is_refused = matches!(error, Error::Refused { .. });
-    let failure = Failure::new(error).context(format!("agent at {addr}"));
+    let failure = Failure::new(error).context(format!("agent at {}", without_secrets(addr)));
     if is_refused {
         failure.advice("if the agent has an RPC key, set SERF_RPC_AUTH")
     } else {

@@ -1,10 +1,12 @@
 //! The address of an HTTP API, in the forms that the agents' tools accept.
 
+use std::fmt;
 use std::path::PathBuf;
 
 use ureq::http::Uri;
 
 use super::OptionsError;
+use crate::without_secrets;
 
 /// Where an agent listens.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,7 +20,7 @@ pub(super) enum Address {
 impl Address {
     /// Parses `host:port`, a URL, or `unix://` and a path. `use_tls` turns HTTP into HTTPS, as in Consul's tool.
     pub(super) fn parse(text: &str, use_tls: bool) -> Result<Self, OptionsError> {
-        let invalid = || OptionsError::Address(text.to_owned());
+        let invalid = || OptionsError::Address(without_secrets(text));
         let (scheme, rest) = text.split_once("://").unwrap_or(("http", text));
         let scheme = match scheme {
             "unix" if rest.is_empty() => return Err(invalid()),
@@ -36,8 +38,18 @@ impl Address {
         let is_valid = !host.is_empty()
             && *authority == *format!("{host}{port}")
             && uri.query().is_none()
-            && !rest.contains('#');
+            && !rest.contains(['#', '@']);
         if is_valid { Ok(Self::Url(uri)) } else { Err(invalid()) }
+    }
+}
+
+/// An address as the user has typed it, which may have a password.
+#[derive(Clone)]
+pub(super) struct Typed(pub(super) String);
+
+impl fmt::Debug for Typed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Debug::fmt(&without_secrets(&self.0), f)
     }
 }
 
@@ -59,9 +71,17 @@ mod tests {
         check("http://web-1:8500/", true, Some("https://web-1:8500/"));
         check("https://web-1/consul/", false, Some("https://web-1/consul"));
         check("unix:///run/consul.sock", true, Some("/run/consul.sock"));
-        for text in
-            ["", "unix://", "ftp://a", "http://", "http://a:b@c", "a?b", "a b", "a:99999999"]
-        {
+        for text in [
+            "",
+            "unix://",
+            "ftp://a",
+            "http://",
+            "http://a:b@c",
+            "a:1/b@c",
+            "a?b",
+            "a b",
+            "a:99999999",
+        ] {
             check(text, false, None);
         }
     }

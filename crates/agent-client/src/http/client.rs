@@ -8,19 +8,19 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use rustls::pki_types::ServerName;
 use serde::de::DeserializeOwned;
-use ureq::config::Config;
 use ureq::http::header::{AUTHORIZATION, LOCATION};
 use ureq::http::{HeaderValue, Method, Request, Response, StatusCode, Uri};
-use ureq::unversioned::resolver::{DefaultResolver, ResolvedSocketAddrs, Resolver};
-use ureq::unversioned::transport::{Connector, NextTimeout, TcpConnector};
+use ureq::unversioned::transport::{Connector, TcpConnector};
 use ureq::{Agent, Body};
 
 use super::address::Address;
 use super::counter::Counter;
+use super::resolver::OneHost;
 use super::tls::{Tls, TlsConnector, explain};
 use super::token::{Secret, Token};
 use super::{Cause, Error, Options, OptionsError, unix};
 use crate::members::{Member, read_json};
+use crate::secrets::{HIDDEN, without_secrets};
 use crate::text::excerpt;
 
 /// The maximum length of an answer, enough for a hundred thousand members of Consul with their tags.
@@ -47,6 +47,8 @@ pub(crate) struct Product {
 #[derive(Clone, Debug)]
 pub(crate) struct Client {
     agent: Agent,
+    /// Sends the requests with a token or a password, if these must stay on this machine.
+    local_agent: Option<Agent>,
     /// The URL before the path. Its host can be the name in the certificate.
     base: String,
     /// The address as the user knows it.
@@ -75,37 +77,43 @@ impl Client {
             .max_redirects_will_error(false)
             .max_idle_connections(options.keep_connection.into())
             .max_idle_age(MAX_IDLE)
-            .timeout_global(Some(options.timeout));
+            .timeout_global(Some(options.timeout))
+            .build();
         let connections = Counter::default();
-        let address = Address::parse(&options.addr, options.use_tls)?;
-        let (agent, base, shown) = match address {
+        let mut local_agent = None;
+        let (agent, base, shown) = match options.address()? {
             Address::Socket(path) => {
                 let shown = format!("unix://{}", path.display());
                 (
-                    unix::agent(config.build(), path, connections.clone())?,
+                    unix::agent(config, path, connections.clone())?,
                     "http://localhost".to_owned(),
                     shown,
                 )
             }
             Address::Url(uri) => {
                 let shown = uri.to_string().trim_end_matches('/').to_owned();
-                let (tcp, counter) = (TcpConnector::default(), connections.clone());
-                let resolver = OneHost::new(uri.clone());
+                let tcp = || ().chain(TcpConnector::default());
                 if uri.scheme_str() == Some("https") {
                     let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
                     let name = options.server_name.as_deref().unwrap_or(host);
                     let host = ServerName::try_from(name.to_owned())
-                        .map_err(|_| OptionsError::ServerName(name.to_owned()))?;
+                        .map_err(|_| OptionsError::ServerName(without_secrets(name)))?;
                     let tls = TlsConnector::new(Tls::new(options.clone()), host)?;
-                    let connector = ().chain(tcp).chain(tls).chain(counter);
-                    (
-                        Agent::with_parts(config.build(), connector, resolver),
-                        renamed(&uri, name),
-                        shown,
-                    )
+                    let connector = tcp().chain(tls).chain(connections.clone());
+                    let resolver = OneHost::new(uri.clone());
+                    (Agent::with_parts(config, connector, resolver), renamed(&uri, name), shown)
                 } else {
-                    let connector = ().chain(tcp).chain(counter);
-                    (Agent::with_parts(config.build(), connector, resolver), shown.clone(), shown)
+                    let agent = |resolver: OneHost| {
+                        Agent::with_parts(
+                            config.clone(),
+                            tcp().chain(connections.clone()),
+                            resolver,
+                        )
+                    };
+                    if !options.allows_plain_secrets() {
+                        local_agent = Some(agent(OneHost::new(uri.clone()).only_local()));
+                    }
+                    (agent(OneHost::new(uri)), shown.clone(), shown)
                 }
             }
         };
@@ -114,7 +122,17 @@ impl Client {
             return Err(OptionsError::Token);
         }
         let timeout = options.timeout;
-        Ok(Self { agent, base, shown, product, token, basic_auth, timeout, connections })
+        Ok(Self {
+            agent,
+            local_agent,
+            base,
+            shown,
+            product,
+            token,
+            basic_auth,
+            timeout,
+            connections,
+        })
     }
 
     /// Returns a client for the same agent that sends no token.
@@ -214,25 +232,34 @@ impl Client {
         right: &'static str,
     ) -> Result<(Response<()>, Body), Cause> {
         let mut request = Request::builder().method(method).uri(format!("{}{path}", self.base));
-        if let Some(token) = self.token.current().map_err(Cause::Options)? {
-            request = request.header(self.product.token, secret(&token)?);
+        let token = self.token.current().map_err(Cause::Options)?;
+        if let Some(token) = &token {
+            request = request.header(self.product.token, secret(token)?);
         }
-        if let Some(Secret(auth)) = &self.basic_auth {
-            request =
-                request.header(AUTHORIZATION, secret(&format!("Basic {}", STANDARD.encode(auth)))?);
+        let auth = self.basic_auth.as_ref().map(|Secret(auth)| STANDARD.encode(auth));
+        if let Some(auth) = &auth {
+            request = request.header(AUTHORIZATION, secret(&format!("Basic {auth}"))?);
         }
+        let secrets = || token.iter().chain(&auth);
+        let agent = self.local_agent.as_ref().filter(|_| secrets().next().is_some());
         let request = request.body(()).map_err(|error| Cause::Io(io::Error::other(error)))?;
-        let response = self.agent.run(request).map_err(|error| self.cause(error))?;
+        let response =
+            agent.unwrap_or(&self.agent).run(request).map_err(|error| self.cause(error))?;
+        // A proxy may quote the request.
+        let quote = |text: &[u8]| {
+            let text = String::from_utf8_lossy(text).into_owned();
+            excerpt(secrets().fold(text, |text, secret| text.replace(secret, HIDDEN)).as_bytes())
+        };
         let (head, body) = response.into_parts();
         if head.status == StatusCode::OK {
             return Ok((Response::from_parts(head, ()), body));
         }
         if head.status.is_redirection() {
             let location = head.headers.get(LOCATION).map(HeaderValue::as_bytes);
-            return Err(Cause::Redirected(excerpt(location.unwrap_or_default())));
+            return Err(Cause::Redirected(without_secrets(&quote(location.unwrap_or_default()))));
         }
         // The status says enough if the text is missing.
-        let text = excerpt(&self.read(body, MAX_ERROR_BYTES, to_end).unwrap_or_default());
+        let text = quote(&self.read(body, MAX_ERROR_BYTES, to_end).unwrap_or_default());
         Err(match head.status {
             StatusCode::FORBIDDEN => Cause::Forbidden { right, text },
             StatusCode::TOO_MANY_REQUESTS => Cause::TooManyRequests(text),
@@ -323,28 +350,4 @@ pub(crate) fn percent_encode(text: &str) -> String {
         }
     }
     encoded
-}
-
-/// Resolves every URL to the addresses of one host, so that no other can be contacted.
-#[derive(Debug)]
-struct OneHost {
-    uri: Uri,
-    resolver: DefaultResolver,
-}
-
-impl OneHost {
-    fn new(uri: Uri) -> Self {
-        Self { uri, resolver: DefaultResolver::default() }
-    }
-}
-
-impl Resolver for OneHost {
-    fn resolve(
-        &self,
-        _uri: &Uri,
-        config: &Config,
-        timeout: NextTimeout,
-    ) -> Result<ResolvedSocketAddrs, ureq::Error> {
-        self.resolver.resolve(&self.uri, config, timeout)
-    }
 }

@@ -98,7 +98,7 @@ pub enum Cause {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum OptionsError {
-    /// The address has an unknown form.
+    /// The address has an unknown form. The text has neither its password nor its query.
     #[error(
         "{0:?} is not an address: use host:port, http://host:port, https://host:port or unix:///path"
     )]
@@ -142,6 +142,12 @@ pub enum OptionsError {
     /// The address of the own agent has no port, so that of another agent is unknown.
     #[error("the HTTP port of other agents is unknown, because {0:?} has none")]
     NoPort(String),
+    /// A token or a password would go to another host without TLS, and the options do not clearly ask for that.
+    #[error(
+        "the token or password was not sent, because it would go to another host without TLS: begin the address \
+         with https://, or with http:// and without options for certificates if the network is trusted"
+    )]
+    PlainText,
 }
 
 impl Error {

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::OptionsError;
-use super::address::Address;
+use super::address::{Address, Typed};
 use super::token::{Secret, Token};
 use crate::file::Followed;
 
@@ -16,9 +16,16 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 /// The address of an agent, the token, and the certificates.
 ///
 /// Clients follow the files: they read that of a token for each request, and the others for each connection.
+///
+/// A token or a password goes to another host without TLS only if the address begins with `http://`, and no method of
+/// these options has set a certificate or a server name. Those of environment variables do not count, because a shell
+/// may have them for another agent. Otherwise a request fails with [`OptionsError::PlainText`].
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a setting")]
 pub struct Options {
-    pub(super) addr: String,
+    addr: Typed,
+    /// Whether a method has set a certificate or a server name.
+    expects_tls: bool,
     pub(super) token: Token,
     /// `user:password` for a proxy in front of the agent.
     pub(super) basic_auth: Option<Secret>,
@@ -39,7 +46,8 @@ impl Options {
     #[must_use]
     pub fn new(addr: impl Into<String>) -> Self {
         Self {
-            addr: addr.into(),
+            addr: Typed(addr.into()),
+            expects_tls: false,
             token: Token::default(),
             basic_auth: None,
             use_tls: false,
@@ -58,7 +66,7 @@ impl Options {
     /// Changes the address.
     #[must_use]
     pub fn addr(mut self, addr: impl Into<String>) -> Self {
-        self.addr = addr.into();
+        self.addr = Typed(addr.into());
         self
     }
 
@@ -101,6 +109,7 @@ impl Options {
     #[must_use]
     pub fn ca_file(mut self, path: impl Into<PathBuf>) -> Self {
         self.ca_file = Some(Followed::new(path));
+        self.expects_tls = true;
         self
     }
 
@@ -108,6 +117,7 @@ impl Options {
     #[must_use]
     pub fn ca_path(mut self, path: impl Into<PathBuf>) -> Self {
         self.ca_path = Some(path.into());
+        self.expects_tls = true;
         self
     }
 
@@ -115,6 +125,7 @@ impl Options {
     #[must_use]
     pub fn client_cert(mut self, cert: impl Into<PathBuf>, key: impl Into<PathBuf>) -> Self {
         (self.client_cert, self.client_key) = (Some(Followed::new(cert)), Some(Followed::new(key)));
+        self.expects_tls = true;
         self
     }
 
@@ -122,6 +133,7 @@ impl Options {
     #[must_use]
     pub fn server_name(mut self, name: impl Into<String>) -> Self {
         self.server_name = Some(name.into());
+        self.expects_tls = true;
         self
     }
 
@@ -131,6 +143,7 @@ impl Options {
     #[must_use]
     pub fn server_name_from(mut self, cert: impl Into<PathBuf>) -> Self {
         self.name_file = Some(Followed::new(cert));
+        self.expects_tls = true;
         self
     }
 
@@ -159,10 +172,12 @@ impl Options {
     /// Takes from `other` what these options lack: the address if it is empty, the token, and the settings of TLS.
     ///
     /// The certificate authorities are taken as a whole, and so are the client certificate and its key.
+    /// The certificates of `other` forbid a token without TLS only if the address comes from `other`, too.
     #[must_use]
     pub fn or(mut self, other: Self) -> Self {
-        if self.addr.is_empty() {
+        if self.addr.0.is_empty() {
             self.addr = other.addr;
+            self.expects_tls |= other.expects_tls;
         }
         if self.ca_file.is_none() && self.ca_path.is_none() {
             (self.ca_file, self.ca_path) = (other.ca_file, other.ca_path);
@@ -182,8 +197,17 @@ impl Options {
     /// Returns whether requests use TLS.
     #[must_use]
     pub fn is_https(&self) -> bool {
-        let address = Address::parse(&self.addr, self.use_tls);
+        let address = self.address();
         matches!(address, Ok(Address::Url(url)) if url.scheme_str() == Some("https"))
+    }
+
+    pub(super) fn address(&self) -> Result<Address, OptionsError> {
+        Address::parse(&self.addr.0, self.use_tls)
+    }
+
+    /// Returns whether a token or a password may go to another host without TLS.
+    pub(super) fn allows_plain_secrets(&self) -> bool {
+        self.addr.0.starts_with("http://") && !self.expects_tls
     }
 
     /// Removes what only the own agent may see.
@@ -193,12 +217,12 @@ impl Options {
 
     /// Changes the host, and keeps the scheme and the port.
     pub(crate) fn at_host(self, ip: IpAddr) -> Result<Self, OptionsError> {
-        if let Address::Url(url) = Address::parse(&self.addr, self.use_tls)?
+        if let Address::Url(url) = self.address()?
             && let (Some(scheme), Some(port)) = (url.scheme_str(), url.port_u16())
         {
             return Ok(self.addr(format!("{scheme}://{}", SocketAddr::new(ip, port))));
         }
-        Err(OptionsError::NoPort(self.addr))
+        Err(OptionsError::NoPort(self.addr.0))
     }
 
     pub(crate) const fn has_certificates(&self) -> bool {
@@ -218,7 +242,7 @@ impl Options {
 impl Options {
     /// Lists what differs from the default, for tests.
     pub(crate) fn summary(&self) -> String {
-        let mut words = vec![self.addr.clone()];
+        let mut words = vec![self.addr.0.clone()];
         words.extend(self.token.current().unwrap().map(|token| format!("token={token}")));
         words.extend(self.basic_auth.as_ref().map(|auth| format!("auth={}", auth.0)));
         words.extend(self.use_tls.then(|| "tls".to_owned()));

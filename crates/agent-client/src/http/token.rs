@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::OptionsError;
 use crate::file::{Followed, TOKEN_BYTES};
+use crate::secrets::HIDDEN;
 
 /// The places that may have the token. The first that has one counts.
 #[derive(Clone, Debug, Default)]
@@ -80,7 +81,7 @@ impl Token {
 
 impl fmt::Debug for Secret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("(hidden)")
+        f.write_str(HIDDEN)
     }
 }
 

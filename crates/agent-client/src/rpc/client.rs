@@ -2,12 +2,15 @@
 
 use std::collections::VecDeque;
 use std::io::{self, Read, Write};
-use std::net::{TcpStream, ToSocketAddrs};
+use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
 use std::time::{Duration, Instant};
 
 use super::{Change, Error, Incoming, Protocol, Stats};
 use crate::members::{Member, Status};
+use crate::secrets::is_local;
 
+/// The beginning of an address to which a key may go over the network.
+const PLAIN: &str = "tcp://";
 /// Time limit for each connection attempt.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time limit for sending a request; an agent that does not read a few bytes in this time has stopped.
@@ -32,13 +35,19 @@ pub struct Client {
 impl Client {
     /// Connects to the agent at `host:port`, with its RPC key if it has one.
     ///
+    /// The key goes to another host only if the address is `tcp://host:port`, see [`open_for_key`].
     /// `timeout` is the limit for each answer.
     ///
     /// # Errors
     ///
     /// Fails if the agent cannot be reached, is no agent of Serf, or refuses the key.
     pub fn connect(addr: &str, key: Option<String>, timeout: Duration) -> Result<Self, Error> {
-        let (stream, protocol) = (open(addr)?, Protocol::new(key));
+        let stream = if key.as_ref().is_some_and(|key| !key.is_empty()) {
+            open_for_key(addr)
+        } else {
+            open(addr)
+        }?;
+        let protocol = Protocol::new(key);
         let mut client = Self { stream, protocol, timeout, changes: VecDeque::new(), changed: 0 };
         let start = Instant::now();
         loop {
@@ -187,14 +196,42 @@ impl Client {
     }
 }
 
-/// Opens a connection for a [`Protocol`] to `host:port`, with time limits for connecting and sending.
+/// Opens a connection for a [`Protocol`] without a key to `host:port`, with time limits for connecting and sending.
 ///
 /// # Errors
 ///
 /// [`Error::Io`] is the error of the last address of the host.
 pub fn open(addr: &str) -> Result<TcpStream, Error> {
+    connect(resolve(addr)?)
+}
+
+/// Opens a connection for a [`Protocol`] with a key, as [`open`] does.
+///
+/// Serf's RPC has no TLS, so the network can read the key. Another host is contacted only as `tcp://host:port`.
+///
+/// # Errors
+///
+/// [`Error::PlainText`] if the address is that of another host, and does not begin with `tcp://`.
+pub fn open_for_key(addr: &str) -> Result<TcpStream, Error> {
+    if addr.starts_with(PLAIN) {
+        return open(addr);
+    }
+    let local: Vec<_> = resolve(addr)?.filter(|addr| is_local(*addr)).collect();
+    if local.is_empty() { Err(Error::PlainText) } else { connect(local) }
+}
+
+fn resolve(addr: &str) -> io::Result<impl Iterator<Item = SocketAddr>> {
+    let addr = addr.strip_prefix(PLAIN).unwrap_or(addr);
+    // A name server must not get the password of a URL.
+    if addr.contains(['@', '/', '?']) {
+        return Err(io::Error::other("expected host:port, such as 127.0.0.1:7373"));
+    }
+    addr.to_socket_addrs()
+}
+
+fn connect(addrs: impl IntoIterator<Item = SocketAddr>) -> Result<TcpStream, Error> {
     let mut last = io::Error::other("no such host");
-    for addr in addr.to_socket_addrs()? {
+    for addr in addrs {
         match TcpStream::connect_timeout(&addr, CONNECT_TIMEOUT) {
             Ok(stream) => {
                 stream.set_nodelay(true)?;

@@ -32,6 +32,8 @@ pub enum Error {
     Closed,
     /// An error of the operating system.
     Io(String),
+    /// Permanent: the key would go to another host, and the address does not allow that. Nothing was sent.
+    PlainText,
 }
 
 impl fmt::Display for Error {
@@ -58,6 +60,10 @@ impl fmt::Display for Error {
             Self::Silent(patience) => write!(f, "no answer for {} s", patience.as_secs()),
             Self::Closed => f.write_str("it has closed the connection"),
             Self::Io(error) => f.write_str(error),
+            Self::PlainText => f.write_str(
+                "the RPC key was not sent, because it would go to another host without encryption: use a tunnel, or \
+                 begin the address with tcp:// if the network is trusted",
+            ),
         }
     }
 }

@@ -13,7 +13,7 @@ use serfsnap_guard::{Connection, Options, parse_seed};
 /// lets the agent join them once they are back.
 /// A join needs evidence that both sides are one cluster now: the ids on record, and the leaders and peers of Raft.
 /// Without it, the guard prints what it saw, and the command with which you can join the node yourself.
-/// Some cases leave no evidence, such as a copied disk whose original is down. Only different gossip keys keep clusters
+/// Some cases leave no evidence, such as a copied client whose original is down. Only different gossip keys keep clusters
 /// apart in every case.
 ///
 /// The address of the agent, tokens and certificates come from the options, then from the environment variables of
@@ -21,6 +21,8 @@ use serfsnap_guard::{Connection, Options, parse_seed};
 /// With ACLs, give a guard of Consul the agent's recovery token: `agent_recovery`, before 1.11 `agent_master`. No other
 /// works without a leader. Nomad has no such token; its guard needs one with `node:read` and `agent:write`;
 /// before 2.1, `agent:read` is enough.
+/// A token goes to another host without TLS only if the address begins with `http://`, and no option names a
+/// certificate. Serf's RPC key goes to another host only if the address begins with `tcp://`.
 ///
 /// The guard checks itself at its start, every 30 seconds and at SIGHUP, and prints what keeps it from acting.
 /// At SIGHUP, and while it cannot act, it reads the agent's configuration again.

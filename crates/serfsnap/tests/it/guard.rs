@@ -8,6 +8,7 @@ mod left_behind;
 mod outages;
 mod record;
 mod removals;
+mod secrets;
 mod self_check;
 mod serf;
 pub(crate) mod service;
