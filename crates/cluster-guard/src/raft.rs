@@ -15,9 +15,14 @@
 //! peers of the rival. A silent peer counts, because it may return at any time.
 //!
 //! Such a server is not split, but it may have been reused, or have writes that the others have given up. The running
-//! servers cannot know that, so only its own guard brings it back. That guard refuses if its server has applied more
+//! servers cannot know that, so its own guard brings it back. That guard refuses if its server has applied more
 //! entries than the leader has: the server would skip the leader's entries up to that index, and never have their data.
 //! It also refuses if it lacks the [indexes](crate::Guard::handle_index) to compare the logs.
+//!
+//! The leader's log grows, so a short log does not prove that the server has no such writes. A `peers.json` or a
+//! restored backup needs a restart, at which an agent forgets its dead members. So the server returns only through
+//! another server of its datacenter that still lists it as failed or left. If none does, the guard of such a server
+//! joins it, provided that its own files are those with which it last saw the removed one.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -27,6 +32,7 @@ use core::net::SocketAddr;
 pub(crate) use self::removed::OwnFiles;
 use crate::{Member, Members, Node, Pool, Reason, Record};
 
+mod copies;
 mod removed;
 
 /// What a running server says about itself.
@@ -66,7 +72,9 @@ pub fn servers_to_ask(record: &Record, here: &Members, there: &Members) -> Vec<S
 ///   guard could join one side at the same moment. This keeps a lone client from becoming a bridge between two halves.
 /// - A server without a leader must be a peer of the servers that it would meet, and of each one that follows a leader.
 ///   If the guarded agent is none, this function refuses; a [`Guard`](crate::Guard) goes on if its
-///   [files](crate::Guard::handle_files) are the same, and if a cluster with new servers still lists it.
+///   [files](crate::Guard::handle_files) are the same, and if the server that it has asked still lists it.
+/// - If the guarded agent is a server without a leader, it joins clients and other regions only if its missing servers
+///   show that it is still a peer: all of them answer, or one follows a leader.
 /// - A server on neither side that is no longer a peer may be the other half. A side without servers joins only if
 ///   that server runs, was removed or is listed there as dead, and if the record shows that they have not gone together.
 #[must_use]
@@ -94,6 +102,10 @@ pub(crate) struct Join<'a> {
     pub(crate) indexes: &'a [(SocketAddr, u64)],
     /// What the record has against the log of the agent, since that last saw the servers there.
     pub(crate) log_on_record: Option<Reason>,
+    /// The member whose list is `there`. Each agent has its own list of dead members.
+    pub(crate) asked: Option<&'a Member>,
+    /// Whether the agent had another address when it last saw the members there.
+    pub(crate) has_new_address: bool,
 }
 
 impl<'a> Join<'a> {
@@ -117,6 +129,8 @@ impl<'a> Join<'a> {
             files: OwnFiles::Unknown,
             indexes: &[],
             log_on_record: None,
+            asked: None,
+            has_new_address: false,
         }
     }
 
@@ -127,7 +141,7 @@ impl<'a> Join<'a> {
             return Vec::new();
         }
         let mut addrs: BTreeSet<_> = self.elsewhere.iter().map(|node| node.addr).collect();
-        if addrs.is_empty() && !self.is_in_doubt() {
+        if addrs.is_empty() && !self.is_in_doubt() && !self.may_be_copy() {
             addrs
                 .extend(new_pairs(here, there).flat_map(|(ours, theirs)| [ours.addr, theirs.addr]));
         } else {
@@ -158,7 +172,13 @@ impl<'a> Join<'a> {
         between_sides
             .or_else(|| self.elsewhere.iter().find_map(against_third))
             .or_else(|| self.check_removed(&reports))
+            .or_else(|| self.check_address(&reports))
             .or_else(|| self.elsewhere.iter().find_map(absent))
+            .or_else(|| self.check_unconfirmed(pool, &reports))
+    }
+
+    fn own(&self) -> Option<&'a Member> {
+        self.here.named(self.record.own()?)
     }
 }
 

@@ -95,7 +95,7 @@ pub enum Reason {
         /// The name of the known server.
         server: Vec<u8>,
     },
-    /// The join would bring back a server that is no longer a Raft peer. Only its own guard may do that.
+    /// The join would bring back a server that is no longer a Raft peer, and this guard has no evidence about it.
     NoPeer {
         /// The name of the server.
         server: Vec<u8>,
@@ -107,7 +107,7 @@ pub enum Reason {
         /// The name of that server.
         server: Vec<u8>,
     },
-    /// The agent has another address than when it last saw this client, so its disk may be a copy.
+    /// The agent has another address than when it last saw this node, so its disk may be a copy.
     NewAddress,
     /// The agent has new files, and nothing there confirms that it is still a member.
     NewFiles,
@@ -121,6 +121,12 @@ pub enum Reason {
     Ahead,
     /// The agent is no longer a Raft peer, and its log could not be compared with the others, now or earlier.
     IndexUnknown,
+    /// The agent is no longer a Raft peer, and the asked server does not list it as failed or left, as after a recovery
+    /// without it. The agent may then have writes that the cluster has given up.
+    LeftOut,
+    /// The agent may no longer be a Raft peer, and the node is no server of its datacenter or region. Only such a server
+    /// can show that the agent was not [left out](Self::LeftOut).
+    NoWitness,
 }
 
 impl Reason {
@@ -147,6 +153,8 @@ impl Refusal {
                 | Reason::AlreadyMember
                 | Reason::TwoLeaders { .. }
                 | Reason::Ahead
+                | Reason::LeftOut
+                | Reason::NoWitness
         );
         let command = can_help.then(|| pool.join_command(addr));
         Self { name: name.to_vec(), addr, reason, command, pool }
@@ -156,11 +164,18 @@ impl Refusal {
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} at {} is not joined: {}", Shown(&self.name), self.addr, self.reason)?;
-        if self.reason == Reason::Ahead {
+        let condition_of_reset = match self.reason {
             // Without a restore or a `peers.json`, the leader has every confirmed write.
+            Reason::Ahead => Some("none was"),
+            Reason::LeftOut => {
+                Some("no other guard joins it within a minute, it belongs to that cluster,")
+            }
+            _ => None,
+        };
+        if let Some(condition) = condition_of_reset {
             return write!(
                 f,
-                "; if none was and the others serve, leave them running: stop only this agent, move its raft and \
+                "; if {condition} and the others serve, leave them running: stop only this agent, move its raft and \
                  node-id away, start it without bootstrap or bootstrap_expect = 1, and run `{}`",
                 self.pool.join_command(self.addr)
             );
@@ -223,7 +238,7 @@ impl fmt::Display for Reason {
             }
             Self::NoPeer { server } => write!(
                 f,
-                "{} is no longer a Raft peer, so it may have been reused or have other data; only its own guard brings it back",
+                "{} is no longer a Raft peer, so it may have been reused or have other data; only its own guard brings it back, and if a recovery has left it out, first move its raft and node-id away",
                 Shown(server)
             ),
             Self::CannotReturn => f.write_str(
@@ -241,6 +256,8 @@ impl fmt::Display for Reason {
             ),
             Self::Ahead => write!(f, "this server is no longer a Raft peer, and may be ahead of the others: its last entries are either unconfirmed, or writes that the others lack; if a server was restored or recovered with peers.json, {DOCTOR}"),
             Self::IndexUnknown => f.write_str("this server is no longer a Raft peer, and may be ahead of the leader: Raft's index could not be read when they met"),
+            Self::LeftOut => f.write_str("this server is no longer a Raft peer, and that server does not list it as failed or left, so a recovery may have left it out; with its old log, it could miss new writes"),
+            Self::NoWitness => f.write_str("this server has no leader and may no longer be a Raft peer, so it returns only through a server of its own datacenter or region"),
             Self::NewAddress => f.write_str("this agent had another address when it last saw the node, so its disk may be a copy"),
             Self::NewFiles => f.write_str(
                 "the files of this agent are new or unreadable, and no server confirms that it is still a member, so it may have been moved",

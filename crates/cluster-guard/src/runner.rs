@@ -38,7 +38,7 @@ pub trait Agents: Send + Sync + 'static {
 
     /// Returns how far the Raft log of a server has come, after its report; see [`Guard::handle_index`].
     ///
-    /// It is needed only while the guarded agent is a server without a leader. Without the indexes, a server that Raft
+    /// It is needed only if the guarded agent is a server. Without the indexes, a server that Raft
     /// has removed does not return.
     fn ask_index(&self, report: &Report) -> Option<u64> {
         let _ = report;

@@ -52,8 +52,21 @@ pub(crate) fn read(snapshot: &Path, info: &AgentInfo) -> Result<Found, Failure> 
         // An agent changes this directory itself only when it begins a log, or removes a `peers.json` that it applied.
         let metadata = fs::metadata(&raft_dir).map_err(|error| failed(&raft_dir, error))?;
         since = since.max(modified(&metadata).unwrap_or(UnixMillis(u64::MAX)));
+        since = since.max(restored_at(&raft_dir, &metadata).unwrap_or(UnixMillis(0)));
     }
     Ok(Found { files: Files::Kept { since }, starts_since_leave })
+}
+
+/// Returns when a directory may have been put in place, if it is a copy that has kept the original's modification time.
+///
+/// A backup can be moved into place long after it was made, which changes only a directory above it.
+fn restored_at(directory: &Path, metadata: &fs::Metadata) -> Option<UnixMillis> {
+    /// The directories up to the one that has the data directory of Nomad.
+    const LEVELS: usize = 3;
+    let created = unix_millis(metadata.created().ok()?)?;
+    let above = directory.ancestors().skip(1).take(LEVELS);
+    let changed = above.filter_map(|path| modified(&fs::metadata(path).ok()?));
+    (modified(metadata)? < created).then(|| changed.fold(created, UnixMillis::max))
 }
 
 /// Returns the index of the newest snapshot of Raft, or 0 without one. Each is a folder `TERM-INDEX-TIME`.

@@ -132,6 +132,8 @@ impl Guard {
         let mut join = Join::new(record, &list.members, there);
         join.has_replacements = trust != Trust::Known;
         join.log_on_record = sides.log_on_record();
+        join.asked = there.named(answer.name());
+        join.has_new_address = sides.has_new_address();
         if self.files.is_some() {
             join.files =
                 if sides.has_met_with_these_files() { OwnFiles::Same } else { OwnFiles::New };

@@ -4,7 +4,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 
-use super::{Join, Report, Reports, has};
+use super::{Join, Report, Reports, View, has};
 use crate::{Member, Members, Node, Pool, Reason, Status};
 
 /// How much later than one node another may be noticed as failed, although both failed together.
@@ -24,7 +24,8 @@ impl Join<'_> {
     pub(super) fn check_removed(&self, reports: &Reports<'_>) -> Option<Reason> {
         let no_peer = |server: &Member| Reason::NoPeer { server: server.name.clone() };
         let theirs = self.removed(reports, self.there, self.here);
-        if let Some(theirs) = self.only_removed_there().or(theirs.first().copied()) {
+        let all_removed = self.only_removed_there().into_iter().flat_map(|_| self.there.servers());
+        if let Some(theirs) = all_removed.chain(theirs).find(|it| !self.vouches_for(reports, it)) {
             return Some(no_peer(theirs));
         }
         let ours = self.removed(reports, self.here, self.there);
@@ -36,19 +37,67 @@ impl Join<'_> {
             if has_log(own) && of_log.contains(&Some(Reason::Ahead)) {
                 return Some(Reason::Ahead);
             }
+            let is_asked_colleague = self.asked.is_some_and(|it| is_colleague(it, own));
+            if has_log(own) && is_asked_colleague && !self.is_remembered(own) {
+                return Some(Reason::LeftOut);
+            }
             if !has_log(own) || self.files != OwnFiles::Same {
                 return Some(Reason::CannotReturn);
             }
             // Only a leader could know that a server without data is still a peer.
             let empty = self.there.servers().find(|server| !has_log(server));
             let of_log = of_log.into_iter().flatten().next();
-            return of_log.or(empty.map(no_peer)).or_else(|| self.check_remembered(own));
+            // The join would take the other removed servers of this side along.
+            let forgotten = ours.iter().copied().find(|server| !self.is_remembered(server));
+            let no_witness = (!is_asked_colleague).then_some(Reason::NoWitness);
+            return of_log.or(no_witness).or(empty.or(forgotten).map(no_peer));
         }
         let has_leader =
             own.is_some_and(|own| reports.view(own).is_ok_and(|view| view.leader.is_some()));
         let new_files =
             (self.is_only_server_with_new_files() && !has_leader).then_some(Reason::NewFiles);
         ours.first().copied().map(no_peer).or(new_files)
+    }
+
+    /// Returns whether a removed server was last a member when the agent had the files that it has now.
+    ///
+    /// The agent has forgotten that server, as after an outage of all servers, so the server's own guard has no
+    /// evidence. A `peers.json` on this side would have changed the agent's files. One on the other side leaves an empty
+    /// log, whose index is 0, or other peers.
+    fn vouches_for(&self, reports: &Reports<'_>, server: &Member) -> bool {
+        let Some(own) = self.own().filter(|own| own.is_server && is_colleague(server, own)) else {
+            return false;
+        };
+        let (Ok(ours), Ok(theirs)) = (reports.view(own), reports.view(server)) else {
+            return false;
+        };
+        let is_same = self.record.node(&server.name).is_some_and(|node| {
+            node.status.is_kept() && (node.addr, &node.id) == (server.addr, &server.id)
+        });
+        let is_behind =
+            self.index(server).is_some_and(|last| last > 0 && Some(last) <= self.index(own));
+        (is_same && self.here.named(&server.name).is_none())
+            && (self.files == OwnFiles::Same && ours.leader.is_some())
+            && (theirs.leader.is_none() && theirs.peers.contains(&ours.own) && is_behind)
+    }
+
+    fn index(&self, server: &Member) -> Option<u64> {
+        self.indexes.iter().find(|(addr, _)| *addr == server.addr).map(|(_, index)| *index)
+    }
+
+    /// Refuses a server without a leader if it may have been removed: a colleague is silent, and no other has a leader.
+    ///
+    /// A client or another region would connect it with them when they return. Raft takes no servers from the WAN pool.
+    pub(super) fn check_unconfirmed(&self, pool: Pool, reports: &Reports<'_>) -> Option<Reason> {
+        let own = self.own().filter(|own| own.is_server && pool != Pool::ConsulWan)?;
+        let is_silent = |node: &&Node| {
+            (pool == Pool::Consul || node.is_in(&own.area)) && reports.running(node).is_none()
+        };
+        let is_led = |server: &Member| reports.view(server).is_ok_and(|view| view.leader.is_some());
+        let is_unconfirmed = self.elsewhere.iter().any(is_silent)
+            && !self.there.servers().any(|server| is_colleague(server, own))
+            && !self.colleagues(reports, own).into_iter().chain([own]).any(is_led);
+        is_unconfirmed.then_some(Reason::NoWitness)
     }
 
     /// Returns whether the log of the agent is compared with that of a leader. A follower may only lag behind.
@@ -63,9 +112,7 @@ impl Join<'_> {
     /// Applied entries are committed, so each later leader of the same history has them.
     fn compare_logs(&self, reports: &Reports<'_>, own: &Member) -> Option<Reason> {
         let others = self.colleagues(reports, own);
-        let index = |server: &Member| {
-            self.indexes.iter().find(|(addr, _)| *addr == server.addr).map(|(_, index)| *index)
-        };
+        let index = |server: &Member| self.index(server);
         let lacks_leader = others.iter().any(|it| reports.is_leader(it) && index(it).is_none());
         match (index(own), others.into_iter().filter_map(index).max()) {
             (Some(applied), Some(last)) if applied <= last => None,
@@ -78,14 +125,10 @@ impl Join<'_> {
     ///
     /// A client or another datacenter would connect the agent with the latter.
     fn colleagues<'r>(&'r self, reports: &'r Reports<'_>, own: &Member) -> Vec<&'r Member> {
-        let is_colleague = |server: &&Member| server.area == own.area && server.addr != own.addr;
+        let is_colleague = |server: &&Member| is_colleague(server, own);
         let there: Vec<_> = self.there.servers().filter(is_colleague).collect();
         let elsewhere = self.elsewhere.iter().filter_map(|node| reports.running(node));
         if there.is_empty() { elsewhere.filter(is_colleague).collect() } else { there }
-    }
-
-    fn own(&self) -> Option<&Member> {
-        self.here.named(self.record.own()?)
     }
 
     /// Returns whether the answers alone do not show that the servers of a join are still peers.
@@ -152,17 +195,6 @@ impl Join<'_> {
         }
     }
 
-    /// Refuses new servers whose cluster does not remember the removed agent. Its old peers may have moved there.
-    fn check_remembered(&self, own: &Member) -> Option<Reason> {
-        let is_new = |server: &&Member| {
-            let id = self.record.node(&server.name).map(|node| &node.id);
-            server.area == own.area && id.is_none_or(|id| id.is_some() && *id != server.id)
-        };
-        let is_remembered = self.is_listed_there(&own.name, own.id.as_deref());
-        let new = self.there.servers().find(is_new).filter(|_| !is_remembered)?;
-        Some(Reason::Unproven { member: new.name.clone() })
-    }
-
     /// Returns whether the agent has new files, and no other server of the join could confirm it as a peer.
     fn is_only_server_with_new_files(&self) -> bool {
         let is_own = |server: &Member| self.record.own() == Some(&server.name);
@@ -179,7 +211,10 @@ impl Join<'_> {
         self.there.servers().next().filter(|_| self.there.servers().all(is_removed))
     }
 
-    /// Returns the servers of `side` that follow no leader, and that `other` or a running leader lacks as a peer.
+    /// Returns the servers of `side` that follow no leader, and that `other` or a server on neither side lacks as a peer.
+    ///
+    /// A server on neither side may have outdated peers unless it follows a leader. It still counts if `other` has no
+    /// server to ask, because it may only be in an election.
     fn removed<'m>(
         &self,
         reports: &Reports<'_>,
@@ -192,9 +227,20 @@ impl Join<'_> {
                 reports.view(witness).ok().filter(|_| witness.area == server.area)
             };
             let elsewhere = self.elsewhere.iter().filter_map(|node| reports.running(node));
-            let led = elsewhere.filter_map(views).filter(|view| view.leader.is_some());
-            let mut witnesses = other.servers().filter_map(views).chain(led);
-            view.leader.is_none() && witnesses.any(|other| !other.peers.contains(&view.own))
+            let has_witness = other.servers().any(|it| it.area == server.area);
+            let elsewhere = elsewhere
+                .filter_map(views)
+                .filter(|view| view.leader.is_some() || !has_witness && !view.peers.is_empty());
+            let mut witnesses = other.servers().filter_map(views).chain(elsewhere);
+            // Raft lets a left-out server win an election while the others have no leader, although they lack it.
+            let has_usurped = |other: &View| {
+                view.leader.as_ref() == Some(&view.own)
+                    && view.peers.contains(&other.own)
+                    && (other.leader.is_none() && !other.peers.is_empty())
+            };
+            witnesses.any(|other| {
+                !other.peers.contains(&view.own) && (view.leader.is_none() || has_usurped(other))
+            })
         };
         side.servers().filter(|server| !has(other, server)).filter(is_removed).collect()
     }
@@ -204,8 +250,18 @@ impl Join<'_> {
         self.there.has_servers() && self.is_listed_there(&node.name, node.id.as_deref())
     }
 
+    /// Returns whether the answer has a removed server, which is not alive there, as failed or left.
+    fn is_remembered(&self, server: &Member) -> bool {
+        self.is_listed_there(&server.name, server.id.as_deref())
+    }
+
     /// Returns whether the answer has a node, in any state. Of one that went away long ago, it has only the name.
     fn is_listed_there(&self, name: &[u8], id: Option<&str>) -> bool {
         self.there.named(name).is_some_and(|entry| entry.id.is_none() || entry.id.as_deref() == id)
     }
+}
+
+/// Returns whether a member is another server of the datacenter or region of `own`.
+fn is_colleague(member: &Member, own: &Member) -> bool {
+    member.is_server && member.area == own.area && member.addr != own.addr
 }

@@ -104,6 +104,11 @@ impl<'a> Sides<'a> {
         self.last_met().is_some_and(|met| met >= since.max(self.record.life.files_since))
     }
 
+    /// Returns whether the agent has got another address since it last saw each known server there.
+    pub(crate) fn has_new_address(self) -> bool {
+        self.last_met().is_some_and(|met| met < self.record.life.address_since)
+    }
+
     /// Returns why the log of the agent was refused at a leader, since the agent last saw each known server there.
     pub(crate) fn log_on_record(self) -> Option<Reason> {
         let (met, life) = (self.last_met()?, self.record.life);

@@ -19,7 +19,7 @@ fn check(reason: &Reason, words: &str) {
 fn a_refusal_that_forbids_a_join_has_only_a_row_that_forbids_it() {
     let two_leaders =
         Reason::TwoLeaders { servers: servers(), leaders: ["a:1", "b:1"].map(str::to_owned) };
-    for reason in [Reason::Ahead, two_leaders] {
+    for reason in [Reason::Ahead, Reason::LeftOut, Reason::NoWitness, two_leaders] {
         check(&reason, "do not join by hand");
     }
 }

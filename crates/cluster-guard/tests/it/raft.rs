@@ -8,6 +8,9 @@ use crate::common::{CONSUL, at, members, own_list, record, reports};
 
 /// Returns the record of a guard here that knew both sides and all servers with a report.
 fn known(here: &str, there: &str, raft: &str) -> Record {
+    let [here, there] = [here, there].map(|side| {
+        side.split(' ').filter(|member| !member.contains(':')).collect::<Vec<_>>().join(" ")
+    });
     let servers: Vec<_> = raft.split(' ').filter_map(|report| report.split('=').next()).collect();
     record(Pool::Consul, &[&format!("{here} {} {there} {here}", servers.join(" "))])
 }
@@ -23,7 +26,7 @@ fn verdict(here: &str, there: &str, raft: &str) -> &'static str {
         list: &list,
         raft: &reports,
     };
-    let missing = there.iter().filter(|member| list.members.named(&member.name).is_none());
+    let missing = there.alive().filter(|member| list.members.named(&member.name).is_none());
     let node = missing.max_by_key(|member| member.is_server);
     let of_guard = node.map(|node| match scene.verdict(record.node(&node.name).unwrap(), &there) {
         Some(Verdict::Join) => None,
@@ -46,6 +49,8 @@ fn verdict(here: &str, there: &str, raft: &str) -> &'static str {
         Some(Reason::RaftUnknown { .. }) => "unknown",
         Some(Reason::NoPeer { .. }) => "no peer",
         Some(Reason::CannotReturn) => "needs its log",
+        Some(Reason::LeftOut) => "left out",
+        Some(Reason::NoWitness) => "no witness",
         Some(Reason::MayHaveGone { .. }) => "gone",
         Some(other) => panic!("{other}"),
     }
@@ -58,11 +63,17 @@ fn check(here: &str, there: &str, raft: &str, expect: &str) {
     assert_eq!(verdicts, [expect; 2], "{here} | {there} | {raft}");
 }
 
-/// Checks that only the guard of the first server in `removed` may bring that side back.
+/// Checks that the guard of the first server in `removed` brings that side back only if the others list it, and that
+/// their guards then leave it to this one.
 #[track_caller]
 fn check_return(removed: &str, others: &str, raft: &str) {
-    let verdicts = [verdict(removed, others, raft), verdict(others, removed, raft)];
-    assert_eq!(verdicts, ["join", "no peer"], "{removed} | {others} | {raft}");
+    let listing = format!("{others} {}#:left", removed.split(' ').next().unwrap());
+    let verdicts = [
+        verdict(removed, &listing, raft),
+        verdict(removed, others, raft),
+        verdict(&listing, removed, raft),
+    ];
+    assert_eq!(verdicts, ["join", "left out", "no peer"], "{removed} | {others} | {raft}");
 }
 
 #[test]
@@ -117,11 +128,35 @@ fn only_its_own_guard_brings_a_removed_server_back() {
     let removed = "s1=1234 s2=234>2 s3=234>2 s4=234>2";
     check_return("s1 c7", "s2 s3 s4", removed);
     check("c7 s1", "c8 s2 s3 s4", removed, "no peer");
-    check("s4 s1", "s2 s3", removed, "no peer");
-    check_return("s1", "c7", removed);
-    check_return("s1", "s5/dc2", &format!("{removed} s5/dc2=5>5"));
+    assert_eq!(verdict("s4 s1", "s2 s3", removed), "no peer");
+    assert_eq!(verdict("s2 s3 s1:left", "s4 s1", removed), "no peer");
+    assert_eq!(verdict("c7", "s1", removed), "no peer");
+    assert_eq!(verdict("s5/dc2", "s1", &format!("{removed} s5/dc2=5>5")), "no peer");
     // Two removed servers are still each other's peers.
     check("s1", "s2", "s1=12345 s2=12345 s3=345>3 s4=345>3 s5=345>3", "no peer");
+}
+
+#[test]
+fn only_a_server_of_its_datacenter_shows_that_a_removed_server_was_not_left_out() {
+    // Clients and other datacenters keep running during a recovery. The servers may be in an election.
+    for raft in ["s1=123 s2=23>2 s3=23>2", "s1=123 s2=23 s3=23"] {
+        assert_eq!(verdict("s1", "c7 s1:failed", raft), "no witness");
+        let raft = format!("{raft} s5/dc2=5>5");
+        assert_eq!(verdict("s1", "s5/dc2 s1:failed", &raft), "no witness");
+    }
+    let raft = "s1=12345 s2=12345 s3=345>3 s4=345>3 s5=345>3";
+    assert_eq!(verdict("s1 s2", "s3 s4 s5 s1:failed s2#:left", raft), "join");
+    assert_eq!(verdict("s1 s2", "s3 s4 s5 s1:failed", raft), "no peer");
+    assert_eq!(verdict("s1", "s3 s4 s5 s1#9:failed", raft), "left out");
+}
+
+#[test]
+fn a_left_out_server_that_has_won_an_election_is_not_joined() {
+    let raft = "s1=12 s2=12 s3=123>3";
+    assert_eq!(
+        [verdict("s1 s2", "s3", raft), verdict("s3", "s1 s2", raft)],
+        ["no peer", "left out"]
+    );
 }
 
 #[test]
@@ -155,7 +190,9 @@ fn a_lone_client_waits_for_a_silent_server_that_may_be_the_other_half() {
     let lost = ["s1 s2 s3 c7", "s1"];
     assert!(!joins(&lost, "c7", "s1=1>1"));
     assert!(!joins(&lost, "c7", "s1=?"));
-    assert!(joins(&lost, "c7", "s1=123"));
+    assert!(joins(&lost, "c7", "s1=123>2") && joins(&lost, "c7", "s1=123 s2=123>3"));
+    // A recovery may have left s1 out.
+    assert!(!joins(&lost, "c7", "s1=123") && !joins(&lost, "c7", "s1=123 s2=123"));
     assert!(joins(&lost, "s2", "s1=12 s2=12"));
     assert!(!joins(&lost, "c7", "s1="));
 }

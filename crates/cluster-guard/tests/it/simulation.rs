@@ -59,6 +59,12 @@ fn seeds(in_gate: u16) -> std::ops::Range<u64> {
     number::<u64>("SIMULATION_SEED").map_or(runs, |seed| seed..seed + 1)
 }
 
+/// Returns the seeds to run, and one that is known to show a rare result.
+fn seeds_and(in_gate: u16, rare: u64) -> BTreeSet<u64> {
+    let rare = number::<u64>("SIMULATION_SEED").is_none().then_some(rare);
+    seeds(in_gate).chain(rare).collect()
+}
+
 #[test]
 fn clusters_end_whole_after_crashes_and_splits() {
     for seed in seeds(15) {
@@ -75,8 +81,9 @@ fn clusters_end_whole_after_crashes_and_splits() {
 }
 
 /// Guards see peers but no logs. So after several removals and returns, an old configuration can look electable.
+/// Servers that have all restarted since a removal look as if they had applied a `peers.json`.
 #[test]
-fn servers_that_autopilot_removed_return_unless_their_peers_look_like_a_split() {
+fn servers_that_autopilot_removed_return_unless_they_look_split_or_left_out() {
     let mut apart = Vec::new();
     for seed in seeds(15) {
         let mut network = clusters(seed, CONSUL, Rule::Careful);
@@ -84,7 +91,9 @@ fn servers_that_autopilot_removed_return_unless_their_peers_look_like_a_split() 
         network.run(seconds(60));
         assert_eq!(network.merges, [], "seed {seed}");
         for home in (0..2).filter(|home| network.islands(*home).len() > 1) {
-            assert!(network.has_electable_rival(home), "seed {seed}");
+            let is_unclear =
+                network.has_electable_rival(home) || network.has_forgotten_server(home);
+            assert!(is_unclear, "seed {seed}");
             apart.push(seed);
         }
     }
@@ -232,7 +241,7 @@ fn guards_without_the_evidence_make_wrong_joins() {
     let trusting = |seed| consul_clusters(seed, Seeds::TrustedName, 3, 2);
     let blind = |seed| {
         let mut network = consul_clusters(seed, Seeds::Name, 3, 2);
-        network.hides_files = true;
+        (network.hides_files, network.hides_restarts) = (true, true);
         network
     };
     let is_found = |operation, prepare: fn(u64) -> Network| {
@@ -241,13 +250,14 @@ fn guards_without_the_evidence_make_wrong_joins() {
     };
     assert!(is_found(Operation::NameSwitch, trusting));
     assert!(is_found(Operation::StaleHalf, blind));
+    assert!(is_found(Operation::LeftOut, blind));
     assert!(is_found(Operation::Move, blind));
 }
 
 #[test]
 fn every_wrong_join_is_one_that_the_manual_lists() {
     let (mut wrong, mut by_agents, mut joins) = (BTreeMap::<_, Vec<_>>::new(), 0, 0);
-    for seed in seeds(12) {
+    for seed in seeds_and(12, 80) {
         let servers = if seed % 4 < 2 { 3 } else { 5 };
         let network = operate(consul_clusters(seed, Seeds::Name, servers, 3), 10, &Operation::ALL);
         joins += network.calls.joins;
@@ -323,7 +333,7 @@ fn plain_serf_merges_only_if_names_are_trusted() {
 fn guards_say_what_an_operator_must_do() {
     let (mut clusters_run, mut whole) = (0, 0);
     let mut reasons = BTreeMap::<_, usize>::new();
-    for seed in seeds(10) {
+    for seed in seeds_and(10, 4) {
         let mut network = clusters(seed, CONSUL, Rule::Careful);
         Trouble::Everything.make(&mut network);
         if !network.merges.is_empty() {

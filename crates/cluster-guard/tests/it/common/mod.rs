@@ -58,7 +58,7 @@ pub(crate) fn reports(text: &str) -> Vec<Report> {
             .split_once('>')
             .map_or((view, None), |(peers, leader)| (peers, leader.chars().next().map(peer)));
         let view = View {
-            own: peer(server.chars().nth(1).unwrap()),
+            own: SocketAddr::new(member(server).addr.ip(), 8300).to_string(),
             leader,
             peers: peers.chars().map(peer).collect(),
         };

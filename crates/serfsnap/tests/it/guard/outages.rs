@@ -75,8 +75,9 @@ const TABLE: &[Scenario] = &[
     row("left_out",              EACH,      [3, 0], Full,      Refuses,     lookalikes::left_out),
     row("left_out_http",         EACH,      [3, 0], Full,      Refuses,     lookalikes::left_out_http),
     row("busy_leader",           NOMADS,    [3, 0], Full,      Refuses,     lookalikes::busy_leader),
-    row("lan_73_hours",          &[Consul], [3, 1], Encrypted, Serves,      |site| partitions::in_lan(site, 73)),
-    row("lan_30_days",           &[Consul], [3, 1], Encrypted, Serves,      |site| partitions::in_lan(site, 30 * 24)),
+    row("lan_73_hours",          &[Consul], [3, 1], Encrypted, Refuses,     |site| partitions::server_in_lan(site, 73)),
+    row("lan_30_days",           &[Consul], [3, 1], Encrypted, Serves,      |site| partitions::client_in_lan(site, 30 * 24)),
+    row("disk_copy",             EACH,      [3, 0], Encrypted, Refuses,     lookalikes::disk_copy),
     row("wan_73_hours",          EACH,      [2, 0], Encrypted, Serves,      |site| partitions::in_wan(site, 73)),
     row("wan_30_days",           EACH,      [2, 0], Encrypted, Serves,      |site| partitions::in_wan(site, 30 * 24)),
     row("applied_peers",         EACH,      [3, 0], Full,      Refuses,     lookalikes::applied_peers),
@@ -112,9 +113,10 @@ const TABLE: &[Scenario] = &[
 ];
 
 /// The cells of `cargo test`.
-const FEW: [&str; 20] = [
+const FEW: [&str; 21] = [
     "consul-left_out_http-guard",
     "consul-left_out-guard",
+    "consul-disk_copy-guard",
     "consul-lan_73_hours-guard",
     "consul-wan_73_hours-guard",
     "nomad1.11-wan_30_days-guard",

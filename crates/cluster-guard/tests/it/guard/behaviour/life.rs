@@ -1,7 +1,7 @@
 //! A record belongs to one life of one machine.
 
 use cluster_guard::file::{Reader, Saved};
-use cluster_guard::{AgentConfig, Encryption, Files, Record, Run};
+use cluster_guard::{AgentConfig, Encryption, Files, Pool, Record, Run, Settings};
 use snapshot_engine::{Instant, UnixMillis};
 
 use crate::common::{CONSUL, at, own_list, record};
@@ -31,7 +31,7 @@ fn returns(record: Record, own_peers: &'static str, files: &[Option<Files>]) -> 
         bench.restart();
         state.inspect(|files| bench.guard.handle_files(*files));
         if run + 1 == files.len() {
-            bench.answers = [("2", "s2 s3")].into();
+            bench.answers = [("2", "s2 s3 s1#:left")].into();
         }
         bench.run(60);
     }
@@ -45,7 +45,7 @@ fn a_removed_server_returns_only_with_all_its_files() {
     assert!(returns(seen(), with_log, &[Some(KEPT)]));
     assert!(returns(seen(), with_log, &[Some(Files::Unreadable), Some(KEPT)]));
     let mut bench = Bench { raft: "s1=123 s2=", ..Bench::complete("s1 s2 s3", "s1") };
-    bench.answers = [("2", "s2")].into();
+    bench.answers = [("2", "s2 s1#:left")].into();
     bench.guard.handle_files(KEPT);
     bench.run(60);
     assert_eq!(bench.guard.joins(), 0, "s2 may have been reused");
@@ -67,7 +67,7 @@ fn a_removed_server_returns_only_with_all_its_files() {
 fn a_removed_server_that_was_ahead_of_the_leader_stays_out() {
     let removed = |raft, indexes| {
         let mut bench = Bench { raft, indexes, ..Bench::complete("s1 s2 s3", "s1") };
-        bench.answers = [("2", "s2 s3")].into();
+        bench.answers = [("2", "s2 s3 s1#:left")].into();
         bench.guard.handle_files(KEPT);
         bench.run(60);
         bench
@@ -108,7 +108,7 @@ fn a_removed_server_stays_out_if_its_log_could_not_be_compared() {
     let led = "s1=123 s2=23>2 s3=23>2";
     for indexes in [&[][..], &[("1", 90)], &[("2", 40), ("3", 40)], &[("1", 90), ("3", 7)]] {
         let mut bench = Bench { raft: led, indexes, ..Bench::complete("s1 s2 s3", "s1") };
-        bench.answers = [("2", "s2 s3")].into();
+        bench.answers = [("2", "s2 s3 s1#:left")].into();
         for _ in 0..2 {
             bench.guard.handle_files(KEPT);
             bench.run(60);
@@ -128,18 +128,84 @@ fn a_removed_server_stays_out_if_its_log_could_not_be_compared() {
     }
 }
 
+/// An election hides the leader while its log is short, so no comparison of the logs is recorded.
 #[test]
-fn a_removed_server_compares_its_log_before_it_joins_a_client() {
-    let joins = |indexes| {
-        let raft = "s1=123 s2=23>2 s3=23>2";
-        let mut bench = Bench { raft, indexes, ..Bench::complete("s1 s2 s3 c7", "s1") };
-        bench.answers = [("7", "c7")].into();
-        bench.guard.handle_files(KEPT);
+fn a_left_out_server_stays_out_when_the_log_of_the_leader_has_grown() {
+    for early in [&[("1", 90)][..], &[("1", 90), ("2", 40), ("3", 40)]] {
+        let mut bench = Bench::complete("s1 s2 s3 c7", "s1");
+        bench.answers = [("2", "s2 s3 c7"), ("7", "s2 s3 c7 s1#:failed")].into();
+        let late = &[("1", 90), ("2", 500), ("3", 500)][..];
+        for (raft, indexes) in [("s1=123 s2=23 s3=23", early), ("s1=123 s2=23>2 s3=23>2", late)] {
+            (bench.raft, bench.indexes) = (raft, indexes);
+            bench.restart();
+            bench.guard.handle_files(KEPT);
+            bench.run(60);
+            assert_eq!(bench.guard.joins(), 0, "{raft}");
+        }
+        let notices = bench.notices().concat();
+        for words in ["a recovery may have left it out", "move its raft and node-id away"] {
+            assert!(notices.contains(words), "{notices}");
+        }
+    }
+}
+
+#[test]
+fn a_guard_whose_files_are_the_same_joins_a_server_that_its_agent_has_forgotten() {
+    let joins = |removal: &[&str], files, raft, indexes| {
+        let seen = record(CONSUL.pool, &[&["s2 s1 s3"], removal].concat());
+        let mut bench = Bench { raft, indexes, ..Bench::new(CONSUL, Run::default(), seen) };
+        (bench.list, bench.answers) = (Some("s2 s3"), [("1", "s1")].into());
+        bench.guard.handle_files(files);
         bench.run(60);
         bench.guard.joins() > 0
     };
-    assert!(joins(&[("1", 90), ("2", 90)]));
-    assert!(!joins(&[("1", 90), ("2", 89)]) && !joins(&[("1", 90)]));
+    let removal = &["s2 s1:failed s3", "s2 s1:left s3"][..];
+    let (led, behind) = ("s1=123 s2=23>2 s3=23>2", &[("1", 40), ("2", 90), ("3", 90)][..]);
+    assert!(joins(removal, KEPT, led, behind));
+    // After a power cut, the others have elected a leader before s1 was back.
+    assert!(joins(&[], KEPT, led, behind));
+    // The others were restored, or have applied a `peers.json`.
+    assert!(!joins(removal, Files::Unreadable, led, behind));
+    assert!(!joins(removal, Files::Kept { since: at(5).wall }, led, behind));
+    // s1 has applied a `peers.json`, or is ahead, or its log is unknown.
+    for indexes in [&[("1", 0), ("2", 90)][..], &[("1", 91), ("2", 90)], &[("2", 90)]] {
+        assert!(!joins(removal, KEPT, led, indexes), "{indexes:?}");
+    }
+    for raft in ["s1=123 s2=23 s3=23", "s1=13 s2=23>2 s3=23>2", "s1= s2=23>2 s3=23>2"] {
+        assert!(!joins(removal, KEPT, raft, behind), "{raft}");
+    }
+}
+
+#[test]
+fn a_server_at_a_new_address_is_joined_only_if_raft_has_that_address() {
+    let joins = |asked, there, raft| {
+        let mut bench = Bench { raft, ..Bench::complete("s1 s2 s3", "s1@9") };
+        bench.indexes = &[("9", 7), ("2", 7), ("3", 7)];
+        bench.run(10);
+        bench.restart();
+        bench.answers = [(asked, there)].into();
+        bench.guard.handle_files(KEPT);
+        bench.run(60);
+        let advice = "its disk may be a copy; if it belongs to this cluster";
+        assert_eq!(bench.says(advice), bench.guard.joins() == 0);
+        bench.guard.joins() > 0
+    };
+    assert!(!joins("2", "s2 s3 s1:failed", "s1@9=123 s2=123>2 s3=123>2"));
+    assert!(!joins("2", "s2 s3 s1#:left", "s1@9=123 s2=23>2 s3=23>2"));
+    assert!(joins("2", "s2 s3", "s1@9=239 s2=239 s3=239"));
+}
+
+#[test]
+fn a_datacenter_at_new_addresses_does_not_join_its_old_federation() {
+    for (own, joins) in [("s1.eu", true), ("s1.eu@9", false)] {
+        let settings = Settings { pool: Pool::Nomad, ..CONSUL };
+        let before = record(Pool::Nomad, &["s1.eu s2.us"]);
+        let mut bench = Bench { list: Some(own), ..Bench::new(settings, Run::default(), before) };
+        (bench.answers, bench.raft) = ([("2", "s2.us")].into(), "s1.eu@9=9>9 s2.us=2>2");
+        bench.guard.handle_files(KEPT);
+        bench.run(60);
+        assert_eq!(bench.guard.joins() > 0, joins, "{own}");
+    }
 }
 
 #[test]
@@ -208,8 +274,8 @@ fn a_lone_server_with_new_files_joins_clients_only_if_it_follows_a_leader() {
         bench.run(60);
         bench.guard.joins() > 0
     };
-    assert!(joins(KEPT, "s1=123") && joins(Files::SnapshotLost, "s1=123>2"));
-    assert!(!joins(Files::SnapshotLost, "s1=123"));
+    assert!(joins(KEPT, "s1=123 s2=123 s3=123") && joins(Files::SnapshotLost, "s1=123>2"));
+    assert!(!joins(Files::SnapshotLost, "s1=123 s2=123 s3=123"));
 }
 
 #[test]

@@ -31,12 +31,16 @@ fn cut_off(
     bench
 }
 
+/// A recovery without `s3` looks the same as the partition once the others have forgotten `s3`.
 #[test]
-fn a_side_without_a_leader_returns() {
+fn a_side_without_a_leader_returns_only_while_the_others_list_its_server() {
     for (hours, has_leader) in LENGTHS_IN_HOURS.into_iter().zip([Some(false), None]) {
         let mut bench = cut_off(Pool::Consul, "s3 s1 s2 c7 c8", "s3 c7", has_leader, hours);
         assert_eq!(bench.missing(), "s1 s2");
         (bench.answers, bench.raft) = ([("1", "s1 s2 c8")].into(), "s3=123 s1=12>1 s2=12>1");
+        bench.run(31);
+        assert!(bench.guard.joins() == 0 && bench.says("move its raft and node-id away"));
+        bench.answers = [("1", "s1 s2 c8 s3#:failed")].into();
         bench.run(31);
         assert!(bench.guard.joins() > 0, "{hours} hours");
     }

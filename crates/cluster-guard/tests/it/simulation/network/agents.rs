@@ -66,6 +66,26 @@ impl Network {
             .any(|rival| peers(true).any(|led| 2 * rival.difference(led).count() > rival.len()))
     }
 
+    /// Returns whether a server without a leader is no peer of the servers of an island, and none of these lists it.
+    pub(crate) fn has_forgotten_server(&self, home: usize) -> bool {
+        let servers = self.all(|host| host.home == home && host.is_server);
+        let lacks = |other: usize, server: usize| {
+            let (log, addr) = (&self.hosts[other].disk.log, self.hosts[server].addr);
+            log.as_ref().is_some_and(|log| !log.peers.contains(&addr))
+        };
+        let lists = |other: usize, server: usize| {
+            self.gossip(other).is_some_and(|list| list.named(&self.hosts[server].name).is_some())
+        };
+        let mut leaderless = servers.iter().filter(|server| self.hosts[**server].leader.is_none());
+        leaderless.any(|&server| {
+            self.islands(home).values().any(|island| {
+                let others = || servers.iter().filter(|other| island.contains(other));
+                others().any(|other| lacks(*other, server))
+                    && !others().any(|other| lists(*other, server))
+            })
+        })
+    }
+
     /// Removes the directory `serf` of a stopped agent.
     pub(crate) fn remove_serf(&mut self, host: usize) {
         let disk = &mut self.hosts[host].disk;

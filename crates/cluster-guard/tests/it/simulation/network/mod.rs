@@ -80,6 +80,8 @@ pub(crate) struct Host {
     leader: Option<usize>,
     /// The agents that it is connected with, while its agent runs.
     pub(crate) group: Option<usize>,
+    /// When its agent was started last. It lists no member that had gone down before.
+    started: Duration,
     /// Whether it was replaced, and never starts again.
     pub(crate) is_retired: bool,
     /// Hosts reach only others in the same zone.
@@ -188,6 +190,8 @@ pub(crate) struct Network {
     pub(crate) has_autopilot: bool,
     /// Whether the guards are told that the files never change.
     pub(crate) hides_files: bool,
+    /// Whether agents keep their dead members through a restart, so that no guard can notice a recovery.
+    pub(crate) hides_restarts: bool,
     pub(crate) random: SmallRng,
     groups: BTreeMap<usize, BTreeMap<usize, Entry>>,
     next_group: usize,
@@ -217,6 +221,7 @@ impl Network {
             reconnect_timeout: Duration::from_secs(if seed % 5 < 2 { 100 } else { 72 * 3600 }),
             has_autopilot: true,
             hides_files: false,
+            hides_restarts: false,
             random: SmallRng::seed_from_u64(seed),
             groups: BTreeMap::new(),
             next_group: 0,
@@ -263,6 +268,7 @@ impl Network {
             rejoins_after_leave: self.agents_dial() && self.random.random(),
             leader: None,
             group: None,
+            started: Duration::ZERO,
             is_retired: false,
             zone: 0,
             guard: None,
@@ -298,7 +304,7 @@ impl Network {
         self.next_group += 1;
         let entry = Entry { member: self.member(host), down_since: None, is_forced: false };
         self.groups.insert(group, [(host, entry)].into());
-        self.hosts[host].group = Some(group);
+        (self.hosts[host].group, self.hosts[host].started) = (Some(group), self.now);
         self.start_guard(host);
         if self.agents_dial() {
             self.rejoin(host);
@@ -485,6 +491,7 @@ impl Network {
         };
         let mut members: Vec<_> = view
             .iter()
+            .filter(|(_, entry)| self.knows(host, entry))
             .map(|(index, entry)| {
                 let member = Member { state: state(entry), ..entry.member.clone() };
                 ((*index == host, member.state == State::Alive), member)
@@ -493,6 +500,12 @@ impl Network {
         // Of several with one name, the last one counts.
         members.sort_by_key(|(rank, _)| *rank);
         Some(members.into_iter().map(|(_, member)| member).collect())
+    }
+
+    /// Returns whether the agent of a host has an entry of its group. Gossip does not spread dead members.
+    fn knows(&self, host: usize, entry: &Entry) -> bool {
+        let keeps_all = self.hides_restarts || !self.is_consul();
+        keeps_all || entry.down_since.is_none_or(|since| self.hosts[host].started < since)
     }
 
     fn at(&self, addr: SocketAddr, zone: u8) -> Option<usize> {

@@ -36,10 +36,15 @@ pub(crate) enum Operation {
     Staging,
     /// A copy of one disk starts.
     Clone,
+    /// The other servers apply a `peers.json`. When their log is the longer one, the server that it left out boots with
+    /// all its files, before its network.
+    LeftOut,
+    /// A disk snapshot of a server that is down boots at another address, before its network.
+    DiskCopy,
 }
 
 impl Operation {
-    pub(crate) const ALL: [Self; 11] = [
+    pub(crate) const ALL: [Self; 13] = [
         Self::Restart,
         Self::PowerCut,
         Self::Partition,
@@ -51,6 +56,8 @@ impl Operation {
         Self::Move,
         Self::Staging,
         Self::Clone,
+        Self::LeftOut,
+        Self::DiskCopy,
     ];
 
     /// Begins the operation. What it leaves for later overlaps with the next ones.
@@ -103,6 +110,8 @@ impl Operation {
                 network.hosts[copy].disk.log.take_if(|_| network.random.random());
                 network.start(copy);
             }
+            Self::LeftOut => left_out(network, server, &servers),
+            Self::DiskCopy => disk_copy(network, server),
         }
     }
 }
@@ -162,19 +171,8 @@ fn split_off(network: &mut Network, server: usize, client: usize) {
 }
 
 fn stale_half(network: &mut Network, stale: usize, servers: &[usize]) {
-    let kept: Vec<_> = servers.iter().copied().filter(|server| *server != stale).collect();
-    let home = network.hosts[stale].home;
-    if network.all(|host| is_down_server(host, home)).len() + usize::from(kept.is_empty()) > 0 {
+    if !recover_without(network, stale, servers, Operation::StaleHalf) {
         return;
-    }
-    for server in servers {
-        network.kill(*server);
-    }
-    network.force_leave(stale);
-    network.write_peers(&kept);
-    network.new_home(&[stale], Operation::StaleHalf);
-    for server in kept {
-        network.start(server);
     }
     network.run(Duration::from_secs(35));
     // Without this step, the agent itself would return.
@@ -182,6 +180,50 @@ fn stale_half(network: &mut Network, stale: usize, servers: &[usize]) {
         network.remove_serf(stale);
     }
     network.start(stale);
+}
+
+fn left_out(network: &mut Network, stale: usize, servers: &[usize]) {
+    if !recover_without(network, stale, servers, Operation::LeftOut) {
+        return;
+    }
+    network.run(Duration::from_secs(35));
+    let length = network.hosts[stale].disk.log.as_ref().map_or(0, |log| log.length);
+    for server in servers.iter().filter(|server| **server != stale) {
+        network.hosts[*server].disk.log.iter_mut().for_each(|log| log.length += length);
+    }
+    network.start_before_network(stale);
+}
+
+/// Stops all servers, and starts the others with a `peers.json`. Does nothing if a server is down already.
+fn recover_without(
+    network: &mut Network,
+    stale: usize,
+    servers: &[usize],
+    operation: Operation,
+) -> bool {
+    let kept: Vec<_> = servers.iter().copied().filter(|server| *server != stale).collect();
+    let home = network.hosts[stale].home;
+    if kept.is_empty() || !network.all(|host| is_down_server(host, home)).is_empty() {
+        return false;
+    }
+    for server in servers {
+        network.kill(*server);
+    }
+    network.force_leave(stale);
+    network.write_peers(&kept);
+    network.new_home(&[stale], operation);
+    for server in kept {
+        network.start(server);
+    }
+    true
+}
+
+fn disk_copy(network: &mut Network, server: usize) {
+    network.kill(server);
+    let copy = network.add_copy(server);
+    network.new_home(&[copy], Operation::DiskCopy);
+    network.start_before_network(copy);
+    network.start_later(server, Duration::from_secs(90));
 }
 
 fn move_client(network: &mut Network, client: usize, home: usize) {
@@ -257,6 +299,12 @@ impl Network {
             (host.home, host.dns_name, host.taken_out) = (home, home, Some((operation, self.now)));
         }
         home
+    }
+
+    /// Starts a host whose agent reaches no node of its snapshot.
+    fn start_before_network(&mut self, host: usize) {
+        self.cut_off(&[host], Duration::from_secs(10));
+        self.start(host);
     }
 
     /// Cuts a client off from its own cluster for a minute, while it reaches all others.

@@ -49,7 +49,9 @@ fn advice(network: &Network, host: usize, hosts: &[usize]) -> Option<(usize, usi
                     Reason::Stranger { .. } | Reason::Unproven { .. } => "new servers",
                     Reason::Conflict { .. } => "a member with two addresses",
                     Reason::NotThere | Reason::OtherId => "a new address",
-                    Reason::NoPeer { .. } | Reason::CannotReturn => "no Raft peer",
+                    Reason::NoPeer { .. } | Reason::CannotReturn | Reason::LeftOut => {
+                        "no Raft peer"
+                    }
                     Reason::MayHaveGone { .. } | Reason::RaftUnknown { .. } => "an absent server",
                     Reason::TwoLeaders { .. } | Reason::TwoQuorums { .. } => "a possible split",
                     Reason::NewAddress | Reason::NewFiles => "a changed machine",

@@ -21,8 +21,8 @@ pub(crate) struct WrongJoin {
 pub(crate) enum Deception {
     /// A side has got new members between the answer and the join.
     Race,
-    /// The machine of the guard has been copied or left out, and still has all its files.
-    SameFiles,
+    /// The machine of the guard is a copy of a client, with all its files.
+    CopiedClient,
     /// The guard has missed the departure of those that it joins, and reaches no leader that could know of it.
     MissedDeparture,
     /// The guard of a moved client has missed its leave, and so have the members there.
@@ -34,9 +34,7 @@ impl Deception {
     pub(crate) fn is_in_manual(self) -> bool {
         let entries: &[&str] = match self {
             Self::Race => &["A node joins another cluster"],
-            Self::SameFiles => {
-                &["A whole machine was copied", "A `peers.json` has left a server out"]
-            }
+            Self::CopiedClient => &["A client was copied"],
             Self::MissedDeparture => &["A node was taken out while the guard was stopped"],
             Self::MissedOwnLeave => &["A client has left and lost its snapshot"],
         };
@@ -59,6 +57,9 @@ impl Network {
     pub(super) fn note_seen(&mut self, host: usize) {
         let Some(group) = self.hosts[host].group else { return };
         for (other, entry) in &self.groups[&group] {
+            if !self.knows(host, entry) {
+                continue;
+            }
             let seen = self.hosts[host].seen.entry(*other).or_default();
             match (entry.member.state, entry.down_since) {
                 (State::Left, _) => seen.left = self.now,
@@ -111,8 +112,9 @@ impl Network {
         [
             (Deception::Race, self.is_race(host, target)),
             (
-                Deception::SameFiles,
-                taken_out.is_some_and(|at| own.disk.changed < at) && !meets_original,
+                Deception::CopiedClient,
+                (!own.is_server && own.copy_of.is_some() && !meets_original)
+                    && taken_out.is_some_and(|at| own.disk.changed < at),
             ),
             (Deception::MissedDeparture, has_missed && is_unprovable),
             (

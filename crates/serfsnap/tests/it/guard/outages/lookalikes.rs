@@ -6,7 +6,7 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use test_support::{Pool, Signal, holds_within, in_parallel, wait_until, write_old_keys};
+use test_support::{Pool, Product, Signal, holds_within, in_parallel, wait_until, write_old_keys};
 
 use super::Site;
 use super::clients::{NEW, behind_a_name, form_servers, point_name_at};
@@ -79,11 +79,8 @@ pub(super) fn applied_peers(site: &mut Site) -> Option<Duration> {
 
 /// Two servers are recovered from backups without `s3`, which has a snapshot of later writes. It boots before its network.
 pub(super) fn left_out(site: &mut Site) -> Option<Duration> {
-    let refusal = if site.has_only_http {
-        "Raft's index could not be read"
-    } else {
-        "may be ahead of the others"
-    };
+    let (ahead, left_out) = ("may be ahead of the others", "a recovery may have left it out");
+    let refusal = if site.has_only_http { left_out } else { ahead };
     let write = |site: &Site, prefix: &str, count: usize| {
         for number in 0..count {
             wait_until("a write", || {
@@ -117,6 +114,17 @@ pub(super) fn left_out(site: &mut Site) -> Option<Duration> {
     site.cluster.write_peers(&REST);
     site.network.as_ref()?.set_links("down");
     site.separate(&REST, &["s3"]);
+    // Raft needs no gossip. If its last term is as high as theirs, s3 takes over when the others lose their leader.
+    site.start_agents(&REST);
+    site.cluster.assert_serves(&REST);
+    site.cluster.stop(&REST);
+    let patient = json!({ "raft_multiplier": 4 });
+    for name in REST {
+        match site.product {
+            Product::Consul => site.cluster[name].configure(&json!({ "performance": patient })),
+            Product::Nomad => site.cluster[name].configure_server(&patient),
+        }
+    }
     site.boot(&["s3", "s1", "s2"]);
     site.cluster.assert_serves(&REST);
     site.cluster["s3"].daemon().wait_for_rejoins(site.product.choose(2, 1));
@@ -128,7 +136,8 @@ pub(super) fn left_out(site: &mut Site) -> Option<Duration> {
     site.has_only_http = false;
     let before = site.guard_log("s3").len();
     site.start_guard("s3");
-    site.wait_for_line("s3", before, |line| line.contains(refusal));
+    // The guard has recorded that s3 is ahead only if there was a leader at that moment.
+    site.wait_for_line("s3", before, |line| line.contains(refusal) || line.contains(left_out));
     site.assert_alerts(&ALL.map(|name| (name, REFUSED_JOIN)));
     site.enter("s1");
     site.cluster["s1"].wait_alive(Pool::Lan, &REST);
@@ -195,6 +204,13 @@ pub(super) fn busy_leader(site: &mut Site) -> Option<Duration> {
         line.contains("may be ahead") && line.contains("leave them running")
     });
 
+    return_without_log(site);
+    assert_eq!(site.cluster["s3"].own_keys("burst/"), Some(Vec::new()));
+    None
+}
+
+/// Does what the guard of `s3` advises for a server that may have other data than the others.
+pub(super) fn return_without_log(site: &mut Site) {
     site.cluster.stop(&["s3"]);
     let server = &site.cluster["s3"];
     for path in [server.raft_dir(), server.node_id_file()] {
@@ -203,7 +219,30 @@ pub(super) fn busy_leader(site: &mut Site) -> Option<Duration> {
     site.start_agents(&["s3"]);
     site.join("s3", "s1");
     site.servers_serve(&ALL, Instant::now()).expect("the way back works");
-    assert_eq!(site.cluster["s3"].own_keys("burst/"), Some(Vec::new()));
+}
+
+/// A snapshot of the disk of `s3`, which is down, boots at another address before its network.
+pub(super) fn disk_copy(site: &mut Site) -> Option<Duration> {
+    site.add_server("n1", ALL.len());
+    form_in_two_networks(site, &["n1"])?;
+    site.stop_guard("s3");
+    site.cluster.stop(&["s3"]);
+    // Unlike `cp`, a rename keeps all times of the files, as a disk snapshot does.
+    let [original, copy] = ["s3", "n1"].map(|name| site.cluster[name].dir.clone());
+    fs::create_dir_all(&copy).unwrap();
+    fs::remove_dir_all(&copy).unwrap();
+    fs::rename(original, copy).unwrap();
+    "s3".clone_into(&mut site.cluster["n1"].node_name);
+    site.enter("s1");
+    site.cluster["s1"].wait_alive(Pool::Lan, &REST);
+    site.network.as_ref()?.set_links("down");
+    site.boot(&["n1"]);
+    site.cluster["n1"].daemon().wait_for_rejoins(site.product.choose(2, 1));
+    site.separate(&REST, &["n1"]);
+    site.network.as_ref()?.set_links("up");
+    site.wait_for_line("n1", 0, |line| line.contains("its disk may be a copy"));
+    site.cluster["s1"].wait_alive(Pool::Lan, &REST);
+    site.cluster.assert_serves(&REST);
     None
 }
 

@@ -9,18 +9,27 @@ use serde_json::json;
 use test_support::{Pool, Product, command, has_programs, wait_until};
 
 use super::Site;
+use super::lookalikes::return_without_log;
 use super::network::Network;
 use super::servers::ALL;
 use super::site::MISSES_DATACENTER;
 
-/// `s3` and the client are cut off from the other servers.
-pub(super) fn in_lan(site: &mut Site, hours: u64) -> Option<Duration> {
+/// The client is cut off from the servers.
+pub(super) fn client_in_lan(site: &mut Site, hours: u64) -> Option<Duration> {
+    const SIDES: [&[&str]; 2] = [&ALL, &["c1"]];
+    form_lan(site, SIDES)?;
+    site.network.as_ref()?.set_links("down");
+    forget_each_other(site, SIDES, hours);
+    site.network.as_ref()?.set_links("up");
+    let time = site.client_serves(Instant::now());
+    site.assert_alerts(&[]);
+    time
+}
+
+/// `s3` and the client are cut off until the others have forgotten them. A recovery without `s3` would look the same.
+pub(super) fn server_in_lan(site: &mut Site, hours: u64) -> Option<Duration> {
     const SIDES: [&[&str]; 2] = [&["s1", "s2"], &["c1", "s3"]];
-    let names = SIDES.concat();
-    connect_networks(site, SIDES[1])?;
-    site.start_agents(&names);
-    site.cluster.connect(&names);
-    start_guards(site, &[]);
+    form_lan(site, SIDES)?;
     site.network.as_ref()?.halves.cut().unwrap();
     site.enter("s1");
     site.cluster.wait_for_removal("s3", SIDES[0]);
@@ -29,11 +38,19 @@ pub(super) fn in_lan(site: &mut Site, hours: u64) -> Option<Duration> {
     site.network.as_ref()?.halves.heal().unwrap();
     forget_each_other(site, SIDES, hours);
     site.network.as_ref()?.set_links("up");
-    let since = Instant::now();
-    site.servers_serve(&ALL, since)?;
-    let time = site.client_serves(since);
-    site.assert_alerts(&[]);
-    time
+    site.wait_for_line("s3", 0, |line| line.contains("a recovery may have left it out"));
+    return_without_log(site);
+    site.client_serves(Instant::now()).expect("the client returns");
+    None
+}
+
+fn form_lan(site: &mut Site, sides: [&'static [&'static str]; 2]) -> Option<()> {
+    let names = sides.concat();
+    connect_networks(site, sides[1])?;
+    site.start_agents(&names);
+    site.cluster.connect(&names);
+    start_guards(site, &[]);
+    Some(())
 }
 
 /// Two datacenters or regions of two servers each are cut off from each other.
@@ -119,7 +136,8 @@ fn forget_each_other(site: &mut Site, sides: [&[&str]; 2], hours: u64) {
     let guards = site.guard_names();
     for name in &guards {
         site.wait_for_metric(name, "missing", |missing| missing > 0);
-        site.wait_for_metric(name, "members", |members| members == 2);
+        let side = sides.iter().find(|side| side.contains(&name.as_str())).unwrap();
+        site.wait_for_metric(name, "members", |members| members == side.len() as u64);
     }
     let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
     fs::write(site.cluster.root().join("clock"), ".".repeat(hours.try_into().unwrap())).unwrap();
