@@ -49,6 +49,7 @@ fn the_recipe_for_consul_survives_an_outage() {
 
     let [first, second, third] = &site.machines[..] else { unreachable!() };
     add_nomad(first, &site);
+    site.check_retiring_beside_a_dead_voter();
     retire(third);
     site.check_retired(&INSTANCES);
     first.run("systemctl enable --now serfsnap-guard@nomad");

@@ -1,7 +1,7 @@
 //! The recipe for Nomad, with the RPM package.
 
 use test_support::manual::block;
-use test_support::{Machine, Product, has_programs, wait_until};
+use test_support::{Machine, Product, TIMEOUT, has_programs, holds_within, wait_until};
 
 use super::package::Package;
 use super::site::{Site, check_exporter, check_failure_writes_nothing, wait_for_metrics};
@@ -42,10 +42,13 @@ fn the_recipe_for_nomad_survives_an_outage() {
     second.run("systemctl start serfsnap-guard@nomad");
     wait_until("the guard can act", || second.succeeds("systemctl reload serfsnap-guard@nomad"));
 
+    site.check_retiring_beside_a_dead_voter();
+    assert!(!first.succeeds(&block("nomad-prune")), "a server that runs is pruned");
     third.run(&block("nomad-retire"));
     // The server may have been the leader.
     site.cluster.leader(&["s1", "s2"]);
-    first.run(&block("nomad-prune"));
+    // Nomad needs 40 seconds on an idle machine to notice the failure.
+    assert!(holds_within(3 * TIMEOUT, || first.succeeds(&block("nomad-prune"))));
     site.check_retired(&["nomad"]);
     Package::Rpm.check_upgrade_and_removal(first, &["nomad"]);
 }

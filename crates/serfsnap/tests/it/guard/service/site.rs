@@ -88,6 +88,34 @@ impl Site {
         }
     }
 
+    /// Checks that the block which retires the third server changes nothing while the second one hangs.
+    pub(super) fn check_retiring_beside_a_dead_voter(&self) {
+        let [first, second, third] = &self.machines[..] else { unreachable!() };
+        let name = self.cluster["s1"].product.program();
+        let autopilot = format!("{name} operator autopilot set-config -cleanup-dead-servers");
+        first.run(&format!("{autopilot}=false"));
+        second.run(&format!("systemctl kill --signal STOP {name}"));
+        // A request that is passed on to a hanging leader hangs, too.
+        self.cluster.leader(&["s1", "s3"]);
+        // During an election, the block gets no list of the voters, and stops for that reason.
+        wait_until("the block counts the voters", || {
+            let output = third.output(&block(&format!("{name}-retire")));
+            println!("{output:?}");
+            assert!(!output.status.success());
+            String::from_utf8_lossy(&output.stderr).contains("only 2 of 3 voters answer")
+        });
+        for unit in [name.to_owned(), format!("serfsnap-guard@{name}")] {
+            third.run(&format!("systemctl is-active {unit} && systemctl is-enabled {unit}"));
+        }
+        self.cluster.assert_serves(&["s1", "s3"]);
+        second.run(&format!("systemctl kill --signal CONT {name}"));
+        self.cluster.wait_alive(&SERVERS);
+        self.cluster.assert_serves(&SERVERS);
+        wait_until("autopilot removes dead servers again", || {
+            first.succeeds(&format!("{autopilot}=true"))
+        });
+    }
+
     /// Checks that the first two servers serve without the third, and that these guards do not look for it.
     pub(super) fn check_retired(&self, instances: &[&str]) {
         for (machine, agent) in self.machines.iter().zip(&self.cluster.agents).take(2) {
