@@ -12,7 +12,9 @@ use serfsnap_files::snapshot::typos;
 use snapshot_engine::{Document, DocumentReader, Mode, Report, State};
 use snapshot_format::{Addr, Line, LineEnd, Name, Record, Trust};
 
-use crate::diagnosis::owner::Owner;
+pub use self::revival::{Chosen, Omission, Revival};
+
+mod revival;
 
 /// The maximum number of removed nodes per setting. Clusters have some ten thousand nodes at most, but a malicious file
 /// can have any number.
@@ -54,8 +56,10 @@ pub struct Departure {
 /// Why a node is not alive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum How {
-    /// It was alive, and failed or left.
+    /// It was alive, and failed or left; Serf's own lines do not say which.
     Gone,
+    /// It was alive, and a `#@failed` line shows that it failed.
+    Down,
     /// It was alive, and left for good.
     Left,
     /// It failed, and was then removed: by autopilot, `force-leave`, or its own leave.
@@ -215,8 +219,9 @@ impl Known {
         }
         let bytes = name.as_bytes();
         match self.nodes.get_mut(bytes) {
-            Some(departure) if departure.how == How::Left => departure.how = How::Gone,
-            Some(departure) if departure.how == How::Gone => {}
+            Some(Departure { how: how @ (How::Left | How::Gone | How::Down), .. }) => {
+                *how = How::Down
+            }
             _ => {
                 let addr = addr.as_bytes().into();
                 self.remember(bytes, Departure { addr, line, how: How::Failed });
@@ -247,121 +252,6 @@ impl Known {
 
     fn clear(&mut self) {
         *self = Self::default();
-    }
-}
-
-/// The removed nodes that `revive` restores, by its flags.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Revival {
-    /// Only nodes that were removed at this line or later.
-    pub since_line: u64,
-    /// Also those of [`How::Failed`].
-    pub with_failed: bool,
-    /// Also those of [`How::Removed`].
-    pub with_removed: bool,
-}
-
-impl Revival {
-    /// Returns the document with the restored nodes, and the reason for each omitted node.
-    pub fn apply<'a>(
-        self,
-        before: &Document,
-        departures: &'a Departures,
-        owner: &Owner,
-    ) -> (Document, BTreeMap<Name<'a>, String>) {
-        let mut document = before.clone();
-        let mut omitted = BTreeMap::new();
-        for rejoin_after_leave in REJOIN_SETTINGS {
-            omitted.extend(self.restore(
-                before,
-                departures,
-                owner,
-                &mut document,
-                rejoin_after_leave,
-            ));
-        }
-        (document, omitted)
-    }
-
-    /// Restores the nodes for one setting of `rejoin_after_leave`. Returns the reason for each omitted node.
-    fn restore<'a>(
-        self,
-        before: &Document,
-        departures: &'a Departures,
-        owner: &Owner,
-        document: &mut Document,
-        rejoin_after_leave: bool,
-    ) -> BTreeMap<Name<'a>, String> {
-        let state = before.state(rejoin_after_leave);
-        let failed: BTreeMap<_, _> = state.failed().map(|(name, addr, _)| (name, addr)).collect();
-        let mut omitted = BTreeMap::new();
-        let mut taken: HashMap<Box<[u8]>, String> = state
-            .alive()
-            .map(|(name, addr)| {
-                (addr.as_bytes().into(), format!("{name} has its address {addr} now"))
-            })
-            .collect();
-        if let Some(addr) = owner.own_addr().and_then(|addr| Addr::new(addr).ok()) {
-            taken
-                .insert(addr.as_bytes().into(), format!("the agent itself has its address {addr}"));
-        }
-        // If several nodes had the same address, the latest one is restored.
-        let mut departures: Vec<_> = departures.all(rejoin_after_leave).collect();
-        departures.reverse();
-        for (name, departure) in departures {
-            if departure.line < self.since_line {
-                continue;
-            }
-            let is_wanted = match departure.how {
-                How::Gone => true,
-                // The state keeps a limited number of failed nodes, and drops the oldest ones.
-                How::Failed => self.with_failed && failed.contains_key(&name),
-                How::Removed => self.with_removed,
-                How::Left => false,
-            };
-            if !is_wanted {
-                let why = match departure.how {
-                    How::Removed => {
-                        "it was removed after it had failed; use --with-removed to restore it"
-                    }
-                    How::Left => "it left",
-                    _ => continue,
-                };
-                omitted.insert(name, why.to_owned());
-                continue;
-            }
-            // The address in the `#@failed` line is newer.
-            let addrs = [failed.get(&name).copied(), departure.addr()];
-            let addrs = || addrs.into_iter().flatten();
-            if let Some(addr) = addrs().find(|addr| !taken.contains_key(addr.as_bytes())) {
-                revive(document, rejoin_after_leave, name, addr);
-            }
-            // The other setting may have restored the node already, or know it at another address.
-            if let Some(addr) = document.state(rejoin_after_leave).addr_of(name) {
-                taken
-                    .entry(addr.as_bytes().into())
-                    .or_insert_with(|| format!("{name} was at {addr} later"));
-            } else if let Some(why) = addrs().find_map(|addr| taken.get(addr.as_bytes())) {
-                omitted.insert(name, why.clone());
-            }
-        }
-        omitted
-    }
-}
-
-/// Restores a node, either for all agents or only for those with `rejoin_after_leave`.
-fn revive(document: &mut Document, rejoin_after_leave: bool, name: Name<'_>, addr: Addr<'_>) {
-    if document.state(rejoin_after_leave).addr_of(name).is_some() || !addr.is_dialable() {
-        return;
-    }
-    if rejoin_after_leave {
-        document.apply_before_leave(&Record::Alive { name, addr });
-    } else {
-        // A file can have only one address for a node, so the one that the other agents see is kept.
-        let known: Option<Box<[u8]>> =
-            document.state(true).addr_of(name).map(|addr| addr.as_bytes().into());
-        let addr = known.as_deref().and_then(|known| Addr::new(known).ok()).unwrap_or(addr);
-        document.apply(&Record::Alive { name, addr });
     }
 }
 
@@ -402,7 +292,8 @@ mod tests {
         // The second line means that the node left after it had failed.
         check(&format!("{a}not-alive: a\nnot-alive: a\n"), [&[], &[]]);
         check("not-alive: a\n", [&[], &[]]);
-        check(&format!("{a}not-alive: a\n#@failed: a 1.1.1.1:1 5\n"), [gone, gone]);
+        let down: &[_] = &[("a", 2, How::Down)];
+        check(&format!("{a}not-alive: a\n#@failed: a 1.1.1.1:1 5\n"), [down, down]);
         let failed: &[_] = &[("a", 1, How::Failed)];
         check("#@failed: a 1.1.1.1:1 5\n", [failed, failed]);
         check("#@failed: a 1.1.1.1:1 5\nnot-alive: a\n", [&[], &[]]);

@@ -13,7 +13,7 @@ use crate::common::recorder::{Recorder, command};
 use crate::common::{assert_code, contents, hold_open, serfsnap, stderr, temporary};
 
 /// A file that every command changes.
-const FILE: &[u8] = b"# by hand\nalive: a 10.0.0.1:1\nalive: b 10.0.0.2:1\nalive: c 10.0.0.3:1\nnot-alive: b\nevent-clock: 9\nalive: to";
+const FILE: &[u8] = b"# by hand\nalive: a 10.0.0.1:1\nalive: b 10.0.0.2:1\nalive: c 10.0.0.3:1\nnot-alive: b\n#@failed: b 10.0.0.2:1 5\nevent-clock: 9\nalive: to";
 
 const EDITS: [&[&str]; 6] = [
     &["compact"],

@@ -181,8 +181,8 @@ fn time(line: &[u8]) -> usize {
     space.map_or(0, |at| line.len() - at)
 }
 
-/// Checks that a revive neither loses nor invents nodes, and that each node that was removed once returns, unless
-/// another one has its address now.
+/// Checks that a revive neither loses nor invents nodes, and that a removed node returns only if a `#@failed` line
+/// shows that it failed. It then does return, unless another node has had its address.
 fn check_revived(file: &[u8], before: &Model, after: &Model, all: bool) {
     let lines: Vec<_> = file.split(|byte| *byte == b'\n').collect();
     for (name, addr) in &after.alive {
@@ -211,11 +211,14 @@ fn check_revived(file: &[u8], before: &Model, after: &Model, all: bool) {
         let addr = last.map_or(&[][..], |at| &lines[at][alive.len()..]);
         // A `#@failed` line may have a second address.
         let failed_at = before.failed.get(name).map(|(addr, _)| addr.as_slice());
-        let is_taken = failed_at.into_iter().chain([addr]).all(|addr| {
-            after.alive.iter().any(|(other, at)| other.as_slice() != name && at.as_slice() == addr)
+        let is_taken = failed_at.into_iter().chain([addr]).any(|addr| {
+            let own = [&b": "[..], name, b" ", addr].concat();
+            let mut nodes = lines.iter().map(|line| &line[..line.len() - time(line)]);
+            nodes.any(|line| line.ends_with(addr) && !line.ends_with(&own))
         });
-        let is_back = last.is_some() && (times == 0 || times == 1 && !is_taken);
-        assert_eq!(after.alive.contains_key(name), is_back, "{}", name.escape_ascii());
+        let may_be_back = last.is_some() && (times == 0 || times == 1 && failed_at.is_some());
+        let is_back = after.alive.contains_key(name);
+        assert!(is_back == may_be_back || !is_back && is_taken, "{}", name.escape_ascii());
     }
 }
 
@@ -301,7 +304,7 @@ fn nodes_before_a_leave_cause_no_omissions_after_it() {
     let before = "alive: me 10.0.0.9:1\nalive: a 10.0.0.1:1\nleave\nalive: me 10.0.0.9:1\n";
     for after in [
         // The address has a new node.
-        "alive: b 10.0.0.1:1\nnot-alive: b\n",
+        "alive: b 10.0.0.1:1\nnot-alive: b\n#@failed: b 10.0.0.1:1 0\n",
         // `a` returns at its old address, which leaves the new one to `b`.
         "#@failed: b 10.0.0.2:1 0\n#@failed: a 10.0.0.2:1 0\n",
     ] {

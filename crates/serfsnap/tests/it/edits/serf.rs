@@ -36,7 +36,8 @@ fn an_isolated_agent_rejoins_after_a_revive() {
     let [forgetful, _, snapshot] = &snapshots;
     case.check("the snapshot has only the agent itself", names(snapshot) == ["e3"]);
 
-    let output = serfsnap().args(["revive", "--yes"]).arg(snapshot).output().unwrap();
+    let output =
+        serfsnap().args(["revive", "--yes"]).arg(snapshot).args(["e1", "e2"]).output().unwrap();
     case.check(&stderr(&output), output.status.code() == Some(0));
     case.check("all nodes are revived", names(snapshot) == ["e1", "e2", "e3"]);
     let sealed = &inspect(snapshot, &[]).unwrap()["sealed"];
@@ -70,7 +71,7 @@ fn an_agent_starts_after_every_edit() {
         let addr = addresses.bind;
         fs::write(
             &snapshot,
-            format!("# by hand\nalive: e4 {addr}\nalive: x 127.0.61.9:1\nalive: y 127.0.61.9:2\nnot-alive: y\nclock: 7\nevent-clock: 9\nalive: to"),
+            format!("# by hand\nalive: e4 {addr}\nalive: x 127.0.61.9:1\nalive: y 127.0.61.9:2\nnot-alive: y\n#@failed: y 127.0.61.9:2 5\nclock: 7\nevent-clock: 9\nalive: to"),
         )
         .unwrap();
         let output = serfsnap().args(edit).arg("--yes").arg(&snapshot).output().unwrap();
