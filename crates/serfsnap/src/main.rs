@@ -40,7 +40,7 @@ fn main() -> ExitCode {
         // The reader has closed the pipe, as `head` does.
         Err(failure) if failure.is_closed_pipe() => ExitCode::SUCCESS,
         Err(failure) => {
-            stdio::print_error(&failure);
+            stdio::print_error(&without_passwords(failure.to_string()));
             ExitCode::from(failure::CODE)
         }
     }
@@ -51,13 +51,31 @@ fn main() -> ExitCode {
 /// The message quotes the arguments, and a file name among them may hold escape sequences.
 fn usage_error(error: &clap::Error) -> ExitCode {
     let is_plain = |argument: OsString| *argument == *escape::shown_path(&argument);
+    let message = without_passwords(error.to_string());
     // The exit code reports the error even if it cannot be printed.
     if cli::help::is_help(error) {
         let _ = cli::help::print(error);
-    } else if env::args_os().all(is_plain) {
+    } else if env::args_os().all(is_plain) && message == error.to_string() {
         let _ = error.print();
     } else {
-        error.to_string().lines().for_each(|line| stdio::print_error(&line));
+        message.lines().for_each(|line| stdio::print_error(&line));
     }
     ExitCode::from(if error.use_stderr() { failure::CODE } else { 0 })
+}
+
+/// Hides the secrets of the addresses among the arguments, which a message may quote.
+fn without_passwords(message: String) -> String {
+    let arguments = env::args_os().filter_map(|argument| argument.into_string().ok());
+    arguments.fold(message, |message, argument| {
+        let option = argument.split_once('=').filter(|_| argument.starts_with("--"));
+        let value = option.map_or(&*argument, |(_, value)| value);
+        // The name of a file may have an at sign, too.
+        let has_login =
+            |(login, _): (&str, &str)| login.contains(':') && !login.contains(['/', '\\']);
+        if value.contains("://") || value.split_once('@').is_some_and(has_login) {
+            message.replace(value, &agent_client::without_secrets(value))
+        } else {
+            message
+        }
+    })
 }

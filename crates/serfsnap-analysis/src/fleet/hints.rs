@@ -8,7 +8,7 @@ use serfsnap_files::failure::Failure;
 use serfsnap_files::snapshot::rules::Rules;
 use snapshot_format::{Addr, Name};
 
-use crate::departures::{Departures, How, Revival};
+use crate::departures::{Chosen, Departures, How, Revival};
 use crate::diagnosis::owner::{Owner, is_same_node};
 use crate::diagnosis::peers::Dialling;
 use crate::diagnosis::pool::Pool;
@@ -146,8 +146,10 @@ pub struct Hint {
 /// The flag with which `revive` restores a node, the least intrusive first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Revive {
-    /// None: the node has an older `alive` line.
+    /// None: the node has an older `alive` line, and is known to have failed.
     Plain,
+    /// None, but the name of the node, which failed or left.
+    Named,
     /// `--with-failed`: the node has only a `#@failed` line.
     WithFailed,
     /// `--with-removed`: the node failed and was then removed.
@@ -314,7 +316,8 @@ impl Search<'_> {
         let rejoins = self.rules.rejoins();
         let mut revivable = Vec::new();
         for (revive, how) in [
-            (Revive::Plain, How::Gone),
+            (Revive::Plain, How::Down),
+            (Revive::Named, How::Gone),
             (Revive::WithFailed, How::Failed),
             (Revive::WithRemoved, How::Removed),
         ] {
@@ -332,7 +335,10 @@ impl Search<'_> {
                 continue;
             }
             let (with_failed, with_removed) = (how == How::Failed, how == How::Removed);
-            let revival = Revival { since_line: 0, with_failed, with_removed };
+            let chosen = removed.iter().filter(|_| revive == Revive::Named);
+            let chosen: Vec<_> =
+                chosen.map(|(name, node)| Chosen { name: *name, addr: node.addr() }).collect();
+            let revival = Revival { since_line: 0, with_failed, with_removed, chosen: &chosen };
             let (revived, _) = revival.apply(&document, &departures, &owner);
             // Restored addresses have a port, so the pool does not matter.
             let dialling = Dialling::new(self.rules.reader, &owner, &Pool::Serf);

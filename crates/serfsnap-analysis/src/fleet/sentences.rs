@@ -221,11 +221,18 @@ pub fn hint_text(comparison: &Comparison, hint: &Hint) -> String {
 /// Returns the command that adds the address of a hint, if the agent's log still has it.
 pub fn revive_command(comparison: &Comparison, hint: &Hint) -> Option<Command> {
     let revive = match hint.revive? {
-        Revive::Plain => "serfsnap revive --yes",
+        Revive::Plain | Revive::Named => "serfsnap revive --yes",
         Revive::WithFailed => "serfsnap revive --yes --with-failed",
         Revive::WithRemoved => "serfsnap revive --yes --with-removed",
     };
-    Command::new(revive).file(&comparison.agents[hint.agent].path).exact()
+    let (command, of) = (
+        Command::new(revive).file(&comparison.agents[hint.agent].path),
+        &comparison.agents[hint.of],
+    );
+    if hint.revive == Some(Revive::Named) {
+        return command.address(&[&of.node[..], b"=", of.addr.as_ref()?].concat()).exact();
+    }
+    command.exact()
 }
 
 /// Returns the command for a join that is needed although the agents start in the common order.

@@ -243,7 +243,7 @@ fn hints_have_the_flag_that_revive_needs() {
         let comparison = Files::new(&[a, ("b.snap", &text)]).read(OURS);
         assert_eq!(comparison.hints, [Hint { agent: 1, of: 0, revive: expect }], "{gone}");
     };
-    check("not-alive: a\n", Some(Revive::Plain));
+    check("not-alive: a\n", Some(Revive::Named));
     check("not-alive: a\nnot-alive: a\n", Some(Revive::WithRemoved));
     check("not-alive: a\n#@failed: a 10.0.0.1:1 5\n", Some(Revive::Plain));
     check("not-alive: a\nnot-alive: a\n#@failed: a 10.0.0.1:1 5\n", Some(Revive::WithFailed));

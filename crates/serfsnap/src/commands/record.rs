@@ -49,6 +49,8 @@ pub(crate) struct Args {
     serf_rpc: Option<String>,
 
     /// The RPC key of the agent (default: `SERF_RPC_AUTH` of the environment, which other users do not see)
+    ///
+    /// The key is not encrypted, so it goes to another host only if ADDR begins with `tcp://`.
     #[arg(long, requires = "serf_rpc", value_name = "KEY")]
     auth: Option<String>,
 

@@ -11,7 +11,7 @@ mod follower;
 use std::net::TcpStream;
 use std::time::Instant;
 
-use agent_client::rpc::Error;
+use agent_client::rpc::{Error, open, open_for_key};
 use serfsnap_files::failure::Failure;
 use serfsnap_files::output::stdio::print_error;
 use serfsnap_files::system::signals::Signals;
@@ -37,7 +37,7 @@ impl Agent {
             let fault = match end {
                 Ok(()) | Err(End::Stopped) => return Ok(()),
                 Err(End::Failure(failure)) => return Err(failure),
-                Err(End::Fault(fault @ Error::Refused { .. })) => {
+                Err(End::Fault(fault @ (Error::Refused { .. } | Error::PlainText))) => {
                     return Err(self.failure(&fault));
                 }
                 Err(End::Fault(fault)) => fault,
@@ -64,7 +64,8 @@ impl Agent {
     }
 
     fn connect(&self) -> Result<TcpStream, End> {
-        let stream = agent_client::rpc::open(&self.addr)?;
+        let has_key = self.key.as_ref().is_some_and(|key| !key.is_empty());
+        let stream = if has_key { open_for_key(&self.addr) } else { open(&self.addr) }?;
         // poll(2) may report data that is not there.
         stream.set_read_timeout(Some(self.timing.clocks))?;
         Ok(stream)

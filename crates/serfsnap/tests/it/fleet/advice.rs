@@ -57,7 +57,8 @@ impl Agents {
         }
         let mut done = Vec::new();
         for edit in edits {
-            let (command, path) = edit.rsplit_once(' ').unwrap();
+            let (command, path) = edit.split_at(edit.find(" all/").unwrap());
+            let path = path.trim().replace('\'', "");
             let command = command.replace(" --yes", "");
             let output = self.run(&format!("{command} --yes --assume-stopped {path}"), b"");
             assert_code(&output, 0);

@@ -109,7 +109,7 @@ fn islands_of_clients_get_the_plain_advice() {
     }
     let has_condition = |line, advice| check_in(&root, line, 1, &[advice]).contains(CONDITION);
     assert!(!has_condition("fleet s1 s2 s3", "consul join"));
-    assert!(!has_condition("revive s3/serf/local.snapshot", "revived"));
+    assert!(!has_condition("revive s3/serf/local.snapshot s1", "revived"));
     assert!(has_condition("fleet s1 s2 s5", "consul join"));
     // s9 may be a server.
     assert!(has_condition("fleet s1 s4", "consul join"));

@@ -96,7 +96,7 @@ fn network() -> MutexGuard<'static, ()> {
 
 /// Revives the nodes that were removed from this snapshot.
 fn revive(case: &Case, path: &Path) {
-    let output = serfsnap().args(["revive", "--yes"]).arg(path).output().unwrap();
+    let output = serfsnap().args(["revive", "--yes"]).arg(path).args(NAMES).output().unwrap();
     case.check(&stderr(&output), output.status.code() == Some(0));
 }
 

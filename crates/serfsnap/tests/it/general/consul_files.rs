@@ -30,7 +30,7 @@ fn servers_that_autopilot_removed_are_named_and_can_be_revived() {
 fn a_renamed_agent_is_not_its_own_peer() {
     // c1old has the address of c1 itself.
     let why = "c1old is not revived: the agent itself has its address 127.0.81.36:8301";
-    check_text("revive c1=consul/renamed-outage-c1.local.snapshot", 1, &[why]);
+    check_text("revive c1=consul/renamed-outage-c1.local.snapshot s1 c1old", 1, &[why]);
     let renamed = "c9=consul/renamed-c1-to-c9.local.snapshot";
     check_text(
         &format!("check --as consul {renamed}"),

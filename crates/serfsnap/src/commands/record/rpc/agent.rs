@@ -58,7 +58,7 @@ impl Default for Timing {
 /// Checks that the text is HOST:PORT.
 pub(crate) fn addr(text: &str) -> Result<String, String> {
     // Unlike an agent, the resolver of the system also accepts IPv6 without brackets, such as `::1:7373`.
-    let parts = text.rsplit_once(':');
+    let parts = text.rsplit_once(':').filter(|_| !text.contains(['@', '?']));
     let valid = parts.is_some_and(|(host, port)| !host.is_empty() && port.parse::<u16>().is_ok());
     if valid { Ok(text.to_owned()) } else { Err("host:port, such as 127.0.0.1:7373".to_owned()) }
 }
