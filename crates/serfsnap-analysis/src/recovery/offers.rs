@@ -228,7 +228,10 @@ fn answers(flags: &Flags, plan: &Plan) -> Vec<Answer> {
         vec![answer("To let `recover` set the older logs aside", false, &other_start)]
     } else {
         let go_back = |fallback: &Fallback| {
-            answer(&way_back(fallback), true, &|options| options.back_to = Some(fallback.at.index))
+            // Beside intact logs, the operator should first see the plan.
+            answer(&way_back(fallback), plan.give_up.is_none(), &|options| {
+                options.back_to = Some(fallback.at.index)
+            })
         };
         let give_up = |GiveUp { condition, index, .. }: &GiveUp| {
             let condition = shown(condition.as_bytes());
