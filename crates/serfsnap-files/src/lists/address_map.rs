@@ -1,12 +1,15 @@
 //! Old and new addresses.
 
+mod alignment;
 mod columns;
+mod heading;
 mod map_file;
+mod title;
 
 use std::collections::{BTreeSet, HashMap};
 use std::ffi::OsStr;
 use std::fmt;
-use std::net::Ipv6Addr;
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::str::FromStr;
 
 use ipnet::IpNet;
@@ -20,7 +23,8 @@ use crate::output::escape::shown_start;
 
 /// What people and programs write for an address that they do not have.
 const PLACEHOLDERS: &str = "tbd tba tbc todo fixme changeme pending unknown unassigned undefined missing none null nil \
-    na n-a nan empty true false yes no same unchanged keep skip dhcp gone removed deleted retired decommissioned";
+    na nan empty true false yes no same unchanged keep skip dhcp gone removed deleted retired decommissioned \
+    not see stays";
 /// The maximum length of an address: a host name of 253 bytes, its root dot and a port.
 const MAX_ADDRESS_BYTES: usize = 260;
 
@@ -38,6 +42,8 @@ pub enum Map {
 #[derive(Clone, Debug, Default)]
 pub struct Moves {
     addresses: HashMap<(Host, u16), (Host, u16)>,
+    /// For each host in `addresses`, the host to which its ports go; `None` if they go to several.
+    hosts_of_ports: HashMap<Host, Option<Host>>,
     hosts: HashMap<Host, Host>,
     nets: JointPrefixMap<IpNet, IpNet>,
 }
@@ -111,8 +117,7 @@ impl Map {
     }
 
     pub(super) fn refuse_placeholder(&self) -> Result<(), String> {
-        let is_placeholder = |name: &&str| PLACEHOLDERS.split(' ').any(|word| word == *name);
-        let found = self.new_name().filter(is_placeholder);
+        let found = self.new_name().filter(|name| is_placeholder(name));
         found.map_or(Ok(()), |name| {
             Err(doubt(&name.to_ascii_uppercase(), "looks like a placeholder"))
         })
@@ -173,6 +178,8 @@ impl Moves {
             let old = map.old();
             let conflict = match map {
                 Map::Address(old, new) => {
+                    let only = moves.hosts_of_ports.entry(old.0.clone());
+                    only.or_insert_with(|| Some(new.0.clone())).take_if(|only| *only != new.0);
                     let before = moves.addresses.insert(old, new.clone());
                     before
                         .filter(|before| *before != new)
@@ -220,9 +227,7 @@ impl Moves {
     /// That does not hold for a host whose ports go to different hosts.
     pub fn apply_with_host(&self, addr: Addr<'_>) -> Option<String> {
         let (host, port) = address::split(addr)?;
-        let siblings = self.addresses.iter().filter(|((old, _), _)| *old == host);
-        let mut hosts = siblings.map(|(_, (new, _))| new);
-        let only = hosts.next().filter(|first| hosts.all(|other| other == *first));
+        let only = self.hosts_of_ports.get(&host).and_then(Option::as_ref);
         let has_own_entry =
             self.hosts.contains_key(&host) || self.addresses.contains_key(&(host.clone(), port));
         match only.filter(|new| !has_own_entry && **new != host) {
@@ -270,6 +275,23 @@ pub(super) fn doubt(name: &str, why: &str) -> String {
     )
 }
 
+/// Returns whether a name is a word for a missing address, however it is punctuated, or an abbreviation such as `k.a.`.
+fn is_placeholder(name: &str) -> bool {
+    let words: Vec<_> = name.split(['.', '-', '_']).collect();
+    let joined = words.concat();
+    // No top-level domain has a single letter.
+    let is_abbreviation =
+        name.trim_end_matches('.').rsplit_once('.').is_some_and(|(_, last)| last.len() == 1);
+    !name.contains(|c: char| c.is_ascii_digit())
+        && (is_abbreviation || PLACEHOLDERS.split(' ').any(|it| it == joined || it == words[0]))
+}
+
+/// Returns whether a cell is an IP address, perhaps with a port or the length of a prefix.
+fn is_address(cell: &str) -> bool {
+    let ip = cell.split(['/', '%']).next().unwrap_or(cell).trim_matches(['[', ']']);
+    ip.parse::<IpAddr>().is_ok() || cell.parse::<SocketAddr>().is_ok()
+}
+
 /// Returns whether a node can have this address. Mistyped IP addresses have the characters of a host name.
 fn can_exist(host: &Host) -> bool {
     let name = match host {
@@ -302,8 +324,6 @@ pub fn moves(maps: &[Map], file: Option<&OsStr>, trust_list: bool) -> Result<Mov
 
 #[cfg(test)]
 mod tests {
-    use std::net::IpAddr;
-
     use proptest::prelude::*;
 
     use super::*;
@@ -401,6 +421,13 @@ mod tests {
                 ("[::ffff:10.0.0.1]:7", Some("10.0.0.2:7")),
             ],
         );
+    }
+
+    #[test]
+    fn a_host_takes_its_other_ports_along_unless_they_part() {
+        let moves = moves(&["a:1=b:1", "a:2=b:5", "c:1=d:1", "c:2=e:2", "c:3=d:3"]).unwrap();
+        let new = |addr: &str| moves.apply_with_host(Addr::new(addr.as_bytes()).unwrap());
+        assert_eq!(["a:2", "a:9", "c:9"].map(new), [Some("b:5".into()), Some("b:9".into()), None]);
     }
 
     #[test]

@@ -2,14 +2,13 @@
 
 use std::net::Ipv6Addr;
 
-use crate::lists::address_map::WANTED;
+use super::alignment::Positions;
+use super::title::{Kind, Title, is_wording};
+use super::{WANTED, is_address};
 use crate::output::escape::shown_start;
 
-/// The words in the titles of old addresses, and of new ones.
-const SIDES: [&[&str]; 2] = [
-    &["old", "from", "before", "previous", "source", "src"],
-    &["new", "to", "after", "target", "destination", "dest", "dst"],
-];
+const FEWER_CELLS: &str =
+    "the row has fewer cells than there are titles; separate the cells with commas";
 
 /// The columns of a table. Each pair has the old side first.
 pub(super) struct Columns {
@@ -17,6 +16,7 @@ pub(super) struct Columns {
     ports: [Option<usize>; 2],
     /// Empty if the table has none.
     pub titles: Vec<String>,
+    meanings: Vec<Title>,
     /// Whether the titles have chosen the columns. Otherwise they are the first two.
     pub(super) is_titled: bool,
     /// Whether there are titles, but none says which side is old or new.
@@ -25,20 +25,12 @@ pub(super) struct Columns {
     pub(super) has_hosts: bool,
 }
 
-/// What a title says about its column. The kind that most likely has the addresses is first.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Kind {
-    Address,
-    Host,
-    Other,
-    Port,
-}
-
 impl Columns {
     pub(super) const UNTITLED: Self = Self {
         hosts: [0, 1],
         ports: [None; 2],
         titles: Vec::new(),
+        meanings: Vec::new(),
         is_titled: false,
         is_ambiguous: false,
         has_hosts: false,
@@ -47,18 +39,18 @@ impl Columns {
     /// Returns whether these cells name the old and the new addresses, and so are not hosts such as `old-1`.
     pub(super) fn are_titles(cells: &[String]) -> bool {
         let titles = cells.iter().filter(|cell| is_wording(cell));
-        let meanings: Vec<_> = titles.map(|title| meaning(title)).collect();
-        [0, 1]
-            .into_iter()
-            .all(|side| meanings.iter().any(|(of, kind)| *of == Some(side) && *kind <= Kind::Host))
+        let meanings: Vec<_> = titles.map(|title| Title::new(title)).collect();
+        let has = |side| meanings.iter().any(|title| title.side == Some(side) && title.has_hosts());
+        has(0) && has(1) && !cells.iter().any(|cell| is_address(cell))
     }
 
     /// Chooses the columns, and refuses titles that allow several choices.
     pub(super) fn titled(titles: Vec<String>) -> Result<Self, String> {
-        let meanings: Vec<_> = titles.iter().map(|title| meaning(title)).collect();
+        let meanings: Vec<_> = titles.iter().map(|title| Title::new(title)).collect();
         let find = |side: Option<usize>, kinds: &[Kind]| {
             let of = |kind: &Kind| {
-                (0..titles.len()).filter(|at| meanings[*at] == (side, *kind)).collect::<Vec<_>>()
+                let fits = |at: &usize| meanings[*at].side == side && meanings[*at].kind == *kind;
+                (0..titles.len()).filter(fits).collect::<Vec<_>>()
             };
             match kinds.iter().map(of).find(|found| !found.is_empty()).as_deref() {
                 None => Ok(None),
@@ -74,23 +66,99 @@ impl Columns {
             (None | Some(0), None | Some(1)) => ([0, 1], false),
             _ => return Err(ambiguous(titles.iter())),
         };
-        let has_hosts = meanings
-            .get(hosts[1])
-            .is_some_and(|(side, kind)| side.is_some() && *kind <= Kind::Host);
-        // In `old_name,ip,new_ip`, the addresses are not in the column that is called old.
-        if is_titled
-            && hosts.iter().any(|at| meanings[*at].1 == Kind::Other)
-            && meanings.contains(&(None, Kind::Address))
-        {
-            return Err(ambiguous(titles.iter()));
-        }
+        let has_hosts = meanings.get(hosts[1]).is_some_and(Title::has_hosts);
         let is_ambiguous = sides == (None, None);
-        Ok(Self { hosts, ports, titles, is_titled, is_ambiguous, has_hosts })
+        let columns = Self { hosts, ports, titles, meanings, is_titled, is_ambiguous, has_hosts };
+        if !is_ambiguous && columns.may_be_of_something_else() {
+            return Err(ambiguous(columns.titles.iter()));
+        }
+        Ok(columns)
     }
 
-    /// Returns whether other cells are before the addresses, which shift if one of them is split or missing.
-    pub(super) fn may_shift(&self) -> bool {
-        self.hosts.iter().any(|at| *at > 1)
+    /// Returns whether a chosen column may have other addresses or ports than those of the agents.
+    fn may_be_of_something_else(&self) -> bool {
+        let [Some(old), Some(new)] = self.hosts.map(|at| self.meanings.get(at)) else {
+            return false;
+        };
+        let has = |side: bool, fits: fn(&Title) -> bool| {
+            self.meanings.iter().any(|title| title.side.is_some() == side && fits(title))
+        };
+        let mut ports = self.ports.iter().flatten().map(|at| &self.meanings[*at]);
+        // In `old_name,ip,new_ip`, the addresses are not in the column that is called old.
+        (self.is_titled
+            && [old.kind, new.kind].contains(&Kind::Other)
+            && has(false, |title| title.kind == Kind::Address))
+            // `old wan ip` goes with `new wan ip`, but `old ip` not with `new gateway ip`.
+            || !new.qualifiers.is_subset(&old.qualifiers)
+            || (self.is_titled && old.qualifiers != new.qualifiers)
+            // In `old host,new host,old gateway ip,new gateway ip`, either pair may be meant.
+            || (!new.qualifiers.is_empty()
+                && has(true, |title| title.has_hosts() && title.qualifiers.is_empty()))
+            || ports.any(|port| !port.qualifiers.is_subset(&new.qualifiers))
+    }
+
+    /// Returns the number of columns up to the last one that is read.
+    fn read_width(&self) -> usize {
+        self.hosts.iter().chain(self.ports.iter().flatten()).max().map_or(0, |last| last + 1)
+    }
+
+    /// Refuses a row with spaces between its cells if a cell may have taken the place of an empty one.
+    pub(super) fn refuse_shift(
+        &self,
+        cells: &[String],
+        row: &Positions,
+        titles: &Positions,
+    ) -> Result<(), String> {
+        if cells.len() < 2 {
+            return Err(WANTED.to_owned());
+        }
+        let width = self.read_width();
+        if let Some(empty) = row.first_empty(titles, width) {
+            let title = shown_start(self.titles[empty].as_bytes());
+            return Err(format!(
+                "the cell below `{title}` looks empty; fill it in, or remove the row, or separate the cells with commas"
+            ));
+        }
+        let lacks_only_remarks = self.meanings.iter().skip(width).all(Title::is_remark)
+            && cells.len() == width
+            && self.hosts.iter().all(|at| is_address(&cells[*at]));
+        if cells.len() >= self.titles.len()
+            || lacks_only_remarks
+            || row.are_below(titles, width.min(cells.len()))
+        {
+            return Ok(());
+        }
+        Err(FEWER_CELLS.to_owned())
+    }
+
+    /// Refuses a row if the titles have more tabs between them, which then only align the columns.
+    pub(super) fn refuse_padding(&self, cells: &[String]) -> Result<(), String> {
+        let titles = self.titles.iter().take(self.read_width());
+        let is_padded = titles.skip_while(|title| title.is_empty()).any(String::is_empty);
+        if is_padded && cells.len() < self.titles.len() {
+            Err(FEWER_CELLS.to_owned())
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Refuses a number that may be a port, but is in no column of old or new ports.
+    pub(super) fn refuse_unused_port(&self, cells: &[String]) -> Result<(), String> {
+        let is_port = |(at, cell): &(usize, &String)| {
+            !self.hosts.contains(at)
+                && !self.ports.contains(&Some(*at))
+                && self.meanings.get(*at).is_none_or(|title| title.may_have_ports)
+                // Spreadsheets number their rows in a first column without a title.
+                && (self.hosts.iter().any(|host| host < at) || self.titles.get(*at).is_some_and(|title| !title.is_empty()))
+                && cell.split(['/', '.']).next().is_some_and(|port| port.parse::<u16>().is_ok())
+                && !is_address(cell)
+        };
+        cells.iter().enumerate().find(is_port).map_or(Ok(()), |(_, port)| {
+            Err(format!(
+                "`{}` may be an old or a new port; use the titles `old`, `old_port`, `new` and `new_port`, or remove its column",
+                shown_start(port.as_bytes())
+            ))
+        })
     }
 
     /// Returns the old and the new address of a row.
@@ -98,8 +166,11 @@ impl Columns {
         let [Some(old), Some(new)] = self.hosts.map(|at| cells.get(at)) else {
             return Err(WANTED.to_owned());
         };
+        if old.is_empty() || new.is_empty() {
+            return Err("the cell of an address is empty; fill it in, or remove the row".to_owned());
+        }
         let is_long = cells.iter().skip(self.titles.len()).any(|cell| !cell.is_empty());
-        if is_long && self.may_shift() {
+        if is_long && self.read_width() > 2 {
             return Err("the row has more cells than there are titles; put quotes around cells with separators".to_owned());
         }
         let port = |at: Option<usize>| cells.get(at?).filter(|port| !port.is_empty());
@@ -114,12 +185,6 @@ impl Columns {
     }
 }
 
-/// Returns whether a cell has neither the numbers nor the dots of addresses and host names.
-pub(super) fn is_wording(cell: &str) -> bool {
-    let cell = cell.to_ascii_lowercase().replace("v4", "").replace("v6", "");
-    !cell.trim_end_matches('.').contains(|c: char| c.is_ascii_digit() || c == '.')
-}
-
 /// Explains that these titles do not show the columns.
 pub(super) fn ambiguous<'a>(titles: impl Iterator<Item = &'a String>) -> String {
     /// More titles do not fit into a message.
@@ -132,41 +197,6 @@ pub(super) fn ambiguous<'a>(titles: impl Iterator<Item = &'a String>) -> String 
         "the columns {} are ambiguous; call one `old` and one `new`, and rename the others",
         titles.join(", ")
     )
-}
-
-/// Returns the side of a title and its kind. Only whole words count: `topology` does not begin with `to`.
-fn meaning(title: &str) -> (Option<usize>, Kind) {
-    let humps =
-        title.as_bytes().chunk_by(|a, b| !(a.is_ascii_lowercase() && b.is_ascii_uppercase()));
-    let words = humps.flat_map(|hump| hump.split(|byte| !byte.is_ascii_alphanumeric()));
-    let (mut side, mut kinds) = (None, Vec::new());
-    for word in words.filter(|word| !word.is_empty()) {
-        let word = String::from_utf8_lossy(word).to_ascii_lowercase();
-        let after = |start: &&str| {
-            word.strip_prefix(start).filter(|rest| rest.is_empty() || kind(rest) != Kind::Other)
-        };
-        let found = (0..2).find_map(|side| Some((side, SIDES[side].iter().find_map(after)?)));
-        side = side.or(found.map(|(side, _)| side));
-        let rest = found.map_or(&*word, |(_, rest)| rest);
-        kinds.extend((!rest.is_empty()).then(|| kind(rest)));
-    }
-    let best = kinds.iter().copied().min().unwrap_or(if side.is_some() {
-        Kind::Address
-    } else {
-        Kind::Other
-    });
-    (side, if best == Kind::Other && kinds.contains(&Kind::Port) { Kind::Port } else { best })
-}
-
-fn kind(word: &str) -> Kind {
-    match word {
-        "ip" | "ips" | "ipv4" | "ipv6" | "addr" | "address" | "addresses" | "ipaddr"
-        | "ipaddress" => Kind::Address,
-        "host" | "hostname" | "fqdn" | "dns" | "endpoint" | "net" | "network" | "subnet"
-        | "cidr" => Kind::Host,
-        "port" => Kind::Port,
-        _ => Kind::Other,
-    }
 }
 
 fn is_bare_ipv6(host: &str) -> bool {

@@ -212,6 +212,111 @@ fn a_new_address_is_never_guessed() {
 }
 
 #[test]
+fn a_heading_above_the_titles_is_skipped() {
+    let moved = SNAPSHOT.replace("10.0.0.2:", "10.9.0.2:");
+    for heading in [
+        "Plan for the new network",
+        "Moves from the old to the new site\nExported 2026-03-01",
+        "Migration dc1",
+        "Moves out of 10.0.0.0/24",
+        "Address plan, March 2026",
+        "Site,dc1\nAuthor: Kim\n======",
+    ] {
+        for table in [
+            "new,old\n10.9.0.2,10.0.0.2",
+            "ip,new_ip\n10.0.0.2,10.9.0.2",
+            "new old\n10.9.0.2 10.0.0.2",
+            "new ip    old ip\n10.9.0.2  10.0.0.2",
+        ] {
+            let (_directory, path) = temporary("snapshot");
+            fs::write(&path, SNAPSHOT).unwrap();
+            let list = format!("{heading}\n{table}");
+            let mut command = serfsnap();
+            command.args(READDRESS.split(' ')).arg("-").arg(&path);
+            assert_eq!(stderr(&run_with_input(&mut command, list.as_bytes())), "", "{list}");
+            assert_eq!(alive(&fs::read_to_string(path).unwrap()), alive(&moved), "{list}");
+        }
+    }
+}
+
+#[test]
+fn no_other_column_takes_the_place_of_an_empty_cell() {
+    let titles = "old        new        gateway\n";
+    for (list, why) in [
+        (format!("{titles}10.0.0.2              10.9.0.254"), "line 2: the cell below `new` looks empty"),
+        (format!("{titles}           10.0.0.2   10.9.0.254"), "line 2: the cell below `old` looks empty"),
+        (format!("{titles}10.0.0.2              a.example.com  b"), "`new` looks empty"),
+        (format!("{titles}10.0.0.2  10.9.0.254"), "line 2: the row has fewer cells"),
+        ("     old       new    gateway\n10.0.0.2           10.9.0.254".into(), "`new` looks empty"),
+        ("old       new       note\n10.0.0.2            10.9.0.254".into(), "`new` looks empty"),
+        ("old new gateway\n10.0.0.2            10.9.0.254 stays".into(), "`new` looks empty"),
+        ("old,new,gateway\n10.0.0.2,,10.9.0.254".into(), "line 2: the cell of an address is empty"),
+        ("old,new,gateway\n10.0.0.2 10.9.0.254".into(), "fewer cells"),
+        ("old\t\tnew\t\tgateway\n10.0.0.2\t10.9.0.2\t10.9.0.254".into(), "fewer cells"),
+        (
+            "old       new       old_port  new_port  vlan\n10.0.0.2  10.9.0.2  8301                20".into(),
+            "`new_port` looks empty",
+        ),
+        (
+            "10.0.0.2            b.example.com\n10.0.0.1  10.9.0.1  a.example.com".into(),
+            "line 1: the new address may be missing",
+        ),
+    ] {
+        check(SNAPSHOT, READDRESS, &list, Err(why));
+    }
+    for list in [
+        &format!("{titles}10.0.0.2   10.9.0.2"),
+        "name   old       new       note\nweb-2  10.0.0.2  10.9.0.2",
+        "10.0.0.2  10.9.0.2\n10.0.0.7  10.9.0.7  a.example.com",
+    ] {
+        check(SNAPSHOT, READDRESS, list, Ok(&SNAPSHOT.replace("10.0.0.2:", "10.9.0.2:")));
+    }
+}
+
+#[test]
+fn a_port_in_a_map_is_never_dropped() {
+    for list in [
+        "old,new,port\n10.0.0.2,10.9.0.2,9301",
+        "old ip,Ports,new ip\n10.0.0.2,9301/tcp,10.9.0.2",
+        "old,new,serf_lan\n10.0.0.2,10.9.0.2,9301",
+        "old,old port,new,port\n10.0.0.2,8301,10.9.0.2,9301",
+        "old,new\n10.0.0.2,10.9.0.2,9301",
+        "10.0.0.2 10.9.0.2 9301",
+        r#"[{"old":"10.0.0.2","new":"10.9.0.2","port":9301}]"#,
+        r#"[["10.0.0.2","10.9.0.2",9301]]"#,
+    ] {
+        check(SNAPSHOT, READDRESS, list, Err("may be an old or a new port"));
+    }
+    for list in ["old,new,vlan,port\n10.0.0.2,10.9.0.2,20,", "| |old|new|\n|1|10.0.0.2|10.9.0.2|"] {
+        check(SNAPSHOT, READDRESS, list, Ok(&SNAPSHOT.replace("10.0.0.2:", "10.9.0.2:")));
+    }
+}
+
+#[test]
+fn neither_a_remark_nor_another_device_becomes_an_address() {
+    for new in ["n.a.", "T.B.D", "k.A.", "none.", "not.assigned", "to_do", "entf.", "as-before"] {
+        let list = format!("old,new\n10.0.0.1,10.9.0.1\n10.0.0.2,{new}");
+        check(SNAPSHOT, READDRESS, &list, Err("line 3: the new address"));
+    }
+    for titles in [
+        "old host,new host,new gateway ip",
+        "old host,new host,new dns ip",
+        "old ip,rack,new gateway",
+        "old ip,gateway",
+        "ip,new bmc ip",
+        "old host,new host,old gateway ip,new gateway ip",
+        "old ip,new ip,old ssh port,new ssh port",
+    ] {
+        let list = format!("{titles}\n10.0.0.2,10.9.0.2,10.9.0.254");
+        check(SNAPSHOT, READDRESS, &list, Err("are ambiguous"));
+    }
+    for titles in ["old mgmt ip,new mgmt ip", "current,new", "old ip,new private ip"] {
+        let list = format!("{titles}\n10.0.0.2,10.9.0.2");
+        check(SNAPSHOT, READDRESS, &list, Ok(&SNAPSHOT.replace("10.0.0.2:", "10.9.0.2:")));
+    }
+}
+
+#[test]
 fn prompts_around_a_member_list_are_skipped() {
     for prompt in ["[root@s1 ~]# ", "me@s1:~$ ", "$ ", "/ # ", "PS C:\\> ", "C:\\>"] {
         let list = format!("{prompt}consul members\n{MEMBERS}{prompt}");
