@@ -18,8 +18,8 @@ use crate::snapshot::{file_type, serf_crate};
 use crate::system::files::Identity;
 use crate::{layout, tree};
 
-/// How much of a file is examined: enough to get past lost blocks, and for a join list of 30,000 peers.
-const HEAD_BYTES: u64 = 1024 * 1024;
+/// How much of a file is examined: enough to get past lost blocks.
+pub(super) const HEAD_BYTES: u64 = 1024 * 1024;
 
 /// What is at a path that a command is about to write.
 pub(super) struct Existing {

@@ -124,8 +124,14 @@ impl Output {
         }
         let replace = || atomic::replace(&path, &path, body);
         if let Some(backup) = atomic::with_backup(&self.path, &path, replace)? {
+            // A repeated export of the same list has lost nothing.
+            if super::tree::are_equal_files(&path, &backup).unwrap_or(false)
+                && fs::remove_file(&backup).is_ok()
+            {
+                return Ok(());
+            }
             print_error(&format_args!(
-                "{}: replaced a file that was not output of this command; it is kept as {}",
+                "{}: replaced a file that may not be output of this command; it is kept as {}",
                 shown_path(&self.path),
                 shown_path(backup)
             ));

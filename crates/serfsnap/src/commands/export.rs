@@ -39,7 +39,7 @@ use crate::flags::ReadFlags;
 /// In CSV, control characters are escaped, and text that a spreadsheet would run as a formula gets a `'` before it. If
 /// `name` then differs from the real name, `name_hex` has the real bytes in hexadecimal.
 /// OUT is replaced in one step, so other programs never read an incomplete file.
-/// A file of an agent is refused as OUT. Any other file that is not an export is kept as OUT.bak-TIME.
+/// A file of an agent is refused as OUT. Any other file that changes is kept as OUT.bak-TIME, unless it is an export in jsonl or csv.
 #[derive(clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Args {

@@ -117,7 +117,13 @@ fn only_a_file_that_the_command_did_not_write_is_kept_as_a_backup() {
         (join, "out", "{\n  \"retry_join\": [],\n  \"server\": true\n}\n"),
         (join, "out", "{\n  \"retry_join\": [\n    \"provider=aws\"\n  ]\n}\n"),
         (join, "out", "{\"retry_join\": [\"10.0.0.1:8301\"]}\n"),
+        (join, "out", "{\n  \"retry_join\": [\n    \"10.5.0.1:8301\"\n  ]\n}\n"),
         ("export --to csv in -o out", "out", "name,rack\n"),
+        (
+            "export --to csv in -o out",
+            "out",
+            "name,name_hex,addr,addr_hex,host,port,status,failed_at_ms,peer\n# keep these\nweb-1\n",
+        ),
         ("export --to jsonl in -o out", "out", "{\"name\":\"web\"}\n"),
         ("report in -o out", "out", "<!doctype html>\n<p>Our shop\n"),
         ("man --dir .", "serfsnap-check.1", "notes\n"),
@@ -129,6 +135,15 @@ fn only_a_file_that_the_command_did_not_write_is_kept_as_a_backup() {
         let [state, out] = ["state", "out"].map(|name| directory.path().join(name));
         agent.guard(&state, &["--metrics", out.to_str().unwrap()])
     });
+}
+
+#[test]
+fn an_earlier_export_of_other_nodes_needs_no_backup() {
+    let directory = directory(&[("other", b"alive: a 10.0.0.7:1\nalive: b 10.0.0.8:1\n")]);
+    for (form, file) in [("csv", "in"), ("csv", "other"), ("jsonl", "in"), ("jsonl", "other")] {
+        assert_code(&run_in(&directory, &format!("export --to {form} {file} -o out")), 0);
+    }
+    assert_eq!(backups(directory.path()), []);
 }
 
 #[test]
