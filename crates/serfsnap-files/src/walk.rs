@@ -11,6 +11,8 @@ use crate::{archive, layout, tree};
 
 /// The maximum number of levels below an argument. Backups have about ten, but a path in an archive can have thousands.
 const MAX_DEPTH: usize = 64;
+/// The maximum number of files and folders in one walk: the data directories of some ten thousand agents.
+pub(crate) const MAX_ENTRIES: usize = 500_000;
 
 /// What was found below some folders, depth first and by name.
 #[derive(Default)]
@@ -24,6 +26,10 @@ pub struct Walk {
     pub broken_links: Vec<(PathBuf, Failure)>,
     /// The real paths of `folders`.
     seen: BTreeSet<PathBuf>,
+    /// The number of entries in `folders`.
+    entries: usize,
+    /// The folder that was added last, which a refusal names.
+    named: PathBuf,
     /// Links to folders that have not been followed yet, with their depth.
     links: VecDeque<(PathBuf, usize)>,
 }
@@ -39,6 +45,7 @@ impl Walk {
 
     /// Adds what is below a folder. Call [`Self::follow_links`] after the last one.
     pub fn add(&mut self, folder: &Path) {
+        folder.clone_into(&mut self.named);
         self.folder(folder, 0);
     }
 
@@ -50,7 +57,7 @@ impl Walk {
     }
 
     fn folder(&mut self, folder: &Path, depth: usize) {
-        if !self.seen.insert(real(folder)) {
+        if self.entries > MAX_ENTRIES || !self.seen.insert(real(folder)) {
             return;
         }
         if depth > MAX_DEPTH {
@@ -65,10 +72,15 @@ impl Walk {
                 return self.unreadable.push((folder.into(), tree::failure(folder, error)));
             }
         };
+        self.entries += entries.len();
+        if self.entries > MAX_ENTRIES {
+            return self.give_up();
+        }
         self.folders.push(folder.to_owned());
         let ends_search = layout::ends_search(|name| has(folder, &entries, name));
         for path in entries.into_iter().filter(|path| !layout::is_never_searched(path)) {
             match kind(&path) {
+                _ if self.entries > MAX_ENTRIES => return,
                 Ok(FileKind::File) => self.files.push(path),
                 _ if ends_search
                     && !layout::leads_to_snapshots(&path)
@@ -91,6 +103,19 @@ impl Walk {
                 Ok(_) | Err(_) => {}
             }
         }
+    }
+
+    /// Drops what was found, so that no command spends time on a part that it cannot judge.
+    fn give_up(&mut self) {
+        *self = Self {
+            entries: self.entries,
+            named: std::mem::take(&mut self.named),
+            ..Self::default()
+        };
+        let why = format!(
+            "not read, because the search has more than {MAX_ENTRIES} files and folders; name the data directories or snapshots"
+        );
+        self.refuse(&self.named.clone(), &why);
     }
 
     fn broken_link(&mut self, link: PathBuf, error: &io::Error, depth: usize) {
@@ -125,4 +150,30 @@ fn has(folder: &Path, entries: &[PathBuf], name: &str) -> bool {
 /// Returns what is at a path. A link in an archive counts as a file, whose error explains it when it is opened.
 fn kind(path: &Path) -> io::Result<FileKind> {
     if archive::member(path).is_some() { Ok(FileKind::File) } else { tree::of(path).kind(path) }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[test]
+    fn a_search_with_too_many_entries_finds_nothing() {
+        let folder = tempfile::tempdir().unwrap();
+        fs::create_dir(folder.path().join("b")).unwrap();
+        for file in ["a", "b/a", "c"] {
+            fs::write(folder.path().join(file), "").unwrap();
+        }
+        let walk = |room: usize| {
+            let mut walk = Walk { entries: MAX_ENTRIES - room, ..Walk::default() };
+            walk.add(folder.path());
+            (
+                walk.files.len(),
+                walk.unreadable.into_iter().map(|(path, _)| path).collect::<Vec<_>>(),
+            )
+        };
+        assert_eq!(walk(4), (3, vec![]));
+        assert_eq!(walk(3), (0, vec![folder.path().to_owned()]));
+    }
 }

@@ -60,9 +60,10 @@ pub fn read<T>(
         }
         Some(_) if found.is_empty() => return Err(Failure::at(path, NEITHER)),
         Some((line, text)) => print_error(&format_args!(
-            "{}: skipped {} without facts, such as line {line}: {text}",
+            "{}: skipped {} without facts, such as line {line}: {}",
             shown_path(path),
-            count(skipped, "line")
+            count(skipped, "line"),
+            shown_start(&text)
         )),
         None => {}
     }
@@ -88,7 +89,7 @@ struct Reader<'a, T, F> {
     /// The number of lines without facts.
     skipped: u64,
     /// The number and the beginning of the last of them. Errors of `ssh` come after its banner.
-    last_skipped: Option<(u64, String)>,
+    last_skipped: Option<(u64, Vec<u8>)>,
 }
 
 /// The lines with one prefix, or those without any.
@@ -222,7 +223,7 @@ impl<T, F: Fn(Value) -> Result<T, Failure>> Reader<'_, T, F> {
         }
         self.skipped += 1;
         if self.last_skipped.as_ref().is_none_or(|(last, _)| *last < line) {
-            self.last_skipped = Some((line, shown_start(&text[..text.len().min(file_type::HEAD)])));
+            self.last_skipped = Some((line, text[..text.len().min(file_type::HEAD)].to_vec()));
         }
     }
 

@@ -2,6 +2,7 @@
 
 mod json;
 mod list;
+mod read_ahead;
 mod sequence;
 pub mod table;
 
@@ -10,6 +11,7 @@ use std::io::{self, Read};
 
 pub use self::list::MemberList;
 use self::list::USE;
+use self::read_ahead::ReadAhead;
 pub use self::sequence::{MemberLists, Next};
 use crate::failure::Failure;
 use crate::limits::{self, Bounded};
@@ -36,8 +38,8 @@ impl MemberList {
         let refused = |why: String| Failure::new(why).context(place);
         let unreadable =
             |error: io::Error| Failure::new(error).context(format!("{place}: cannot be read"));
-        let mut lists =
-            MemberLists::new(Whole(Bounded::new(text, limits::LIST))).without_skipping();
+        let text = ReadAhead::new(Bounded::new(text, limits::LIST));
+        let mut lists = MemberLists::new(Whole(text)).without_skipping();
         let (mut newest, mut count) = (None, 0);
         while let Some(next) = lists.next().map_err(unreadable)? {
             match next {
