@@ -5,6 +5,7 @@ pub(crate) mod events;
 pub(crate) mod member;
 #[cfg(test)]
 mod notes;
+mod quota;
 pub(crate) mod roster;
 pub(crate) mod rpc;
 pub(crate) mod session;
@@ -19,6 +20,7 @@ use clap::ValueEnum;
 use serfsnap_files::failure::{Failure, Outcome};
 use serfsnap_files::lists::stdin::Stdin;
 use serfsnap_files::lists::units;
+use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::snapshot::input;
 use serfsnap_files::system::signals::{Pipe, Signals};
 use snapshot_engine::{Durability, Policy};
@@ -35,6 +37,7 @@ use crate::identity::identity;
 /// If FILE has comments or invalid lines, it is first kept as FILE.kept.
 /// At the end of the input and on SIGINT, SIGTERM or SIGHUP, all recorded events are synced and FILE is closed.
 /// A bad line is reported on standard error with its number, and the other lines are recorded.
+/// After 100 such reports in ten minutes, bad lines are only counted.
 #[derive(clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Args {
@@ -165,9 +168,14 @@ impl Args {
             return agent.follow(&signals, session);
         }
         if self.ack {
-            session.acknowledge();
+            session.acknowledge()?;
         }
-        let input = match self.members.as_deref().filter(|path| *path != "-") {
+        let file = self.members.as_deref().filter(|path| *path != "-");
+        let unreadable = |error: io::Error| {
+            let input = file.map_or_else(|| "standard input".to_owned(), shown_path);
+            Failure::new(error).context(format!("cannot read {input}"))
+        };
+        let input = match file {
             None => Pipe::new(io::stdin(), &signals),
             Some(path) => {
                 let list = File::open(path);
@@ -175,13 +183,13 @@ impl Args {
                 Pipe::new(list, &signals)
             }
         };
-        let input = input.map_err(session::unreadable)?;
-        let input = Stdin::new(input, signals);
-        if self.members.is_some() {
+        let input = Stdin::new(input.map_err(unreadable)?, signals);
+        let recorded = if self.members.is_some() {
             session.record_lists(input)
         } else {
             session.record_events(input)
-        }
+        };
+        recorded.map_err(unreadable)
     }
 
     fn policy(&self) -> Result<Policy, Failure> {

@@ -43,10 +43,11 @@ struct Acked {
 }
 
 impl Acks {
-    pub(crate) fn start(log: Snapshotter) -> Self {
+    pub(crate) fn start(log: Snapshotter) -> io::Result<Self> {
         let shared = Arc::new(Shared::default());
         let theirs = Arc::clone(&shared);
-        Self { shared, thread: thread::spawn(move || acknowledge(&log, &theirs)) }
+        let thread = thread::Builder::new().spawn(move || acknowledge(&log, &theirs))?;
+        Ok(Self { shared, thread })
     }
 
     /// Sets the number of recorded lines, and the position after them.

@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use agent_client::members::Product;
 use serfsnap_files::failure::{self, Failure, Outcome};
@@ -24,6 +24,7 @@ use crate::commands::record::ack::Acks;
 use crate::commands::record::events;
 use crate::commands::record::events::objects::{Found, Objects};
 use crate::commands::record::member::Recorder;
+use crate::commands::record::quota::{MAX_MESSAGES, Quota};
 use crate::commands::record::roster::{self, Missing};
 use crate::commands::record::rpc::Log;
 
@@ -42,6 +43,7 @@ pub(crate) struct Session {
     /// The position after all recorded events.
     position: Position,
     bad: u64,
+    quota: Quota,
     /// The last message about a list; it is not repeated.
     complaint: String,
     acks: Option<Acks>,
@@ -60,17 +62,18 @@ impl Session {
             reports,
             position: Position::default(),
             bad: 0,
+            quota: Quota::default(),
             complaint: String::new(),
             acks: None,
         })
     }
 
     /// Records events until the input ends. Several objects may share a line, and one may span several lines.
-    pub(crate) fn record_events(&mut self, stdin: Stdin) -> Result<(), Failure> {
+    pub(crate) fn record_events(&mut self, stdin: Stdin) -> io::Result<()> {
         let mut lines = Stream::new(stdin, EVENT_BYTES);
         let mut objects = Objects::new();
         loop {
-            let piece = lines.line().map_err(unreadable)?;
+            let piece = lines.line()?;
             let is_end = piece == Piece::End;
             match piece {
                 Piece::End => objects.end(|found| self.record_event(found)),
@@ -100,9 +103,9 @@ impl Session {
     }
 
     /// Records the changes of each member list until the input ends.
-    pub(crate) fn record_lists(&mut self, stdin: Stdin) -> Result<(), Failure> {
+    pub(crate) fn record_lists(&mut self, stdin: Stdin) -> io::Result<()> {
         let mut lists = MemberLists::new(stdin);
-        while let Some(next) = lists.next().map_err(unreadable)? {
+        while let Some(next) = lists.next()? {
             match next {
                 Next::List(line, list) => self.record_list(&place(line), &list),
                 Next::Bad(problem) => self.note(&place(problem.line), true, Err(problem.why)),
@@ -130,8 +133,14 @@ impl Session {
     }
 
     /// Prints acknowledgements from now on.
-    pub(crate) fn acknowledge(&mut self) {
-        self.acks = Some(Acks::start(self.log.clone()));
+    pub(crate) fn acknowledge(&mut self) -> Result<(), Failure> {
+        let acks = Acks::start(self.log.clone()).map_err(|error| {
+            Failure::new(error)
+                .context("cannot start a thread for --ack")
+                .advice("raise the limit of processes")
+        })?;
+        self.acks = Some(acks);
+        Ok(())
     }
 
     fn note_recorded(&self, lines: u64) {
@@ -142,6 +151,7 @@ impl Session {
 
     /// Closes the log, even if reading the input failed.
     pub(crate) fn close(self, recorded: Result<(), Failure>) -> Outcome {
+        report_left_out(self.quota.left_out());
         let closed = close(&self.path, self.log, &self.reports);
         let acked = self.acks.map_or(Ok(()), Acks::finish);
         closed?;
@@ -155,7 +165,14 @@ impl Session {
         if !why.is_empty() {
             self.bad += 1;
             if !repeats || why != self.complaint {
-                print_error(&format_args!("{place}: {why}"));
+                report_left_out(self.quota.renew(Instant::now()));
+                match self.quota.count() {
+                    ..=MAX_MESSAGES => print_error(&format_args!("{place}: {why}")),
+                    _ if self.quota.left_out() == 1 => print_error(&format_args!(
+                        "{place}: more than {MAX_MESSAGES} errors, so the next ones are only counted; check the program that writes the input"
+                    )),
+                    _ => {}
+                }
             }
         }
         if repeats {
@@ -209,8 +226,10 @@ fn place(line: u64) -> String {
     format!("line {line} of the input")
 }
 
-pub(super) fn unreadable(error: io::Error) -> Failure {
-    Failure::new(error).context("cannot read standard input")
+fn report_left_out(errors: u64) {
+    if errors > 0 {
+        print_error(&format_args!("{} in the input, not shown", count(errors, "more error")));
+    }
 }
 
 /// Closes the log and waits until all records are durable, and all reports are printed.

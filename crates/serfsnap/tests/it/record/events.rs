@@ -39,6 +39,18 @@ fn send(child: &Child, signal: Signal) {
 }
 
 #[test]
+fn a_flood_of_bad_lines_is_counted() {
+    let (_directory, path) = temporary("flood.snap");
+    let input = "a line of a log\n".repeat(500) + JOINS;
+    let output = run_with_input(&mut recorder(&path, &[]), input.as_bytes());
+    assert_code(&output, 1);
+    let errors = stderr(&output);
+    assert_eq!(errors.lines().count(), 102, "{errors}");
+    assert!(errors.ends_with("400 more errors in the input, not shown\n"), "{errors}");
+    assert_eq!(names(&path), ["a", "b", "c"]);
+}
+
+#[test]
 fn recorded_events_survive_a_kill_of_an_idle_recorder() {
     let (_directory, path) = temporary("idle.snap");
     let mut child = start(&mut recorder(&path, &[]));
