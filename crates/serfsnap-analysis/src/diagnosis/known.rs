@@ -1,5 +1,6 @@
 //! Compares a live member list with the nodes of a file.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ffi::OsStr;
 
@@ -15,13 +16,19 @@ use crate::state::node_status::NodeStatus;
 const NO_MEMBER: &str = "no alive member, although an agent always lists itself; \
     Consul hides members that the token may not read, so give the token `node:read`";
 
-/// The members that an agent knows as alive.
+/// The members that an agent knows as alive. They are indexed, so that a comparison takes only the time of its file.
 #[derive(Debug, Default)]
 pub struct Known {
     /// The members of each of Consul's network segments. The default segment has no name.
     segments: BTreeMap<String, Addrs>,
     /// The names of Consul's servers, which are in all segments, each with another port.
     servers: HashSet<Vec<u8>>,
+    /// The segments that list each member.
+    segments_of: HashMap<Vec<u8>, Vec<String>>,
+    /// The last member at each address.
+    by_addr: HashMap<Vec<u8>, Vec<u8>>,
+    /// The pool that the ports show.
+    pool: Option<Pool>,
 }
 
 /// The address of each member.
@@ -69,53 +76,73 @@ impl Known {
             let segment = member.tags.get("segment");
             // `consul members -detailed` prints these words as tags.
             let segment = segment.filter(|segment| !matches!(*segment, "<all>" | "<default>"));
-            let members = known.segments.entry(segment.unwrap_or_default().to_owned());
-            members.or_default().insert(member.name.clone(), addr);
+            let segment = segment.unwrap_or_default();
+            let members = known.segments.entry(segment.to_owned()).or_default();
+            known.by_addr.insert(addr.clone(), member.name.clone());
+            if members.insert(member.name.clone(), addr).is_none() {
+                known.segments_of.entry(member.name.clone()).or_default().push(segment.to_owned());
+            }
             if member.tags.get("role") == Some("consul") {
                 known.servers.insert(member.name.clone());
             }
         }
+        let addrs = known.segments.values().flat_map(Addrs::values);
+        known.pool = Pool::of_addrs(addrs.map(Vec::as_slice));
         (!known.segments.is_empty()).then_some(known)
     }
 
-    /// Returns the names and addresses of the members of all segments.
-    fn all(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
-        self.segments.values().flatten().map(|(name, addr)| (name.as_slice(), addr.as_slice()))
+    /// Returns the segments that list a member, each with its address there.
+    fn listings(&self, name: &[u8]) -> impl Iterator<Item = (&str, &[u8])> {
+        let segments = self.segments_of.get(name).into_iter().flatten();
+        segments.map(move |segment| (segment.as_str(), self.segments[segment][name].as_slice()))
     }
 
-    /// Returns the members of the segment that a file belongs to.
+    /// Returns the segment that a file belongs to.
     ///
     /// That is the segment of its owner. For a server, it is the one of which the file has most clients, then servers.
-    fn of_segment(&self, state: &State, startup: &Startup) -> Vec<(&Vec<u8>, &Vec<u8>)> {
-        let found = |name: &[u8]| Some(NodeStatus::of(state, Name::new(name).ok()?)?.addr());
-        let is_held =
-            |name: &[u8], addr: &[u8]| found(name).is_some_and(|at| at.as_bytes() == addr);
-        let is_client = |name: &[u8]| !self.servers.contains(name);
-        let evidence = |(_, members): &(&String, &Addrs)| {
-            let owner = &startup.owner.name;
-            let held = || members.iter().filter(|(name, addr)| is_held(name, addr));
-            let has_owner =
-                startup.knows_owner() && is_client(owner) && members.contains_key(owner);
-            (has_owner, held().filter(|(name, _)| is_client(name)).count(), held().count())
+    fn segment(&self, state: &State, startup: &Startup) -> &str {
+        // Among equal segments, the default one wins, which is the first.
+        let first = self.segments.keys().next().map_or("", String::as_str);
+        let mut evidence = HashMap::from([(first, (false, 0, 0))]);
+        let owner = &startup.owner.name;
+        if startup.knows_owner() && !self.servers.contains(owner) {
+            evidence.extend(self.listings(owner).map(|(segment, _)| (segment, (true, 0, 0))));
+        }
+        for (name, addr) in nodes(state).filter(|_| self.segments.len() > 1) {
+            for (segment, _) in self.listings(name).filter(|(_, listed)| *listed == addr) {
+                let (_, clients, all) = evidence.entry(segment).or_default();
+                *clients += u64::from(!self.servers.contains(name));
+                *all += 1_u64;
+            }
+        }
+        let best =
+            evidence.into_iter().max_by_key(|(segment, evidence)| (*evidence, Reverse(*segment)));
+        best.map_or(first, |(segment, _)| segment)
+    }
+
+    /// Returns the servers that are in a segment although the list has them only in the default one.
+    ///
+    /// A table lists each server once, with its port in one of the segments.
+    fn further_servers(&self, segment: &str, state: &State) -> HashMap<&[u8], &[u8]> {
+        let Some(listed) = self.segments.get("").filter(|_| !segment.is_empty()) else {
+            return HashMap::new();
         };
-        // The last of equal segments wins, and that must be the default one.
-        let Some((segment, members)) = self.segments.iter().rev().max_by_key(evidence) else {
-            return Vec::new();
-        };
-        // A table lists each server once, with its port in one of the segments.
-        let servers = self.segments.get("").filter(|_| !segment.is_empty()).into_iter().flatten();
-        let servers = servers.filter(|(name, addr)| {
-            let is_here = found(name).is_none() || is_held(name, addr);
-            !is_client(name) && !members.contains_key(*name) && is_here
+        let servers =
+            self.servers.iter().filter(|name| !self.segments[segment].contains_key(*name));
+        let here = servers.filter_map(|name| {
+            let addr = listed.get(name)?.as_slice();
+            addr_in(state, name)
+                .is_none_or(|found| found == addr)
+                .then_some((name.as_slice(), addr))
         });
-        members.iter().chain(servers).collect()
+        here.collect()
     }
 
     /// Explains why this list cannot be compared with a file, if they belong to different pools and share no node.
     pub fn other_pool(&self, overlap: &Overlap, startup: &Startup) -> Option<String> {
-        let list = Pool::of_addrs(self.all().map(|(_, addr)| addr))?;
+        let list = self.pool.as_ref()?;
         let file = &startup.pool;
-        if list == *file || *file == Pool::Serf || overlap.held + overlap.elsewhere > 0 {
+        if list == file || *file == Pool::Serf || overlap.held + overlap.elsewhere > 0 {
             return None;
         }
         let right = match file {
@@ -130,14 +157,15 @@ impl Known {
 
     /// Returns the nodes of a file whose addresses now belong to members with other names.
     pub fn replaced(&self, state: &State) -> Vec<Replaced> {
-        let by_addr: HashMap<&[u8], &[u8]> = self.all().map(|(name, addr)| (addr, name)).collect();
         let replaced = |(name, addr): (Name<'_>, Addr<'_>)| {
-            let new = *by_addr.get(addr.as_bytes())?;
-            let mut known =
-                self.segments.values().filter_map(|members| members.get(name.as_bytes()));
-            let is_there = known.any(|known| known == addr.as_bytes());
-            let (old, addr) = (name.as_bytes().to_vec(), addr.as_bytes().to_vec());
-            (new != old && !is_there).then(|| Replaced { addr, old, new: new.to_vec() })
+            let (old, addr) = (name.as_bytes(), addr.as_bytes());
+            let new = self.by_addr.get(addr).filter(|new| *new != old)?;
+            let is_there = self.listings(old).any(|(_, listed)| listed == addr);
+            (!is_there).then(|| Replaced {
+                addr: addr.to_vec(),
+                old: old.to_vec(),
+                new: new.clone(),
+            })
         };
         let mut all: Vec<_> = state.alive().filter_map(replaced).collect();
         all.sort_unstable();
@@ -145,23 +173,25 @@ impl Known {
     }
 
     pub fn compare(&self, state: &State, startup: &Startup) -> Overlap {
-        let (mut held, mut elsewhere, mut owner) = (0, 0, (0, 0));
-        let members = self.of_segment(state, startup);
-        for &(name, addr) in &members {
-            let Ok(name) = Name::new(name) else { continue };
-            let found = NodeStatus::of(state, name).map(|standing| standing.addr());
-            let here = u64::from(found.is_some_and(|found| found.as_bytes() == addr));
-            held += here;
-            elsewhere += u64::from(found.is_some()) - here;
-            if startup.is_owner(name) {
-                owner = (1, here);
-            }
+        let segment = self.segment(state, startup);
+        let (members, servers) = (self.segments.get(segment), self.further_servers(segment, state));
+        let listed = |name: &[u8]| {
+            let member = members.and_then(|members| members.get(name));
+            member.map(Vec::as_slice).or_else(|| servers.get(name).copied())
+        };
+        let (mut held, mut elsewhere) = (0, 0);
+        for is_here in nodes(state).filter_map(|(name, addr)| Some(listed(name)? == addr)) {
+            held += u64::from(is_here);
+            elsewhere += u64::from(!is_here);
         }
-        if !startup.knows_owner() {
+        let owner = if startup.knows_owner() {
+            let name = &startup.owner.name;
+            listed(name).map_or((0, 0), |addr| (1, u64::from(addr_in(state, name) == Some(addr))))
+        } else {
             // One of the nodes is probably the agent itself.
-            owner = (1, u64::from(held > 0));
-        }
-        let known = members.len() as u64;
+            (1, u64::from(held > 0))
+        };
+        let known = (members.map_or(0, Addrs::len) + servers.len()) as u64;
         let nodes = (state.len() + state.failed_len()) as u64;
         let others = (known - owner.0, held - owner.1);
         Overlap { known, held, elsewhere, unknown: nodes - held - elsewhere, others }
@@ -182,6 +212,16 @@ impl Overlap {
             format!("{numbers}: after a crash it could contact less than {min_share} % of them")
         })
     }
+}
+
+/// Returns the names and addresses of the alive and the failed nodes.
+fn nodes(state: &State) -> impl Iterator<Item = (&[u8], &[u8])> {
+    let all = state.alive().chain(state.failed().map(|(name, addr, _)| (name, addr)));
+    all.map(|(name, addr)| (name.as_bytes(), addr.as_bytes()))
+}
+
+fn addr_in<'a>(state: &'a State, name: &[u8]) -> Option<&'a [u8]> {
+    Some(NodeStatus::of(state, Name::new(name).ok()?)?.addr().as_bytes())
 }
 
 #[cfg(test)]

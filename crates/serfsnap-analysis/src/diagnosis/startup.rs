@@ -75,11 +75,6 @@ impl Startup {
         }
     }
 
-    /// Returns whether this is the owner, if the owner is known.
-    pub(crate) fn is_owner(&self, name: Name<'_>) -> bool {
-        self.knows_owner() && self.owner.name == name.as_bytes()
-    }
-
     /// Returns whether the owner is known.
     pub fn knows_owner(&self) -> bool {
         self.owner.is_known()
