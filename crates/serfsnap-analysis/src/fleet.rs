@@ -5,10 +5,10 @@
 //! | module | step |
 //! |---|---|
 //! | `paths`, `read` | find the files, and read them in parallel; `nodes` numbers the nodes in them |
-//! | `agents` | decide who the agent of each file is |
+//! | `agents`, `advertised` | decide who the agent of each file is, and which agents share an address |
 //! | `pools` | group the agents by pool |
 //! | `comparison` | run the next four steps for one pool |
-//! | `contacts`, `graph` | draw an edge from each agent to those that it would dial, and find the islands |
+//! | `places`, `contacts`, `graph` | draw an edge from each agent to those that it would dial, and find the islands |
 //! | `safety` | decide whether the islands may be connected |
 //! | `hints` | find the addresses that would connect the islands, and a start order |
 //! | `faults`, `findings` | say what else is wrong |
@@ -25,6 +25,7 @@
 //! | fault | something that harms the cluster whatever the verdict is, such as a poisoned clock; it needs action |
 //! | finding | a remark about a given file, such as that it is unreadable or that its agent left |
 
+mod advertised;
 mod agents;
 pub mod comparison;
 mod contacts;
@@ -35,6 +36,7 @@ mod hints;
 pub mod json;
 pub mod nodes;
 mod paths;
+mod places;
 mod pools;
 mod read;
 mod safety;
@@ -50,6 +52,7 @@ pub use self::sentences::{
     verdict,
 };
 
+use std::collections::HashSet;
 use std::ffi::OsString;
 
 use agent_client::gossip::Client;
@@ -106,8 +109,8 @@ impl Fleet {
         let answers = client.map(|client| probe_peers(client, &agents, nodes));
         let mut pools = Vec::new();
         for (pool, agents) in group(agents, nodes) {
-            let of_pool =
-                |finding: &mut Finding| agents.iter().any(|agent| agent.path == finding.path);
+            let paths: HashSet<_> = agents.iter().map(|agent| &agent.path).collect();
+            let of_pool = |finding: &mut Finding| paths.contains(&finding.path);
             let own = findings.extract_if(.., of_pool).collect();
             pools.push(Comparison::new(pool, agents, nodes, assumptions, own, answers.as_ref()));
         }

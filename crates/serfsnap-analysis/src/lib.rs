@@ -30,5 +30,6 @@
 pub mod departures;
 pub mod diagnosis;
 pub mod fleet;
+pub mod parallel;
 pub mod recovery;
 pub mod state;

@@ -17,7 +17,7 @@ use crate::diagnosis::owner::words::parts;
 pub(crate) use self::by::By;
 pub(crate) use self::members::Members;
 pub use self::members::States;
-pub(crate) use self::words::Words;
+pub(crate) use self::words::{Key, Words, node_key};
 pub use self::words::{Shared, SharedByPool, is_same_node};
 
 /// A name and an address.

@@ -3,11 +3,9 @@
 mod reply;
 
 use std::collections::{HashMap, HashSet};
+use std::io;
 use std::net::{SocketAddr, TcpStream};
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
-use std::{io, thread};
 
 use agent_client::gossip::Client;
 use serfsnap_files::address::host_and_port;
@@ -19,6 +17,7 @@ use snapshot_format::Addr;
 
 use crate::diagnosis::known::Replaced;
 use crate::diagnosis::probe::reply::Reply;
+use crate::parallel;
 
 /// The time limit for each connection, and for each lookup of a host name.
 const TIMEOUT: Duration = Duration::from_secs(1);
@@ -56,19 +55,8 @@ pub fn probe<'a>(client: &Client, addrs: impl IntoIterator<Item = Addr<'a>>) -> 
 fn ask_all<'a>(client: &Client, addrs: impl IntoIterator<Item = Addr<'a>>) -> Answers {
     let addrs: HashSet<_> = addrs.into_iter().collect();
     let addrs: Vec<_> = addrs.into_iter().collect();
-    let (next, answers) = (AtomicUsize::new(0), Mutex::new(HashMap::new()));
-    thread::scope(|scope| {
-        for _ in 0..addrs.len().min(MAX_CONCURRENT) {
-            scope.spawn(|| {
-                while let Some(addr) = addrs.get(next.fetch_add(1, Ordering::Relaxed)) {
-                    let answer = ask(client, *addr);
-                    let mut answers = answers.lock().unwrap_or_else(PoisonError::into_inner);
-                    answers.insert(addr.as_bytes().to_vec(), answer);
-                }
-            });
-        }
-    });
-    Answers(answers.into_inner().unwrap_or_else(PoisonError::into_inner))
+    let answer = |addr: &Addr<'_>| (addr.as_bytes().to_vec(), ask(client, *addr));
+    Answers(parallel::map(&addrs, MAX_CONCURRENT, answer).into_iter().collect())
 }
 
 impl Answers {
@@ -198,6 +186,10 @@ fn ask(client: &Client, addr: Addr<'_>) -> Answer {
     let Some((host, port)) = host_and_port(addr) else { return Answer::Invalid };
     match gossip::resolve(host, port, TIMEOUT) {
         Ok(addrs) if !addrs.is_empty() => connect(client, &addrs),
+        // The lookup has not begun, because its thread could not start.
+        Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+            Answer::Failed(error.to_string())
+        }
         _ => Answer::Unresolved,
     }
 }

@@ -1,20 +1,19 @@
 //! Finds out who the agent of each file is: its name, its address, and whether it is a copy of another.
 //!
-//! One file alone can mislead, so three cases are decided by the other files:
+//! One file alone can mislead, so two cases are decided by the other files:
 //!
 //! - A *recreated* agent came back with a new name at a new address, as a container on its old volume does. It reaches
 //!   no old peer, so its log ends with its own record. In one file, that looks like a node that joined. But gossip
 //!   would have carried a node that joined to the other files.
-//! - Agents that *advertise* the same address are misconfigured, unless one machine has replaced the other.
 //! - *Clones* come from one disk image, which contains the snapshot of an earlier agent. Each continues that file and
 //!   first records itself after the copied lines, so their files are equal up to that line.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::cell::LazyCell;
+use std::cmp::Reverse;
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::mem;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::path::{Path, PathBuf};
 
-use serfsnap_files::address;
 use serfsnap_files::failure::Failure;
 use serfsnap_files::output::escape::{count, shown_name};
 use serfsnap_files::shell::{Command, Sentence};
@@ -24,7 +23,7 @@ use snapshot_engine::{Clocks, Report, Verdict};
 use snapshot_format::{Lines, Record};
 
 use crate::diagnosis::fault::Fault;
-use crate::diagnosis::owner::{By, Node, Owner, SharedByPool, Words};
+use crate::diagnosis::owner::{By, Key, Node, Owner, SharedByPool, Words};
 use crate::diagnosis::pool::Pool;
 use crate::fleet::findings::{Finding, Kind};
 use crate::fleet::nodes::{Ids, Nodes};
@@ -85,6 +84,7 @@ pub(crate) fn agents(
     findings: &mut Vec<Finding>,
 ) -> Vec<Agent> {
     let mut agents = Vec::new();
+    let index = LazyCell::new(|| by_key(nodes));
     for (source, facts) in sources.iter().zip(files) {
         match facts {
             None => {}
@@ -92,31 +92,38 @@ pub(crate) fn agents(
                 let why = failure.to_string();
                 findings.push(Finding::new(Kind::Unreadable, &source.path, None, why));
             }
-            Some(Ok(facts)) => {
-                agents.extend(agent(source, shared, facts, nodes, findings));
+            Some(Ok(mut facts)) => {
+                // A component of the path may name a node that is only in other files.
+                if facts.owner.by > By::Log {
+                    let words = Words::of_path(&source.path, shared.of(&source.path));
+                    let near: BTreeSet<_> =
+                        words.keys().filter_map(|key| index.get(&key)).flatten().collect();
+                    let near = near.into_iter().map(|at| (nodes.name(*at), nodes.addr(*at)));
+                    if let Some((name, by)) = words.find(near, || None) {
+                        (facts.owner.name, facts.owner.by, facts.owner.addr) = (name, by, None);
+                    }
+                }
+                agents.extend(agent(source, facts, findings));
             }
         }
     }
     agents
 }
 
-/// Returns the agent of a file, or `None` if its owner is unknown.
-fn agent(
-    source: &Source,
-    shared: &SharedByPool,
-    facts: Facts,
-    nodes: &Nodes,
-    findings: &mut Vec<Finding>,
-) -> Option<Agent> {
-    let mut owner = facts.owner;
-    // A component of the path may name a node that is only in other files.
-    if owner.by > By::Log {
-        let all = (0..nodes.len()).map(|number| (nodes.name(number), nodes.addr(number)));
-        let words = Words::of_path(&source.path, shared.of(&source.path));
-        if let Some((name, by)) = words.find(all, || None) {
-            (owner.name, owner.by, owner.addr) = (name, by, None);
+/// Returns the numbers of the nodes that a word with each key can match.
+fn by_key(nodes: &Nodes) -> HashMap<Key, Vec<usize>> {
+    let mut index: HashMap<_, Vec<_>> = HashMap::new();
+    for number in 0..nodes.len() {
+        for key in Key::of_node((nodes.name(number), nodes.addr(number))) {
+            index.entry(key).or_default().push(number);
         }
     }
+    index
+}
+
+/// Returns the agent of a file, or `None` if its owner is unknown.
+fn agent(source: &Source, facts: Facts, findings: &mut Vec<Finding>) -> Option<Agent> {
+    let owner = facts.owner;
     let name = owner.is_known().then(|| owner.name.clone());
     if let Some(text) = damage(&facts.report, &source.path) {
         findings.push(Finding::new(Kind::Damaged, &source.path, name.clone(), text));
@@ -175,10 +182,12 @@ pub(crate) fn complete(agents: &mut [Agent], nodes: &Nodes, findings: &mut Vec<F
     agents.sort_by(|a, b| (&a.name, &a.path).cmp(&(&b.name, &b.path)));
     make_names_unique(agents, findings);
     let own: HashSet<_> = agents.iter().filter_map(|agent| agent.addr.clone()).collect();
+    let most_common = LazyCell::new(|| most_common_addrs(nodes, &counts));
     for agent in agents {
         if agent.addr.is_none() {
             let former = agent.former.take().filter(|addr| !own.contains(addr));
-            agent.addr = most_common_addr(&agent.node, nodes, &counts).or(former);
+            agent.addr =
+                most_common.get(agent.node.as_slice()).map(|(_, addr)| addr.to_vec()).or(former);
         }
         if agent.addr.is_none() {
             let why = format!(
@@ -224,13 +233,18 @@ fn counts(agents: &[Agent], nodes: &Nodes) -> Vec<u32> {
     counts
 }
 
-/// Returns the address of a node in most files of the pool; in a tie, the first.
-fn most_common_addr(name: &[u8], nodes: &Nodes, counts: &[u32]) -> Option<Vec<u8>> {
-    let is_there = |number: &usize| counts[*number] > 0 && nodes.name(*number) == name;
-    let same = (0..nodes.len()).filter(is_there);
-    let best =
-        same.max_by_key(|number| (counts[*number], std::cmp::Reverse(nodes.addr(*number))))?;
-    Some(nodes.addr(best).to_vec())
+/// Returns for each name its address in most files of the pool, after their number; in a tie, the first.
+fn most_common_addrs<'a>(
+    nodes: &'a Nodes,
+    counts: &[u32],
+) -> HashMap<&'a [u8], (Reverse<u32>, &'a [u8])> {
+    let mut best = HashMap::new();
+    for (number, count) in counts.iter().enumerate().filter(|(_, count)| **count > 0) {
+        let this = (Reverse(*count), nodes.addr(number));
+        let known = best.entry(nodes.name(number)).or_insert(this);
+        *known = this.min(*known);
+    }
+    best
 }
 
 /// The end of an agent's log.
@@ -317,82 +331,6 @@ pub(crate) fn rename_recreated(
         findings.push(Finding::new(Kind::Renamed, &agent.path, Some(name.clone()), text));
         (agent.name, agent.addr, agent.old_name) = (name, Some(addr), Some(old));
     }
-}
-
-/// An address that agents with different names have as their own.
-pub(crate) struct Advertised<'a> {
-    pub(crate) addr: &'a [u8],
-    /// The different node names, sorted.
-    pub(crate) nodes: Vec<&'a [u8]>,
-    /// The node that has the address now, if the other file is of a machine that it has replaced. Without it, the
-    /// advertise address is wrong.
-    pub(crate) successor: Option<&'a [u8]>,
-}
-
-/// Returns the addresses that several nodes have as their own.
-pub(crate) fn shared_addresses<'a>(agents: &'a [Agent], nodes: &Nodes) -> Vec<Advertised<'a>> {
-    let mut by_addr: BTreeMap<&[u8], BTreeMap<&[u8], &Agent>> = BTreeMap::new();
-    for agent in agents {
-        if let Some(addr) = &agent.addr {
-            by_addr.entry(addr).or_default().insert(&agent.node, agent);
-        }
-    }
-    by_addr.retain(|_, same| same.len() > 1);
-    if by_addr.is_empty() {
-        return Vec::new();
-    }
-    let numbers: Numbers<'_> =
-        (0..nodes.len()).map(|number| ((nodes.name(number), nodes.addr(number)), number)).collect();
-    let advertised = by_addr.into_iter().map(|(addr, same)| {
-        let successor = match same.values().collect::<Vec<_>>()[..] {
-            [one, other] if !is_local(addr) => successor(agents, &numbers, one, other),
-            _ => None,
-        };
-        Advertised { addr, nodes: same.into_keys().collect(), successor }
-    });
-    advertised.collect()
-}
-
-/// The number of each node, by its name and address.
-type Numbers<'a> = HashMap<(&'a [u8], &'a [u8]), usize>;
-
-/// Returns which of two agents at one address has replaced the other, if the files show that.
-///
-/// After a replacement, the cluster has removed the old name, and is in contact with the new one. Two hosts that both
-/// advertise Docker's 172.17.0.1 leave other traces: a file has both names at once, or no peer keeps either.
-fn successor<'a>(
-    agents: &[Agent],
-    numbers: &Numbers<'_>,
-    one: &'a Agent,
-    other: &'a Agent,
-) -> Option<&'a [u8]> {
-    if agents.iter().any(|agent| has_alive(agent, one, numbers) && has_alive(agent, other, numbers))
-    {
-        return None;
-    }
-    let is_member = |agent: &Agent| {
-        let mut elsewhere = agents.iter().filter(|peer| peer.addr != agent.addr);
-        elsewhere.any(|peer| has_alive(peer, agent, numbers) && has_alive(agent, peer, numbers))
-    };
-    match (is_member(one), is_member(other)) {
-        (true, false) => Some(&one.node),
-        (false, true) => Some(&other.node),
-        _ => None,
-    }
-}
-
-/// Returns whether a peer is alive in the file of an agent, at its current address.
-fn has_alive(agent: &Agent, peer: &Agent, numbers: &Numbers<'_>) -> bool {
-    let number =
-        peer.addr.as_deref().and_then(|addr| numbers.get(&(peer.node.as_slice(), addr)).copied());
-    number.is_some_and(|number| agent.alive.has(number))
-}
-
-/// Returns whether every machine takes this address for its own.
-fn is_local(addr: &[u8]) -> bool {
-    const LOCALHOST: [IpAddr; 2] =
-        [IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)];
-    address::ip(addr).is_some_and(|ip| ip.is_unspecified() || LOCALHOST.contains(&ip))
 }
 
 /// The lines before an agent's first record of itself, if they are specific enough to identify a disk image.

@@ -10,11 +10,12 @@ use snapshot_engine::{Clocks, State, Verdict};
 use snapshot_format::{Addr, Name, Record};
 
 use crate::diagnosis::owner::{By, Owner, is_same_node};
-use crate::diagnosis::peers::{Dial, Dialling};
+use crate::diagnosis::peers::Dialling;
 use crate::diagnosis::pool::Pool;
 use crate::fleet::agents::Agent;
-use crate::fleet::graph::{Graph, root};
-use crate::fleet::nodes::{Bits, Ids, NodeInterner, Nodes};
+use crate::fleet::graph::{Graph, root, unite};
+use crate::fleet::nodes::{Ids, NodeInterner, Nodes};
+use crate::fleet::places::Places;
 
 /// The graph, and the addresses that now belong to other agents.
 pub(crate) struct Contacts {
@@ -77,17 +78,16 @@ fn connect(
             Owner { name, by: By::Path, addr, former: None, newcomer: None, is_guess: false };
         let dialling = Dialling::new(reader, &owner, pool);
         for number in alive(agent).iter().chain(agent.failed.iter()) {
-            let found = places.of(number, nodes, &dialling);
+            let Some(place) = places.of(number, &dialling) else { continue };
             // An agent skips itself, by name and by address.
-            if found.iter().any(|other| places.are_same_node(*other, at)) {
-                let is_there =
-                    |other: &u32| is_same_node(nodes.name(number), &agents[*other as usize].node);
-                if !found.iter().any(is_there) {
+            if places.is_own(place, at) {
+                if !place.has_name {
                     aliases.push((at, number));
                 }
                 continue;
             }
-            if !places.renamed.has(number) {
+            let found = places.agents(place);
+            if !place.is_renamed {
                 row.extend_from_slice(found);
                 continue;
             }
@@ -119,63 +119,6 @@ fn connect(
     Contacts { graph: Graph::new(rows), reused, aliases }
 }
 
-/// The agents at the address of each node, computed once per node instead of once per file.
-struct Places<'a> {
-    by_addr: HashMap<&'a [u8], Vec<u32>>,
-    /// The agents at the address of each node; empty for the nodes in `special`.
-    found: Vec<Box<[u32]>>,
-    /// Nodes whose address belongs to an agent with another name.
-    renamed: Bits,
-    /// Nodes that only some kinds of agents can dial, or only after adding a port.
-    special: Bits,
-    /// For each agent, the first agent with the same name: two files of one node are not peers.
-    first: Vec<usize>,
-}
-
-impl<'a> Places<'a> {
-    fn new(agents: &'a [Agent], nodes: &Nodes, reader: Reader) -> Self {
-        let mut by_addr: HashMap<&[u8], Vec<u32>> = HashMap::new();
-        let mut by_name: HashMap<&[u8], usize> = HashMap::new();
-        let mut first = Vec::with_capacity(agents.len());
-        for (at, agent) in (0..).zip(agents) {
-            if let Some(addr) = &agent.addr {
-                by_addr.entry(addr).or_default().push(at);
-            }
-            first.push(*by_name.entry(&agent.node).or_insert(at as usize));
-        }
-        let (mut renamed, mut special) = (Bits::new(nodes.len()), Bits::new(nodes.len()));
-        let mut found = Vec::with_capacity(nodes.len());
-        for number in 0..nodes.len() {
-            let (name, addr) = (nodes.name(number), nodes.addr(number));
-            let there = by_addr.get(addr).map_or(&[][..], Vec::as_slice);
-            if there.iter().any(|at| !is_same_node(name, &agents[*at as usize].node)) {
-                renamed.add(number);
-            }
-            let is_dialable = Addr::new(addr).is_ok_and(|addr| addr.is_dialable());
-            let is_special = !is_dialable || (reader != Reader::Ours && name.contains(&b'/'));
-            if is_special {
-                special.add(number);
-            }
-            found.push(if is_special { Box::default() } else { there.into() });
-        }
-        Self { by_addr, found, renamed, special, first }
-    }
-
-    fn of(&self, number: usize, nodes: &Nodes, dialling: &Dialling<'_>) -> &[u32] {
-        if !self.special.has(number) {
-            return &self.found[number];
-        }
-        match dialling.dial(nodes.name(number), nodes.addr(number)) {
-            Dial::Peer(addr) => self.by_addr.get(&*addr).map_or(&[], Vec::as_slice),
-            _ => &[],
-        }
-    }
-
-    fn are_same_node(&self, one: u32, other: usize) -> bool {
-        self.first[one as usize] == self.first[other]
-    }
-}
-
 /// The clusters that the files show: agents that know each other by name, directly or through others.
 struct Clusters(Vec<usize>);
 
@@ -190,10 +133,12 @@ impl Clusters {
         let mut parents: Vec<usize> = (0..agents.len()).collect();
         for (at, agent) in agents.iter().enumerate() {
             for number in agent.alive.iter().chain(agent.failed.iter()) {
-                for other in by_name.get(nodes.name(number)).into_iter().flatten() {
-                    let (a, b) = (root(&mut parents, at), root(&mut parents, *other));
-                    parents[a.max(b)] = a.min(b);
+                let Some(named) = by_name.get_mut(nodes.name(number)) else { continue };
+                for other in &*named {
+                    unite(&mut parents, at, *other);
                 }
+                // They are in one cluster now, so the first stands for all.
+                named.truncate(1);
             }
         }
         for at in 0..parents.len() {

@@ -15,7 +15,8 @@ use crate::diagnosis::fault::{
 use crate::diagnosis::pool::Pool;
 use crate::diagnosis::probe::{self, Answer, Answers};
 use crate::diagnosis::raft_data::data_directory;
-use crate::fleet::agents::{Advertised, Agent, Image};
+use crate::fleet::advertised::Advertised;
+use crate::fleet::agents::{Agent, Image};
 use crate::fleet::contacts::Reused;
 use crate::fleet::nodes::{Bits, Nodes};
 
@@ -37,6 +38,7 @@ pub(crate) struct Evidence<'a> {
     pub(crate) reused: &'a [Reused],
     /// Pairs of an agent and another node at its address, sorted by agent.
     pub(crate) aliases: &'a [(usize, usize)],
+    /// Sorted by address.
     pub(crate) advertised: &'a [Advertised<'a>],
     /// The pool, which decides the names of settings.
     pub pool: &'a Pool,
@@ -89,7 +91,7 @@ impl Evidence<'_> {
 
     /// Returns whether a node is at an address that several agents advertise. Then it is not outdated.
     fn is_advertised(&self, node: usize) -> bool {
-        self.advertised.iter().any(|advertised| advertised.addr == self.nodes.addr(node))
+        self.advertised.binary_search_by_key(&self.nodes.addr(node), |it| it.addr).is_ok()
     }
 
     fn advertise_address(&self, advertised: &Advertised<'_>) -> Fault {
@@ -356,9 +358,9 @@ pub(crate) fn answered_nodes(
     }
     let names: HashSet<&[u8]> = (0..nodes.len()).map(|number| nodes.name(number)).collect();
     let mut all: Vec<_> = found.into_values().collect();
+    let foreign: HashSet<_> = reused.iter().filter(|it| it.is_foreign).map(|it| it.node).collect();
     for answered in &mut all {
-        let is_reused = |reused: &Reused| reused.node == answered.node && reused.is_foreign;
-        answered.is_foreign = !names.contains(&*answered.now) || reused.iter().any(is_reused);
+        answered.is_foreign = !names.contains(&*answered.now) || foreign.contains(&answered.node);
     }
     all.sort_unstable_by_key(|answered| (nodes.name(answered.node), nodes.addr(answered.node)));
     all

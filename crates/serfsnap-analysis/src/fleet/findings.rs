@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use serfsnap_files::output::escape::{count, listed, shown_name, shown_path};
 use serfsnap_files::shell::Sentence;
 
-use crate::fleet::agents::{Advertised, Agent};
+use crate::fleet::advertised::Advertised;
+use crate::fleet::agents::Agent;
 use crate::fleet::paths::Sources;
 
 /// A problem with a file, or with its place among the others.

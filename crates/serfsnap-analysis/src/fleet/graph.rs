@@ -52,8 +52,7 @@ impl Graph {
         let mut parents: Vec<usize> = (0..self.len()).collect();
         for agent in 0..self.len() {
             for other in self.successors(agent) {
-                let (a, b) = (root(&mut parents, agent), root(&mut parents, other));
-                parents[a.max(b)] = a.min(b);
+                unite(&mut parents, agent, other);
             }
         }
         let mut members: Vec<Vec<usize>> = vec![Vec::new(); self.len()];
@@ -237,6 +236,12 @@ impl<'a> Tarjan<'a> {
         }
         self.islands.push(island);
     }
+}
+
+/// Merges two sets of a union-find forest.
+pub(crate) fn unite(parents: &mut [usize], one: usize, other: usize) {
+    let (one, other) = (root(parents, one), root(parents, other));
+    parents[one.max(other)] = one.min(other);
 }
 
 /// Returns the representative of a set in a union-find forest, and shortens the path to it.

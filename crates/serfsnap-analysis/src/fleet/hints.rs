@@ -2,7 +2,7 @@
 
 use std::cell::LazyCell;
 use std::cmp::Reverse;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use serfsnap_files::failure::Failure;
 use serfsnap_files::snapshot::rules::Rules;
@@ -220,37 +220,54 @@ impl Search<'_> {
     /// rounds: a log may have only an agent that reaches the main sink once its own sink has a hint.
     fn towards_main(&self, graph: &Graph, target: usize, findings: &mut Vec<Finding>) -> Vec<Hint> {
         let members = &self.islands.members;
-        let mut pending: Vec<usize> =
-            self.islands.sinks().filter(|sink| *sink != self.main).collect();
-        pending.sort_by_key(|sink| members[*sink][0]);
-        let agents: Vec<usize> = pending.iter().flat_map(|sink| &members[*sink]).copied().collect();
+        // A sink goes by its first agent.
+        let sinks = self.islands.sinks().filter(|sink| *sink != self.main);
+        let mut pending: BTreeSet<usize> = sinks.map(|sink| members[sink][0]).collect();
+        let sink = |first: usize| self.islands.of[first];
+        let agents: Vec<usize> =
+            pending.iter().flat_map(|first| &members[sink(*first)]).copied().collect();
         let logs = self.read_logs(&agents, findings);
+        let mut restored_by = vec![Vec::new(); self.agents.len()];
+        for (agent, log) in &logs {
+            for peer in log.iter().flat_map(|(_, peers)| peers.iter()) {
+                restored_by[peer].push(members[sink(*agent)][0]);
+            }
+        }
+        let lacks_logs =
+            |first: &usize| !members[sink(*first)].iter().any(|agent| logs.contains_key(agent));
+        let mut without_logs: Vec<usize> = pending.iter().copied().filter(lacks_logs).collect();
         let mut reach = Reach::new(graph, self.islands, self.main);
+        // The sinks that were not tried since an agent in their logs has come to reach the main one.
+        let (mut untried, mut last) = (pending.clone(), 0);
         let mut hints = Vec::new();
-        while !pending.is_empty() {
-            let before = pending.len();
-            pending.retain(|sink| {
-                let Some(hint) = by_revive(&members[*sink], &logs, &reach.reaches_main) else {
-                    return true;
+        while let Some(&first) = pending.first() {
+            let found = if let Some(&next) = untried.range(last..).next().or(untried.first()) {
+                untried.remove(&next);
+                last = next;
+                let hint = by_revive(&members[sink(next)], &logs, &reach.reaches_main);
+                hint.into_iter().collect()
+            } else {
+                // No log has a useful address. A sink whose logs have none at all can only be joined by hand.
+                // The other sinks know only each other. After a join of one, the logs of the rest may help.
+                let joined = if without_logs.is_empty() {
+                    vec![first]
+                } else {
+                    std::mem::take(&mut without_logs)
                 };
+                last = 0;
+                joined
+                    .into_iter()
+                    .map(|agent| Hint { agent, of: target, revive: None })
+                    .collect::<Vec<_>>()
+            };
+            for hint in found {
+                let done = members[sink(hint.agent)][0];
+                pending.remove(&done);
+                untried.remove(&done);
+                let helped =
+                    reach.add(sink(hint.agent)).into_iter().flat_map(|peer| &restored_by[peer]);
+                untried.extend(helped.filter(|first| pending.contains(first)));
                 hints.push(hint);
-                reach.add(*sink);
-                false
-            });
-            if pending.len() < before {
-                continue;
-            }
-            // No log has a useful address. A sink whose logs have none at all can only be joined by hand.
-            let mut joined: Vec<usize> = pending
-                .extract_if(.., |sink| !members[*sink].iter().any(|agent| logs.contains_key(agent)))
-                .collect();
-            // The other sinks know only each other. After a join of one, the logs of the rest may help.
-            if joined.is_empty() {
-                joined.push(pending.remove(0));
-            }
-            for sink in joined {
-                hints.push(Hint { agent: members[sink][0], of: target, revive: None });
-                reach.add(sink);
             }
         }
         hints
@@ -393,12 +410,16 @@ impl<'a> Reach<'a> {
         reach
     }
 
-    fn add(&mut self, island: usize) {
-        let mut next = self.islands.members[island].clone();
-        next.retain(|agent| self.reaches_main.add(*agent));
-        while let Some(agent) = next.pop() {
+    /// Adds an island, and returns the agents that reach the main one only now.
+    fn add(&mut self, island: usize) -> Vec<usize> {
+        let mut added = self.islands.members[island].clone();
+        added.retain(|agent| self.reaches_main.add(*agent));
+        let mut next = 0;
+        while let Some(&agent) = added.get(next) {
             let others = self.reversed.successors(agent);
-            next.extend(others.filter(|other| self.reaches_main.add(*other)));
+            added.extend(others.filter(|other| self.reaches_main.add(*other)));
+            next += 1;
         }
+        added
     }
 }

@@ -225,11 +225,6 @@ impl Bits {
         new
     }
 
-    /// Adds all numbers of another set with the same limit.
-    pub(crate) fn union(&mut self, other: &Self) {
-        self.words.iter_mut().zip(&other.words).for_each(|(word, other)| *word |= other);
-    }
-
     pub fn has(&self, id: usize) -> bool {
         self.words[id / WORD] & (1 << (id % WORD)) != 0
     }

@@ -13,12 +13,12 @@ use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::self_records::LogOwner;
 use serfsnap_files::{address, layout};
 
-use crate::diagnosis::owner::is_same_node;
+use crate::diagnosis::owner::node_key;
 use crate::diagnosis::pool::Pool;
 use crate::diagnosis::raft_data::data_directory;
 use crate::fleet::agents::Agent;
 use crate::fleet::comparison::Comparison;
-use crate::fleet::graph::Graph;
+use crate::fleet::graph::{Graph, root, unite};
 use crate::fleet::nodes::{Bits, Ids, Nodes};
 
 /// Groups agents by pool.
@@ -137,19 +137,19 @@ fn split(
 
 /// Groups agents that share nodes, directly or through others.
 fn connected(agents: Vec<Agent>, nodes: &Nodes) -> Vec<Vec<Agent>> {
-    let mut groups: Vec<(Bits, Vec<Agent>)> = Vec::new();
-    for agent in agents {
-        let known = with(Bits::new(nodes.len()), &agent.alive);
-        let (mut all, mut members) = (known, vec![agent]);
-        let meets = |(bits, _): &mut (Bits, Vec<Agent>)| members[0].alive.first_of(bits).is_some();
-        let met: Vec<_> = groups.extract_if(.., meets).collect();
-        for (bits, group) in met {
-            all.union(&bits);
-            members.extend(group);
+    let mut parents: Vec<usize> = (0..agents.len()).collect();
+    let mut first_with_node = vec![None; nodes.len()];
+    for (at, agent) in agents.iter().enumerate() {
+        for node in agent.alive.iter() {
+            let other = *first_with_node[node].get_or_insert(at);
+            unite(&mut parents, at, other);
         }
-        groups.push((all, members));
     }
-    groups.into_iter().map(|(_, members)| members).collect()
+    let mut groups: BTreeMap<usize, Vec<Agent>> = BTreeMap::new();
+    for (at, agent) in agents.into_iter().enumerate() {
+        groups.entry(root(&mut parents, at)).or_default().push(agent);
+    }
+    groups.into_values().collect()
 }
 
 /// Returns the port of the nodes that these agents know, if there are at least two nodes and all have this port.
@@ -204,7 +204,7 @@ pub(crate) fn start_order(pools: &[Comparison]) -> StartOrder {
 /// Groups the files of each agent: they are in one data directory, or have the same name and host.
 fn group_files(pools: &[Comparison]) -> Vec<Step> {
     let mut by_directory: HashMap<&Path, usize> = HashMap::new();
-    let mut by_host: HashMap<&str, Vec<usize>> = HashMap::new();
+    let mut by_host: HashMap<(&str, Vec<u8>), Vec<usize>> = HashMap::new();
     let mut steps: Vec<Step> = Vec::new();
     for (pool, comparison) in pools.iter().enumerate() {
         for agent in &comparison.order {
@@ -212,18 +212,12 @@ fn group_files(pools: &[Comparison]) -> Vec<Step> {
             let directory = owner.path.parent().filter(|_| is_in_data_directory(owner));
             // The ports differ between the pools.
             let host = owner.addr.as_deref().and_then(address::host);
+            let host = host.map(|host| (host, node_key(&owner.node)));
             let is_free =
                 |step: &usize| steps[*step].places.iter().all(|(other, _)| *other != pool);
-            let is_same = |step: &usize| {
-                let (pool, agent) = steps[*step].places[0];
-                is_same_node(&pools[pool].agents[agent].node, &owner.node)
-            };
             let same_directory =
                 directory.and_then(|directory| by_directory.get(directory).copied());
-            let same_host = || {
-                let found = by_host.get(host?)?.iter().copied();
-                found.into_iter().find(|step| is_free(step) && is_same(step))
-            };
+            let same_host = || by_host.get(host.as_ref()?)?.iter().copied().find(is_free);
             let step = same_directory.filter(is_free).or_else(same_host).unwrap_or_else(|| {
                 steps.push(Step { places: Vec::new() });
                 steps.len() - 1

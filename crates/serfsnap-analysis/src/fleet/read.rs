@@ -4,7 +4,6 @@
 
 use std::num::NonZero;
 use std::path::Path;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 
@@ -25,6 +24,7 @@ use crate::diagnosis::{misread, startup};
 use crate::fleet::agents::{HEAD, Image};
 use crate::fleet::nodes::{Ids, NodeInterner, Nodes};
 use crate::fleet::paths::Source;
+use crate::parallel;
 
 /// Maximum number of threads; more would not make the disks faster.
 const MAX_READERS: usize = 8;
@@ -87,29 +87,8 @@ pub(crate) fn map_in_parallel<T: Sync, R: Send>(
     if !allows_threads() {
         return items.iter().map(work).collect();
     }
-    let next = AtomicUsize::new(0);
-    let worker = || {
-        let mut done = Vec::new();
-        while let Some((at, item)) = {
-            let at = next.fetch_add(1, Ordering::Relaxed);
-            items.get(at).map(|item| (at, item))
-        } {
-            done.push((at, work(item)));
-        }
-        done
-    };
-    let workers = thread::available_parallelism().map_or(1, NonZero::get);
-    let workers = workers.min(MAX_READERS).min(items.len());
-    let mut done = thread::scope(|scope| {
-        let workers: Vec<_> = (0..workers).map(|_| scope.spawn(worker)).collect();
-        let join = |worker: thread::ScopedJoinHandle<'_, Vec<(usize, R)>>| match worker.join() {
-            Ok(done) => done,
-            Err(panic) => std::panic::resume_unwind(panic),
-        };
-        workers.into_iter().flat_map(join).collect::<Vec<_>>()
-    });
-    done.sort_unstable_by_key(|(at, _)| *at);
-    done.into_iter().map(|(_, result)| result).collect()
+    let cores = thread::available_parallelism().map_or(1, NonZero::get);
+    parallel::map(items, cores.min(MAX_READERS), work)
 }
 
 fn read_one(

@@ -17,7 +17,8 @@ use serfsnap_files::{archive, tree};
 
 use crate::diagnosis::pool::Pool;
 use crate::diagnosis::raft_data::{data_directory, doctor_command, is_of_client};
-use crate::fleet::agents::{Advertised, Agent};
+use crate::fleet::advertised::Advertised;
+use crate::fleet::agents::Agent;
 use crate::fleet::graph::Islands;
 use crate::fleet::nodes::{Bits, Nodes};
 use crate::fleet::pools::area;

@@ -97,6 +97,25 @@ struct Word<'a> {
     ip: Option<IpAddr>,
 }
 
+/// What a word shares with each node that it matches, for an index of many nodes.
+#[derive(PartialEq, Eq, Hash)]
+pub(crate) enum Key {
+    Name(Vec<u8>),
+    Ip(IpAddr),
+}
+
+impl Key {
+    pub(crate) fn of_node((name, addr): Member<'_>) -> impl Iterator<Item = Self> + use<> {
+        Self::both(name, address::ip(addr))
+    }
+
+    fn both(name: &[u8], ip: Option<IpAddr>) -> impl Iterator<Item = Self> + use<> {
+        // The first label of an IP address is that of its whole network, so a word with one would find too many nodes.
+        let name = self::ip(name).map_or_else(|| Self::Name(node_key(name)), Self::Ip);
+        [name].into_iter().chain(ip.map(Self::Ip))
+    }
+}
+
 /// How a word matches a node, the best match first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Match {
@@ -179,6 +198,11 @@ impl<'a> Words<'a> {
         Some((name.to_vec(), if how == Match::Address { By::Address } else { By::Path }))
     }
 
+    /// Returns the keys of all nodes that a word can match.
+    pub(crate) fn keys(&self) -> impl Iterator<Item = Key> {
+        self.all.iter().flat_map(|word| Key::both(word.text, word.ip))
+    }
+
     fn rank(&self, name: &[u8], addr: &[u8]) -> Option<(Match, usize)> {
         if !self.has_ip && !self.first[usize::from(*name.first()?)] {
             return None;
@@ -216,6 +240,11 @@ impl Word<'_> {
 /// Returns whether two names belong to one node, without letter case and suffixes: `srv1` and `SRV1.dc1`.
 pub fn is_same_node(one: &[u8], other: &[u8]) -> bool {
     one == other || label(one).eq_ignore_ascii_case(label(other))
+}
+
+/// Returns what two names share if [`is_same_node`] holds for them.
+pub(crate) fn node_key(name: &[u8]) -> Vec<u8> {
+    label(name).to_ascii_lowercase()
 }
 
 /// Returns the first label of a domain name.

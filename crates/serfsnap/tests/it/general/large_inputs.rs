@@ -106,6 +106,24 @@ fn a_fleet_that_knows_many_nodes_at_one_address() {
     assert_eq!(troubles[0]["kind"], "same-address");
 }
 
+#[test]
+fn many_agents_that_advertise_one_address() {
+    let directory = tempfile::tempdir().unwrap();
+    let line = |number| match number % 2 {
+        0 => format!("alive: {} 172.17.0.2:8301\n", name(number)),
+        _ => format!("alive: {} {}:8301\n", name(number), ip(10, number)),
+    };
+    for number in 0..2000 {
+        let path = directory.path().join(format!("{}.snap", name(number)));
+        fs::write(path, [number, 0, 1, 2].map(line).concat()).unwrap();
+    }
+    let output = serfsnap().args(["fleet", "--json"]).arg(directory.path()).output().unwrap();
+    assert_code(&output, 1);
+    let fleet: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!(fleet["troubles"][0]["kind"], "advertise-address");
+    assert_eq!(fleet["hints"], serde_json::json!([]));
+}
+
 /// A file of this size is read and diagnosed on two threads, but not under a limit of memory.
 #[test]
 fn inspect_of_a_large_file_is_the_same_on_one_thread() {

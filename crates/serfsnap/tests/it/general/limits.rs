@@ -43,7 +43,12 @@ fn endless_lists_are_refused() {
 #[test]
 fn endless_events_and_snapshots_are_refused() {
     check(256, "true", "record file < /dev/zero", "line 1 has more than 512 MiB");
-    check(256, "true", "record --members /dev/zero file", "line 1 has more than 512 MiB");
+    check(
+        256,
+        "true",
+        "record --members /dev/zero file",
+        "/dev/zero: line 1 has more than 512 MiB",
+    );
     check(96, "true", "follow - < /dev/zero", "line 1 has more than 512 MiB");
     check(96, "true", "inspect /dev/zero", "more than 1024 MiB");
     check(96, "true", "import - < /dev/zero", "more than 1024 MiB");
@@ -60,6 +65,19 @@ fn input_that_fits_into_memory_is_read() {
     let script = format!("{nodes} && ulimit -v 114688 && {program} diff large large");
     let output = run_with_input(command("sh").args(["-c", &script]).current_dir(&directory), b"");
     assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
+}
+
+#[test]
+fn fleet_works_if_no_thread_can_start() {
+    let directory = tempfile::tempdir().unwrap();
+    let [a, b] = ["alive: a 10.0.0.1:1\n", "alive: b 10.0.0.2:1\n"];
+    fs::write(directory.path().join("a"), [a, b].concat()).unwrap();
+    fs::write(directory.path().join("b"), [b, a].concat()).unwrap();
+    let mut fleet = crate::common::serfsnap();
+    // No system has room for such a stack.
+    fleet.arg("fleet").arg(directory.path()).env("RUST_MIN_STACK", (1_u64 << 60).to_string());
+    let output = fleet.output().unwrap();
+    assert_eq!((output.status.code(), stderr(&output)), (Some(0), String::new()));
 }
 
 #[test]
