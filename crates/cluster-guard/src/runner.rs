@@ -244,11 +244,14 @@ fn ask_servers(agents: &impl Agents, servers: &[SocketAddr]) -> Vec<(Report, Opt
         Some((report, index))
     };
     thread::scope(|scope| {
-        let calls: Vec<_> = servers.iter().map(|addr| scope.spawn(|| ask(*addr))).collect();
-        calls
-            .into_iter()
-            .filter_map(|call| call.join().unwrap_or_else(|panic| resume_unwind(panic)))
-            .collect()
+        let start = |addr| thread::Builder::new().spawn_scoped(scope, move || ask(addr));
+        let calls: Vec<_> = servers.iter().map(|addr| (*addr, start(*addr))).collect();
+        let answer = |(addr, call): (_, Result<thread::ScopedJoinHandle<'_, _>, _>)| match call {
+            Ok(call) => call.join().unwrap_or_else(|panic| resume_unwind(panic)),
+            // A server that was not asked would count as dead.
+            Err(_) => ask(addr),
+        };
+        calls.into_iter().filter_map(answer).collect()
     })
 }
 

@@ -41,6 +41,9 @@ pub fn keyring(path: &OsStr) -> Result<Keyring, Failure> {
 
 /// Returns the IP addresses of a host, each with the port.
 pub fn resolve(host: &str, port: u16, timeout: Duration) -> io::Result<Vec<SocketAddr>> {
+    if let Ok(ip) = host.parse() {
+        return Ok(vec![SocketAddr::new(ip, port)]);
+    }
     let host = host.to_owned();
     look_up(timeout, move || (&*host, port).to_socket_addrs().map(Iterator::collect))
 }
@@ -58,11 +61,16 @@ fn look_up(
         return Err(io::Error::other("the resolver does not answer"));
     }
     let (sender, receiver) = mpsc::channel();
-    thread::spawn(move || {
+    let started = thread::Builder::new().spawn(move || {
         // After a timeout, there is no receiver.
         let _ = sender.send(lookup());
         WAITING.fetch_sub(1, Ordering::Relaxed);
     });
+    if let Err(error) = started {
+        WAITING.fetch_sub(1, Ordering::Relaxed);
+        let why = format!("cannot start a thread for the lookup: {error}");
+        return Err(io::Error::new(io::ErrorKind::WouldBlock, why));
+    }
     receiver.recv_timeout(timeout).unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
 }
 

@@ -11,6 +11,7 @@ use crate::failure::Failure;
 use crate::layout;
 use crate::snapshot::input::not_open;
 use crate::system::files::is_read_only;
+use crate::walk::MAX_ENTRIES;
 
 /// The files of the archives that have been loaded.
 struct Packed;
@@ -68,7 +69,13 @@ pub fn read_only_folder(directory: &Path) -> Result<Option<&'static str>, Failur
 
 /// Returns the paths in a folder, sorted by name.
 pub fn entries(folder: &Path) -> io::Result<Vec<PathBuf>> {
-    let mut entries = of(folder).list(folder, usize::MAX)?;
+    let mut entries = of(folder).list(folder, MAX_ENTRIES + 1)?;
+    if entries.len() > MAX_ENTRIES {
+        let why = format!(
+            "it has more than {MAX_ENTRIES} files and folders; name the data directories or snapshots"
+        );
+        return Err(io::Error::other(why));
+    }
     entries.sort_unstable_by(|one, other| one.file_name().cmp(&other.file_name()));
     Ok(entries)
 }

@@ -4,7 +4,6 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::mpsc::{self, Sender};
-use std::thread;
 use std::time::{Duration, Instant};
 
 use cluster_guard::{Handle, Record, Run, Runner, Settings};
@@ -23,6 +22,7 @@ use crate::journal::Journal;
 use crate::keys::Keys;
 use crate::metrics::Metrics;
 use crate::store::Store;
+use crate::sync::start_thread;
 use crate::{check, first_record, forget};
 
 /// What a guard is told to do. `serfsnap help guard` describes the flag of each field.
@@ -83,7 +83,7 @@ pub fn run(options: &Options) -> Outcome {
     store.claim(pool, &info)?;
     if !options.once {
         let agent = Arc::clone(&agent);
-        thread::spawn(move || check::repeat(&agent, &requests));
+        start_thread(move || check::repeat(&agent, &requests))?;
     }
     options.guard(&agent, &info, store, signals, check)
 }
@@ -161,9 +161,9 @@ impl Options {
         if has_left && !info.gossip.rejoin_after_leave {
             handle.agent_leaves();
         }
-        stop_at_signal(signals, handle.clone());
+        stop_at_signal(signals, handle.clone())?;
         if let Api::Serf(serf) = &agent.api {
-            serf.follow(info.name.clone(), handle.clone());
+            serf.follow(info.name.clone(), handle.clone())?;
         }
         let mut journal = Journal::new(store, Arc::clone(agent), self.trusts(), self.once);
         runner.run(Host::new(Arc::clone(agent), handle, check), &mut journal);
@@ -176,12 +176,12 @@ impl Options {
     }
 }
 
-fn stop_at_signal(signals: Signals, guard: Handle) {
-    thread::spawn(move || {
+fn stop_at_signal(signals: Signals, guard: Handle) -> Result<(), Failure> {
+    start_thread(move || {
         // An error ends the guard, too, because it could not be stopped any more.
         if let Err(error) = signals.wait(None, None) {
             print_error(&format_args!("cannot wait for signals, so the guard ends: {error}"));
         }
         guard.stop();
-    });
+    })
 }

@@ -11,7 +11,7 @@ use cluster_guard::Handle;
 use serfsnap_files::failure::{Cause, Failure};
 
 use super::agent_info::AgentInfo;
-use super::sync::lock;
+use super::sync::{lock, start_thread};
 
 /// Time limit for an answer.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -71,10 +71,10 @@ impl Serf {
     }
 
     /// Updates the members from now on, and tells the guard about each change.
-    pub(crate) fn follow(&self, own: Vec<u8>, guard: Handle) {
+    pub(crate) fn follow(&self, own: Vec<u8>, guard: Handle) -> Result<(), Failure> {
         let (members, pruned) = (Arc::clone(&self.members), Arc::clone(&self.pruned));
         let (addr, key) = (self.addr.clone(), self.key.clone());
-        thread::spawn(move || {
+        start_thread(move || {
             let mut follower = Follower { own, members, reaped: Vec::new(), pruned, guard };
             let mut wait = RETRY.0;
             loop {
@@ -89,7 +89,7 @@ impl Serf {
                 thread::sleep(wait);
                 wait = (wait * 2).min(RETRY.1);
             }
-        });
+        })
     }
 }
 

@@ -80,7 +80,7 @@ pub enum KeyringError {
     #[error("cannot read the keyring: {0}")]
     Io(io::Error),
     /// The file is longer than 64 KiB, or it begins like a JSON array and is not one of strings.
-    #[error("not a keyring: expected a JSON array of base64 keys, or one key")]
+    #[error("not a keyring: expected a JSON array of base64 keys, or one key, within 64 KiB")]
     NotAKeyring,
     /// There are no keys.
     #[error("the keyring has no keys")]

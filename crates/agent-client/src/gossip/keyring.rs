@@ -118,8 +118,18 @@ mod tests {
             ("[]", Err("the keyring has no keys")),
             ("[\"AAAA\"]", Err("key 1 is not 16, 24 or 32 bytes in base64")),
             ("{}", Err("key 1 is not 16, 24 or 32 bytes in base64")),
-            ("[1]", Err("not a keyring: expected a JSON array of base64 keys, or one key")),
-            (&long, Err("not a keyring: expected a JSON array of base64 keys, or one key")),
+            (
+                "[1]",
+                Err(
+                    "not a keyring: expected a JSON array of base64 keys, or one key, within 64 KiB",
+                ),
+            ),
+            (
+                &long,
+                Err(
+                    "not a keyring: expected a JSON array of base64 keys, or one key, within 64 KiB",
+                ),
+            ),
         ] {
             fs::write(&path, text).unwrap();
             let found = Keyring::read_file(&path).map(|keyring| keyring.keys().len());

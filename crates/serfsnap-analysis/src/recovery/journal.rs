@@ -13,6 +13,9 @@ use serfsnap_files::tree;
 use super::LongLists;
 use super::old_facts::OldFacts;
 
+/// The maximum size of a journal, which is eight times that of the largest facts that `doctor` reads.
+const MAX_BYTES: u64 = 256 << 20;
+
 /// The newest recovery of a directory.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Journal {
@@ -56,6 +59,10 @@ impl Journal {
         };
         let journals = folders.iter().map(|folder| folder.join(JOURNAL));
         let Some(path) = journals.filter(|path| tree::is_file(path)).max() else { return Ok(None) };
+        if tree::size_bytes(&path) > MAX_BYTES {
+            let why = format!("it has more than {} MiB; restore it from a backup", MAX_BYTES >> 20);
+            return Err(failed(&path, why.into()));
+        }
         let file = tree::open(&path).map_err(|error| failed(&path, error.into()))?;
         let journal: Self = serde_json::from_reader(io::BufReader::new(file))
             .map_err(|error| failed(&path, error.into()))?;

@@ -1,11 +1,10 @@
 //! Asks the agents, and explains why one did not return its members.
 
 use std::net::SocketAddr;
-use std::panic::resume_unwind;
-use std::thread;
 use std::time::{Duration, Instant};
 
 use agent_client::gossip::{Cause, Client, Member};
+use serfsnap_analysis::parallel;
 
 use super::address::Address;
 
@@ -32,19 +31,7 @@ pub(super) struct Answer<'a> {
 impl Request {
     /// Asks all agents, and returns their answers in the same order.
     pub(super) fn send_all<'a>(&self, agents: &'a [Address]) -> Vec<Answer<'a>> {
-        let mut answers = Vec::with_capacity(agents.len());
-        for agents in agents.chunks(AT_ONCE) {
-            thread::scope(|scope| {
-                let ask = |agent| scope.spawn(move || self.send(agent));
-                let threads: Vec<_> = agents.iter().map(ask).collect();
-                answers.extend(
-                    threads
-                        .into_iter()
-                        .map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic))),
-                );
-            });
-        }
-        answers
+        parallel::map(agents, AT_ONCE, |agent| self.send(agent))
     }
 
     fn send<'a>(&self, agent: &'a Address) -> Answer<'a> {
