@@ -241,9 +241,7 @@ impl fmt::Display for Reason {
                 "{} is no longer a Raft peer, so it may have been reused or have other data; only its own guard brings it back, and if a recovery has left it out, first move its raft and node-id away",
                 Shown(server)
             ),
-            Self::CannotReturn => f.write_str(
-                "this server is no longer a Raft peer, and since it was one, it may have lost its log, its snapshot or the record of its guard, or applied a peers.json",
-            ),
+            Self::CannotReturn => f.write_str("this server is no longer a Raft peer, and since it was one, it may have lost its log, its snapshot or the record of its guard, or applied a peers.json"),
             Self::MayHaveGone { server } => write!(
                 f,
                 "{} is no longer a Raft peer, and may have become a cluster of its own with the nodes that see no server; if it is gone for good, let the guard forget it",

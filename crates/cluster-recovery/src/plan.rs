@@ -59,6 +59,7 @@ use crate::log::{Position, Server, Store};
 /// What is wrong with a cluster, and how to bring it back. Agents are numbered in the order of the given facts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "each answers another question of the caller")]
 pub struct Plan {
     /// A hash of the facts and the steps, which is equal on all machines that have the same plan.
     pub id: String,

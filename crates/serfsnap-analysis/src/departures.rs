@@ -218,14 +218,12 @@ impl Known {
             return;
         }
         let bytes = name.as_bytes();
-        match self.nodes.get_mut(bytes) {
-            Some(Departure { how: how @ (How::Left | How::Gone | How::Down), .. }) => {
-                *how = How::Down
-            }
-            _ => {
-                let addr = addr.as_bytes().into();
-                self.remember(bytes, Departure { addr, line, how: How::Failed });
-            }
+        let known = self.nodes.get_mut(bytes).map(|departure| &mut departure.how);
+        if let Some(how @ (How::Left | How::Gone | How::Down)) = known {
+            *how = How::Down;
+        } else {
+            let addr = addr.as_bytes().into();
+            self.remember(bytes, Departure { addr, line, how: How::Failed });
         }
     }
 

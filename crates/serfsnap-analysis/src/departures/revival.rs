@@ -98,7 +98,8 @@ impl<'a> Revival<'a> {
             // The address in the `#@failed` line is newer.
             let failed_at = state.failure_of(name).map(|(addr, _)| addr);
             let addrs = || [failed_at, departure.addr()].into_iter().flatten();
-            let is_chosen = addrs().fold(false, |was, addr| choice.find(name, addr) || was);
+            // `find` marks what it has found, so it must see both addresses.
+            let is_chosen = addrs().filter(|addr| choice.find(name, *addr)).count() > 0;
             if departure.line < self.since_line && !is_chosen {
                 continue;
             }

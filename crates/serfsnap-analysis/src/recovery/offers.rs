@@ -230,7 +230,7 @@ fn answers(flags: &Flags, plan: &Plan) -> Vec<Answer> {
         let go_back = |fallback: &Fallback| {
             // Beside intact logs, the operator should first see the plan.
             answer(&way_back(fallback), plan.give_up.is_none(), &|options| {
-                options.back_to = Some(fallback.at.index)
+                options.back_to = Some(fallback.at.index);
             })
         };
         let give_up = |GiveUp { condition, index, .. }: &GiveUp| {

@@ -178,7 +178,7 @@ fn chosen<'a>(text: &'a [u8], original: &Original) -> Result<Chosen<'a>, String>
         return Ok(Chosen { name, addr: None });
     }
     let mut parts = text.rsplitn(2, |byte| *byte == b'=');
-    let addr = parts.next().and_then(|addr| Addr::new(addr).ok()).filter(|addr| addr.is_dialable());
+    let addr = parts.next().and_then(|addr| Addr::new(addr).ok()).filter(Addr::is_dialable);
     let name = parts.next().and_then(|name| Name::new(name).ok());
     let (Some(name), Some(_)) = (name, addr) else {
         return Err(format!(

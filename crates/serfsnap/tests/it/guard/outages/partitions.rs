@@ -136,8 +136,8 @@ fn forget_each_other(site: &mut Site, sides: [&[&str]; 2], hours: u64) {
     let guards = site.guard_names();
     for name in &guards {
         site.wait_for_metric(name, "missing", |missing| missing > 0);
-        let side = sides.iter().find(|side| side.contains(&name.as_str())).unwrap();
-        site.wait_for_metric(name, "members", |members| members == side.len() as u64);
+        let own = sides.iter().find(|side| side.contains(&name.as_str())).unwrap();
+        site.wait_for_metric(name, "members", |members| members == own.len() as u64);
     }
     let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
     fs::write(site.cluster.root().join("clock"), ".".repeat(hours.try_into().unwrap())).unwrap();

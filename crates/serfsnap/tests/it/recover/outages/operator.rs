@@ -19,6 +19,7 @@ use crate::common::stderr;
 pub(super) const GIVE_UP: &str = "--give-up-snapshot=";
 
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a habit or a decision of its own")]
 pub(super) struct Operator {
     gives_any_order: bool,
     gives_config: bool,
@@ -234,8 +235,8 @@ impl Operator {
         if let Some(answer) = self.answer_about_moves(site, plan) {
             return Some(answer);
         }
-        let side = choose_side(site, plan).filter(|_| !self.lacks_config(plan));
-        if let Some(side) = side.filter(|side| self.lacks(side)) {
+        let chosen = choose_side(site, plan).filter(|_| !self.lacks_config(plan));
+        if let Some(side) = chosen.filter(|side| self.lacks(side)) {
             self.kept = Some(list(&side["keep"]).map(agent).collect());
             self.lost.extend(list(&side["lost"]).map(|word| text(word).to_owned()));
             self.back_to = side["back_to"].as_u64().or(self.back_to);
