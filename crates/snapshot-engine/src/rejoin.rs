@@ -286,8 +286,7 @@ impl Rejoin {
         let index = self.targets.add(Target::new(Arc::default(), addr, Group::Seed));
         self.seeds.insert(addr.into(), index);
         self.enter(index, Phase::Due(self.start));
-        let is_there = |target: &Target| target.phase == Phase::Found && *target.addr == *addr;
-        if self.is_own_address(addr) || self.targets.iter().any(is_there) {
+        if self.is_own_address(addr) || self.targets.has_member_at(addr) {
             self.handle_member_at(addr);
         }
     }
@@ -462,9 +461,7 @@ impl Rejoin {
     /// Returns the number of nodes that are still to be found, without the seeds.
     #[must_use]
     pub fn remaining(&self) -> usize {
-        let is_open =
-            |index: &usize| matches!(self.targets[*index].phase, Phase::Due(_) | Phase::InProgress);
-        self.targets.open() - self.seeds.values().copied().filter(is_open).count()
+        self.targets.open() - self.targets.open_seeds()
     }
 
     fn add_node(&mut self, name: &[u8], addr: &[u8]) -> usize {
@@ -589,9 +586,12 @@ impl Rejoin {
     fn meet(&mut self, name: &[u8]) {
         self.evidence = Evidence::Members;
         self.acquaintance.meet(name);
+        if !self.is_connected() {
+            return;
+        }
         for index in self.seeds.values().copied().collect::<Vec<_>>() {
             let Target { has_answered, has_member, .. } = self.targets[index];
-            if (has_answered || has_member) && self.is_connected() {
+            if has_answered || has_member {
                 self.enter(index, Phase::Found);
             }
         }

@@ -6,7 +6,9 @@
 //! Only its history suggests that a node is alive, and two rules are needed for that. The order finds the peers if the
 //! workers have all failed just before them. The time finds them if the partition has taken other nodes after them.
 
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
+use core::cmp::Reverse;
 use core::time::Duration;
 
 use super::ranks::TOP;
@@ -42,6 +44,9 @@ pub(super) enum Group {
 
 /// The groups of nodes, in the order of their first attempts.
 const OF_NODES: [Group; 3] = [Group::Latest, Group::Recent, Group::Earlier];
+
+/// The missing nodes of each group in [`OF_NODES`], each with its place in the order of contacts and its index.
+pub(super) type Missing = [BTreeSet<(LastAlive, usize)>; OF_NODES.len()];
 
 /// When a node was last alive, on a clock that runs only while the host has another member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -108,12 +113,16 @@ impl Turns {
     }
 }
 
-/// Returns the index and the new group of each node that must move. `missing` begins with the node that was alive last.
-pub(super) fn regroup(
-    missing: impl Iterator<Item = (LastAlive, usize, Group)> + Clone,
-    newest_failure: Option<LastAlive>,
-) -> Vec<(usize, Group)> {
-    let last_of = |count: usize| missing.clone().nth(count - 1).map(|(at, ..)| at);
+/// Returns the index and the new group of each node that must move.
+///
+/// Apart from the first few nodes, it looks only at those that move, because it runs after each failure of an outage.
+pub(super) fn regroup(missing: &Missing, newest_failure: Option<LastAlive>) -> Vec<(usize, Group)> {
+    let groups = || missing.iter().zip(OF_NODES);
+    let mut first: Vec<_> = groups()
+        .flat_map(|(nodes, old)| nodes.iter().rev().take(RECENT).map(move |&node| (node, old)))
+        .collect();
+    first.sort_unstable_by_key(|&(node, _)| Reverse(node));
+    let last_of = |count: usize| first.get(count - 1).map(|&((at, _), _)| at);
     let (last_of_latest, last_of_recent) = (last_of(LATEST), last_of(RECENT));
     let is_earlier = |at: LastAlive| {
         let before = |newest: LastAlive| u128::from(newest.ms.abs_diff(at.ms));
@@ -127,10 +136,47 @@ pub(super) fn regroup(
         _ if Some(at) < last_of_recent && is_earlier(at) => Group::Earlier,
         _ => Group::Recent,
     };
-    missing
-        .map(|(at, index, old)| (index, old, group_of(at)))
-        // All nodes after one that stays in the last group are in that group, too.
-        .take_while(|&(_, old, new)| old != Group::Earlier || new != Group::Earlier)
-        .filter_map(|(index, old, new)| (old != new).then_some((index, new)))
-        .collect()
+    let moved = |(at, index), old| Some((index, group_of(at))).filter(|&(_, new)| new != old);
+    let mut moves: Vec<_> =
+        first.iter().take(LATEST).filter_map(|&(node, old)| moved(node, old)).collect();
+    let Some(&(bound, _)) = first.get(LATEST - 1) else { return moves };
+    // After these, the groups follow each other in the order of the nodes. So only the two ends of a group can move.
+    for (nodes, old) in groups() {
+        let mut rest = nodes.range(..bound);
+        moves.extend(rest.by_ref().map_while(|&node| moved(node, old)));
+        moves.extend(rest.rev().map_while(|&node| moved(node, old)));
+    }
+    moves
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Checks the sizes of the groups of 100 nodes that have failed at this interval, wherever they were before.
+    fn check(interval_ms: i64, sizes: [usize; 3]) {
+        let expect = OF_NODES.iter().zip(sizes).flat_map(|(group, size)| [*group].repeat(size));
+        let expect: Vec<_> = expect.collect();
+        let at = |index| LastAlive { ms: -interval_ms * i64::try_from(index).unwrap(), order: 0 };
+        for run in 1..=expect.len() {
+            let (mut missing, mut groups) = (Missing::default(), Vec::new());
+            for index in 0..expect.len() {
+                let old = (index / run + run) % OF_NODES.len();
+                missing[old].insert((at(index), index));
+                groups.push(OF_NODES[old]);
+            }
+            for (index, new) in regroup(&missing, Some(at(0))) {
+                assert_ne!(core::mem::replace(&mut groups[index], new), new);
+            }
+            assert_eq!(groups, expect, "runs of {run}");
+        }
+    }
+
+    #[test]
+    fn the_new_groups_do_not_depend_on_the_old_ones() {
+        check(0, [100, 0, 0]);
+        check(1, [4, 96, 0]);
+        check(5_000, [4, 57, 39]);
+        check(100_000, [4, 28, 68]);
+    }
 }

@@ -11,7 +11,7 @@ use core::ops::Index;
 use core::time::Duration;
 
 use super::FIRST_WAIT;
-use super::groups::{Group, LastAlive, regroup};
+use super::groups::{Group, LastAlive, Missing, regroup};
 use crate::Instant;
 
 /// A node or a seed.
@@ -70,11 +70,12 @@ pub(super) struct Targets {
     /// The waiting targets of each [`Group`].
     queues: [BTreeSet<Waiting>; 5],
     /// The nodes that are missing, apart from the unseen ones, and those that have failed.
-    missing: BTreeSet<(LastAlive, usize)>,
+    missing: Missing,
     failed: BTreeSet<(LastAlive, usize)>,
     /// Whether a node has gone missing since the groups were assigned.
     has_new_missing: bool,
     in_progress: usize,
+    open_seeds: usize,
     members: usize,
     /// The members by the hash of their address. It is made when it is first needed, because it slows each join down.
     by_addr: Option<BTreeSet<(u64, usize)>>,
@@ -157,8 +158,7 @@ impl Targets {
         if !take(&mut self.has_new_missing) {
             return;
         }
-        let missing = self.missing.iter().rev().map(|&(at, index)| (at, index, self[index].group));
-        for (index, group) in regroup(missing, self.failed.last().map(|&(at, _)| at)) {
+        for (index, group) in regroup(&self.missing, self.failed.last().map(|&(at, _)| at)) {
             self.change(index, |target| target.group = group);
         }
     }
@@ -169,10 +169,6 @@ impl Targets {
 
     pub(super) const fn len(&self) -> usize {
         self.all.len()
-    }
-
-    pub(super) fn iter(&self) -> impl Iterator<Item = &Target> {
-        self.all.iter()
     }
 
     /// Returns when the first target in the queue of a group is due, and its index.
@@ -190,6 +186,11 @@ impl Targets {
         self.queues.iter().map(BTreeSet::len).sum::<usize>() + self.in_progress
     }
 
+    /// Returns the number of seeds among the [`open`](Self::open) targets.
+    pub(super) const fn open_seeds(&self) -> usize {
+        self.open_seeds
+    }
+
     pub(super) const fn in_progress(&self) -> usize {
         self.in_progress
     }
@@ -200,6 +201,9 @@ impl Targets {
     }
 
     pub(super) fn has_member_at(&mut self, addr: &[u8]) -> bool {
+        if self.members == 0 {
+            return false;
+        }
         let Self { all, by_addr, .. } = self;
         let by_addr = by_addr.get_or_insert_with(|| {
             let members = all.iter().zip(0..).filter(|(target, _)| target.is_member());
@@ -233,6 +237,9 @@ impl Targets {
         if is_unreported {
             count(&mut self.unreported);
         }
+        if group == Group::Seed && matches!(phase, Phase::Due(_) | Phase::InProgress) {
+            count(&mut self.open_seeds);
+        }
         match phase {
             Phase::Due(at) => {
                 set(&mut self.queues[group as usize], (at, Reverse(standing), index), is_listed);
@@ -247,8 +254,8 @@ impl Targets {
             Phase::Found | Phase::Gone | Phase::Resting => {}
         }
         let Some((last_alive, standing)) = last_alive.zip(standing) else { return };
-        if group != Group::Unseen {
-            set(&mut self.missing, (standing, index), is_listed);
+        if let Some(missing) = self.missing.get_mut(group as usize) {
+            set(missing, (standing, index), is_listed);
         }
         if has_failed {
             set(&mut self.failed, (last_alive, index), is_listed);
