@@ -1,5 +1,6 @@
 //! The text format of Prometheus.
 
+use std::collections::BTreeMap;
 use std::fmt::{self, Display, Write};
 
 /// Metrics in the text format of Prometheus. The samples of each are printed together, as that format requires.
@@ -20,8 +21,10 @@ use std::fmt::{self, Display, Write};
 /// ```
 #[derive(Clone, Debug, Default)]
 pub struct MetricsPage {
-    /// The name and the lines of each metric.
-    metrics: Vec<(String, String)>,
+    /// The lines of each metric, in the order of their first samples.
+    metrics: Vec<String>,
+    /// The index of each metric by its name.
+    by_name: BTreeMap<String, usize>,
 }
 
 impl MetricsPage {
@@ -49,18 +52,18 @@ impl MetricsPage {
     }
 
     fn lines(&mut self, name: &str, help: &str, kind: &str) -> &mut String {
-        let at = self.metrics.iter().position(|(known, _)| known == name).unwrap_or_else(|| {
+        let at = *self.by_name.entry(name.to_owned()).or_insert_with(|| {
             let head = format!("# HELP {name} {}\n# TYPE {name} {kind}\n", escaped(help));
-            self.metrics.push((name.to_owned(), head));
+            self.metrics.push(head);
             self.metrics.len() - 1
         });
-        &mut self.metrics[at].1
+        &mut self.metrics[at]
     }
 }
 
 impl Display for MetricsPage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.metrics.iter().try_for_each(|(_, lines)| f.write_str(lines))
+        self.metrics.iter().try_for_each(|lines| f.write_str(lines))
     }
 }
 

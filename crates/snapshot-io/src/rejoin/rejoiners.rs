@@ -35,7 +35,9 @@ impl Rejoiners {
         if list.has_ended {
             rejoiner.cancel();
         }
-        list.all.retain(|rejoiner| rejoiner.strong_count() > 0);
+        if list.all.len() == list.all.capacity() {
+            list.all.retain(|rejoiner| rejoiner.strong_count() > 0);
+        }
         list.all.push(Arc::downgrade(&rejoiner.0));
         self.has_any.store(true, Ordering::Relaxed);
     }
