@@ -121,16 +121,18 @@ impl Replay {
                 self.usual(&mut lines, &mut members, trust);
             }
             let end = (lines.number(), lines.offset());
-            let line = lines.next();
-            if let Some(change) = line.and_then(|line| self.rare(&line, trust)) {
+            let line = lines.next().map(|line| (line, line.record()));
+            if let Some((_, Ok(record))) = &line
+                && let Some(change) = self.rare(record, trust)
+            {
                 self.state.push(&mut members, change);
                 continue;
             }
             self.state.alive.finish(&mut members);
             self.count_usual(end.0 - from, end.1);
-            let Some(line) = line else { return };
+            let Some((line, parsed)) = line else { return };
             before(self, &line);
-            self.line(&line, trust);
+            self.parsed_line(&line, parsed, trust);
             from = lines.number();
         }
     }
@@ -160,9 +162,8 @@ impl Replay {
     }
 
     /// Returns the change that a valid line makes to a member, if it is not a common line.
-    fn rare<'a>(&mut self, line: &Line<'a>, trust: Trust) -> Option<Change<'a>> {
-        let record = line.record().ok().filter(|record| self.is_usual(record, trust))?;
-        let change = self.state.member(&record)?;
+    fn rare<'a>(&mut self, record: &Record<'a>, trust: Trust) -> Option<Change<'a>> {
+        let change = self.state.member(record).filter(|_| self.is_usual(record, trust))?;
         self.report.left &= !matches!(record, Record::Alive { .. });
         Some(change)
     }
@@ -171,7 +172,16 @@ impl Replay {
     ///
     /// Only the first [`MAX_FINDINGS`] findings are kept in the report; all are counted and returned.
     pub fn line(&mut self, line: &Line<'_>, trust: Trust) -> Option<Finding> {
-        let parsed = line.record();
+        self.parsed_line(line, line.record(), trust)
+    }
+
+    #[inline]
+    fn parsed_line<'a>(
+        &mut self,
+        line: &Line<'a>,
+        parsed: Result<Record<'a>, ParseError>,
+        trust: Trust,
+    ) -> Option<Finding> {
         if let Ok(record) = &parsed
             && self.is_usual(record, trust)
         {

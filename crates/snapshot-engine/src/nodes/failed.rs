@@ -3,6 +3,8 @@
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::hash::BuildHasher;
 use core::ops::Bound;
 
 use snapshot_format::{Addr, Name, UnixMillis};
@@ -13,6 +15,7 @@ use crate::Instant;
 pub(crate) struct Failed {
     nodes: BTreeMap<Arc<[u8]>, Last>,
     by_age: BTreeSet<(Failure, Arc<[u8]>)>,
+    filter: Filter,
     max: usize,
     /// The length of all names and addresses.
     text: usize,
@@ -23,6 +26,12 @@ struct Last {
     addr: Box<[u8]>,
     failure: Failure,
 }
+
+/// A bit for the hash of each name that has failed since there was no failed node.
+///
+/// Each join removes its name from the failed nodes, and nearly always finds none. A clear bit shows that without a search.
+#[derive(Clone, Debug)]
+struct Filter(Vec<u64>);
 
 /// The time of a failure. The order is that of the failures, even if the wall clock was set between them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,21 +52,30 @@ pub(crate) struct FailedNode<'a> {
 
 impl Failed {
     pub(crate) const fn new(max: usize) -> Self {
-        Self { nodes: BTreeMap::new(), by_age: BTreeSet::new(), max, text: 0 }
+        Self {
+            nodes: BTreeMap::new(),
+            by_age: BTreeSet::new(),
+            filter: Filter(Vec::new()),
+            max,
+            text: 0,
+        }
     }
 
     /// Inserts or replaces a node. Returns whether that changed anything, and the name of the node that was dropped for
     /// it.
     pub(crate) fn insert(&mut self, node: FailedNode<'_>) -> (bool, Option<Arc<[u8]>>) {
         let (name, addr) = (node.name.as_bytes(), node.addr.as_bytes());
-        if self
-            .nodes
-            .get(name)
-            .is_some_and(|last| last.failure == node.failure && *last.addr == *addr)
-        {
-            return (false, None);
+        if self.filter.may_have(name) {
+            let is_same = |last: &Last| last.failure == node.failure && *last.addr == *addr;
+            if self.nodes.get(name).is_some_and(is_same) {
+                return (false, None);
+            }
+            self.remove_bytes(name);
         }
-        self.remove(node.name);
+        if self.nodes.is_empty() {
+            self.filter.0.clear();
+        }
+        self.filter.add(name);
         let name: Arc<[u8]> = name.into();
         self.text += name.len() + addr.len();
         self.by_age.insert((node.failure, Arc::clone(&name)));
@@ -89,7 +107,7 @@ impl Failed {
     }
 
     pub(crate) fn remove(&mut self, name: Name<'_>) -> bool {
-        self.remove_bytes(name.as_bytes())
+        self.filter.may_have(name.as_bytes()) && self.remove_bytes(name.as_bytes())
     }
 
     /// Removes a node, and returns whether there was one.
@@ -158,6 +176,29 @@ impl Failed {
             .iter()
             .rev()
             .filter_map(|(_, name)| self.nodes.get_key_value(name).and_then(node))
+    }
+}
+
+impl Filter {
+    /// Number of words, which take 4 KiB. With the default maximum of failed nodes, three in four bits stay clear.
+    const WORDS: usize = 512;
+
+    fn add(&mut self, name: &[u8]) {
+        let (word, bit) = Self::place(name);
+        self.0.resize(Self::WORDS, 0);
+        self.0[word] |= bit;
+    }
+
+    fn may_have(&self, name: &[u8]) -> bool {
+        let (word, bit) = Self::place(name);
+        self.0.get(word).is_some_and(|word| word & bit != 0)
+    }
+
+    /// Needs no secret seed, because a collision only costs the search that the filter would have saved.
+    fn place(name: &[u8]) -> (usize, u64) {
+        let [.., bit, low, high] =
+            foldhash::fast::FixedState::default().hash_one(name).to_le_bytes();
+        (usize::from(u16::from_le_bytes([low, high])) % Self::WORDS, 1 << (bit % 64))
     }
 }
 
