@@ -25,6 +25,16 @@ enum Encoding {
     BigEndian,
 }
 
+impl Encoding {
+    const fn of(start: &[u8]) -> Self {
+        match start {
+            [0xff, 0xfe, ..] => Self::LittleEndian,
+            [0xfe, 0xff, ..] => Self::BigEndian,
+            _ => Self::Other,
+        }
+    }
+}
+
 impl<R: Read> FromUtf16<R> {
     /// Wraps a source at its start.
     pub fn new(source: R) -> Self {
@@ -48,23 +58,35 @@ impl<R: Read> FromUtf16<R> {
     }
 
     /// Reads the first bytes through `space` and checks for a mark. An error loses none of them.
-    fn start(&mut self, space: &mut [u8]) -> io::Result<()> {
+    ///
+    /// Returns their number if they can stay in `space`. A copy would cost a usual snapshot a page fault for each 4 KiB.
+    fn start(&mut self, space: &mut [u8]) -> io::Result<Option<usize>> {
         while self.bytes.len() < 2
             && let read @ 1.. = self.source.read(space)?
         {
+            if self.bytes.is_empty() && read >= 2 && Encoding::of(space) == Encoding::Other {
+                self.encoding = Encoding::Other;
+                return Ok(Some(read));
+            }
             self.bytes.extend_from_slice(&space[..read]);
         }
-        self.encoding = match self.bytes[..] {
-            [0xff, 0xfe, ..] => Encoding::LittleEndian,
-            [0xfe, 0xff, ..] => Encoding::BigEndian,
-            _ => Encoding::Other,
-        };
+        self.encoding = Encoding::of(&self.bytes);
         if self.is_utf16() {
             self.decode(false);
         } else {
             self.text = std::mem::take(&mut self.bytes);
         }
-        Ok(())
+        Ok(None)
+    }
+
+    /// Decodes the next bytes of the source, and returns their number.
+    #[cold]
+    fn decode_more(&mut self) -> io::Result<usize> {
+        let mut bytes = [0; 16 * 1024];
+        let read = self.source.read(&mut bytes)?;
+        self.bytes.extend_from_slice(&bytes[..read]);
+        self.decode(read == 0);
+        Ok(read)
     }
 
     /// Decodes all complete characters; at the end of the source, everything.
@@ -101,15 +123,14 @@ impl<R: Read> Read for FromUtf16<R> {
         if self.encoding == Encoding::Other && self.handed_out == self.text.len() {
             return self.source.read(space);
         }
-        if self.encoding == Encoding::Unknown && !space.is_empty() {
-            self.start(space)?;
+        if self.encoding == Encoding::Unknown
+            && !space.is_empty()
+            && let Some(read) = self.start(space)?
+        {
+            return Ok(read);
         }
         while self.is_utf16() && self.handed_out == self.text.len() {
-            let mut bytes = [0; 16 * 1024];
-            let read = self.source.read(&mut bytes)?;
-            self.bytes.extend_from_slice(&bytes[..read]);
-            self.decode(read == 0);
-            if read == 0 && self.text.is_empty() {
+            if self.decode_more()? == 0 && self.text.is_empty() {
                 return Ok(0);
             }
         }

@@ -61,12 +61,13 @@ impl Status {
 /// Opens a file, unless it is a link or special file.
 pub(super) fn open_regular(path: &Path, options: &mut OpenOptions) -> io::Result<File> {
     // The errors for a socket or FIFO (ENXIO) and for a link (ELOOP) are unclear, so the type of the file is checked
-    // after any error.
+    // after any error, unless there is no file.
     let (opened, kind) = match options.custom_flags(CAREFUL).open(path) {
         Ok(file) => {
             let kind = file.metadata()?.file_type();
             (Ok(file), kind)
         }
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Err(error),
         Err(error) => match fs::symlink_metadata(path) {
             Ok(there) => (Err(error), there.file_type()),
             Err(_) => return Err(error),
