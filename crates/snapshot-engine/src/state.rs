@@ -186,6 +186,13 @@ impl State {
         self.failed.len()
     }
 
+    /// Returns the number of nodes that take memory: the alive and failed ones, or those with a `#@seen` line.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn held_nodes(&self) -> usize {
+        self.seen.len().max(self.len() + self.failed_len())
+    }
+
     /// Returns the runs of the last `#@seen` line of each name, by name. Some of these nodes may have gone since.
     ///
     /// They only order the [contacts](Self::rejoin_candidates). Equality, [`records`](Self::records) and serde ignore them.

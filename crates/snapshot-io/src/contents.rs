@@ -1,12 +1,14 @@
 //! Reads the file that `open` finds, and decides whether a rewrite would drop text that it does not understand.
 
-use std::io::{self, Read};
+use std::io;
 
 use snapshot_engine::{FindingKind, Mode, Policy, Replay, Report, State};
 use snapshot_format::{KEYWORDS, Line, Problem, Record, Seal, Trust};
 
-use crate::offline::read_blocks;
-use crate::time;
+use crate::offline::try_read_blocks;
+use crate::size_limit::Limited;
+use crate::storage::StorageFile;
+use crate::{SizeLimit, time};
 
 /// What a file has.
 #[derive(Debug)]
@@ -20,15 +22,20 @@ pub(crate) struct Contents {
 }
 
 impl Contents {
-    pub(crate) fn read(file: impl Read, policy: &Policy) -> io::Result<Self> {
+    pub(crate) fn read(
+        file: Box<dyn StorageFile>,
+        policy: &Policy,
+        limit: SizeLimit,
+    ) -> io::Result<Self> {
         let mut replay = Replay::new(Mode::Hardened, policy, time::seed());
         let (mut has_comment, mut last_seal) = (false, None);
-        let decoder = read_blocks(file, |block| {
+        let decoder = try_read_blocks(Limited::new(file, limit), |block| {
             let seal = if let Trust::Sealed(seal) = block.trust { Some(seal) } else { None };
             last_seal = seal.or(last_seal);
             replay.watch_block(block, &mut |_, line| {
                 has_comment |= seal.is_none() && matches!(line.record(), Ok(Record::Comment(_)));
             });
+            limit.check_state(replay.state())
         })?;
         let (state, report) = replay.finish(decoder.torn());
         // Only records before it show that the last line is torn, and not text without a final newline.

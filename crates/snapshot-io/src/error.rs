@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use snapshot_format::formatting::{pad, pad_with};
 
+use crate::TooLarge;
 use crate::disk::NEXT;
 
 /// Why a snapshot could not be opened. Nothing was changed unless the variant says otherwise.
@@ -51,6 +52,13 @@ pub enum OpenError {
         /// The file.
         path: PathBuf,
     },
+    /// The file is past the [`size_limit`](crate::Options::size_limit). It opens with a higher one.
+    TooLarge {
+        /// The snapshot, or the file of an interrupted compaction if the snapshot is missing.
+        path: PathBuf,
+        /// The limit that it exceeds.
+        limit: TooLarge,
+    },
     /// A call to the operating system failed.
     ///
     /// If a file was to be kept aside or an orphan adopted, it may already have its new name.
@@ -89,6 +97,12 @@ impl fmt::Display for OpenError {
                 "the name of {} leaves no room for the suffix `{NEXT}`: give the file a shorter name",
                 path.display()
             ),
+            Self::TooLarge { path, limit } => write!(
+                f,
+                "cannot open {}: {limit}; raise the option `size_limit`, or shrink the file with \
+                 `serfsnap compact --no-size-limit` or `serfsnap prune --no-size-limit`",
+                path.display()
+            ),
             Self::Io { action, path, source } => {
                 write!(f, "cannot {action} {}: {source}", path.display())
             }
@@ -109,9 +123,9 @@ impl From<OpenError> for io::Error {
     fn from(error: OpenError) -> Self {
         let kind = match &error {
             OpenError::Locked { .. } => io::ErrorKind::ResourceBusy,
-            OpenError::NotASnapshot { .. } | OpenError::ForeignCluster { .. } => {
-                io::ErrorKind::InvalidData
-            }
+            OpenError::NotASnapshot { .. }
+            | OpenError::ForeignCluster { .. }
+            | OpenError::TooLarge { .. } => io::ErrorKind::InvalidData,
             OpenError::MountPoint { .. } | OpenError::NameTooLong { .. } => {
                 io::ErrorKind::InvalidInput
             }

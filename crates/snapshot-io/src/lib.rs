@@ -102,6 +102,7 @@ mod report_queue;
 mod shared;
 #[cfg(feature = "sim")]
 pub mod sim;
+mod size_limit;
 mod slot;
 mod snapshotter;
 mod source_reader;
@@ -125,6 +126,7 @@ pub use metrics::MetricsPage;
 pub use open::Recovery;
 pub use options::{OnForeignCluster, Options};
 pub use rejoin::{Contact, Rejoiner};
+pub use size_limit::{SizeLimit, TooLarge};
 pub use snapshot_engine::{
     Candidate, Cause, Clocks, Coordinate, Dropped, Durability, Event, Finding, FindingKind,
     FoundIdentity, Health, Identity, InvalidEvent, InvalidMember, LamportTime, Member, Membership,

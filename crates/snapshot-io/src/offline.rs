@@ -44,15 +44,36 @@ pub fn read_blocks(from: impl Read, each: impl FnMut(Block<'_>)) -> io::Result<D
     read_in_mode(from, Mode::Hardened, each)
 }
 
+/// Does what [`read_blocks`] does, but stops at the first error of `each`.
+///
+/// # Errors
+/// As [`replay`], and that of `each`.
+pub fn try_read_blocks(
+    from: impl Read,
+    each: impl FnMut(Block<'_>) -> io::Result<()>,
+) -> io::Result<Decoder> {
+    decode(FromUtf16::new(from), each)
+}
+
 fn read_in_mode(
     from: impl Read,
     mode: Mode,
     mut each: impl FnMut(Block<'_>),
 ) -> io::Result<Decoder> {
-    let mut from = match mode {
+    let from = match mode {
         Mode::Hardened => FromUtf16::new(from),
         Mode::Serf => FromUtf16::unconverted(from),
     };
+    decode(from, |block| {
+        each(block);
+        Ok(())
+    })
+}
+
+fn decode(
+    mut from: impl Read,
+    mut each: impl FnMut(Block<'_>) -> io::Result<()>,
+) -> io::Result<Decoder> {
     let mut decoder = Decoder::new();
     let mut interruptions = 0;
     loop {
@@ -69,7 +90,7 @@ fn read_in_mode(
         interruptions = 0;
         decoder.filled(read);
         while let Some(block) = decoder.next_block() {
-            each(block);
+            each(block)?;
         }
         if read == 0 {
             return Ok(decoder);

@@ -13,7 +13,7 @@ use crate::disk::{Disk, NEXT, beside, lock_path, parent};
 use crate::options::{OnForeignCluster, Options};
 use crate::orphan::{Orphan, is_sealed_rewrite};
 use crate::storage::{Access, Storage, StorageFile};
-use crate::{OpenError, time};
+use crate::{OpenError, TooLarge, time};
 
 /// What was found when a snapshot was opened.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -257,12 +257,14 @@ fn read_or_adopt(
         return Ok(Some(found));
     }
     let Some(orphan) = find_orphan(options, path, recovery)? else { return Ok(None) };
+    // Only a replay shows whether it is within the limit, and a file that is refused must keep its name.
+    let found = read(options, &orphan)?;
     recovery.adopted_orphan = true;
     let Some(file) = open_if_writable(storage, &orphan).map_err(failed("adopt", &orphan))? else {
         // The first rewrite creates the file at the path. Serf's orphan stays, and ours has no unknown text.
-        let found = read(options, &orphan)?;
         return Ok(found.map(|found| Contents { has_unknown_text: false, ..found }));
     };
+    drop(found);
     // It may not be synced: up to 0.8.1, Serf never does that.
     let disk = Disk::new(Arc::clone(storage), path.to_owned(), options.file_mode, None, None);
     disk.next_at(orphan.clone()).adopt(file).map_err(failed("adopt", &orphan))?;
@@ -276,10 +278,11 @@ fn find_orphan(
     recovery: &mut Recovery,
 ) -> Result<Option<PathBuf>, OpenError> {
     let (ours, of_serf) = (beside(path, NEXT), beside(path, ".compact"));
-    if is_sealed_rewrite(&options.storage, &ours).map_err(failed("read", &ours))? {
+    let (storage, limit) = (&options.storage, options.size_limit);
+    if is_sealed_rewrite(storage, &ours, limit).map_err(unread(&ours))? {
         return Ok(Some(ours));
     }
-    match Orphan::at(&options.storage, &of_serf).map_err(failed("read", &of_serf))? {
+    match Orphan::at(storage, &of_serf, limit).map_err(unread(&of_serf))? {
         Orphan::Complete => return Ok(Some(of_serf)),
         Orphan::Incomplete => recovery.ignored_orphan = Some(of_serf),
         Orphan::Missing => {}
@@ -296,7 +299,7 @@ fn read(options: &Options, path: &Path) -> Result<Option<Contents>, OpenError> {
     if file.is_mount_point(path) {
         return Err(OpenError::MountPoint { path: path.to_owned() });
     }
-    Contents::read(Reader(file), &options.policy).map(Some).map_err(failed("read", path))
+    Contents::read(file, &options.policy, options.size_limit).map(Some).map_err(unread(path))
 }
 
 /// Creates the file by carrying out the first rewrite of the engine. Calls `discard_lock` if that fails.
@@ -354,6 +357,14 @@ pub(crate) struct Reader(pub(crate) Box<dyn StorageFile>);
 impl Read for Reader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         self.0.read(buffer)
+    }
+}
+
+/// Describes an error of reading a file within its limit.
+fn unread(path: &Path) -> impl FnOnce(io::Error) -> OpenError {
+    move |error| match TooLarge::of(&error) {
+        Some(limit) => OpenError::TooLarge { path: path.to_owned(), limit },
+        None => failed("read", path)(error),
     }
 }
 

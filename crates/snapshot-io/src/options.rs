@@ -12,7 +12,7 @@ use crate::callbacks::Sources;
 use crate::health_reporter::Listeners;
 use crate::os::OsStorage;
 use crate::storage::Storage;
-use crate::{OpenError, Recovery, Snapshotter, open, time};
+use crate::{OpenError, Recovery, SizeLimit, Snapshotter, open, time};
 
 /// Options for opening a snapshot. Every setter takes and returns them by value.
 ///
@@ -29,6 +29,7 @@ pub struct Options {
     pub(crate) listeners: Listeners,
     pub(crate) file_mode: u32,
     pub(crate) on_foreign_cluster: OnForeignCluster,
+    pub(crate) size_limit: SizeLimit,
 }
 
 /// What to do with a file of another cluster. Replaying it would connect both clusters.
@@ -71,6 +72,7 @@ impl Options {
             // As in Serf: every user may read the members of the cluster.
             file_mode: 0o644,
             on_foreign_cluster: OnForeignCluster::default(),
+            size_limit: SizeLimit::DEFAULT,
         }
     }
 
@@ -173,6 +175,16 @@ impl Options {
     #[must_use]
     pub fn on_foreign_cluster(self, on_foreign_cluster: OnForeignCluster) -> Self {
         Self { on_foreign_cluster, ..self }
+    }
+
+    /// Sets the largest file that [`open`](Self::open) reads. Default: 1 GiB and 4 million nodes.
+    ///
+    /// The limit never stops a running snapshot from recording. So raise it if your cluster or your
+    /// [`min_compact_size`](Self::min_compact_size) can let the log grow past it, or the next start gets
+    /// [`OpenError::TooLarge`]. With [`SizeLimit::NONE`], every snapshot opens.
+    #[must_use]
+    pub fn size_limit(self, size_limit: SizeLimit) -> Self {
+        Self { size_limit, ..self }
     }
 
     /// Sets the mode of a new file, from which the umask is subtracted. Default: 0644.

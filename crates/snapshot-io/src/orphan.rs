@@ -11,8 +11,10 @@ use std::path::Path;
 
 use snapshot_format::{Record, Trust};
 
+use crate::SizeLimit;
 use crate::offline::read_blocks;
 use crate::open::Reader;
+use crate::size_limit::Limited;
 use crate::storage::{Access, Storage};
 
 const COORDINATE: &[u8] = b"coordinate: ";
@@ -39,12 +41,12 @@ enum Kind {
 }
 
 impl Orphan {
-    pub(crate) fn at(storage: &dyn Storage, path: &Path) -> io::Result<Self> {
+    pub(crate) fn at(storage: &dyn Storage, path: &Path, limit: SizeLimit) -> io::Result<Self> {
         use Kind::{Clock, Coordinate, EventClock, Other, QueryClock};
         let Some(file) = open_if_regular(storage, path)? else { return Ok(Self::Missing) };
         let (mut is_ours, mut last) = (false, [Other; 4]);
         let mut push = |kind| last = [last[1], last[2], last[3], kind];
-        let decoder = read_blocks(file, |block| {
+        let decoder = read_blocks(Limited::new(file.0, limit), |block| {
             for line in block.lines {
                 is_ours |= line.bytes.starts_with(b"#@");
                 push(match line.record() {
@@ -70,11 +72,15 @@ impl Orphan {
 }
 
 /// Returns whether `path` has a file that valid seals cover to its last byte, and that has more than a header.
-pub(crate) fn is_sealed_rewrite(storage: &dyn Storage, path: &Path) -> io::Result<bool> {
+pub(crate) fn is_sealed_rewrite(
+    storage: &dyn Storage,
+    path: &Path,
+    limit: SizeLimit,
+) -> io::Result<bool> {
     use Record::{Cluster, Format, Node, Seal};
     let Some(file) = open_if_regular(storage, path)? else { return Ok(false) };
     let (mut is_sealed, mut has_state) = (true, false);
-    let decoder = read_blocks(file, |mut block| {
+    let decoder = read_blocks(Limited::new(file.0, limit), |mut block| {
         is_sealed &= matches!(block.trust, Trust::Sealed(_));
         has_state = has_state
             || block

@@ -11,6 +11,8 @@ pub use snapshot_engine::{Document, DocumentReader, Engine, Mode, Now, Outcome, 
 pub use snapshot_format::{Block, Decoder, Line, Record, Trust};
 
 pub use crate::exclusive::Exclusive;
+#[doc(hidden)]
+pub use crate::offline::try_read_blocks;
 pub use crate::offline::{read_blocks, read_document, replay};
 pub use crate::os::OsStorage;
 pub use crate::storage::{Access, Comparison, Storage, StorageFile};

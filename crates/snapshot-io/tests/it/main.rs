@@ -35,3 +35,4 @@ mod released;
 mod returns;
 mod serfs_faults;
 mod serialization;
+mod size_limit;
