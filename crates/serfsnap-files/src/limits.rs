@@ -6,6 +6,9 @@ use std::io::{self, ErrorKind, Read};
 use std::thread;
 
 use memchr::memchr_iter;
+use snapshot_io::SizeLimit;
+
+use crate::snapshot::size;
 
 pub const MIB: usize = 1024 * 1024;
 
@@ -18,17 +21,20 @@ pub const EVENT_BYTES: usize = 4 * MIB;
 /// A line that `record` or `follow` skips. A longer one is unlikely to end.
 pub const SKIPPED_BYTES: usize = 512 * MIB;
 /// A text with names, addresses or member lists: several lines for each of a million nodes.
-pub(crate) const LIST: Limit =
-    Limit { bytes: 512 * MIB, lines: 4_000_000, advice: "check that this is the list" };
-/// A snapshot from a pipe or a device: several times the log of a million nodes. A regular file has an end.
-pub const PIPED_SNAPSHOT: Limit = Limit {
-    bytes: 1024 * MIB,
-    lines: 10_000_000,
-    advice: "if this is a snapshot, save it as a file",
+pub(crate) const LIST: Limit = Limit {
+    bytes: 512 * MIB as u64,
+    lines: 4_000_000,
+    advice: "check that this is the list",
+    is_of_snapshot: false,
 };
-/// A snapshot in an archive or a compressed file, which can expand a thousand times.
-pub(crate) const PACKED_SNAPSHOT: Limit =
-    Limit { advice: "if it has a snapshot of this size, unpack it first", ..PIPED_SNAPSHOT };
+/// A snapshot from a pipe, a device or an archive. Its size may show only at its end, so the lines bound the time until a
+/// refusal: several for each of a million nodes.
+pub const PIPED_SNAPSHOT: Limit = Limit {
+    bytes: SizeLimit::DEFAULT.bytes,
+    lines: 10_000_000,
+    advice: size::ADVICE,
+    is_of_snapshot: true,
+};
 /// An archive or a compressed file.
 pub(crate) const ARCHIVE: ArchiveLimit = ArchiveLimit {
     // Five servers with a Raft log of more than a gigabyte each. It takes some seconds to read them.
@@ -48,9 +54,11 @@ pub(crate) const ARCHIVE: ArchiveLimit = ArchiveLimit {
 /// The maximum size of an input.
 #[derive(Clone, Copy)]
 pub struct Limit {
-    bytes: usize,
+    bytes: u64,
     pub lines: usize,
     advice: &'static str,
+    /// Whether [`size::lift`] lifts it.
+    is_of_snapshot: bool,
 }
 
 /// The maximum sizes of an archive.
@@ -74,7 +82,7 @@ pub(crate) struct ArchiveLimit {
 pub struct Bounded<R> {
     source: R,
     limit: Limit,
-    bytes: usize,
+    bytes: u64,
     /// The numbers of LF and of CR, because either can end the lines.
     line_ends: [usize; 2],
 }
@@ -88,13 +96,16 @@ impl<R> Bounded<R> {
 impl<R: Read> Read for Bounded<R> {
     fn read(&mut self, space: &mut [u8]) -> io::Result<usize> {
         let read = self.source.read(space)?;
-        let Limit { bytes, lines, advice } = self.limit;
+        let Limit { bytes, lines, advice, is_of_snapshot } = self.limit;
+        if is_of_snapshot && size::limit() == SizeLimit::NONE {
+            return Ok(read);
+        }
         let exceeds = |limit| {
             io::Error::new(ErrorKind::FileTooLarge, format!("it has more than {limit}; {advice}"))
         };
-        self.bytes += read;
+        self.bytes += read as u64;
         if self.bytes > bytes {
-            return Err(exceeds(format!("{} MiB", bytes / MIB)));
+            return Err(exceeds(format!("{} MiB", bytes / MIB as u64)));
         }
         for (count, end) in self.line_ends.iter_mut().zip(*b"\n\r") {
             *count += memchr_iter(end, &space[..read]).count();
@@ -132,7 +143,7 @@ mod tests {
     #[test]
     fn an_input_may_reach_its_limit_but_not_exceed_it() {
         let fits = |text: &str| {
-            let limit = Limit { bytes: 6, lines: 2, advice: "" };
+            let limit = Limit { bytes: 6, lines: 2, advice: "", is_of_snapshot: false };
             io::read_to_string(Bounded::new(text.as_bytes(), limit)).is_ok()
         };
         assert_eq!(["123456", "a\r\nb\r\n"].map(fits), [true; 2]);

@@ -11,4 +11,5 @@ pub mod reading;
 pub mod rules;
 pub mod self_records;
 pub mod serf_crate;
+pub mod size;
 pub mod typos;

@@ -13,6 +13,7 @@ use clap::builder::{ArgPredicate, Styles, UnknownArgumentValueParser};
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgGroup, ArgMatches, CommandFactory, FromArgMatches, Parser};
 use serfsnap_files::failure::Outcome;
+use serfsnap_files::snapshot::size;
 
 use crate::commands::{
     check, compact, completions, diff, doctor, dump, export, facts, fleet, follow, guard, history,
@@ -128,7 +129,9 @@ impl Cli {
     }
 
     fn with(entries: impl Iterator<Item = &'static Entry>) -> clap::Command {
-        let described = |entry: &Entry| with_json((entry.describe)(clap::Command::new(entry.name)));
+        let described = |entry: &Entry| {
+            with_size_flag(with_json((entry.describe)(clap::Command::new(entry.name))))
+        };
         Self::command().subcommand_required(true).subcommands(entries.map(described))
     }
 
@@ -157,6 +160,9 @@ impl Cli {
         let Some((entry, flags)) = chosen else {
             return Err(command.error(ErrorKind::MissingSubcommand, "a command is required"));
         };
+        if matches!(flags.try_get_one(size::FLAG), Ok(Some(&true))) {
+            size::lift();
+        }
         (entry.run)(flags).map_err(|error| error.format(&mut command))
     }
 }
@@ -167,6 +173,17 @@ fn entries() -> impl Iterator<Item = &'static Entry> {
 
 fn find(name: &OsStr) -> Option<&'static Entry> {
     entries().find(|entry| entry.name == name)
+}
+
+/// Adds the flag that lifts the limit of a snapshot's size to each command that reads snapshots.
+fn with_size_flag(command: clap::Command) -> clap::Command {
+    if ["members", "completions", "man"].contains(&command.get_name()) {
+        return command;
+    }
+    let flag = Arg::new(size::FLAG).long(size::FLAG).action(ArgAction::SetTrue);
+    command.arg(
+        flag.help("Read snapshots of more than 1 GiB or 4 million nodes").hide_short_help(true),
+    )
 }
 
 /// Adds `--json` as a short form of `--format`, or of `--to`. For commands without JSON it is an error with a hint.

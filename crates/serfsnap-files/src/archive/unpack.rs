@@ -15,10 +15,10 @@ use super::sparse::Sparse;
 use super::{Member, Members, Stored, Wanted, head, is_packed};
 use crate::failure::Failure;
 use crate::layout;
-use crate::limits::{ArchiveLimit, Bounded, MIB, PACKED_SNAPSHOT};
+use crate::limits::{ArchiveLimit, Bounded, MIB, PIPED_SNAPSHOT};
 use crate::lists::facts;
 use crate::output::escape::shown_name;
-use crate::snapshot::file_type;
+use crate::snapshot::{file_type, size};
 
 const NESTED: &str =
     "an archive or a compressed file inside another one; unpack the outer one first";
@@ -128,7 +128,7 @@ impl<'a> Unpacker<'a> {
         let member = match format {
             Some(Format::Tar) => return self.tar(source),
             Some(_) => return Err(io::Error::new(ErrorKind::Unsupported, NESTED)),
-            None => Member::Snapshot(self.store(Bounded::new(source, PACKED_SNAPSHOT))?),
+            None => Member::Snapshot(self.store(Bounded::new(source, PIPED_SNAPSHOT))?),
         };
         self.members.insert(self.path.to_owned(), member);
         Ok(())
@@ -177,9 +177,11 @@ impl<'a> Unpacker<'a> {
                 (Some(path), EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse) => {
                     let entry_bytes = entry.size();
                     Some(match sparse {
-                        None => self.member(path, &mut entry)?,
+                        None => self.member(path, entry_bytes, &mut entry)?,
                         Some(sparse) => match sparse.expand(&mut entry, entry_bytes)? {
-                            Some(file) => self.member(path, &mut expanded.count(file))?,
+                            Some(file) => {
+                                self.member(path, entry_bytes, &mut expanded.count(file))?
+                            }
                             None => Member::Unreadable(SPARSE),
                         },
                     })
@@ -224,10 +226,13 @@ impl<'a> Unpacker<'a> {
                 continue;
             }
             meter.check_room(file.size())?;
-            let is_link = file.is_symlink();
+            let (is_link, bytes) = (file.is_symlink(), file.size());
             let mut file = meter.count(file);
-            let member =
-                if is_link { self.link(&path) } else { Some(self.member(&path, &mut file)?) };
+            let member = if is_link {
+                self.link(&path)
+            } else {
+                Some(self.member(&path, bytes, &mut file)?)
+            };
             // The checksum is compared at the end of the file.
             io::copy(&mut file, &mut io::sink())?;
             if let Some(member) = member {
@@ -269,8 +274,8 @@ impl<'a> Unpacker<'a> {
         Some(PathBuf::from(path)).filter(|path| path != self.path)
     }
 
-    /// Reads as much of a file as is needed.
-    fn member(&mut self, path: &Path, file: &mut impl Read) -> io::Result<Member> {
+    /// Reads as much of a file as is needed. Its header has shown that it has at least this many `bytes`.
+    fn member(&mut self, path: &Path, bytes: u64, file: &mut impl Read) -> io::Result<Member> {
         if self.is_state(path) {
             return self.store(file).map(Member::State);
         }
@@ -282,8 +287,15 @@ impl<'a> Unpacker<'a> {
         if !is_agents && !file_type::may_be_snapshot(path, &head) {
             return self.facts_or_other(head, file);
         }
-        let file = Bounded::new(Cursor::new(head).chain(file), PACKED_SNAPSHOT);
-        self.store(file).map(Member::Snapshot)
+        let file = Bounded::new(Cursor::new(head).chain(file), PIPED_SNAPSHOT);
+        let stored = size::limit().check_bytes(bytes).and_then(|()| self.store(file));
+        stored.map(Member::Snapshot).map_err(|error| match error.kind() {
+            ErrorKind::FileTooLarge => {
+                let name = path.strip_prefix(self.path).unwrap_or(path);
+                io::Error::new(error.kind(), Failure::at(name, error))
+            }
+            _ => error,
+        })
     }
 
     /// Keeps a file whose `head` has been read if `doctor` runs and it has facts.

@@ -2,6 +2,7 @@
 
 use std::io::{self, Read};
 use std::mem;
+use std::panic::resume_unwind;
 use std::sync::mpsc;
 use std::thread;
 
@@ -20,10 +21,23 @@ const BATCHES: usize = 4;
 
 /// Calls `each` with every block, and returns the decoder, which knows the torn end.
 ///
-/// Unlike `snapshot_io::tools::read_blocks`, it stops if `each` fails, as with a closed pipe.
+/// It refuses too many nodes, in a regular file before the first call. An error of `each` is one of the output.
 pub fn for_each_block(
     input: &mut Input,
     mut each: impl FnMut(Block<'_>) -> io::Result<()>,
+) -> Result<Decoder, Failure> {
+    let (mut count, path) = (input.count_nodes()?, input.path.clone());
+    decode(input, |block| {
+        if let Some(count) = &mut count {
+            count.block(&block).map_err(|error| Failure::at(&path, error))?;
+        }
+        each(block).map_err(Failure::output)
+    })
+}
+
+fn decode(
+    input: &mut Input,
+    mut each: impl FnMut(Block<'_>) -> Result<(), Failure>,
 ) -> Result<Decoder, Failure> {
     let mut decoder = Decoder::new();
     loop {
@@ -33,7 +47,7 @@ pub fn for_each_block(
         };
         decoder.filled(read);
         while let Some(block) = decoder.next_block() {
-            each(block).map_err(Failure::output)?;
+            each(block)?;
         }
         if read == 0 {
             return Ok(decoder);
@@ -42,49 +56,53 @@ pub fn for_each_block(
 }
 
 /// Works like [`for_each_block`], but reads the next blocks of a large file while `each` runs.
+///
+/// It leaves the limit of nodes to `each`, whose error is one of the file.
 pub(crate) fn read_ahead(
     input: &mut Input,
-    each: &mut (dyn FnMut(Block<'_>) + Send),
+    each: &mut (dyn FnMut(Block<'_>) -> io::Result<()> + Send),
 ) -> Result<Decoder, Failure> {
     let is_worthwhile = input.size().is_some_and(|size| size >= LARGE_BYTES) && allows_threads();
-    if is_worthwhile && let Some(read) = on_two_threads(input, each) {
+    let path = input.path.clone();
+    let mut each = |block: Block<'_>| each(block).map_err(|error| Failure::at(&path, error));
+    if is_worthwhile && let Some(read) = on_two_threads(input, &mut each) {
         return read;
     }
-    for_each_block(input, |block| {
-        each(block);
-        Ok(())
-    })
+    decode(input, each)
 }
 
 /// Returns `None`, and has read nothing, if no thread can be started.
 fn on_two_threads(
     input: &mut Input,
-    each: &mut (dyn FnMut(Block<'_>) + Send),
+    each: &mut (dyn FnMut(Block<'_>) -> Result<(), Failure> + Send),
 ) -> Option<Result<Decoder, Failure>> {
     thread::scope(|scope| {
         let (send_full, full) = mpsc::sync_channel::<BlockCopies>(BATCHES);
         let (send_empty, empty) = mpsc::channel();
         let process = move || {
             for mut batch in full {
-                batch.blocks().for_each(&mut *each);
+                batch.blocks().try_for_each(&mut *each)?;
                 batch.clear();
                 // After the end of the file, the batch is not needed again.
                 let _ = send_empty.send(batch);
             }
+            Ok(())
         };
-        thread::Builder::new().spawn_scoped(scope, process).ok()?;
-        // Sending fails only if the other thread has panicked, which the scope reports.
+        let other = thread::Builder::new().spawn_scoped(scope, process).ok()?;
+        // Sending fails only if the other thread has failed, whose error then replaces this one.
+        let send = move |batch| send_full.send(batch).map_err(|_| Failure::new("stopped"));
         let mut batch = BlockCopies::default();
-        let read = for_each_block(input, |block| {
+        let read = decode(input, |block| {
             batch.push(&block);
             if batch.bytes() >= BATCH_BYTES {
-                let _ = send_full.send(mem::take(&mut batch));
+                send(mem::take(&mut batch))?;
                 batch = empty.try_recv().unwrap_or_default();
             }
             Ok(())
         });
-        let _ = send_full.send(batch);
-        Some(read)
+        let sent = send(batch);
+        drop(send);
+        Some(other.join().unwrap_or_else(|panic| resume_unwind(panic)).and(sent).and(read))
     })
 }
 
@@ -119,9 +137,14 @@ mod tests {
             one.extend(lines(block));
             Ok(())
         });
-        let together = on_two_threads(&mut open(), &mut |block| two.extend(lines(block)));
+        let together = on_two_threads(&mut open(), &mut |block| {
+            two.extend(lines(block));
+            Ok(())
+        });
         assert_eq!(one.len(), 90_002);
         assert!(one == two);
         assert_eq!(alone.ok().unwrap().torn(), together.unwrap().ok().unwrap().torn());
+        let refused = on_two_threads(&mut open(), &mut |_| Err(Failure::new("too many")));
+        assert_eq!(refused.unwrap().err().unwrap().to_string(), "too many");
     }
 }

@@ -6,6 +6,7 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use snapshot_engine::Mode;
+use snapshot_io::TooLarge;
 use snapshot_io::tools::FromUtf16;
 
 use crate::archive::{self, Member};
@@ -14,8 +15,9 @@ use crate::layout;
 use crate::limits::{Bounded, PIPED_SNAPSHOT};
 use crate::output::escape::shown_path;
 use crate::output::progress::Progress;
-use crate::snapshot::file_type;
 use crate::snapshot::rules::Reader;
+use crate::snapshot::size::NodeCount;
+use crate::snapshot::{file_type, size};
 use crate::system::files;
 
 /// The unchanged bytes, or UTF-16 converted to UTF-8.
@@ -56,7 +58,7 @@ impl Input {
         let wrap = if reader.mode() == Mode::Hardened { text } else { Source::Raw };
         let input = Self::with(path, wrap)?;
         input.check_type(reader)?;
-        Ok(input)
+        input.within_limit()
     }
 
     /// Opens a file among others, and returns `None` if it cannot be a snapshot.
@@ -69,12 +71,12 @@ impl Input {
         if file_type::is_unmarked_utf16(&input.head) || file_type::is_utf32(&input.head) {
             input.check_type(Reader::Ours)?;
         }
-        Ok(file_type::recognise(&input.head).is_none().then_some(input))
+        file_type::recognise(&input.head).is_none().then(|| input.within_limit()).transpose()
     }
 
     /// Opens FILE without checking its type.
     pub fn of_any_kind(path: &OsStr) -> Result<Self, Failure> {
-        Self::with(path, Source::Raw)
+        Self::with(path, Source::Raw)?.within_limit()
     }
 
     fn with(path: &OsStr, wrap: fn(Box<dyn Read>) -> Source) -> Result<Self, Failure> {
@@ -86,6 +88,22 @@ impl Input {
         let mut input = Self { path, source, head: Vec::new(), returned: 0, size: total, progress };
         input.read_head()?;
         Ok(input)
+    }
+
+    fn within_limit(self) -> Result<Self, Failure> {
+        size::limit().check_bytes(self.size.unwrap_or(0)).map_err(|error| self.failure(error))?;
+        Ok(self)
+    }
+
+    /// Refuses a regular file with too many nodes, which it reads a second time. Returns the count for the blocks of a pipe.
+    pub(crate) fn count_nodes(&self) -> Result<Option<NodeCount>, Failure> {
+        match NodeCount::if_needed(self.size) {
+            Some(count) if self.is_regular() => {
+                count.read(open(&self.path)?.0).map_err(|error| self.failure(error))?;
+                Ok(None)
+            }
+            count => Ok(count),
+        }
     }
 
     /// Returns the first bytes of the file.
@@ -128,6 +146,9 @@ impl Input {
 
     /// Describes a read error with the file and the place.
     pub fn failure(&self, error: io::Error) -> Failure {
+        if TooLarge::of(&error).is_some() {
+            return Failure::at(&self.path, error);
+        }
         Failure::at(&self.path, error)
             .context(format!("cannot be read at byte {}", self.progress.done()))
             .advice("no results, because the file was not read to its end")
@@ -258,7 +279,9 @@ pub fn not_open(path: impl AsRef<OsStr>, error: io::Error) -> Failure {
     let mut orphan = path.as_os_str().to_owned();
     orphan.push(".compact");
     let is_missing = files::is_missing(&error) || error.kind() == io::ErrorKind::NotADirectory;
-    let words = if is_missing && crate::tree::is_file(Path::new(&orphan)) {
+    let words = if TooLarge::of(&error).is_some() {
+        return Failure::at(path, error);
+    } else if is_missing && crate::tree::is_file(Path::new(&orphan)) {
         format!(
             "there is no such file, but an interrupted compaction of Serf has left {}; look at that file with \
              `serfsnap inspect`",

@@ -1,5 +1,7 @@
 //! Reads FILE to its end in one pass.
 
+use std::io;
+
 use snapshot_engine::{Mode, Replay, Report, State};
 use snapshot_format::{Block, Decoder, Line};
 
@@ -10,6 +12,7 @@ use crate::snapshot::input::Input;
 use crate::snapshot::last_line;
 use crate::snapshot::rules::{Reader, Rules};
 use crate::snapshot::self_records::{self, LogOwner};
+use crate::snapshot::size;
 
 /// What an agent recovers from a file by one set of rules.
 pub struct Reading {
@@ -51,7 +54,8 @@ impl Reading {
             if !is_unreadable {
                 other.block(block.clone());
             }
-            reader.block(block);
+            size::limit().check_state(other.state())?;
+            reader.block(block)
         })?;
         let (mut other, _) = other.finish(decoder.torn());
         if input.is_raw_utf16() && input.is_regular() {
@@ -87,7 +91,14 @@ impl ReadingReader {
         }
     }
 
-    fn block(&mut self, block: Block<'_>) {
+    /// Fails if the file has too many nodes.
+    fn block(&mut self, block: Block<'_>) -> io::Result<()> {
+        self.replay_block(block);
+        let mut replays = self.rejoining.iter().chain([&self.replay]);
+        replays.try_for_each(|replay| size::limit().check_state(replay.state()))
+    }
+
+    fn replay_block(&mut self, block: Block<'_>) {
         if let Some(head) = &mut self.head {
             self_records::keep(head, block.lines.clone());
         }

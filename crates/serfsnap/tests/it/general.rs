@@ -22,6 +22,8 @@ mod same_verdict;
 mod saved_lists;
 #[cfg(target_os = "linux")]
 mod serf;
+#[cfg(target_os = "linux")]
+mod size_limit;
 mod spellings;
 #[cfg(target_os = "linux")]
 mod suggestions;
