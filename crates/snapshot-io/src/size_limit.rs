@@ -74,7 +74,7 @@ impl TooLarge {
 impl fmt::Display for TooLarge {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (limit, unit) = match *self {
-            Self::Bytes(bytes) if bytes >= MIB && bytes % MIB == 0 => (bytes / MIB, "MiB"),
+            Self::Bytes(bytes) if bytes >= MIB && bytes.is_multiple_of(MIB) => (bytes / MIB, "MiB"),
             Self::Bytes(bytes) => (bytes, "bytes"),
             Self::Nodes(nodes) => (nodes as u64, "nodes"),
         };

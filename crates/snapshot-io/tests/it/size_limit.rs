@@ -1,11 +1,9 @@
 //! A file past the limit of bytes or nodes is refused untouched, and opens with a higher limit.
 
-use std::fs::{self, File};
 use std::time::Duration;
 
 use snapshot_io::sim::SimStorage;
 use snapshot_io::{OpenError, Options, SizeLimit, TooLarge, UnixMillis};
-use test_support::names_in;
 use test_support::snapshots::sealed_at;
 
 const THREE_NODES: SizeLimit = SizeLimit { nodes: 3, ..SizeLimit::NONE };
@@ -63,13 +61,13 @@ fn an_orphan_past_the_limit_keeps_its_name() {
 fn a_huge_file_is_refused_by_default() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("huge");
-    File::create(&path).unwrap().set_len(50 << 30).unwrap();
+    std::fs::File::create(&path).unwrap().set_len(50 << 30).unwrap();
     let message = Options::new().open(&path).unwrap_err().to_string();
     for part in ["huge: it has more than 1024 MiB", "`size_limit`", "--no-size-limit"] {
         assert!(message.contains(part), "{message}");
     }
-    assert_eq!(names_in(dir.path()), ["huge"]);
-    assert_eq!(fs::metadata(path).unwrap().len(), 50 << 30);
+    assert_eq!(test_support::names_in(dir.path()), ["huge"]);
+    assert_eq!(std::fs::metadata(path).unwrap().len(), 50 << 30);
 }
 
 #[test]

@@ -41,7 +41,7 @@ fn a_snapshot_of_too_many_bytes_is_refused_by_each_command() {
         "dump",
         "history",
         "follow",
-        "report",
+        "report -o page.html",
         "export --to retry-join",
         "import",
         "record",
