@@ -6,9 +6,10 @@ use std::fmt;
 use std::io;
 use std::path::Path;
 
-use snapshot_io::OpenError;
+use snapshot_io::{OpenError, TooLarge};
 
 use crate::output::escape::shown_path;
+use crate::snapshot::size;
 use crate::system::files::is_closed_output;
 
 /// The exit code of every failed command.
@@ -39,12 +40,14 @@ pub type Outcome = Result<u8, Failure>;
 
 impl Failure {
     pub fn new(cause: impl Into<Cause>) -> Self {
+        let cause = cause.into();
+        let is_too_large = cause.downcast_ref().and_then(TooLarge::of).is_some();
         Self {
             path: None,
             context: None,
-            cause: cause.into(),
+            cause,
             words: None,
-            advice: None,
+            advice: is_too_large.then(|| size::ADVICE.to_owned()),
             is_closed_pipe: false,
         }
     }
@@ -125,6 +128,7 @@ pub(crate) fn of_open(path: &Path, error: OpenError) -> Failure {
         OpenError::MountPoint { .. } => {
             "a mount point cannot be replaced; mount its directory instead".to_owned()
         }
+        OpenError::TooLarge { path, limit } => return Failure::at(path, io::Error::from(limit)),
         _ => return Failure::at(path, error),
     };
     Failure::at(path, error).in_other_words(words)

@@ -16,6 +16,7 @@ use serfsnap_files::output::escape::{count, names, shown_path};
 use serfsnap_files::output::stdio::print_error;
 use serfsnap_files::output::time::{modified, now};
 use serfsnap_files::snapshot::input::not_open;
+use serfsnap_files::snapshot::size;
 use snapshot_format::UnixMillis;
 
 use self::agent_knowledge::AgentKnowledge;
@@ -137,8 +138,12 @@ fn completed(
 /// Reads a snapshot, and when it was written last.
 fn snapshot(path: &Path, info: &AgentInfo) -> Result<(History, UnixMillis), Failure> {
     let read = || {
-        let file = File::open(path)?;
-        let seen = modified(&file.metadata()?).unwrap_or_else(now);
+        let mut file = File::open(path)?;
+        let metadata = file.metadata()?;
+        if metadata.is_file() {
+            size::check(&mut file)?;
+        }
+        let seen = modified(&metadata).unwrap_or_else(now);
         io::Result::Ok((History::read(Bounded::new(file, PIPED_SNAPSHOT), &info.name)?, seen))
     };
     read().map_err(|error| not_open(path, error))

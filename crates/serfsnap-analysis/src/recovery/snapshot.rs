@@ -10,6 +10,7 @@ use serfsnap_files::hash_seed::random_seed;
 use serfsnap_files::snapshot::file_type;
 use serfsnap_files::snapshot::rules::policy;
 use serfsnap_files::snapshot::self_records::{LogOwner, MAX_BYTES};
+use serfsnap_files::snapshot::size;
 use snapshot_engine::{Mode, Replay, State};
 use snapshot_format::{Addr, Lines, Name, Record};
 use snapshot_io::tools::FromUtf16;
@@ -42,6 +43,7 @@ pub fn read(
     facts: &Facts,
     lists: Option<&LongLists>,
 ) -> io::Result<Snapshot> {
+    size::check(&mut file)?;
     let Some(text) = from_utf16(&mut file)? else { return read_text(file, facts, lists) };
     let mut snapshot = read_text(Cursor::new(&text), facts, lists)?;
     let (seen, meant) = (state(file, facts)?, state(&*text, facts)?);
@@ -131,6 +133,7 @@ pub fn edited(
         Err(error) if error.kind() == io::ErrorKind::NotFound => state(io::empty(), facts)?,
         file => {
             let mut file = file?;
+            size::check(&mut file)?;
             match from_utf16(&mut file)? {
                 Some(text) => state(&*text, facts)?,
                 None => state(file, facts)?,

@@ -16,6 +16,7 @@ use crate::output::escape::shown_path;
 use crate::output::stdio::print_error;
 use crate::snapshot::input::{self, Input};
 use crate::snapshot::rules::Reader;
+use crate::snapshot::size;
 
 /// A locked file that no running agent uses.
 pub struct AgentFile {
@@ -37,6 +38,7 @@ impl AgentFile {
             return Ok(None);
         }
         let mut input = Input::open(path.as_os_str(), Reader::Ours)?;
+        input.count_nodes()?;
         let replay = Replay::new(Mode::Hardened, &Policy::default(), random_seed());
         let read = snapshot_io::tools::replay(&mut input, replay);
         let (state, report) = read.map_err(|error| input.failure(error))?;
@@ -72,6 +74,7 @@ impl AgentFile {
         if !assume_stopped {
             holders::refuse_if_open(path)?;
         }
+        let options = options.size_limit(size::limit());
         let (log, recovery) = options.open(path).map_err(|error| failure::of_open(path, error))?;
         if log.health().warnings().any(|warning| warning == Warning::Unlocked) {
             warn_unlocked(path);

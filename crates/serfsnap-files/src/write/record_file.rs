@@ -25,6 +25,7 @@ use crate::failure::{self, Failure};
 use crate::hash_seed::random_seed;
 use crate::snapshot::input::not_open;
 use crate::snapshot::serf_crate;
+use crate::snapshot::size;
 
 /// How every file of a guard begins.
 const HEADER: &[u8] = b"#@format: ";
@@ -86,10 +87,11 @@ impl Found {
 
 /// Returns `None` if there is no file.
 fn read(path: &Path) -> io::Result<Option<Contents>> {
-    let file = match File::open(path) {
+    let mut file = match File::open(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         opened => opened?,
     };
+    size::check(&mut file)?;
     let mut reader = Reader::new(random_seed());
     let decoder = snapshot_io::tools::read_blocks(file, |block| reader.block(block))?;
     Ok(Some(reader.finish(decoder.torn())))

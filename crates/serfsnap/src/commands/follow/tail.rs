@@ -6,6 +6,7 @@ use serfsnap_analysis::state::tracker::{Step, Tracker};
 use serfsnap_files::failure::Failure;
 use serfsnap_files::limits::{MIB, SKIPPED_BYTES};
 use serfsnap_files::snapshot::rules::Rules;
+use serfsnap_files::snapshot::size;
 use snapshot_engine::State;
 use snapshot_format::{Decoder, Line, Lines, Trust, UnixMillis};
 
@@ -70,6 +71,7 @@ impl Tail {
                         .map_err(Failure::output)?;
                 }
             }
+            size::limit().check_state(self.state()).map_err(|error| source.failure(error))?;
             if !source.is_file()
                 && let Some(line) = self.decoder.torn()
                 && line.len > SKIPPED_BYTES as u64

@@ -92,6 +92,11 @@ impl Members {
         }
     }
 
+    /// Returns the number of nodes in memory.
+    pub(super) fn nodes(&self) -> usize {
+        self.rejoining.nodes.len()
+    }
+
     /// Counts a finding, and keeps it if it is one of the first.
     pub(super) fn find(&mut self, finding: Finding) {
         self.findings_total += 1;

@@ -8,6 +8,7 @@ use serfsnap_files::output::escape::{count, shown_path};
 use serfsnap_files::snapshot::file_type;
 use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::serf_crate::{self, End, Ending, Stop};
+use serfsnap_files::snapshot::size;
 use snapshot_engine::{Document, Verdict};
 use snapshot_format::{Lines, Record};
 
@@ -34,8 +35,11 @@ impl Import {
         }
         let mut members = Members::new();
         let end = serf_crate::for_each(&mut input, |offset, len, record| {
-            members.record(offset, len, &record);
+            if size::limit().check_nodes(members.nodes()).is_ok() {
+                members.record(offset, len, &record);
+            }
         });
+        let end = size::limit().check_nodes(members.nodes()).and(end);
         let end = end.map_err(|error| input.failure(error))?;
         if members.records == 0 && end.ending != Ending::Whole {
             return Err(no_record(file, end));
