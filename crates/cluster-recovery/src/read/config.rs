@@ -5,6 +5,8 @@ use std::path::Path;
 
 use super::Settings;
 use super::directory::fingerprint;
+use super::hcl::integer;
+use super::setting_types::switch;
 use crate::details::ConfigDetails;
 use crate::facts::{Config, Product};
 use crate::log::Store;
@@ -59,7 +61,7 @@ impl Settings {
         details.bootstrap_expect = if is_on("bootstrap") {
             Some(1)
         } else {
-            expected.map_or(Some(0), |text| text.parse().ok())
+            expected.map_or(Some(0), |text| integer(text)?.try_into().ok())
         };
         Config {
             name,
@@ -126,7 +128,7 @@ impl Settings {
     }
 
     /// Returns the port on which the agent gossips.
-    fn gossip_port(&self, product: Product) -> &str {
+    pub(super) fn gossip_port(&self, product: Product) -> &str {
         let port = self.value(product, product.choose("ports.serf_lan", "ports.serf"));
         port.unwrap_or(product.gossip_port())
     }
@@ -135,7 +137,7 @@ impl Settings {
     ///
     /// The host in Nomad's `advertise.rpc` is only for clients, but its port counts for servers too. With
     /// `serf = "10.0.0.1"` and `rpc = "192.0.2.1:5647"` in `advertise`, Raft has the server at 10.0.0.1:5647.
-    fn rpc_port(&self, product: Product) -> Option<u16> {
+    pub(super) fn rpc_port(&self, product: Product) -> Option<u16> {
         let advertised = self.value(product, "advertise.rpc").filter(|_| product == Product::Nomad);
         let own = advertised
             .filter(|text| text.parse::<IpAddr>().is_err())
@@ -194,14 +196,14 @@ impl Settings {
         }
     }
 
+    /// Returns a setting that is a whole number.
+    pub(super) fn number(&self, product: Product, key: &str) -> Option<i64> {
+        integer(self.value(product, key)?)
+    }
+
     /// Returns a boolean setting. No later file can turn off what one of Nomad's files has turned on.
-    fn switch(&self, product: Product, key: &str) -> Option<bool> {
-        let mut values =
-            self.list(key).iter().map(|text| match text.to_ascii_lowercase().as_str() {
-                "true" | "t" | "1" => Some(true),
-                "false" | "f" | "0" => Some(false),
-                _ => None,
-            });
+    pub(super) fn switch(&self, product: Product, key: &str) -> Option<bool> {
+        let mut values = self.list(key).iter().map(|text| switch(text));
         match product {
             Product::Consul => values.next_back()?,
             Product::Nomad => values.max()?,

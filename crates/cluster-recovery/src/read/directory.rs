@@ -8,17 +8,17 @@ use base64::{Engine, alphabet};
 use serde::Deserialize;
 
 use super::databases::{client_state, oversized};
-use super::files::{Content, Disk, FileKind, Files, beginning};
+use super::files::{Content, Disk, FileKind, Files, sorted_entries, whole};
 use super::key_search::KeySearch;
 use super::keystore::{in_raft, keystore};
 use super::owners::owners;
+use super::peers::peers_file;
 use super::{RaftError, Settings, raft};
 use crate::details::{Details, OutsideKeyring};
-use crate::facts::{Facts, Keyring, Metadata, PeersFile, Product, short_hash};
-use crate::log::Server;
+use crate::facts::{Facts, Keyring, Metadata, Product, short_hash};
 
 /// The maximum size of an id, a keyring, `peers.json` and the like. Real ones have some hundred bytes.
-const MAX_BYTES: usize = 1024 * 1024;
+const MAX_BYTES: u64 = 1024 * 1024;
 /// The beginnings of names that a wiped directory may still have.
 const TRACES: [&str; 4] = [".", "lost+found", "checkpoint-signature", "serfsnap"];
 /// The length of a node id.
@@ -31,7 +31,7 @@ pub enum DirectoryError {
     /// The directory has other files, but none of an agent.
     #[error("it has no `node-id`, `raft`, `serf`, `server` or `client` of Consul or Nomad")]
     NoAgent,
-    /// A file exists but cannot be read, so it may well be intact.
+    /// A file cannot be read or exceeds a limit, so it may well be intact.
     #[error("{}: {source}", path.display())]
     Io {
         /// The file or folder.
@@ -98,7 +98,7 @@ pub fn directory_in(
     facts.details.raft.oversized = oversized(files, path, &facts, product)?;
     facts.id = read("node-id")?.as_deref().map(id);
     facts.peers_file = read("raft/peers.json")?.as_deref().map(peers_file);
-    facts.has_peers_info = read("raft/peers.info")?.is_some();
+    facts.has_peers_info = open(files, &base.join("raft/peers.info"))?.is_some();
     facts.keyring = read(product.keyring())?.as_deref().map_or(Keyring::Missing, keyring);
     facts.wan_keyring = read(Product::WAN_KEYRING)?.as_deref().map_or(Keyring::Missing, keyring);
     facts.metadata = read("server_metadata.json")?.as_deref().map(metadata);
@@ -157,27 +157,6 @@ fn id(bytes: &[u8]) -> String {
     format!("{}{mark}", String::from_utf8_lossy(begin).to_ascii_lowercase())
 }
 
-fn peers_file(bytes: &[u8]) -> PeersFile {
-    #[derive(Deserialize)]
-    struct Peer {
-        id: String,
-        address: String,
-        #[serde(default)]
-        non_voter: bool,
-    }
-    match serde_json::from_slice::<Vec<Peer>>(bytes) {
-        Ok(peers) if !peers.is_empty() => {
-            let server =
-                |Peer { id, address, non_voter }| Server { id, address, is_voter: !non_voter };
-            let mut servers: Vec<_> = peers.into_iter().map(server).collect();
-            servers.sort_unstable();
-            PeersFile::Servers(servers)
-        }
-        Err(_) if serde_json::from_slice::<Vec<String>>(bytes).is_ok() => PeersFile::OldFormat,
-        _ => PeersFile::Broken,
-    }
-}
-
 fn keyring(bytes: &[u8]) -> Keyring {
     let keys = serde_json::from_slice::<Vec<String>>(bytes).ok().filter(|keys| !keys.is_empty());
     let prints = keys.and_then(|keys| keys.iter().map(|key| fingerprint(key)).collect());
@@ -223,7 +202,7 @@ fn is_locked(files: &dyn Files, path: &Path) -> Result<bool, DirectoryError> {
 }
 
 fn names(files: &dyn Files, folder: &Path) -> Result<Vec<String>, DirectoryError> {
-    let paths = files.list(folder, usize::MAX).map_err(at(folder))?;
+    let paths = sorted_entries(files, folder).map_err(at(folder))?;
     Ok(paths.iter().filter_map(|path| Some(path.file_name()?.to_string_lossy().into())).collect())
 }
 
@@ -231,7 +210,7 @@ pub(super) fn small_file(
     files: &dyn Files,
     path: &Path,
 ) -> Result<Option<Vec<u8>>, DirectoryError> {
-    open(files, path)?.map(|file| beginning(&*file, MAX_BYTES)).transpose().map_err(at(path))
+    open(files, path)?.map(|file| whole(&*file, MAX_BYTES)).transpose().map_err(at(path))
 }
 
 /// Opens a regular file. Opening a pipe would wait for its writer.

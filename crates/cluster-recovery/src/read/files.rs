@@ -4,6 +4,9 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
+/// The maximum number of entries of a folder. An agent has a few; the limit bounds the memory.
+const MAX_ENTRIES: usize = 1 << 16;
+
 /// A tree of files that can be read.
 pub trait Files {
     /// Returns what is at a path, after following links.
@@ -187,9 +190,41 @@ impl Content for &[u8] {
     }
 }
 
-/// Returns at most `max_bytes` from the beginning of a file.
-pub(super) fn beginning(file: &dyn Content, max_bytes: usize) -> io::Result<Vec<u8>> {
-    let len = usize::try_from(file.size_bytes()?).map_or(max_bytes, |len| len.min(max_bytes));
+/// Returns the content of a file of at most `max_bytes`.
+pub(super) fn whole(file: &dyn Content, max_bytes: u64) -> io::Result<Vec<u8>> {
+    let len = usize::try_from(size_within(file, max_bytes)?).map_err(io::Error::other)?;
     let mut bytes = vec![0; len];
     file.fill(&mut bytes, 0).map(|()| bytes)
+}
+
+/// Returns the size of a file, or an error if it exceeds `max_bytes`, which is a power of two from 1 KiB on.
+///
+/// Such a file is not known to be damaged, so no plan may move it away.
+pub(super) fn size_within(file: &dyn Content, max_bytes: u64) -> io::Result<u64> {
+    let size_bytes = file.size_bytes()?;
+    if size_bytes <= max_bytes {
+        return Ok(size_bytes);
+    }
+    let (unit, shift) = match max_bytes.ilog2() {
+        30.. => ("GiB", 30),
+        20.. => ("MiB", 20),
+        _ => ("KiB", 10),
+    };
+    Err(io::Error::other(format!(
+        "it has {size_bytes} bytes, and the limit is {} {unit}; if damage has made it so large, move it out of the \
+         data directory",
+        max_bytes >> shift
+    )))
+}
+
+/// Returns the sorted paths in a folder, or an error if they are too many.
+pub(super) fn sorted_entries(files: &dyn Files, folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut paths = files.list(folder, MAX_ENTRIES + 1)?;
+    if paths.len() > MAX_ENTRIES {
+        return Err(io::Error::other(format!(
+            "it has more than {MAX_ENTRIES} files, which is the limit; move those that are not the agent's out of it"
+        )));
+    }
+    paths.sort_unstable();
+    Ok(paths)
 }

@@ -1,5 +1,6 @@
 //! Checks the files with the keys of Nomad's variables, and finds out whether Raft has the keys instead.
 
+use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
@@ -7,13 +8,12 @@ use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use serde_json::Value;
 
 use super::directory::{DirectoryError, at, base64, open, small_file};
-use super::files::{FileKind, Files};
+use super::files::{FileKind, Files, size_within, sorted_entries};
 use super::key_search;
+use super::snapshots::MAX_STATE_BYTES;
+use super::wal::MAX_SEGMENT_BYTES;
 use crate::details::{KeysInRaft, Keystore};
 use crate::facts::{is_id, key_id};
-
-/// The maximum number of entries of a folder that are looked at. A server gets a key every month.
-const MAX_ENTRIES: usize = 1 << 16;
 
 /// Returns the names of the intact key files in `base`, and what else the files show.
 pub(super) fn keystore(
@@ -36,7 +36,8 @@ pub(super) fn keystore(
     details.newest = intact.iter().max().map(|(_, name)| name.clone());
     let intact: Vec<_> = intact.into_iter().map(|(_, name)| name).collect();
     // A key has a file for each service that encrypts it, and one of them is enough.
-    details.damaged.retain(|name| intact.iter().all(|other| key_id(other) != key_id(name)));
+    let ids: BTreeSet<_> = intact.iter().map(|name| key_id(name)).collect();
+    details.damaged.retain(|name| !ids.contains(key_id(name)));
     Ok((intact, details))
 }
 
@@ -76,18 +77,21 @@ pub(super) fn in_raft(
     let snapshots = list(files, &raft.join("snapshots"))?;
     let snapshots =
         snapshots.iter().rev().filter(|path| matches!(files.kind(path), Ok(FileKind::Folder)));
-    let mut paths: Vec<_> = snapshots.map(|folder| folder.join("state.bin")).collect();
+    let mut paths: Vec<_> =
+        snapshots.map(|folder| (folder.join("state.bin"), MAX_STATE_BYTES)).collect();
     if in_log.is_none() {
-        paths.push(raft.join("raft.db"));
-        paths.extend(list(files, &raft.join("wal"))?);
+        // Damage can add a hole of any size to this file, whose beginning is still worth a search.
+        paths.push((raft.join("raft.db"), u64::MAX));
+        paths.extend(list(files, &raft.join("wal"))?.into_iter().map(|it| (it, MAX_SEGMENT_BYTES)));
     }
     let mut found = in_log.unwrap_or_default();
-    for path in paths {
+    for (path, max_bytes) in paths {
         // The reader of the log reports anything else.
         if found != KeysInRaft::Keys
             && matches!(files.kind(&path), Ok(FileKind::File))
             && let Some(file) = open(files, &path)?
         {
+            size_within(&*file, max_bytes).map_err(at(&path))?;
             found = found.max(key_search::in_file(&*file).map_err(at(&path))?);
         }
     }
@@ -96,12 +100,10 @@ pub(super) fn in_raft(
 
 /// Returns the sorted content of a folder, which is empty if there is no such folder.
 fn list(files: &dyn Files, folder: &Path) -> Result<Vec<PathBuf>, DirectoryError> {
-    let mut paths = match files.list(folder, MAX_ENTRIES) {
+    match sorted_entries(files, folder) {
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
-            Vec::new()
+            Ok(Vec::new())
         }
-        paths => paths.map_err(at(folder))?,
-    };
-    paths.sort_unstable();
-    Ok(paths)
+        paths => paths.map_err(at(folder)),
+    }
 }

@@ -3,13 +3,13 @@
 use std::path::{Path, PathBuf};
 
 use super::bolt::Bolt;
-use super::files::{Disk, FileKind, Files};
+use super::files::{Disk, FileKind, Files, size_within};
 use super::key_search::KeySearch;
 pub use super::raft_files::RaftError;
 use super::raft_files::{at, has_extension, list, open};
 use super::snapshots::{Snapshots, folder_name, time_ms};
 use super::summary::{Summary, SummedLog};
-use super::wal::{Segment, Wal};
+use super::wal::{MAX_SEGMENT_BYTES, Segment, Wal};
 use super::window::{Fault, Window, damaged, unknown};
 use super::{ballot, raft_db};
 use crate::{
@@ -327,7 +327,9 @@ fn wal(
     for segment in &wal.segments {
         let path = wal_dir.join(segment.file_name());
         match open(files, &path)? {
-            Some(file) => Window::new(&*file)
+            Some(file) => size_within(&*file, MAX_SEGMENT_BYTES)
+                .map_err(Fault::Io)
+                .and_then(|_| Window::new(&*file))
                 .and_then(|file| segment.read(file, summary, faults))
                 .map_err(at(&path))?,
             None if segment.has_had_entries() => return Err(at(&path)(damaged("it is missing"))),

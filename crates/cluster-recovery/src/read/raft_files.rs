@@ -3,11 +3,8 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::files::{Content, FileKind, Files};
+use super::files::{Content, FileKind, Files, sorted_entries};
 use super::window::{Fault, unknown};
-
-/// The number of files in a folder that are looked at. A server has a few; the limit bounds the memory.
-const MAX_FILES: usize = 1 << 16;
 
 /// The reason why a Raft directory gives no [`Log`]. No file was changed.
 #[derive(Debug, thiserror::Error)]
@@ -29,7 +26,7 @@ pub enum RaftError {
         /// What is unknown about it.
         cause: String,
     },
-    /// The system refused to read a file, so nothing is known about its content.
+    /// The system refused to read a file, or it exceeds a limit, so nothing is known about its content.
     #[error("cannot read {}: {error}", path.display())]
     Io {
         /// The file or folder.
@@ -56,18 +53,10 @@ pub(super) fn open(files: &dyn Files, path: &Path) -> Result<Option<Box<dyn Cont
 
 /// Returns the sorted content of a folder, which is empty if it does not exist.
 pub(super) fn list(files: &dyn Files, folder: &Path) -> Result<Vec<PathBuf>, RaftError> {
-    let paths = || {
-        let mut paths = match files.list(folder, MAX_FILES + 1) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-            paths => paths?,
-        };
-        if paths.len() > MAX_FILES {
-            return Err(unknown(format!("it has more than {MAX_FILES} files")));
-        }
-        paths.sort();
-        Ok(paths)
-    };
-    paths().map_err(at(folder))
+    match sorted_entries(files, folder) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+        paths => paths.map_err(Fault::Io).map_err(at(folder)),
+    }
 }
 
 /// Returns a function that adds the path to a fault.

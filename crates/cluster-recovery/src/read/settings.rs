@@ -1,19 +1,18 @@
 //! Collects the configuration of an agent from its files.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
-use std::fs::{self, File};
-use std::io::{self, Read};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::{fmt, io};
 
 use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
 use serde::de::IgnoredAny;
 
-use super::hcl;
+use super::hcl::{self, Document, Node, Value};
+use super::setting_files::{MAX_FILE_BYTES, load};
+use super::setting_types::{Decoder, MERGED_BLOCKS};
 use crate::facts::Product;
 
-/// The size of the largest file that is read. Configurations have a few KiB.
-const MAX_FILE_BYTES: usize = 1 << 20;
 /// The memory for the keys and values of all files. Long keys can need much more than their file.
 const MAX_STORED_BYTES: usize = 16 << 20;
 /// The memory that a value needs beside its text and its key, at most.
@@ -22,24 +21,38 @@ const TOO_LARGE: &str = "the file is larger than 1 MiB";
 /// Both agents exit at such a file. Only little-endian JSON without a byte order mark counts as empty for Nomad.
 const UTF16: &str = "the file is in UTF-16, which the agent cannot read; save it as UTF-8";
 const TOO_MANY_VALUES: &str = "the configuration has too many values";
+const NOT_JSON: &str = "this is not JSON; check its commas, quotes and brackets";
+const NOT_UTF8: &str = "the line is not in UTF-8; save the file as UTF-8";
+const IGNORED: &str = "Nomad ignores the rest of the file, with settings that it needs; check the commas and brackets";
 
 /// The configuration of a Consul or Nomad agent, with flat keys such as `server.retry_join`.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Settings {
     values: BTreeMap<String, Values>,
     stored_bytes: usize,
-    /// The first place that is readable, but that both agents refuse.
-    refused: Option<String>,
     /// The first place that is readable, but that Consul refuses.
     refused_by_consul: Option<String>,
+    /// The first place that is readable, but that Nomad refuses.
+    refused_by_nomad: Option<String>,
+    /// The places from which Nomad ignores a file of JSON, each with the text from there on.
+    ignored: Vec<(Place, String)>,
 }
 
 /// The values of one key.
 #[derive(Clone, Default, PartialEq, Eq)]
 struct Values {
     all: Vec<String>,
+    /// The place of each value.
+    places: Vec<Place>,
     /// The position in `all` of the first value from the last file that has the key.
     last_file_at: usize,
+}
+
+/// A line of a file. Only the name of the file counts, because facts must not depend on how a path was typed.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct Place {
+    file: Arc<str>,
+    line: usize,
 }
 
 /// The reason why a configuration cannot be read. It never has a value, which may be a secret.
@@ -87,39 +100,28 @@ impl Settings {
     /// Fails at the first file that is invalid or cannot be read.
     pub fn read(paths: &[PathBuf]) -> Result<Self, SettingsError> {
         let mut settings = Self::default();
-        for path in paths {
-            for path in
-                files(path).map_err(|error| SettingsError::Io { path: path.clone(), error })?
-            {
-                let bytes = content(&path)
-                    .map_err(|error| SettingsError::Io { path: path.clone(), error })?;
-                settings.add(&path, &bytes)?;
-            }
+        for loaded in paths.iter().flat_map(|path| load(path)) {
+            let (path, bytes) = loaded?;
+            settings.add(&path, &bytes)?;
         }
         Ok(settings)
     }
 
-    /// Returns the [`data_dir`](Self::data_dir) of a configuration that [`read`](Self::read) refuses, if it shows one.
+    /// Returns the [`data_dir`](Self::data_dir) of a configuration that the agent refuses, if it shows one.
     ///
-    /// It passes over the faults, which `read` reports. After a syntax error, it looks for a line with that setting.
+    /// It passes over the faults. If they hide the setting, it looks for a line with its name.
     #[must_use]
     pub fn data_dir_despite_faults(path: &Path) -> Option<String> {
-        let (mut settings, mut lines) = (Self::default(), Self::default());
-        for path in files(path).ok()? {
-            let Ok(bytes) = content(&path) else { continue };
+        let (mut settings, mut in_line) = (Self::default(), None);
+        for (path, bytes) in load(path).into_iter().flatten() {
             let bytes = match utf16(&bytes) {
                 Some(encoding) => encoding.decode(&bytes).0.into_owned().into_bytes(),
                 None => bytes,
             };
-            if settings.add(&path, &bytes).is_err() {
-                let text = String::from_utf8_lossy(&bytes);
-                for line in text.lines().filter(|line| line.contains("data_dir")) {
-                    // A line of JSON is one of HCL, apart from its colon.
-                    drop(lines.add(&path, line.replacen("\":", "\"=", 1).as_bytes()));
-                }
-            }
+            drop(settings.add(&path, &bytes));
+            in_line = String::from_utf8_lossy(&bytes).lines().find_map(data_dir_in).or(in_line);
         }
-        settings.data_dir().or_else(|| lines.data_dir()).map(Into::into)
+        settings.data_dir().map(Into::into).or(in_line)
     }
 
     /// Adds the content of one more file. Errors name it as `path`.
@@ -135,43 +137,96 @@ impl Settings {
         if bytes.len() > MAX_FILE_BYTES {
             return Err(invalid((1, TOO_LARGE)));
         }
-        let mut seen = BTreeSet::new();
-        let mut store = |key: &str, value: String| {
-            self.stored_bytes += key.len() + value.len() + OVERHEAD_BYTES;
-            if self.stored_bytes > MAX_STORED_BYTES {
-                return Err(TOO_MANY_VALUES);
-            }
-            let values = self.values.entry(key.to_ascii_lowercase()).or_default();
-            if seen.insert(key.to_ascii_lowercase()) {
-                values.last_file_at = values.all.len();
-            }
-            values.all.push(value);
-            Ok(())
-        };
         let text = String::from_utf8_lossy(bytes);
-        let leniency = hcl::parse(&text, &mut store).map_err(invalid)?;
-        // Only the name counts, because facts must not depend on how a path was typed.
-        let name = path.file_name().unwrap_or_default().to_string_lossy();
-        // A file without values leaves the settings empty.
-        if let Some((line, cause)) = leniency.filter(|_| !seen.is_empty()) {
-            self.refused.get_or_insert_with(|| format!("{name}, line {line}: {cause}"));
+        let file: Arc<str> = path.file_name().unwrap_or_default().to_string_lossy().into();
+        let place = |line| Place { file: Arc::clone(&file), line };
+        // Consul reads such files with a strict parser, unless they are empty, and Nomad with that of HCL.
+        let is_named_json = path.extension().is_some_and(|it| it == "json") && !bytes.is_empty();
+        let strict = is_named_json.then(|| serde_json::from_str::<IgnoredAny>(&text));
+        let is_strict = matches!(strict, Some(Ok(_)));
+        let Document { mut nodes, is_json, error, objection, ignored } =
+            hcl::parse(&text, is_strict);
+        // Consul takes `null` for an object without settings.
+        let (objection, error) =
+            if is_strict && text.trim() == "null" { (error, None) } else { (objection, error) };
+        let read = ignored.map_or(usize::MAX, |(line, _)| line);
+        let objection = objection.or(line_not_in_utf8(bytes).filter(|(line, _)| *line <= read));
+        let refusal = |product, is_strict, syntax: Option<hcl::Fault>, nodes: &[Node]| {
+            let (line, cause) = match syntax {
+                Some((line, cause)) => (line, cause.to_owned()),
+                None => Decoder { product, is_json, is_strict }.check(nodes, "").err()?,
+            };
+            Some(format!("{}: {cause}", place(line)))
+        };
+        let by_nomad = refusal(Product::Nomad, false, objection, &nodes);
+        if is_strict {
+            drop_replaced(&mut nodes);
         }
-        // Consul reads such files with a strict parser, and Nomad with that of HCL.
-        if path.extension().is_some_and(|extension| extension == "json")
-            && !seen.is_empty()
-            && let Err(error) = serde_json::from_str::<IgnoredAny>(&text)
-        {
-            let cause = "this is not JSON, which allows no comma before `}` or `]`, for example";
-            self.refused_by_consul
-                .get_or_insert_with(|| format!("{name}, line {}: {cause}", error.line()));
+        let for_consul = strict.map_or(objection, |strict| {
+            strict.err().map(|error| objection.unwrap_or((error.line().max(1), NOT_JSON)))
+        });
+        let by_consul = refusal(Product::Consul, is_strict, for_consul, &nodes);
+        self.refused_by_nomad = self.refused_by_nomad.take().or(by_nomad);
+        self.refused_by_consul = self.refused_by_consul.take().or(by_consul);
+        self.ignored.extend(ignored.map(|(line, text)| (place(line), text.to_owned())));
+        let stored = self.store(&nodes, "", &file);
+        error.map_or(stored, Err).map_err(invalid)
+    }
+
+    /// Adds the values of these nodes of a file, which are in the block or list with the key `outer`.
+    fn store(&mut self, nodes: &[Node], outer: &str, file: &Arc<str>) -> Result<(), hcl::Fault> {
+        for Node { name, line, value } in nodes {
+            let dot = if outer.is_empty() || name.is_empty() { "" } else { "." };
+            let text = value.scalar();
+            self.stored_bytes +=
+                outer.len() + name.len() + text.map_or(0, |it| it.len() + OVERHEAD_BYTES);
+            if self.stored_bytes > MAX_STORED_BYTES {
+                return Err((*line, TOO_MANY_VALUES));
+            }
+            let key = format!("{outer}{dot}{}", name.to_ascii_lowercase());
+            if let Value::List(nodes) | Value::Block(nodes) = value {
+                self.store(nodes, &key, file)?;
+            } else if let Some(text) = text {
+                let values = self.values.entry(key).or_default();
+                // Files in two folders can have the same name.
+                if !values.places.last().is_some_and(|last| Arc::ptr_eq(&last.file, file)) {
+                    values.last_file_at = values.all.len();
+                }
+                values.all.push(text.to_owned());
+                values.places.push(Place { file: Arc::clone(file), line: *line });
+            }
         }
         Ok(())
     }
 
+    /// Returns whether no file has a value.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.values.is_empty()
+    }
+
     /// Returns the first place that an agent of this product refuses, although its values could be read.
-    pub(super) fn refusal(&self, product: Product) -> Option<String> {
-        let strict = self.refused_by_consul.as_ref().filter(|_| product == Product::Consul);
-        self.refused.as_ref().or(strict).cloned()
+    #[must_use]
+    pub fn refusal(&self, product: Product) -> Option<String> {
+        let in_file = product.choose(&self.refused_by_consul, &self.refused_by_nomad).clone();
+        let is_on = |key| self.switch(Product::Nomad, key) == Some(true);
+        let is_needed = |text: &str| {
+            let has = |name| text.contains(&format!("\"{name}\""));
+            let lacks_role =
+                !is_on("server.enabled") && (has("server") || !is_on("client.enabled"));
+            (has("data_dir") && self.text("data_dir").is_none()) || (has("enabled") && lacks_role)
+        };
+        let cut =
+            self.ignored.iter().find(|(_, text)| product == Product::Nomad && is_needed(text));
+        in_file
+            .or_else(|| cut.map(|(place, _)| format!("{place}: {IGNORED}")))
+            .or_else(|| self.wrong_value(product))
+    }
+
+    /// Returns the last place at which a key in lower case has this value.
+    pub(super) fn place(&self, key: &str, value: &str) -> Option<&Place> {
+        let values = self.values.get(key)?;
+        values.places.get(values.all.iter().rposition(|own| own == value)?)
     }
 
     /// Returns the last value of a key, in any case. Numbers and booleans are returned as written.
@@ -198,6 +253,12 @@ impl fmt::Debug for Settings {
     }
 }
 
+impl fmt::Display for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}, line {}", self.file, self.line)
+    }
+}
+
 /// Returns the byte order of a file in UTF-16.
 ///
 /// Such a file is refused with or without a mark. It is decoded only to learn which agent it would stop.
@@ -209,29 +270,37 @@ fn utf16(bytes: &[u8]) -> Option<&'static Encoding> {
     }
 }
 
-/// Returns the content of a file, or enough of it to show that it is too large.
-fn content(path: &Path) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    File::open(path)?.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut bytes).map(|_| bytes)
+/// Returns the first line with bytes that are not UTF-8.
+fn line_not_in_utf8(bytes: &[u8]) -> Option<hcl::Fault> {
+    let valid = &bytes[..str::from_utf8(bytes).err()?.valid_up_to()];
+    Some((valid.split(|byte| *byte == b'\n').count(), NOT_UTF8))
 }
 
-/// Returns the file itself, or the configuration files of a folder.
-fn files(path: &Path) -> io::Result<Vec<PathBuf>> {
-    if !path.is_dir() {
-        return Ok(vec![path.to_owned()]);
-    }
-    let mut files = Vec::new();
-    for file in fs::read_dir(path)? {
-        let file = file?;
-        let (name, path) = (file.file_name(), file.path());
-        // Emacs marks a file that it edits with a link whose name begins with `.#`.
-        if path.extension().is_some_and(|extension| extension == "hcl" || extension == "json")
-            && !name.as_encoded_bytes().starts_with(b".#")
-            && fs::metadata(&path).map_or(true, |metadata| metadata.is_file())
-        {
-            files.push(path);
+/// Drops the members of JSON objects that a later one with the same name replaces.
+fn drop_replaced(nodes: &mut Vec<Node>) {
+    let mut later = BTreeSet::new();
+    nodes.reverse();
+    nodes.retain_mut(|Node { name, value, .. }| {
+        let is_merged = matches!(value, Value::Block(_)) && MERGED_BLOCKS.contains(&name.as_str());
+        if let Value::List(nodes) | Value::Block(nodes) = value {
+            drop_replaced(nodes);
         }
+        name.is_empty() || later.insert(name.clone()) || is_merged
+    });
+    nodes.reverse();
+}
+
+/// Returns the path after `data_dir` in a line that is no comment, whichever quotes and signs it has or lacks.
+fn data_dir_in(line: &str) -> Option<String> {
+    const QUOTES: &str = "\"'`‘’“”„";
+    let (before, after) = line.split_once("data_dir")?;
+    let is_other = before.ends_with(|c: char| c.is_alphanumeric() || c == '_');
+    if is_other || before.contains('#') || before.trim_start().starts_with("//") {
+        return None;
     }
-    files.sort();
-    Ok(files)
+    let is_sign = |c: char| c.is_whitespace() || "=:[".contains(c) || QUOTES.contains(c);
+    let path =
+        after.trim_start_matches(is_sign).split(|c| QUOTES.contains(c) || c == '#').next()?;
+    let path = path.trim_end_matches(|c: char| c.is_whitespace() || ",;".contains(c));
+    (!path.is_empty()).then(|| path.replace("\\\\", "\\"))
 }

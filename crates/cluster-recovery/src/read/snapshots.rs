@@ -8,7 +8,7 @@ use crc::{CRC_64_XZ, Crc, Table};
 use serde::Deserialize;
 
 use super::entry::Servers;
-use super::files::{Content, FileKind, Files, beginning};
+use super::files::{Content, FileKind, Files, size_within, whole};
 use super::raft_files::{RaftError, at, has_extension, list, open};
 use super::window::{Fault, Window, damaged, unknown};
 use crate::{Configuration, Position, Snapshot};
@@ -16,7 +16,9 @@ use crate::{Configuration, Position, Snapshot};
 /// The number of snapshots that Consul and Nomad keep, and try to load.
 const RETAINED_SNAPSHOTS: usize = 2;
 /// The size of the largest `meta.json` that is read. A server needs about 150 bytes in it.
-const MAX_META_BYTES: usize = 128 << 10;
+const MAX_META_BYTES: u64 = 128 << 10;
+/// The size of the largest `state.bin` that is read. A server holds all of it in memory, and its checksum takes minutes.
+pub(super) const MAX_STATE_BYTES: u64 = 64 << 30;
 /// The number of bytes of `state.bin` that are read at once.
 const CHUNK_BYTES: u64 = 128 << 10;
 
@@ -197,7 +199,7 @@ impl Meta {
     fn read(files: &dyn Files, dir: &Path) -> Result<Self, RaftError> {
         let path = &dir.join("meta.json");
         let file = open(files, path)?.ok_or_else(|| at(path)(damaged("it is missing")))?;
-        let bytes = beginning(&*file, MAX_META_BYTES).map_err(Fault::Io).map_err(at(path))?;
+        let bytes = whole(&*file, MAX_META_BYTES).map_err(Fault::Io).map_err(at(path))?;
         let fault = match serde_json::from_slice::<Self>(&bytes) {
             Ok(meta) if meta.version == 1 => return Ok(meta),
             Ok(meta) => unknown(format!("the snapshot has version {}", meta.version)),
@@ -227,7 +229,9 @@ impl Meta {
 
     fn check_state(&self, files: &dyn Files, path: &Path) -> Result<(), RaftError> {
         let check = |file: Option<Box<dyn Content>>| {
-            let mut file = Window::new(file.as_deref().ok_or_else(|| damaged("it is missing"))?)?;
+            let file = file.as_deref().ok_or_else(|| damaged("it is missing"))?;
+            size_within(file, MAX_STATE_BYTES)?;
+            let mut file = Window::new(file)?;
             let (mut sum, mut from) = (CRC_64.digest(), 0);
             while from < file.file_bytes() {
                 sum.update(file.bytes(from, CHUNK_BYTES.min(file.file_bytes() - from))?);

@@ -18,6 +18,8 @@ const MAGIC: u64 = 0x58EB_6B0D;
 const CODEC: u64 = 1;
 /// The size of the largest list of segments. A segment of 64 MiB needs about 200 bytes in it.
 const MAX_LIST_BYTES: usize = 4 << 20;
+/// The size of the largest segment that is read. Consul allows 1 GiB, and offsets in a segment have 32 bits.
+pub(super) const MAX_SEGMENT_BYTES: u64 = 4 << 30;
 /// The maximum number of damaged batches that are passed over in a segment, which bounds the time.
 const MAX_DAMAGED_BATCHES: usize = 64;
 

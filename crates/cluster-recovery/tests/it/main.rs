@@ -7,6 +7,8 @@ mod damage;
 mod details;
 mod free_pages;
 mod headers;
+#[cfg(unix)]
+mod limits;
 mod oracle;
 mod orders;
 mod plans;
@@ -16,6 +18,8 @@ mod settings;
 mod startup;
 #[cfg(unix)]
 mod startup_plans;
+#[cfg(target_os = "linux")]
+mod validators;
 #[cfg(target_os = "linux")]
 mod vault;
 mod wal;

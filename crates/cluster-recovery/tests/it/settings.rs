@@ -5,7 +5,7 @@ use std::path::Path;
 
 use cluster_recovery::Product::{Consul, Nomad};
 use cluster_recovery::read::{self, Settings, SettingsError};
-use cluster_recovery::{Keyring, Metadata};
+use cluster_recovery::{Keyring, Metadata, PeersFile};
 
 const PREFIX: &str = "telemetry.prefix_filter";
 const NAME: &str = "telemetry.circonus_check_display_name";
@@ -69,7 +69,9 @@ fn an_error_has_the_line_but_no_value() {
         ("a = [\"secret\"", "line 1: expected a value"),
         ("\n\na = <<E\nsecret\n", "line 3: the heredoc has no end"),
         ("/* secret", "line 1: the comment has no end"),
-        ("{} secret", "line 1: there is text after the last `}`"),
+        ("{\n\"a\" \"secret\"}", "line 2: expected `:` after the name"),
+        ("a \"secret\"\nb = 1", "line 1: a setting lacks its `=`, or a comment its `#`"),
+        ("\na = 10.0.0.1", "line 2: a string needs quotes"),
         ("a: \"secret\"", "line 1: expected a name, `=` or `{`"),
         (&"a {".repeat(100_000), "line 1: blocks and lists are nested too deeply"),
         (&" ".repeat((1 << 20) + 1), "line 1: the file is larger than 1 MiB"),
@@ -78,6 +80,60 @@ fn an_error_has_the_line_but_no_value() {
         assert_eq!(parse(text).unwrap_err().to_string(), format!("a.hcl, {expect}"));
     }
     assert!(!format!("{:?}", parse("secret = \"secret\"")).contains("secret"));
+}
+
+#[test]
+fn a_refusal_has_the_line_but_no_value() {
+    let check = |product, text: &[u8], expect: Option<&str>| {
+        let mut settings = Settings::default();
+        let name = if text.starts_with(b"{") { "a.json" } else { "a.hcl" };
+        settings.add(Path::new(name), text).unwrap();
+        let (refusal, expect) =
+            (settings.refusal(product), expect.map(|it| format!("{name}, {it}")));
+        assert_eq!(refusal.is_some(), expect.is_some(), "{refusal:?}");
+        let refusal = refusal.unwrap_or_default();
+        assert!(
+            refusal.starts_with(&expect.unwrap_or_default()) && !refusal.contains("secret"),
+            "{refusal}"
+        );
+    };
+    check(Consul, b"\nencrypt = \"secret\"", Some("line 2: `encrypt` is not base64"));
+    check(Consul, b"\n\n# M\xFCnchen", Some("line 3: the line is not in UTF-8"));
+    check(Consul, b"a = [1,\n2 3]", Some("line 2: the values of a list need commas"));
+    check(Consul, b"server_rejoin_age_max = \"7d\"", Some("line 1: `server_rejoin_age_max` must"));
+    check(Consul, b"server_rejoin_age_max = \"1.5h30m\"", None);
+    check(
+        Nomad,
+        b"secret = 1\nsecret = 1",
+        Some("line 2: the setting of this line is in the file twice"),
+    );
+    // Nomad ignores all that follows a missing comma.
+    let cut = b"{\n\"name\": \"a\"\n\"server\": {\"enabled\": true}}";
+    check(Nomad, cut, Some("line 2: Nomad ignores the rest of the file"));
+    check(Nomad, b"{\"server\": {\"enabled\": true} \"name\": \"a\"}", None);
+}
+
+#[test]
+fn a_peers_file_means_what_it_means_to_go() {
+    let dir = tempfile::tempdir().unwrap();
+    fs::create_dir(dir.path().join("raft")).unwrap();
+    let check = |text: &str, expect: &str| {
+        fs::write(dir.path().join("raft/peers.json"), text).unwrap();
+        let found = match read::directory(dir.path(), None).unwrap().peers_file.unwrap() {
+            PeersFile::Servers(it) => format!("{} {} {}", it[0].id, it[0].address, it[0].is_voter),
+            other => format!("{other:?}"),
+        };
+        assert_eq!(found, expect, "{text}");
+    };
+    check(r#"[{"ID": "a", "Address": "b", "other": [1]}] EOF"#, "a b true");
+    check(r#"[{"id": "a", "address": "b", "Non_Voter": true, "non_voter": null}]"#, "a b false");
+    check(r#"[{"id": "a", "address": "b", "ADDRESS": "c", "id": null}]"#, "a c true");
+    check(r#"["b"] EOF"#, "OldFormat");
+    for text in
+        [r#"[["a", "b"]]"#, r#"[{"id": "a"}]"#, r#"[{"id": 1, "address": "b"}]"#, "[null]", "null"]
+    {
+        check(text, "Broken");
+    }
 }
 
 #[test]
@@ -193,7 +249,10 @@ fn a_broken_configuration_still_shows_its_directory() {
     check(&["name = s1", "data_dir = \"/a\""], Some("/a"));
     check(&["name = s1\n# data_dir = \"/old\"\ndata_dir = \"/a\""], Some("/a"));
     check(&["{\n\"name\": s1,\n  \"data_dir\": \"/a\",\n}"], Some("/a"));
-    check(&["data_dir = /a"], None);
+    for line in ["data_dir = /a", "data_dir = “/a”", "data_dir = \"/a", "data_dir: '/a' # b"] {
+        check(&[line], Some("/a"));
+    }
+    check(&["name = s1\n# data_dir = \"/a\""], None);
 }
 
 #[test]

@@ -232,11 +232,16 @@ impl Configs {
     /// Reads a configuration that the command line does not name. It may be that of another agent, so a fault is no error.
     fn add_usual(&mut self, product: Product, path: &Path) {
         match Settings::read(&[path.into()]) {
-            Ok(settings) => match settings.data_dir() {
-                Some(directory) => self.read.push((directory.into(), settings)),
-                None if settings == Settings::default() => {}
-                None => self.of_packages.push((product, settings)),
-            },
+            Ok(settings) => {
+                let is_refused = settings.refusal(product).is_some();
+                let hidden = || Settings::data_dir_despite_faults(path);
+                let named = settings.data_dir().map(String::from);
+                match named.or_else(|| is_refused.then(hidden)?) {
+                    Some(directory) => self.read.push((directory.into(), settings)),
+                    None if settings.is_empty() && !is_refused => {}
+                    None => self.of_packages.push((product, settings)),
+                }
+            }
             Err(error) => {
                 let directory = Settings::data_dir_despite_faults(path).map(PathBuf::from);
                 let (fault, stops_agent) = (error.to_string(), error.stops_agent());

@@ -105,6 +105,11 @@ fn the_facts_have_a_configuration_that_cannot_be_read() {
         assert!(text.contains("s1.global, s2.global and s3.global was not read"), "{text}");
         let text = check(&"name = s1\ndata_dir = \"/other\"", 0, SERVES);
         assert!(!text.contains("was not read"), "{text}");
+        check(
+            &own.replace('"', "“"),
+            1,
+            "nomad.hcl, line 1: a string needs straight double quotes",
+        );
         let utf16: Vec<u8> = own.encode_utf16().flat_map(u16::to_le_bytes).collect();
         check(
             &utf16,
