@@ -3,7 +3,7 @@
 //! `Inputs::find` searches the arguments, and `gather` reads what it has found. An agent can be given twice, as its
 //! directory and as its facts: in `recover s1.json s2.json s3.json` on s2, the facts show which directory is to change.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::ffi::OsString;
 use std::io::{self, BufRead, Read};
 use std::mem;
@@ -36,7 +36,10 @@ use crate::fleet::map_in_parallel;
 const VERSION: u64 = 1;
 
 /// The maximum number of arguments that are read one after another. Each server's log is read by several threads.
-const MAX_SERVERS: usize = 9;
+const MAX_SEQUENTIAL: usize = 9;
+
+/// The maximum number of servers in one plan. Clusters have up to seven voters, and a plan compares each pair of servers.
+const MAX_SERVERS: usize = 128;
 
 /// The maximum length of a line of facts that is parsed alone, which is enough for 100,000 nodes.
 const MAX_LINE_BYTES: u64 = 8 * 1024 * 1024;
@@ -159,7 +162,15 @@ pub(super) fn gather(
         }
         agents[at] = own;
     }
-    Ok(without_repeats(agents))
+    let agents = without_repeats(agents);
+    if let Some(agent) = agents.iter().filter(|agent| agent.facts.is_server).nth(MAX_SERVERS) {
+        return Err(Failure::new(format!(
+            "{}: more than {MAX_SERVERS} servers are given, which is the limit; name the agents of one datacenter or \
+             region, and leave out empty directories, which count as servers",
+            agent.label
+        )));
+    }
+    Ok(agents)
 }
 
 /// Reads the agents in files of facts.
@@ -273,18 +284,16 @@ impl LocalDirectory {
 
 /// Keeps the first of agents with the same facts, as from `all.json s1.json`.
 fn without_repeats(agents: Vec<NamedAgent>) -> Vec<NamedAgent> {
-    let mut unique: Vec<NamedAgent> = Vec::new();
+    let (mut unique, mut at_place) = (Vec::<NamedAgent>::new(), HashMap::<_, Vec<usize>>::new());
     for agent in agents {
-        if !unique.iter().any(|other| is_same_agent(&other.facts, &agent.facts)) {
+        let Facts { host, directory, id, .. } = &agent.facts;
+        let alike = at_place.entry((host.clone(), directory.clone(), id.clone())).or_default();
+        if !alike.iter().any(|at| unique[*at].facts.matches(&agent.facts)) {
+            alike.push(unique.len());
             unique.push(agent);
         }
     }
     unique
-}
-
-fn is_same_agent(one: &Facts, other: &Facts) -> bool {
-    // The place comes first, because a comparison of whole facts can copy them, which is too slow for each pair of a fleet.
-    one.host == other.host && one.directory == other.directory && one.matches(other)
 }
 
 /// Reads files or directories, those of a fleet in parallel, with a progress bar. Returns the first error in their order.
@@ -293,7 +302,7 @@ fn read_all<T: Sync, R: Send>(
     size_bytes: impl Fn(&T) -> u64 + Sync,
     read: impl Fn(&T) -> Result<R, Failure> + Sync,
 ) -> Result<Vec<R>, Failure> {
-    if items.len() <= MAX_SERVERS {
+    if items.len() <= MAX_SEQUENTIAL {
         return items.iter().map(read).collect();
     }
     let progress = Mutex::new(Progress::new(Some(items.iter().map(&size_bytes).sum())));

@@ -17,6 +17,7 @@ mod low_term;
 mod machine;
 #[cfg(target_os = "linux")]
 mod machine_addresses;
+mod many_servers;
 mod offers;
 mod old_facts;
 #[cfg(target_os = "linux")]
