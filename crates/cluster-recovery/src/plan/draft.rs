@@ -225,15 +225,20 @@ impl<'a> Draft<'a> {
 
     /// Returns the servers of every configuration in the facts, those of newer logs first.
     pub(super) fn ever_known(&self) -> Vec<&'a Server> {
+        self.each_ever_known().collect()
+    }
+
+    /// Returns [`ever_known`](Self::ever_known) one by one. Their number is the square of that of the servers.
+    fn each_ever_known(&self) -> impl Iterator<Item = &'a Server> {
         let mut logs: Vec<_> = self.agents.iter().filter_map(|agent| agent.stored).collect();
         logs.sort_by_key(|log| std::cmp::Reverse(log.last));
-        logs.into_iter().flat_map(Log::ever_known).collect()
+        logs.into_iter().flat_map(Log::ever_known)
     }
 
     /// Returns the RPC address that the newest log has for an agent, or that a log had before a recovery set it aside.
     pub(super) fn in_raft(&self, at: usize) -> Option<&'a str> {
         let agent = &self.agents[at];
-        let known = self.ever_known().into_iter().find(|server| agent.has_id(&server.id));
+        let known = self.each_ever_known().find(|server| agent.has_id(&server.id));
         // An agent without a log may have copied the id of a server.
         known
             .filter(|known| {
@@ -251,7 +256,7 @@ impl<'a> Draft<'a> {
         let agent = &self.agents[at];
         let owner = agent.facts.gossip.owner.as_ref().filter(|_| agent.lacks_log())?;
         let names = &agent.facts.details.gossip.server_names;
-        let known = self.ever_known().into_iter().find(|it| names.get(&it.id) == Some(&owner.name));
+        let known = self.each_ever_known().find(|it| names.get(&it.id) == Some(&owner.name));
         known.filter(|known| self.holder(known).is_none()).map(|known| known.address.as_str())
     }
 
@@ -279,7 +284,7 @@ impl<'a> Draft<'a> {
         let new = self.after_move(address);
         // For example, s1 moves to the address that Raft has for s2, and the snapshots have no node at the old one of
         // s1. Nothing shows that they were written after the move, so the node at the new address may still be s2.
-        if at_old.is_none() && self.ever_known().iter().any(|server| server.address == new) {
+        if at_old.is_none() && self.each_ever_known().any(|server| server.address == new) {
             return None;
         }
         self.node_at(&new).filter(|node| !self.is_claimed(node, own))
@@ -307,7 +312,7 @@ impl<'a> Draft<'a> {
     fn is_claimed(&self, node: &Node, own: Option<usize>) -> bool {
         // An agent without a log may have copied its id from one that has.
         let is_known = |agent: &Agent<'_>| {
-            let mut known = self.ever_known().into_iter();
+            let mut known = self.each_ever_known();
             known.any(|server| agent.has_id(&server.id) && self.holder(server).is_none())
         };
         self.agents.iter().enumerate().any(|(at, agent)| {

@@ -198,6 +198,9 @@ pub(super) fn can_lead(draft: &Draft<'_>, candidate: usize, first: &Group) -> bo
 /// and if it knows the candidate as a voter, which newer versions of Raft require. For example, s3 was promoted while
 /// s1 was down, and s2 is lost. The log of s1 has s3 as a non-voter, so s3 gets only its own vote.
 fn wins_election(draft: &Draft<'_>, candidate: usize, log: &Log, first: &Group) -> bool {
+    if first.len() < log.majority() {
+        return false;
+    }
     let agent = &draft.agents[candidate];
     let votes = votes(draft, candidate, log, |voter, voters_log| {
         let knows_candidate = voters_log.voters().any(|known| agent.has_id(&known.id));

@@ -31,6 +31,14 @@ struct Need {
     faults: Vec<Fault>,
 }
 
+/// Where the map moves the servers of Raft.
+struct Moves {
+    /// The given servers that move, each with its new host.
+    of_given: Vec<(usize, String)>,
+    /// The new hosts of all servers that Raft has ever had.
+    new_hosts: BTreeSet<String>,
+}
+
 /// Why an agent may not find the others.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Fault {
@@ -55,9 +63,10 @@ pub(super) fn connect(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), String> 
             agent.waits = false;
         }
     }
+    let moves = Moves::of(draft);
     let in_both_pools = |draft: &Draft<'_>, lost: &LostNodes| {
-        let wan: Vec<_> = (0..agents.len()).map(|at| wan_need(draft, at, lost)).collect();
-        (needs(draft, &agents, lost), wan)
+        let wan: Vec<_> = (0..agents.len()).map(|at| wan_need(draft, at, lost, &moves)).collect();
+        (needs(draft, &agents, lost, &moves), wan)
     };
     let (mut needs, mut wan) = in_both_pools(draft, &LostNodes::default());
     let is_untouched = draft.plan.steps.iter().all(|step| step.action.file().is_none())
@@ -96,8 +105,9 @@ pub(super) fn connect(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), String> 
         }
         if wan.writes() {
             let owner = draft.agents[at].facts.wan_gossip.owner.as_ref();
-            let owner = owner
-                .map(|owner| moved_in_wan(draft, owner, &arrived_hosts(draft, &draft.agents[at])));
+            let owner = owner.map(|owner| {
+                moved_in_wan(draft, owner, moves.arrived_hosts(draft, &draft.agents[at]))
+            });
             step(draft, at, Product::WAN_SNAPSHOT, owner, &wan);
         }
     }
@@ -108,7 +118,7 @@ pub(super) fn connect(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), String> 
 }
 
 /// Returns what each of the agents needs in the pool through which the servers find each other.
-fn needs(draft: &Draft<'_>, agents: &[Agent<'_>], lost: &LostNodes) -> Vec<Need> {
+fn needs(draft: &Draft<'_>, agents: &[Agent<'_>], lost: &LostNodes, moves: &Moves) -> Vec<Need> {
     let first: Vec<_> = (0..agents.len()).filter(|at| agents[*at].turn() == Turn::First).collect();
     // A copied snapshot gives an agent the name of another one. The server with the log is the real one, and comes last.
     let with_log = agents.iter().filter(|agent| agent.log.is_some());
@@ -138,7 +148,7 @@ fn needs(draft: &Draft<'_>, agents: &[Agent<'_>], lost: &LostNodes) -> Vec<Need>
         if agent.turn() != Turn::First && unreached.len() < first.len() {
             unreached.clear();
         }
-        let mut need = corrections(draft, agent, &addresses, lost);
+        let mut need = corrections(draft, agent, &addresses, lost, moves);
         need.faults.extend((first.is_empty() && is_alone(agent)).then_some(Fault::NoPeer));
         need.add_servers(agent, agents, &unreached);
         // A single server has no peer that its old names could hide, unless emptied ones may start before it.
@@ -182,11 +192,12 @@ fn corrections(
     agent: &Agent<'_>,
     addresses: &BTreeMap<&str, &str>,
     lost: &LostNodes,
+    moves: &Moves,
 ) -> Need {
-    let (mut need, arrived) = (Need::default(), arrived_hosts(draft, agent));
+    let (mut need, arrived) = (Need::default(), moves.arrived_hosts(draft, agent));
     for known in agent.facts.gossip.alive.iter().filter(|known| !is_own(agent, known)) {
         let address = addresses.get(known.name.as_str()).map(|address| (*address).to_owned());
-        let address = address.unwrap_or_else(|| moved_once(draft, &known.address, &arrived));
+        let address = address.unwrap_or_else(|| moved_once(draft, &known.address, arrived));
         if lost.lan.contains(&known.name) {
             need.forget(known);
         } else if Some(&address) == agent.gossip.as_ref() {
@@ -202,30 +213,38 @@ fn corrections(
     need
 }
 
-/// Returns the new hosts of the servers that the map moves, if an agent's snapshots may be from after that move.
-///
-/// With the map A=B and B=C, an earlier recovery has put a lost server from A at B. It must not move on to C.
-fn arrived_hosts(draft: &Draft<'_>, agent: &Agent<'_>) -> BTreeSet<String> {
-    let new_host = |old: &str| {
-        let new = draft.after_move(old);
-        (host_of(&new) != host_of(old)).then(|| host_of(&new).to_owned())
-    };
-    let Gossip { owner, alive, .. } = &agent.facts.gossip;
-    let shows_move = |(at, server): (usize, &Agent<'_>)| {
-        let host = server.facts.is_server.then(|| new_host(draft.in_raft(at)?)).flatten();
-        let mut own = owner.iter().chain(alive).filter(|node| is_own(server, node));
-        host.is_some_and(|host| own.any(|node| host_of(&node.address) == host))
-    };
-    // Only a recovery leaves a snapshot whose owner is not among its nodes.
-    let is_edited =
-        owner.as_ref().is_some_and(|own| alive.iter().all(|node| node.name != own.name));
-    if !is_edited && !draft.agents.iter().enumerate().any(shows_move) {
-        return BTreeSet::new();
+impl Moves {
+    fn of(draft: &Draft<'_>) -> Self {
+        let new_host = |old: &str| {
+            let new = draft.after_move(old);
+            (host_of(&new) != host_of(old)).then(|| host_of(&new).to_owned())
+        };
+        let servers = (0..draft.agents.len()).filter(|at| draft.agents[*at].facts.is_server);
+        let known: BTreeSet<_> = draft.ever_known().iter().map(|it| it.address.as_str()).collect();
+        Self {
+            of_given: servers.filter_map(|at| Some((at, new_host(draft.in_raft(at)?)?))).collect(),
+            new_hosts: known.into_iter().filter_map(new_host).collect(),
+        }
     }
-    draft.ever_known().into_iter().filter_map(|server| new_host(&server.address)).collect()
+
+    /// Returns the new hosts of the servers that the map moves, if an agent's snapshots may be from after that move.
+    ///
+    /// With the map A=B and B=C, an earlier recovery has put a lost server from A at B. It must not move on to C.
+    fn arrived_hosts(&self, draft: &Draft<'_>, agent: &Agent<'_>) -> &BTreeSet<String> {
+        static NONE: BTreeSet<String> = BTreeSet::new();
+        let Gossip { owner, alive, .. } = &agent.facts.gossip;
+        let shows_move = |node: &Node| {
+            let host = host_of(&node.address);
+            self.of_given.iter().any(|(at, new)| new == host && is_own(&draft.agents[*at], node))
+        };
+        // Only a recovery leaves a snapshot whose owner is not among its nodes.
+        let is_edited =
+            owner.as_ref().is_some_and(|own| alive.iter().all(|node| node.name != own.name));
+        if is_edited || owner.iter().chain(alive).any(shows_move) { &self.new_hosts } else { &NONE }
+    }
 }
 
-/// Returns the address of a node that was not given, after the map unless it has [`arrived`](arrived_hosts).
+/// Returns the address of a node that was not given, after the map unless it has [`arrived`](Moves::arrived_hosts).
 fn moved_once(draft: &Draft<'_>, address: &str, arrived: &BTreeSet<String>) -> String {
     if arrived.contains(host_of(address)) { address.to_owned() } else { draft.after_move(address) }
 }
@@ -243,7 +262,8 @@ fn is_only_renamed(draft: &Draft<'_>, configured: &[Need]) -> bool {
     for agent in &mut recorded {
         agent.name = other_name(agent).map(str::to_owned).or_else(|| agent.name.take());
     }
-    needs(draft, &recorded, &LostNodes::default()).iter().all(|need| need.faults.is_empty())
+    let needs = needs(draft, &recorded, &LostNodes::default(), &Moves::of(draft));
+    needs.iter().all(|need| need.faults.is_empty())
 }
 
 /// Plans a join for each agent that would contact itself if its configured name counts. That is right for either name.
@@ -300,15 +320,14 @@ fn other_name<'a>(agent: &Agent<'a>) -> Option<&'a str> {
 }
 
 /// Moves the nodes of Consul's WAN. The servers of one datacenter join it by themselves, so none is added.
-fn wan_need(draft: &Draft<'_>, at: usize, lost: &LostNodes) -> Need {
+fn wan_need(draft: &Draft<'_>, at: usize, lost: &LostNodes, moves: &Moves) -> Need {
     let facts = draft.agents[at].facts;
     let Gossip { owner, alive, .. } = &facts.wan_gossip;
     let (gone, others): (Vec<_>, Vec<_>) = alive.iter().partition(|it| lost.wan.contains(&it.name));
     let others =
         others.into_iter().filter(|known| owner.as_ref().is_none_or(|own| own.name != known.name));
-    let arrived = arrived_hosts(draft, &draft.agents[at]);
-    let moved =
-        |known: &Node| Some(moved_in_wan(draft, known, &arrived)).filter(|new| new != known);
+    let arrived = moves.arrived_hosts(draft, &draft.agents[at]);
+    let moved = |known: &Node| Some(moved_in_wan(draft, known, arrived)).filter(|new| new != known);
     let mut need = Need { set: others.filter_map(moved).collect(), ..Need::default() };
     for node in gone {
         need.forget(node);
@@ -326,10 +345,11 @@ fn moved_in_wan(draft: &Draft<'_>, known: &Node, arrived: &BTreeSet<String>) -> 
     let short = without_suffix(&known.name);
     let server = draft.agents.iter().position(|agent| agent.name.as_deref() == Some(short));
     let now = server.and_then(|server| draft.agents[server].gossip.as_deref());
-    let in_raft = server.and_then(|server| draft.in_raft(server));
     let in_lan = server.and_then(|server| draft.agents[server].facts.gossip.owner.as_ref());
-    let hosts = [now, in_raft, in_lan.map(|own| own.address.as_str())];
-    let follows = hosts.into_iter().flatten().any(|own| host_of(own) == host_of(&known.address));
+    let is_there = |own: &str| host_of(own) == host_of(&known.address);
+    let follows = now.is_some_and(is_there)
+        || in_lan.is_some_and(|own| is_there(&own.address))
+        || server.and_then(|server| draft.in_raft(server)).is_some_and(is_there);
     let address = match now {
         Some(now) if follows => at_host_of(&known.address, now),
         _ => moved_once(draft, &known.address, arrived),

@@ -56,6 +56,14 @@ pub(super) fn find(
 ) -> Result<Option<Order>, String> {
     let (fresh, mut logs) = (draft.fresh(), draft.logs());
     let all = with_logs(draft);
+    // No order is better than "all at once" with every log, so the usual cluster needs no search.
+    let at_once = |counts_votes| beginning_with(draft, &all, counts_votes);
+    if can_lead(&all)
+        && at_once(false).is_some()
+        && let Some(order) = at_once(true)
+    {
+        return Ok(Some(order));
+    }
     logs.sort_by_key(|(_, log)| std::cmp::Reverse(log.last));
     logs.truncate(MAX_CANDIDATES);
     let newest: Vec<_> = logs.iter().map(|(at, _)| *at).collect();
