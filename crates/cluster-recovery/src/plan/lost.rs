@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Missing;
 use super::draft::{Agent, Draft, listed};
-use crate::facts::{PeersFile, Raft, host_of, without_suffix};
+use crate::facts::{Node, PeersFile, Raft, host_of, without_suffix};
 use crate::log::{Log, Position, Server};
 
 /// The minimum number of characters that identify an id: its first group, 32 random bits.
@@ -33,22 +33,25 @@ impl Lost {
 /// Resolves each word. One that names no server gives up nothing, so a misspelt name still leaves its voter unnamed.
 pub(super) fn resolve(draft: &mut Draft<'_>) -> Result<Lost, String> {
     let (mut lost, mut unknown) = (Lost::default(), Vec::new());
+    let known =
+        if draft.circumstances.lost.is_empty() { Vec::new() } else { known_with_words(draft) };
     for word in
         draft.circumstances.lost.iter().map(|word| plain(word)).filter(|word| !word.is_empty())
     {
         let word = draft.without_datacenter(word);
         let given = draft.agents.iter().enumerate();
         let given: Vec<_> = given.filter(|(_, agent)| is_agent(word, agent)).collect();
-        let is_meant = |server: &&Server| {
+        let is_meant = |server: &Server, is_named: bool| {
             let is_intact = draft.holder(server).is_some_and(|at| !draft.agents[at].is_salvaged());
             // Of two directories with one id, the one that stays is that server.
             let has_heir = draft.holder(server).is_some_and(|at| given.iter().all(|it| it.0 != at));
             (!has_heir && given.iter().any(|(_, agent)| is_same(draft, agent, server)))
-                || (!is_intact && is_server(draft, word, server))
+                || (!is_intact && is_named)
         };
-        let ids: Vec<_> = draft.ever_known().into_iter().filter(is_meant).collect();
+        let meant = known.iter().filter(|(server, has_word)| is_meant(server, has_word(word)));
+        let ids: Vec<_> = meant.map(|(server, _)| server.id.clone()).collect();
         if given.is_empty() && ids.is_empty() {
-            if draft.ever_known().iter().any(|server| is_server(draft, word, server)) {
+            if known.iter().any(|(_, has_word)| has_word(word)) {
                 return Err(format!(
                     "--lost {word} names a server whose log is intact; leave it out"
                 ));
@@ -56,7 +59,7 @@ pub(super) fn resolve(draft: &mut Draft<'_>) -> Result<Lost, String> {
             unknown
                 .push(format!("--lost {word} names no server that Raft knows, and has no effect"));
         }
-        lost.ids.extend(ids.iter().map(|server| server.id.clone()));
+        lost.ids.extend(ids);
         lost.agents.extend(given.iter().map(|(at, _)| at));
     }
     draft.plan.warnings.extend(unknown);
@@ -118,7 +121,7 @@ pub(super) fn require_named(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), St
     if unnamed.is_empty() {
         return Ok(());
     }
-    draft.plan.unconfirmed_losses = unnamed.iter().map(|voter| word(draft, voter)).collect();
+    draft.plan.unconfirmed_losses = words(draft, &unnamed);
     draft.plan.unconfirmed_losses.sort_unstable();
     if let Some(refusal) = about_demoted(draft, &unnamed) {
         return Err(refusal);
@@ -150,7 +153,7 @@ pub(super) fn require_every_server<'a>(
     if unnamed.is_empty() {
         return Ok(absent);
     }
-    draft.plan.unconfirmed_losses = unnamed.iter().map(|server| word(draft, server)).collect();
+    draft.plan.unconfirmed_losses = words(draft, &unnamed);
     draft.plan.unconfirmed_losses.sort_unstable();
     let refusal = about_demoted(draft, &unnamed).unwrap_or_else(|| {
         format!(
@@ -264,14 +267,17 @@ pub(super) fn has_compared(draft: &Draft<'_>, voter: &Server, newest: Position) 
     })
 }
 
-/// Returns the word for a missing voter: its name, unless that also means another server.
-fn word(draft: &Draft<'_>, voter: &Missing) -> String {
-    let is_clear = |name: &&String| {
-        let is_other = |server: &&Server| server.id != voter.id && is_server(draft, name, server);
-        !draft.agents.iter().any(|agent| agent.log.is_some() && is_agent(name, agent))
-            && !draft.ever_known().iter().any(is_other)
+/// Returns the word for each missing voter: its name, unless that also means another server.
+fn words(draft: &Draft<'_>, voters: &[Missing]) -> Vec<String> {
+    let known = known_with_words(draft);
+    let word = |voter: &Missing| {
+        let is_clear = |name: &&String| {
+            !draft.agents.iter().any(|agent| agent.log.is_some() && is_agent(name, agent))
+                && !known.iter().any(|(server, has_word)| server.id != voter.id && has_word(name))
+        };
+        voter.name.as_ref().filter(is_clear).unwrap_or(&voter.id).clone()
     };
-    voter.name.as_ref().filter(is_clear).unwrap_or(&voter.id).clone()
+    voters.iter().map(word).collect()
 }
 
 /// Returns the node names of the servers of Raft that start without a log or were not given, by id.
@@ -306,19 +312,29 @@ fn place(agent: &Agent<'_>) -> String {
     format!("{}:{}", agent.facts.host, agent.facts.directory)
 }
 
-fn is_server(draft: &Draft<'_>, word: &str, server: &Server) -> bool {
-    let is_address = |address: &str| {
-        let gossip = format!("{}:{}", host_of(address), draft.product.gossip_port());
-        address == word
-            || gossip == word
-            || draft.node_at(address).is_some_and(|node| node.address == word)
-            || host_of(address).trim_matches(['[', ']']) == word.trim_matches(['[', ']'])
-    };
-    server.id == word
-        || (word.len() >= MIN_PREFIX && server.id.starts_with(&word.to_ascii_lowercase()))
-        || is_address(&server.address)
-        || is_address(&draft.after_move(&server.address))
-        || name_of(draft, server).is_some_and(|name| is_name(word, name))
+/// Returns each server that Raft has known once, with a test for the words that mean it.
+fn known_with_words<'a>(draft: &Draft<'a>) -> Vec<(&'a Server, impl Fn(&str) -> bool + use<'a>)> {
+    let known: BTreeSet<_> = draft.ever_known().into_iter().collect();
+    known.into_iter().map(|server| (server, words_of(draft, server))).collect()
+}
+
+/// Returns a test for the words that mean a server. The snapshots are searched only once for all words.
+fn words_of<'a>(draft: &Draft<'a>, server: &Server) -> impl Fn(&str) -> bool + use<'a> {
+    let (id, name, port) = (server.id.clone(), name_of(draft, server), draft.product.gossip_port());
+    let addresses = [server.address.clone(), draft.after_move(&server.address)];
+    let addresses = addresses.map(|address| (draft.node_at(&address), address));
+    move |word| {
+        let is_address = |(node, address): &(Option<&Node>, String)| {
+            address == word
+                || format!("{}:{port}", host_of(address)) == word
+                || node.is_some_and(|node| node.address == word)
+                || host_of(address).trim_matches(['[', ']']) == word.trim_matches(['[', ']'])
+        };
+        id == word
+            || (word.len() >= MIN_PREFIX && id.starts_with(&word.to_ascii_lowercase()))
+            || addresses.iter().any(is_address)
+            || name.is_some_and(|name| is_name(word, name))
+    }
 }
 
 pub(super) fn has_agent(draft: &Draft<'_>, server: &Server) -> bool {
