@@ -34,6 +34,8 @@ pub struct Settings {
     refused_by_consul: Option<String>,
     /// The first place that is readable, but that Nomad refuses.
     refused_by_nomad: Option<String>,
+    /// Whether a file of JSON ends too early, or has text that was not read.
+    is_partial: bool,
     /// The places from which Nomad ignores a file of JSON, each with the text from there on.
     ignored: Vec<(Place, String)>,
 }
@@ -144,6 +146,7 @@ impl Settings {
         let is_named_json = path.extension().is_some_and(|it| it == "json") && !bytes.is_empty();
         let strict = is_named_json.then(|| serde_json::from_str::<IgnoredAny>(&text));
         let is_strict = matches!(strict, Some(Ok(_)));
+        let is_cut = matches!(&strict, Some(Err(error)) if error.is_eof());
         let Document { mut nodes, is_json, error, objection, ignored } =
             hcl::parse(&text, is_strict);
         // Consul takes `null` for an object without settings.
@@ -168,6 +171,7 @@ impl Settings {
         let by_consul = refusal(Product::Consul, is_strict, for_consul, &nodes);
         self.refused_by_nomad = self.refused_by_nomad.take().or(by_nomad);
         self.refused_by_consul = self.refused_by_consul.take().or(by_consul);
+        self.is_partial |= is_json && (is_cut || ignored.is_some());
         self.ignored.extend(ignored.map(|(line, text)| (place(line), text.to_owned())));
         let stored = self.store(&nodes, "", &file);
         error.map_or(stored, Err).map_err(invalid)
@@ -221,6 +225,12 @@ impl Settings {
         in_file
             .or_else(|| cut.map(|(place, _)| format!("{place}: {IGNORED}")))
             .or_else(|| self.wrong_value(product))
+    }
+
+    /// Returns the fault of a file of JSON that was read only in part, unless this product reads the same part.
+    #[must_use]
+    pub fn partial_file(&self, product: Product) -> Option<&str> {
+        self.refused_by_consul.as_deref().filter(|_| self.is_partial && product == Product::Consul)
     }
 
     /// Returns the last place at which a key in lower case has this value.
