@@ -27,8 +27,8 @@ enum Port {
 impl Config {
     /// Reads the arguments of `--config`.
     pub(crate) fn read(product: Product, paths: &[PathBuf]) -> Result<Self, Failure> {
-        let settings = Settings::read(paths).map_err(Failure::new)?;
-        if settings == Settings::default() {
+        let settings = whole_settings(product, paths)?;
+        if settings.is_empty() {
             let advice = "name the files of the agent, or their folder";
             return Err(Failure::new("--config: found no setting").advice(advice));
         }
@@ -38,8 +38,8 @@ impl Config {
     /// Reads the first of the usual places that has settings.
     pub(crate) fn find(product: Product) -> Result<Option<Self>, Failure> {
         for path in usual_configs(product) {
-            let settings = Settings::read(&[path.into()]).map_err(Failure::new)?;
-            if settings != Settings::default() {
+            let settings = whole_settings(product, &[path.into()])?;
+            if !settings.is_empty() {
                 return Ok(Some(Self { product, settings }));
             }
         }
@@ -170,6 +170,15 @@ fn url(scheme: &str, hosts: &str, port: u16) -> Option<String> {
         Some((rank, format!("{scheme}://{}", std::net::SocketAddr::new(ip, port))))
     });
     urls.min_by_key(|(rank, _)| *rank).map(|(_, url)| url)
+}
+
+/// Reads a configuration, unless a file is cut, as it is while another program writes it.
+fn whole_settings(product: Product, paths: &[PathBuf]) -> Result<Settings, Failure> {
+    let settings = Settings::read(paths).map_err(Failure::new)?;
+    match settings.partial_file(product) {
+        Some(fault) => Err(Failure::new(fault.to_owned())),
+        None => Ok(settings),
+    }
 }
 
 #[cfg(test)]

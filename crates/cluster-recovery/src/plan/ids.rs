@@ -88,7 +88,7 @@ fn give_up_nameless(draft: &mut Draft<'_>, at: usize, log: &Log) -> Result<(), S
 /// Says how the address of a server can show its id.
 pub(super) fn advice_on_address(agent: &Agent<'_>) -> &'static str {
     if agent.config().is_some_and(|config| config.rpc_address.is_some()) {
-        "if a server at another address wrote this data, name its move with --map OLD=NEW"
+        "name its move with --map OLD=NEW if its data was written at another address"
     } else {
         "give its address with --config, and with --map OLD=NEW if that address is new"
     }

@@ -24,6 +24,9 @@ pub struct Machine {
     /// Whether nothing on the machine shows that the agent runs on this directory.
     #[serde(default, skip_serializing_if = "Not::not")]
     may_be_copy: bool,
+    /// Whether only `--config` shows that. Stored facts are of one directory, so they need not keep it.
+    #[serde(skip)]
+    is_by_argument: bool,
 }
 
 impl Machine {
@@ -43,7 +46,11 @@ impl Machine {
             all.dedup();
             all
         });
-        Self { addresses, may_be_copy: place == Place::Unknown }
+        Self {
+            addresses,
+            may_be_copy: place == Place::Unknown,
+            is_by_argument: place == Place::Argument,
+        }
     }
 
     /// Returns this stored description with the addresses that the machine has `now`.
@@ -62,7 +69,9 @@ impl Machine {
         let own = machine.known()?;
         let mut others = Self::of_others(given, at).peekable();
         let is_apart = others.peek().is_some() && others.all(|other| !is_same_machine(own, other));
-        (!machine.may_be_copy || is_apart).then_some(own)
+        let is_copy = |other: &NamedAgent| other.machine.may_be_copy && !other.has_facts_file;
+        let is_among_copies = machine.is_by_argument && given.iter().any(is_copy);
+        (!(machine.may_be_copy || is_among_copies) || is_apart).then_some(own)
     }
 
     /// Returns whether the facts show that another server is on another machine than the agent `at`.

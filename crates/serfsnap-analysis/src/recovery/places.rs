@@ -29,6 +29,8 @@ pub struct Configs {
 pub(super) enum Place {
     /// The agent runs here: a configuration names the directory, or it is that of a package.
     Machine,
+    /// Only a configuration that `--config DIR=PATH` gives names the directory, as that of a copy can do, too.
+    Argument,
     /// The directory is the volume of a container image.
     Container,
     /// The directory may be a copy.
@@ -100,11 +102,15 @@ impl Configs {
         let mut unread = self.unread.iter().filter_map(|unread| unread.directory.as_deref());
         if is(layout::CONTAINER_DIRECTORY) && !has_package {
             Place::Container
-        } else if configured.any(is)
-            || unread.any(|own| is_for(own, directory))
-            || layout::USUAL_DIRECTORIES.into_iter().any(is)
-        {
+        } else if layout::USUAL_DIRECTORIES.into_iter().any(is) {
             Place::Machine
+        } else if configured.any(is) || unread.any(|own| is_for(own, directory)) {
+            let mut pairs = self.arguments.iter().filter_map(|argument| split(argument));
+            if pairs.any(|(own, _)| is_for(own, directory)) {
+                Place::Argument
+            } else {
+                Place::Machine
+            }
         } else {
             Place::Unknown
         }

@@ -100,9 +100,9 @@ fn on_two_threads(
             }
             Ok(())
         });
-        let sent = send(batch);
+        let last = send(batch);
         drop(send);
-        Some(other.join().unwrap_or_else(|panic| resume_unwind(panic)).and(sent).and(read))
+        Some(other.join().unwrap_or_else(|panic| resume_unwind(panic)).and(last).and(read))
     })
 }
 

@@ -136,15 +136,15 @@ pub(super) fn regroup(missing: &Missing, newest_failure: Option<LastAlive>) -> V
         _ if Some(at) < last_of_recent && is_earlier(at) => Group::Earlier,
         _ => Group::Recent,
     };
-    let moved = |(at, index), old| Some((index, group_of(at))).filter(|&(_, new)| new != old);
+    let change = |(at, index), old| Some((index, group_of(at))).filter(|&(_, new)| new != old);
     let mut moves: Vec<_> =
-        first.iter().take(LATEST).filter_map(|&(node, old)| moved(node, old)).collect();
+        first.iter().take(LATEST).filter_map(|&(node, old)| change(node, old)).collect();
     let Some(&(bound, _)) = first.get(LATEST - 1) else { return moves };
     // After these, the groups follow each other in the order of the nodes. So only the two ends of a group can move.
     for (nodes, old) in groups() {
         let mut rest = nodes.range(..bound);
-        moves.extend(rest.by_ref().map_while(|&node| moved(node, old)));
-        moves.extend(rest.rev().map_while(|&node| moved(node, old)));
+        moves.extend(rest.by_ref().map_while(|&node| change(node, old)));
+        moves.extend(rest.rev().map_while(|&node| change(node, old)));
     }
     moves
 }

@@ -80,6 +80,7 @@ fn the_first_line_says_if_a_server_may_start_on_another_machine() {
         for line in [
             "cp -a s1 copy; serfsnap doctor copy s2 s3",
             "serfsnap doctor --config copy=/etc/nomad copy s2 s3",
+            "serfsnap doctor --config s1=/etc/nomad s1 s2 s3",
             "tar -cf all.tar s1 s2 s3; serfsnap doctor all.tar",
             "serfsnap facts s1 | jq -c 'del(.machine_addresses)' > old.json; serfsnap doctor old.json s1 s2 s3",
             "strace -fo trace -e inject=socket:error=EPERM serfsnap doctor s1 s2 s3",
