@@ -327,8 +327,9 @@ fn wan_need(draft: &Draft<'_>, at: usize, lost: &LostNodes, moves: &Moves) -> Ne
     let others =
         others.into_iter().filter(|known| owner.as_ref().is_none_or(|own| own.name != known.name));
     let arrived = moves.arrived_hosts(draft, &draft.agents[at]);
-    let moved = |known: &Node| Some(moved_in_wan(draft, known, arrived)).filter(|new| new != known);
-    let mut need = Need { set: others.filter_map(moved).collect(), ..Need::default() };
+    let relocated =
+        |known: &Node| Some(moved_in_wan(draft, known, arrived)).filter(|new| new != known);
+    let mut need = Need { set: others.filter_map(relocated).collect(), ..Need::default() };
     for node in gone {
         need.forget(node);
     }

@@ -54,7 +54,7 @@ impl<'de> Visitor<'de> for Peer {
                 "id" => id = map.next_value::<Option<_>>()?.unwrap_or(id),
                 "address" => address = map.next_value::<Option<_>>()?.unwrap_or(address),
                 "non_voter" => {
-                    is_voter = map.next_value::<Option<bool>>()?.map_or(is_voter, |it| !it)
+                    is_voter = map.next_value::<Option<bool>>()?.map_or(is_voter, |it| !it);
                 }
                 _ => map.next_value().map(|IgnoredAny| ())?,
             }

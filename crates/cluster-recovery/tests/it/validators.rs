@@ -139,8 +139,10 @@ fn difference(
     let (dir, product) = (tempfile::tempdir().unwrap(), release.product());
     let name = if is_json { "b.json" } else { "b.hcl" };
     let role = product.choose("server = true", "server { enabled = true }");
-    let base =
-        format!("data_dir = {:?}\nbind_addr = \"127.0.0.1\"\n{role}\n", dir.path().join("data"));
+    let base = format!(
+        "data_dir = {}\nbind_addr = \"127.0.0.1\"\n{role}\n",
+        serde_json::json!(dir.path().join("data"))
+    );
     fs::write(dir.path().join("a.hcl"), base).unwrap();
     fs::write(dir.path().join(name), bytes).unwrap();
     let mut validator = test_support::command(release.program());

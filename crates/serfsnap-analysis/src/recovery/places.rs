@@ -106,7 +106,7 @@ impl Configs {
             Place::Machine
         } else if configured.any(is) || unread.any(|own| is_for(own, directory)) {
             let mut pairs = self.arguments.iter().filter_map(|argument| split(argument));
-            if pairs.any(|(own, _)| is_for(own, directory)) {
+            if pairs.any(|(own, _)| is(&String::from_utf8_lossy(own))) {
                 Place::Argument
             } else {
                 Place::Machine
