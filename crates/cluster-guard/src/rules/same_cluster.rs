@@ -75,6 +75,7 @@ impl<'a> Sides<'a> {
     ///
     /// To move c7, one removes its snapshot and changes its `retry_join`. Until x1 answers, c7 is alone, and a join of
     /// s1 would connect the clusters. If s1 lists c7 as alive or failed, s1 dials it anyway, so the join adds no harm.
+    /// Likewise, a removed server with a `peers.json` is a cluster of its own, and must not fetch the cut-off clients.
     pub(super) fn check_files(self) -> Result<(), Reason> {
         let is_lone_client = self.pool == Pool::Consul && !self.list.members.has_servers();
         // Members dial a failed one by themselves, but only at its old address.
@@ -85,7 +86,12 @@ impl<'a> Sides<'a> {
         let is_expected = entry
             .is_some_and(|own| matches!(own.state, State::Alive | State::Failed))
             && self.last_met().is_some_and(|met| met >= self.record.life.address_since);
-        if is_lone_client && !is_expected && !self.has_met_with_these_files() {
+        let is_dismissed_server = self.pool == Pool::Consul
+            && self.list.own().is_some_and(|own| own.is_server)
+            && !self.there.has_servers()
+            && entry.is_some_and(|own| own.state == State::Left);
+        let is_in_doubt = (is_lone_client && !is_expected) || is_dismissed_server;
+        if is_in_doubt && !self.has_met_with_these_files() {
             return Err(Reason::NewFiles);
         }
         Ok(())
@@ -145,8 +151,12 @@ impl<'a> Sides<'a> {
         };
         let found = others.filter(|node| self.has_id_of(node) && !is_given_up(node));
         let own = self.record.node(&self.list.name);
+        // The cluster from which a client was moved has its id, too, but none of its present servers.
+        let is_former = self.there.named(&self.list.name).is_some_and(|it| it.state == State::Left)
+            && self.expected_servers(area).next().is_some()
+            && !self.expected_servers(area).any(|node| self.has_id_of(node));
         is_majority(count(found), count(self.expected_servers(area)))
-            || own.is_some_and(|own| !own.is_server && self.has_id_of(own))
+            || own.is_some_and(|own| !own.is_server && self.has_id_of(own) && !is_former)
     }
 
     /// Returns whether the answer has the id of a node, in any state.

@@ -282,6 +282,16 @@ fn every_wrong_join_is_one_that_the_manual_lists() {
     assert!(joins > 0, "the guards did nothing");
 }
 
+/// In the first history, a server that has split off meets a client that is cut off. In the second, the DNS name of a
+/// moved client leads back to its former cluster.
+#[test]
+fn a_node_is_not_joined_with_members_that_it_has_left() {
+    for (seed, servers) in [(1818, 5), (437, 3)] {
+        let network = operate(consul_clusters(seed, Seeds::Name, servers, 3), 10, &Operation::ALL);
+        assert_eq!(network.wrong_join, None, "seed {seed}");
+    }
+}
+
 /// Recovers two of three servers without the first one, which has a longer log and boots before its network.
 fn leave_out(mut network: Network) -> Network {
     network.run(seconds(60));
