@@ -484,7 +484,8 @@ fn doctor_finds_the_agent_of_this_machine() {
     let (case, servers) = (Case("doctor-places"), Servers::new());
     let alone = |line: &str| {
         let hide = "for d in /etc /opt /var/lib; do mount -t tmpfs tmpfs $d || exit 9; done";
-        servers.shell(&format!("unshare --mount sh -c '{hide}; {line}'"))
+        // Without a network, the addresses of this machine do not count.
+        servers.shell(&format!("unshare --mount --net sh -c '{hide}; {line}'"))
     };
     if !case.has(&["unshare", "mount"]) {
         return;

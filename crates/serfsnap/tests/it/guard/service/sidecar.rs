@@ -73,10 +73,16 @@ fn check_removed(release: Release) {
     sidecar.wait_for(&format!("members{{pool={:?}}} 3", product.program()));
     sidecar.stop();
 
-    cluster.stop(&ALL);
-    cluster.agents.iter().for_each(|agent| strand(agent, &cluster.agents));
-    cluster.start(&BOTH);
-    cluster["s1"].wait_join(&cluster["s2"]);
+    // The others keep running, because a server that they have forgotten may have been left out by a recovery.
+    cluster.kill(&["s3"]);
+    strand(&cluster["s3"], &cluster.agents);
+    let force_leave =
+        product.choose("/v1/agent/force-leave/s3", "/v1/agent/force-leave?node=s3.global");
+    wait_until("s3 counts as left", || {
+        cluster["s1"].ask("PUT", force_leave);
+        BOTH.iter()
+            .all(|name| cluster[name].members(Pool::Lan).contains(&("s3".to_owned(), "left")))
+    });
     let peer = format!("/v1/operator/raft/peer?id={}", cluster["s3"].node_id());
     wait_until("s3 is removed", || {
         cluster["s1"].ask("DELETE", &peer);
@@ -84,6 +90,7 @@ fn check_removed(release: Release) {
     });
     cluster.start(&["s3"]);
     let sidecar = Sidecar::start(&cluster["s3"], &of_server);
+    sidecar.wait_for_join();
     cluster["s1"].wait_alive(Pool::Lan, &ALL);
     cluster.assert_serves(&ALL);
     sidecar.stop();
@@ -151,8 +158,18 @@ impl Sidecar {
 
     #[track_caller]
     fn wait_for(&self, metric: &str) {
+        wait_until(metric, || self.metrics().contains(metric));
+    }
+
+    #[track_caller]
+    fn wait_for_join(&self) {
+        let has_joined = |line: &str| line.contains("attempts_total{") && !line.ends_with(" 0");
+        wait_until("the guard joins", || self.metrics().lines().any(has_joined));
+    }
+
+    fn metrics(&self) -> String {
         let path = self.volume.join(format!("serfsnap-guard-{}.prom", self.product.program()));
-        wait_until(metric, || fs::read_to_string(&path).is_ok_and(|text| text.contains(metric)));
+        fs::read_to_string(path).unwrap_or_default()
     }
 
     /// Sends SIGTERM, which the first process of a container ignores unless it has a handler.
