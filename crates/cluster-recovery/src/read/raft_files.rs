@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use super::files::{Content, FileKind, Files, sorted_entries};
 use super::window::{Fault, unknown};
 
-/// The reason why a Raft directory gives no [`Log`]. No file was changed.
+/// The reason why a Raft directory gives no [`Log`](crate::Log). No file was changed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum RaftError {
