@@ -37,7 +37,7 @@ pub enum Verdict {
 /// 7. Without a server there, the agent has seen the node from the address that it has now.
 /// 8. If the agent is a client that sees no server, and has [lost its files](crate::Guard::handle_files) since it saw
 ///    the members there, they list it as alive or failed, and it has its old address.
-///    If it is a server with new files, and there are only clients, they do not list it as left.
+///    If it is a server with new files or without the other servers, and there are only clients, they do not list it as left.
 /// 9. The agent does not list the node as alive.
 ///
 /// Ids decide what is the same node. In Serf, which has none, names and addresses decide; without encryption that proves

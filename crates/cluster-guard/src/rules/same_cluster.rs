@@ -94,6 +94,14 @@ impl<'a> Sides<'a> {
         if is_in_doubt && !self.has_met_with_these_files() {
             return Err(Reason::NewFiles);
         }
+        // A recovery may have left it out, which only another server could rule out.
+        let is_alone = self.list.members.servers().count() == 1;
+        let has_colleague = self.record.servers().any(|node| {
+            node.name != self.list.name && (node.status.is_kept() || node.status == Status::Left)
+        });
+        if is_dismissed_server && is_alone && has_colleague {
+            return Err(Reason::NoWitness);
+        }
         Ok(())
     }
 

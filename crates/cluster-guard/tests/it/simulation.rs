@@ -283,10 +283,10 @@ fn every_wrong_join_is_one_that_the_manual_lists() {
 }
 
 /// In the first history, a server that has split off meets a client that is cut off. In the second, the DNS name of a
-/// moved client leads back to its former cluster.
+/// moved client leads back to its former cluster. In the third, a left-out server meets clients without a server.
 #[test]
 fn a_node_is_not_joined_with_members_that_it_has_left() {
-    for (seed, servers) in [(1818, 5), (437, 3)] {
+    for (seed, servers) in [(1818, 5), (437, 3), (2732, 3)] {
         let network = operate(consul_clusters(seed, Seeds::Name, servers, 3), 10, &Operation::ALL);
         assert_eq!(network.wrong_join, None, "seed {seed}");
     }
