@@ -262,6 +262,27 @@ fn every_command_of_the_runbook_is_in_a_transcript() {
     }
 }
 
+/// An operator of Consul or Nomad has no program `serf`, so only the last entries of the runbook may use it.
+#[test]
+fn entries_for_consul_and_nomad_have_no_commands_of_serf() {
+    let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs");
+    let read = |name: &str| fs::read_to_string(docs.join(name)).unwrap();
+    let runbook = read("RUNBOOK.md");
+    let (entries, of_serf) = runbook.split_once("\n## Agents of Serf\n").unwrap();
+    assert!(of_serf.lines().any(has_command_of_serf));
+    let pages = ["RECOVERY.md", "DELETED.md", "MERGED.md", "RESTORE.md"].map(read).concat();
+    for line in entries.lines().chain(pages.lines()) {
+        assert!(!has_command_of_serf(line), "{line}");
+    }
+}
+
+/// Returns whether a line has the program `serf`, a flag that is only for Serf, or Serf's directory.
+fn has_command_of_serf(line: &str) -> bool {
+    const PREFIXES: [&str; 3] = ["--serf", "-coalesce", "/var/lib/serf/"];
+    line.split([' ', '`'])
+        .any(|word| word == "serf" || PREFIXES.iter().any(|prefix| word.starts_with(prefix)))
+}
+
 /// Returns whether a line has the words of a command, in which one with a capital letter or `*` stands for any.
 fn contains(line: &str, command: &str) -> bool {
     let words: Vec<_> = command.split("   #").next().unwrap().split(' ').collect();
