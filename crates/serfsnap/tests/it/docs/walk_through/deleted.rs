@@ -1,10 +1,15 @@
 //! Follows the steps of docs/DELETED.md for running servers, whose memory has the only copy of the new writes.
 
 use std::path::PathBuf;
+use std::process::Stdio;
 
 use serde_json::json;
+use test_support::manual::block;
 use test_support::raft_db::set_term;
-use test_support::{Cluster, Machine, Release, TIMEOUT, holds_within, names_in, wait_until};
+use test_support::{
+    Cluster, Machine, Product, Release, TIMEOUT, command, has_programs, holds_within, names_in,
+    token, wait_until, wait_with_output, write_file,
+};
 
 use super::{Page, Site, address, check_output, commands_in, raft_addresses};
 use crate::common::stdout;
@@ -71,6 +76,66 @@ fn consul_keeps_its_new_writes_with_short_logs_and_a_term_that_has_risen() {
     run.save_memory(chosen);
     let chosen = run.crash_and_choose_again(chosen);
     run.finish(chosen);
+}
+
+#[test]
+fn consul_saves_its_memory_with_acls_and_tls() {
+    check_acls_and_tls(Release::Consul);
+}
+
+#[test]
+fn nomad_saves_its_memory_with_acls_and_tls() {
+    check_acls_and_tls(Release::CurrentNomad);
+}
+
+/// Pastes steps 2 and 4, which ask the agent, into the shell of GUARD. The server has the settings of that page.
+fn check_acls_and_tls(release: Release) {
+    if !has_programs(&["bash", "curl"]) {
+        return;
+    }
+    let Some(mut cluster) = Cluster::of(release, 1, 0) else { return };
+    let (product, token) = (release.product(), token(1));
+    let (name, root) = (product.program(), cluster.root().display().to_string());
+    let (etc, addr) = (format!("/etc/{name}.d"), cluster["s1"].addr.clone());
+    let url = format!("https://{addr}:{}", product.choose(8501, 4646));
+    cluster.tls(&["ca", "create"]);
+    cluster.tls(&["cert", "create", "-server", "-additional-ipaddress", &addr]);
+    let cert = format!("{root}/{}", product.choose("dc1-server-consul-0", "global-server-nomad"));
+    let ca = format!("{root}/{name}-agent-ca.pem");
+    let (key, cert) = (format!("{cert}-key.pem"), format!("{cert}.pem"));
+    let curl: [&str; 8] = ["curl", "--cacert", &ca, "--cert", &cert, "--key", &key, &url];
+    let server = &mut cluster.agents[0];
+    server.curl = Some(curl.map(str::to_owned).to_vec());
+    server.token = Some(token.clone());
+    let settings = block(&format!("{name}-settings")).replace(&etc, &root);
+    write_file(server.dir.join("etc/security.hcl"), settings);
+    if product == Product::Consul {
+        let acl = json!({ "tokens": { "master": token, "agent": token } });
+        server.configure(&json!({ "primary_datacenter": "dc1", "acl": acl }));
+    }
+    cluster.form();
+    for key in ["first", "latest"] {
+        wait_until("a write succeeds", || cluster["s1"].put(key, "confirmed"));
+    }
+
+    let shell = block(&format!("{name}-shell")).replace(&etc, ".").replace("127.0.0.1", &addr);
+    let steps = ["choose", "save-memory"].map(|it| commands_in(&Page::of(product).block(it)));
+    let usual_url = format!("http://127.0.0.1:{}", product.choose(8500, 4646));
+    let steps = steps.concat().join("\n");
+    assert!(steps.contains(&usual_url), "{steps}");
+    let steps = steps.replace(&usual_url, &url);
+    // This agent is no service of systemd.
+    let program = release.program();
+    let setup = format!("DATA=s1; systemctl() {{ :; }}; {name}() {{ command {program} \"$@\"; }}");
+    cluster.write("token", &format!("{token}\n"));
+    let script = format!("{setup}\n{{\n{shell}}} <token\n{steps}");
+    let mut bash = command("bash");
+    bash.args(["-ec", &script]).env("CHECKPOINT_DISABLE", "1").current_dir(&root);
+    let output =
+        wait_with_output(bash.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap());
+    assert!(output.status.success(), "{output:?}");
+    assert_eq!(stdout(&output).matches(r#""value":"confirmed""#).count(), 2, "{output:?}");
+    assert!(cluster.root().join(format!("{name}-backup/{name}.snap")).exists());
 }
 
 impl Run {
@@ -217,7 +282,7 @@ impl Run {
         page.follow(machine, "copy");
         page.follow(machine, "facts");
         let lost = others.map(|at| format!("--lost {}", SERVERS[at])).join(" ");
-        machine.run(&page.commands("lost")[0].replace("--lost s2 --lost s3", &lost));
+        machine.run(&page.commands("recover-chosen")[0].replace("--lost s2 --lost s3", &lost));
         self.site.start(cluster, [chosen]);
         let mut running = vec![SERVERS[chosen]];
         cluster.assert_serves(&running);
