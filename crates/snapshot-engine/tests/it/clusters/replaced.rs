@@ -19,15 +19,18 @@ fn day_and_night(guests: usize) -> [Step; 6] {
     [Search(HOUR), Guests(guests), Pause(10 * HOUR), Stop(ALL), Pause(13 * HOUR), Start(ALL)]
 }
 
+/// `--nocapture` shows the times.
 #[test]
-fn two_agents_meet_within_a_minute_after_thirty_nights_and_after_an_outage() {
+fn two_agents_meet_within_a_minute_after_sixty_nights_and_after_an_outage() {
     for guests in [9, 100] {
-        let steps = day_and_night(guests).repeat(30);
+        let steps = day_and_night(guests).repeat(60);
         let mut network = network_after(Settings { agents: 2, ..Settings::default() }, &steps);
-        assert!(network.reunite(MINUTE).is_some(), "after a start, with {guests} guests");
+        let start = network.reunite(MINUTE);
         network.apply(CutOffAll);
         network.apply(Pause(4 * MINUTE));
-        assert!(network.reunite(MINUTE).is_some(), "after an outage, with {guests} guests");
+        let outage = network.reunite(MINUTE);
+        println!("{guests} guests: whole {start:?} after a start, {outage:?} after an outage");
+        assert!(start.is_some() && outage.is_some());
     }
 }
 
