@@ -17,7 +17,7 @@ use std::net::IpAddr;
 use super::super::draft::Draft;
 use super::super::lists;
 use super::traces::{Place, Traces};
-use crate::facts::{at_host_of, host_of};
+use crate::facts::{Node, at_host_of, host_of};
 
 /// The operator's moves, and what the files show of them.
 pub(super) struct Moves<'t> {
@@ -216,40 +216,47 @@ fn has_arrived(draft: &Draft<'_>, traces: &Traces) -> bool {
 
 /// Refuses a map that a server has already followed, if it would move that server on to `new`.
 ///
-/// Usually Raft's old address shows that. A `peers.json` by hand has replaced that address, and only gossip remembers it.
+/// While Raft has the old address, the plan takes the move for done. Once a leader or a `peers.json` has replaced that
+/// address, the same map can also mean a second move, such as an exchange back.
 fn refuse_second_move(
     draft: &Draft<'_>,
     at: usize,
     configured: &Place,
     new: &Place,
 ) -> Result<(), String> {
-    let (facts, moved) = (draft.agents[at].facts, draft.circumstances.moved);
-    let Some(own) = &facts.gossip.owner else { return Ok(()) };
-    let Some(next) = new.gossip.as_ref().filter(|next| **next != own.address) else {
-        return Ok(());
-    };
-    let all: Vec<_> = draft.agents.iter().map(|agent| agent.facts).collect();
-    if !lists::is_untried(facts, &all) || configured.gossip.as_ref() == Some(next) {
-        return Ok(());
-    }
-    let former = all.iter().flat_map(|facts| &facts.gossip.former);
-    let details = &facts.details.gossip;
-    let has_new_name = details.arrivals.iter().flatten().any(|node| node == own);
-    let old_names = facts
-        .gossip
-        .alive
-        .iter()
-        .filter(|node| has_new_name && !details.successors.contains(&node.name));
-    let mut earlier = former.filter(|node| node.name == own.name).chain(old_names);
-    earlier.find(|node| moved(&node.address).as_ref() == Some(&own.address)).map_or(Ok(()), |old| {
+    let Some(own) = &draft.agents[at].facts.gossip.owner else { return Ok(()) };
+    let is_open =
+        |next: &&String| **next != own.address && configured.gossip.as_ref() != Some(next);
+    let Some(next) = new.gossip.as_ref().filter(is_open) else { return Ok(()) };
+    let leads_here = |old: &String| (draft.circumstances.moved)(old).as_ref() == Some(&own.address);
+    former_addresses(draft, at, own).into_iter().find(leads_here).map_or(Ok(()), |old| {
         Err(format!(
-            "{} has already moved from {} to {}, and this map would move it on to {next}; leave out --map, or, if it \
-             has moved again, confirm that with --config",
+            "{} has already moved from {old} to {}, and this map would move it on to {next}; leave out --map, or, if \
+             it has moved again, confirm that with --config or with --map NODEID=ADDRESS",
             draft.title(at),
-            old.address,
             own.address
         ))
     })
+}
+
+/// Returns the gossip addresses at which an agent may have run before it was the node `own`.
+fn former_addresses(draft: &Draft<'_>, at: usize, own: &Node) -> Vec<String> {
+    let agent = &draft.agents[at];
+    let servers = draft.ever_known().into_iter().filter(|server| agent.has_id(&server.id));
+    let mut addresses: Vec<_> =
+        servers.map(|server| at_host_of(&own.address, &server.address)).collect();
+    // A `peers.json` by hand has replaced Raft's earlier lists, and only gossip remembers the address.
+    let all: Vec<_> = draft.agents.iter().map(|agent| agent.facts).collect();
+    if lists::is_untried(agent.facts, &all) {
+        let former = all.iter().flat_map(|facts| &facts.gossip.former);
+        let details = &agent.facts.details.gossip;
+        let has_new_name = details.arrivals.iter().flatten().any(|node| node == own);
+        let is_old_name = |node: &&Node| has_new_name && !details.successors.contains(&node.name);
+        let old_names = agent.facts.gossip.alive.iter().filter(is_old_name);
+        let nodes = former.filter(|node| node.name == own.name).chain(old_names);
+        addresses.extend(nodes.map(|node| node.address.clone()));
+    }
+    addresses
 }
 
 /// Returns whether the map turns an address into one of this place.

@@ -119,6 +119,35 @@ fn an_exchange_that_renamed_servers_and_a_peers_file_have_followed_is_refused() 
 }
 
 #[test]
+fn moves_that_a_leader_has_put_into_raft_are_not_carried_out_again() {
+    let exchange: (&[usize], &[_], &[usize]) = (&[3, 2, 1], &[(1, 3), (3, 1)], ALL);
+    let shift: (&[usize], &[_], &[usize]) = (&[2, 3, 4], &[(1, 2), (2, 3), (3, 4)], &[3, 4, 5]);
+    for (hosts, map, next) in [exchange, shift] {
+        let corrected = ran_at(cluster(Consul, 3), hosts).with(ALL, |facts| {
+            let mut list = servers(ALL);
+            for (server, host) in list.iter_mut().zip(hosts) {
+                server.address = format!("10.0.1.{host}:8300");
+            }
+            log(facts).configurations.insert(0, Configuration { at: at(2, 49), servers: list });
+        });
+        check_hosts(&corrected, hosts);
+        let again = corrected.clone().map(map);
+        again.check(&format!(
+            "!s1 has already moved from 10.0.1.1:8301 to 10.0.1.{}:8301",
+            hosts[0]
+        ));
+        // The configuration shows that they do move once more.
+        let moves: Vec<_> =
+            hosts.iter().copied().zip(next.iter().copied()).chain([map[0]]).collect();
+        let confirmed = corrected.map(&moves).with(ALL, |facts| {
+            let own: usize = facts.host[1..].parse().unwrap();
+            config(facts).gossip_address = Some(node(next[own - 1]).address);
+        });
+        check_hosts(&confirmed, next);
+    }
+}
+
+#[test]
 fn a_removed_server_whose_address_another_one_has_is_left_out() {
     let corrected = |facts: &mut Facts| {
         let mut list = servers(&[2, 3]);
