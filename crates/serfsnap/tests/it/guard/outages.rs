@@ -89,7 +89,7 @@ const TABLE: &[Scenario] = &[
     row("quick_leave",           EACH,      [3, 0], Full,      Refuses,     lookalikes::quick_leave),
     row("stale_half",            EACH,      [3, 0], Encrypted, Refuses,     lookalikes::stale_half),
     row("staging_image",         &[Consul], [3, 1], Encrypted, Refuses,     lookalikes::staging_image),
-    row("left_in_turn",          EACH,      [3, 0], Full,      Serves,      servers::left_in_turn),
+    row("left_in_turn",          EACH,      [3, 0], Full,      StaysOut,    servers::left_in_turn),
     row("late_network",          EACH,      [3, 0], Full,      Serves,      servers::late_network),
     row("others_late",           EACH,      [3, 0], Full,      Serves,      |site| { site.retry_only_others(); servers::late_network(site) }),
     row("late_peers",            EACH,      [3, 0], Full,      Serves,      servers::late_peers),

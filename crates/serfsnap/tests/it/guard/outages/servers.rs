@@ -34,6 +34,8 @@ pub(super) fn late_peers(site: &mut Site) -> Option<Duration> {
 }
 
 /// The servers leave one after another with `rejoin_after_leave`, and return in the same order.
+///
+/// The last one has then forgotten the others, as after a recovery without them, so guards alone must not join them.
 pub(super) fn left_in_turn(site: &mut Site) -> Option<Duration> {
     rejoin_after_leave(site);
     site.form();
@@ -44,9 +46,20 @@ pub(super) fn left_in_turn(site: &mut Site) -> Option<Duration> {
         for other in others {
             site.cluster[other].wait_alive(Pool::Lan, others);
             wait_until("it is no voter", || site.cluster[other].voters().len() == others.len());
+            // A guard that stops before it has seen the leave takes it for a failure.
+            if site.mode != Mode::RetryJoin {
+                site.wait_for_metric(other, "members", |members| members == others.len() as u64);
+            }
         }
     }
-    boot_one_by_one(site)
+    let time = boot_one_by_one(site);
+    if site.mode == Mode::Guard {
+        for name in ["s1", "s2"] {
+            site.wait_for_line(name, 0, |line| line.contains("a recovery may have left it out"));
+        }
+        site.cluster.assert_serves(&["s3"]);
+    }
+    time
 }
 
 /// Autopilot removes `s3`. It returns with all its files, but before its network.
