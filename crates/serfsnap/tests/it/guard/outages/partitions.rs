@@ -2,7 +2,7 @@
 //!
 //! The clocks of the guards are moved ahead. The agents restart instead, which lets them forget the other side, too.
 
-use std::fs;
+use std::fs::File;
 use std::time::{Duration, Instant, SystemTime};
 
 use serde_json::json;
@@ -19,7 +19,8 @@ pub(super) fn client_in_lan(site: &mut Site, hours: u64) -> Option<Duration> {
     const SIDES: [&[&str]; 2] = [&ALL, &["c1"]];
     form_lan(site, SIDES)?;
     site.network.as_ref()?.set_links("down");
-    forget_each_other(site, SIDES, hours);
+    forget_each_other(site, SIDES);
+    move_clocks_ahead(site, hours);
     site.network.as_ref()?.set_links("up");
     let time = site.client_serves(Instant::now());
     site.assert_alerts(&[]);
@@ -36,7 +37,16 @@ pub(super) fn server_in_lan(site: &mut Site, hours: u64) -> Option<Duration> {
     // Without a link, a connection fails at once.
     site.network.as_ref()?.set_links("down");
     site.network.as_ref()?.halves.heal().unwrap();
-    forget_each_other(site, SIDES, hours);
+    forget_each_other(site, SIDES);
+    // A guard gives a server up only after it has seen a leader for a day. Its first round may have begun without one.
+    site.enter("s1");
+    for name in SIDES[0] {
+        wait_until("the server knows a leader", || site.cluster[name].put("probe", ""));
+    }
+    for hours in [1, 2, hours] {
+        move_clocks_ahead(site, hours);
+    }
+    SIDES[0].iter().for_each(|name| site.wait_for_metric(name, "missing", |missing| missing == 0));
     site.network.as_ref()?.set_links("up");
     site.wait_for_line("s3", 0, |line| line.contains("a recovery may have left it out"));
     return_without_log(site);
@@ -81,7 +91,8 @@ pub(super) fn in_wan(site: &mut Site, hours: u64) -> Option<Duration> {
     wait_until("all servers are in one pool", || is_one_pool(site));
     start_guards(site, site.product.choose(&["--wan"], &[]));
     site.network.as_ref()?.set_links("down");
-    forget_each_other(site, SIDES, hours);
+    forget_each_other(site, SIDES);
+    move_clocks_ahead(site, hours);
     site.assert_alerts(
         &SIDES.concat().into_iter().map(|name| (name, MISSES_DATACENTER)).collect::<Vec<_>>(),
     );
@@ -122,8 +133,8 @@ fn start_guards(site: &mut Site, options: &[&str]) {
     site.wait_for_guards();
 }
 
-/// Restarts the agents of both sides, and lets their guards see these hours pass.
-fn forget_each_other(site: &mut Site, sides: [&[&str]; 2], hours: u64) {
+/// Restarts the agents of both sides, and waits until their guards miss the other side.
+fn forget_each_other(site: &mut Site, sides: [&[&str]; 2]) {
     site.cluster.configure(&json!({ "leave_on_terminate": false }));
     // An agent that keeps running does not use its `retry_join` again.
     site.cluster.agents.iter_mut().for_each(|agent| agent.configure_retry_join(&json!(null)));
@@ -133,15 +144,20 @@ fn forget_each_other(site: &mut Site, sides: [&[&str]; 2], hours: u64) {
             site.start_agents(&[name]);
         }
     }
-    let guards = site.guard_names();
-    for name in &guards {
+    for name in &site.guard_names() {
         site.wait_for_metric(name, "missing", |missing| missing > 0);
         let own = sides.iter().find(|side| side.contains(&name.as_str())).unwrap();
         site.wait_for_metric(name, "members", |members| members == own.len() as u64);
     }
+}
+
+/// Puts the clocks of the guards these hours ahead of the real time, and waits until each guard has asked its agent.
+fn move_clocks_ahead(site: &Site, hours: u64) {
     let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
-    fs::write(site.cluster.root().join("clock"), ".".repeat(hours.try_into().unwrap())).unwrap();
-    for name in &guards {
+    // Writing the file anew would turn the clocks back for a moment.
+    let clock = File::options().write(true).open(site.cluster.root().join("clock"));
+    clock.unwrap().set_len(hours).unwrap();
+    for name in &site.guard_names() {
         let is_later = |time| time > now + hours * 3600;
         site.wait_for_metric(name, "last_success_timestamp_seconds", is_later);
     }
