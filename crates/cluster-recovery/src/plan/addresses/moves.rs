@@ -18,6 +18,7 @@ use super::super::draft::Draft;
 use super::super::lists;
 use super::traces::{Place, Traces};
 use crate::facts::{Node, at_host_of, host_of};
+use crate::log::Server;
 
 /// The operator's moves, and what the files show of them.
 pub(super) struct Moves<'t> {
@@ -148,9 +149,8 @@ impl<'t> Moves<'t> {
     /// Returns whether the entry for an address has moved another server than the agent `at`.
     fn is_for_other(&self, draft: &Draft<'_>, at: usize, address: &str) -> bool {
         let was_there = |other: usize| {
-            let (agent, traces) = (&draft.agents[other], &self.traces[other]);
-            let own = draft.ever_known().into_iter().filter(|server| agent.has_id(&server.id));
-            let mut all = own.map(|server| &server.address).chain(&traces.listed);
+            let traces = &self.traces[other];
+            let mut all = ever_listed(draft, other).chain(&traces.listed);
             all.any(|old| host_of(old) == host_of(address))
                 || [traces.recorded.host(), traces.configured.host()]
                     .contains(&Some(host_of(address)))
@@ -242,9 +242,8 @@ fn refuse_second_move(
 /// Returns the gossip addresses at which an agent may have run before it was the node `own`.
 fn former_addresses(draft: &Draft<'_>, at: usize, own: &Node) -> Vec<String> {
     let agent = &draft.agents[at];
-    let servers = draft.ever_known().into_iter().filter(|server| agent.has_id(&server.id));
     let mut addresses: Vec<_> =
-        servers.map(|server| at_host_of(&own.address, &server.address)).collect();
+        ever_listed(draft, at).map(|listed| at_host_of(&own.address, listed)).collect();
     // A `peers.json` by hand has replaced Raft's earlier lists, and only gossip remembers the address.
     let all: Vec<_> = draft.agents.iter().map(|agent| agent.facts).collect();
     if lists::is_untried(agent.facts, &all) {
@@ -257,6 +256,12 @@ fn former_addresses(draft: &Draft<'_>, at: usize, own: &Node) -> Vec<String> {
         addresses.extend(nodes.map(|node| node.address.clone()));
     }
     addresses
+}
+
+/// Returns each address that a list in Raft has or had for an agent.
+fn ever_listed<'d>(draft: &'d Draft<'_>, at: usize) -> impl Iterator<Item = &'d String> {
+    let is_own = move |server: &&Server| draft.agents[at].has_id(&server.id);
+    draft.ever_known().into_iter().filter(is_own).map(|server| &server.address)
 }
 
 /// Returns whether the map turns an address into one of this place.
