@@ -21,6 +21,10 @@ use super::undo_record::undo_command;
 /// The maximum time between the facts of one plan. Those of an outage are gathered within minutes or hours.
 const MAX_SPREAD_SECONDS: u64 = 24 * 3600;
 
+/// The ways on from a map that the servers have already followed. Only a node id means the same server in every history.
+const AFTER_A_FOLLOWED_MAP: &str = "leave out --map, or, if it has moved again, name only the new moves, and each new \
+     host as --map NODEID=ADDRESS";
+
 /// Returns the first reason to stop, and adds warnings to the plan.
 pub(super) fn check(
     given: &[NamedAgent],
@@ -227,15 +231,19 @@ fn check_repetition(
     };
     // Until Raft has the new address, the plan takes an exchange for done, although the operator may mean a second one.
     let again = mapping.apply(&own.address).filter(|_| member.raft_address != member.address);
-    let mut places = planned(member).into_iter().chain(&again);
-    match places.find_map(|next| other_host(next, &facts, own)).filter(|_| has_arrived) {
+    let (host, next) = (host_of(&own.address), planned(member));
+    let mut places = next.into_iter().chain(&again);
+    // A configuration confirms no move that the plan leaves out.
+    let is_kept = next.is_some_and(|next| host_of(next) == host);
+    let left_out = again.as_deref().map(host_of).filter(|again| is_kept && *again != host);
+    match places.find_map(|next| other_host(next, &facts, own)).or(left_out).filter(|_| has_arrived)
+    {
         Some(next) => Err(format!(
-            "an earlier recovery has moved {} to {} by this map, which would now move it on to {next}{}; leave out \
-             --map, or, if it has moved again, first move {} out of the data directory",
+            "an earlier recovery has moved {} to {} by this map, which would now move it on to {next}{}; \
+             {AFTER_A_FOLLOWED_MAP}",
             own.name,
             own.address,
-            &own.address[host_of(&own.address).len()..],
-            journal.folder.display()
+            &own.address[host.len()..]
         )),
         None => Ok(()),
     }
@@ -261,11 +269,10 @@ fn check_old_move(
     let is_still_there = facts.gossip.owner.as_ref().is_none_or(|now| now == own);
     if is_still_there && before.former.iter().any(has_followed) {
         return Err(format!(
-            "{} had already followed this map to {} before an earlier recovery, and would now move on to {next}; leave out \
-             --map, or, if it has moved again, first move {} out of the data directory",
+            "{} had already followed this map to {} before an earlier recovery, and would now move on to {next}; \
+             {AFTER_A_FOLLOWED_MAP}",
             own.name,
-            host_of(&own.address),
-            journal.folder.display()
+            host_of(&own.address)
         ));
     }
     Ok(())

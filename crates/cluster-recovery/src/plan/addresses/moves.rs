@@ -232,7 +232,7 @@ fn refuse_second_move(
     former_addresses(draft, at, own).into_iter().find(leads_here).map_or(Ok(()), |old| {
         Err(format!(
             "{} has already moved from {old} to {}, and this map would move it on to {next}; leave out --map, or, if \
-             it has moved again, confirm that with --config or with --map NODEID=ADDRESS",
+             it has moved again, add --config, or name only the new moves, and each new host as --map NODEID=ADDRESS",
             draft.title(at),
             own.address
         ))

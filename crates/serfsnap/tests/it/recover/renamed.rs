@@ -3,6 +3,7 @@
 mod ageing;
 mod compacted;
 mod histories;
+mod second_moves;
 mod site;
 
 use std::fs;

@@ -91,3 +91,34 @@ fn an_exchange_that_a_peers_file_has_followed_is_not_carried_out_again() {
     cluster.start(&BOTH);
     cluster.assert_serves(&BOTH);
 }
+
+#[test]
+fn node_ids_take_back_an_exchange_that_a_recovery_has_carried_out() {
+    const BOTH: [&str; 2] = ["s1", "s2"];
+    in_parallel(vec![Product::Consul, Product::Nomad], 2, |product| {
+        let mut cluster = Cluster::running(product, 2, 0)?;
+        let [first, second] = BOTH.map(|name| cluster[name].addr.clone());
+        let exchange = format!("--map {first}={second} --map {second}={first}");
+        let recover = |map: &str| format!("recover --yes --assume-stopped --any-order {map} s1 s2");
+        let serve_at = |cluster: &mut Cluster, hosts: [&String; 2]| {
+            for (name, host) in BOTH.into_iter().zip(hosts) {
+                cluster[name].addr.clone_from(host);
+            }
+            for name in BOTH {
+                cluster.start(&[name]);
+            }
+            cluster.assert_serves(&BOTH);
+            cluster.stop(&BOTH);
+        };
+        cluster.stop(&BOTH);
+        check_in(cluster.root(), &recover(&exchange), 0, &["Done"]);
+        serve_at(&mut cluster, [&second, &first]);
+
+        check_in(cluster.root(), &recover(&exchange), 2, &["as --map NODEID=ADDRESS"]);
+        let [one, other] = BOTH.map(|name| cluster[name].node_id());
+        let by_id = format!("--map {one}={first} --map {other}={second}");
+        check_in(cluster.root(), &recover(&by_id), 0, &["Done"]);
+        serve_at(&mut cluster, [&first, &second]);
+        Some(())
+    });
+}
