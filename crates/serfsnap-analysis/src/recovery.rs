@@ -7,6 +7,7 @@ mod address_check;
 mod argument_checks;
 mod arrivals;
 pub mod case;
+mod earlier_maps;
 pub mod gather;
 pub mod input_summary;
 pub mod journal;

@@ -3,27 +3,19 @@
 //! A plan for a mistyped map is the plan for servers that have not moved, and says "will serve". So every argument must
 //! count, or the command stops.
 
-use std::collections::BTreeSet;
-
-use cluster_recovery::{Action, Facts, Gossip, Member, Node, Plan, Role, host_of};
+use cluster_recovery::{Facts, Member, Plan, Role, host_of};
 use serfsnap_files::lists::address_map::Map;
 use serfsnap_files::output::escape::listed;
 use snapshot_format::Addr;
 
-use super::arrivals::without_suffix;
+use super::earlier_maps::{self, planned};
 use super::gather::NamedAgent;
 use super::input_summary::time_text;
-use super::journal::Journal;
 use super::long_lists::LongLists;
 use super::mapping::{Mapping, addresses, as_address};
-use super::undo_record::undo_command;
 
 /// The maximum time between the facts of one plan. Those of an outage are gathered within minutes or hours.
 const MAX_SPREAD_SECONDS: u64 = 24 * 3600;
-
-/// The ways on from a map that the servers have already followed. Only a node id means the same server in every history.
-const AFTER_A_FOLLOWED_MAP: &str = "leave out --map, or, if it has moved again, name only the new moves, and each new \
-     host as --map NODEID=ADDRESS";
 
 /// Returns the first reason to stop, and adds warnings to the plan.
 pub(super) fn check(
@@ -37,24 +29,7 @@ pub(super) fn check(
     if plan.product.is_some() && mapping.is_given() {
         check_map(given, lists, mapping, plan)?;
     }
-    for (agent, given) in given.iter().enumerate() {
-        let journal = given.journal.as_ref().or(given.past.as_ref());
-        let Some(journal) = journal.filter(|_| mapping.is_given()) else { continue };
-        let Some(member) = plan.agents.iter().find(|member| member.agent == agent) else {
-            continue;
-        };
-        if journal.has_left(&given.facts) {
-            // The plan keeps the servers where this map has put them.
-            if journal.applied_map.as_ref().is_some_and(|applied| mapping.is(applied)) {
-                continue;
-            }
-            check_correction(agent, journal, lists, mapping, plan)?;
-        } else if given.past.is_some() {
-            check_repetition(member, &given.facts, journal, lists, mapping)?;
-        }
-        check_old_move(member, &given.facts, journal, mapping)?;
-    }
-    Ok(())
+    earlier_maps::check(given, lists, mapping, plan)
 }
 
 /// Warns if a map of networks is applied to the addresses in Raft, because the last ones are in doubt.
@@ -161,148 +136,4 @@ fn check_map(
         plan.warnings.push(format!("no address in the files matches {entries} of the map"));
     }
     Ok(())
-}
-
-/// Refuses a plan that would leave an address from an earlier run, which this map moves elsewhere.
-fn check_correction(
-    agent: usize,
-    journal: &Journal,
-    lists: &LongLists,
-    mapping: &Mapping,
-    plan: &Plan,
-) -> Result<(), String> {
-    let Some(after) = &journal.after else { return Ok(()) };
-    let (before, after) = (lists.unpacked(&journal.before), lists.unpacked(after));
-    let edits = plan.steps.iter().filter(|step| step.agent == agent);
-    let is_removed = |name: &String| {
-        edits.clone().any(|step| matches!(&step.action, Action::EditSnapshot { remove, .. } if remove.contains(name)))
-    };
-    let written = edits.clone().flat_map(|step| match &step.action {
-        Action::EditSnapshot { owner, set, .. } => set.iter().chain(owner).collect(),
-        _ => Vec::new(),
-    });
-    let mut written: Vec<&Node> = written.collect();
-    written.sort_unstable();
-    let places =
-        plan.agents.iter().filter_map(|it| Some((it.title.as_str(), host_of(planned(it)?))));
-    let places: BTreeSet<_> = places.collect();
-    // If the map confirms where an agent has been put, its old address may have an entry for another one.
-    let is_confirmed = |node: &Node| {
-        let names = [node.name.as_str(), without_suffix(&node.name)];
-        names.into_iter().any(|name| places.contains(&(name, host_of(&node.address))))
-    };
-    for (old, wrong) in changes(&before, &after).filter(|(_, now)| !is_confirmed(now)) {
-        let Some(address) = mapping.apply(&old.address) else { continue };
-        let right = Node { name: wrong.name.clone(), address };
-        if right != *wrong && written.binary_search(&&right).is_err() && !is_removed(&wrong.name) {
-            return Err(format!(
-                "an earlier recovery has put {} at {}, but this map puts it at {}; undo that recovery on every \
-                 machine first, here with `{}`",
-                wrong.name,
-                wrong.address,
-                right.address,
-                undo_command(&journal.folder)
-            ));
-        }
-    }
-    Ok(())
-}
-
-/// Refuses a map that has been carried out, if it would move the servers once more, as an exchange does.
-fn check_repetition(
-    member: &Member,
-    facts: &Facts,
-    journal: &Journal,
-    lists: &LongLists,
-    mapping: &Mapping,
-) -> Result<(), String> {
-    let (Some(old), Some(own)) = (&journal.before.gossip.owner, &facts.gossip.owner) else {
-        return Ok(());
-    };
-    // Another map can share an entry with the earlier one, but then some node is not where it would have put it.
-    let is_as_mapped = |(old, now): (&Node, &Node)| {
-        mapping.apply(&old.address).as_ref().unwrap_or(&old.address) == &now.address
-    };
-    let (before, facts) = (lists.unpacked(&journal.before), lists.unpacked(facts));
-    let applied = journal.applied_map.as_ref().filter(|applied| mapping.is(applied));
-    let has_arrived = match applied.and_then(|applied| applied.addresses.get(member.id.as_ref()?)) {
-        Some(address) => host_of(address) == host_of(&own.address),
-        None => old != own && pairs(&before.gossip, &facts.gossip).all(is_as_mapped),
-    };
-    // Until Raft has the new address, the plan takes an exchange for done, although the operator may mean a second one.
-    let again = mapping.apply(&own.address).filter(|_| member.raft_address != member.address);
-    let (host, next) = (host_of(&own.address), planned(member));
-    let mut places = next.into_iter().chain(&again);
-    // A configuration confirms no move that the plan leaves out.
-    let is_kept = next.is_some_and(|next| host_of(next) == host);
-    let left_out = again.as_deref().map(host_of).filter(|again| is_kept && *again != host);
-    match places.find_map(|next| other_host(next, &facts, own)).or(left_out).filter(|_| has_arrived)
-    {
-        Some(next) => Err(format!(
-            "an earlier recovery has moved {} to {} by this map, which would now move it on to {next}{}; \
-             {AFTER_A_FOLLOWED_MAP}",
-            own.name,
-            own.address,
-            &own.address[host.len()..]
-        )),
-        None => Ok(()),
-    }
-}
-
-/// Refuses a map that a server had followed before a recovery, if the plan would move the server once more.
-///
-/// The recovery has dropped the old address from Raft and from the gossip snapshot, so only its journal shows the move.
-fn check_old_move(
-    member: &Member,
-    facts: &Facts,
-    journal: &Journal,
-    mapping: &Mapping,
-) -> Result<(), String> {
-    let before = &journal.before.gossip;
-    let Some(own) = &before.owner else { return Ok(()) };
-    let Some(next) = planned(member).and_then(|next| other_host(next, facts, own)) else {
-        return Ok(());
-    };
-    let has_followed = |old: &Node| {
-        old.name == own.name && mapping.apply(&old.address).as_ref() == Some(&own.address)
-    };
-    let is_still_there = facts.gossip.owner.as_ref().is_none_or(|now| now == own);
-    if is_still_there && before.former.iter().any(has_followed) {
-        return Err(format!(
-            "{} had already followed this map to {} before an earlier recovery, and would now move on to {next}; \
-             {AFTER_A_FOLLOWED_MAP}",
-            own.name,
-            host_of(&own.address)
-        ));
-    }
-    Ok(())
-}
-
-/// Returns the address to which the plan moves an agent by the map.
-fn planned(member: &Member) -> Option<&String> {
-    member.address.as_ref().filter(|_| member.is_mapped)
-}
-
-/// Returns the host of an agent's next address, unless that is the host of `own`, or its configuration confirms it.
-fn other_host<'a>(next: &'a str, facts: &Facts, own: &Node) -> Option<&'a str> {
-    let configured = facts.config.as_ref().and_then(|config| config.gossip_address.as_deref());
-    Some(host_of(next))
-        .filter(|next| *next != host_of(&own.address) && Some(*next) != configured.map(host_of))
-}
-
-/// Returns the nodes that a recovery has given another host, each before and after it.
-fn changes<'a>(before: &'a Facts, after: &'a Facts) -> impl Iterator<Item = (&'a Node, &'a Node)> {
-    let pools = [(&before.gossip, &after.gossip), (&before.wan_gossip, &after.wan_gossip)];
-    let nodes = pools.into_iter().flat_map(|(before, after)| pairs(before, after));
-    nodes
-        .filter(|(old, new)| old.name == new.name && host_of(&old.address) != host_of(&new.address))
-}
-
-/// Returns the owner and each node that both snapshots have, as it is in each.
-fn pairs<'a>(before: &'a Gossip, after: &'a Gossip) -> impl Iterator<Item = (&'a Node, &'a Node)> {
-    let others = before.alive.iter().filter_map(|old| {
-        let at = after.alive.binary_search_by(|new| new.name.cmp(&old.name)).ok()?;
-        Some((old, &after.alive[at]))
-    });
-    others.chain(before.owner.iter().zip(&after.owner))
 }
