@@ -37,7 +37,7 @@ pub struct GossipDetails {
     /// A plan then needs a move from the server's address in Raft, and reads all moves of servers in that way.
     #[serde(skip)]
     pub is_owner_doubtful: bool,
-    /// What a recovery has made of the servers, if this server has not run since.
+    /// What a recovery has made of the servers, if this agent has not run since.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub applied_map: Option<AppliedMap>,
 }
@@ -49,7 +49,9 @@ pub struct GossipDetails {
 #[serde(default)]
 #[non_exhaustive]
 pub struct AppliedMap {
-    /// What the map makes of each address and node id of the servers. Maps that agree in this are the same.
+    /// What the map makes of each address and node id of the servers, and of each new address that it would move on.
+    ///
+    /// Maps that agree in this are the same.
     pub entries: BTreeMap<String, Option<String>>,
     /// The RPC address that each server has got, by node id.
     pub addresses: BTreeMap<String, String>,

@@ -295,6 +295,15 @@ impl<'a> Draft<'a> {
         (self.circumstances.moved)(address).unwrap_or_else(|| address.to_owned())
     }
 
+    /// Returns whether the waiting files of an agent have been through the present map's entry for an address.
+    ///
+    /// With A=B and B=C, a recovery has put a client at B. The same map must not move it on to C.
+    pub(super) fn has_followed(&self, agent: &Agent<'_>, address: &str) -> bool {
+        let applied = agent.facts.details.gossip.applied_map.as_ref();
+        let earlier = applied.and_then(|applied| applied.entries.get(address));
+        earlier.is_some_and(|earlier| *earlier == (self.circumstances.moved)(address))
+    }
+
     /// Turns a name of Consul's WAN, such as `s2.dc1`, into the node name, if the given servers are of that datacenter.
     pub(super) fn without_datacenter<'n>(&self, whole: &'n str) -> &'n str {
         let is_of = |agent: &Agent<'_>, datacenter: &str| {
@@ -372,6 +381,15 @@ impl<'a> Agent<'a> {
     /// Returns whether it is a server that will start without a log.
     pub(super) fn lacks_log(&self) -> bool {
         self.facts.is_server && self.log.is_none()
+    }
+
+    /// Returns whether its gossip snapshot is as a recovery has written it. No agent leaves itself out of its nodes.
+    pub(super) fn has_edited_snapshot(&self) -> bool {
+        let gossip = &self.facts.gossip;
+        gossip
+            .owner
+            .as_ref()
+            .is_some_and(|own| gossip.alive.iter().all(|node| node.name != own.name))
     }
 
     /// Returns the term of a store without entries that stays, or 0.

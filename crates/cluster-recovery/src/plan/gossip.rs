@@ -104,10 +104,10 @@ pub(super) fn connect(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), String> 
             join(draft, at, other)?;
         }
         if wan.writes() {
-            let owner = draft.agents[at].facts.wan_gossip.owner.as_ref();
-            let owner = owner.map(|owner| {
-                moved_in_wan(draft, owner, moves.arrived_hosts(draft, &draft.agents[at]))
-            });
+            let agent = &draft.agents[at];
+            let owner = agent.facts.wan_gossip.owner.as_ref();
+            let owner = owner
+                .map(|owner| moved_in_wan(draft, agent, owner, moves.arrived_hosts(draft, agent)));
             step(draft, at, Product::WAN_SNAPSHOT, owner, &wan);
         }
     }
@@ -197,7 +197,7 @@ fn corrections(
     let (mut need, arrived) = (Need::default(), moves.arrived_hosts(draft, agent));
     for known in agent.facts.gossip.alive.iter().filter(|known| !is_own(agent, known)) {
         let address = addresses.get(known.name.as_str()).map(|address| (*address).to_owned());
-        let address = address.unwrap_or_else(|| moved_once(draft, &known.address, arrived));
+        let address = address.unwrap_or_else(|| moved_once(draft, agent, &known.address, arrived));
         if lost.lan.contains(&known.name) {
             need.forget(known);
         } else if Some(&address) == agent.gossip.as_ref() {
@@ -237,16 +237,24 @@ impl Moves {
             let host = host_of(&node.address);
             self.of_given.iter().any(|(at, new)| new == host && is_own(&draft.agents[*at], node))
         };
-        // Only a recovery leaves a snapshot whose owner is not among its nodes.
-        let is_edited =
-            owner.as_ref().is_some_and(|own| alive.iter().all(|node| node.name != own.name));
-        if is_edited || owner.iter().chain(alive).any(shows_move) { &self.new_hosts } else { &NONE }
+        if agent.has_edited_snapshot() || owner.iter().chain(alive).any(shows_move) {
+            &self.new_hosts
+        } else {
+            &NONE
+        }
     }
 }
 
-/// Returns the address of a node that was not given, after the map unless it has [`arrived`](Moves::arrived_hosts).
-fn moved_once(draft: &Draft<'_>, address: &str, arrived: &BTreeSet<String>) -> String {
-    if arrived.contains(host_of(address)) { address.to_owned() } else { draft.after_move(address) }
+/// Returns the address of a node that was not given, after the map unless it has [`arrived`](Moves::arrived_hosts), or the
+/// snapshot of `agent` has followed that entry.
+fn moved_once(
+    draft: &Draft<'_>,
+    agent: &Agent<'_>,
+    address: &str,
+    arrived: &BTreeSet<String>,
+) -> String {
+    let stays = arrived.contains(host_of(address)) || draft.has_followed(agent, address);
+    if stays { address.to_owned() } else { draft.after_move(address) }
 }
 
 /// Returns whether the agents would need nothing under the names that they have recorded, but do under the configured ones.
@@ -321,14 +329,15 @@ fn other_name<'a>(agent: &Agent<'a>) -> Option<&'a str> {
 
 /// Moves the nodes of Consul's WAN. The servers of one datacenter join it by themselves, so none is added.
 fn wan_need(draft: &Draft<'_>, at: usize, lost: &LostNodes, moves: &Moves) -> Need {
-    let facts = draft.agents[at].facts;
+    let agent = &draft.agents[at];
+    let facts = agent.facts;
     let Gossip { owner, alive, .. } = &facts.wan_gossip;
     let (gone, others): (Vec<_>, Vec<_>) = alive.iter().partition(|it| lost.wan.contains(&it.name));
     let others =
         others.into_iter().filter(|known| owner.as_ref().is_none_or(|own| own.name != known.name));
-    let arrived = moves.arrived_hosts(draft, &draft.agents[at]);
+    let arrived = moves.arrived_hosts(draft, agent);
     let relocated =
-        |known: &Node| Some(moved_in_wan(draft, known, arrived)).filter(|new| new != known);
+        |known: &Node| Some(moved_in_wan(draft, agent, known, arrived)).filter(|new| new != known);
     let mut need = Need { set: others.filter_map(relocated).collect(), ..Need::default() };
     for node in gone {
         need.forget(node);
@@ -342,9 +351,14 @@ fn wan_need(draft: &Draft<'_>, at: usize, lost: &LostNodes, moves: &Moves) -> Ne
 ///
 /// A given server takes its entry along if that has the host which Raft has for it, or the one that it has recorded in
 /// the LAN, as after a recovery with a wrong map. An entry at another host is an address for the WAN alone.
-fn moved_in_wan(draft: &Draft<'_>, known: &Node, arrived: &BTreeSet<String>) -> Node {
+fn moved_in_wan(
+    draft: &Draft<'_>,
+    agent: &Agent<'_>,
+    known: &Node,
+    arrived: &BTreeSet<String>,
+) -> Node {
     let short = without_suffix(&known.name);
-    let server = draft.agents.iter().position(|agent| agent.name.as_deref() == Some(short));
+    let server = draft.agents.iter().position(|other| other.name.as_deref() == Some(short));
     let now = server.and_then(|server| draft.agents[server].gossip.as_deref());
     let in_lan = server.and_then(|server| draft.agents[server].facts.gossip.owner.as_ref());
     let is_there = |own: &str| host_of(own) == host_of(&known.address);
@@ -353,7 +367,7 @@ fn moved_in_wan(draft: &Draft<'_>, known: &Node, arrived: &BTreeSet<String>) -> 
         || server.and_then(|server| draft.in_raft(server)).is_some_and(is_there);
     let address = match now {
         Some(now) if follows => at_host_of(&known.address, now),
-        _ => moved_once(draft, &known.address, arrived),
+        _ => moved_once(draft, agent, &known.address, arrived),
     };
     Node { name: known.name.clone(), address }
 }

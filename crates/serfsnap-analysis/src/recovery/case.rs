@@ -135,7 +135,7 @@ impl Options {
             Ok(Case {
                 offers,
                 fill_in: options.fill_in(&plan, paths),
-                applied_map: mapping.applied(&given, &plan),
+                applied_map: mapping.applied(&given, &lists, &plan),
                 addresses,
                 address_warnings,
                 given,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cluster_recovery::{Action, Facts, Gossip, Member, Node, Plan, host_of};
+use cluster_recovery::{Action, Facts, Gossip, Member, Node, Plan, Role, host_of};
 
 use super::arrivals::without_suffix;
 use super::gather::NamedAgent;
@@ -28,6 +28,9 @@ pub(super) fn check(
         let Some(member) = plan.agents.iter().find(|member| member.agent == agent) else {
             continue;
         };
+        if member.role == Role::Client && journal.after.is_some() {
+            check_client(&given.facts, journal, mapping)?;
+        }
         if journal.has_left(&given.facts) {
             // The plan keeps the servers where this map has put them.
             if journal.applied_map.as_ref().is_some_and(|applied| mapping.is(applied)) {
@@ -75,12 +78,11 @@ fn check_correction(
         let right = Node { name: wrong.name.clone(), address };
         if right != *wrong && written.binary_search(&&right).is_err() && !is_removed(&wrong.name) {
             return Err(format!(
-                "an earlier recovery has put {} at {}, but this map puts it at {}; undo that recovery on every \
-                 machine first, here with `{}`",
+                "an earlier recovery has put {} at {}, but this map puts it at {}; {}",
                 wrong.name,
                 wrong.address,
                 right.address,
-                undo_command(&journal.folder)
+                undo_first(journal)
             ));
         }
     }
@@ -126,6 +128,42 @@ fn check_repetition(
         )),
         None => Ok(()),
     }
+}
+
+/// Refuses a map that has been carried out, if it would move a client once more.
+///
+/// After a second exchange, the snapshot would have the other client at this one's address. It would join itself.
+fn check_client(facts: &Facts, journal: &Journal, mapping: &Mapping) -> Result<(), String> {
+    let (Some(old), Some(own)) = (&journal.before.gossip.owner, &facts.gossip.owner) else {
+        return Ok(());
+    };
+    let has_arrived = mapping.apply(&old.address).as_ref() == Some(&own.address);
+    let again = mapping.apply(&own.address).filter(|_| has_arrived);
+    let Some(next) = again.filter(|next| other_host(next, facts, own).is_some()) else {
+        return Ok(());
+    };
+    let way_on = match &facts.details.gossip.applied_map {
+        // The plan leaves the client where it is.
+        Some(applied) if applied.entries.get(&own.address) == Some(&Some(next.clone())) => {
+            return Ok(());
+        }
+        _ if journal.has_left(facts) => undo_first(journal),
+        _ => format!(
+            "leave out --map, or, if it has moved again, add --config, or first move {} out of the data directory",
+            journal.folder.display()
+        ),
+    };
+    Err(format!(
+        "an earlier recovery has moved {} to {} by this map, which would now move it on to {next}; {way_on}",
+        own.name, own.address
+    ))
+}
+
+fn undo_first(journal: &Journal) -> String {
+    format!(
+        "undo that recovery on every machine first, here with `{}`",
+        undo_command(&journal.folder)
+    )
 }
 
 /// Refuses a map that a server had followed before a recovery, if the plan would move the server once more.

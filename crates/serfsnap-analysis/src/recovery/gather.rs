@@ -351,7 +351,7 @@ pub fn directory(
         journal.complete(&mut facts);
     }
     add_gossip(&mut facts, path, lists)?;
-    let waiting = journal.as_ref().filter(|journal| facts.is_server && journal.has_left(&facts));
+    let waiting = journal.as_ref().filter(|journal| journal.has_left(&facts));
     facts.details.gossip.applied_map = waiting.and_then(|journal| journal.applied_map.clone());
     let (journal, past) = match journal {
         Some(journal) if !journal.explains(&facts) => (None, Some(journal)),

@@ -8,6 +8,7 @@ use snapshot_format::Addr;
 
 use super::gather::NamedAgent;
 use super::journal::Journal;
+use super::long_lists::LongLists;
 
 /// A function that returns the facts of an agent which a plan is to use: the present ones, or those of its journal.
 pub(super) type FactsOf<'a> = &'a dyn Fn(&NamedAgent) -> &Facts;
@@ -47,8 +48,8 @@ impl Mapping {
         given: &[NamedAgent],
         facts: FactsOf<'_>,
     ) -> impl Fn(&str) -> Option<String> + use<'a> {
-        let mut all =
-            given.iter().filter_map(|given| facts(given).details.gossip.applied_map.as_ref());
+        let servers = given.iter().map(facts).filter(|facts| facts.is_server);
+        let mut all = servers.filter_map(|facts| facts.details.gossip.applied_map.as_ref());
         let mut kept = all.find(|applied| self.is(applied)).cloned().unwrap_or_default().addresses;
         // For a server that has run since, the operator may mean a second move.
         for NamedAgent { facts, past, .. } in given {
@@ -67,7 +68,12 @@ impl Mapping {
     }
 
     /// Returns what a plan with this map, which may be empty, does to the servers. It is for the journal.
-    pub(super) fn applied(&self, given: &[NamedAgent], plan: &Plan) -> Option<AppliedMap> {
+    pub(super) fn applied(
+        &self,
+        given: &[NamedAgent],
+        lists: &LongLists,
+        plan: &Plan,
+    ) -> Option<AppliedMap> {
         let mut applied = AppliedMap::default();
         for member in plan.agents.iter().filter(|member| member.role != Role::Client) {
             let facts = &given[member.agent].facts;
@@ -87,6 +93,9 @@ impl Mapping {
                 applied.entries.insert(address.clone(), self.apply(address));
             }
         }
+        if self.is_given() {
+            applied.entries.extend(self.second_moves(given, lists));
+        }
         // A later recovery without a map must not make an earlier map seem new.
         let journals = given.iter().flat_map(|given| given.journal.iter().chain(&given.past));
         let mut earlier = journals.filter_map(|journal| journal.applied_map.as_ref());
@@ -95,7 +104,23 @@ impl Mapping {
         {
             applied.entries.clone_from(&earlier.entries);
         }
-        (!applied.names.is_empty()).then_some(applied)
+        (!applied.entries.is_empty()).then_some(applied)
+    }
+
+    /// Returns each address that the map gives a node of the gossip snapshots and would move on, with that next address.
+    fn second_moves(
+        &self,
+        given: &[NamedAgent],
+        lists: &LongLists,
+    ) -> Vec<(String, Option<String>)> {
+        let all = || given.iter().map(|given| &given.facts);
+        let packed = lists.packed_nodes(all());
+        let olds = all().flat_map(addresses).chain(packed.iter().map(|node| &node.address));
+        let second = |new: String| {
+            let next = self.apply(&new).filter(|next| *next != new)?;
+            Some((new, Some(next)))
+        };
+        olds.filter_map(|old| second(self.apply(old)?)).collect()
     }
 }
 

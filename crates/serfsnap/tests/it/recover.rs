@@ -18,6 +18,8 @@ mod machine;
 #[cfg(target_os = "linux")]
 mod machine_addresses;
 mod many_servers;
+#[cfg(target_os = "linux")]
+mod moved_clients;
 mod offers;
 mod old_facts;
 #[cfg(target_os = "linux")]

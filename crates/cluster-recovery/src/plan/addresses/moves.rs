@@ -95,6 +95,13 @@ impl<'t> Moves<'t> {
         if self.is_confirmed(draft, at) {
             return Ok(Some(traces.completed(configured.clone())));
         }
+        let agent = &draft.agents[at];
+        if !agent.facts.is_server
+            && recorded.gossip.as_ref().is_some_and(|own| draft.has_followed(agent, own))
+            && agent.has_edited_snapshot()
+        {
+            return Ok(None);
+        }
         // If two servers have exchanged their addresses, a second move would undo the first.
         let by_raft =
             traces.by_raft(draft).filter(|_| self.follows_raft || has_arrived(draft, traces));
@@ -106,8 +113,7 @@ impl<'t> Moves<'t> {
             new = Place::default();
         }
         // A second run corrects the first one by Raft's address, unless another agent has run there since.
-        let mut others =
-            draft.agents.iter().filter(|other| other.number != draft.agents[at].number);
+        let mut others = draft.agents.iter().filter(|other| other.number != agent.number);
         let is_taken = others.any(|other| {
             other.facts.gossip.owner.as_ref().map(|own| host_of(&own.address))
                 == traces.listed_host()

@@ -1,0 +1,157 @@
+//! A client takes the old address of another one, so that a second use of the map would move it on.
+
+use std::fs;
+use std::path::Path;
+
+use serfsnap_files::layout::UNDO_FOLDER;
+use tempfile::TempDir;
+use test_support::fleet::Fleet;
+use test_support::{Cluster, Product, wait_until};
+
+use crate::common::{append, check_in, run_in};
+
+const ALL: &str = "node-0 node-1 node-2";
+const EXCHANGE: &str = "--map 10.1.0.2=10.1.0.3 --map 10.1.0.3=10.1.0.2";
+const RECOVER: &str = "recover --yes --assume-stopped";
+
+/// Returns the directories of a server and two clients. `node-N` is at the host `N + 1`.
+fn fleet(nodes: usize) -> TempDir {
+    let root = tempfile::tempdir().unwrap();
+    Fleet { servers: 1, directories: 3, nodes }.write(root.path()).unwrap();
+    root
+}
+
+fn snapshot(root: &Path, agent: usize) -> String {
+    fs::read_to_string(root.join(format!("node-{agent}/serf/local.snapshot"))).unwrap()
+}
+
+/// Appends what an agent records in a run after the exchange.
+fn run_exchanged(root: &Path, agent: usize) {
+    let host = [1, 3, 2][agent];
+    let lines = format!("alive: node-{agent} 10.1.0.{host}:8301\nclock: 99\n");
+    append(&root.join(format!("node-{agent}/serf/local.snapshot")), &lines);
+}
+
+/// Gathers the facts of these directories, and returns the names of their files.
+fn facts(root: &Path, directories: &str) -> String {
+    let gather = |name: &str| {
+        let file = format!("{name}.json");
+        fs::write(root.join(&file), run_in(root, &format!("facts {name}")).stdout).unwrap();
+        file
+    };
+    directories.split(' ').map(gather).collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn the_same_map_changes_nothing_before_the_agents_start() {
+    // The long lists of 600 nodes are packed, and reach into the networks 10.1.1 and 10.1.2.
+    let maps = [
+        (3, EXCHANGE, "node-1 10.1.0.3"),
+        (3, "--map 10.1.0.2=10.1.0.3 --map 10.1.0.3=10.1.0.4", "node-1 10.1.0.3"),
+        (600, "--map-file moves.csv", "node-1 10.1.0.3"),
+        (600, "--map 10.1.1.0/24=10.1.2.0/24 --map 10.1.2.0/24=10.1.3.0/24", "node-499 10.1.2.250"),
+    ];
+    for (nodes, map, moved) in maps {
+        for given in [ALL, "node-0"] {
+            let folder = fleet(nodes);
+            let root = folder.path();
+            fs::write(root.join("moves.csv"), "10.1.0.2,10.1.0.3\n10.1.0.3,10.1.0.2\n").unwrap();
+            check_in(root, &format!("{RECOVER} {map} {given}"), 0, &["Done"]);
+            for inputs in [given, &facts(root, given)] {
+                check_in(root, &format!("doctor {map} {inputs}"), 0, &["just start the agents"]);
+                check_in(root, &format!("{RECOVER} {map} {inputs}"), 0, &["Nothing to change"]);
+            }
+            assert!(snapshot(root, 0).contains(&format!("alive: {moved}:8301\n")), "{map} {given}");
+        }
+    }
+}
+
+#[test]
+fn another_map_moves_a_client_on_before_its_start() {
+    let folder = fleet(3);
+    for map in ["--map 10.1.0.2=10.1.0.7 --map 10.1.0.3=10.1.0.9", "--map 10.1.0.7=10.1.0.8"] {
+        check_in(folder.path(), &format!("{RECOVER} {map} {ALL}"), 0, &["Done"]);
+    }
+    for agent in [0, 2] {
+        assert!(snapshot(folder.path(), agent).contains("alive: node-1 10.1.0.8:8301\n"));
+    }
+}
+
+#[test]
+fn a_shift_whose_second_entry_was_forgotten_works_after_an_undo() {
+    let folder = fleet(3);
+    let (root, first) = (folder.path(), format!("{RECOVER} --map 10.1.0.2=10.1.0.3 {ALL}"));
+    let done = check_in(root, &first, 0, &["Done"]);
+    let both = format!("{first} --map 10.1.0.3=10.1.0.4");
+    check_in(root, &both, 2, &["undo that recovery"]);
+    for undo in done.lines().filter_map(|line| line.strip_prefix("  serfsnap ")) {
+        check_in(root, &format!("{undo} --assume-stopped"), 0, &[]);
+    }
+    check_in(root, &both, 0, &["Done"]);
+    for moved in ["alive: node-1 10.1.0.3:8301\n", "alive: node-2 10.1.0.4:8301\n"] {
+        assert!(snapshot(root, 0).contains(moved), "{}", snapshot(root, 0));
+    }
+}
+
+#[test]
+fn the_same_map_is_refused_once_a_client_has_run() {
+    for started in [&[0, 1][..], &[2], &[0, 1, 2]] {
+        let folder = fleet(3);
+        let (root, recover) = (folder.path(), format!("{RECOVER} {EXCHANGE} {ALL}"));
+        check_in(root, &recover, 0, &["Done"]);
+        for agent in started {
+            run_exchanged(root, *agent);
+        }
+        check_in(root, &recover, 2, &["would now move it on", "leave out --map"]);
+        check_in(root, &format!("doctor {ALL}"), 0, &["just start the agents"]);
+    }
+}
+
+#[test]
+fn clients_move_back_with_a_configuration_or_without_their_undo_folders() {
+    for has_configuration in [true, false] {
+        let folder = fleet(3);
+        let (root, mut recover) = (folder.path(), format!("{RECOVER} {EXCHANGE} {ALL}"));
+        check_in(root, &recover, 0, &["Done"]);
+        (0..3).for_each(|agent| run_exchanged(root, agent));
+        check_in(root, &recover, 2, &["add --config", "out of the data directory"]);
+        for client in [1, 2] {
+            if has_configuration {
+                let settings = format!(r#"{{"bind_addr": "10.1.0.{}"}}"#, client + 1);
+                fs::write(root.join(format!("{client}.json")), settings).unwrap();
+                recover = format!("{recover} --config node-{client}={client}.json");
+            } else {
+                fs::remove_dir_all(root.join(format!("node-{client}/{UNDO_FOLDER}"))).unwrap();
+            }
+        }
+        check_in(root, &recover, 0, &["Done"]);
+        assert!(snapshot(root, 2).contains(&Fleet::alive(1)), "{}", snapshot(root, 2));
+    }
+}
+
+#[test]
+fn clients_serve_after_an_exchange_and_after_its_repetition() {
+    const AGENTS: [&str; 3] = ["s1", "c1", "c2"];
+    let Some(mut cluster) = Cluster::running(Product::Consul, 1, 2) else { return };
+    let start_and_write = |cluster: &mut Cluster| {
+        for name in AGENTS {
+            cluster.start(&[name]);
+        }
+        cluster.assert_serves(&["s1"]);
+        for client in ["c1", "c2"] {
+            wait_until("a write works through the client", || cluster[client].put("new", client));
+        }
+    };
+    cluster.kill(&AGENTS);
+    let [first, second] = ["c1", "c2"].map(|name| cluster[name].addr.clone());
+    let arguments = format!("--map {first}={second} --map {second}={first} s1 c1 c2");
+    (cluster["c1"].addr, cluster["c2"].addr) = (second, first);
+    check_in(cluster.root(), &format!("{RECOVER} {arguments}"), 0, &["Done"]);
+    check_in(cluster.root(), &format!("doctor {arguments}"), 0, &["just start the agents"]);
+    start_and_write(&mut cluster);
+
+    cluster.kill(&AGENTS);
+    check_in(cluster.root(), &format!("{RECOVER} {arguments}"), 2, &["leave out --map"]);
+    check_in(cluster.root(), &format!("{RECOVER} s1 c1 c2"), 0, &[]);
+    start_and_write(&mut cluster);
+}
