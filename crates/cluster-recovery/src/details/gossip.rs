@@ -49,7 +49,7 @@ pub struct GossipDetails {
 #[serde(default)]
 #[non_exhaustive]
 pub struct AppliedMap {
-    /// What the map makes of each address and node id of the servers, and of each new address that it would move on.
+    /// What the map makes of each address and node id of the servers, and of the addresses of nodes that it could move twice.
     ///
     /// Maps that agree in this are the same.
     pub entries: BTreeMap<String, Option<String>>,

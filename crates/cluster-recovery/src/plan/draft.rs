@@ -295,13 +295,14 @@ impl<'a> Draft<'a> {
         (self.circumstances.moved)(address).unwrap_or_else(|| address.to_owned())
     }
 
-    /// Returns whether the waiting files of an agent have been through the present map's entry for an address.
+    /// Returns whether a recovery has put a node at an address in an agent's files, by a map with the present entry for it.
     ///
     /// With A=B and B=C, a recovery has put a client at B. The same map must not move it on to C.
     pub(super) fn has_followed(&self, agent: &Agent<'_>, address: &str) -> bool {
-        let applied = agent.facts.details.gossip.applied_map.as_ref();
-        let earlier = applied.and_then(|applied| applied.entries.get(address));
-        earlier.is_some_and(|earlier| *earlier == (self.circumstances.moved)(address))
+        let Some(applied) = &agent.facts.details.gossip.applied_map else { return false };
+        let Some(Some(next)) = applied.entries.get(address) else { return false };
+        (self.circumstances.moved)(address).as_ref() == Some(next)
+            && applied.entries.values().flatten().any(|new| new == address)
     }
 
     /// Turns a name of Consul's WAN, such as `s2.dc1`, into the node name, if the given servers are of that datacenter.

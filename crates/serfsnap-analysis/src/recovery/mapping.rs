@@ -61,9 +61,10 @@ impl Mapping {
         move |address| kept.get(host_of(address)).cloned().or_else(|| self.apply(address))
     }
 
-    /// Returns whether a recovery has had this map.
+    /// Returns whether a recovery of servers has had this map. One of clients alone keeps too few entries to show that.
     pub(super) fn is(&self, applied: &AppliedMap) -> bool {
-        applied.entries.values().any(Option::is_some)
+        !applied.names.is_empty()
+            && applied.entries.values().any(Option::is_some)
             && applied.entries.iter().all(|(old, new)| self.apply(old) == *new)
     }
 
@@ -102,12 +103,15 @@ impl Mapping {
         if let Some(earlier) =
             earlier.find(|it| !self.is_given() && it.addresses == applied.addresses)
         {
-            applied.entries.clone_from(&earlier.entries);
+            // This plan may move clients back, so it claims no second moves but those of the servers.
+            let news: BTreeSet<_> = earlier.entries.values().flatten().collect();
+            let of_servers = std::mem::replace(&mut applied.entries, earlier.entries.clone());
+            applied.entries.retain(|old, _| !news.contains(old) || of_servers.contains_key(old));
         }
         (!applied.entries.is_empty()).then_some(applied)
     }
 
-    /// Returns each address that the map gives a node of the gossip snapshots and would move on, with that next address.
+    /// Returns both entries for each node of the gossip snapshots that the map moves, and would then move on.
     fn second_moves(
         &self,
         given: &[NamedAgent],
@@ -116,11 +120,12 @@ impl Mapping {
         let all = || given.iter().map(|given| &given.facts);
         let packed = lists.packed_nodes(all());
         let olds = all().flat_map(addresses).chain(packed.iter().map(|node| &node.address));
-        let second = |new: String| {
+        let both = |old: &String| {
+            let new = self.apply(old)?;
             let next = self.apply(&new).filter(|next| *next != new)?;
-            Some((new, Some(next)))
+            Some([(old.clone(), Some(new.clone())), (new, Some(next))])
         };
-        olds.filter_map(|old| second(self.apply(old)?)).collect()
+        olds.filter_map(both).flatten().collect()
     }
 }
 

@@ -94,6 +94,39 @@ fn a_shift_whose_second_entry_was_forgotten_works_after_an_undo() {
 }
 
 #[test]
+fn a_corrected_map_for_a_client_alone_asks_for_an_undo() {
+    let network = "--map 10.1.0.0/24=10.2.0.0/24";
+    let corrections = [
+        (network.to_owned(), format!("{network} --map 10.1.0.3=10.2.0.9")),
+        (format!("{EXCHANGE} --map-file wrong.csv"), format!("{EXCHANGE} --map-file right.csv")),
+    ];
+    for (wrong, right) in corrections {
+        let folder = fleet(3);
+        let root = folder.path();
+        fs::write(root.join("wrong.csv"), "10.1.0.1,10.2.0.1\n").unwrap();
+        fs::write(root.join("right.csv"), "10.1.0.1,10.2.0.5\n").unwrap();
+        check_in(root, &format!("{RECOVER} {wrong} node-1"), 0, &["Done"]);
+        check_in(root, &format!("doctor {wrong} node-1"), 0, &[]);
+        check_in(root, &format!("{RECOVER} {right} node-1"), 2, &["undo that recovery"]);
+    }
+}
+
+#[test]
+fn a_map_counts_again_after_a_recovery_that_has_left_it_out() {
+    for (of_clients, moved) in [("--map 10.1.0.2=10.1.0.7", "10.1.0.7"), (EXCHANGE, "10.1.0.3")] {
+        for given in [ALL, "node-0"] {
+            let folder = fleet(3);
+            let (root, map) = (folder.path(), format!("--map 10.1.0.1=10.1.0.9 {of_clients}"));
+            for arguments in [format!("{map} node-0"), ALL.to_owned(), format!("{map} {given}")] {
+                check_in(root, &format!("{RECOVER} {arguments}"), 0, &["Done"]);
+            }
+            let alive = format!("alive: node-1 {moved}:8301\n");
+            assert!(snapshot(root, 0).contains(&alive), "{map} {given}: {}", snapshot(root, 0));
+        }
+    }
+}
+
+#[test]
 fn the_same_map_is_refused_once_a_client_has_run() {
     for started in [&[0, 1][..], &[2], &[0, 1, 2]] {
         let folder = fleet(3);
