@@ -95,10 +95,13 @@ fn doubt(draft: &Draft<'_>, twins: &Group, rightful: &Group) -> Option<String> {
         let (advice, title) = (ids::advice_on_address(&draft.agents[at]), draft.title(at));
         return Some(format!("; if {title} is another server of Raft, {advice}"));
     }
-    let is_unsure =
-        |at: &usize| draft.agents[*at].config().is_none() && has_namesake(draft, *at, twins);
+    // A twin without a name is later taken for the node at its address in Raft, which is the other one.
+    let is_unsure = |at: &usize| {
+        let agent = &draft.agents[*at];
+        agent.config().is_none() && (agent.name.is_none() || has_namesake(draft, *at, twins))
+    };
     twins.iter().any(is_unsure).then(|| {
-        "; their files show the same node, so first give --config if one of them has another name or address".into()
+        "; their files do not tell them apart, so first give --config if one of them has another name or address".into()
     })
 }
 

@@ -80,6 +80,17 @@ fn twins_of_one_name_are_chosen_by_their_place() {
 }
 
 #[test]
+fn a_twin_whose_files_do_not_show_its_name_needs_its_configuration_first() {
+    let forked = cloned()
+        .with(&[1], with_term(at(4, 51), vec![0, 0, 2, 3]))
+        .with(&[2], with_term(at(3, 51), vec![0, 0, 1]))
+        .with(&[2], as_clone)
+        .with(&[2], |facts| facts.config = None);
+    assert!(!forked.plan().refusal.unwrap().contains("--config"));
+    forked.with(&[2], |facts| facts.gossip.owner = None).check("!first give --config");
+}
+
+#[test]
 fn a_twin_in_the_place_of_a_missing_voter_may_be_that_voter() {
     cluster(Consul, 3)
         .with(&[3], |facts| (facts.id, facts.gossip.owner) = (Some(id(1)), Some(node(8))))
