@@ -3,7 +3,7 @@
 //! A host name is the weaker of the two: a host can keep an old name of its agent, and a directory can be copied to
 //! another host. So a known name is accepted, ignored or disputed, and a disputed one leads to a question.
 
-use cluster_recovery::{Node, Product};
+use cluster_recovery::{Node, Product, host_of};
 
 use super::super::arrivals::without_suffix;
 use super::witness::Witness;
@@ -43,6 +43,16 @@ impl<'a> Witness<'a> {
         let is_of_peer =
             self.raft.logs <= 1 && (self.is_peer(namesake) || self.is_claimed(namesake));
         !is_outdated && !is_of_peer
+    }
+
+    /// Returns the namesake if it is a new name at the host to which the map moves this server, and no other agent.
+    ///
+    /// For example, s1 and s2 have exchanged their addresses, and a kill has lost the line of s2 at B. So task1 at B looks
+    /// like s2, but the facts of s1 are from the host task1, and the map moves s1 to B.
+    pub(super) fn named_by_map(self, host: &str) -> Option<&'a Node> {
+        let node = self.namesake().filter(|node| host_of(&node.address) == host)?;
+        let is_free = !self.is_claimed(node) && !self.may_be_lone_copy();
+        (self.arrivals().contains(node) && is_free).then_some(node)
     }
 
     /// Returns the *namesake*: the server in the snapshot that has the name of the configuration or the host.

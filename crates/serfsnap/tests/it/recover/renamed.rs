@@ -257,6 +257,23 @@ fn a_server_whose_log_needs_no_edit_keeps_the_name_that_the_map_has_shown() {
     assert_eq!(site.places(&flags), Ok(site.now.clone()));
 }
 
+/// A kill can lose the lines of the peers. Then no snapshot shows that a new name has taken an address over.
+#[test]
+fn the_map_and_the_name_of_the_host_show_who_a_server_is_at_the_address_of_its_peer() {
+    for (hosts, starts) in [(&[2, 1][..], 1), (&[2, 1], 2), (&[2, 3, 1], 1), (&[2, 3, 1], 2)] {
+        let mut site = Site::new(hosts.len());
+        let old = std::mem::replace(&mut site.now, named("task", hosts));
+        for (at, (old, new)) in old.iter().zip(site.now.clone()).enumerate() {
+            site.renew(at, at);
+            site.record(at, std::slice::from_ref(old));
+            (0..starts).for_each(|_| site.record(at, std::slice::from_ref(&new)));
+        }
+        site.use_own_hosts();
+        let flags = map(&(1..).zip(hosts.iter().copied()).collect::<Vec<_>>());
+        assert_eq!(site.places(&flags), Ok(site.now.clone()), "{}", site.doctor(&flags));
+    }
+}
+
 #[test]
 fn the_only_log_forgets_the_old_name_at_its_address_if_emptied_servers_may_start_first() {
     let mut site = Site::new(3);
