@@ -22,6 +22,7 @@ pub(super) fn check(
     mapping: &Mapping,
     plan: &Plan,
 ) -> Result<(), String> {
+    let arrivals: BTreeSet<_> = given.iter().filter_map(|given| arrival(given, mapping)).collect();
     for (agent, given) in given.iter().enumerate() {
         let journal = given.journal.as_ref().or(given.past.as_ref());
         let Some(journal) = journal.filter(|_| mapping.is_given()) else { continue };
@@ -32,11 +33,19 @@ pub(super) fn check(
             check_client(&given.facts, journal, mapping)?;
         }
         if journal.has_left(&given.facts) {
-            // The plan keeps the servers where this map has put them.
-            if journal.applied_map.as_ref().is_some_and(|applied| mapping.is(applied)) {
+            let applied = journal.applied_map.as_ref().filter(|applied| mapping.is(applied));
+            // The plan keeps the servers where this map has put them, but the map may differ for other nodes.
+            let is_kept = |node: &Node| {
+                applied.is_some_and(|applied| {
+                    let mut servers = applied.addresses.values();
+                    servers.any(|server| host_of(server) == host_of(&node.address))
+                        || arrivals.contains(node)
+                })
+            };
+            check_correction(agent, journal, is_kept, lists, mapping, plan)?;
+            if applied.is_some() {
                 continue;
             }
-            check_correction(agent, journal, lists, mapping, plan)?;
         } else if given.past.is_some() {
             check_repetition(member, &given.facts, journal, lists, mapping)?;
         }
@@ -45,10 +54,20 @@ pub(super) fn check(
     Ok(())
 }
 
+/// Returns an agent at the address that the map makes of its own last one, which other snapshots may have missed.
+fn arrival(given: &NamedAgent, mapping: &Mapping) -> Option<Node> {
+    let journal = given.journal.as_ref().or(given.past.as_ref());
+    let left = journal.filter(|journal| journal.has_left(&given.facts));
+    let own = left.map_or(&given.facts, |journal| &journal.before).gossip.owner.as_ref()?;
+    let address = mapping.apply(&own.address).unwrap_or_else(|| own.address.clone());
+    Some(Node { name: own.name.clone(), address })
+}
+
 /// Refuses a plan that would leave an address from an earlier run, which this map moves elsewhere.
 fn check_correction(
     agent: usize,
     journal: &Journal,
+    is_kept: impl Fn(&Node) -> bool,
     lists: &LongLists,
     mapping: &Mapping,
     plan: &Plan,
@@ -71,7 +90,8 @@ fn check_correction(
     // If the map confirms where an agent has been put, its old address may have an entry for another one.
     let is_confirmed = |node: &Node| {
         let names = [node.name.as_str(), without_suffix(&node.name)];
-        names.into_iter().any(|name| places.contains(&(name, host_of(&node.address))))
+        is_kept(node)
+            || names.into_iter().any(|name| places.contains(&(name, host_of(&node.address))))
     };
     for (old, wrong) in changes(&before, &after).filter(|(_, now)| !is_confirmed(now)) {
         let Some(address) = mapping.apply(&old.address) else { continue };

@@ -67,6 +67,22 @@ fn the_same_map_changes_nothing_before_the_agents_start() {
 }
 
 #[test]
+fn the_same_map_changes_nothing_if_other_snapshots_had_missed_the_move_of_a_client() {
+    let hosts = "--map 10.1.0.1=10.1.0.9 --map 10.1.0.2=10.1.0.7";
+    let shift = format!("{hosts} --map 10.1.0.3=10.1.0.2");
+    for map in ["--map 10.1.0.0/24=10.2.0.0/24", hosts, &shift] {
+        for host in ["10.1.0.50", "10.3.0.2", "10.1.0.3", "10.2.0.7"] {
+            let folder = fleet(3);
+            let (root, recover) = (folder.path(), format!("{RECOVER} {map} {ALL}"));
+            let moved = format!("alive: node-1 {host}:8301\nclock: 99\n");
+            append(&root.join("node-1/serf/local.snapshot"), &moved);
+            check_in(root, &recover, 0, &["Done"]);
+            check_in(root, &recover, 0, &["Nothing to change"]);
+        }
+    }
+}
+
+#[test]
 fn another_map_moves_a_client_on_before_its_start() {
     let folder = fleet(3);
     for map in ["--map 10.1.0.2=10.1.0.7 --map 10.1.0.3=10.1.0.9", "--map 10.1.0.7=10.1.0.8"] {
@@ -108,6 +124,33 @@ fn a_corrected_map_for_a_client_alone_asks_for_an_undo() {
         check_in(root, &format!("{RECOVER} {wrong} node-1"), 0, &["Done"]);
         check_in(root, &format!("doctor {wrong} node-1"), 0, &[]);
         check_in(root, &format!("{RECOVER} {right} node-1"), 2, &["undo that recovery"]);
+    }
+}
+
+#[test]
+fn a_map_that_is_corrected_only_for_a_client_asks_for_an_undo() {
+    let network = "--map 10.1.0.0/24=10.2.0.0/24";
+    let corrections = [
+        (network, format!("{network} --map 10.1.0.3=10.2.0.9")),
+        ("--map-file wrong.csv", "--map-file right.csv".to_owned()),
+    ];
+    for (wrong, right) in corrections {
+        for given in ["node-0", ALL] {
+            let folder = fleet(3);
+            let (root, corrected) = (folder.path(), format!("{RECOVER} {right} {given}"));
+            for (file, host) in [("wrong.csv", 3), ("right.csv", 9)] {
+                let moves = format!("10.1.0.1,10.2.0.1\n10.1.0.3,10.2.0.{host}\n");
+                fs::write(root.join(file), moves).unwrap();
+            }
+            let done = check_in(root, &format!("{RECOVER} {wrong} {given}"), 0, &["Done"]);
+            check_in(root, &format!("doctor {right} {given}"), 2, &["undo that recovery"]);
+            check_in(root, &corrected, 2, &["puts it at 10.2.0.9:8301", "undo that recovery"]);
+            for undo in done.lines().filter_map(|line| line.strip_prefix("  serfsnap ")) {
+                check_in(root, &format!("{undo} --assume-stopped"), 0, &[]);
+            }
+            check_in(root, &corrected, 0, &["Done"]);
+            assert!(snapshot(root, 0).contains("alive: node-2 10.2.0.9:8301\n"), "{right} {given}");
+        }
     }
 }
 
