@@ -86,6 +86,19 @@ fn a_volume_in_memory_is_saved() {
 }
 
 #[test]
+fn memory_is_noticed_after_a_warning_and_below_the_data_directory() {
+    for path in ["/consul/data", "/consul/data/raft"] {
+        let volume = format!("--mount=dst={path},volume-opt=type=tmpfs,volume-opt=device=tmpfs");
+        let Some(stack) = consul(1, &[&volume], "/consul/data") else { return };
+        let terminal = Terminal::new(&stack);
+        // Docker passes on the two output streams of a container in any order.
+        terminal.wrap("docker", r#"[ "$1" != run ] || echo A warning. >&2; exec "$REAL" "$@""#);
+        assert_nothing_stops(&stack, &terminal, "only in memory");
+        save_and_recover(stack, terminal);
+    }
+}
+
+#[test]
 fn a_tmpfs_is_neither_stopped_nor_called_saved() {
     let Some(stack) = consul(1, &["--tmpfs=/consul/data/raft:uid=100"], "/consul/data") else {
         return;
