@@ -54,7 +54,13 @@ fn foreign_changes_are_reported_and_repaired() {
                 change(&path);
                 recorder.send(&workload.input[20..]);
                 recorder.wait_acked(40);
-                let ended = if kill { recorder.kill() } else { recorder.close() };
+                let ended = if kill {
+                    // Reports have their own thread, so an acknowledgement can overtake them.
+                    recorder.wait_for_message("stale: another program");
+                    recorder.kill()
+                } else {
+                    recorder.close()
+                };
                 let context = format!("{name}, {level}, seed {seed}: {}", ended.stderr);
                 assert_eq!(ended.status.code(), (!kill).then_some(0), "{context}");
                 assert!(ended.stderr.contains("stale: another program"), "{context}");
