@@ -1,9 +1,10 @@
 //! The settings of a snapshot, each with its reason.
 
-use alloc::boxed::Box;
 use core::time::Duration;
 
-use snapshot_format::{InvalidText, LamportTime, Name, Text};
+use snapshot_format::LamportTime;
+
+use crate::Identity;
 
 /// How much data a power failure may lose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -92,43 +93,5 @@ impl Default for Policy {
             identity: Identity::default(),
             fail_missing_after: None,
         }
-    }
-}
-
-/// The cluster and the node that own a file, if the host names them.
-#[derive(Clone, Default, PartialEq, Eq, Hash)]
-pub struct Identity {
-    cluster: Option<Box<[u8]>>,
-    node: Option<Box<[u8]>>,
-}
-
-impl Identity {
-    /// Maximum length of a name in the file, in bytes. Both names and the format line fit one batch.
-    pub const MAX_LEN: usize = snapshot_format::MAX_NAME;
-
-    /// Creates an identity. Empty names count as absent, and longer ones are cut to [`MAX_LEN`](Self::MAX_LEN).
-    ///
-    /// # Errors
-    /// [`InvalidText`] if a name contains a newline.
-    pub fn new(cluster: Option<&[u8]>, node: Option<&[u8]>) -> Result<Self, InvalidText> {
-        let kept = |text: &[u8]| Box::from(&text[..text.len().min(Self::MAX_LEN)]);
-        let given = |text: Option<&[u8]>| {
-            text.filter(|text| !text.is_empty())
-                .map(|text| Text::new(text).map(|_| kept(text)))
-                .transpose()
-        };
-        Ok(Self { cluster: given(cluster)?, node: given(node)? })
-    }
-
-    /// Returns the name of the cluster.
-    #[must_use]
-    pub fn cluster(&self) -> Option<Text<'_>> {
-        self.cluster.as_deref().and_then(|id| Text::new(id).ok())
-    }
-
-    /// Returns the name of the owner.
-    #[must_use]
-    pub fn node(&self) -> Option<Name<'_>> {
-        self.node.as_deref().and_then(|name| Name::new(name).ok())
     }
 }

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use snapshot_engine::{Cause, Effect, Health, LogFile, Outcome, Warning};
 use snapshot_format::Seal;
 
-use crate::aside::{KeptFiles, UNKNOWN_TEXT, exists};
 use crate::incarnation::Incarnations;
+use crate::open::aside::{KeptFiles, UNKNOWN_TEXT, exists};
 use crate::storage::{Access, Comparison, Storage, StorageFile};
 
 mod any_file;

@@ -6,7 +6,7 @@
 use std::error::Error;
 use std::fmt;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use snapshot_format::formatting::{pad, pad_with};
@@ -133,6 +133,12 @@ impl From<OpenError> for io::Error {
         };
         Self::new(kind, error)
     }
+}
+
+/// Describes the failure of an action on a file.
+pub(crate) fn failed(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> OpenError {
+    let path = path.to_owned();
+    move |source| OpenError::Io { action, path, source }
 }
 
 /// Something is not known to be durable: an attempt failed, or none ended in time.

@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 
 use crate::Snapshotter;
 use crate::disk::Disk;
-use crate::slot::{Request, Slot};
+use crate::wait::slot::{Request, Slot};
 
 mod error;
 mod file;

@@ -72,61 +72,41 @@
 //! A host should ignore SIGXFSZ: otherwise a file size limit ends the process instead of returning an error.
 #![forbid(unsafe_code)]
 
-mod aside;
-mod callbacks;
-mod candidate;
-mod clock;
-mod contents;
 mod disk;
-mod durable;
 mod error;
-mod exclusive;
 /// The guide for authors of agents.
 ///
 #[doc = include_str!("../EMBEDDING.md")]
 // Its blocks are parts of programs, which `tests/it/guide` runs.
 #[cfg(all(doc, not(doctest)))]
 pub mod guide {}
-mod health_reporter;
 mod incarnation;
-mod members;
-mod metrics;
-mod offline;
 mod open;
-mod options;
-mod orphan;
 mod os;
 mod readings;
 mod rejoin;
-mod report_queue;
-mod shared;
+mod report;
 #[cfg(feature = "sim")]
 pub mod sim;
-mod size_limit;
-mod slot;
 mod snapshotter;
 mod source_reader;
 mod storage;
 mod sync;
-mod tee;
 mod time;
 pub mod tools;
-mod utf16;
+mod wait;
 mod writer;
 
-pub use candidate::OwnedCandidate;
-pub use clock::LamportClock;
 #[doc(hidden)]
 pub use disk::{NotReplaced, replace_file};
-pub use durable::Durable;
 pub use error::{NotDurable, OpenError};
 pub use incarnation::{IncarnationError, NextIncarnation};
-pub use members::Address;
-pub use metrics::MetricsPage;
 pub use open::Recovery;
-pub use options::{OnForeignCluster, Options};
+pub use open::options::{OnForeignCluster, Options};
+pub use open::size_limit::{SizeLimit, TooLarge};
+pub use rejoin::candidate::OwnedCandidate;
 pub use rejoin::{Contact, Rejoiner};
-pub use size_limit::{SizeLimit, TooLarge};
+pub use report::metrics::MetricsPage;
 pub use snapshot_engine::{
     Candidate, Cause, Clocks, Coordinate, Dropped, Durability, Event, Finding, FindingKind,
     FoundIdentity, Health, Identity, InvalidEvent, InvalidMember, LamportTime, Member, Membership,
@@ -134,8 +114,11 @@ pub use snapshot_engine::{
 };
 pub use snapshot_format::{Addr, InvalidCoordinate, InvalidText, Runs, Text};
 pub use snapshotter::Snapshotter;
-pub use tee::tee;
+pub use snapshotter::clock::LamportClock;
+pub use snapshotter::members::Address;
+pub use snapshotter::tee::tee;
 #[doc(inline)]
 pub use tools::{Access, Storage, StorageFile};
+pub use wait::Durable;
 #[doc(inline)]
 pub use {snapshot_engine as engine, snapshot_format as format};

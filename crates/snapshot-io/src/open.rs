@@ -1,19 +1,26 @@
 //! Opening a snapshot: lock it, read it, decide what to do, and make durable what was created or adopted.
 
-use std::io::{self, Read};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use snapshot_engine::{Clocks, Engine, Identity, LogStart, Now, Outcome, Policy, Report, State};
 use snapshot_format::{Coordinate, Text, UnixMillis};
 
-use crate::aside::{KeptFiles, UNKNOWN_TEXT, exists};
-use crate::contents::Contents;
 use crate::disk::{Disk, NEXT, beside, lock_path, parent};
-use crate::options::{OnForeignCluster, Options};
-use crate::orphan::{Orphan, is_sealed_rewrite};
+use crate::error::failed;
+use crate::open::aside::{KeptFiles, UNKNOWN_TEXT, exists};
+use crate::open::contents::Contents;
+use crate::open::options::{OnForeignCluster, Options};
+use crate::open::orphan::{Orphan, is_sealed_rewrite};
 use crate::storage::{Access, Storage, StorageFile};
 use crate::{OpenError, TooLarge, time};
+
+pub(crate) mod aside;
+mod contents;
+pub(crate) mod options;
+pub(crate) mod orphan;
+pub(crate) mod size_limit;
 
 /// What was found when a snapshot was opened.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -351,24 +358,10 @@ fn keep_one_more(options: &Options, path: &Path, suffix: &str) -> Result<PathBuf
     KeptFiles::find(&options.storage, path, suffix)?.add(options.file_mode)
 }
 
-/// Reads from a file of a storage.
-pub(crate) struct Reader(pub(crate) Box<dyn StorageFile>);
-
-impl Read for Reader {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.0.read(buffer)
-    }
-}
-
 /// Describes an error of reading a file within its limit.
 fn unread(path: &Path) -> impl FnOnce(io::Error) -> OpenError {
     move |error| match TooLarge::of(&error) {
         Some(limit) => OpenError::TooLarge { path: path.to_owned(), limit },
         None => failed("read", path)(error),
     }
-}
-
-pub(crate) fn failed(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> OpenError {
-    let path = path.to_owned();
-    move |source| OpenError::Io { action, path, source }
 }

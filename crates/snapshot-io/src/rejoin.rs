@@ -9,6 +9,7 @@ use snapshot_engine::{Membership, Name, Next, Rejoin};
 use crate::sync::{Condvar, Mutex};
 use crate::{Address, Snapshotter, time};
 
+pub(crate) mod candidate;
 mod contact;
 mod rejoiners;
 mod task;
@@ -58,7 +59,7 @@ struct Shared {
     schedule: Mutex<Schedule>,
     /// Wakes the threads that wait for a change.
     changed: Condvar,
-    snapshot: Weak<crate::shared::Shared>,
+    snapshot: Weak<crate::writer::shared::Shared>,
 }
 
 /// The data under the lock.

@@ -8,16 +8,21 @@ use snapshot_engine::{
     Position, State, Stats,
 };
 
-use crate::callbacks::{Callbacks, Sources};
 use crate::disk::DiskWarnings;
-use crate::durable::{Durable, Until};
+use crate::error::failed;
 use crate::incarnation::Incarnations;
-use crate::open::{Opened, failed};
-use crate::options::Options;
+use crate::open::Opened;
+use crate::open::options::Options;
 use crate::rejoin::Rejoiners;
-use crate::shared::{Inner, Phase, Shared, no_disk};
+use crate::report::callbacks::{Callbacks, Sources};
 use crate::sync::MutexGuard;
+use crate::wait::{Durable, Until};
+use crate::writer::shared::{Inner, Phase, Shared, no_disk};
 use crate::{OpenError, OwnedCandidate, Recovery, source_reader, time, writer};
+
+pub(crate) mod clock;
+pub(crate) mod members;
+pub(crate) mod tee;
 
 /// Maximum time that dropping the last handle waits for the disk.
 const DROP_WAIT: Duration = Duration::from_secs(5);

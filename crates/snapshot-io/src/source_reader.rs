@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use snapshot_engine::Sample;
 
-use crate::shared::{Inner, Shared};
 use crate::sync::{MutexGuard, thread};
+use crate::writer::shared::{Inner, Shared};
 
 /// Starts the thread, unless the host has no sources.
 pub(crate) fn spawn(shared: &Arc<Shared>) -> io::Result<()> {

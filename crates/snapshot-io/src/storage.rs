@@ -4,7 +4,7 @@
 //! power between two calls.
 
 use std::fmt::Debug;
-use std::io;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -278,6 +278,15 @@ impl<S: Storage + ?Sized> Storage for Arc<S> {
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
         (**self).sync_dir(dir)
+    }
+}
+
+/// Reads from a file of a storage.
+pub(crate) struct Reader(pub(crate) Box<dyn StorageFile>);
+
+impl Read for Reader {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.0.read(buffer)
     }
 }
 

@@ -7,13 +7,17 @@
 //! | edit it while no agent uses it | [`Exclusive`], [`read_document`] |
 //! | replace the file system | [`Storage`] |
 
+mod exclusive;
+pub(crate) mod offline;
+mod utf16;
+
 pub use snapshot_engine::{Document, DocumentReader, Engine, Mode, Now, Outcome, Replay};
 pub use snapshot_format::{Block, Decoder, Line, Record, Trust};
 
-pub use crate::exclusive::Exclusive;
-#[doc(hidden)]
-pub use crate::offline::try_read_blocks;
-pub use crate::offline::{read_blocks, read_document, replay};
 pub use crate::os::OsStorage;
 pub use crate::storage::{Access, Comparison, Storage, StorageFile};
-pub use crate::utf16::FromUtf16;
+pub use crate::tools::exclusive::Exclusive;
+#[doc(hidden)]
+pub use crate::tools::offline::try_read_blocks;
+pub use crate::tools::offline::{read_blocks, read_document, replay};
+pub use crate::tools::utf16::FromUtf16;

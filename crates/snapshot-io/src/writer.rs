@@ -8,12 +8,14 @@ use snapshot_engine::{Effect, Instant, Outcome};
 
 use crate::NotDurable;
 use crate::disk::Disk;
-use crate::durable::Failed;
-use crate::health_reporter::Listeners;
 use crate::readings::Hold;
-use crate::report_queue::ReportQueue;
-use crate::shared::{Inner, Phase, Shared, Sleep};
+use crate::report::queue::ReportQueue;
+use crate::report::reporter::Listeners;
 use crate::sync::{MutexGuard, thread};
+use crate::wait::Failed;
+use crate::writer::shared::{Inner, Phase, Shared, Sleep};
+
+pub(crate) mod shared;
 
 /// The state of the thread.
 #[derive(Debug)]

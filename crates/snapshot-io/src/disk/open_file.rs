@@ -6,9 +6,8 @@ use std::time::SystemTime;
 
 use snapshot_format::Trust;
 
-use crate::offline::read_blocks;
-use crate::open::Reader;
-use crate::storage::{Access, Comparison, Storage, StorageFile};
+use crate::storage::{Access, Comparison, Reader, Storage, StorageFile};
+use crate::tools::offline::read_blocks;
 
 #[derive(Debug)]
 pub(crate) struct OpenFile {

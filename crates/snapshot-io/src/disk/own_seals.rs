@@ -8,9 +8,9 @@ use std::path::Path;
 
 use snapshot_format::{Record, Seal, Trust};
 
-use crate::offline::read_blocks;
-use crate::orphan::open_if_regular;
+use crate::open::orphan::open_if_regular;
 use crate::storage::Storage;
+use crate::tools::offline::read_blocks;
 
 /// The newest seals that we have read or tried to write.
 #[derive(Debug, Default)]

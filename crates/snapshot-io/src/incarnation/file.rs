@@ -8,8 +8,7 @@ use std::sync::Arc;
 
 use super::{Answer, IncarnationError};
 use crate::disk::{Companion, Disk, Refused, Turn};
-use crate::open::Reader;
-use crate::storage::StorageFile;
+use crate::storage::{Reader, StorageFile};
 
 /// Suffix of the file after the name of the snapshot.
 const SUFFIX: &str = ".incarnation";

@@ -7,8 +7,8 @@ use std::path::Path;
 use std::time::SystemTime;
 
 use super::system::{self, Status};
-use crate::offline::MAX_INTERRUPTIONS;
 use crate::storage::{Comparison, StorageFile};
+use crate::tools::offline::MAX_INTERRUPTIONS;
 
 /// Number of unsynced bytes after which write-back starts early. While the system writes, it sometimes delays recording
 /// threads, so smaller files are left to their sync.

@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 use snapshot_engine::{Event, Instant, Membership, Rejoin};
 
 use super::{Rejoiner, Shared};
-use crate::callbacks::Callbacks;
+use crate::report::callbacks::Callbacks;
 use crate::sync::Mutex;
 
 /// The rejoiners of one snapshot that are in use.

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use snapshot_engine::{Effect, Engine, Event, Health, Instant, Now, Outcome, Position, UnixMillis};
 
-use crate::callbacks::Callbacks;
 use crate::disk::Disk;
-use crate::health_reporter::HealthReporter;
 use crate::open::{self, Opened};
+use crate::report::callbacks::Callbacks;
+use crate::report::reporter::HealthReporter;
 use crate::writer::failed_attempt;
 use crate::{NotDurable, OpenError, Options, Recovery};
 

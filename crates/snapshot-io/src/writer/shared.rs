@@ -8,12 +8,12 @@ use std::time::{Duration, Instant};
 use snapshot_engine::{Cause, Dropped, Engine, Event, Health, Now, Position, Sampler, Warning};
 
 use crate::NotDurable;
-use crate::callbacks::{Callbacks, Sources};
 use crate::disk::DiskWarnings;
-use crate::durable::{Durable, Ended, Failed, Until, Waiters};
 use crate::readings::{Hold, Readings};
+use crate::report::callbacks::{Callbacks, Sources};
 use crate::sync::{Condvar, MutexGuard, YieldingMutex};
 use crate::time::Clocks;
+use crate::wait::{Durable, Ended, Failed, Until, Waiters};
 
 /// A thread that one call keeps busy for this long has stalled. Even a sync of a busy disk takes far less.
 const STALLED_AFTER: Duration = Duration::from_secs(30);

@@ -12,10 +12,9 @@ use std::path::Path;
 use snapshot_format::{Record, Trust};
 
 use crate::SizeLimit;
-use crate::offline::read_blocks;
-use crate::open::Reader;
-use crate::size_limit::Limited;
-use crate::storage::{Access, Storage};
+use crate::open::size_limit::Limited;
+use crate::storage::{Access, Reader, Storage};
+use crate::tools::offline::read_blocks;
 
 const COORDINATE: &[u8] = b"coordinate: ";
 

@@ -6,7 +6,7 @@ use std::{fmt, io};
 use snapshot_engine::{Health, Warning};
 
 use crate::NotDurable;
-use crate::callbacks::Callbacks;
+use crate::report::callbacks::Callbacks;
 
 /// Remembers the health that was reported last, to report only changes.
 pub(crate) struct HealthReporter {

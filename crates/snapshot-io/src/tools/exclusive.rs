@@ -7,12 +7,12 @@ use std::sync::Arc;
 use snapshot_engine::{Document, DocumentReader, Report};
 use snapshot_format::seal_batch;
 
-use crate::aside::{exists, keep_aside};
 use crate::disk::{Disk, Left, Lock, OpenFile, beside, partial_write};
-use crate::offline::read_document;
-use crate::open::{Reader, lock, resolve};
+use crate::open::aside::{exists, keep_aside};
+use crate::open::{lock, resolve};
 use crate::os::OsStorage;
-use crate::storage::{Access, Storage};
+use crate::storage::{Access, Reader, Storage};
+use crate::tools::offline::read_document;
 use crate::{OpenError, time};
 
 /// A snapshot that is locked for offline work, so that no snapshotter can open it.

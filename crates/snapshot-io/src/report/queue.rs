@@ -11,8 +11,8 @@ use parking_lot::Mutex;
 use snapshot_engine::Health;
 
 use crate::NotDurable;
-use crate::callbacks::Callbacks;
-use crate::health_reporter::{HealthReporter, Listeners};
+use crate::report::callbacks::Callbacks;
+use crate::report::reporter::{HealthReporter, Listeners};
 
 /// Maximum number of reports that wait for a listener. A failure and its repair take about four. The oldest are dropped
 /// first, so the host always learns the present health.

@@ -5,9 +5,9 @@ use std::io;
 use snapshot_engine::{FindingKind, Mode, Policy, Replay, Report, State};
 use snapshot_format::{KEYWORDS, Line, Problem, Record, Seal, Trust};
 
-use crate::offline::try_read_blocks;
-use crate::size_limit::Limited;
+use crate::open::size_limit::Limited;
 use crate::storage::StorageFile;
+use crate::tools::offline::try_read_blocks;
 use crate::{SizeLimit, time};
 
 /// What a file has.

@@ -10,10 +10,12 @@ use std::time::Duration;
 use snapshot_engine::{Dropped, Engine, Instant, Position};
 
 use crate::NotDurable;
-use crate::callbacks::Callbacks;
 use crate::readings::{Hold, Readings};
-use crate::slot::{Request, Slot};
+use crate::report::callbacks::Callbacks;
 use crate::sync::Notify;
+use crate::wait::slot::{Request, Slot};
+
+pub(crate) mod slot;
 
 type Answer = Result<(), NotDurable>;
 

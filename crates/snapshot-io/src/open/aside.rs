@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use crate::OpenError;
 use crate::disk::{Disk, NEXT, beside, parent};
-use crate::open::{Reader, failed};
-use crate::storage::{Access, Storage};
+use crate::error::failed;
+use crate::storage::{Access, Reader, Storage};
 
 /// Suffix of a file that is kept because its rewrite drops text.
 pub(crate) const UNKNOWN_TEXT: &str = ".kept";

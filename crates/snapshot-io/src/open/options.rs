@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use snapshot_engine::{Coordinate, Durability, Health, Identity, LamportTime, Policy};
 
-use crate::callbacks::Sources;
-use crate::health_reporter::Listeners;
 use crate::os::OsStorage;
+use crate::report::callbacks::Sources;
+use crate::report::reporter::Listeners;
 use crate::storage::Storage;
 use crate::{OpenError, Recovery, SizeLimit, Snapshotter, open, time};
 
