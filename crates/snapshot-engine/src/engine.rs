@@ -235,12 +235,11 @@ impl Engine {
         self.recorder.request_check()
     }
 
-    /// Returns the number of comparisons of the path that have ended. While the path is not compared, as for a stale
-    /// log, this is the highest number.
+    /// Returns the number of comparisons of the path that have ended. The path of a stale log is not compared, so
+    /// this is then the highest number.
     #[must_use]
     pub const fn checks(&self) -> u64 {
-        let compares = self.recorder.checks() && self.recorder.health.stale.is_none();
-        if compares { self.recorder.log.checks_ended } else { u64::MAX }
+        if self.recorder.health.stale.is_none() { self.recorder.log.checks_ended } else { u64::MAX }
     }
 
     /// Returns whether the last three new files were [gone](Outcome::Gone) right after their rename. An open request then
@@ -248,15 +247,6 @@ impl Engine {
     #[must_use]
     pub const fn loses_new_files(&self) -> bool {
         self.recorder.log.loses_new_files()
-    }
-
-    /// Declares that the host recognises file systems whose inode numbers change, so that [`Outcome::Gone`] always
-    /// means a change by another program.
-    ///
-    /// Otherwise the engine blames the file system for that result right after its own rename, and ends the comparisons
-    /// with [`Warning::CheckOff`](crate::Warning::CheckOff).
-    pub const fn trust_checks(&mut self) {
-        self.recorder.log.trusts_checks = true;
     }
 
     /// Gives this engine positions of its own, which are lower than those of the runs with a lower number. Returns the

@@ -100,10 +100,6 @@ impl Health {
             self.warnings &= !(warning as u8);
         }
     }
-
-    pub(crate) const fn has(self, warning: Warning) -> bool {
-        self.warnings & warning as u8 != 0
-    }
 }
 
 impl fmt::Display for Health {

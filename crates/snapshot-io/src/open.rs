@@ -79,19 +79,16 @@ pub(crate) fn open(options: &Options, path: &Path, wall: UnixMillis) -> Result<O
         }
     };
     let recovery = Recovery { path, ..Recovery::default() };
-    let mut opened = match read_locked(options, recovery, &mut lock) {
-        Ok(Found::Log(opened)) => opened,
-        Ok(Found::Nothing(opened)) => create(opened, wall, discard_lock)?,
+    match read_locked(options, recovery, &mut lock) {
+        Ok(Found::Log(opened)) => Ok(opened),
+        Ok(Found::Nothing(opened)) => create(opened, wall, discard_lock),
         Err(error) => {
             if lock.is_some() {
                 discard_lock();
             }
-            return Err(error);
+            Err(error)
         }
-    };
-    // `OpenFile` recognises file systems whose inode numbers change.
-    opened.engine.trust_checks();
-    Ok(opened)
+    }
 }
 
 /// What is at the path of a snapshot.

@@ -12,6 +12,9 @@ use alloc::vec::Vec;
 #[expect(clippy::exhaustive_enums, reason = "a host must make each of these calls")]
 pub enum Effect {
     /// Compare the path with the open log: it must be the same file, with the length that we wrote.
+    ///
+    /// Some file systems report another inode number for the same file after a rename. The host must recognise the log
+    /// there in another way, such as by its length, because each [`Outcome::Gone`] causes a rewrite.
     Check,
     /// Create an empty new file beside the log. Replace a leftover one.
     Create,

@@ -21,10 +21,6 @@ pub(super) struct Log {
     pub(super) checks_begun: u64,
     pub(super) checks_ended: u64,
     pub(super) checks_wanted: u64,
-    /// Whether a comparison counts even right after our own rename.
-    pub(super) trusts_checks: bool,
-    /// Whether the next comparison is the first after our own rename.
-    pub(super) just_replaced: bool,
     /// Whether a rename over the log failed but may have happened.
     pub(super) in_doubt: bool,
     /// When other programs were last found to have changed the file.
@@ -51,8 +47,6 @@ impl Log {
             checks_begun: 0,
             checks_ended: 0,
             checks_wanted: 0,
-            trusts_checks: false,
-            just_replaced: false,
             in_doubt: false,
             foreign: VecDeque::new(),
             lost_files: 0,

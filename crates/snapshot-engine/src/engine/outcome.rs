@@ -82,15 +82,10 @@ impl Recorder {
         running_call.end.filter(|_| self.health.stale.is_none())
     }
 
-    /// Handles a failed rename, which may have happened.
-    ///
-    /// Only a comparison can tell. Without one, the log at the path may not be the open file.
+    /// Handles a failed rename, which may have happened. Only a comparison can tell.
     fn not_replaced(&mut self, now: Now, outcome: Outcome) {
         self.fail_rewrite(now, outcome);
         self.log.in_doubt = true;
-        if !self.checks() {
-            self.go_stale(Cause::InDoubt);
-        }
     }
 
     /// Handles a comparison of the path with the open file.
@@ -100,21 +95,16 @@ impl Recorder {
         self.log.check_at = self.next_check(now);
         // It is valid for a write that is due now.
         self.log.checked = running_call.end.filter(|_| self.is_flush_due(now.instant));
-        let just_replaced = core::mem::take(&mut self.log.just_replaced);
         let in_doubt = core::mem::take(&mut self.log.in_doubt);
         match outcome {
-            Outcome::Gone => {}
-            Outcome::Done => return,
+            Outcome::Done => {}
+            Outcome::Gone => {
+                self.handle_foreign_change(now, is_requested || self.has_open_request())
+            }
             // A failed comparison proves nothing. After a failed rename that is not enough.
-            _ if in_doubt => return self.go_stale(Cause::InDoubt),
-            _ => return,
+            _ if in_doubt => self.go_stale(Cause::InDoubt),
+            _ => {}
         }
-        if just_replaced && !self.log.trusts_checks {
-            // Few programs are that fast: the file system reports different inode numbers for the same file.
-            self.warn(Warning::CheckOff, true);
-            return;
-        }
-        self.handle_foreign_change(now, is_requested || self.has_open_request());
     }
 
     /// Gives the log up because another program has changed it. If a caller waits, the rewrite ignores the back-off.
@@ -183,7 +173,6 @@ impl Recorder {
             self.warn(warning, false);
         }
         self.rewrite.retry = Retry::default();
-        self.log.just_replaced = true;
         self.log.check_at = Some(now.instant);
         self.log.checked = None;
     }
@@ -213,8 +202,7 @@ impl Recorder {
             }
         };
         self.warn(warning, true);
-        // A failed rename may have happened, so compare the path now. A difference is then not the file system's fault.
-        self.log.just_replaced = false;
+        // A failed rename may have happened, so compare the path now.
         self.log.check_at = Some(now.instant);
         self.log.checked = None;
         self.check_overflow(now);

@@ -9,7 +9,7 @@ use super::pending::Piece;
 use super::recorder::Recorder;
 use super::rewrite::Step;
 use super::scan::{Reading, SLICE};
-use crate::health::{Cause, Warning};
+use crate::health::Cause;
 use crate::{Durability, Instant, Now, Position};
 
 impl Recorder {
@@ -59,8 +59,7 @@ impl Recorder {
         if self.pending.has_sealed() || is_requested || self.must_sync() {
             return AT_ONCE;
         }
-        let check_at = self.log.check_at.filter(|_| self.checks());
-        let times = [self.flush_at, self.log.sync_at, check_at, self.good_rewrite_at()];
+        let times = [self.flush_at, self.log.sync_at, self.log.check_at, self.good_rewrite_at()];
         times.into_iter().flatten().min()
     }
 
@@ -82,8 +81,7 @@ impl Recorder {
         if !stale && let Some(effect) = self.log_effect(now) {
             return Some(effect);
         }
-        let check =
-            !stale && self.checks() && self.log.check_at.is_some_and(|at| at <= now.instant);
+        let check = !stale && self.log.check_at.is_some_and(|at| at <= now.instant);
         check.then(|| self.check())
     }
 
@@ -103,7 +101,7 @@ impl Recorder {
         if !self.is_flush_due(now.instant) {
             return None;
         }
-        if self.checks() && self.log.checked.is_none() {
+        if self.log.checked.is_none() {
             return Some(self.check());
         }
         // Seal as late as possible: records accepted until now share this write and its sync.
@@ -112,7 +110,7 @@ impl Recorder {
             self.pending.seal(now.wall);
         }
         // Compare again if there are newer records: their callers may know that the file was removed since.
-        if self.checks() && self.log.checked < self.pending.first_end() {
+        if self.log.checked < self.pending.first_end() {
             return Some(self.check());
         }
         if self.log.bytes == 0 {
@@ -140,7 +138,7 @@ impl Recorder {
 
     /// Returns whether a requested comparison has not begun.
     const fn is_check_requested(&self) -> bool {
-        self.checks() && self.log.checks_wanted > self.log.checks_begun
+        self.log.checks_wanted > self.log.checks_begun
     }
 
     /// Returns whether buffered records must be written now.
@@ -231,11 +229,6 @@ impl Recorder {
     pub(super) fn next_check(&self, now: Now) -> Option<Instant> {
         let interval = self.policy.check_interval;
         now.instant.deadline(interval).filter(|_| !interval.is_zero())
-    }
-
-    /// Returns whether the path is compared with the open file at all.
-    pub(super) const fn checks(&self) -> bool {
-        !self.health.has(Warning::CheckOff)
     }
 
     fn is_rewrite_due(&self, now: Instant) -> bool {

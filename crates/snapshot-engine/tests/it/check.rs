@@ -7,7 +7,7 @@ use crate::common::disk::Fault;
 use crate::common::driver::{Driver, Mark, lines};
 use crate::common::policy;
 use snapshot_engine::Outcome::{self, Done, Failed, Gone};
-use snapshot_engine::{Cause, Durability, LogFile, Policy, Warning};
+use snapshot_engine::{Cause, Durability, LogFile, Policy};
 
 const MS: Duration = Duration::from_millis(1);
 const SECOND: Duration = Duration::from_secs(1);
@@ -152,29 +152,13 @@ fn rewritten(policy: &Policy, answer: Outcome) -> Driver {
 }
 
 #[test]
-fn a_difference_right_after_our_own_rename_is_not_a_foreign_change() {
-    let mut driver = rewritten(&quiet(), Gone);
-    let health = driver.engine.health();
-    assert_eq!(
-        (health.stale, health.warnings().collect::<Vec<_>>()),
-        (None, vec![Warning::CheckOff])
-    );
-    assert_eq!(driver.engine.stats().foreign_writes, 0);
-    // The path is no longer compared.
-    let from = driver.mark();
-    driver.fail_always(Check, Gone);
-    driver.join("a", "1.1.1.1:1");
-    assert_eq!(driver.advance(3600 * SECOND), [WriteLog]);
-    driver.engine.request_rewrite();
-    driver.run();
-    assert_eq!(driver.count(Check, from), 0);
-    driver.assert_settled();
-    // After a successful or a failed comparison, a difference is a change by another program.
-    for answer in [Done, Failed] {
+fn a_difference_is_a_foreign_change_even_right_after_our_own_rename() {
+    for (answer, changes) in [(Done, 0), (Failed, 0), (Gone, 1)] {
         let mut driver = rewritten(&quiet(), answer);
+        assert_eq!(driver.engine.stats().foreign_writes, changes, "{answer:?}");
         driver.fail(Check, Gone);
         driver.advance(5 * SECOND);
-        assert_eq!(driver.engine.stats().foreign_writes, 1, "{answer:?}");
+        assert_eq!(driver.engine.stats().foreign_writes, changes + 1, "{answer:?}");
         assert!(driver.engine.health().is_good(), "{}", driver.engine.health());
         driver.assert_settled();
     }
@@ -294,22 +278,5 @@ fn the_next_rewrite_ends_the_doubt_of_a_failed_rename() {
     driver.advance(20 * SECOND);
     assert_eq!(driver.engine.stats().rewrites, 1, "{:?}", driver.calls);
     assert_eq!(driver.engine.health().stale, None);
-    driver.assert_settled();
-}
-
-#[test]
-fn without_checks_a_failed_rename_makes_the_log_stale() {
-    let mut driver = rewritten(&quiet(), Gone);
-    driver.engine.request_rewrite();
-    for done in [0, 1] {
-        driver.join("a", &format!("h:{}", done + 1));
-        driver.run_to(Replace);
-        driver.disk.fail(Replace, Fault { outcome: Failed, done, lasting: false });
-        driver.end();
-        assert_eq!(driver.engine.health().stale, Some(Cause::InDoubt));
-        assert_eq!(driver.engine.stats().pending_bytes, 0);
-        driver.wait(2 * SECOND);
-    }
-    driver.run();
     driver.assert_settled();
 }
