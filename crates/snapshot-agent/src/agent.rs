@@ -62,11 +62,10 @@ async fn live(config: Config) -> Outcome {
     let listener = listen(config.http.0).await?;
     let http = listener.as_ref().and_then(|http| http.local_addr().ok());
 
-    let clock = Arc::new(AtomicU64::new(0));
     let (log, recovery) = {
-        let (config, identity, clock) = (config.clone(), identity.clone(), Arc::clone(&clock));
+        let (config, identity) = (config.clone(), identity.clone());
         // This reads the file and waits for the disk.
-        tokio::task::spawn_blocking(move || snapshot::open(&config, &identity, clock))
+        tokio::task::spawn_blocking(move || snapshot::open(&config, &identity))
             .await
             .map_err(|error| error.to_string())??
     };
@@ -98,7 +97,6 @@ async fn live(config: Config) -> Outcome {
         guard,
         exchange,
         has_met_others: AtomicBool::new(has_met_others),
-        clock,
         posted: Mutex::default(),
         recording: Timer::default(),
         repeated: AtomicU64::new(0),
@@ -178,7 +176,7 @@ async fn contact(agent: Arc<Agent>, name: Option<String>, addr: String) -> bool 
     outcome.is_ok()
 }
 
-/// Updates the clock that the snapshot reads every 500 ms.
+/// Follows the engine's member clock, which also advances without an event.
 async fn read_clock(agent: Arc<Agent>) {
     let mut ticks = tokio::time::interval(Duration::from_millis(250));
     loop {

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::io;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -37,8 +37,6 @@ pub(crate) struct Agent {
     pub(crate) guard: Handle,
     /// Whether this node was in a cluster with others and has not left it.
     pub(crate) has_met_others: AtomicBool,
-    /// The engine's clock of membership when it was last read.
-    pub(crate) clock: Arc<AtomicU64>,
     /// Requests that wait for the Lamport time of their event, by its ID.
     pub(crate) posted: Mutex<HashMap<u64, oneshot::Sender<u64>>>,
     /// The time for recording events.
@@ -52,10 +50,10 @@ pub(crate) struct Agent {
 }
 
 impl Agent {
-    /// Reads the engine's clock and stores it for the snapshot.
+    /// Sets the member clock of the snapshot to that of the engine, which cannot share it.
     pub(crate) async fn read_clock(&self) {
         let time = self.engine.stats().await.get_member_time();
-        self.clock.store(time, Ordering::Relaxed);
+        self.log.member_clock().witness(time.saturating_sub(1).into());
     }
 
     /// Records in the snapshot that this node leaves on purpose, and waits until that is durable. Later calls return

@@ -3,10 +3,8 @@
 use std::fs::{self, File};
 use std::io;
 use std::path::Path;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
-use snapshot_io::{Identity, LamportTime, OpenError, Options, Recovery, Snapshotter};
+use snapshot_io::{Identity, OpenError, Options, Recovery, Snapshotter};
 use tracing::{info, warn};
 
 use crate::config::Config;
@@ -15,12 +13,9 @@ use crate::config::Config;
 const MAX_LOGGED_FINDINGS: usize = 20;
 
 /// Opens the configured snapshot. If none is configured, the snapshot is kept in memory.
-///
-/// The snapshot reads the engine's clock of membership from `clock`.
 pub(crate) fn open(
     config: &Config,
     identity: &Identity,
-    clock: Arc<AtomicU64>,
 ) -> Result<(Snapshotter, Recovery), String> {
     let Some(path) = &config.snapshot else {
         warn!("no snapshot: after a restart this agent knows no nodes; see --snapshot");
@@ -32,8 +27,7 @@ pub(crate) fn open(
         // Nothing waits for the changes of members, but a kill should not lose them.
         .flush_interval(std::time::Duration::ZERO)
         .rejoin_after_leave(config.rejoin_after_leave)
-        .on_foreign_cluster(config.on_foreign_cluster.into())
-        .clock_source(move || LamportTime(clock.load(Ordering::Relaxed)));
+        .on_foreign_cluster(config.on_foreign_cluster.into());
     if let Some(directory) = path.parent() {
         create(directory).map_err(|error| {
             format!("cannot create the directory {} for --snapshot: {error}", directory.display())

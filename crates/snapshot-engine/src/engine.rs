@@ -22,8 +22,8 @@ use snapshot_format::Name;
 
 use crate::nodes::GROUP;
 use crate::{
-    Candidate, Cause, Durability, Event, Health, Instant, Now, Policy, Position, Progress, Rejoin,
-    Report, State, Stats,
+    Candidate, Cause, Event, Health, Instant, Now, Policy, Position, Progress, Rejoin, Report,
+    State, Stats,
 };
 
 mod batches;
@@ -133,15 +133,6 @@ impl Engine {
     pub fn handle_seen(&mut self, now: Now, name: Name<'_>) {
         self.catch_up_at(now);
         self.recorder.handle_seen(now.instant, name);
-    }
-
-    /// Records the answer to a [`Sample`](crate::Sample), and returns its position.
-    ///
-    /// Unlike [`handle_event`](Self::handle_event), it accepts a coordinate after a leave. So a host can record its
-    /// leave at once, and the last coordinate when it has read it.
-    pub fn handle_sample(&mut self, now: Now, value: Event<'_>) -> Position {
-        self.catch_up_at(now);
-        self.recorder.handle_sample(now, value)
     }
 
     /// Records an event without the current time, if possible, and returns its position.
@@ -347,16 +338,6 @@ impl Engine {
     pub const fn progress(&self) -> Progress {
         let accepted = self.deferred.end(&self.recorder);
         Progress { accepted, ..self.recorder.progress }
-    }
-
-    /// Returns the position up to which everything is as safe as [`Policy::durability`] promises.
-    #[must_use]
-    pub const fn settled(&self) -> Position {
-        let Progress { written, durable, .. } = self.recorder.progress;
-        match self.recorder.policy.durability {
-            Durability::Os => written,
-            Durability::Always | Durability::Interval(_) => durable,
-        }
     }
 
     /// Returns the current health of the log.

@@ -62,8 +62,7 @@ pub enum Warning {
     RewriteFailed = 16,
     /// A function of the host has panicked since the start. Recording continues.
     CallbackPanicked = 32,
-    /// A call of the disk or of a source of the host has not returned for 30 s. If it is a source, the file gets no new
-    /// clock or coordinate. Otherwise, nothing is written.
+    /// A call of the disk, or a waker of the host, has not returned for 30 s. Nothing is written meanwhile.
     Stalled = 64,
 }
 

@@ -3,9 +3,9 @@
 //! `cargo run -p snapshot-io --example embed`
 
 use std::io::{self, Write};
-use std::{error::Error, path::Path, sync::Arc, time::Duration};
+use std::{error::Error, path::Path, time::Duration};
 
-use snapshot_io::{Event, Identity, LamportClock, Options};
+use snapshot_io::{Event, Identity, Options};
 
 /// A message of the gossip engine.
 enum Heard {
@@ -29,14 +29,9 @@ pub(crate) fn run(path: &Path, out: &mut impl Write) -> Result<(), Box<dyn Error
 
 /// One life, from the start of the process to its end.
 fn live(path: &Path, heard: &[Heard], out: &mut impl Write) -> Result<(), Box<dyn Error>> {
-    let clock = Arc::new(LamportClock::default());
-    let source = Arc::clone(&clock);
-    let (log, recovery) = Options::new()
-        .identity(Identity::of_node("web-1")?.in_cluster("prod")?)
-        .clock_source(move || source.time())
-        .open(path)?;
-    clock.witness(recovery.clocks.clock);
-    writeln!(out, "web-1 starts at Lamport time {}", clock.increment())?;
+    let identity = Identity::of_node("web-1")?.in_cluster("prod")?;
+    let (log, _) = Options::new().identity(identity).open(path)?;
+    writeln!(out, "web-1 starts at Lamport time {}", log.member_clock().increment())?;
     for node in log.rejoin_candidates(16) {
         let name = String::from_utf8_lossy(&node.name);
         let last_resort = if node.failed.is_some() { ", a last resort: it had failed" } else { "" };
@@ -54,6 +49,5 @@ fn live(path: &Path, heard: &[Heard], out: &mut impl Write) -> Result<(), Box<dy
             }
         }
     }
-    // Without this, a crash would cost what came in the last half second.
     Ok(log.close().wait(Duration::from_secs(5))?)
 }

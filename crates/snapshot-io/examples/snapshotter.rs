@@ -6,12 +6,11 @@ use std::error::Error;
 use std::io::{self, Write};
 use std::ops::ControlFlow;
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::mpsc::channel;
 use std::thread;
 use std::time::Duration;
 
-use snapshot_io::{Coordinate, Event, Identity, LamportClock, Member, Options, Snapshotter, tee};
+use snapshot_io::{Coordinate, Event, Identity, Member, Options, Snapshotter, tee};
 
 const PATIENCE: Duration = Duration::from_secs(5);
 
@@ -24,37 +23,33 @@ fn main() -> Outcome {
 
 /// Starts an agent three times: it shuts down, it leaves, and it stays alone.
 pub(crate) fn run(path: &Path, out: &mut impl Write) -> Outcome {
-    let (log, clock) = start(path, out)?;
-    pass_events_on(&log, &clock, out)?;
-    // `updateCoordinate`. With `Options::coordinate_source`, this happens by itself.
-    log.record(Event::Coordinate(Coordinate::new([0.25; 8], 1.5, 0.0, 0.001)?));
+    let log = start(path, out)?;
+    pass_events_on(&log, out)?;
+    // `updateCoordinate`.
+    log.set_coordinate(Coordinate::new([0.25; 8], 1.5, 0.0, 0.001)?);
     // `compact`, which otherwise runs when the file has grown.
     log.compact().wait(PATIENCE)?;
     // `shutdownCh` and `Wait`.
     log.close().wait(PATIENCE)?;
 
-    let (log, _) = start(path, out)?;
+    let log = start(path, out)?;
     // `Leave`.
     log.leave().wait(PATIENCE)?;
     log.close().wait(PATIENCE)?;
     writeln!(out, "  leaves")?;
 
-    Ok(start(path, out)?.0.close().wait(PATIENCE)?)
+    Ok(start(path, out)?.close().wait(PATIENCE)?)
 }
 
 /// `NewSnapshotter`, and what Serf's `Create` asks it.
-fn start(path: &Path, out: &mut impl Write) -> Outcome<(Snapshotter, Arc<LamportClock>)> {
-    let clock = Arc::new(LamportClock::default());
-    let source = Arc::clone(&clock);
+fn start(path: &Path, out: &mut impl Write) -> Outcome<Snapshotter> {
     let (log, recovery) = Options::new()
         .identity(Identity::of_node("web-1")?.in_cluster("prod")?)
         .min_compact_size(128 * 1024)
         .rejoin_after_leave(false)
-        .clock_source(move || source.time())
         .open(path)?;
     // `LastClock`, `LastEventClock` and `LastQueryClock`.
     let clocks = recovery.clocks;
-    clock.witness(clocks.clock);
     writeln!(out, "starts after event {} and query {}", clocks.event_clock, clocks.query_clock)?;
     // `AliveNodes`.
     for node in log.rejoin_candidates(usize::MAX) {
@@ -64,13 +59,14 @@ fn start(path: &Path, out: &mut impl Write) -> Outcome<(Snapshotter, Arc<Lamport
     if let Some(coordinate) = recovery.coordinate {
         writeln!(out, "  has a coordinate of height {}", coordinate.height())?;
     }
-    Ok((log, clock))
+    Ok(log)
 }
 
 /// `teeStream`: the engine sends to one channel, and the application receives from another.
-fn pass_events_on(log: &Snapshotter, clock: &LamportClock, out: &mut impl Write) -> Outcome {
+fn pass_events_on(log: &Snapshotter, out: &mut impl Write) -> Outcome {
     let ((engine, input), (output, application)) = (channel(), channel());
-    let log = log.clone();
+    // `clock`, which the engine and the snapshotter share.
+    let (clock, log) = (log.member_clock(), log.clone());
     let stream = thread::spawn(move || {
         let record = |log: &Snapshotter, event: &Event<'_>| _ = log.record(*event);
         tee(&log, input, record, |event| match output.send(event) {

@@ -46,13 +46,13 @@
 //! | [`Options`] | open the snapshot |
 //! | [`Identity`] | name the node and its cluster |
 //! | [`Durability`] | choose how much a power cut can lose |
-//! | [`Recovery`] | learn the clocks and the coordinate of the last run, and what was wrong with the file |
+//! | [`Recovery`] | learn what the file had, such as the coordinate of the last run |
 //! | [`Snapshotter`] | record events, recognise old ones, get an incarnation number, leave and close |
 //! | [`Event`] | say what has happened in the cluster |
 //! | [`Durable`] | wait until an event is stored, on a thread or in a task |
 //! | [`Rejoiner`] | contact the nodes of the last run, and the seeds |
 //! | [`Health`] | learn whether the file keeps up |
-//! | [`LamportClock`] | keep Lamport time, if the gossip engine has no clock |
+//! | [`LamportClock`] | keep Lamport time, with the clocks that the snapshotter hands out |
 //!
 //! The other items below are their arguments, results and errors. A search for one of Serf's names, such as
 //! `LastEventClock`, finds its counterpart.
@@ -83,13 +83,11 @@ pub mod guide {}
 mod incarnation;
 mod open;
 mod os;
-mod readings;
 mod rejoin;
 mod report;
 #[cfg(feature = "sim")]
 pub mod sim;
 mod snapshotter;
-mod source_reader;
 mod storage;
 mod sync;
 mod time;

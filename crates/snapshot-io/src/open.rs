@@ -32,10 +32,11 @@ pub struct Recovery {
     pub path: PathBuf,
     /// The report on the file: findings, verdict, sizes, seals and identity.
     pub report: Report,
-    /// The Lamport times to restore. Set the clocks past them before the first message is sent or handled.
+    /// The highest Lamport times that the file had. The [clocks](crate::Snapshotter::member_clock) of the snapshotter are
+    /// past them.
     pub clocks: Clocks,
-    /// The network coordinate to restore, if the file has one. Give it to the gossip engine at once, because the value
-    /// of the [`coordinate_source`](Options::coordinate_source) replaces it, even at a drop without any event.
+    /// The network coordinate for the gossip engine, if the file has one. It stays in the file until the host
+    /// [sets](crate::Snapshotter::set_coordinate) another.
     pub coordinate: Option<Coordinate>,
     /// Number of nodes that were alive.
     pub alive: usize,

@@ -14,11 +14,12 @@ use crate::incarnation::Incarnations;
 use crate::open::Opened;
 use crate::open::options::Options;
 use crate::rejoin::Rejoiners;
-use crate::report::callbacks::{Callbacks, Sources};
+use crate::report::callbacks::Callbacks;
+use crate::snapshotter::clock::SharedClocks;
 use crate::sync::MutexGuard;
 use crate::wait::{Durable, Until};
 use crate::writer::shared::{Inner, Phase, Shared, no_disk};
-use crate::{OpenError, OwnedCandidate, Recovery, source_reader, time, writer};
+use crate::{OpenError, OwnedCandidate, Recovery, time, writer};
 
 pub(crate) mod clock;
 pub(crate) mod members;
@@ -54,6 +55,7 @@ pub struct Snapshotter(Arc<Handle>);
 #[derive(Debug)]
 struct Handle {
     shared: Arc<Shared>,
+    clocks: SharedClocks,
     /// The highest times of user events and of queries that the file had when it was opened.
     old_event: Option<LamportTime>,
     old_query: Option<LamportTime>,
@@ -91,32 +93,32 @@ impl Snapshotter {
         let policy = Policy::default();
         let state = State::new(&policy, time::seed());
         let engine = Engine::new(policy, state, LogStart::Disabled);
-        let shared = Shared::new(engine, Sources::default(), DiskWarnings::default());
-        shared.lock().phase = phase;
-        Self::new(Arc::new(shared), Incarnations::default())
+        Self::new(engine, DiskWarnings::default(), phase, Incarnations::default())
     }
 
-    /// Starts the threads of an open snapshot.
+    /// Starts the writer of an open snapshot.
     pub(crate) fn start(options: Options, opened: Opened) -> Result<(Self, Recovery), OpenError> {
         let Opened { engine, mut disk, recovery } = opened;
-        let shared = Arc::new(Shared::new(*engine, options.sources, disk.warnings()));
-        let incarnations = disk.keep_incarnations();
-        // First, because a writer would wait for this thread at its close.
-        source_reader::spawn(&shared)
-            .map_err(failed("start the thread for the sources of", &recovery.path))?;
-        writer::spawn(Arc::clone(&shared), disk, options.listeners)
-            .inspect_err(|_| shared.end(Phase::Stopped))
+        let log = Self::new(*engine, disk.warnings(), Phase::Open, disk.keep_incarnations());
+        writer::spawn(Arc::clone(log.shared()), disk, options.listeners)
+            .inspect_err(|_| log.shared().end(Phase::Stopped))
             .map_err(failed("start the writer thread of", &recovery.path))?;
-        Ok((Self::new(shared, incarnations), recovery))
+        Ok((log, recovery))
     }
 
-    fn new(shared: Arc<Shared>, incarnations: Incarnations) -> Self {
-        let mut inner = shared.lock();
-        let state = inner.engine.state();
+    fn new(
+        mut engine: Engine,
+        warnings: DiskWarnings,
+        phase: Phase,
+        incarnations: Incarnations,
+    ) -> Self {
+        let state = engine.state();
         let (old_event, old_query) = (state.last_event(), state.last_query());
-        drop(inner);
+        let clocks = SharedClocks::after(state.clocks());
+        let shared = Arc::new(Shared::new(engine, Arc::clone(&clocks.member), warnings));
+        shared.lock().phase = phase;
         let rejoiners = Rejoiners::new();
-        Self(Arc::new(Handle { shared, old_event, old_query, rejoiners, incarnations }))
+        Self(Arc::new(Handle { shared, clocks, old_event, old_query, rejoiners, incarnations }))
     }
 
     /// Records an event and returns its position in the log.
@@ -125,8 +127,7 @@ impl Snapshotter {
     /// changes nothing; its position is that of the events before it. The exception is a node's first join after a leave
     /// that [`rejoin_after_leave`](Options::rejoin_after_leave) has ignored.
     ///
-    /// It calls none of the functions in the [`Options`], so the caller may hold locks that these need. A wait for a
-    /// member event also covers the value of the [`clock_source`](Options::clock_source).
+    /// It calls none of the functions in the [`Options`], so the caller may hold locks that these need.
     ///
     /// An event is [dropped](Position::dropped) after a close or a leave, and if its clock is higher than
     /// [`Policy::max_clock`]. Its position is never reached, and every wait for it fails with the cause.
@@ -149,15 +150,22 @@ impl Snapshotter {
         if let Some(position) = inner.drop_if_closed() {
             return position;
         }
-        if inner.readings.ignores_members()
-            && let Some(position) = inner.engine.defer_event(&event)
-        {
+        // In a burst, a write is due anyway, for which the writer records the clock.
+        if let Some(position) = inner.engine.defer_event(&event) {
             return position;
         }
         let now = shared.now();
+        self.prepare(&mut inner, now, &event);
         let position = inner.engine.handle_event(now, event);
-        shared.announce(&mut inner, now, &[event]);
+        shared.wake_writer(&inner);
         position
+    }
+
+    /// Advances the clocks for an event, and records the values that belong before it.
+    #[inline]
+    fn prepare(&self, inner: &mut Inner, now: Now, event: &Event<'_>) {
+        self.0.clocks.witness(inner.engine.policy(), event);
+        inner.samples.record_before(&mut inner.engine, now, event);
     }
 
     /// Records that a node failed, with its last address.
@@ -189,13 +197,17 @@ impl Snapshotter {
                 return position;
             }
             let now = shared.now();
+            for event in events {
+                self.prepare(&mut inner, now, event);
+            }
             position = position.max(Some(inner.engine.handle_events(now, events)));
-            shared.announce(&mut inner, now, events);
+            shared.wake_writer(&inner);
         }
         position.unwrap_or_else(|| self.progress().accepted)
     }
 
-    /// Requests a sync at once, and resolves when everything up to `position` survives a power failure.
+    /// Requests a sync at once, and resolves when everything up to `position` survives a power failure. So does the
+    /// present time of the [`member_clock`](Self::member_clock).
     ///
     /// Callers that wait at the same time share a sync. Under [`Durability::Os`], which promises no syncs, this is
     /// [`written`](Self::written).
@@ -208,7 +220,8 @@ impl Snapshotter {
         self.0.shared.request_position(inner, until, position)
     }
 
-    /// Requests a write at once, and resolves when everything up to `position` survives the end of the process.
+    /// Requests a write at once, and resolves when everything up to `position` survives the end of the process. So does
+    /// the present time of the [`member_clock`](Self::member_clock).
     ///
     /// Callers that wait at the same time share a write. There is no sync, so a power failure can still lose the events.
     pub fn written(&self, position: Position) -> Durable {
@@ -216,57 +229,45 @@ impl Snapshotter {
         shared.request_position(shared.lock(), Until::Written, position)
     }
 
-    /// Makes all accepted events durable as soon as possible, and checks that the file is still at its path. If the
+    /// Makes all accepted events and the member clock durable, and checks that the file is still at its path. If the
     /// system answers that check with an error, the file counts as present. A [stale](Health::stale) log is not checked.
     ///
     /// It fails if an event came after the close. To learn whether an event was dropped for another reason, wait for its
     /// position.
     pub fn sync(&self) -> Durable {
         let shared = &self.0.shared;
-        let mut inner = shared.lock();
-        let accepted = inner.engine.progress().accepted;
-        let hold = inner.readings.hold_wait(shared.now().instant, accepted);
-        shared.request_sync(inner, hold)
+        shared.request_sync(shared.lock())
     }
 
     /// Records that the owner leaves the cluster on purpose. Resolves once the leave and all earlier events are
     /// durable.
     ///
     /// It also stores the clock and the coordinate, and ends every [`Rejoiner`](crate::Rejoiner). All later events are
-    /// dropped, apart from [`Event::Clock`]. It waits for the sources as [`close`](Self::close) does.
+    /// dropped, apart from [`Event::Clock`].
     pub fn leave(&self) -> Durable {
         let shared = &self.0.shared;
         self.0.rejoiners.end(self.callbacks());
         let mut inner = shared.lock();
         let now = shared.now();
         if inner.drop_if_closed().is_none() {
+            inner.record_samples(now);
             inner.engine.handle_event(now, Event::Leave);
-            shared.announce(&mut inner, now, &[Event::Leave]);
         }
-        let hold = inner.readings.hold_long(now.instant);
         if let Phase::InMemory(result) = &inner.phase {
             // No file brings the host back.
             return Durable::ended(result.clone());
         }
-        let left = shared.request_sync(inner, hold);
-        shared.await_sources(hold, now.instant);
-        left
+        shared.request_sync(inner)
     }
 
-    /// Compacts the log as soon as possible, and stores the clock and the coordinate. It waits for their sources as
-    /// [`close`](Self::close) does.
+    /// Compacts the log as soon as possible, and stores the clock and the coordinate.
     #[doc(alias("snapshotMaxSize", "snapshotBytesPerNode", "snapshotCompactionThreshold"))]
     pub fn compact(&self) -> Durable {
         let shared = &self.0.shared;
         let mut inner = shared.lock();
+        inner.record_samples(shared.now());
         let count = inner.engine.request_rewrite();
-        let now = shared.now();
-        let hold = inner.readings.hold_long(now.instant);
-        shared.wake_source_reader();
-        let until = Until::Rewritten { count, synced: Position::default() };
-        let compacted = shared.request(inner, until, hold);
-        shared.await_sources(hold, now.instant);
-        compacted
+        shared.request(inner, Until::Rewritten(count))
     }
 
     /// Makes all accepted events durable and closes the files. Resolves once the lock is released.
@@ -275,31 +276,19 @@ impl Snapshotter {
     /// snapshot for every clone: later events are dropped. If the one attempt to make everything durable fails, the
     /// files are closed nevertheless. The failure of an earlier file operation does not prevent that attempt, provided
     /// that this snapshotter holds its lock and was the last to write the file.
-    ///
-    /// It blocks until the [`clock_source`](Options::clock_source) and the
-    /// [`coordinate_source`](Options::coordinate_source) have answered, but at most 50 ms for each call, and never for the
-    /// disk. So you may drop your gossip engine before you wait for the result only if both answer within 50 ms.
-    /// Otherwise keep the engine until that wait has ended, which gives each source up to 500 ms.
     #[doc(alias("Wait", "shutdownCh", "shutdownFlushTimeout"))]
     pub fn close(self) -> Durable {
         self.0.rejoiners.end(self.callbacks());
-        let shared = &self.0.shared;
-        let now = shared.now();
-        let mut guard = shared.begin_close();
-        let inner = &mut *guard;
-        let closed = match &inner.phase {
+        let mut inner = self.0.shared.begin_close();
+        match &inner.phase {
             Phase::InMemory(result) | Phase::Closed(result) => Durable::ended(result.clone()),
             Phase::Open | Phase::Closing(_) | Phase::Stopped => {
                 match inner.phase.why_nothing_is_written() {
                     Some(error) => Durable::ended(Err(error)),
-                    None => inner.closers.add(Until::Closed, None, &mut inner.engine),
+                    None => inner.closers.add(Until::Closed),
                 }
             }
-        };
-        let hold = inner.close_hold;
-        drop(guard);
-        shared.await_sources(hold, now.instant);
-        closed
+        }
     }
 
     /// Returns whether a user event is older than this run: the file had this Lamport time or a later one when it was
@@ -345,7 +334,10 @@ impl Snapshotter {
     ///
     /// `look` must not use this snapshot or a clone of it, not even through `Debug`, because that deadlocks.
     pub fn with_state<R>(&self, look: impl FnOnce(&State) -> R) -> R {
-        look(self.0.shared.lock().engine.state())
+        let mut inner = self.0.shared.lock();
+        inner.record_clock(self.now());
+        self.0.shared.wake_writer(&inner);
+        look(inner.engine.state())
     }
 
     /// Returns at most `max` nodes to contact after a restart: first the alive ones that earlier runs have seen, then the
@@ -420,8 +412,9 @@ impl Drop for Handle {
             // If the snapshot was closed with `close`, its caller decides whether to wait.
             Phase::Closing(_) | Phase::Closed(_) | Phase::InMemory(_) => return,
         }
+        drop(self.shared.begin_close());
         self.rejoiners.end(&self.shared.callbacks);
-        let mut inner = self.shared.begin_close();
+        let mut inner = self.shared.lock();
         let deadline = Instant::now() + DROP_WAIT;
         while matches!(inner.phase, Phase::Closing(_)) {
             if self.shared.files_closed.wait_until(&mut inner, deadline).timed_out() {

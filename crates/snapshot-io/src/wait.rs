@@ -7,10 +7,9 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use snapshot_engine::{Dropped, Engine, Instant, Position};
+use snapshot_engine::{Dropped, Engine, Position};
 
 use crate::NotDurable;
-use crate::readings::{Hold, Readings};
 use crate::report::callbacks::Callbacks;
 use crate::sync::Notify;
 use crate::wait::slot::{Request, Slot};
@@ -41,8 +40,8 @@ pub(crate) enum Until {
     Synced(Position),
     /// Synced up to this position, and this number of comparisons of the path has ended.
     AtPath { synced: Position, checks: u64 },
-    /// This number of rewrites is complete, and the log is synced up to this position.
-    Rewritten { count: u64, synced: Position },
+    /// This number of rewrites is complete.
+    Rewritten(u64),
     /// The files are closed. The engine does not know of that.
     Closed,
 }
@@ -53,19 +52,6 @@ impl Until {
         Self::AtPath { synced: engine.request_sync(), checks: engine.request_check() }
     }
 
-    /// Requests the same for all that is accepted by now, which includes the values that a hold has waited for.
-    fn renewed(self, engine: &mut Engine) -> Self {
-        match self {
-            Self::Written(_) => Self::Written(engine.request_write()),
-            Self::Synced(_) => Self::Synced(engine.request_sync()),
-            Self::AtPath { .. } => Self::all_stored(engine),
-            Self::Rewritten { count, .. } => {
-                Self::Rewritten { count, synced: engine.request_sync() }
-            }
-            Self::Closed => self,
-        }
-    }
-
     pub(crate) fn is_reached(self, engine: &mut Engine) -> bool {
         let progress = engine.progress();
         match self {
@@ -74,9 +60,7 @@ impl Until {
             Self::AtPath { synced, checks } => {
                 progress.durable >= synced && engine.checks() >= checks
             }
-            Self::Rewritten { count, synced } => {
-                engine.stats().rewrites >= count && progress.durable >= synced
-            }
+            Self::Rewritten(count) => engine.stats().rewrites >= count,
             Self::Closed => false,
         }
     }
@@ -132,43 +116,19 @@ pub(crate) struct Waiters {
 #[derive(Debug)]
 struct Waiter {
     until: Until,
-    /// The values of the sources that it needs first. The engine gets the request afterwards, so that they share its write.
-    hold: Option<Hold>,
     slot: Arc<Slot<Answer>>,
 }
 
 impl Waiters {
-    pub(crate) fn add(&mut self, until: Until, hold: Option<Hold>, engine: &mut Engine) -> Durable {
+    pub(crate) fn add(&mut self, until: Until) -> Durable {
         const FEW: usize = 64;
         if self.waiting.len() >= self.sweep_at.max(FEW) {
-            for dropped in self.waiting.extract_if(.., |it| Arc::strong_count(&it.slot) == 1) {
-                // Its write or sync is wanted all the same.
-                if dropped.hold.is_some() {
-                    dropped.until.renewed(engine);
-                }
-            }
+            self.waiting.retain(|it| Arc::strong_count(&it.slot) > 1);
             self.sweep_at = self.waiting.len() * 2;
         }
         let slot = Slot::waiting(Arc::clone(&self.notify));
-        self.waiting.push(Waiter { until, hold, slot: Arc::clone(&slot) });
+        self.waiting.push(Waiter { until, slot: Arc::clone(&slot) });
         Durable(Request::new(slot))
-    }
-
-    /// Passes the requests whose hold is over to the engine. Returns when to look at the others again.
-    pub(crate) fn release(
-        &mut self,
-        now: Instant,
-        readings: &mut Readings,
-        engine: &mut Engine,
-    ) -> Option<Instant> {
-        let poll = |waiter: &mut Waiter| {
-            let again = readings.poll_hold(now, waiter.hold?);
-            if again.is_none() {
-                (waiter.until, waiter.hold) = (waiter.until.renewed(engine), None);
-            }
-            again
-        };
-        self.waiting.iter_mut().filter_map(poll).min()
     }
 
     /// Removes and returns the requests that are complete, and those that the failed attempt concerns.
@@ -182,11 +142,11 @@ impl Waiters {
         failed: Failed<'_>,
     ) -> Ended {
         let mut ended = Ended::default();
-        self.waiting.retain(|Waiter { until, hold, slot }| {
+        self.waiting.retain(|Waiter { until, slot }| {
             let result = match failed {
-                _ if hold.is_none() && is_reached(*until) => Ok(()),
+                _ if is_reached(*until) => Ok(()),
                 Failed::All(failed) => Err(failed.clone()),
-                Failed::Rewrite(failed) if matches!(until, Until::Rewritten { .. }) => {
+                Failed::Rewrite(failed) if matches!(until, Until::Rewritten(_)) => {
                     Err(failed.clone())
                 }
                 Failed::Rewrite(_) | Failed::Nothing => return true,
@@ -194,7 +154,7 @@ impl Waiters {
             ended.0.push((Arc::clone(slot), result));
             false
         });
-        if !ended.is_empty() {
+        if !ended.0.is_empty() {
             self.notify = Arc::default();
         }
         ended
@@ -215,10 +175,6 @@ pub(crate) enum Failed<'a> {
 pub(crate) struct Ended(Vec<(Arc<Slot<Answer>>, Answer)>);
 
 impl Ended {
-    pub(crate) const fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
     pub(crate) fn notify(self, callbacks: &Callbacks) {
         callbacks.wake(Slot::end_all(self.0));
     }

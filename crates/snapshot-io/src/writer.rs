@@ -8,13 +8,13 @@ use snapshot_engine::{Effect, Instant, Outcome};
 
 use crate::NotDurable;
 use crate::disk::Disk;
-use crate::readings::Hold;
 use crate::report::queue::ReportQueue;
 use crate::report::reporter::Listeners;
 use crate::sync::{MutexGuard, thread};
 use crate::wait::Failed;
 use crate::writer::shared::{Inner, Phase, Shared, Sleep};
 
+mod samples;
 pub(crate) mod shared;
 
 /// The state of the thread.
@@ -90,29 +90,16 @@ impl Writer {
         let Self { shared, reports } = self;
         let mut inner = shared.lock();
         if let (Phase::Closing(_), Some(failure)) = (&inner.phase, failure) {
-            // No source may run after a close, even one that fails.
-            let hold = inner.close_hold;
-            wait_for_sources(shared, &mut inner, hold);
             return Next::GiveUp(failure);
         }
         loop {
             let now = shared.now();
             inner.sleep = Sleep::Awake(now.instant);
-            let holds_due = inner.release(now.instant);
-            // A request is complete after its hold if the sources had nothing new.
-            let ended = inner.settle(Failed::Nothing);
-            // A source or a waker may have panicked.
-            let health = shared.health(&inner);
-            if reports.is_new(health) || !ended.is_empty() {
-                drop(inner);
-                ended.notify(&shared.callbacks);
-                reports.push(health, None);
-                inner = shared.lock();
-                continue;
-            }
+            let samples_due = inner.record_due_samples(now);
+            // A waker may have panicked.
+            reports.push(shared.health(&inner), None);
             // The lock is held from here to the sleep, so that no close goes unnoticed.
             if let Phase::Closing(until) = inner.phase
-                && inner.close_hold.is_none()
                 && until.is_reached(&mut inner.engine)
                 && inner.engine.health().stale.is_none()
                 && !inner.engine.is_identity_due()
@@ -127,11 +114,8 @@ impl Writer {
                 inner.engine.handle_outcome(now, Effect::Pause, Outcome::Done);
                 effect = inner.engine.poll_effect(now);
             }
-            // A rewrite right after the start must not replace the coordinate before the host has read it.
-            if effect == Some(Effect::Create) && inner.engine.stats().records > 0 {
-                let hold = inner.readings.hold_rewrite(now.instant);
-                shared.wake_source_reader();
-                wait_for_sources(shared, &mut inner, hold);
+            if effect == Some(Effect::Create) {
+                inner.record_samples(now);
             }
             if let Some(effect) = effect {
                 return match inner.phase {
@@ -139,8 +123,8 @@ impl Writer {
                     _ => Next::CarryOut(effect),
                 };
             }
-            let due = inner.engine.poll_timeout().into_iter().chain(holds_due).min();
-            // During a pause, a hold may have begun or ended unnoticed.
+            let due = inner.engine.poll_timeout().into_iter().chain(samples_due).min();
+            // During a pause, a close may have begun unnoticed.
             if !has_paused && due.is_none_or(|due| now.instant < due) {
                 sleep(shared, &mut inner, due);
             }
@@ -180,15 +164,6 @@ impl Writer {
 /// Returns the failure that this error of an effect means. A comparison or a clean-up does not count as an attempt.
 pub(crate) fn failed_attempt(effect: &Effect, error: Option<io::Error>) -> Option<NotDurable> {
     error.filter(|_| !matches!(effect, Effect::Check | Effect::Discard)).map(NotDurable::because)
-}
-
-/// Blocks the writer until the hold is over.
-fn wait_for_sources(shared: &Shared, inner: &mut MutexGuard<'_, Inner>, hold: Option<Hold>) {
-    let Some(hold) = hold else { return };
-    while let Some(due) = inner.readings.poll_hold(shared.now().instant, hold) {
-        sleep(shared, inner, Some(due));
-    }
-    inner.sleep = Sleep::Awake(shared.now().instant);
 }
 
 /// Releases the lock until this time, or until the writer is woken.

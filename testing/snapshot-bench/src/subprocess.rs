@@ -72,10 +72,10 @@ pub(crate) fn handle(arguments: &[&str]) -> Outcome {
         ["latency", nodes, log] => record::latency(nodes.parse()?, log),
         ["missing", how, nodes, log] => missing::fail_all(how, nodes.parse()?, log),
         ["commits", threads, log] => {
-            record::commits(threads.parse()?, Snapshotter::durable, "none", log)
+            record::commits(threads.parse()?, Snapshotter::durable, false, log)
         }
-        ["durable", source, log] => record::commits(1, Snapshotter::durable, source, log),
-        ["written", source, log] => record::commits(1, Snapshotter::written, source, log),
+        ["durable", log] => record::commits(1, Snapshotter::durable, true, log),
+        ["written", log] => record::commits(1, Snapshotter::written, true, log),
         ["appends", sync, file] => record::appends(sync == "fdatasync", file),
         ["guard-together", program, clients, limit] => {
             guard::together(program, clients.parse()?, seconds(limit)?)

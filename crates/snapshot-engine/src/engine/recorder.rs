@@ -41,7 +41,7 @@ pub(super) struct Recorder {
     pub(super) wanted_written: Position,
     /// When to write the buffered records.
     pub(super) flush_at: Option<Instant>,
-    /// Whether the owner has left. Only higher clocks and samples are recorded then.
+    /// Whether the owner has left. Only higher clocks are recorded then.
     pub(super) left: bool,
     /// Whether the log has no identity, or another one.
     pub(super) lacks_identity: bool,
@@ -128,14 +128,6 @@ impl Recorder {
         {
             self.handle_reported(now.instant, member.name());
         }
-        self.check_overflow(now);
-        self.progress.accepted
-    }
-
-    /// Records a value of the host, even after a leave, and returns its position.
-    pub(super) fn handle_sample(&mut self, now: Now, value: Event<'_>) -> Position {
-        let Event::Coordinate(coordinate) = value else { return self.handle_event(now, value) };
-        self.record(now, &Record::Coordinate(coordinate));
         self.check_overflow(now);
         self.progress.accepted
     }

@@ -6,10 +6,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use snapshot_engine::{Coordinate, Durability, Health, Identity, LamportTime, Policy};
+use snapshot_engine::{Durability, Health, Identity, LamportTime, Policy};
 
 use crate::os::OsStorage;
-use crate::report::callbacks::Sources;
 use crate::report::reporter::Listeners;
 use crate::storage::Storage;
 use crate::{OpenError, Recovery, SizeLimit, Snapshotter, open, time};
@@ -25,7 +24,6 @@ use crate::{OpenError, Recovery, SizeLimit, Snapshotter, open, time};
 pub struct Options {
     pub(crate) policy: Policy,
     pub(crate) storage: Arc<dyn Storage>,
-    pub(crate) sources: Sources,
     pub(crate) listeners: Listeners,
     pub(crate) file_mode: u32,
     pub(crate) on_foreign_cluster: OnForeignCluster,
@@ -67,7 +65,6 @@ impl Options {
         Self {
             policy: Policy::default(),
             storage: Arc::new(OsStorage),
-            sources: Sources::default(),
             listeners: Listeners::default(),
             // As in Serf: every user may read the members of the cluster.
             file_mode: 0o644,
@@ -195,67 +192,13 @@ impl Options {
         Self { file_mode, ..self }
     }
 
-    /// Sets the function that reads the Lamport clock of membership. It returns 0 while the host has no clock.
-    ///
-    /// A thread of the snapshot calls it after each member event, every 500 ms, and for a leave, a close and a
-    /// compaction. No other thread does, so the function may take a lock that the host holds while it uses the snapshot.
-    ///
-    /// Let this function, and each other one in the options, capture only what it reads. If it refers to the value that
-    /// owns the [`Snapshotter`], even by a `Weak`, call [`close`](Snapshotter::close) and wait for its result before you
-    /// drop that value. Otherwise the last events or the last clock can be lost.
-    ///
-    /// A wait for a member event also covers the clock, if the sources answer within 50 ms. Otherwise the wait goes on
-    /// without them, and the value is recorded when it arrives. After two late calls within a second or within 32 waits,
-    /// the remaining waits of that period ignore the sources. If you wait under the lock of a source, record
-    /// [`Event::Clock`](crate::Event::Clock) together with the event.
-    ///
-    /// For [`leave`](Snapshotter::leave), [`compact`](Snapshotter::compact), [`close`](Snapshotter::close) and dropping
-    /// the last handle, a call may take 500 ms. Only a longer one can still run after the close has resolved. If it takes
-    /// less than 50 ms, it has ended when these methods return. After 30 s without an answer, the health has
-    /// [`Warning::Stalled`](crate::Warning::Stalled).
-    ///
-    /// If it panics, that value is skipped, and the health gets
-    /// [`Warning::CallbackPanicked`](crate::Warning::CallbackPanicked).
-    #[must_use]
-    #[doc(alias("updateClock", "clockUpdateInterval"))]
-    pub fn clock_source(
-        mut self,
-        source: impl Fn() -> LamportTime + Send + Sync + 'static,
-    ) -> Self {
-        self.sources.clock = Some(Arc::new(source));
-        self
-    }
-
-    /// Sets the function that reads the coordinate: every 60 s, and for a leave, a close and a compaction. The rules of
-    /// [`clock_source`](Self::clock_source) apply.
-    ///
-    /// Its value replaces the stored one, even if the snapshot is dropped without any event. So give
-    /// [`Recovery::coordinate`] to your engine right after [`open`](Self::open).
-    #[must_use]
-    #[doc(alias("updateCoordinate", "coordClient", "coordinateUpdateInterval"))]
-    pub fn coordinate_source(
-        self,
-        source: impl Fn() -> Coordinate + Send + Sync + 'static,
-    ) -> Self {
-        self.optional_coordinate_source(move || Some(source()))
-    }
-
-    /// Does what [`coordinate_source`](Self::coordinate_source) does, for a host that has no coordinate at first. While
-    /// the function returns `None`, the snapshot keeps the last coordinate.
-    #[must_use]
-    pub fn optional_coordinate_source(
-        mut self,
-        source: impl Fn() -> Option<Coordinate> + Send + Sync + 'static,
-    ) -> Self {
-        self.sources.coordinate = Some(Arc::new(source));
-        self
-    }
-
     /// Sets a function that is called after each change of health.
     ///
     /// This function and [`on_error`](Self::on_error) run in order on a thread of their own, for which nothing waits. So
     /// they may block, and may use the snapshot. A call can come after the close has resolved, and the process may end
     /// before it. If more than 64 reports wait for a call, the oldest ones are dropped.
+    ///
+    /// A function that holds a clone of the [`Snapshotter`] keeps it open, so only [`close`](Snapshotter::close) ends it.
     ///
     /// If it panics, recording continues, and the health gets
     /// [`Warning::CallbackPanicked`](crate::Warning::CallbackPanicked). It is not called for a close, or for a call

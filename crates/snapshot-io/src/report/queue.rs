@@ -50,11 +50,6 @@ impl ReportQueue {
         Self { last: (health, None), delivery }
     }
 
-    /// Returns whether a listener has yet to get this health.
-    pub(crate) fn is_new(&self, health: Health) -> bool {
-        self.delivery.is_some() && health != self.last.0
-    }
-
     /// Adds a report if the health has changed or the failure is new. Runs no code of the host.
     pub(crate) fn push(&mut self, health: Health, failure: Option<&NotDurable>) {
         let Some(delivery) = &self.delivery else { return };

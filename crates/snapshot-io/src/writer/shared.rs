@@ -1,32 +1,28 @@
-//! The data that the handles share with the threads of a snapshot, and its lock.
+//! The data that the handles share with the writer thread, and its lock.
 
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use snapshot_engine::{Cause, Dropped, Engine, Event, Health, Now, Position, Sampler, Warning};
+use snapshot_engine::{Cause, Dropped, Engine, Health, Now, Position, Warning};
 
-use crate::NotDurable;
 use crate::disk::DiskWarnings;
-use crate::readings::{Hold, Readings};
-use crate::report::callbacks::{Callbacks, Sources};
+use crate::report::callbacks::Callbacks;
 use crate::sync::{Condvar, MutexGuard, YieldingMutex};
 use crate::time::Clocks;
 use crate::wait::{Durable, Ended, Failed, Until, Waiters};
+use crate::writer::samples::Samples;
+use crate::{LamportClock, NotDurable};
 
-/// A thread that one call keeps busy for this long has stalled. Even a sync of a busy disk takes far less.
+/// A writer that one call keeps busy for this long has stalled. Even a sync of a busy disk takes far less.
 const STALLED_AFTER: Duration = Duration::from_secs(30);
 
-/// Shared by the handles, the writer thread and the thread that reads the sources.
+/// Shared by the handles and the writer thread.
 pub(crate) struct Shared {
     inner: YieldingMutex<Inner>,
     /// Notified if the writer must act before its planned wake-up.
     pub(crate) wake: Condvar,
-    /// Notified if a source must be read before its planned time, and when the sources are no longer needed.
-    pub(crate) source_due: Condvar,
-    /// Notified when a reading has ended that a request waits for.
-    pub(crate) sources_read: Condvar,
     /// Notified when the writer has closed the files.
     pub(crate) files_closed: Condvar,
     pub(crate) callbacks: Arc<Callbacks>,
@@ -38,9 +34,7 @@ pub(crate) struct Shared {
 /// The data under the lock.
 pub(crate) struct Inner {
     pub(crate) engine: Engine,
-    pub(crate) readings: Readings,
-    /// The last values of the sources, while the close waits for them.
-    pub(crate) close_hold: Option<Hold>,
+    pub(crate) samples: Samples,
     pub(crate) waiters: Waiters,
     /// Requests that wait until the files are closed.
     pub(crate) closers: Waiters,
@@ -74,19 +68,17 @@ pub(crate) enum Phase {
 }
 
 impl Shared {
-    pub(crate) fn new(mut engine: Engine, sources: Sources, disk_warnings: DiskWarnings) -> Self {
+    pub(crate) fn new(
+        mut engine: Engine,
+        clock: Arc<LamportClock>,
+        disk_warnings: DiskWarnings,
+    ) -> Self {
         static RUNS: AtomicU64 = AtomicU64::new(0);
         let first_position = engine.separate_positions(RUNS.fetch_add(1, Ordering::Relaxed));
-        let sampler = Sampler::new(
-            sources.clock.is_some(),
-            sources.coordinate.is_some(),
-            snapshot_engine::Instant::default(),
-        );
         let (waiters, closers) = (Waiters::default(), Waiters::default());
         let inner = Inner {
             engine,
-            readings: Readings::new(sampler),
-            close_hold: None,
+            samples: Samples::new(clock),
             waiters,
             closers,
             disk_warnings,
@@ -97,10 +89,8 @@ impl Shared {
         Self {
             inner: YieldingMutex::new(inner),
             wake: Condvar::new(),
-            source_due: Condvar::new(),
-            sources_read: Condvar::new(),
             files_closed: Condvar::new(),
-            callbacks: Arc::new(Callbacks::new(sources)),
+            callbacks: Arc::default(),
             first_position,
             clocks: Clocks::new(),
         }
@@ -127,30 +117,12 @@ impl Shared {
         self.clocks.instant(at)
     }
 
-    /// Tells the other threads of recorded events. It calls no code of the host.
-    #[inline]
-    pub(crate) fn announce(&self, inner: &mut Inner, now: Now, events: &[Event<'_>]) {
-        for event in events {
-            inner.readings.handle_event(now.instant, event, inner.engine.progress().accepted);
-        }
-        if inner.readings.poll_timeout().is_some_and(|due| due <= now.instant) {
-            self.wake_source_reader();
-        }
-        self.wake_writer(inner);
-    }
-
-    pub(crate) fn wake_source_reader(&self) {
-        if self.callbacks.has_sources() {
-            self.source_due.notify_one();
-        }
-    }
-
     /// Returns the health that the writer reports.
     pub(crate) fn health(&self, inner: &Inner) -> Health {
         self.callbacks.add_to(inner.health())
     }
 
-    /// Returns the health for the host, with what the writer cannot report: that it has ended, or a thread has stalled.
+    /// Returns the health for the host, with what the writer cannot report: that it has ended or stalled.
     pub(crate) fn observed_health(&self) -> Health {
         let inner = self.lock();
         let mut health = self.health(&inner);
@@ -163,9 +135,8 @@ impl Shared {
             }
             Phase::Stopped | Phase::InMemory(_) => return health,
         }
-        let of_writer = if let Sleep::Awake(since) = inner.sleep { Some(since) } else { None };
-        match of_writer.into_iter().chain(inner.readings.running_since()).min() {
-            Some(since) if since + STALLED_AFTER <= self.now().instant => {
+        match inner.sleep {
+            Sleep::Awake(since) if since + STALLED_AFTER <= self.now().instant => {
                 health.with(Warning::Stalled)
             }
             _ => health,
@@ -185,7 +156,7 @@ impl Shared {
         }
     }
 
-    /// Requests that the events up to `position` are written or synced, with the values of the sources that they need.
+    /// Requests that the events up to `position` are written or synced, and the member clock with them.
     pub(crate) fn request_position(
         &self,
         mut inner: MutexGuard<'_, Inner>,
@@ -200,99 +171,74 @@ impl Shared {
             let why = "the position is from another snapshotter; record the event again";
             return Durable::ended(Err(NotDurable::new(io::ErrorKind::InvalidInput, why)));
         }
-        let hold = inner.readings.hold_wait(self.now().instant, position);
-        let until = until(inner.readings.with_values(position));
-        self.request(inner, until, hold)
+        let clock = inner.record_clock(self.now());
+        self.request(inner, until(position.max(clock)))
     }
 
-    /// Requests that everything recorded so far becomes durable, after `hold`.
-    pub(crate) fn request_sync(
-        &self,
-        mut inner: MutexGuard<'_, Inner>,
-        hold: Option<Hold>,
-    ) -> Durable {
+    /// Requests that the member clock and everything recorded so far become durable.
+    pub(crate) fn request_sync(&self, mut inner: MutexGuard<'_, Inner>) -> Durable {
         if inner.has_dropped_at_close {
             return self.request_position(inner, Until::Synced, Dropped::Closed.into());
         }
+        inner.record_clock(self.now());
         if !inner.disk_warnings.has_costly_attempts() {
             inner.engine.request_cheap_retry();
         }
-        let accepted = inner.engine.progress().accepted;
         let until = match inner.phase {
-            // The end of the hold requests the sync and the comparison.
-            _ if hold.is_some() => Until::AtPath { synced: accepted, checks: u64::MAX },
-            Phase::Closing(until) if inner.close_hold.is_none() => until,
-            Phase::Open | Phase::Closing(_) | Phase::InMemory(_) => {
-                Until::all_stored(&mut inner.engine)
-            }
+            Phase::Closing(until) => until,
+            Phase::Open | Phase::InMemory(_) => Until::all_stored(&mut inner.engine),
             // The path cannot be compared any more.
-            Phase::Closed(_) | Phase::Stopped => Until::Synced(accepted),
+            Phase::Closed(_) | Phase::Stopped => Until::Synced(inner.engine.progress().accepted),
         };
-        self.request(inner, until, hold)
+        self.request(inner, until)
     }
 
-    /// Creates a request. Without a hold, it asks the engine for the write or sync that the request still needs.
-    pub(crate) fn request(
-        &self,
-        mut inner: MutexGuard<'_, Inner>,
-        until: Until,
-        hold: Option<Hold>,
-    ) -> Durable {
-        let Inner { engine, waiters, phase, readings, sleep, .. } = &mut *inner;
-        if hold.is_none() && until.is_reached(engine) {
+    /// Creates a request, and asks the engine for the write or sync that it still needs.
+    pub(crate) fn request(&self, mut inner: MutexGuard<'_, Inner>, until: Until) -> Durable {
+        let Inner { engine, waiters, phase, .. } = &mut *inner;
+        if until.is_reached(engine) {
             return Durable::ended(Ok(()));
         }
         if let Some(error) = phase.why_nothing_is_written() {
             return Durable::ended(Err(error));
         }
         match until {
-            // The writer watches the time limit of the hold.
-            _ if hold.is_some() => {
-                if !matches!(*sleep, Sleep::Until(until) if until <= readings.last_deadline()) {
-                    self.wake.notify_one();
-                }
-            }
             Until::Written(_) => _ = engine.request_write(),
             Until::Synced(_) => _ = engine.request_sync(),
             // These conditions are the results of requests to the engine.
-            Until::AtPath { .. } | Until::Rewritten { .. } | Until::Closed => {}
+            Until::AtPath { .. } | Until::Rewritten(_) | Until::Closed => {}
         }
-        let durable = waiters.add(until, hold, engine);
+        let durable = waiters.add(until);
         self.wake_writer(&inner);
         durable
     }
 
-    /// Lets the writer store everything, with the last values of the sources, and end. Returns the lock.
+    /// Lets the writer store everything, with the member clock and the coordinate, and end. Returns the lock.
     pub(crate) fn begin_close(&self) -> MutexGuard<'_, Inner> {
         let mut inner = self.lock();
         if matches!(inner.phase, Phase::Open) {
-            inner.close_hold = inner.readings.hold_close(self.now().instant);
+            inner.record_samples(self.now());
             inner.engine.handle_close();
-            // The events do not wait for the sources, because the process may end soon.
             inner.phase = Phase::Closing(Until::all_stored(&mut inner.engine));
-            self.wake_source_reader();
             self.wake.notify_one();
         }
         inner
     }
 
-    /// Blocks the caller of a request that was made at `since` until the sources have answered, or are late.
-    pub(crate) fn await_sources(&self, hold: Option<Hold>, since: snapshot_engine::Instant) {
-        let Some(hold) = hold else { return };
+    /// Takes the lock, and lets the writer look at the member clock and the coordinate regularly from now on.
+    pub(crate) fn start_sampling(&self) -> MutexGuard<'_, Inner> {
         let mut inner = self.lock();
-        while let Some(due) = inner.readings.poll_caller(self.now().instant, hold, since)
-            && let Some(due) = self.instant(due)
-        {
-            self.sources_read.wait_until(&mut inner, due);
+        if inner.samples.start_timers(self.now().instant) {
+            self.wake.notify_one();
         }
+        inner
     }
 
-    /// Advances the time of the model checker, and wakes the threads whose sleep that may end.
+    /// Advances the time of the model checker, and wakes the writer if that ends its sleep.
     #[cfg(loom)]
     pub(crate) fn advance(&self, by: Duration) {
         let inner = self.lock();
         self.clocks.advance(by);
-        self.sources_read.notify_all();
         if matches!(inner.sleep, Sleep::Until(until) if until <= self.now().instant) {
             self.wake.notify_one();
         }
@@ -304,11 +250,9 @@ impl Shared {
         let error = phase.why_nothing_is_written().unwrap_or_else(closed);
         let mut inner = self.lock();
         inner.phase = phase;
-        inner.readings.stop();
         let waiters = inner.settle(Failed::All(&error));
         let closers = inner.closers.settle(|_| is_complete, Failed::All(&error));
         self.files_closed.notify_all();
-        self.wake_source_reader();
         drop(inner);
         waiters.notify(&self.callbacks);
         closers.notify(&self.callbacks);
@@ -316,19 +260,28 @@ impl Shared {
 }
 
 impl Inner {
-    /// Ends the holds that are over, and requests their writes. Returns when to look at the others again.
-    pub(crate) fn release(
-        &mut self,
-        now: snapshot_engine::Instant,
-    ) -> Option<snapshot_engine::Instant> {
-        let of_close = self.close_hold.and_then(|hold| self.readings.poll_hold(now, hold));
-        if of_close.is_none() && self.close_hold.take().is_some() {
-            self.readings.stop();
-            self.phase = Phase::Closing(Until::all_stored(&mut self.engine));
+    /// Records the member clock unless the close has begun, and returns a position that covers it.
+    pub(crate) fn record_clock(&mut self, now: Now) -> Position {
+        if self.is_closed() {
+            return self.samples.position;
         }
-        let of_waiters = self.waiters.release(now, &mut self.readings, &mut self.engine);
-        let of_last = Some(self.readings.last_deadline()).filter(|at| now < *at);
-        [of_close, of_waiters, of_last].into_iter().flatten().min()
+        self.samples.record_clock(&mut self.engine, now)
+    }
+
+    /// Records the member clock and the coordinate, unless the close has begun.
+    pub(crate) fn record_samples(&mut self, now: Now) {
+        if !self.is_closed() {
+            self.samples.record_all(&mut self.engine, now);
+        }
+    }
+
+    /// Records the values that are due, unless the close has begun. Returns when the next ones are due.
+    pub(crate) fn record_due_samples(&mut self, now: Now) -> Option<snapshot_engine::Instant> {
+        if self.is_closed() {
+            return None;
+        }
+        self.samples.record_due(&mut self.engine, now);
+        self.samples.poll_timeout()
     }
 
     /// Removes and returns the requests that are complete, and those that the failed attempt concerns.
@@ -339,11 +292,16 @@ impl Inner {
     /// Returns the position of an event that must be dropped, if the snapshot is closed or being closed.
     #[inline]
     pub(crate) fn drop_if_closed(&mut self) -> Option<Position> {
-        if !matches!(self.phase, Phase::Closing(_) | Phase::Closed(_)) {
+        if !self.is_closed() {
             return None;
         }
         self.has_dropped_at_close = true;
         Some(Dropped::Closed.into())
+    }
+
+    /// Returns whether the snapshot is closed or being closed.
+    const fn is_closed(&self) -> bool {
+        matches!(self.phase, Phase::Closing(_) | Phase::Closed(_))
     }
 
     fn health(&self) -> Health {
@@ -388,4 +346,20 @@ fn closed() -> NotDurable {
 }
 
 #[cfg(test)]
-mod tests;
+mod tests {
+    use snapshot_engine::{LogStart, Policy, State};
+
+    use super::*;
+
+    #[test]
+    fn a_writer_that_is_stuck_in_a_call_is_not_good() {
+        let policy = Policy::default();
+        let engine =
+            Engine::new(policy.clone(), State::new(&policy, 1), LogStart::Sealed { bytes: 9 });
+        let mut shared = Shared::new(engine, Arc::default(), DiskWarnings::default());
+        shared.clocks.origin = shared.clocks.origin.checked_sub(STALLED_AFTER).unwrap();
+        assert_eq!(shared.observed_health(), Health::default().with(Warning::Stalled));
+        shared.lock().sleep = Sleep::Forever;
+        assert!(shared.observed_health().is_good(), "an idle writer has not stalled");
+    }
+}

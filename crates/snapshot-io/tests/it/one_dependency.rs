@@ -36,7 +36,7 @@ fn signatures(text: &str) -> Vec<String> {
 }
 
 /// Returns the Rust files in a folder and below it, except for tests.
-fn sources(folder: &Path) -> Vec<PathBuf> {
+pub(crate) fn sources(folder: &Path) -> Vec<PathBuf> {
     let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     let code = paths.filter(|path| path.file_stem().is_some_and(|stem| stem != "tests"));
     code.flat_map(|path| if path.is_dir() { sources(&path) } else { vec![path] }).collect()

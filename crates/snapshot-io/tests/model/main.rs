@@ -11,7 +11,7 @@
 //! - a failed attempt ends the waits, and the next attempt counts;
 //! - a leave is acknowledged only when it is durable;
 //! - a close ends and closes the files, and so does dropping the last handle, in any order;
-//! - a wait covers the clock of a source that answers, and ends at its limit if the source is blocked.
+//! - a wait covers the member clock.
 //!
 //! Time passes only if a model advances it.
 #![forbid(unsafe_code)]
@@ -19,6 +19,6 @@
 #![expect(clippy::print_stdout, reason = "the figures are what the proof is read by")]
 
 #[cfg(loom)]
-mod handoff;
+mod clocks;
 #[cfg(loom)]
-mod sources;
+mod handoff;

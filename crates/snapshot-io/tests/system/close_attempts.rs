@@ -2,15 +2,15 @@
 
 use std::io;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use snapshot_io::sim::Call::{self, Compare, Create, Lock, Remove, Rename, Sync, SyncDir, Write};
 use snapshot_io::sim::errno::{EIO, ENOLCK};
 use snapshot_io::sim::{At, Fault, SimStorage};
-use snapshot_io::{Durability, LamportTime, Options, Snapshotter, Storage};
+use snapshot_io::{Durability, Options, Snapshotter, Storage};
 use test_support::spin_until;
 
 use crate::common::gate::Gate;
@@ -127,19 +127,15 @@ fn a_close_backs_off_while_another_program_changes_each_new_file() {
     }
 
     let (disk, appends) = (SimStorage::new(), Arc::new(AtomicBool::new(false)));
-    let clock = Arc::new(Mutex::new(LamportTime(9)));
-    let source = Arc::clone(&clock);
     let options = Options::new().storage(Hooked(Appender(disk.clone(), Arc::clone(&appends))));
-    let log = open(options.clock_source(move || *source.lock().unwrap()));
+    let log = open(options);
     appends.store(true, Ordering::SeqCst);
     disk.unplant(PATH);
-    // The close lasts until its time for the source is over.
-    let _held = clock.lock().unwrap();
     let start = Instant::now();
     log.clone().close().wait(DEADLINE).unwrap();
-    // `open` makes one rewrite, and two more precede the back-off. The close requests a sync and a comparison before and
-    // after its source, and each of the four may skip the back-off. A slow machine only raises the bound.
-    assert!(log.stats().rewrites <= 7 + start.elapsed().as_secs(), "{:?}", log.stats());
+    // `open` makes one rewrite, and two more precede the back-off. The close requests a sync and a comparison, and each
+    // may skip the back-off. A slow machine only raises the bound.
+    assert!(log.stats().rewrites <= 5 + start.elapsed().as_secs(), "{:?}", log.stats());
     assert_eq!(names(&disk), ["first"]);
 }
 
@@ -175,24 +171,18 @@ impl Case {
     fn check(self) {
         println!("{self:?}");
         let (disk, gate) = (SimStorage::new(), Gate::default());
-        let (note_reading, readings) = mpsc::channel();
-        let mut options = Options::new().storage(gate.before(disk.clone()));
-        if self.drops {
-            // A drop blocks its thread, and only its reading of the coordinate shows that it has begun.
-            options =
-                options.optional_coordinate_source(move || note_reading.send(()).ok().and(None));
-        }
-        let log = open(options);
+        let log = open(Options::new().storage(gate.before(disk.clone())));
         let failing = self.run_to_the_failing_call(&log, &disk, &gate);
         log.record(join("last"));
         if self.moment == Moment::After {
             gate.open();
             spin_until("the call fails", || disk.calls() >= failing);
         }
-        readings.try_iter().for_each(drop);
         let closed = if self.drops {
+            // A drop blocks its thread. It ends the rejoiner once its close has begun.
+            let rejoiner = log.rejoin().with_seeds(["10.0.0.9:1"]);
             thread::spawn(move || drop(log));
-            readings.recv_timeout(DEADLINE).unwrap();
+            rejoiner.run(|_, _| false);
             None
         } else {
             Some(log.close())

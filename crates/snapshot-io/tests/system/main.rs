@@ -7,6 +7,7 @@
 mod common;
 
 mod blocked_host;
+mod clocks;
 mod close_attempts;
 mod dropped;
 mod endings;
@@ -31,8 +32,6 @@ mod read_only;
 mod relative;
 mod replacement;
 mod restarts;
-mod slow_sources;
-mod sources;
 mod storage;
 
 use std::path::{Path, PathBuf};

@@ -43,21 +43,6 @@ fn recording_survives_a_panic_in_the_report_of_health() {
 }
 
 #[test]
-fn recording_survives_a_panic_in_a_source() {
-    for options in
-        [Options::new().clock_source(|| mistake()), Options::new().coordinate_source(|| mistake())]
-    {
-        let (_dir, path) = place();
-        let (tell, changes) = mpsc::channel();
-        let (log, _) = options.on_health(move |health| _ = tell.send(health)).open(&path).unwrap();
-        log.record(join("a"));
-        drop(log.compact());
-        health_until(&changes, |health| !health.is_good());
-        check(log, &path);
-    }
-}
-
-#[test]
 fn recording_survives_a_panic_in_a_waker() {
     struct Broken;
     impl Wake for Broken {

@@ -147,14 +147,6 @@ pub(super) fn latency(bench: &Bench) -> Outcome<Results> {
 
 /// Measures one thread that waits for each of its events, beside plain appends to a file.
 pub(super) fn waits(bench: &Bench) -> Outcome<Results> {
-    let mut scores = waits_with(bench, "none", "", 1.5)?;
-    scores.extend(waits_with(bench, "free", ", with a `clock_source`", 2.0)?);
-    scores.extend(waits_with(bench, "locked", ", under the lock of that source", 2.0)?);
-    Ok(scores.into())
-}
-
-/// Measures both waits with one kind of source. `durable` may take `max_ratio` times as long as a synced append.
-fn waits_with(bench: &Bench, source: &str, condition: &str, max_ratio: f64) -> Outcome<Vec<Score>> {
     let log = bench.path("log");
     let measure = |work: &str, arguments: &[&dyn AsRef<OsStr>]| {
         let rate = subprocess::run(work, arguments)?.value("per_second")?;
@@ -164,29 +156,30 @@ fn waits_with(bench: &Bench, source: &str, condition: &str, max_ratio: f64) -> O
     let [[_, durable], [_, synced], [written, _], [appended, _]] = interleaved::measure(
         bench.rounds(),
         [
-            &mut || measure("durable", &[&source, &log]),
+            &mut || measure("durable", &[&log]),
             &mut || measure("appends", &[&"fdatasync", &log]),
-            &mut || measure("written", &[&source, &log]),
+            &mut || measure("written", &[&log]),
             &mut || measure("appends", &[&"no-sync", &log]),
         ],
     )?;
     Ok(vec![
         Score {
-            what: format!("an event, waited for with `durable`{condition}"),
+            what: "an event, waited for with `durable`".to_owned(),
             reached: Unit::Times.of(durable.over(&synced)),
             ours: Unit::Seconds.of(durable),
             baseline: Some(("an append and `fdatasync`", Unit::Seconds.of(synced))),
-            goal: Goal::AtMost(max_ratio),
+            goal: Goal::AtMost(2.0),
         },
         Score {
-            what: format!("events, each waited for with `written`{condition}"),
+            what: "events, each waited for with `written`".to_owned(),
             reached: Unit::PerSecond.of(written.clone()),
             ours: Unit::PerSecond.of(written),
             // A file system that is too slow for the goal lowers it.
             goal: Goal::AtLeast(f64::min(10_000.0, appended.median() / 10.0)),
             baseline: Some(("appends", Unit::PerSecond.of(appended))),
         },
-    ])
+    ]
+    .into())
 }
 
 /// Measures the rate of durable events with one and with many threads.

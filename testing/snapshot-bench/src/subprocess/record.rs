@@ -4,7 +4,6 @@ use std::collections::HashMap;
 use std::fs::{self, File};
 use std::io::Write;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -144,22 +143,15 @@ fn paced(
 
 /// Measures the rate of events with default options: each thread waits for its event before it records the next.
 ///
-/// `source` is `none`, `free` for a clock source whose time advances with each event, or `locked` for one whose lock is
-/// also held during each wait.
+/// With `has_clock`, the member clock advances with each event.
 pub(super) fn commits(
     threads: u64,
     request: fn(&Snapshotter, Position) -> Durable,
-    source: &str,
+    has_clock: bool,
     log: &str,
 ) -> Outcome {
-    let (has_source, is_locked) = (source != "none", source == "locked");
-    let clock = Arc::new(Mutex::new(0_u64));
-    let mut options = Options::new();
-    if has_source {
-        let clock = Arc::clone(&clock);
-        options = options.clock_source(move || clock.lock().map_or(0, |time| *time).into());
-    }
-    let (snapshotter, _) = options.open(log)?;
+    let (snapshotter, _) = Options::new().open(log)?;
+    let clock = has_clock.then(|| snapshotter.member_clock());
     snapshotter.sync().wait(TIME_LIMIT)?;
     let commits = AtomicU64::new(0);
     let start = Instant::now();
@@ -167,12 +159,9 @@ pub(super) fn commits(
         let name = format!("node-{thread}");
         let member = Member::new(name.as_bytes(), ADDR).map_err(|error| error.to_string())?;
         for event in [Event::MemberJoin(member), Event::MemberLeave(member)].iter().cycle() {
-            let mut time =
-                has_source.then(|| clock.lock()).transpose().map_err(|error| error.to_string())?;
-            if let Some(time) = &mut time {
-                **time += 1;
+            if let Some(clock) = &clock {
+                clock.increment();
             }
-            let _held = time.filter(|_| is_locked);
             let position = snapshotter.record(*event);
             request(&snapshotter, position).wait(TIME_LIMIT).map_err(|error| error.to_string())?;
             commits.fetch_add(1, Ordering::Relaxed);

@@ -13,11 +13,8 @@ fn main() -> Result<(), Box<dyn Error>> {
 }
 
 fn run(path: &Path) -> Result<(), Box<dyn Error>> {
-    let clock = Arc::new(LamportClock::default());
-    let source = Arc::clone(&clock);
     let (log, recovery) = Options::new()
         .identity(Identity::of_node("web-1")?.in_cluster("prod")?)
-        .clock_source(move || source.time())
         // Unlike `eprintln!`, this does not panic if standard error is closed.
         .on_health(|health| _ = writeln!(stderr(), "snapshot: {health}"))
         .on_error(|error| _ = writeln!(stderr(), "snapshot: {error}"))
@@ -28,8 +25,7 @@ fn run(path: &Path) -> Result<(), Box<dyn Error>> {
     if let Some(kept) = &recovery.kept_aside {
         eprintln!("snapshot: the old file is kept as {}", kept.display());
     }
-    clock.witness(recovery.clocks.clock);
-    let (engine, events) = Engine::start(clock);
+    let (engine, events) = Engine::start(log.member_clock());
     let (rejoiner, run_again) = rejoin(&log, Arc::clone(&engine));
     let mut is_alone = false;
     for event in events {

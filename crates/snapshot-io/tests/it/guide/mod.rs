@@ -16,7 +16,6 @@ mod agent {
     }
 }
 mod asynchronous;
-mod coordinate;
 /// Lets `cargo fmt` see the included files.
 #[cfg(rustfmt)]
 #[path = "agent.rs"]
@@ -33,24 +32,21 @@ mod power;
 #[expect(clippy::print_stderr, reason = "the page has a program, no library")]
 mod reopen;
 mod sets;
-mod with_clock;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use snapshot_io::sim::SimStorage;
-use snapshot_io::{Coordinate, Durability, LamportTime, Member, Options, Snapshotter};
+use snapshot_io::{Durability, Options, Snapshotter};
 use test_support::temporary;
 
 use crate::common::{DEADLINE, child};
 
 /// The files with the blocks of the page.
-const BLOCKS: [&str; 11] = [
+const BLOCKS: [&str; 9] = [
     include_str!("asynchronous.rs"),
-    include_str!("coordinate.rs"),
     include_str!("ids.rs"),
     include_str!("leave.rs"),
     include_str!("metrics.rs"),
@@ -58,7 +54,6 @@ const BLOCKS: [&str; 11] = [
     include_str!("power.rs"),
     include_str!("reopen.rs"),
     include_str!("sets.rs"),
-    include_str!("with_clock.rs"),
     include_str!("../../../../cluster-guard/tests/it/guide/agent.rs"),
 ];
 
@@ -125,18 +120,6 @@ fn the_page_adds_each_crate_before_it_uses_it() {
 }
 
 #[test]
-fn an_engine_keeps_its_coordinate_over_restarts() {
-    let (_dir, path) = temporary("serf.snapshot");
-    let [default, settled] = [0.0, 0.25].map(|it| Coordinate::new([it; 8], 1.5, 0.0, 0.5).unwrap());
-    for at_start in [settled, default, default] {
-        let current = Arc::new(Mutex::new(at_start));
-        let log = coordinate::open(Options::new(), &path, &current).unwrap();
-        assert_eq!(*current.lock().unwrap(), settled);
-        log.close().wait(DEADLINE).unwrap();
-    }
-}
-
-#[test]
 fn an_engine_that_dials_by_id_finds_every_peer_and_seed_again() {
     let (_dir, path) = temporary("serf.snapshot");
     // Ids of newlines, spaces and zeros are among them.
@@ -178,19 +161,6 @@ fn a_rolling_restart_of_an_engine_that_publishes_sets_keeps_every_node() {
     check(&[("a", 2), ("b", 1), ("b", 2)], ["a at 10.0.0.1:7", "b at 10.0.0.1:7"]);
     check(&[("a", 2), ("b", 2)], ["a at 10.0.0.1:7", "b at 10.0.0.1:7"]);
     check(&[("a", 2)], ["a at 10.0.0.1:7", "b at 10.0.0.1:7 (failed)"]);
-}
-
-#[test]
-fn a_clock_that_is_recorded_with_its_event_is_stored_under_the_lock_of_the_source() {
-    let (disk, clock) = (SimStorage::new(), Arc::new(Mutex::new(LamportTime(43))));
-    let (held, source) = (clock.lock().unwrap(), Arc::clone(&clock));
-    let options = Options::new().clock_source(move || *source.lock().unwrap());
-    let (log, _) = options.storage(disk.clone()).open("/snapshot").unwrap();
-    with_clock::store_join(&log, Member::of("a", "h:1").unwrap(), *held).wait(DEADLINE).unwrap();
-    for image in disk.crash_images(1, 8) {
-        let (_, recovery) = Options::new().storage(image.storage).open("/snapshot").unwrap();
-        assert_eq!((recovery.alive, recovery.clocks.clock.0), (1, 42));
-    }
 }
 
 #[test]
@@ -249,9 +219,8 @@ fn the_program_prints_the_error_of_the_system() {
 
 #[test]
 fn each_name_of_serf_has_a_link_and_an_alias() {
-    let sources = fs::read_dir(root().join("crates/snapshot-io/src")).unwrap();
-    let sources: String =
-        sources.filter_map(|file| fs::read_to_string(file.unwrap().path()).ok()).collect();
+    let files = crate::one_dependency::sources(&root().join("crates/snapshot-io/src"));
+    let sources: String = files.iter().map(|file| fs::read_to_string(file).unwrap()).collect();
     let aliases: String =
         sources.split("#[doc(alias").skip(1).map(|rest| rest.split(']').next().unwrap()).collect();
     let page = fs::read_to_string(root().join("docs/FROM_SERF.md")).unwrap();
