@@ -24,8 +24,6 @@ pub(crate) fn open(
     let options = Options::new()
         .identity(identity.clone())
         .durability(config.durability())
-        // Nothing waits for the changes of members, but a kill should not lose them.
-        .flush_interval(std::time::Duration::ZERO)
         .rejoin_after_leave(config.rejoin_after_leave)
         .on_foreign_cluster(config.on_foreign_cluster.into());
     if let Some(directory) = path.parent() {

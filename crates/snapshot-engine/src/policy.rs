@@ -28,8 +28,10 @@ pub enum Durability {
 pub struct Policy {
     /// Default: [`Durability::Interval`] of 5 s. A node list changes little in 5 s, and an idle disk stays idle.
     pub durability: Durability,
-    /// Maximum time that a record stays in the write buffer, unless a sync or another file operation delays its write.
-    /// Default: 500 ms, as in Serf.
+    /// The pause between two writes of events. Default: 10 ms; Serf's is 500 ms.
+    ///
+    /// A record that comes after the pause is written at once, and any other at its end. Only a sync or another file
+    /// operation delays a write further. A full batch or a request does not wait for the pause.
     pub flush_interval: Duration,
     /// Logs below this size are not rewritten for their size. Default: 128 KiB, as in Serf.
     pub min_compact_size: u64,
@@ -82,7 +84,7 @@ impl Default for Policy {
     fn default() -> Self {
         Self {
             durability: Durability::Interval(Duration::from_secs(5)),
-            flush_interval: Duration::from_millis(500),
+            flush_interval: Duration::from_millis(10),
             min_compact_size: 128 * 1024,
             max_pending: 8 * 1024 * 1024,
             rejoin_after_leave: false,

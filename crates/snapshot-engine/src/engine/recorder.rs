@@ -1,7 +1,6 @@
 //! Turns events into changes of the state and records in the write buffer.
 
 use alloc::boxed::Box;
-use core::time::Duration;
 
 use snapshot_format::{Addr, LamportTime, Name, Record};
 
@@ -41,6 +40,11 @@ pub(super) struct Recorder {
     pub(super) wanted_written: Position,
     /// When to write the buffered records.
     pub(super) flush_at: Option<Instant>,
+    /// The end of the pause after the last write of events.
+    pause_end: Instant,
+    /// Whether an event was recorded since that write. The engine's own records start no pause, so that they never
+    /// delay a lone event.
+    has_new_event: bool,
     /// Whether the owner has left. Only higher clocks are recorded then.
     pub(super) left: bool,
     /// Whether the log has no identity, or another one.
@@ -83,6 +87,8 @@ impl Recorder {
             first_wanted: Position(0),
             wanted_written: Position(0),
             flush_at: None,
+            pause_end: Instant::default(),
+            has_new_event: false,
             left: false,
             lacks_identity: false,
             not_rejoined: None,
@@ -99,6 +105,7 @@ impl Recorder {
             self.stats.refused += 1;
             return Dropped::ClockTooHigh.into();
         }
+        let before = self.last_record;
         match event {
             Event::Clock(time) => {
                 let seen = LamportTime(time.0.saturating_sub(1));
@@ -123,6 +130,7 @@ impl Recorder {
             Event::Coordinate(coordinate) => self.record(now, &Record::Coordinate(coordinate)),
             Event::Leave => self.leave(now),
         }
+        self.has_new_event |= self.last_record > before;
         if self.missing.is_some()
             && let Some(member) = event.member()
         {
@@ -299,14 +307,25 @@ impl Recorder {
             return;
         }
         self.pending.push(record, now.wall, self.progress.accepted);
-        let wait = match self.policy.durability {
-            Durability::Always => Duration::ZERO,
-            Durability::Interval(_) | Durability::Os => self.policy.flush_interval,
-        };
         if self.flush_at.is_none() {
-            self.flush_at = now.instant.deadline(wait);
+            self.flush_at = match self.policy.durability {
+                Durability::Always => Some(now.instant),
+                Durability::Interval(_) | Durability::Os => {
+                    let ever = now.instant.deadline(self.policy.flush_interval);
+                    ever.map(|_| self.pause_end.max(now.instant))
+                }
+            };
         }
         self.bound_loss(now);
+    }
+
+    /// Seals the buffered records for their write, and starts the pause before the next one.
+    pub(super) fn begin_flush(&mut self, now: Now) {
+        self.flush_at = None;
+        self.pending.seal(now.wall);
+        if core::mem::take(&mut self.has_new_event) {
+            self.pause_end = now.instant + self.policy.flush_interval;
+        }
     }
 
     /// Advances positions past events that wrote nothing.

@@ -106,8 +106,7 @@ impl Recorder {
         }
         // Seal as late as possible: records accepted until now share this write and its sync.
         if !self.pending.has_sealed() {
-            self.flush_at = None;
-            self.pending.seal(now.wall);
+            self.begin_flush(now);
         }
         // Compare again if there are newer records: their callers may know that the file was removed since.
         if self.log.checked < self.pending.first_end() {

@@ -224,6 +224,7 @@ fn a_failed_check_has_no_effect() {
 /// Fails a rename over a good log, with records before and during it.
 fn rename_failed(done: usize, outcome: Outcome) -> Driver {
     let mut driver = Driver::new(&quiet());
+    driver.begin_pause();
     driver.engine.request_rewrite();
     driver.join("a", "1.1.1.1:1");
     driver.run_to(Replace);

@@ -32,25 +32,25 @@ fn fresh(policy: &Policy) -> Driver {
 }
 
 #[test]
-fn records_are_written_after_the_flush_interval() {
+fn a_record_is_written_at_once_or_at_the_end_of_the_pause() {
     for ms in [0, 1, 500, 3000] {
         let mut policy = at(Durability::Os);
         policy.flush_interval = ms * MS;
         policy.check_interval = Duration::ZERO;
         let mut driver = fresh(&policy);
         driver.join("a", "1.1.1.1:1");
+        assert_eq!(driver.run(), [Check, WriteLog], "{ms} ms");
+        driver.join("b", "1.1.1.1:1");
         if ms > 0 {
             assert_eq!(driver.advance((ms - 1) * MS), [], "{ms} ms");
-            driver.join("b", "1.1.1.1:1");
-            driver.advance(MS);
+            driver.join("c", "1.1.1.1:1");
+            driver.wait(MS);
         }
-        driver.run();
-        assert_eq!(driver.calls, [SyncLog, Check, WriteLog], "{ms} ms");
+        assert_eq!(driver.run(), [Check, WriteLog], "{ms} ms");
         assert_eq!(driver.engine.progress().written, driver.engine.progress().accepted);
-        // The next record waits for its own interval.
-        driver.wait(10 * MS);
-        driver.join("c", "1.1.1.1:1");
-        assert_eq!(driver.advance(ms * MS), [Check, WriteLog], "{ms} ms");
+        driver.wait(ms * MS);
+        driver.join("d", "1.1.1.1:1");
+        assert_eq!(driver.run(), [Check, WriteLog], "{ms} ms");
         assert_eq!(driver.engine.poll_timeout(), None, "nothing more will happen by itself");
     }
 }
@@ -121,6 +121,7 @@ fn fill_a_piece(driver: &mut Driver, len: usize) -> usize {
 fn a_full_piece_is_written_at_once() {
     for len in [40, 1000, 16 * 1024] {
         let mut driver = fresh(&at(Durability::Os)).without_ledger();
+        driver.begin_pause();
         let records = fill_a_piece(&mut driver, len);
         assert_eq!(driver.run(), [], "{records} of {len} bytes fit");
         driver.join(&"x".repeat(len), "1.1.1.1:1");
@@ -220,10 +221,11 @@ fn fill_but_for(driver: &mut Driver, room: usize) {
     assert!(room == PIECE || (goal - RECORD..=goal).contains(&waiting), "{waiting} of {goal}");
 }
 
-/// Checks the calls for two records at 0 and 300 ms, by their time in milliseconds.
+/// Checks the calls for two records at 0 and 300 ms and a pause of 500 ms, by their time in milliseconds.
 fn check_level(policy: &Policy, expect: &[(u32, &[Call])]) {
     let mut policy = policy.clone();
     policy.check_interval = Duration::ZERO;
+    policy.flush_interval = 500 * MS;
     let mut driver = fresh(&policy);
     let mut found = Vec::new();
     for step in 0..200 {
@@ -248,12 +250,12 @@ fn each_durability_level_syncs_on_time() {
     let both: &[Call] = &[Check, WriteLog, SyncLog];
     let write: &[Call] = &[Check, WriteLog];
     let sync: &[Call] = &[SyncLog];
-    check_level(&at(Durability::Os), &[(500, write)]);
+    check_level(&at(Durability::Os), &[(0, write), (500, write)]);
     check_level(&at(Durability::Always), &[(0, both), (300, both)]);
     // The interval starts with the record: one from 0 ms is durable at 5000 ms.
-    check_level(&interval(5000), &[(500, write), (5000, sync)]);
-    check_level(&interval(500), &[(500, both)]);
-    check_level(&interval(200), &[(200, both), (500, both)]);
+    check_level(&interval(5000), &[(0, write), (500, write), (5000, sync)]);
+    check_level(&interval(500), &[(0, write), (500, both)]);
+    check_level(&interval(200), &[(0, write), (200, sync), (500, both)]);
     check_level(&interval(0), &[(0, both), (300, both)]);
 }
 
@@ -308,11 +310,11 @@ fn a_requested_write_happens_at_once_and_leaves_the_schedule_as_it_is() {
     assert_eq!(driver.engine.poll_timeout(), Some(Instant::default()));
     assert_eq!(driver.run(), [Check, WriteLog], "both share it, and nothing is synced");
     assert_eq!(driver.engine.progress().written, position);
-    // A record that no caller waits for has its interval, and so has the sync.
+    // A record that no caller waits for has its pause, and the sync its interval.
     driver.join("c", "1.1.1.1:1");
-    assert_eq!(driver.advance(499 * MS), []);
+    assert_eq!(driver.advance(9 * MS), []);
     assert_eq!(driver.advance(MS), [Check, WriteLog]);
-    assert_eq!(driver.advance(4499 * MS), []);
+    assert_eq!(driver.advance(4989 * MS), []);
     assert_eq!(driver.advance(MS), [SyncLog]);
 }
 

@@ -21,6 +21,7 @@ mod failure_clock;
 mod failures;
 mod findings;
 mod flush;
+mod latency;
 mod life;
 mod missing;
 mod padded_names;

@@ -242,6 +242,7 @@ fn batches_of_a_stale_log_go_to_the_new_file_only() {
 #[test]
 fn records_after_the_last_swap_are_the_first_batch_of_the_new_log() {
     let mut driver = populated(&quiet(), 3, 3, 16 * KIB);
+    driver.begin_pause();
     driver.engine.request_rewrite();
     driver.join("early", "1.1.1.1:1");
     driver.run_to(SyncNext);

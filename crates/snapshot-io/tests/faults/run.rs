@@ -75,6 +75,8 @@ impl Run {
         storage.create_dir("/data");
         (workload.plant)(&storage);
         let mut policy = snapshot_io::Policy::default();
+        // Some workloads record during each call, and would repeat the same write a hundred times a second.
+        policy.flush_interval = Duration::from_millis(500);
         (workload.policy)(&mut policy);
         let told = Arc::<Mutex<Vec<Health>>>::default();
         let tell = Arc::clone(&told);

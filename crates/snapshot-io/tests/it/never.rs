@@ -36,12 +36,15 @@ fn open(all: Duration) -> (SimStorage, Snapshotter) {
     (disk, log)
 }
 
-/// Returns when the engine wants to be polled after the join of a peer.
+/// Returns when the engine wants to be polled after the joins of two peers.
 fn engine_timeout(disk: &SimStorage, options: Options) -> Option<Duration> {
     let (mut log, _) = stepper(disk, PATH, options);
     log.run();
-    log.record(join("peer"));
-    log.run();
+    // The second one comes in the pause after the first.
+    for peer in ["peer", "second"] {
+        log.record(join(peer));
+        log.run();
+    }
     log.engine().poll_timeout().map(|at| at.0)
 }
 

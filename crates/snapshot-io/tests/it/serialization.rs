@@ -120,6 +120,7 @@ fn a_policy_has_its_released_form_unless_it_fails_missing_nodes() {
         r#""identity":{"cluster":null,"node":null}}"#
     );
     let mut policy = Policy::default();
+    (policy.flush_interval, policy.max_clock) = (Duration::from_millis(500), (1 << 48).into());
     check(&policy, JSON);
     let levels = [Durability::Always, Durability::Os, policy.durability];
     for durability in levels {

@@ -131,6 +131,14 @@ impl Driver {
         self.record(Event::MemberReap(member(name, "9.9.9.9:9")))
     }
 
+    /// Writes an event, so that the next ones wait for the pause between two writes, and forgets all calls so far.
+    pub(crate) fn begin_pause(&mut self) {
+        let time = self.engine.state().clocks().query_clock.0 + 1;
+        self.record(Event::Query(time.into()));
+        self.assert_settled();
+        (self.calls, self.writes) = Default::default();
+    }
+
     /// Makes the next call of this kind fail without effect.
     pub(crate) fn fail(&mut self, call: Call, outcome: Outcome) {
         self.disk.fail(call, Fault { outcome, done: 0, lasting: false });
