@@ -49,8 +49,7 @@ pub(crate) struct Disk {
     lacks_copy: bool,
     own_seals: OwnSeals,
     last_writer: LastWriter,
-    /// Whether the log is from an earlier run, and has had no write in this one.
-    is_inherited: bool,
+    inherited: Inherited,
     incarnations: Incarnations,
 }
 
@@ -61,6 +60,16 @@ enum LastWriter {
     /// The lock was missing for a time.
     Unknown,
     Another,
+}
+
+/// What a log of an earlier run still needs.
+#[derive(Clone, Copy, Debug, Default)]
+struct Inherited {
+    /// A power cut may have left bytes beyond its end. They must be durably erased before the first write.
+    needs_erasing: bool,
+    /// The earlier run may have ended between its rename and its sync of the directory. Whatever is synced into a file
+    /// without a durable name can be lost with that name.
+    needs_durable_name: bool,
 }
 
 /// The warnings of which the engine does not know.
@@ -106,7 +115,8 @@ impl Disk {
         let next_path = beside(&path, NEXT);
         let model = path.clone();
         let log = log.map(|(file, len)| OpenFile::new(file, len));
-        let is_inherited = log.is_some();
+        let inherited =
+            Inherited { needs_erasing: log.is_some(), needs_durable_name: log.is_some() };
         let directory = Directory::new(Lock::new(lock));
         let (next, old, replaced) = (None, None, None);
         Self {
@@ -123,7 +133,7 @@ impl Disk {
             lacks_copy: false,
             own_seals: OwnSeals::default(),
             last_writer: LastWriter::This,
-            is_inherited,
+            inherited,
             incarnations: Incarnations::default(),
         }
     }
@@ -283,8 +293,8 @@ impl Disk {
                 if self.is_locked() { Ok(()) } else { self.refuse_log_of_another() }
             }
             Effect::Write(file, bytes) => {
-                if *file == LogFile::Log && std::mem::take(&mut self.is_inherited) {
-                    self.file(*file)?.file.erase_beyond_end()?;
+                if *file == LogFile::Log && self.inherited.needs_erasing {
+                    self.erase_and_sync_log()?;
                 }
                 self.own_seals.handle_batch(bytes);
                 let open = self.file(*file)?;
@@ -299,7 +309,13 @@ impl Disk {
                 }
                 self.confirm_write(*file)
             }
-            Effect::Sync(file) => self.file(*file)?.file.sync(),
+            Effect::Sync(LogFile::Log) => {
+                if std::mem::take(&mut self.inherited.needs_durable_name) {
+                    self.directory.sync(&self.storage, &self.path)?;
+                }
+                self.erase_and_sync_log()
+            }
+            Effect::Sync(LogFile::Next) => self.file(LogFile::Next)?.file.sync(),
             Effect::Replace => {
                 self.directory.begin_rename();
                 if let Err(error) = self.rename_over_log() {
@@ -308,7 +324,7 @@ impl Disk {
                     return Err(error);
                 }
                 self.next.iter_mut().for_each(OpenFile::renamed);
-                self.is_inherited = false;
+                self.inherited = Inherited::default();
                 self.old = std::mem::replace(&mut self.log, self.next.take());
                 Ok(())
             }
@@ -329,6 +345,14 @@ impl Disk {
                 }
             }
         }
+    }
+
+    /// Syncs the log. The first sync of an inherited one also erases what lies beyond its end.
+    fn erase_and_sync_log(&mut self) -> io::Result<()> {
+        if std::mem::take(&mut self.inherited.needs_erasing) {
+            self.file(LogFile::Log)?.file.erase_beyond_end()?;
+        }
+        self.file(LogFile::Log)?.file.sync()
     }
 
     /// Makes sure that a write has reached the path, if the log is known only by its length: a copy has that, too.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use snapshot_engine::{Clocks, Engine, Identity, LogStart, Now, Outcome, Policy, Report, State};
 use snapshot_format::{Coordinate, Text, UnixMillis};
 
-use crate::disk::{Disk, NEXT, beside, lock_path, parent};
+use crate::disk::{Disk, NEXT, beside, lock_path};
 use crate::error::failed;
 use crate::open::aside::{KeptFiles, UNKNOWN_TEXT, exists};
 use crate::open::contents::Contents;
@@ -154,11 +154,6 @@ fn read_locked(
         // A later start would adopt this outdated file if the operator deleted the snapshot.
         let _ = storage.remove(&beside(&path, NEXT));
     }
-    // The previous process may have crashed between its rename and its sync of the directory. Everything that is synced
-    // into a file without a durable name would be lost with the name.
-    if storage.sync_dir(parent(&path)).is_err() {
-        start = other;
-    }
     let log = match start {
         LogStart::Sealed { bytes } => {
             let file = open_if_writable(storage, &path).map_err(failed("write", &path))?;
@@ -175,6 +170,9 @@ fn read_locked(
     let mut engine = start_engine(policy, state, start, &report);
     if is_unwritable {
         engine.handle_unwritable();
+    } else if matches!(start, LogStart::Sealed { .. }) {
+        // The first write needs a sync before it. If that comes at once, it is rarely in the way of an event.
+        engine.request_sync();
     }
     recovery.report = report;
     Ok(Found::Log(Opened { engine, disk, recovery }))

@@ -208,7 +208,8 @@ pub trait StorageFile: Debug + Send {
         false
     }
 
-    /// Durably erases what the disk has beyond the end of this file, which was opened for appending.
+    /// Erases what the disk has beyond the end of this file, which was opened for appending. A [`sync`](StorageFile::sync)
+    /// follows.
     ///
     /// A power cut can keep the bytes of an append without the new length, and the next one the length of another append
     /// without its bytes. The first bytes would then become part of the file. The default does nothing.

@@ -21,6 +21,9 @@ pub enum Effect {
     /// Append bytes to a file.
     Write(LogFile, Vec<u8>),
     /// Make all writes to a file durable.
+    ///
+    /// Before the first sync of a log from an earlier run, sync its directory: that run may have ended between
+    /// [`Replace`](Self::Replace) and [`SyncDir`](Self::SyncDir).
     Sync(LogFile),
     /// Rename the new file over the log. It is the log from now on.
     Replace,

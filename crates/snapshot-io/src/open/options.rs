@@ -232,7 +232,8 @@ impl Options {
     /// The path names a file, even if it ends with `/`. The directory of that file must exist. In a container, mount that
     /// directory, and not the file.
     ///
-    /// When this returns, a file that was created or adopted is durable, including its name. The writer thread
+    /// When this returns, a file that was created or adopted is durable, including its name. For a sealed file that it
+    /// continues, this method waits for no sync: the writer thread syncs that file and its directory. That thread
     /// immediately rewrites a file that is not completely sealed. If that drops comments or invalid lines, the file is
     /// [kept](Recovery::kept_aside) first, so a mistyped path loses no text.
     ///

@@ -105,9 +105,13 @@ impl StorageFile for OsFile {
     // Windows cannot truncate through a handle for appending, and NTFS reads zeros beyond the bytes that it has stored.
     #[cfg(unix)]
     fn erase_beyond_end(&mut self) -> io::Result<()> {
+        let before = self.file.metadata()?;
         // A truncation zeroes the rest of the last block and frees later ones, even if the length stays.
-        let is_erased = system::kept(self.file.set_len(self.size()?))?;
-        if is_erased { self.sync() } else { Ok(()) }
+        if system::kept(self.file.set_len(before.len()))? {
+            // No byte has changed. If another user owns the file, the new time only costs a check of its seals.
+            let _ = self.file.set_modified(before.modified()?);
+        }
+        Ok(())
     }
 }
 

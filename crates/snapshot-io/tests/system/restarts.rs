@@ -7,8 +7,9 @@ use std::time::Duration;
 use snapshot_io::sim::{Call, Fault, SimStorage, Stepper, errno};
 use snapshot_io::{Access, Event, Identity, OpenError, Options, Recovery, Snapshotter, Storage};
 
+use crate::common::gate::Gate;
 use crate::common::hooks::{File, Hooked, Hooks};
-use crate::common::{DEADLINE, START, fail_next, join, stepper};
+use crate::common::{DEADLINE, START, fail_next, join, simulated, stepper};
 
 const PATH: &str = "/snapshot";
 const NEXT: &str = "/snapshot.rewrite";
@@ -202,4 +203,48 @@ fn rewrites_back_off_if_another_program_deletes_each_new_file() {
     log.record(join("a"));
     log.engine().request_sync();
     assert!((0..100).any(|_| log.step().is_none()), "it never pauses");
+}
+
+#[test]
+fn a_sealed_file_opens_while_every_sync_blocks_and_nothing_is_durable_before_its_name() {
+    let (disk, gate) = (SimStorage::new(), Gate::default());
+    Options::new().storage(disk.clone()).open(PATH).unwrap().0.record(join("a"));
+    let synced_names = disk.journal().count(Call::SyncDir);
+    gate.shut();
+    let (log, recovery) = Options::new().storage(gate.before(disk.clone())).open(PATH).unwrap();
+    assert_eq!(recovery.alive, 1);
+    // The join changes nothing, so only the old file has it.
+    let position = log.record(join("a"));
+    gate.wait_for_caller();
+    gate.let_one_through();
+    gate.wait_for_caller();
+    let early = (disk.journal().count(Call::SyncDir), log.progress().durable < position);
+    gate.open();
+    assert_eq!(early, (synced_names + 1, true));
+    log.durable(position).wait(DEADLINE).unwrap();
+}
+
+#[test]
+fn no_sync_is_in_the_way_of_the_first_event_after_a_restart() {
+    let (disk, mut log) = simulated(Options::new());
+    log.record(join("a"));
+    log.run();
+    let disk = disk.process_crash();
+    let (mut log, _) = stepper(&disk, PATH, Options::new());
+    log.run();
+    let syncs = || [Call::Sync, Call::SyncDir].map(|call| disk.journal().count(call));
+    let before = syncs();
+    let position = log.record(join("b"));
+    log.run();
+    assert_eq!((log.engine().progress().written, syncs()), (position, before));
+}
+
+#[test]
+fn a_start_without_events_changes_neither_the_file_nor_its_time() {
+    let (_dir, path) = crate::place();
+    crate::open(&path).0.record(join("a"));
+    let look = || (std::fs::read(&path).unwrap(), path.metadata().unwrap().modified().unwrap());
+    let before = look();
+    crate::open(&path).0.close().wait(DEADLINE).unwrap();
+    assert_eq!(look(), before);
 }

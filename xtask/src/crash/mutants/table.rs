@@ -139,9 +139,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
     },
     Mutant {
         name: "directory-not-synced-on-open",
-        about: "Opening a file does not make its name durable, which a crash during a rewrite may have left undone.",
+        about: "The first sync of a file does not make its name durable, which a crash during a rewrite may have left undone.",
         test: "-p snapshot-io --test it explorer::workloads::life",
-        old: "if storage.sync_dir(parent(&path)).is_err() {",
+        old: "if std::mem::take(&mut self.inherited.needs_durable_name) {",
         new: "if false {",
     },
     Mutant {
@@ -309,7 +309,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "lost-lines-not-erased",
         about: "Lines that a power cut has left beyond the end of the log can return with the next one.",
         test: "-p snapshot-io --test system power_cuts::",
-        old: "self.file(*file)?.file.erase_beyond_end()?;",
+        old: "self.file(LogFile::Log)?.file.erase_beyond_end()?;",
         new: "",
     },
 ];
