@@ -102,7 +102,12 @@ impl Recorder {
                 self.handle_foreign_change(now, is_requested || self.has_open_request())
             }
             // A failed comparison proves nothing. After a failed rename that is not enough.
-            _ if in_doubt => self.go_stale(Cause::InDoubt),
+            _ if in_doubt => {
+                self.go_stale(Cause::InDoubt);
+                if is_requested {
+                    self.rewrite.request_for_waiter();
+                }
+            }
             _ => {}
         }
     }

@@ -281,3 +281,13 @@ fn the_next_rewrite_ends_the_doubt_of_a_failed_rename() {
     assert_eq!(driver.engine.health().stale, None);
     driver.assert_settled();
 }
+
+#[test]
+fn a_close_does_not_wait_for_the_back_off_if_its_check_leaves_the_log_in_doubt() {
+    let mut driver = rename_failed(0, Failed);
+    driver.fail(Check, Failed);
+    driver.engine.handle_close();
+    driver.engine.request_check();
+    driver.run();
+    assert_eq!((driver.engine.health().stale, driver.engine.stats().rewrites), (None, 1));
+}
