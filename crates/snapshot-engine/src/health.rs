@@ -64,13 +64,18 @@ pub enum Warning {
     CallbackPanicked = 32,
     /// A call of the disk, or a waker of the host, has not returned for 30 s. Nothing is written meanwhile.
     Stalled = 64,
+    /// A Lamport time above [`Policy::max_clock`](crate::Policy::max_clock) was dropped since the start. Its event is not
+    /// recognised as old after a restart.
+    ClockTooHigh = 128,
 }
 
 impl Health {
     /// Returns the current warnings.
     pub fn warnings(self) -> impl Iterator<Item = Warning> {
-        use Warning::{CallbackPanicked, CheckOff, NoSpace, RewriteFailed, Stalled, Unlocked};
-        [Unlocked, CheckOff, NoSpace, RewriteFailed, CallbackPanicked, Stalled]
+        use Warning::{
+            CallbackPanicked, CheckOff, ClockTooHigh, NoSpace, RewriteFailed, Stalled, Unlocked,
+        };
+        [Unlocked, CheckOff, NoSpace, RewriteFailed, CallbackPanicked, Stalled, ClockTooHigh]
             .into_iter()
             .filter(move |warning| self.warnings & *warning as u8 != 0)
     }
@@ -143,6 +148,7 @@ impl fmt::Display for Warning {
             Self::RewriteFailed => "the last rewrite failed",
             Self::CallbackPanicked => "a callback of the host has panicked",
             Self::Stalled => "the disk or a callback of the host does not answer",
+            Self::ClockTooHigh => "a Lamport time above max_clock was dropped",
         })
     }
 }

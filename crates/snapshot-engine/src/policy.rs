@@ -40,7 +40,8 @@ pub struct Policy {
     pub max_pending: usize,
     /// Whether a node that has left finds its cluster again. Default: no, as in Serf.
     pub rejoin_after_leave: bool,
-    /// The highest valid Lamport time. Default: 2^48, which is nine thousand years of a thousand events a second.
+    /// The highest valid Lamport time. Default: 2^63, which covers times in nanoseconds, and leaves room before a clock
+    /// wraps around.
     pub max_clock: LamportTime,
     /// How long a failed node is kept as a last resort, once another node was seen alive. Default: 72 h, the
     /// `reconnect_timeout` of Consul. Serf's is 24 h.
@@ -88,7 +89,7 @@ impl Default for Policy {
             min_compact_size: 128 * 1024,
             max_pending: 8 * 1024 * 1024,
             rejoin_after_leave: false,
-            max_clock: LamportTime(1 << 48),
+            max_clock: LamportTime(1 << 63),
             failed_retention: Duration::from_secs(72 * 3600),
             max_failed: 10_000,
             check_interval: Duration::from_secs(5),

@@ -35,7 +35,7 @@ const HOSTS: [&str; 5] = ["10.0.0.1", "10.0.0.2", "127.0.0.1", "::1", "2001:db8:
 /// Hosts that only our recorder accepts, as other agents may use host names.
 const NAMED_HOSTS: [&str; 2] = ["db-7.example.org", "fe80::1%eth0"];
 /// The highest clock that the hardened mode accepts.
-const HIGHEST: u64 = 1 << 48;
+const HIGHEST: u64 = 1 << 63;
 
 /// Returns a random event that both recorders accept.
 pub(crate) fn shared(random: &mut Random) -> AgentEvent {

@@ -193,7 +193,7 @@ impl<'a> Suspect<'a> {
                 let all = !line.is_empty() && line.iter().all(|byte| *byte == 0);
                 node.map_or(!is_record(line) && (all || zeros(line)), |(name, _)| zeros(name))
             }
-            FindingKind::ClockTooHigh => clock_of(line).is_some_and(|time| time > 1 << 48),
+            FindingKind::ClockTooHigh => clock_of(line).is_some_and(|time| time > 1 << 63),
             FindingKind::ClockInDamage => damaged && clock_of(line).is_some(),
             FindingKind::Salvaged | FindingKind::Glued => {
                 let open = line.starts_with(b"alive: ") || !is_record(line);
@@ -361,7 +361,7 @@ mod tests {
         );
         check(b"alive: a 1.1.1.1:1\ntorn", b"alive: a 1.1.1.1:1\ntorn", &[]);
         check(b"clock: -1\nfoo\n", b"", &[]);
-        check(b"clock: 281474976710657\n", b"", &[ClockTooHigh]);
+        check(b"clock: 9223372036854775809\n", b"", &[ClockTooHigh]);
         check(b"alive: a nowhere\nclock: 1\n", b"clock: 1\n", &[InvalidAddress]);
         check(b"cloalive: a 1.1.1.1:1\n", b"alive: a 1.1.1.1:1\n", &[Salvaged]);
         let failed = b"loalive: a 1.1.#@failed: b c:1 7:1\n";

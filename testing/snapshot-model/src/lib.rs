@@ -35,7 +35,7 @@ impl Rules {
 
     /// The hardened reading with its default limits.
     pub const fn hardened(rejoin_after_leave: bool) -> Self {
-        Self { hardened: true, rejoin_after_leave, max_clock: 1 << 48, max_failed: 10_000 }
+        Self { hardened: true, rejoin_after_leave, max_clock: 1 << 63, max_failed: 10_000 }
     }
 }
 

@@ -16,7 +16,7 @@ use crate::edit::target::Target;
 /// A single message spreads such a time through the whole cluster, so stop ALL agents and lower the clock in all files
 /// before you start the first agent: a running agent sends the high time to all others.
 /// A clock is never raised, because the agent would ignore every message up to the new time that it has not seen yet.
-/// A damaged file is refused, unless clocks above 2^48 are its only damage.
+/// A damaged file is refused, unless clocks above 2^63 are its only damage.
 /// Without --yes, the command only shows the changes, and exits 1 if there are any.
 /// Comments are kept, and so are the nodes before a `leave` line.
 /// The old file is kept as FILE.bak-TIME, a hard link, so nothing is copied.

@@ -103,6 +103,7 @@ impl Recorder {
     pub(super) fn handle_event(&mut self, now: Now, event: Event<'_>) -> Position {
         if self.policy.admit(&event).is_err() {
             self.stats.refused += 1;
+            self.warn(Warning::ClockTooHigh, true);
             return Dropped::ClockTooHigh.into();
         }
         let before = self.last_record;

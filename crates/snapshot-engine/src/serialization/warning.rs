@@ -15,6 +15,7 @@ enum Stored {
     RewriteFailed,
     CallbackPanicked,
     Stalled,
+    ClockTooHigh,
 }
 
 impl Serialize for Warning {
@@ -26,6 +27,7 @@ impl Serialize for Warning {
             Self::RewriteFailed => Stored::RewriteFailed,
             Self::CallbackPanicked => Stored::CallbackPanicked,
             Self::Stalled => Stored::Stalled,
+            Self::ClockTooHigh => Stored::ClockTooHigh,
         };
         stored.serialize(to)
     }
@@ -40,6 +42,7 @@ impl<'de> Deserialize<'de> for Warning {
             Stored::RewriteFailed | Stored::MountTheDirectory => Self::RewriteFailed,
             Stored::CallbackPanicked => Self::CallbackPanicked,
             Stored::Stalled => Self::Stalled,
+            Stored::ClockTooHigh => Self::ClockTooHigh,
         })
     }
 }

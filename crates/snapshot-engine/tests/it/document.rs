@@ -314,7 +314,7 @@ fn odd_file() -> impl Strategy<Value = Vec<u8>> {
         b"clock: x\n",
         b"alive: y z:0\n",
         b"clock: 4\r\n",
-        b"event-clock: 281474976710657\n",
+        b"event-clock: 9223372036854775809\n",
         b"#@seal: 9 9 00000000\n",
         b"not-alive: a\r\n",
         b"alive: a 1.1.1.1:1\r\n",

@@ -122,7 +122,7 @@ fn every_oddity_is_a_finding_with_its_place() {
     check(b"alive: a nowhere\n", &[(K::InvalidAddress, 1, 0, 16)], &[]);
     check(b"alive:  1.1.1.1:1\n", &[(K::EmptyName, 1, 0, 17)], &[]);
     check(b"clock: 5x\n", &[(K::InvalidClock, 1, 0, 9)], &[]);
-    check(b"clock: 281474976710657\n", &[(K::ClockTooHigh, 1, 0, 22)], &[]);
+    check(b"clock: 9223372036854775809\n", &[(K::ClockTooHigh, 1, 0, 26)], &[]);
     check(b"coordinate: x\n", &[(K::InvalidCoordinate, 1, 0, 13)], &[]);
     check(b"alive: b 1.1alive: c 2.2.2.2:2\n", &[(K::Salvaged, 1, 0, 30)], &["c"]);
     check(b"alive: c 9.9.9.9:9\n1alive: c 2.2.2.2:2\n", &[(K::Glued, 2, 19, 19)], &["c"]);
@@ -290,8 +290,8 @@ fn file() -> impl Strategy<Value = Vec<u8>> {
         b"clock: 5\n",
         b"clock: 9\r\n",
         b"event-clock: 0\n",
-        b"query-clock: 281474976710656\n",
-        b"query-clock: 281474976710657\n",
+        b"query-clock: 9223372036854775808\n",
+        b"query-clock: 9223372036854775809\n",
         b"leave\n",
         b"leave\r\n",
         b"coordinate: {}\n",

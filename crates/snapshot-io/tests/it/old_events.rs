@@ -121,3 +121,23 @@ fn a_time_0_survives_a_crash_before_its_seal() {
         assert_eq!(old_times(&open(&path)), [true, false, true, false], "{run}");
     }
 }
+
+#[test]
+fn times_up_to_two_to_the_63_are_stored_and_a_higher_one_shows_in_the_health() {
+    for time in [(1 << 48) + 1, 1_800_000_000_000_000_000, 1 << 63, (1 << 63) + 1, u64::MAX] {
+        let options = Options::new().storage(SimStorage::new());
+        let (log, _) = options.clone().open("/snapshot").unwrap();
+        log.record_all(&[Event::User(time.into()), Event::Query(time.into())]);
+        log.member_clock().witness(time.into());
+        let warnings: Vec<_> = log.health().warnings().collect();
+        drop(log);
+        let (log, _) = options.open("/snapshot").unwrap();
+        let stored = [log.is_old_event(time), log.is_old_query(time), log.clocks().clock.0 > 0];
+        let is_valid = time <= 1 << 63;
+        assert_eq!(stored, [is_valid; 3], "{time}");
+        assert_eq!(
+            warnings,
+            Vec::from_iter((!is_valid).then_some(snapshot_io::Warning::ClockTooHigh))
+        );
+    }
+}

@@ -71,8 +71,8 @@ fn lines() -> Vec<(&'static str, Vec<u8>)> {
         (
             "max-clock",
             joined(&[
-                "clock: 281474976710656\n",
-                "event-clock: 281474976710657\n",
+                "clock: 9223372036854775808\n",
+                "event-clock: 9223372036854775809\n",
                 "query-clock: 1000\n",
             ]),
         ),

@@ -80,8 +80,8 @@ fn names_are_limited_to_16_kib() {
 
 #[test]
 fn clocks_are_limited_to_2_to_the_48() {
-    check("event-clock: 281474976710656\n", "event 281474976710656");
-    check("event-clock: 7\nevent-clock: 281474976710657\n", "event 7");
+    check("event-clock: 9223372036854775808\n", "event 9223372036854775808");
+    check("event-clock: 7\nevent-clock: 9223372036854775809\n", "event 7");
     check("query-clock: 9\nquery-clock: 4\n", "query 4");
 }
 

@@ -103,9 +103,9 @@ const DIFFERENT: &[(&str, &str, &str, &str)] = &[
     same("clock-value-10", "clock 7", "2^64-1 would wrap"),
     same("event-clock-value-10", "event 7", "2^64-1 would wrap"),
     same("query-clock-value-10", "query 7", "2^64-1 would wrap"),
-    same("clock-value-11", "clock 7", "over 2^48"),
-    same("event-clock-value-11", "event 7", "over 2^48"),
-    same("query-clock-value-11", "query 7", "over 2^48"),
+    same("clock-value-11", "clock 7", "over 2^63"),
+    same("event-clock-value-11", "event 7", "over 2^63"),
+    same("query-clock-value-11", "query 7", "over 2^63"),
     same("leading-space", "foo=1.2.3.4:5", "a valid record starts inside an invalid line"),
     same("nul-prefix", "a=1.1.1.1:1, b=2.2.2.2:2", "the record after the NULs"),
     same(

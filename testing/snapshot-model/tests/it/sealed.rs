@@ -41,7 +41,7 @@ fn sealed_lines_are_read_literally() {
     check(&batch("xalive: b h:1\nclock: 5\r\nalive: c h:2\r\n"), "nothing");
     check(&batch("alive: a h:1\nnot-alive: a\r\n"), "a=h:1");
     check(&batch("#@failed: a h:1 5\r\n"), "nothing");
-    check(&batch("clock: 5\nclock: 281474976710657\n"), "clock 5");
+    check(&batch("clock: 5\nclock: 9223372036854775809\n"), "clock 5");
     check(&batch("alive: a h:1\nalive: a h:0\nalive:  h:1\n"), "a=h:1");
     check(&batch("clock: 5\nleave\nevent-clock: 6\n"), "event 6");
     check(&batch(""), "nothing");

@@ -36,7 +36,7 @@ const EDITS: [&[&str]; 9] = [
 const HANDMADE: [&[u8]; 4] = [
     b"alive: a 10.0.0.1:1\nalive: b 10.0.0.2:1\nnot-alive: b\nclock: 7\nleave\nclock: 7\nalive: a 10.0.0.1:1\n#@failed: c 10.0.0.3:1 5\n",
     b"# by hand\n#@failed: c c 10.0.0.3:1 5\nalive: \xff\r 10.0.0.2:1\nalive: d 10.0.0.4:1\nnot-alive: d\nevent-clock: 9\ntorn",
-    b"clock: 4\nevent-clock: 18446744073709551615\nquery-clock: 3\nleave\nevent-clock: 281474976710657\n",
+    b"clock: 4\nevent-clock: 18446744073709551615\nquery-clock: 3\nleave\nevent-clock: 9223372036854775809\n",
     b"alive: a 10.0.0alive: b 10.0.0.2:1\r\nalive: x nowhere\nclock: 12\r\nnot-alive: b\r\nleave\r\nalive: a 10.0.0.1:1\n\0\0\0\0\0\0\0\0alive: e 10.0.0.5:1\n",
 ];
 

@@ -8,7 +8,7 @@ use snapshot_io::{Clocks, Event, LamportTime, Options};
 use super::{PATH, record_durably};
 use crate::common::{join, read, simulated, stepper};
 
-const MAX: u64 = 1 << 48;
+const MAX: u64 = 1 << 63;
 
 #[test]
 fn clocks_above_the_limit_are_ignored() {
@@ -17,8 +17,8 @@ fn clocks_above_the_limit_are_ignored() {
         ("0", 0),
         ("5", 5),
         ("007", 7),
-        ("281474976710656", MAX),
-        ("281474976710657", 7),
+        ("9223372036854775808", MAX),
+        ("9223372036854775809", 7),
         ("18446744073709551615", 7),
         ("18446744073709551616", 7),
         ("99999999999999999999999999", 7),
