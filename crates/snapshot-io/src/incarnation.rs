@@ -14,9 +14,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::Snapshotter;
 use crate::disk::Disk;
 use crate::wait::slot::{Request, Slot};
+use crate::{Snapshotter, time};
 
 mod error;
 mod file;
@@ -31,12 +31,12 @@ impl Snapshotter {
     /// The request resolves once no crash or power failure can undo the number.
     ///
     /// A SWIM engine needs such a number at each start, so that its messages override what the cluster remembers of
-    /// the last run. The first one is 1; after an error or a crash, numbers may be skipped.
+    /// the last run. It is never below the Unix time in seconds, so it also rises on a new disk.
     ///
     /// The number is kept in `PATH.incarnation` beside the snapshot, whatever [`Durability`](crate::Durability) says.
     /// It survives a leave, and a snapshot that is replaced or set aside. If that file is deleted while the snapshot is
-    /// open, the next rewrite or the close restores it. If it is deleted between two runs, the next one begins at 1 again,
-    /// as a new node does.
+    /// open, the next rewrite or the close restores it. If it is lost between two runs, only the wall clock keeps the
+    /// numbers rising.
     ///
     /// ```
     /// # use std::time::Duration;
@@ -45,13 +45,13 @@ impl Snapshotter {
     /// # let path = dir.path().join("serf.snapshot");
     /// let limit = Duration::from_secs(5);
     /// let (log, _) = Options::new().open(&path)?;
-    /// assert_eq!(log.next_incarnation().wait(limit)?, 1);
-    /// // Another node suspects this one in incarnation 7.
-    /// assert_eq!(log.next_incarnation_above(7).wait(limit)?, 8);
+    /// let first = log.next_incarnation().wait(limit)?;
+    /// // Another node suspects this one in a later incarnation.
+    /// let refuting = log.next_incarnation_above(first + 7).wait(limit)?;
     /// drop(log);
     ///
     /// let (log, _) = Options::new().open(&path)?;
-    /// assert_eq!(log.next_incarnation().wait(limit)?, 9);
+    /// assert!(log.next_incarnation().wait(limit)? > refuting);
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
     pub fn next_incarnation(&self) -> NextIncarnation {
@@ -66,8 +66,9 @@ impl Snapshotter {
     ///
     /// The number never decreases, so check one from the network against the limit of your engine first.
     pub fn next_incarnation_above(&self, seen: u64) -> NextIncarnation {
+        let last_second = (time::wall().0 / 1000).saturating_sub(1);
         let counter = self.incarnations().0.as_ref().ok_or(IncarnationError::InMemory);
-        let slot = counter.and_then(|counter| counter.request(seen));
+        let slot = counter.and_then(|counter| counter.request(seen.max(last_second)));
         NextIncarnation(Request::new(slot.unwrap_or_else(|error| Slot::ended(Err(error)))))
     }
 }

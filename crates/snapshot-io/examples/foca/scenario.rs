@@ -1,5 +1,6 @@
 //! Runs three nodes on loopback. One is declared down and returns, restarts with only its files, and gets a new id.
 
+use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::Path;
 use std::time::Instant;
@@ -9,17 +10,26 @@ use super::{Node, Outcome, TIMEOUT};
 pub(crate) fn run(dir: &Path, out: &mut impl Write) -> Outcome {
     let (addr, path) = (|n| format!("127.0.67.{n}:7946"), |n| dir.join(format!("node-{n}")));
     let start = |n: u128, seeds: &[&str]| Node::start(0x0a00 + n, &addr(n), &path(n), seeds);
+    // A life is at least the Unix time, so the output counts those of each node instead.
+    let mut seen: [BTreeSet<u64>; 3] = Default::default();
+    let mut counted = |lives: Vec<u64>| -> Vec<usize> {
+        let count = |(seen, life): (&mut BTreeSet<u64>, u64)| {
+            seen.insert(life);
+            seen.range(..=life).count()
+        };
+        seen.iter_mut().zip(lives).map(count).collect()
+    };
     let mut nodes = vec![start(1, &[])?, start(2, &[&addr(1)])?, start(3, &[&addr(1)])?];
-    writeln!(out, "three nodes have found each other: {:?}", settle(&mut nodes)?)?;
-    writeln!(out, "node-3 hangs, and is declared down: {:?}", settle(&mut nodes[..2])?)?;
-    writeln!(out, "node-3 continues: {:?}", settle(&mut nodes)?)?;
+    writeln!(out, "three nodes have found each other: {:?}", counted(settle(&mut nodes)?))?;
+    writeln!(out, "node-3 hangs, and is declared down: {:?}", counted(settle(&mut nodes[..2])?))?;
+    writeln!(out, "node-3 continues: {:?}", counted(settle(&mut nodes)?))?;
     drop(nodes.pop());
     nodes.push(start(3, &[])?);
     writeln!(out, "node-3 restarts, and looks for {} nodes", nodes[2].rejoiner.wanted())?;
-    writeln!(out, "all three are together: {:?}", settle(&mut nodes)?)?;
+    writeln!(out, "all three are together: {:?}", counted(settle(&mut nodes)?))?;
     drop(nodes.pop());
     nodes.push(Node::start(0x0a0a, &addr(3), &path(3), &[])?);
-    writeln!(out, "node-3 restarts with a new id: {:?}", settle(&mut nodes)?)?;
+    writeln!(out, "node-3 restarts with a new id: {:?}", counted(settle(&mut nodes)?))?;
     settle(&mut nodes[1..2])?;
     Ok(writeln!(out, "node-2 is cut off, and looks for {} nodes", nodes[1].rejoiner.wanted())?)
 }

@@ -108,3 +108,11 @@ pub fn while_compacting<T: Send>(
         results
     })
 }
+
+/// An incarnation that the wall clock never reaches, so that the numbers above it depend only on their file.
+pub const FAR: u64 = 1_000_000_000_000_000;
+
+/// Returns the file of the incarnation `FAR + number`.
+pub fn incarnation_file(number: u64) -> String {
+    format!("incarnation {0} {0}\n", FAR + number)
+}

@@ -22,7 +22,7 @@ use std::path::Path;
 use snapshot_io::{LamportTime, Options, Recovery};
 
 use self::swim::scenario;
-use crate::common::{DEADLINE, child};
+use crate::common::{DEADLINE, FAR, child, incarnation_file};
 
 #[test]
 fn an_agent_finds_its_cluster_again_and_handles_no_event_twice() {
@@ -192,12 +192,16 @@ fn a_new_node_of_another_engine_replaces_a_dead_one_with_the_same_life() {
     // With the lower id, the new node loses the tie, and needs its next life.
     for (dead, new, life) in [(3, 4, 1), (4, 3, 2)] {
         let swim = Swim::new();
-        let start = |node, addr: &str| swim.start(node, addr, &[&own]);
+        let start = |node: u128, addr: &str| {
+            fs::write(swim.0.path().join(format!("{node}.incarnation")), incarnation_file(0))
+                .unwrap();
+            swim.start(node, addr, &[&own])
+        };
         let mut nodes = vec![start(1, &own), start(2, &other), start(dead, &taken)];
         scenario::settle(&mut nodes).unwrap();
         drop(nodes.pop());
         nodes.push(start(new, &taken));
-        assert_eq!(scenario::settle(&mut nodes).unwrap(), [1, 1, life]);
+        assert_eq!(scenario::settle(&mut nodes).unwrap(), [1, 1, life].map(|it| FAR + it));
         drop(nodes);
         assert_eq!(swim.known_to(1), [format!("2 at {other}"), format!("{new} at {taken}")]);
     }

@@ -2,15 +2,15 @@
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 use std::{fs, thread};
 
 use snapshot_io::sim::{At, Attributes, Call, Fault, SimStorage, errno};
 use snapshot_io::{Identity, IncarnationError, OnForeignCluster, OpenError, Options, Snapshotter};
 use tempfile::TempDir;
 
-use crate::common::DEADLINE;
 use crate::common::gate::Gate;
+use crate::common::{DEADLINE, FAR, incarnation_file};
 
 /// Written by the first version that had incarnations. It must never change.
 const STORED: &[u8] = include_bytes!("../data/serf.snapshot.incarnation");
@@ -32,9 +32,14 @@ fn open_on(disk: &SimStorage) -> Snapshotter {
     Options::new().storage(disk.clone()).open("/snap").unwrap().0
 }
 
+/// Returns the next incarnation, counted from `FAR`.
 #[track_caller]
 fn next(log: &Snapshotter) -> u64 {
-    log.next_incarnation().wait(DEADLINE).unwrap()
+    log.next_incarnation_above(FAR).wait(DEADLINE).unwrap() - FAR
+}
+
+fn unix_seconds() -> u64 {
+    SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs()
 }
 
 #[track_caller]
@@ -47,9 +52,9 @@ fn refusal(log: &Snapshotter) -> IncarnationError {
 fn check(bytes: &[u8], expect: Option<u64>) {
     let disk = SimStorage::new();
     disk.plant(SIM_FILE, bytes);
-    let found = match open_on(&disk).next_incarnation().wait(DEADLINE) {
+    let found = match open_on(&disk).next_incarnation_above(FAR).wait(DEADLINE) {
         Err(IncarnationError::Damaged { .. }) => None,
-        other => Some(other.unwrap()),
+        other => Some(other.unwrap() - FAR),
     };
     assert_eq!(found, expect, "{}", bytes.escape_ascii());
     assert_eq!(disk.contents(SIM_FILE).unwrap() == bytes, expect.is_none());
@@ -60,9 +65,22 @@ fn the_format_of_the_incarnation_stays() {
     let (_dir, path, file) = paths();
     let log = open(&path);
     assert!(!file.exists(), "only a request creates the file");
-    assert_eq!(log.next_incarnation_above(4710).wait(DEADLINE).unwrap(), 4711);
-    assert_eq!(fs::read(file).unwrap(), STORED);
-    check(STORED, Some(4712));
+    let number = (FAR + next(&log)).to_string();
+    assert_eq!(fs::read_to_string(file).unwrap().replace(&number, "4711").as_bytes(), STORED);
+    check(STORED, Some(1));
+    check(incarnation_file(4711).as_bytes(), Some(4712));
+}
+
+#[test]
+fn an_incarnation_is_never_below_the_unix_time() {
+    // A new disk, and a backup that was restored.
+    for file in [None, Some(STORED)] {
+        let disk = SimStorage::new();
+        file.inspect(|file| disk.plant(SIM_FILE, *file));
+        let before = unix_seconds();
+        let number = open_on(&disk).next_incarnation().wait(DEADLINE).unwrap();
+        assert!((before..=unix_seconds().max(4712)).contains(&number), "{number} at {before}");
+    }
 }
 
 #[test]
@@ -86,10 +104,12 @@ fn damage_never_changes_the_incarnation() {
 
 #[test]
 fn a_line_from_any_editor_is_read() {
-    check(b"incarnation 50 50", Some(51));
-    check(b"incarnation\t50  50 \r\n\r\n", Some(51));
-    check("\u{feff}incarnation 50 50\r\n".as_bytes(), Some(51));
-    let utf16 = "\u{feff}incarnation 50 50\r\n".encode_utf16().flat_map(u16::to_le_bytes);
+    check(b"incarnation 1000000000000050 1000000000000050", Some(51));
+    check(b"incarnation\t1000000000000050  1000000000000050 \r\n\r\n", Some(51));
+    check("\u{feff}incarnation 1000000000000050 1000000000000050\r\n".as_bytes(), Some(51));
+    let utf16 = "\u{feff}incarnation 1000000000000050 1000000000000050\r\n"
+        .encode_utf16()
+        .flat_map(u16::to_le_bytes);
     check(&utf16.collect::<Vec<_>>(), Some(51));
 }
 
@@ -100,7 +120,8 @@ fn the_advice_for_a_damaged_file_works_without_a_restart() {
     let log = open(&path);
     let message = refusal(&log).to_string();
     assert!(message.contains("snap.incarnation is damaged"), "{message}");
-    fs::write(&file, message.split('`').nth(1).unwrap().replace('N', "900")).unwrap();
+    fs::write(&file, message.split('`').nth(1).unwrap().replace('N', &(FAR + 900).to_string()))
+        .unwrap();
     assert_eq!(next(&log), 901);
 }
 
@@ -134,11 +155,11 @@ fn the_incarnation_outlasts_the_content_of_the_snapshot() {
 fn a_running_agent_is_not_set_back_by_its_file() {
     let (_dir, path, file) = paths();
     let log = open(&path);
-    assert_eq!(log.next_incarnation_above(9).wait(DEADLINE).unwrap(), 10);
-    fs::write(&file, "incarnation 2 2\n").unwrap();
+    assert_eq!(log.next_incarnation_above(FAR + 9).wait(DEADLINE).unwrap(), FAR + 10);
+    fs::write(&file, incarnation_file(2)).unwrap();
     assert_eq!(next(&log), 11);
     fs::remove_file(&file).unwrap();
-    assert_eq!(log.next_incarnation_above(3).wait(DEADLINE).unwrap(), 12);
+    assert_eq!(log.next_incarnation_above(3).wait(DEADLINE).unwrap(), FAR + 12);
 }
 
 #[test]
@@ -159,18 +180,18 @@ fn the_incarnation_follows_the_snapshot_into_a_new_directory() {
         log.sync().wait(DEADLINE).unwrap();
         // The agent may be killed from here on.
         let file = fs::read_to_string(data.join("snap.incarnation"));
-        assert_eq!(file.unwrap(), "incarnation 1 1\n");
+        assert_eq!(file.unwrap(), incarnation_file(1));
     }
 }
 
 #[test]
 fn a_close_restores_an_incarnation_that_was_deleted_or_set_back() {
     let changes: [fn(&SimStorage); 2] =
-        [|disk| disk.unplant(SIM_FILE), |disk| disk.plant(SIM_FILE, "incarnation 2 2\n")];
+        [|disk| disk.unplant(SIM_FILE), |disk| disk.plant(SIM_FILE, incarnation_file(2))];
     for change in changes {
         let disk = SimStorage::new();
         let log = open_on(&disk);
-        assert_eq!(log.next_incarnation_above(9).wait(DEADLINE).unwrap(), 10);
+        assert_eq!(log.next_incarnation_above(FAR + 9).wait(DEADLINE).unwrap(), FAR + 10);
         change(&disk);
         log.close().wait(DEADLINE).unwrap();
         assert_eq!(next(&open_on(&disk)), 11);
@@ -181,9 +202,9 @@ fn a_close_restores_an_incarnation_that_was_deleted_or_set_back() {
 fn the_incarnation_does_not_wrap_around() {
     let disk = SimStorage::new();
     let log = open_on(&disk);
-    let (too_high, usual) = (log.next_incarnation_above(u64::MAX), log.next_incarnation());
+    let (too_high, usual) = (log.next_incarnation_above(u64::MAX), log.next_incarnation_above(FAR));
     assert!(matches!(too_high.wait(DEADLINE), Err(IncarnationError::Exhausted)));
-    assert_eq!(usual.wait(DEADLINE).unwrap(), 1);
+    assert_eq!(usual.wait(DEADLINE).unwrap(), FAR + 1);
     assert_eq!(log.next_incarnation_above(u64::MAX - 1).wait(Duration::MAX).unwrap(), u64::MAX);
     assert!(matches!(refusal(&open_on(&disk.process_crash())), IncarnationError::Exhausted));
 }
@@ -195,9 +216,9 @@ fn threads_get_different_incarnations() {
     let threads = [(); 8].map(|()| {
         let log = log.clone();
         thread::spawn(move || {
-            let requests = [(); 25].map(|()| log.next_incarnation());
+            let requests = [(); 25].map(|()| log.next_incarnation_above(FAR));
             log.compact().wait(DEADLINE).unwrap();
-            requests.map(|request| request.wait(DEADLINE).unwrap())
+            requests.map(|request| request.wait(DEADLINE).unwrap() - FAR)
         })
     });
     let numbers = threads.map(|thread| thread.join().unwrap());
@@ -213,12 +234,12 @@ async fn a_task_awaits_the_incarnation_without_blocking_its_thread() {
     let gate = Gate::default();
     let (log, _) = Options::new().storage(gate.before(SimStorage::new())).open("/snap").unwrap();
     gate.shut();
-    let task = tokio::spawn(log.next_incarnation());
+    let task = tokio::spawn(log.next_incarnation_above(FAR));
     // The task polls its request before this one continues.
     tokio::task::yield_now().await;
     assert!(!task.is_finished());
     gate.open();
-    assert_eq!(tokio::time::timeout(DEADLINE, task).await.unwrap().unwrap().unwrap(), 1);
+    assert_eq!(tokio::time::timeout(DEADLINE, task).await.unwrap().unwrap().unwrap(), FAR + 1);
 }
 
 #[test]
@@ -227,7 +248,7 @@ fn a_hanging_disk_collects_no_dropped_requests() {
     let (log, _) = Options::new().storage(gate.before(disk)).open("/snap").unwrap();
     log.sync().wait(DEADLINE).unwrap();
     gate.shut();
-    let first = log.next_incarnation();
+    let first = log.next_incarnation_above(FAR);
     gate.wait_for_caller();
     for _ in 0..1000 {
         let waited = log.next_incarnation().wait(Duration::ZERO);
@@ -235,8 +256,11 @@ fn a_hanging_disk_collects_no_dropped_requests() {
     }
     let last = log.next_incarnation();
     gate.open();
-    assert_eq!(first.wait(DEADLINE).unwrap(), 1);
-    assert!((2..20).contains(&last.wait(DEADLINE).unwrap()), "each kept request takes a number");
+    assert_eq!(first.wait(DEADLINE).unwrap(), FAR + 1);
+    assert!(
+        (FAR + 2..FAR + 20).contains(&last.wait(DEADLINE).unwrap()),
+        "each kept request takes a number"
+    );
 }
 
 #[test]
@@ -245,7 +269,7 @@ fn the_lock_is_held_until_the_incarnation_is_stored() {
     let (log, _) = Options::new().storage(gate.before(disk.clone())).open("/snap").unwrap();
     log.sync().wait(DEADLINE).unwrap();
     gate.shut();
-    let request = log.next_incarnation();
+    let request = log.next_incarnation_above(FAR);
     gate.wait_for_caller();
     let closed = log.clone().close();
     assert!(closed.wait(Duration::from_millis(50)).unwrap_err().is_timeout());
@@ -253,7 +277,7 @@ fn the_lock_is_held_until_the_incarnation_is_stored() {
     assert!(matches!(second, Err(OpenError::Locked { .. })));
     gate.open();
     closed.wait(DEADLINE).unwrap();
-    assert_eq!(request.wait(DEADLINE).unwrap(), 1);
+    assert_eq!(request.wait(DEADLINE).unwrap(), FAR + 1);
 
     let calls = disk.calls();
     assert!(matches!(refusal(&log), IncarnationError::Closed));

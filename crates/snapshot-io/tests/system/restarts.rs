@@ -9,7 +9,7 @@ use snapshot_io::{Access, Event, Identity, OpenError, Options, Recovery, Snapsho
 
 use crate::common::gate::Gate;
 use crate::common::hooks::{File, Hooked, Hooks};
-use crate::common::{DEADLINE, START, fail_next, join, simulated, stepper};
+use crate::common::{DEADLINE, FAR, START, fail_next, incarnation_file, join, simulated, stepper};
 
 const PATH: &str = "/snapshot";
 const NEXT: &str = "/snapshot.rewrite";
@@ -160,11 +160,11 @@ fn a_new_file_that_is_cut_off_or_outdated_is_not_adopted() {
 #[test]
 fn the_incarnation_survives_a_crash_between_the_two_steps_of_a_rename() {
     let disk = of_prod();
-    disk.plant("/snapshot.incarnation", "incarnation 7 7\n");
+    disk.plant("/snapshot.incarnation", incarnation_file(7));
     let options = Options::new().storage(Hooked(DiesInRename(disk.clone())));
     options.open(PATH).unwrap().0.next_incarnation().wait(DEADLINE).unwrap_err();
     let (log, _) = open(&disk.process_crash(), Options::new()).unwrap();
-    assert_eq!(log.next_incarnation().wait(DEADLINE).unwrap(), 9);
+    assert_eq!(log.next_incarnation().wait(DEADLINE).unwrap(), FAR + 9);
 }
 
 /// A disk on which another program deletes each new file at once.

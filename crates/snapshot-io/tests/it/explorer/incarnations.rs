@@ -9,7 +9,7 @@ use snapshot_io::sim::{At, Call, Fault, SimStorage, SyncFailure, errno};
 use snapshot_io::{IncarnationError, Options, Snapshotter, Storage};
 
 use crate::common::hooks::{Hooked, Hooks};
-use crate::common::{ADDR, DEADLINE, RENAME_NOT_FOUND, alive, read};
+use crate::common::{ADDR, DEADLINE, FAR, RENAME_NOT_FOUND, alive, read};
 use crate::explorer::proof;
 
 const PATH: &str = "/snap";
@@ -66,9 +66,9 @@ impl Node {
 
     /// Requests a number, checks it, and returns whether there was one.
     fn request(&mut self, log: &Snapshotter, seen: u64) -> bool {
-        match log.next_incarnation_above(seen).wait(DEADLINE) {
+        match log.next_incarnation_above(FAR + seen).wait(DEADLINE) {
             Ok(number) => {
-                let floor = self.highest.max(seen);
+                let floor = self.highest.max(FAR + seen);
                 assert!(number > floor, "{number} after {floor}\n{}", self.history);
                 self.highest = number;
                 true
@@ -199,9 +199,9 @@ fn a_panic_of_the_storage_fails_only_its_request() {
     let storage = AfterRename::default();
     let (log, _) = Options::new().storage(Hooked(storage.clone())).open(PATH).unwrap();
     storage.once(|| panic!("on purpose"));
-    let failed = log.next_incarnation().wait(DEADLINE);
+    let failed = log.next_incarnation_above(FAR).wait(DEADLINE);
     assert!(matches!(failed, Err(IncarnationError::Thread(_))), "{failed:?}");
-    assert_eq!(log.next_incarnation().wait(DEADLINE).unwrap(), 2);
+    assert_eq!(log.next_incarnation().wait(DEADLINE).unwrap(), FAR + 2);
     log.close().wait(DEADLINE).unwrap();
 }
 
