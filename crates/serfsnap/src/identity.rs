@@ -14,7 +14,7 @@ pub(crate) fn identity(
     identity.map_err(|error| Failure::new(error).context("--cluster or --node"))
 }
 
-/// Checks the bytes of an identity: the engine would cut a long one and ignore an empty one.
+/// Checks the bytes of an identity: the engine would cut a long one, and does not know the flag of an empty one.
 fn given<'a>(option: &str, value: Option<&'a OsString>) -> Result<Option<&'a [u8]>, Failure> {
     let Some(value) = value else { return Ok(None) };
     match value.len() {

@@ -11,22 +11,46 @@ pub struct Identity {
     node: Option<Box<[u8]>>,
 }
 
+/// Why names are no [`Identity`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
+#[non_exhaustive]
+pub enum InvalidIdentity {
+    /// The name of the node is empty, as from a variable that is not set.
+    #[error("the name of the node is empty; set it")]
+    EmptyNode,
+    /// The name of the cluster is empty, as from a variable that is not set.
+    #[error("the name of the cluster is empty; set it, or name no cluster")]
+    EmptyCluster,
+    /// A name contains a newline.
+    #[error(transparent)]
+    Text(#[from] InvalidText),
+}
+
+/// Gives the kind `InvalidInput`, and keeps the error inside.
+#[cfg(feature = "std")]
+impl From<InvalidIdentity> for std::io::Error {
+    fn from(error: InvalidIdentity) -> Self {
+        Self::new(std::io::ErrorKind::InvalidInput, error)
+    }
+}
+
 impl Identity {
     /// Maximum length of a name in the file, in bytes. Both names and the format line fit one batch.
     pub const MAX_LEN: usize = snapshot_format::MAX_NAME;
 
-    /// Creates an identity. Empty names count as absent, and longer ones are cut to [`MAX_LEN`](Self::MAX_LEN).
+    /// Creates an identity. Longer names are cut to [`MAX_LEN`](Self::MAX_LEN).
     ///
     /// # Errors
-    /// [`InvalidText`] if a name contains a newline.
-    pub fn new(cluster: Option<&[u8]>, node: Option<&[u8]>) -> Result<Self, InvalidText> {
-        let kept = |text: &[u8]| Box::from(&text[..text.len().min(Self::MAX_LEN)]);
-        let given = |text: Option<&[u8]>| {
-            text.filter(|text| !text.is_empty())
-                .map(|text| Text::new(text).map(|_| kept(text)))
-                .transpose()
+    /// [`InvalidIdentity`] if a name is empty or contains a newline.
+    pub fn new(cluster: Option<&[u8]>, node: Option<&[u8]>) -> Result<Self, InvalidIdentity> {
+        let kept = |name: &[u8], if_empty| match Text::new(name)? {
+            _ if name.is_empty() => Err(if_empty),
+            _ => Ok(Box::from(&name[..name.len().min(Self::MAX_LEN)])),
         };
-        Ok(Self { cluster: given(cluster)?, node: given(node)? })
+        Ok(Self {
+            cluster: cluster.map(|name| kept(name, InvalidIdentity::EmptyCluster)).transpose()?,
+            node: node.map(|name| kept(name, InvalidIdentity::EmptyNode)).transpose()?,
+        })
     }
 
     /// Creates the identity of a node from text or bytes.
@@ -35,12 +59,12 @@ impl Identity {
     /// # use snapshot_engine::Identity;
     /// let identity = Identity::of_node("web-1")?.in_cluster("prod")?;
     /// assert_eq!(identity, Identity::new(Some(b"prod"), Some(b"web-1"))?);
-    /// # Ok::<(), snapshot_format::InvalidText>(())
+    /// # Ok::<(), snapshot_engine::InvalidIdentity>(())
     /// ```
     ///
     /// # Errors
     /// As [`new`](Self::new).
-    pub fn of_node(name: impl AsRef<[u8]>) -> Result<Self, InvalidText> {
+    pub fn of_node(name: impl AsRef<[u8]>) -> Result<Self, InvalidIdentity> {
         Self::new(None, Some(name.as_ref()))
     }
 
@@ -48,7 +72,7 @@ impl Identity {
     ///
     /// # Errors
     /// As [`new`](Self::new).
-    pub fn in_cluster(self, cluster: impl AsRef<[u8]>) -> Result<Self, InvalidText> {
+    pub fn in_cluster(self, cluster: impl AsRef<[u8]>) -> Result<Self, InvalidIdentity> {
         Self::new(Some(cluster.as_ref()), self.node().map(|name| name.as_bytes()))
     }
 

@@ -61,7 +61,7 @@ pub use engine::{Effect, Engine, LogFile, LogStart, Outcome};
 pub use event::{Event, InvalidEvent, InvalidMember, Member};
 pub use finding::{Finding, FindingKind};
 pub use health::{Cause, Health, Warning};
-pub use identity::Identity;
+pub use identity::{Identity, InvalidIdentity};
 pub use policy::{Durability, Policy};
 pub use progress::{Dropped, Position, Progress, Stats};
 pub use rejoin::{Attempt, Membership, Next, Rejoin};

@@ -107,8 +107,9 @@ pub use rejoin::{Contact, Rejoiner};
 pub use report::metrics::MetricsPage;
 pub use snapshot_engine::{
     Candidate, Cause, Clocks, Coordinate, Dropped, Durability, Event, Finding, FindingKind,
-    FoundIdentity, Health, Identity, InvalidEvent, InvalidMember, LamportTime, Member, Membership,
-    Name, Policy, Position, Progress, Report, State, Stats, UnixMillis, Verdict, Warning,
+    FoundIdentity, Health, Identity, InvalidEvent, InvalidIdentity, InvalidMember, LamportTime,
+    Member, Membership, Name, Policy, Position, Progress, Report, State, Stats, UnixMillis,
+    Verdict, Warning,
 };
 pub use snapshot_format::{Addr, InvalidCoordinate, InvalidText, Runs, Text};
 pub use snapshotter::Snapshotter;

@@ -46,3 +46,12 @@ fn a_close_succeeds_if_the_disk_has_no_room_for_the_identity() {
     assert!(!is_named_after_a_close(&storage));
     assert_eq!(storage.contents(PATH).unwrap(), before);
 }
+
+#[test]
+fn an_empty_name_is_an_error() {
+    use snapshot_io::InvalidIdentity::{EmptyCluster, EmptyNode};
+    assert_eq!(Identity::of_node(""), Err(EmptyNode));
+    assert_eq!(Identity::of_node("me").unwrap().in_cluster(""), Err(EmptyCluster));
+    assert_eq!(Identity::new(Some(b"prod"), Some(b"")), Err(EmptyNode));
+    assert!(serde_json::from_str::<Identity>(r#"{"cluster":"","node":"me"}"#).is_err());
+}
