@@ -122,8 +122,12 @@ pub(crate) fn of_open(path: &Path, error: OpenError) -> Failure {
             format!("another recorder holds its lock, {}.lock; stop it first", shown_path(path))
         }
         OpenError::ForeignCluster { ref found, ref expected, .. } => format!(
-            "belongs to cluster {found:?}, not to {expected:?}; correct --cluster, leave it out to continue the file, or \
+            "belongs to cluster {found:?}, not to {expected:?}; correct --cluster, leave it and --node out to continue the file, or \
              move the file away to begin a new one"
+        ),
+        OpenError::OtherOwner { ref cluster, ref owner, .. } => format!(
+            "belongs to the node {owner:?} of cluster {cluster:?}; correct --node, add --cluster if this node is a member of \
+             that cluster, or move the file away to begin a new one"
         ),
         OpenError::MountPoint { .. } => {
             "a mount point cannot be replaced; mount its directory instead".to_owned()

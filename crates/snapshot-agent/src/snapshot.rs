@@ -37,6 +37,10 @@ pub(crate) fn open(
             "{} belongs to cluster {found:?}, not to {expected:?}; correct --cluster, or set --on-foreign-cluster to `adopt` if the cluster was renamed, or to `set-aside` if this agent has moved",
             path.display()
         ),
+        OpenError::OtherOwner { path, cluster, owner } => format!(
+            "{} belongs to the node {owner:?} of cluster {cluster:?}; correct --name, add --cluster if this agent is a member of that cluster, or else set --on-foreign-cluster to `set-aside`",
+            path.display()
+        ),
         OpenError::TooLarge { path, limit } => format!(
             "cannot open {}: {limit}; check --snapshot, or shrink the file with `serfsnap compact --no-size-limit` or `serfsnap prune --no-size-limit`",
             path.display()

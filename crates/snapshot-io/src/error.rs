@@ -41,6 +41,16 @@ pub enum OpenError {
         /// The cluster that the host belongs to.
         expected: String,
     },
+    /// The file belongs to another node and names its cluster, but the host names no cluster. The disk may be a copy from
+    /// another cluster. [`OnForeignCluster`](crate::OnForeignCluster) has the other choices.
+    OtherOwner {
+        /// The file.
+        path: PathBuf,
+        /// The cluster that the file names.
+        cluster: String,
+        /// The node that the file names.
+        owner: String,
+    },
     /// The file is itself a mount point, as in a container that mounts only this file. No rewrite could replace it, and
     /// the files beside it would be lost with the container. Mount its directory instead.
     MountPoint {
@@ -87,6 +97,12 @@ impl fmt::Display for OpenError {
                  `Adopt` if the cluster was renamed, or to `SetAside` to start without the file",
                 path.display()
             ),
+            Self::OtherOwner { path, cluster, owner } => write!(
+                f,
+                "{} belongs to the node {owner:?} of cluster {cluster:?}: name that cluster with `in_cluster` if this node \
+                 is a member of it, or else move the file away",
+                path.display()
+            ),
             Self::MountPoint { path } => write!(
                 f,
                 "{} is a mount point, which cannot be replaced: mount its directory instead",
@@ -125,6 +141,7 @@ impl From<OpenError> for io::Error {
             OpenError::Locked { .. } => io::ErrorKind::ResourceBusy,
             OpenError::NotASnapshot { .. }
             | OpenError::ForeignCluster { .. }
+            | OpenError::OtherOwner { .. }
             | OpenError::TooLarge { .. } => io::ErrorKind::InvalidData,
             OpenError::MountPoint { .. } | OpenError::NameTooLong { .. } => {
                 io::ErrorKind::InvalidInput

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use snapshot_engine::{Clocks, Engine, Identity, LogStart, Now, Outcome, Policy, Report, State};
-use snapshot_format::{Coordinate, Text, UnixMillis};
+use snapshot_format::{Coordinate, UnixMillis};
 
 use crate::disk::{Disk, NEXT, beside, lock_path};
 use crate::error::failed;
@@ -20,6 +20,7 @@ pub(crate) mod aside;
 mod contents;
 pub(crate) mod options;
 pub(crate) mod orphan;
+mod owner;
 pub(crate) mod size_limit;
 
 /// What was found when a snapshot was opened.
@@ -110,30 +111,22 @@ fn read_locked(
     let (storage, path) = (&options.storage, recovery.path.clone());
     let policy = &options.policy;
     let has_leftover = has_leftover(storage, &path)?;
-    let Some(contents) = read_or_adopt(options, &path, &mut recovery)? else {
+    let Some((contents, is_foreign)) = read_or_adopt(options, &path, &mut recovery)? else {
         let disk = Disk::new(Arc::clone(storage), path, options.file_mode, None, lock.take());
         let engine =
             Engine::new(policy.clone(), State::new(policy, time::seed()), LogStart::Missing);
         return Ok(Found::Nothing(Opened { engine: Box::new(engine), disk, recovery }));
     };
     let Contents { mut state, report, last_seal, has_unknown_text } = contents;
-    if !report.is_snapshot() {
-        return Err(OpenError::NotASnapshot { path });
-    }
     let mut start = LogStart::from(&report);
     let other = LogStart::Unsealed { bytes: report.bytes };
-    if let Some((found, expected)) = foreign_cluster(policy, &report) {
+    let mut identity = owner::completed(&policy.identity, &report.identity);
+    if is_foreign {
         // No record of ours may follow the name of another cluster, whatever happens to the file.
         start = other;
-        match options.on_foreign_cluster {
-            OnForeignCluster::Adopt => {}
-            OnForeignCluster::Refuse => {
-                return Err(OpenError::ForeignCluster { path, found, expected });
-            }
-            OnForeignCluster::SetAside => {
-                recovery.kept_aside = Some(keep_one_more(options, &path, ".foreign")?);
-                state = State::new(policy, time::seed());
-            }
+        if options.on_foreign_cluster == OnForeignCluster::SetAside {
+            recovery.kept_aside = Some(keep_one_more(options, &path, ".foreign")?);
+            (state, identity) = (State::new(policy, time::seed()), policy.identity.clone());
         }
     } else if report.identity.format.is_some_and(|format| format > snapshot_format::FORMAT) {
         recovery.kept_aside = Some(keep_one_more(options, &path, ".newer")?);
@@ -167,7 +160,7 @@ fn read_locked(
     recovery.alive = state.len();
     let disk = Disk::new(Arc::clone(storage), path, options.file_mode, log, lock.take());
     let disk = disk.after(last_seal).lacking_copy(lacks_copy);
-    let mut engine = start_engine(policy, state, start, &report);
+    let mut engine = start_engine(policy, identity, state, start, &report);
     if is_unwritable {
         engine.handle_unwritable();
     } else if matches!(start, LogStart::Sealed { .. }) {
@@ -179,11 +172,17 @@ fn read_locked(
 }
 
 /// Creates the engine for the file with this report.
-fn start_engine(policy: &Policy, state: State, start: LogStart, report: &Report) -> Box<Engine> {
+fn start_engine(
+    policy: &Policy,
+    identity: Identity,
+    state: State,
+    start: LogStart,
+    report: &Report,
+) -> Box<Engine> {
     let mut continued = policy.clone();
-    continued.identity = with_cluster_of_file(&policy.identity, report);
+    continued.identity = identity;
     let mut engine = Box::new(Engine::new(continued, state, start));
-    if lacks_identity(policy, report) {
+    if owner::is_missing(&policy.identity, &report.identity) {
         // An identity has no effect until the file contains it.
         engine.request_identity();
     }
@@ -191,12 +190,6 @@ fn start_engine(policy: &Policy, state: State, start: LogStart, report: &Report)
         engine.handle_ignored_leave();
     }
     engine
-}
-
-/// Adds the cluster of the file to an identity that names none. Otherwise a rewrite would open the file to all clusters.
-fn with_cluster_of_file(own: &Identity, report: &Report) -> Identity {
-    let found = report.identity.cluster.as_deref().filter(|_| own.cluster().is_none());
-    found.and_then(|cluster| own.clone().in_cluster(cluster).ok()).unwrap_or_else(|| own.clone())
 }
 
 /// Makes the path of a snapshot absolute, and follows its links.
@@ -249,29 +242,32 @@ pub(crate) fn lock(
     }
 }
 
-/// Reads the file at the path, or adopts the orphan that a compaction has left in its place.
+/// Reads the file at the path, or adopts the orphan that a compaction has left in its place. Also returns whether it may
+/// be the file of another cluster.
 fn read_or_adopt(
     options: &Options,
     path: &Path,
     recovery: &mut Recovery,
-) -> Result<Option<Contents>, OpenError> {
+) -> Result<Option<(Contents, bool)>, OpenError> {
     let storage = &options.storage;
     if let Some(found) = read(options, path)? {
         return Ok(Some(found));
     }
     let Some(orphan) = find_orphan(options, path, recovery)? else { return Ok(None) };
-    // Only a replay shows whether it is within the limit, and a file that is refused must keep its name.
-    let found = read(options, &orphan)?;
+    // First, because a file that is refused must keep its name.
+    let Some((mut contents, is_foreign)) = read(options, &orphan)? else { return Ok(None) };
     recovery.adopted_orphan = true;
-    let Some(file) = open_if_writable(storage, &orphan).map_err(failed("adopt", &orphan))? else {
+    match open_if_writable(storage, &orphan).map_err(failed("adopt", &orphan))? {
+        Some(file) => {
+            // It may not be synced: up to 0.8.1, Serf never does that.
+            let disk =
+                Disk::new(Arc::clone(storage), path.to_owned(), options.file_mode, None, None);
+            disk.next_at(orphan.clone()).adopt(file).map_err(failed("adopt", &orphan))?;
+        }
         // The first rewrite creates the file at the path. Serf's orphan stays, and ours has no unknown text.
-        return Ok(found.map(|found| Contents { has_unknown_text: false, ..found }));
-    };
-    drop(found);
-    // It may not be synced: up to 0.8.1, Serf never does that.
-    let disk = Disk::new(Arc::clone(storage), path.to_owned(), options.file_mode, None, None);
-    disk.next_at(orphan.clone()).adopt(file).map_err(failed("adopt", &orphan))?;
-    read(options, path)
+        None => contents.has_unknown_text = false,
+    }
+    Ok(Some((contents, is_foreign)))
 }
 
 /// Returns the path of the complete new file of a compaction, for a snapshot that is missing.
@@ -293,8 +289,9 @@ fn find_orphan(
     Ok(None)
 }
 
-/// Reads a snapshot. Returns `None` if there is no file.
-fn read(options: &Options, path: &Path) -> Result<Option<Contents>, OpenError> {
+/// Reads a snapshot unless it must be refused, and returns it with whether it may be that of another cluster. Returns
+/// `None` if there is no file.
+fn read(options: &Options, path: &Path) -> Result<Option<(Contents, bool)>, OpenError> {
     let file = match options.storage.open(path, Access::Read) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         opened => opened.map_err(failed("read", path))?,
@@ -302,7 +299,15 @@ fn read(options: &Options, path: &Path) -> Result<Option<Contents>, OpenError> {
     if file.is_mount_point(path) {
         return Err(OpenError::MountPoint { path: path.to_owned() });
     }
-    Contents::read(file, &options.policy, options.size_limit).map(Some).map_err(unread(path))
+    let contents =
+        Contents::read(file, &options.policy, options.size_limit).map_err(unread(path))?;
+    if !contents.report.is_snapshot() {
+        return Err(OpenError::NotASnapshot { path: path.to_owned() });
+    }
+    match owner::foreign(&options.policy.identity, &contents.report.identity, path) {
+        Some(refusal) if options.on_foreign_cluster == OnForeignCluster::Refuse => Err(refusal),
+        foreign => Ok(Some((contents, foreign.is_some()))),
+    }
 }
 
 /// Creates the file by carrying out the first rewrite of the engine. Calls `discard_lock` if that fails.
@@ -332,21 +337,6 @@ fn create(
         }
         None => Ok(opened),
     }
-}
-
-/// Returns the cluster of the file and ours if they differ.
-fn foreign_cluster(policy: &Policy, report: &Report) -> Option<(String, String)> {
-    let found = report.identity.cluster.as_deref().and_then(|id| Text::new(id).ok())?;
-    let own = policy.identity.cluster()?;
-    (found != own).then(|| (found.to_string(), own.to_string()))
-}
-
-/// Returns whether the file lacks our identity or has another one.
-fn lacks_identity(policy: &Policy, report: &Report) -> bool {
-    let (own, found) = (&policy.identity, &report.identity);
-    let (cluster, node) = (found.cluster.as_deref(), found.node.as_deref());
-    own.cluster().is_some_and(|id| cluster != Some(id.as_bytes()))
-        || own.node().is_some_and(|name| node != Some(name.as_bytes()))
 }
 
 /// Keeps the file under another name, and removes the oldest file if too many are kept.

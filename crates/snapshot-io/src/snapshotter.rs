@@ -343,7 +343,7 @@ impl Snapshotter {
     /// Returns at most `max` nodes to contact after a restart: first the alive ones that earlier runs have seen, then the
     /// other alive ones in random order, then the failed ones, most recent first.
     ///
-    /// The owner is left out if [`Policy::identity`] names it.
+    /// The owner is left out if [`Policy::identity`] or the file names it.
     ///
     /// It shuffles all alive nodes even for a small `max`, and recording waits meanwhile.
     #[must_use]

@@ -31,6 +31,8 @@ pub struct Options {
 }
 
 /// What to do with a file of another cluster. Replaying it would connect both clusters.
+///
+/// If the host names no cluster, that includes the file of another node of any named cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "serde", serde(rename_all = "kebab-case"))]
@@ -161,7 +163,8 @@ impl Options {
 
     /// Sets [`Policy::identity`].
     ///
-    /// If the identity names no cluster, the file keeps the one that it names.
+    /// A name that the identity lacks is taken from the file. But if the file has a cluster and another owner, the
+    /// identity must name that cluster, or the file counts as [foreign](OnForeignCluster).
     #[must_use]
     pub fn identity(mut self, identity: Identity) -> Self {
         self.policy.identity = identity;

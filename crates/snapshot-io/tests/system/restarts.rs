@@ -5,7 +5,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use snapshot_io::sim::{Call, Fault, SimStorage, Stepper, errno};
-use snapshot_io::{Access, Event, Identity, OpenError, Options, Recovery, Snapshotter, Storage};
+use snapshot_io::{
+    Access, Event, Identity, OnForeignCluster, OpenError, Options, Recovery, Snapshotter, Storage,
+};
 
 use crate::common::gate::Gate;
 use crate::common::hooks::{File, Hooked, Hooks};
@@ -48,13 +50,53 @@ fn a_mistyped_cluster_is_refused_and_costs_nothing() {
 }
 
 #[test]
-fn a_run_that_names_no_cluster_keeps_that_of_the_file() {
-    for identity in [Identity::default(), Identity::of_node("other").unwrap()] {
+fn a_run_takes_the_names_that_it_lacks_from_the_file() {
+    for identity in [Identity::default(), Identity::of_node("me").unwrap()] {
         let disk = of_prod();
         let (log, _) = open(&disk, Options::new().identity(identity)).unwrap();
+        log.record(join("me"));
+        let peers: Vec<_> = log.rejoin_candidates(9).into_iter().map(|it| it.name).collect();
+        assert_eq!(peers, [b"peer"]);
+        log.record_gone("me").unwrap();
         log.compact().wait(DEADLINE).unwrap();
         log.close().wait(DEADLINE).unwrap();
-        assert!(disk.contents(PATH).unwrap().starts_with(b"#@format: 1\n#@cluster: prod\n"));
+        assert!(
+            disk.contents(PATH).unwrap().starts_with(b"#@format: 1\n#@cluster: prod\n#@node: me\n")
+        );
+        assert_whole(&disk);
+    }
+}
+
+#[test]
+fn the_disk_of_another_node_opens_only_for_a_member_of_its_cluster() {
+    let (disk, other) = (of_prod(), Identity::of_node("other").unwrap());
+    let nameless = Options::new().identity(other.clone());
+    let error = open(&disk, nameless.clone()).unwrap_err().to_string();
+    assert!(error.contains("node \"me\" of cluster \"prod\": name that cluster"), "{error}");
+    assert_whole(&disk);
+    for (options, nodes, header) in [
+        (Options::new().identity(other.in_cluster("prod").unwrap()), 1, "#@cluster: prod\n"),
+        (nameless.clone().on_foreign_cluster(OnForeignCluster::Adopt), 1, "#@cluster: prod\n"),
+        (nameless.clone().on_foreign_cluster(OnForeignCluster::SetAside), 0, ""),
+    ] {
+        let disk = of_prod();
+        assert_eq!(open(&disk, options).unwrap().1.alive, nodes);
+        let header = format!("#@format: 1\n{header}#@node: other\n");
+        assert!(disk.contents(PATH).unwrap().starts_with(header.as_bytes()), "{header}");
+        assert_eq!(open(&disk, nameless.clone()).unwrap().1.alive, nodes);
+    }
+}
+
+#[test]
+fn a_refused_orphan_keeps_its_name() {
+    for options in
+        [of_cluster("test"), Options::new().identity(Identity::of_node("other").unwrap())]
+    {
+        let disk = between_the_steps();
+        let before = disk.paths();
+        let error = open(&disk, options).unwrap_err().to_string();
+        assert!(error.starts_with("/snapshot.rewrite belongs to"), "{error}");
+        assert_eq!(disk.paths(), before);
         assert_whole(&disk);
     }
 }
