@@ -7,7 +7,7 @@ use core::fmt;
 
 use snapshot_format::{Addr, Block, LamportTime, Line, Name, Record, Trust, UnixMillis};
 
-use crate::engine::{batches, clocks, header};
+use crate::engine::{batches, clocks, header, marker};
 use crate::replay::BYTE_ORDER_MARK;
 use crate::{Identity, Mode, Policy, Replay, Report, State, Verdict};
 
@@ -244,12 +244,14 @@ impl Document {
     /// Returns the new file in batches, sealed with this time.
     pub fn batches(&self, wall: UnixMillis) -> impl Iterator<Item = Vec<u8>> {
         let comments = self.comments.lines.iter().filter_map(|line| Record::parse(line).ok());
-        core::iter::once(header(&self.identity, wall))
+        [header(&self.identity, wall), marker(wall)]
+            .into_iter()
             .chain(batches(comments, wall))
             .chain(batches(self.clocks_before_leave(), wall))
             .chain(batches(self.nodes_before_leave(), wall))
             .chain(clocks(&self.leaving, wall))
             .chain(batches(self.nodes_after_leave(), wall))
+            .chain([marker(wall)])
     }
 
     /// Returns the clocks that only an agent that rejoins after a leave reads. Without a `leave` there are none.

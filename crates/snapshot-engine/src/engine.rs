@@ -41,7 +41,7 @@ mod scan;
 mod schedule;
 mod sightings;
 
-pub(crate) use batches::{batches, clocks, header};
+pub(crate) use batches::{batches, clocks, header, marker};
 use deferred::Deferred;
 pub use effect::{Effect, LogFile, Outcome};
 use recorder::Recorder;

@@ -24,6 +24,7 @@ pub(crate) use directory::{Companion, Refused, Turn};
 pub(crate) use lock::{Lock, lock_path};
 pub(crate) use open_file::{Left, OpenFile};
 use own_seals::OwnSeals;
+pub(crate) use own_seals::is_distinctive;
 
 /// Suffix of a new file until it replaces the old one.
 pub(crate) const NEXT: &str = ".rewrite";

@@ -12,7 +12,7 @@ use crate::error::failed;
 use crate::open::aside::{KeptFiles, UNKNOWN_TEXT, exists};
 use crate::open::contents::Contents;
 use crate::open::options::{OnForeignCluster, Options};
-use crate::open::orphan::{Orphan, is_sealed_rewrite};
+use crate::open::orphan::{Orphan, is_finished_rewrite};
 use crate::storage::{Access, Storage, StorageFile};
 use crate::{OpenError, TooLarge, time};
 
@@ -278,7 +278,7 @@ fn find_orphan(
 ) -> Result<Option<PathBuf>, OpenError> {
     let (ours, of_serf) = (beside(path, NEXT), beside(path, ".compact"));
     let (storage, limit) = (&options.storage, options.size_limit);
-    if is_sealed_rewrite(storage, &ours, limit).map_err(unread(&ours))? {
+    if is_finished_rewrite(storage, &ours, limit).map_err(unread(&ours))? {
         return Ok(Some(ours));
     }
     match Orphan::at(storage, &of_serf, limit).map_err(unread(&of_serf))? {

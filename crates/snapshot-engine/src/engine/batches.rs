@@ -1,4 +1,4 @@
-//! The batches of a new file: header, clocks, records, and the `leave` at the end.
+//! The batches of a new file: header, markers, clocks, records, and the `leave` at the end.
 
 use alloc::vec::Vec;
 
@@ -20,6 +20,12 @@ pub(crate) fn header(identity: &Identity, wall: UnixMillis) -> Vec<u8> {
         record.encode(&mut lines);
     }
     seal_batch(lines, wall)
+}
+
+/// Returns an empty batch. One comes before the state of a new file and one after it, so a reader can tell that a file was
+/// cut off between two batches.
+pub(crate) fn marker(wall: UnixMillis) -> Vec<u8> {
+    seal_batch(Vec::new(), wall)
 }
 
 /// Returns a batch with the clocks and the coordinate, if there are any.

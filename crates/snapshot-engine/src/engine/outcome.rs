@@ -7,7 +7,7 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::batches::{batches, clocks, header};
+use super::batches::{batches, clocks, header, marker};
 use super::effect::{Effect, LogFile, Outcome};
 use super::log::RunningCall;
 use super::recorder::Recorder;
@@ -150,8 +150,12 @@ impl Recorder {
     fn begin_scan(&mut self, now: Now) {
         let first = [header(&self.policy.identity, now.wall)].into_iter();
         let seen: Vec<_> = batches(self.state.seen_records(), now.wall).collect();
+        // A file that begins without a state has a prefix of the records wherever it is cut off.
+        let has_markers = self.state.records().next().is_some();
+        let first = first.chain(has_markers.then(|| marker(now.wall)));
         let first = first.chain(clocks(&self.state, now.wall)).chain(seen);
         self.rewrite.begin_scan(now.instant, first, Cursor::new(&mut self.state));
+        self.rewrite.has_markers = has_markers;
     }
 
     /// Handles the sync of the directory after the rename. If it failed, the new log is stale.

@@ -53,8 +53,10 @@ pub(super) struct Rewrite {
     last: VecDeque<Piece>,
     /// The pieces of the last swap that are written. A good log needs them if the rewrite fails.
     written_last: VecDeque<Piece>,
-    /// The end of the file of a node that has left.
-    tail: Option<Vec<u8>>,
+    /// The last batches: the `leave` of a node that has left, and the second marker.
+    tail: VecDeque<Vec<u8>>,
+    /// Whether the new file has a marker before its state, and so needs one after it.
+    pub(super) has_markers: bool,
     /// The position of the last swap, up to which the new file is complete.
     cut: Position,
     /// Whether the write buffer overflowed after the last swap: the new file becomes a stale log.
@@ -181,7 +183,12 @@ impl Rewrite {
     }
 
     /// Ends the scan with the last swap: `last` has all records up to `cut` that the new file lacks.
-    pub(super) fn end_scan(&mut self, last: VecDeque<Piece>, tail: Option<Vec<u8>>, cut: Position) {
+    pub(super) fn end_scan(
+        &mut self,
+        last: VecDeque<Piece>,
+        tail: VecDeque<Vec<u8>>,
+        cut: Position,
+    ) {
         self.last = last;
         self.tail = tail;
         self.cut = cut;
@@ -196,7 +203,7 @@ impl Rewrite {
         if let Some(piece) = self.last.pop_front() {
             return Some((Effect::Write(LogFile::Next, piece.bytes), Some(piece.end)));
         }
-        if let Some(tail) = self.tail.take() {
+        if let Some(tail) = self.tail.pop_front() {
             return Some((Effect::Write(LogFile::Next, tail), None));
         }
         let [first, rest @ ..] = Effect::COMMIT;
@@ -267,7 +274,7 @@ impl Rewrite {
         self.has_leftover = true;
         self.has_overflowed = false;
         self.queue.clear();
-        self.tail = None;
+        self.tail.clear();
         take(&mut self.written_last).into_iter().chain(take(&mut self.last))
     }
 

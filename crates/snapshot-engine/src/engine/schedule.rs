@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use super::batches::{header, leave};
+use super::batches::{header, leave, marker};
 use super::effect::{Effect, LogFile};
 use super::log::RunningCall;
 use super::pending::Piece;
@@ -179,7 +179,8 @@ impl Recorder {
         self.pending.seal(now.wall);
         self.flush_at = None;
         let last = core::iter::from_fn(|| self.pending.pop()).collect();
-        let tail = self.left.then(|| leave(&self.state, now.wall));
+        let tail = self.left.then(|| leave(&self.state, now.wall)).into_iter();
+        let tail = tail.chain(self.rewrite.has_markers.then(|| marker(now.wall))).collect();
         self.rewrite.end_scan(last, tail, self.progress.accepted);
         self.rewrite.next_final_call()
     }
@@ -255,8 +256,8 @@ impl Recorder {
             + identity.cluster().map_or(0, |id| id.as_bytes().len())
             + identity.node().map_or(0, |name| name.as_bytes().len());
         let live = self.state.live_bytes() + header as u64;
-        // One seal for each slice, and those of header, clocks and `leave`.
-        let seals = (live / SLICE as u64 + 4) * snapshot_format::MAX_SEAL_LINE as u64;
+        // One seal for each slice, and those of header, markers, clocks and `leave`.
+        let seals = (live / SLICE as u64 + 6) * snapshot_format::MAX_SEAL_LINE as u64;
         self.policy.min_compact_size.max(2 * (live + seals))
     }
 }

@@ -170,10 +170,10 @@ fn after_a_failed_sync_the_log_is_rewritten() {
     driver.join("b", "2.2.2.2:2");
     driver.fail(SyncLog, Failed);
     driver.engine.request_sync();
-    let expect = [Check, WriteLog, SyncLog, Create, WriteNext, WriteNext, WriteNext, WriteNext];
+    let expect = [Check, WriteLog, SyncLog, Create];
     assert_eq!(
         driver.run(),
-        [&expect[..], &[SyncNext, SyncNext, Replace, SyncDir, Check]].concat()
+        [&expect[..], &[WriteNext; 6], &[SyncNext, SyncNext, Replace, SyncDir, Check]].concat()
     );
     driver.assert_settled();
     assert!(driver.engine.health().is_good());

@@ -54,8 +54,10 @@ fn a_new_file_has_header_clocks_failed_and_alive_nodes() {
         driver.fail_member(gone);
     }
     let calls = driver.run();
-    let begin = [Create, WriteNext, WriteNext, WriteNext, WriteNext];
-    assert_eq!(calls, [&begin[..], &[SyncNext, SyncNext, Replace, SyncDir, Check]].concat());
+    assert_eq!(
+        calls,
+        [&[Create][..], &[WriteNext; 6], &[SyncNext, SyncNext, Replace, SyncDir, Check]].concat()
+    );
     let vec = "[0.5,0.5,0.5,0.5,0.5,0.5,0.5,0.5]";
     let coordinate = format!(r#"{{"Vec":{vec},"Error":1.5,"Adjustment":0.5,"Height":0.5}}"#);
     let failed = |name| format!("#@failed: {name} 9.9.9.9:9 {}", START.0);
@@ -63,9 +65,11 @@ fn a_new_file_has_header_clocks_failed_and_alive_nodes() {
         new_file(&driver),
         [
             "#@format: 1\n#@cluster: east\n#@node: me".to_owned(),
+            String::new(),
             format!("clock: 7\nevent-clock: 5\ncoordinate: {coordinate}"),
             [failed("f1"), failed("f2"), failed("f3")].join("\n"),
             "alive: b 1.1.1.1:1\nalive: a 1.1.1.1:1".to_owned(),
+            String::new(),
         ]
     );
     driver.assert_settled();
@@ -248,7 +252,7 @@ fn records_after_the_last_swap_are_the_first_batch_of_the_new_log() {
     driver.run_to(SyncNext);
     let from = driver.mark();
     assert_eq!(driver.count(WriteLog, Mark::default()), 0);
-    assert!(new_file(&driver).last().unwrap().contains("alive: early"));
+    assert!(new_file(&driver).iter().nth_back(1).unwrap().contains("alive: early"));
     driver.join("late", "1.1.1.1:1");
     driver.engine.request_sync();
     driver.wait(10_000 * MS);
@@ -434,7 +438,7 @@ fn a_requested_rewrite_has_all_earlier_records() {
     let calls = driver.run();
     assert_eq!(calls.iter().filter(|call| **call == Create).count(), 1);
     assert_eq!(driver.engine.stats().rewrites, 2);
-    assert!(new_file(&driver).last().unwrap().contains("late"));
+    assert!(new_file(&driver).iter().nth_back(1).unwrap().contains("late"));
     driver.assert_settled();
 }
 

@@ -33,6 +33,9 @@ impl OwnSeals {
         let last_line = batch.rsplit(|byte| *byte == b'\n').nth(1).unwrap_or_default();
         let Ok(Record::Seal(seal)) = Record::parse(last_line) else { return };
         self.has_owned_file = true;
+        if !is_distinctive(seal) {
+            return;
+        }
         match self.newest.first() {
             Some(newest) if seal.at < newest.at => return,
             Some(newest) if seal.at > newest.at => self.newest.clear(),
@@ -46,7 +49,9 @@ impl OwnSeals {
         let Some(file) = open_if_regular(storage, path)? else { return Ok(false) };
         let mut last = None;
         read_blocks(file, |block| {
-            if let Trust::Sealed(seal) = block.trust {
+            if let Trust::Sealed(seal) = block.trust
+                && is_distinctive(seal)
+            {
                 last = Some(seal);
             }
         })?;
@@ -55,4 +60,9 @@ impl OwnSeals {
             self.has_owned_file && self.newest.first().is_some_and(|own| last.at < own.at);
         Ok(!is_older && !self.newest.contains(&last))
     }
+}
+
+/// Returns whether a seal shows who has written it. That of an empty batch depends only on the time.
+pub(crate) const fn is_distinctive(seal: Seal) -> bool {
+    seal.len > 0
 }

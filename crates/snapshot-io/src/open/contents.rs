@@ -5,6 +5,7 @@ use std::io;
 use snapshot_engine::{FindingKind, Mode, Policy, Replay, Report, State};
 use snapshot_format::{KEYWORDS, Line, Problem, Record, Seal, Trust};
 
+use crate::disk::is_distinctive;
 use crate::open::size_limit::Limited;
 use crate::storage::StorageFile;
 use crate::tools::offline::try_read_blocks;
@@ -31,7 +32,7 @@ impl Contents {
         let (mut has_comment, mut last_seal) = (false, None);
         let decoder = try_read_blocks(Limited::new(file, limit), |block| {
             let seal = if let Trust::Sealed(seal) = block.trust { Some(seal) } else { None };
-            last_seal = seal.or(last_seal);
+            last_seal = seal.filter(|seal| is_distinctive(*seal)).or(last_seal);
             replay.watch_block(block, &mut |_, line| {
                 has_comment |= seal.is_none() && matches!(line.record(), Ok(Record::Comment(_)));
             });

@@ -70,23 +70,27 @@ impl Orphan {
     }
 }
 
-/// Returns whether `path` has a file that valid seals cover to its last byte, and that has more than a header.
-pub(crate) fn is_sealed_rewrite(
+/// Returns whether `path` has a finished rewrite: valid seals cover it to its last byte, it has more than a header, and it
+/// does not end between the two empty batches around its state.
+///
+/// Files of 0.7.0 and earlier have no empty batches, so one of them that ends after a batch counts as finished.
+pub(crate) fn is_finished_rewrite(
     storage: &dyn Storage,
     path: &Path,
     limit: SizeLimit,
 ) -> io::Result<bool> {
     use Record::{Cluster, Format, Node, Seal};
     let Some(file) = open_if_regular(storage, path)? else { return Ok(false) };
-    let (mut is_sealed, mut has_state) = (true, false);
+    let (mut is_sealed, mut has_state, mut markers) = (true, false, 0_u64);
     let decoder = read_blocks(Limited::new(file.0, limit), |mut block| {
         is_sealed &= matches!(block.trust, Trust::Sealed(_));
+        markers += u64::from(matches!(block.trust, Trust::Sealed(seal) if seal.len == 0));
         has_state = has_state
             || block
                 .lines
                 .any(|it| !matches!(it.record(), Ok(Format(_) | Cluster(_) | Node(_) | Seal(_))));
     })?;
-    Ok(is_sealed && has_state && decoder.torn().is_none())
+    Ok(is_sealed && has_state && markers != 1 && decoder.torn().is_none())
 }
 
 /// Opens a file for reading. Returns `None` if there is none, or if it is not a regular file.

@@ -31,7 +31,7 @@ pub struct Exclusive {
 
 /// The mode of a new file if there is no file to copy it from.
 const MODE: u32 = 0o644;
-/// Suffix of a new file that replaces none. After a crash, `open` would adopt an unfinished one with the usual suffix.
+/// Suffix of a new file that replaces none. After a crash, `open` would adopt one with the usual suffix.
 const FIRST: &str = ".new.rewrite";
 /// The length in bytes at which a batch is sealed. Damage costs the trust in a whole batch.
 const BATCH_BYTES: usize = 64 * 1024;

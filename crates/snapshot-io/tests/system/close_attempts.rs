@@ -141,15 +141,13 @@ fn a_close_backs_off_while_another_program_changes_each_new_file() {
 
 impl Work {
     /// Returns its calls on the log, the new file and their directory.
-    const fn calls(self) -> &'static [Call] {
+    fn calls(self) -> &'static [Call] {
         match self {
             Self::Append => &[Compare, Write, Sync, Compare],
-            Self::Compaction => {
-                &[Remove, Create, Write, Write, Sync, Sync, Rename, SyncDir, Compare, Compare]
-            }
+            Self::Compaction => &Self::Repair.calls()[1..],
             Self::Repair => &[
-                Compare, Remove, Create, Write, Write, Sync, Sync, Rename, SyncDir, Compare,
-                Compare,
+                Compare, Remove, Create, Write, Write, Write, Write, Sync, Sync, Rename, SyncDir,
+                Compare, Compare,
             ],
         }
     }

@@ -5,8 +5,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use snapshot_io::sim::{Call, Fault, SimStorage, Stepper, errno};
+use snapshot_io::tools::{DocumentReader, Mode, read_document};
 use snapshot_io::{
-    Access, Event, Identity, OnForeignCluster, OpenError, Options, Recovery, Snapshotter, Storage,
+    Access, Event, Identity, OnForeignCluster, OpenError, Options, Policy, Recovery, Snapshotter,
+    Storage,
 };
 
 use crate::common::gate::Gate;
@@ -289,4 +291,42 @@ fn a_start_without_events_changes_neither_the_file_nor_its_time() {
     let before = look();
     crate::open(&path).0.close().wait(DEADLINE).unwrap();
     assert_eq!(look(), before);
+}
+
+#[test]
+fn a_rewrite_that_is_cut_off_after_any_batch_is_not_adopted() {
+    const NODES: usize = 10_000;
+    let disk = of_prod();
+    let (log, _) = open(&disk, of_cluster("prod")).unwrap();
+    (1..NODES).for_each(|node| _ = log.record(join(&format!("node-{node}"))));
+    log.compact().wait(DEADLINE).unwrap();
+    let of_agent = disk.contents(PATH).unwrap();
+    let reader = DocumentReader::new(Mode::Hardened, &Policy::default(), 7);
+    let (document, _) = read_document(&*of_agent, reader).unwrap();
+    let of_tool = document.batches(START).flatten().collect();
+    for file in [of_agent, of_tool] {
+        let (mut cut, mut found) = (Vec::new(), Vec::new());
+        for line in file.split_inclusive(|byte| *byte == b'\n') {
+            cut.extend_from_slice(line);
+            if line.starts_with(b"#@seal") {
+                let disk = SimStorage::new();
+                disk.plant(NEXT, cut.clone());
+                let (log, recovery) = open(&disk, of_cluster("prod")).unwrap();
+                found.push((recovery.alive, log.is_old_event(41)));
+            }
+        }
+        // The agent may have appended its order of contacts.
+        let unfinished = found.iter().take_while(|it| **it == (0, false)).count();
+        assert!(unfinished >= 5 && unfinished < found.len(), "{found:?}");
+        assert!(found[unfinished..].iter().all(|it| *it == (NODES, true)), "{found:?}");
+    }
+}
+
+#[test]
+fn a_finished_rewrite_without_empty_batches_is_adopted() {
+    let disk = between_the_steps();
+    let file = String::from_utf8(disk.contents(NEXT).unwrap()).unwrap();
+    let lines = file.split_inclusive('\n').filter(|line| !line.starts_with("#@seal: 0 "));
+    disk.plant(NEXT, lines.collect::<String>());
+    assert_whole(&disk);
 }

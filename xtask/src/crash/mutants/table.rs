@@ -292,6 +292,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
         new: "drop(ours);",
     },
     Mutant {
+        name: "unfinished-rewrite-adopted",
+        about: "The new file of a rewrite is adopted although it lacks some of its nodes.",
+        test: "-p snapshot-io --test system restarts::",
+        old: "Ok(is_sealed && has_state && markers != 1 && decoder.torn().is_none())",
+        new: "Ok(is_sealed && has_state && markers != 9 && decoder.torn().is_none())",
+    },
+    Mutant {
         name: "outdated-rewrite-kept",
         about: "The new file of a rewrite from an earlier crash replaces a snapshot that the operator has deleted.",
         test: "-p snapshot-io --test system restarts::",

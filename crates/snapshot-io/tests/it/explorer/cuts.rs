@@ -43,7 +43,7 @@ fn cut(file: &[u8], beside: &str, log: Option<&[u8]>, check: impl Fn(usize, &Mod
 }
 
 #[test]
-fn a_leftover_is_adopted_only_without_a_log_and_up_to_a_seal() {
+fn a_leftover_is_adopted_only_without_a_log_and_if_it_is_finished() {
     let (log, says) = log();
     cut(&log, NEXT, Some(&log), |length, found, storage| {
         assert_eq!(*found, says, "cut at {length}");
@@ -58,7 +58,12 @@ fn a_leftover_is_adopted_only_without_a_log_and_up_to_a_seal() {
         let last_line = log[..length].split_inclusive(|byte| *byte == b'\n').next_back();
         let is_sealed =
             last_line.is_some_and(|line| line.starts_with(b"#@seal") && line.ends_with(b"\n"));
-        assert_eq!(*found, read(if is_sealed { &log[..length] } else { b"" }), "cut at {length}");
+        let is_finished = log[..length].windows(10).filter(|it| it == b"#@seal: 0 ").count() == 2;
+        assert_eq!(
+            *found,
+            read(if is_sealed && is_finished { &log[..length] } else { b"" }),
+            "cut at {length}"
+        );
     });
 }
 

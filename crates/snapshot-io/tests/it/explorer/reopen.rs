@@ -130,10 +130,12 @@ fn check_report(file: &[u8], report: &Report) -> Result<(), String> {
     })
 }
 
-/// Returns the new file of a rewrite if there is no snapshot, and each of its bytes is under a valid seal.
+/// Returns the new file of a rewrite if there is no snapshot, each of its bytes is under a valid seal, and it does not
+/// end between its two empty batches.
 pub(crate) fn adopted_rewrite(storage: &SimStorage) -> Option<Vec<u8>> {
     let file = storage.contents(NEXT).filter(|_| storage.contents(PATH).is_none())?;
-    let mut is_sealed = true;
+    let lines = file.split(|byte| *byte == b'\n');
+    let mut is_sealed = lines.filter(|line| line.starts_with(b"#@seal: 0 ")).count() != 1;
     let end = read_blocks(&file[..], |block| is_sealed &= matches!(block.trust, Trust::Sealed(_)));
     (is_sealed && end.expect("a slice can be read").torn().is_none()).then_some(file)
 }
