@@ -6,9 +6,8 @@ use snapshot_engine::{FindingKind, Mode, Policy, Replay, Report, State};
 use snapshot_format::{KEYWORDS, Line, Problem, Record, Seal, Trust};
 
 use crate::disk::is_distinctive;
-use crate::open::size_limit::Limited;
+use crate::open::size_limit::read_within;
 use crate::storage::StorageFile;
-use crate::tools::offline::try_read_blocks;
 use crate::{SizeLimit, time};
 
 /// What a file has.
@@ -30,13 +29,13 @@ impl Contents {
     ) -> io::Result<Self> {
         let mut replay = Replay::new(Mode::Hardened, policy, time::seed());
         let (mut has_comment, mut last_seal) = (false, None);
-        let decoder = try_read_blocks(Limited::new(file, limit), |block| {
+        let decoder = read_within(file, limit, |block| {
             let seal = if let Trust::Sealed(seal) = block.trust { Some(seal) } else { None };
             last_seal = seal.filter(|seal| is_distinctive(*seal)).or(last_seal);
             replay.watch_block(block, &mut |_, line| {
                 has_comment |= seal.is_none() && matches!(line.record(), Ok(Record::Comment(_)));
             });
-            limit.check_state(replay.state())
+            replay.state().held_nodes()
         })?;
         let (state, report) = replay.finish(decoder.torn());
         // Only records before it show that the last line is torn, and not text without a final newline.

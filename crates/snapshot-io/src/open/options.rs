@@ -177,11 +177,10 @@ impl Options {
         Self { on_foreign_cluster, ..self }
     }
 
-    /// Sets the largest file that [`open`](Self::open) reads. Default: 1 GiB and 4 million nodes.
+    /// Sets the largest file of another program that [`open`](Self::open) reads. Default: 1 GiB and 4 million nodes.
     ///
-    /// The limit never stops a running snapshot from recording. So raise it if your cluster or your
-    /// [`min_compact_size`](Self::min_compact_size) can let the log grow past it, or the next start gets
-    /// [`OpenError::TooLarge`]. With [`SizeLimit::NONE`], every snapshot opens.
+    /// It guards against a wrong or runaway file. What this library has written and sealed always opens, so in such a
+    /// file only the lines after the last valid seal count.
     #[must_use]
     pub fn size_limit(self, size_limit: SizeLimit) -> Self {
         Self { size_limit, ..self }

@@ -12,9 +12,8 @@ use std::path::Path;
 use snapshot_format::{Record, Trust};
 
 use crate::SizeLimit;
-use crate::open::size_limit::Limited;
+use crate::open::size_limit::read_within;
 use crate::storage::{Access, Reader, Storage};
-use crate::tools::offline::read_blocks;
 
 const COORDINATE: &[u8] = b"coordinate: ";
 
@@ -45,7 +44,7 @@ impl Orphan {
         let Some(file) = open_if_regular(storage, path)? else { return Ok(Self::Missing) };
         let (mut is_ours, mut last) = (false, [Other; 4]);
         let mut push = |kind| last = [last[1], last[2], last[3], kind];
-        let decoder = read_blocks(Limited::new(file.0, limit), |block| {
+        let decoder = read_within(file.0, limit, |block| {
             for line in block.lines {
                 is_ours |= line.bytes.starts_with(b"#@");
                 push(match line.record() {
@@ -56,6 +55,7 @@ impl Orphan {
                     _ => Other,
                 });
             }
+            0
         })?;
         if let Some(torn) = decoder.torn() {
             push(if may_be_coordinate(torn.bytes) { Coordinate } else { Other });
@@ -82,13 +82,14 @@ pub(crate) fn is_finished_rewrite(
     use Record::{Cluster, Format, Node, Seal};
     let Some(file) = open_if_regular(storage, path)? else { return Ok(false) };
     let (mut is_sealed, mut has_state, mut markers) = (true, false, 0_u64);
-    let decoder = read_blocks(Limited::new(file.0, limit), |mut block| {
+    let decoder = read_within(file.0, limit, |mut block| {
         is_sealed &= matches!(block.trust, Trust::Sealed(_));
         markers += u64::from(matches!(block.trust, Trust::Sealed(seal) if seal.len == 0));
         has_state = has_state
             || block
                 .lines
                 .any(|it| !matches!(it.record(), Ok(Format(_) | Cluster(_) | Node(_) | Seal(_))));
+        0
     })?;
     Ok(is_sealed && has_state && markers != 1 && decoder.torn().is_none())
 }

@@ -1,16 +1,19 @@
 //! The size above which a file is refused, so that a wrong or runaway file costs neither minutes nor all memory.
 
+use std::cell::Cell;
 use std::fmt;
 use std::io::{self, Read};
 
 use snapshot_engine::State;
 use snapshot_format::formatting::pad;
+use snapshot_format::{Block, Decoder, MAX_BATCH, MAX_SEAL_LINE, Record, Trust};
 
 use crate::storage::StorageFile;
+use crate::tools::offline::try_read_blocks;
 
 const MIB: u64 = 1024 * 1024;
 
-/// The largest snapshot that is opened. See [`Options::size_limit`](crate::Options::size_limit).
+/// The largest file of another program that is opened. See [`Options::size_limit`](crate::Options::size_limit).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::exhaustive_structs, reason = "they bound the time and the memory of a replay")]
@@ -89,27 +92,54 @@ impl From<TooLarge> for io::Error {
     }
 }
 
-/// Reads a file, and fails as soon as it is known to have too many bytes.
-pub(crate) struct Limited {
+/// Calls `each` for every block of a file, and fails as soon as the file is known to exceed the limit. `each` returns
+/// the number of nodes that it holds.
+///
+/// If the file begins with our header, only what follows its last valid seal counts. The limit never stops a running
+/// snapshot from recording, and so must not refuse what that has written.
+pub(crate) fn read_within(
+    file: Box<dyn StorageFile>,
+    limit: SizeLimit,
+    mut each: impl FnMut(Block<'_>) -> usize,
+) -> io::Result<Decoder> {
+    let (own_bytes, mut own_nodes, mut is_ours) = (Cell::new(0), 0, None);
+    try_read_blocks(Limited { file, limit, read_bytes: 0, own_bytes: &own_bytes }, |block| {
+        let (trust, start) = (block.trust, block.lines.offset());
+        let is_ours = *is_ours.get_or_insert_with(|| is_header(block.clone()));
+        let nodes = each(block);
+        if is_ours && let Trust::Sealed(seal) = trust {
+            // The next batch is read before its seal is known.
+            own_bytes.set(start + seal.len + (MAX_SEAL_LINE + MAX_BATCH) as u64);
+            own_nodes = nodes;
+        }
+        limit.check_nodes(nodes.saturating_sub(own_nodes))
+    })
+}
+
+fn is_header(mut block: Block<'_>) -> bool {
+    let first = block.lines.next().map(|line| line.record());
+    matches!((block.trust, first), (Trust::Sealed(_), Some(Ok(Record::Format(_)))))
+}
+
+/// A file that fails as soon as it is known to have too many bytes.
+struct Limited<'a> {
     file: Box<dyn StorageFile>,
     limit: SizeLimit,
     read_bytes: u64,
+    /// The number of bytes that do not count.
+    own_bytes: &'a Cell<u64>,
 }
 
-impl Limited {
-    pub(crate) fn new(file: Box<dyn StorageFile>, limit: SizeLimit) -> Self {
-        Self { file, limit, read_bytes: 0 }
-    }
-}
-
-impl Read for Limited {
+impl Read for Limited<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         /// The usual file ends before this many bytes, and so needs no system call for its size.
         const ASK_AT: u64 = MIB;
-        let (before, read) = (self.read_bytes, self.file.read(buffer)?);
+        // Only now have the blocks of the last read shown whose bytes they are.
+        let (before, own_bytes) = (self.read_bytes, self.own_bytes.get());
+        self.limit.check_bytes(before.saturating_sub(own_bytes))?;
+        let read = self.file.read(buffer)?;
         self.read_bytes += read as u64;
-        self.limit.check_bytes(self.read_bytes)?;
-        if before < ASK_AT && self.read_bytes >= ASK_AT {
+        if own_bytes == 0 && before < ASK_AT && self.read_bytes >= ASK_AT {
             self.limit.check_bytes(self.file.size()?)?;
         }
         Ok(read)

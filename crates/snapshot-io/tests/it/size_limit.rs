@@ -70,14 +70,45 @@ fn a_huge_file_is_refused_by_default() {
     assert_eq!(std::fs::metadata(path).unwrap().len(), 50 << 30);
 }
 
-#[test]
-fn a_log_that_grows_past_the_limit_loses_nothing() {
-    let options = Options::new().storage(SimStorage::new()).size_limit(THREE_NODES);
-    let (log, _) = options.clone().open("/snapshot").unwrap();
-    for name in ["a", "b", "c", "d"] {
+/// Returns a log with four nodes that has grown to a MiB, because its rewrites fail.
+fn outgrown(limit: SizeLimit) -> Vec<u8> {
+    let disk = SimStorage::new();
+    let (log, _) =
+        Options::new().storage(disk.clone()).size_limit(limit).open("/snapshot").unwrap();
+    disk.create_dir("/snapshot.rewrite");
+    let worker = "w".repeat(4000);
+    for name in ["a", "b", "c", "d"].iter().cycle().take(150) {
         log.record_alive(name, "10.0.0.1:1").unwrap();
+        log.record_alive(&worker, "10.0.0.1:1").unwrap();
+        log.record_gone(&worker).unwrap();
     }
     log.close().wait(Duration::from_secs(60)).unwrap();
-    assert!(matches!(options.clone().open("/snapshot"), Err(OpenError::TooLarge { .. })));
-    assert_eq!(options.size_limit(SizeLimit::DEFAULT).open("/snapshot").unwrap().1.alive, 4);
+    disk.contents("/snapshot").unwrap()
+}
+
+#[test]
+fn a_log_that_has_grown_past_the_limit_opens_with_the_same_options() {
+    let limit = SizeLimit { bytes: 1000, nodes: 3 };
+    let file = outgrown(limit);
+    assert!(file.len() > 1 << 20);
+    let mut flipped = file.clone();
+    flipped[file.len() / 2] ^= 1;
+    // A kill may tear its end, and a disk may damage it.
+    for bytes in [&file, &file[..file.len() - 9], &flipped] {
+        for name in ["/snapshot", "/snapshot.rewrite"] {
+            check(name, bytes, limit, None);
+        }
+    }
+}
+
+#[test]
+fn what_another_program_appends_to_our_log_counts() {
+    let file = outgrown(SizeLimit::NONE);
+    let appended = |lines: String| [&file, lines.as_bytes()].concat();
+    let nodes =
+        |count| (0..count).map(|it| format!("alive: n{it} h:1\n")).collect::<Vec<_>>().concat();
+    check("/snapshot", &appended(nodes(3)), THREE_NODES, None);
+    check("/snapshot", &appended(nodes(4)), THREE_NODES, Some(TooLarge::Nodes(3)));
+    let limit = SizeLimit { bytes: 1000, ..SizeLimit::NONE };
+    check("/snapshot", &appended("clock: 1\n".repeat(40_000)), limit, Some(TooLarge::Bytes(1000)));
 }
