@@ -220,9 +220,6 @@ async fn leave(agent: &Agent) -> Outcome {
 }
 
 async fn close(agent: &Agent) -> Outcome {
-    if !agent.has_snapshot {
-        return Ok(());
-    }
     agent.read_clock().await;
     let closed = wait(agent.log.clone().close()).await;
     closed.map_err(|error| format!("the latest events may be missing from the snapshot: {error}"))

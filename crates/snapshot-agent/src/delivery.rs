@@ -250,7 +250,7 @@ mod tests {
     #[tokio::test]
     async fn an_application_that_does_not_read_blocks_no_event() {
         let (out, _unread) = duplex(1);
-        let delivery = Delivery::start(Snapshotter::disabled(), Durability::Os, out);
+        let delivery = Delivery::start(Snapshotter::in_memory(), Durability::Os, out);
         for line in 0..MAX_WAITING + 10 {
             delivery.send(&line, None);
         }

@@ -149,7 +149,7 @@ mod tests {
     use super::*;
 
     fn search_for(nodes: &[&str]) -> Search {
-        let log = Snapshotter::disabled();
+        let log = Snapshotter::in_memory();
         for name in nodes {
             log.record_alive(name, "127.0.0.1:1").unwrap();
         }

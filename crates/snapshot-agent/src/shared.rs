@@ -63,9 +63,6 @@ impl Agent {
             self.search.cancel();
             self.guard.stop();
             info!("leaving the cluster");
-            if !self.has_snapshot {
-                return Ok(());
-            }
             self.read_clock().await;
             let left = wait(self.log.leave()).await;
             if let Err(error) = &left {

@@ -19,7 +19,7 @@ pub(crate) fn open(
 ) -> Result<(Snapshotter, Recovery), String> {
     let Some(path) = &config.snapshot else {
         warn!("no snapshot: after a restart this agent knows no nodes; see --snapshot");
-        return Ok((Snapshotter::disabled(), Recovery::default()));
+        return Ok((Snapshotter::in_memory(), Recovery::default()));
     };
     let options = Options::new()
         .identity(identity.clone())

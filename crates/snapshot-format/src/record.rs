@@ -155,13 +155,6 @@ impl<'a> Record<'a> {
         }
     }
 
-    /// Appends an `alive` line, given the [`Name`], a space and the [`Addr`] as one slice.
-    ///
-    /// A newline and all bytes after it are left out, so that the result is always one line.
-    pub fn encode_alive(node: &[u8], out: &mut Vec<u8>) {
-        line(out, &[b"alive: ", Name::known(node).as_bytes()]);
-    }
-
     /// Appends an `alive` line for a node from the engine's table.
     ///
     /// The bytes are not checked again: when a million nodes are written, the check would be a third of the work.

@@ -18,7 +18,7 @@ use crate::report::callbacks::Callbacks;
 use crate::snapshotter::clock::SharedClocks;
 use crate::sync::MutexGuard;
 use crate::wait::{Durable, Until};
-use crate::writer::shared::{Inner, Phase, Shared, no_disk};
+use crate::writer::shared::{Inner, Phase, Shared};
 use crate::{OpenError, OwnedCandidate, Recovery, time, writer};
 
 pub(crate) mod clock;
@@ -73,27 +73,12 @@ impl Snapshotter {
     /// host. Record the host's own join right after [`rejoin`](Self::rejoin).
     ///
     /// Unlike with a file, dropping the last clone does not end a [`run`](crate::Rejoiner::run). Call `close` for that.
-    ///
-    /// Take this one, unless you need the failures of [`disabled`](Self::disabled).
     #[must_use]
     pub fn in_memory() -> Self {
-        Self::without_disk(Phase::InMemory(Ok(())))
-    }
-
-    /// Creates a snapshot that is only in memory, and whose [`leave`](Self::leave) and [`close`](Self::close) fail.
-    ///
-    /// Take [`in_memory`](Self::in_memory), unless your host must report a leave or a close without a disk as an error.
-    /// This snapshot has no identity either, and dropping it does not end a [`run`](crate::Rejoiner::run).
-    #[must_use]
-    pub fn disabled() -> Self {
-        Self::without_disk(Phase::InMemory(Err(no_disk())))
-    }
-
-    fn without_disk(phase: Phase) -> Self {
         let policy = Policy::default();
         let state = State::new(&policy, time::seed());
         let engine = Engine::new(policy, state, LogStart::Disabled);
-        Self::new(engine, DiskWarnings::default(), phase, Incarnations::default())
+        Self::new(engine, DiskWarnings::default(), Phase::InMemory, Incarnations::default())
     }
 
     /// Starts the writer of an open snapshot.
@@ -253,9 +238,9 @@ impl Snapshotter {
             inner.record_samples(now);
             inner.engine.handle_event(now, Event::Leave);
         }
-        if let Phase::InMemory(result) = &inner.phase {
+        if matches!(inner.phase, Phase::InMemory) {
             // No file brings the host back.
-            return Durable::ended(result.clone());
+            return Durable::ended(Ok(()));
         }
         shared.request_sync(inner)
     }
@@ -281,7 +266,8 @@ impl Snapshotter {
         self.0.rejoiners.end(self.callbacks());
         let mut inner = self.0.shared.begin_close();
         match &inner.phase {
-            Phase::InMemory(result) | Phase::Closed(result) => Durable::ended(result.clone()),
+            Phase::InMemory => Durable::ended(Ok(())),
+            Phase::Closed(result) => Durable::ended(result.clone()),
             Phase::Open | Phase::Closing(_) | Phase::Stopped => {
                 match inner.phase.why_nothing_is_written() {
                     Some(error) => Durable::ended(Err(error)),
@@ -410,7 +396,7 @@ impl Drop for Handle {
         match self.shared.lock().phase {
             Phase::Open | Phase::Stopped => {}
             // If the snapshot was closed with `close`, its caller decides whether to wait.
-            Phase::Closing(_) | Phase::Closed(_) | Phase::InMemory(_) => return,
+            Phase::Closing(_) | Phase::Closed(_) | Phase::InMemory => return,
         }
         drop(self.shared.begin_close());
         self.rejoiners.end(&self.shared.callbacks);

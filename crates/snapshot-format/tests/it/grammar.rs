@@ -263,9 +263,6 @@ fn no_record_is_encoded_as_two_lines() {
 fn constructors_that_cannot_fail_stop_at_a_separator() {
     let (name, addr) = (Name::known(b"a b\nleave"), Addr::known(b"c:1 d\nleave"));
     assert_eq!(encoded(&Record::Alive { name, addr }), b"alive: a b c:1\n");
-    let mut line = Vec::new();
-    Record::encode_alive(b"a c:1\nleave", &mut line);
-    assert_eq!(line, b"alive: a c:1\n");
 }
 
 fn text(pattern: &'static [u8]) -> impl Strategy<Value = Vec<u8>> {

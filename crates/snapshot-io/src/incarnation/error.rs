@@ -30,8 +30,7 @@ pub enum IncarnationError {
     /// The snapshot was closed before the request was served. Nothing was changed.
     #[error("no incarnation can be stored: the snapshot is closed")]
     Closed,
-    /// The snapshot is [in memory](crate::Snapshotter::in_memory) or [disabled](crate::Snapshotter::disabled), so any
-    /// number could repeat.
+    /// The snapshot is [in memory](crate::Snapshotter::in_memory), so any number could repeat.
     #[error("no incarnation can be stored: the snapshot is kept in memory only")]
     InMemory,
     /// The time limit of the wait was reached. The request continues.

@@ -14,7 +14,7 @@ use crate::Snapshotter;
 /// use std::ops::ControlFlow;
 /// use snapshot_io::{Event, LamportTime, Snapshotter, tee};
 ///
-/// let log = Snapshotter::disabled();
+/// let log = Snapshotter::in_memory();
 /// let mut passed = Vec::new();
 /// tee(&log, 1..=3, |log, time| { log.record(Event::User(LamportTime(*time))); }, |time| {
 ///     passed.push(time);

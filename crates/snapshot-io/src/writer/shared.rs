@@ -63,8 +63,8 @@ pub(crate) enum Phase {
     Closed(Result<(), NotDurable>),
     /// The writer has panicked, and the files are closed.
     Stopped,
-    /// There is no file and no writer. A leave and a close have this result.
-    InMemory(Result<(), NotDurable>),
+    /// There is no file and no writer.
+    InMemory,
 }
 
 impl Shared {
@@ -133,7 +133,7 @@ impl Shared {
                 health.stale.get_or_insert(Cause::Closed);
                 return health;
             }
-            Phase::Stopped | Phase::InMemory(_) => return health,
+            Phase::Stopped | Phase::InMemory => return health,
         }
         match inner.sleep {
             Sleep::Awake(since) if since + STALLED_AFTER <= self.now().instant => {
@@ -186,7 +186,7 @@ impl Shared {
         }
         let until = match inner.phase {
             Phase::Closing(until) => until,
-            Phase::Open | Phase::InMemory(_) => Until::all_stored(&mut inner.engine),
+            Phase::Open | Phase::InMemory => Until::all_stored(&mut inner.engine),
             // The path cannot be compared any more.
             Phase::Closed(_) | Phase::Stopped => Until::Synced(inner.engine.progress().accepted),
         };
@@ -322,7 +322,10 @@ impl Phase {
             Self::Stopped => {
                 Some(NotDurable::new(io::ErrorKind::BrokenPipe, "the writer thread has panicked"))
             }
-            Self::InMemory(_) => Some(no_disk()),
+            Self::InMemory => Some(NotDurable::new(
+                io::ErrorKind::Unsupported,
+                "the snapshot is kept in memory only",
+            )),
         }
     }
 }
@@ -335,10 +338,6 @@ impl std::fmt::Debug for Shared {
             .field("stats", &stats)
             .finish_non_exhaustive()
     }
-}
-
-pub(crate) fn no_disk() -> NotDurable {
-    NotDurable::new(io::ErrorKind::Unsupported, "the snapshot is kept in memory only")
 }
 
 fn closed() -> NotDurable {

@@ -26,12 +26,10 @@ fn a_host_without_a_disk_can_leave_and_stop() {
 
 #[test]
 fn a_close_ends_the_rejoin_and_a_drop_does_not() {
-    for create in [Snapshotter::in_memory, Snapshotter::disabled] {
-        let (closed, dropped) = (create(), create());
-        let rejoiners = [&closed, &dropped].map(|log| log.rejoin().with_seeds(["seed:1"]));
-        drop((closed.close(), dropped));
-        assert_eq!(rejoiners.map(|it| it.poll_contact().is_some()), [false, true]);
-    }
+    let (closed, dropped) = (Snapshotter::in_memory(), Snapshotter::in_memory());
+    let rejoiners = [&closed, &dropped].map(|log| log.rejoin().with_seeds(["seed:1"]));
+    drop((closed.close(), dropped));
+    assert_eq!(rejoiners.map(|it| it.poll_contact().is_some()), [false, true]);
 }
 
 /// Returns the messages of an error and of its causes.

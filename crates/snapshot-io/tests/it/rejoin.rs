@@ -12,7 +12,7 @@ use tokio::task::yield_now;
 use tokio::time::{sleep, timeout};
 
 fn log_of(nodes: &[&str]) -> Snapshotter {
-    let log = Snapshotter::disabled();
+    let log = Snapshotter::in_memory();
     for node in nodes {
         log.record(Event::MemberJoin(Member::new(node.as_bytes(), b"10.0.0.1:7946").unwrap()));
     }

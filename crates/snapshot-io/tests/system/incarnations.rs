@@ -307,10 +307,9 @@ fn a_file_system_without_locks_has_incarnations() {
 
 #[test]
 fn a_snapshot_without_a_disk_has_no_incarnations() {
-    for log in [Snapshotter::in_memory(), Snapshotter::disabled()] {
-        assert!(matches!(refusal(&log), IncarnationError::InMemory));
-        assert_eq!(io::Error::from(refusal(&log)).kind(), ErrorKind::Unsupported);
-    }
+    let log = Snapshotter::in_memory();
+    assert!(matches!(refusal(&log), IncarnationError::InMemory));
+    assert_eq!(io::Error::from(refusal(&log)).kind(), ErrorKind::Unsupported);
 }
 
 #[test]

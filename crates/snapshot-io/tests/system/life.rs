@@ -226,14 +226,12 @@ fn each_change_of_health_is_reported_once() {
 
 #[test]
 fn a_snapshot_without_a_disk_works_in_memory() {
-    let log = Snapshotter::disabled();
+    let log = Snapshotter::in_memory();
     assert_eq!(log.health().stale, Some(Cause::Disabled));
     let position = log.record(join("a"));
     log.record(Event::User(LamportTime(7)));
     assert_eq!((log.rejoin_candidates(9).len(), log.clocks().event_clock), (1, LamportTime(7)));
-    for promise in
-        [log.durable(position), log.sync(), log.compact(), log.leave(), log.clone().close()]
-    {
+    for promise in [log.durable(position), log.sync(), log.compact()] {
         let error = promise.wait(Duration::ZERO).unwrap_err();
         assert_eq!(error.source.kind(), std::io::ErrorKind::Unsupported, "{error}");
     }

@@ -20,7 +20,7 @@ fn a_million_events_never_block_and_use_little_memory() {
     const TEST: &str = "memory::a_million_events_never_block_and_use_little_memory";
     test_support::watch();
     match child::given().as_deref() {
-        Some("in memory") => return report_growth(|| burst(&Snapshotter::disabled(), BURST)),
+        Some("in memory") => return report_growth(|| burst(&Snapshotter::in_memory(), BURST)),
         Some("on a stuck disk") => return report_growth(burst_on_a_stuck_disk),
         _ => {}
     }

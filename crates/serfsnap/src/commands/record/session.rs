@@ -213,7 +213,7 @@ impl Log for Session {
 
     fn begin_again(&mut self) -> Result<(), Failure> {
         // Any handle that remains would keep the file locked.
-        let log = std::mem::replace(&mut self.log, Snapshotter::disabled());
+        let log = std::mem::replace(&mut self.log, Snapshotter::in_memory());
         close(&self.path, log, &self.reports)?;
         // The check for a running agent was made at the start.
         (self.log, self.reports) = open(&self.path, &self.policy, true)?;
