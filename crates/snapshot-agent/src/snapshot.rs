@@ -1,4 +1,4 @@
-//! Opens the snapshot and logs the findings.
+//! Opens the snapshot.
 
 use std::fs::{self, File};
 use std::io;
@@ -8,9 +8,6 @@ use snapshot_io::{Identity, OpenError, Options, Recovery, Snapshotter};
 use tracing::{info, warn};
 
 use crate::config::Config;
-
-/// Maximum number of findings that are logged. A damaged file may have one for each line.
-const MAX_LOGGED_FINDINGS: usize = 20;
 
 /// Opens the configured snapshot. If none is configured, the snapshot is kept in memory.
 pub(crate) fn open(
@@ -47,7 +44,7 @@ pub(crate) fn open(
         ),
         error => format!("{error}; see --snapshot"),
     })?;
-    log_recovery(path, &recovery);
+    info!(path = %path.display(), %recovery, "opened the snapshot");
     Ok((log, recovery))
 }
 
@@ -69,33 +66,4 @@ pub(crate) fn sync_entry(path: &Path) -> io::Result<()> {
         File::open(parent)?.sync_all()?;
     }
     Ok(())
-}
-
-fn log_recovery(path: &Path, recovery: &Recovery) {
-    let (report, clocks) = (&recovery.report, recovery.clocks);
-    info!(
-        path = %path.display(),
-        verdict = report.verdict().as_str(),
-        alive = recovery.alive,
-        clock = clocks.clock.0,
-        event_clock = clocks.event_clock.0,
-        query_clock = clocks.query_clock.0,
-        "opened the snapshot"
-    );
-    if let Some(aside) = &recovery.kept_aside {
-        warn!(kept = %aside.display(), "the file belongs to another cluster or a newer version, or has lines that are not records; it is kept aside, and a new one is written");
-    }
-    for found in report.findings.iter().take(MAX_LOGGED_FINDINGS) {
-        warn!(
-            line = found.line,
-            byte = found.offset,
-            // Escaped, since the file may contain anything.
-            text = %found.excerpt.escape_ascii(),
-            "snapshot: {}", found.kind
-        );
-    }
-    let untold = report.findings_total.saturating_sub(MAX_LOGGED_FINDINGS as u64);
-    if untold > 0 {
-        warn!(untold, "snapshot: more findings; `serfsnap dump` lists all of them");
-    }
 }

@@ -35,7 +35,8 @@
 //!
 //! [`Snapshotter::record`] keeps an event in memory and returns at once. A writer thread writes the file, syncs it
 //! according to [`Durability`], and compacts it when it has grown. Disk errors never reach the code that records:
-//! [`Snapshotter::health`] reports them, and the log recovers as soon as the disk does.
+//! [`Snapshotter::health`] reports them, and the log recovers as soon as the disk does. The crate also logs each problem,
+//! to your subscriber of `tracing`, or else to your logger of `log`.
 //!
 //! In this documentation, the *host* is the program that embeds the crate. The guide calls it your *agent*.
 //!
@@ -99,8 +100,8 @@ mod writer;
 pub use disk::{NotReplaced, replace_file};
 pub use error::{NotDurable, OpenError};
 pub use incarnation::{IncarnationError, NextIncarnation};
-pub use open::Recovery;
 pub use open::options::{OnForeignCluster, Options};
+pub use open::recovery::Recovery;
 pub use open::size_limit::{SizeLimit, TooLarge};
 pub use rejoin::candidate::OwnedCandidate;
 pub use rejoin::{Contact, Rejoiner};

@@ -4,8 +4,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use snapshot_engine::{Clocks, Engine, Identity, LogStart, Now, Outcome, Policy, Report, State};
-use snapshot_format::{Coordinate, UnixMillis};
+use snapshot_engine::{Engine, Identity, LogStart, Now, Outcome, Policy, Report, State};
+use snapshot_format::UnixMillis;
 
 use crate::disk::{Disk, NEXT, beside, lock_path};
 use crate::error::failed;
@@ -14,48 +14,15 @@ use crate::open::contents::Contents;
 use crate::open::options::{OnForeignCluster, Options};
 use crate::open::orphan::{Orphan, is_finished_rewrite};
 use crate::storage::{Access, Storage, StorageFile};
-use crate::{OpenError, TooLarge, time};
+use crate::{OpenError, Recovery, TooLarge, time};
 
 pub(crate) mod aside;
 mod contents;
 pub(crate) mod options;
 pub(crate) mod orphan;
 mod owner;
+pub(crate) mod recovery;
 pub(crate) mod size_limit;
-
-/// What was found when a snapshot was opened.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[cfg_attr(feature = "serde", serde(default))]
-#[non_exhaustive]
-pub struct Recovery {
-    /// The resolved path.
-    pub path: PathBuf,
-    /// The report on the file: findings, verdict, sizes, seals and identity.
-    pub report: Report,
-    /// The highest Lamport times that the file had. The [clocks](crate::Snapshotter::member_clock) of the snapshotter are
-    /// past them.
-    pub clocks: Clocks,
-    /// The network coordinate for the gossip engine, if the file has one. It stays in the file until the host
-    /// [sets](crate::Snapshotter::set_coordinate) another.
-    pub coordinate: Option<Coordinate>,
-    /// Number of nodes that were alive.
-    pub alive: usize,
-    /// The path at which the file is kept as it was: `NAME.foreign` if it belongs to another cluster, `NAME.newer` if it
-    /// has a newer format, and `NAME.kept` if it has comments or invalid lines, which the rewrite drops.
-    ///
-    /// If the disk refuses `NAME.kept`, the snapshot opens all the same, and is not changed until that file exists.
-    ///
-    /// At most ten files are kept for each reason: the first one, which is never removed, and the last nine of the
-    /// others, numbered from the oldest.
-    pub kept_aside: Option<PathBuf>,
-    /// Whether there was no snapshot, and the complete new file of an interrupted compaction was adopted: our own
-    /// `NAME.rewrite`, or Serf's `NAME.compact`. On a read-only disk it was only read.
-    pub adopted_orphan: bool,
-    /// The path of `NAME.compact`, if there was no snapshot and that file is not a complete compaction of Serf, as after
-    /// a power cut. The snapshot has started without nodes and clocks, and that file is unchanged.
-    pub ignored_orphan: Option<PathBuf>,
-}
 
 /// A snapshot that is open but has no writer thread yet.
 #[derive(Debug)]

@@ -1,5 +1,6 @@
 //! The handle for hosts.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -78,14 +79,26 @@ impl Snapshotter {
         let policy = Policy::default();
         let state = State::new(&policy, time::seed());
         let engine = Engine::new(policy, state, LogStart::Disabled);
-        Self::new(engine, DiskWarnings::default(), Phase::InMemory, Incarnations::default())
+        Self::new(
+            engine,
+            "in memory".into(),
+            DiskWarnings::default(),
+            Phase::InMemory,
+            Incarnations::default(),
+        )
     }
 
     /// Starts the writer of an open snapshot.
     pub(crate) fn start(options: Options, opened: Opened) -> Result<(Self, Recovery), OpenError> {
         let Opened { engine, mut disk, recovery } = opened;
-        let log = Self::new(*engine, disk.warnings(), Phase::Open, disk.keep_incarnations());
-        writer::spawn(Arc::clone(log.shared()), disk, options.listeners)
+        let (path, warnings) = (recovery.path.clone(), disk.warnings());
+        let log = Self::new(*engine, path, warnings, Phase::Open, disk.keep_incarnations());
+        let mut inner = log.shared().lock();
+        inner.reports.listeners = options.listeners;
+        inner.reports.push_opened(&recovery);
+        drop(inner);
+        log.shared().wait_for_reports();
+        writer::spawn(Arc::clone(log.shared()), disk)
             .inspect_err(|_| log.shared().end(Phase::Stopped))
             .map_err(failed("start the writer thread of", &recovery.path))?;
         Ok((log, recovery))
@@ -93,6 +106,7 @@ impl Snapshotter {
 
     fn new(
         mut engine: Engine,
+        path: PathBuf,
         warnings: DiskWarnings,
         phase: Phase,
         incarnations: Incarnations,
@@ -100,7 +114,7 @@ impl Snapshotter {
         let state = engine.state();
         let (old_event, old_query) = (state.last_event(), state.last_query());
         let clocks = SharedClocks::after(state.clocks());
-        let shared = Arc::new(Shared::new(engine, Arc::clone(&clocks.member), warnings));
+        let shared = Arc::new(Shared::new(engine, path, Arc::clone(&clocks.member), warnings));
         shared.lock().phase = phase;
         let rejoiners = Rejoiners::new();
         Self(Arc::new(Handle { shared, clocks, old_event, old_query, rejoiners, incarnations }))
@@ -115,7 +129,7 @@ impl Snapshotter {
     /// It calls none of the functions in the [`Options`], so the caller may hold locks that these need.
     ///
     /// An event is [dropped](Position::dropped) after a close or a leave, and if its clock is higher than
-    /// [`Policy::max_clock`]. Its position is never reached, and every wait for it fails with the cause.
+    /// [`Policy::max_clock`]. Its position is never reached, every wait for it fails with the cause, and the library logs that.
     #[expect(clippy::must_use_candidate, reason = "most hosts need the position of few events")]
     #[doc(alias("processUserEvent", "processQuery", "tryAppend", "appendLine"))]
     pub fn record(&self, event: Event<'_>) -> Position {
@@ -142,7 +156,7 @@ impl Snapshotter {
         let now = shared.now();
         self.prepare(&mut inner, now, &event);
         let position = inner.engine.handle_event(now, event);
-        shared.wake_writer(&inner);
+        shared.announce(&mut inner, now, position);
         position
     }
 
@@ -185,8 +199,9 @@ impl Snapshotter {
             for event in events {
                 self.prepare(&mut inner, now, event);
             }
-            position = position.max(Some(inner.engine.handle_events(now, events)));
-            shared.wake_writer(&inner);
+            let end = inner.engine.handle_events(now, events);
+            shared.announce(&mut inner, now, end);
+            position = position.max(Some(end));
         }
         position.unwrap_or_else(|| self.progress().accepted)
     }

@@ -8,8 +8,6 @@ use snapshot_engine::{Effect, Instant, Outcome};
 
 use crate::NotDurable;
 use crate::disk::Disk;
-use crate::report::queue::ReportQueue;
-use crate::report::reporter::Listeners;
 use crate::sync::{MutexGuard, thread};
 use crate::wait::Failed;
 use crate::writer::shared::{Inner, Phase, Shared, Sleep};
@@ -21,7 +19,6 @@ pub(crate) mod shared;
 #[derive(Debug)]
 struct Writer {
     shared: Arc<Shared>,
-    reports: ReportQueue,
 }
 
 /// What the thread does next.
@@ -36,10 +33,8 @@ enum Next {
 }
 
 /// Starts the thread.
-pub(crate) fn spawn(shared: Arc<Shared>, mut disk: Disk, listeners: Listeners) -> io::Result<()> {
-    let health = shared.health(&shared.lock());
-    let reports = ReportQueue::new(health, listeners, Arc::clone(&shared.callbacks));
-    let writer = Writer { shared, reports };
+pub(crate) fn spawn(shared: Arc<Shared>, mut disk: Disk) -> io::Result<()> {
+    let writer = Writer { shared };
     disk.keep_locked();
     let thread = thread::Builder::new().name("snapshot-writer".into());
     thread.spawn(move || writer.run(disk)).map(drop)
@@ -47,17 +42,19 @@ pub(crate) fn spawn(shared: Arc<Shared>, mut disk: Disk, listeners: Listeners) -
 
 impl Writer {
     /// Writes until the snapshot is closed, and then ends all waits, even after a panic of the storage.
-    fn run(mut self, disk: Disk) {
+    fn run(self, disk: Disk) {
         // After a panic nothing is written, so no half-changed state can reach a file.
         let result = catch_unwind(AssertUnwindSafe(|| self.write(disk)));
+        if let Ok(Err(failure)) = &result {
+            self.shared.report(&mut self.shared.lock(), Some(failure));
+        }
+        self.shared.wait_for_reports();
         self.shared.end(result.map_or(Phase::Stopped, Phase::Closed));
-        let health = self.shared.health(&self.shared.lock());
-        self.reports.push(health, None);
     }
 
     /// Returns the result of the close. The files and the lock are released by then, so that threads that wait for the
     /// end may open the path at once.
-    fn write(&mut self, mut disk: Disk) -> Result<(), NotDurable> {
+    fn write(&self, mut disk: Disk) -> Result<(), NotDurable> {
         let mut failure = None;
         let result = loop {
             match self.next(failure.take()) {
@@ -86,8 +83,8 @@ impl Writer {
     }
 
     /// Waits until there is something to do. `failure` is that of the last effect, if it ends a close.
-    fn next(&mut self, failure: Option<NotDurable>) -> Next {
-        let Self { shared, reports } = self;
+    fn next(&self, failure: Option<NotDurable>) -> Next {
+        let shared = &self.shared;
         let mut inner = shared.lock();
         if let (Phase::Closing(_), Some(failure)) = (&inner.phase, failure) {
             return Next::GiveUp(failure);
@@ -97,7 +94,7 @@ impl Writer {
             inner.sleep = Sleep::Awake(now.instant);
             let samples_due = inner.record_due_samples(now);
             // A waker may have panicked.
-            reports.push(shared.health(&inner), None);
+            shared.report(&mut inner, None);
             // The lock is held from here to the sleep, so that no close goes unnoticed.
             if let Phase::Closing(until) = inner.phase
                 && until.is_reached(&mut inner.engine)
@@ -132,7 +129,7 @@ impl Writer {
     }
 
     /// Carries out an effect and notifies the waiting threads. Returns the failure if the log is not good afterwards.
-    fn carry_out(&mut self, disk: &mut Disk, effect: Effect) -> Option<NotDurable> {
+    fn carry_out(&self, disk: &mut Disk, effect: Effect) -> Option<NotDurable> {
         let (outcome, error) = disk.carry_out(&effect);
         let mut failure = failed_attempt(&effect, error);
         let (health, ended) = {
@@ -145,7 +142,7 @@ impl Writer {
                 failure = Some(NotDurable::new(io::ErrorKind::Other, why));
             }
             inner.disk_warnings = disk.warnings();
-            let health = self.shared.health(&inner);
+            let health = self.shared.report(&mut inner, failure.as_ref());
             let failed = match &failure {
                 None => Failed::Nothing,
                 // Only the new file failed, and the log continues.
@@ -155,7 +152,6 @@ impl Writer {
             (health, inner.settle(failed))
         };
         ended.notify(&self.shared.callbacks);
-        self.reports.push(health, failure.as_ref());
         disk.close_replaced_log();
         failure.filter(|_| health.stale.is_some())
     }

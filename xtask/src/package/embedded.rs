@@ -14,11 +14,12 @@ use crate::workspace::{Crate, GUIDE};
 /// The first line of each code block that belongs to the guide's agent.
 pub(super) const AGENT: &str = "```rust agent";
 
-/// Builds the agent of the guide with snapshot-io as its only dependency, and runs it.
+/// Builds the agent of the guide with the two dependencies that the guide adds, and runs it.
 pub(super) fn agent(outside: &Outside) -> Outcome {
     let page = fs::read_to_string(root().join(GUIDE))?;
     let program = code_blocks::join(&page, AGENT).map_err(|error| format!("{GUIDE}: {error}"))?;
-    let package = new_package(outside, "guide-agent", "snapshot-io = \"*\"\n")?;
+    let package =
+        new_package(outside, "guide-agent", "snapshot-io = \"*\"\ntracing-subscriber = \"0.3\"\n")?;
     fs::write(package.join("src/main.rs"), program)?;
     // Not quiet, cargo would warn of each package that the agent does not need.
     run_in(&package, outside.with_packages(&mut cargo(["build", "--quiet"])))?;

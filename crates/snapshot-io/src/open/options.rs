@@ -194,17 +194,17 @@ impl Options {
         Self { file_mode, ..self }
     }
 
-    /// Sets a function that is called after each change of health.
+    /// Sets a function that is called after each change of health. The library logs each change even without it.
     ///
-    /// This function and [`on_error`](Self::on_error) run in order on a thread of their own, for which nothing waits. So
-    /// they may block, and may use the snapshot. A call can come after the close has resolved, and the process may end
-    /// before it. If more than 64 reports wait for a call, the oldest ones are dropped.
+    /// This function and [`on_error`](Self::on_error) run in order on a thread of their own, for which no write waits. So
+    /// they may block, and may use the snapshot. The result of a close waits for that thread at most 100 ms, so a slow call
+    /// can come after it. If more than 64 reports wait for a call, the oldest ones are dropped.
     ///
     /// A function that holds a clone of the [`Snapshotter`] keeps it open, so only [`close`](Snapshotter::close) ends it.
     ///
     /// If it panics, recording continues, and the health gets
-    /// [`Warning::CallbackPanicked`](crate::Warning::CallbackPanicked). It is not called for a close, or for a call
-    /// that has stalled. [`on_error`](Self::on_error) has the error behind a bad health.
+    /// [`Warning::CallbackPanicked`](crate::Warning::CallbackPanicked). It is not called for a close, and for a disk that
+    /// hangs only when an event is recorded. [`on_error`](Self::on_error) has the error behind a bad health.
     #[must_use]
     #[doc(alias = "logger")]
     pub fn on_health(mut self, call: impl Fn(Health) + Send + Sync + 'static) -> Self {
@@ -238,6 +238,8 @@ impl Options {
     /// continues, this method waits for no sync: the writer thread syncs that file and its directory. That thread
     /// immediately rewrites a file that is not completely sealed. If that drops comments or invalid lines, the file is
     /// [kept](Recovery::kept_aside) first, so a mistyped path loses no text.
+    ///
+    /// It logs findings, a kept file and a bad health, and waits at most 100 ms for the logger.
     ///
     /// On a read-only disk, an existing snapshot opens with its state and a bad [`Health`]. It is written once the disk
     /// allows, unless another snapshotter holds the lock or has [written](crate::Cause::Superseded) by then.

@@ -1,88 +1,135 @@
-//! Passes the writer's reports to a thread that calls the host, so that a listener which blocks cannot stop the writes.
+//! Passes reports to a thread that calls the host, so that a listener or a logger which blocks cannot stop the writes.
 //!
-//! That thread runs only while there are reports, and nothing waits for it.
+//! That thread runs only while there are reports.
 
-use std::collections::VecDeque;
+use std::collections::{HashMap, VecDeque};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread;
+use std::time::{Duration, Instant};
 
 // Not the types of the model checker: this thread shares no lock with the snapshot but that of the queue.
-use parking_lot::Mutex;
-use snapshot_engine::Health;
+use parking_lot::{Condvar, Mutex};
+use snapshot_engine::{Dropped, Health};
 
-use crate::NotDurable;
-use crate::report::callbacks::Callbacks;
-use crate::report::reporter::{HealthReporter, Listeners};
+use super::callbacks::Callbacks;
+use super::reporter::{Listeners, Reporter};
+use super::{Loss, Report, log};
+use crate::{NotDurable, Recovery};
 
-/// Maximum number of reports that wait for a listener. A failure and its repair take about four. The oldest are dropped
+/// Maximum number of reports that wait for the host. A failure and its repair take about four. The oldest are dropped
 /// first, so the host always learns the present health.
 const MAX_WAITING: usize = 64;
 
-/// The writer's end of the queue.
+/// For this long after the thread has started, `open` and a close wait for it, because the process may end right after
+/// them. A logger that works needs far less.
+const PATIENCE: Duration = Duration::from_millis(100);
+
+/// The snapshot's end of the queue. None of its methods runs code of the host.
 #[derive(Debug)]
 pub(crate) struct ReportQueue {
     /// The health and the message of the last report. Retries that fail in the same way must not fill the queue.
     last: (Health, Option<String>),
-    /// `None` if nothing listens.
-    delivery: Option<Arc<Delivery>>,
+    /// The number of lost events for each cause; `None` stands for invalid members.
+    losses: HashMap<Option<Dropped>, u64>,
+    pub(crate) listeners: Listeners,
+    pub(crate) delivery: Arc<Delivery>,
 }
 
+/// The thread's end of the queue.
 #[derive(Debug)]
-struct Delivery {
+pub(crate) struct Delivery {
     queue: Mutex<Queue>,
-    reporter: Mutex<HealthReporter>,
+    /// Notified when the thread ends.
+    is_idle: Condvar,
+    reporter: Mutex<Reporter>,
     callbacks: Arc<Callbacks>,
 }
 
 #[derive(Debug, Default)]
 struct Queue {
-    reports: VecDeque<(Health, Option<NotDurable>)>,
-    has_thread: bool,
+    reports: VecDeque<Report>,
+    /// When the thread has started, if it runs.
+    running_since: Option<Instant>,
 }
 
 impl ReportQueue {
     /// Starts with the health at opening, which the host can read itself.
-    pub(crate) fn new(health: Health, listeners: Listeners, callbacks: Arc<Callbacks>) -> Self {
-        let delivery = (!listeners.is_empty()).then(|| {
-            let reporter = Mutex::new(HealthReporter::new(health, listeners));
-            Arc::new(Delivery { queue: Mutex::default(), reporter, callbacks })
-        });
-        Self { last: (health, None), delivery }
+    pub(crate) fn new(path: PathBuf, health: Health, callbacks: Arc<Callbacks>) -> Self {
+        let reporter = Mutex::new(Reporter::new(path, health));
+        let delivery =
+            Delivery { queue: Mutex::default(), is_idle: Condvar::new(), reporter, callbacks };
+        Self {
+            last: (health, None),
+            losses: HashMap::new(),
+            listeners: Listeners::default(),
+            delivery: Arc::new(delivery),
+        }
     }
 
-    /// Adds a report if the health has changed or the failure is new. Runs no code of the host.
-    pub(crate) fn push(&mut self, health: Health, failure: Option<&NotDurable>) {
-        let Some(delivery) = &self.delivery else { return };
-        let message = failure.map(ToString::to_string);
-        if health == self.last.0 && (message.is_none() || message == self.last.1) {
-            return;
+    /// Adds what `open` has found, unless the file and the health are as usual.
+    pub(crate) fn push_opened(&self, recovery: &Recovery) {
+        if log::is_notable(recovery, self.last.0) {
+            self.push(Report::Opened(Box::new(recovery.clone()), self.last.0));
         }
-        self.last = (health, message);
-        let mut queue = delivery.queue.lock();
+    }
+
+    /// Adds a report if the health has changed or the failure is new.
+    pub(crate) fn push_health(&mut self, health: Health, failure: Option<&NotDurable>) {
+        let message = failure.map(ToString::to_string);
+        if health != self.last.0 || (message.is_some() && message != self.last.1) {
+            self.last = (health, message);
+            self.push(Report::Health(health, failure.cloned(), self.listeners.clone()));
+        }
+    }
+
+    /// Counts a lost event, and adds a report for the first one with its cause, the tenth, the hundredth, and so on. A
+    /// peer can cause any number of them.
+    pub(crate) fn push_loss(&mut self, loss: Loss) {
+        let cause = if let Loss::Dropped(cause) = loss { Some(cause) } else { None };
+        let count = *self.losses.entry(cause).and_modify(|count| *count += 1).or_insert(1);
+        if count == 10_u64.pow(count.ilog10()) {
+            self.push(Report::Lost(loss, count));
+        }
+    }
+
+    fn push(&self, report: Report) {
+        let mut queue = self.delivery.queue.lock();
         if queue.reports.len() == MAX_WAITING {
             queue.reports.pop_front();
         }
-        queue.reports.push_back((health, failure.cloned()));
-        if !queue.has_thread {
-            let delivery = Arc::clone(delivery);
+        queue.reports.push_back(report);
+        if queue.running_since.is_none() {
+            let delivery = Arc::clone(&self.delivery);
             let thread = thread::Builder::new().name("snapshot-report".into());
             // If no thread can start, the reports wait for the next one.
-            queue.has_thread = thread.spawn(move || delivery.run()).is_ok();
+            queue.running_since = thread.spawn(move || delivery.run()).ok().map(|_| Instant::now());
         }
     }
 }
 
 impl Delivery {
+    /// Waits until the host has all reports, unless it blocks. No lock of the snapshot may be held.
+    pub(crate) fn wait(&self) {
+        let mut queue = self.queue.lock();
+        if let Some(since) = queue.running_since {
+            self.is_idle.wait_until(&mut queue, since + PATIENCE);
+        }
+    }
+
     fn run(&self) {
-        while let Some((health, failure)) = self.next() {
-            self.reporter.lock().report(health, failure.as_ref(), &self.callbacks);
+        while let Some(report) = self.next() {
+            self.reporter.lock().report(&report, &self.callbacks);
         }
     }
 
     /// Takes the oldest report. If there is none, the thread must end.
-    fn next(&self) -> Option<(Health, Option<NotDurable>)> {
+    fn next(&self) -> Option<Report> {
         let mut queue = self.queue.lock();
-        queue.has_thread = !queue.reports.is_empty();
+        if queue.reports.is_empty() {
+            queue.running_since = None;
+            self.is_idle.notify_all();
+        }
         queue.reports.pop_front()
     }
 }

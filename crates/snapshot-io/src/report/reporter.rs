@@ -1,19 +1,22 @@
-//! Reports each change of health and each new error once, to the host and to the log.
+//! Passes each report to the listeners and the logger, and each change of health and each error only once.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::{fmt, io};
 
 use snapshot_engine::{Health, Warning};
 
+use super::callbacks::Callbacks;
+use super::{Report, log};
 use crate::NotDurable;
-use crate::report::callbacks::Callbacks;
 
-/// Remembers the health that was reported last, to report only changes.
-pub(crate) struct HealthReporter {
+/// Remembers what was reported last, to report only changes.
+#[derive(Debug)]
+pub(crate) struct Reporter {
+    path: PathBuf,
     reported: Health,
     /// The message of the last error, until the log has recovered from it.
     error: Option<String>,
-    listeners: Listeners,
 }
 
 /// The functions of the host that get the reports.
@@ -25,44 +28,32 @@ pub(crate) struct Listeners {
 
 type OnError = Arc<dyn Fn(&io::Error) + Send + Sync>;
 
-impl Listeners {
-    /// Returns whether a report has no receiver, not even a subscriber of `tracing`.
-    pub(crate) const fn is_empty(&self) -> bool {
-        self.on_health.is_none() && self.on_error.is_none() && !cfg!(feature = "tracing")
-    }
-}
-
-impl HealthReporter {
+impl Reporter {
     /// Starts with the health at opening, which the host can read itself.
-    pub(crate) fn new(health: Health, listeners: Listeners) -> Self {
-        Self { reported: health, error: None, listeners }
+    pub(crate) const fn new(path: PathBuf, health: Health) -> Self {
+        Self { path, reported: health, error: None }
     }
 
-    /// Reports the health if it has changed, together with the failure that caused it.
-    ///
-    /// A panic in the report is a change, too, but only the first one.
-    pub(crate) fn report(
-        &mut self,
-        health: Health,
-        failure: Option<&NotDurable>,
-        callbacks: &Callbacks,
-    ) {
-        self.report_error(health, failure, callbacks);
+    pub(crate) fn report(&mut self, report: &Report, callbacks: &Callbacks) {
+        match report {
+            Report::Opened(recovery, health) => callbacks.call(|| log::opened(recovery, *health)),
+            Report::Lost(loss, count) => callbacks.call(|| log::lost(&self.path, loss, *count)),
+            Report::Health(health, failure, listeners) => {
+                self.report_error(*health, failure.as_ref(), listeners, callbacks);
+                self.report_health(*health, listeners, callbacks);
+            }
+        }
+    }
+
+    /// Reports the health if it has changed. A panic in the report is a change, too, but only the first one.
+    fn report_health(&mut self, health: Health, listeners: &Listeners, callbacks: &Callbacks) {
         loop {
             let health = callbacks.add_to(health);
             if std::mem::replace(&mut self.reported, health) == health {
                 return;
             }
-            // The subscriber is code of the host, too.
-            #[cfg(feature = "tracing")]
-            callbacks.call(|| match failure {
-                Some(failure) => tracing::warn!(%health, %failure, "snapshot"),
-                None if health.is_good() => tracing::info!(%health, "snapshot"),
-                None => tracing::warn!(%health, "snapshot"),
-            });
-            #[cfg(not(feature = "tracing"))]
-            let _ = failure;
-            if let Some(call) = &self.listeners.on_health {
+            callbacks.call(|| log::health(&self.path, health));
+            if let Some(call) = &listeners.on_health {
                 callbacks.call(|| call(health));
             }
         }
@@ -72,13 +63,17 @@ impl HealthReporter {
         &mut self,
         health: Health,
         failure: Option<&NotDurable>,
+        listeners: &Listeners,
         callbacks: &Callbacks,
     ) {
         use Warning::{NoSpace, RewriteFailed};
-        let Some(call) = &self.listeners.on_error else { return };
         let is_retried = |warning| matches!(warning, NoSpace | RewriteFailed);
         if let Some(NotDurable { source }) = failure {
-            if self.error.replace(source.to_string()) != self.error {
+            if self.error.replace(source.to_string()) == self.error {
+                return;
+            }
+            callbacks.call(|| log::error(&self.path, source));
+            if let Some(call) = &listeners.on_error {
                 callbacks.call(|| call(source));
             }
         } else if health.stale.is_none() && !health.warnings().any(is_retried) {
@@ -87,8 +82,8 @@ impl HealthReporter {
     }
 }
 
-impl fmt::Debug for HealthReporter {
+impl fmt::Debug for Listeners {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("HealthReporter").field("reported", &self.reported).finish_non_exhaustive()
+        f.debug_struct("Listeners").finish_non_exhaustive()
     }
 }

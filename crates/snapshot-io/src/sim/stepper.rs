@@ -8,8 +8,9 @@ use snapshot_engine::{Effect, Engine, Event, Health, Instant, Now, Outcome, Posi
 
 use crate::disk::Disk;
 use crate::open::{self, Opened};
+use crate::report::Report;
 use crate::report::callbacks::Callbacks;
-use crate::report::reporter::HealthReporter;
+use crate::report::reporter::{Listeners, Reporter};
 use crate::writer::failed_attempt;
 use crate::{NotDurable, OpenError, Options, Recovery};
 
@@ -19,14 +20,15 @@ const MANY: usize = 100_000;
 /// Drives the engine and the storage of a snapshot by hand, one system call at a time. Time advances only on request.
 ///
 /// It works like a [`Snapshotter`](crate::Snapshotter), since both share everything except the threads, and so it
-/// calls the listeners itself. Dropping it is a crash of the process.
+/// calls the listeners and logs its health itself. Dropping it is a crash of the process.
 pub struct Stepper {
     engine: Box<Engine>,
     disk: Disk,
     now: Now,
     /// The call in progress: it was carried out, but the engine has not been informed of its result.
     running_call: Option<(Effect, Outcome, Option<NotDurable>)>,
-    health_reporter: HealthReporter,
+    reporter: Reporter,
+    listeners: Listeners,
     callbacks: Callbacks,
 }
 
@@ -43,17 +45,11 @@ impl Stepper {
         let Opened { engine, mut disk, recovery } = open::open(options, path.as_ref(), wall)?;
         disk.keep_locked();
         let now = Now { instant: Instant::default(), wall };
-        let health_reporter =
-            HealthReporter::new(disk.warnings().add_to(engine.health()), options.listeners.clone());
+        let reporter =
+            Reporter::new(recovery.path.clone(), disk.warnings().add_to(engine.health()));
+        let (listeners, callbacks) = (options.listeners.clone(), Callbacks::default());
         Ok((
-            Self {
-                engine,
-                disk,
-                now,
-                running_call: None,
-                health_reporter,
-                callbacks: Callbacks::default(),
-            },
+            Self { engine, disk, now, running_call: None, reporter, listeners, callbacks },
             recovery,
         ))
     }
@@ -97,7 +93,8 @@ impl Stepper {
     pub fn end(&mut self) -> Option<Outcome> {
         let (effect, outcome, failure) = self.running_call.take()?;
         self.engine.handle_outcome(self.now, effect, outcome);
-        self.health_reporter.report(self.health(), failure.as_ref(), &self.callbacks);
+        let report = Report::Health(self.health(), failure, self.listeners.clone());
+        self.reporter.report(&report, &self.callbacks);
         self.disk.close_replaced_log();
         Some(outcome)
     }

@@ -8,6 +8,7 @@ use snapshot_engine::{Event, InvalidMember, Member, Membership, Position};
 use snapshot_format::formatting::Escaped;
 
 use crate::Snapshotter;
+use crate::report::Loss;
 
 /// Stands for the address of an event that ignores it.
 const IGNORED: &[u8] = b"0.0.0.0:1";
@@ -36,8 +37,8 @@ impl Snapshotter {
     /// ```
     ///
     /// # Errors
-    /// [`InvalidMember`] if the name or the address cannot be recorded. The node is a member of the cluster all the
-    /// same, but is forgotten at a restart. So write a binary id in hexadecimal, which is never refused.
+    /// [`InvalidMember`] if the name or the address cannot be recorded, which the library also logs. The node is a
+    /// member of the cluster all the same, but is forgotten at a restart. So write a binary id in hexadecimal, which is never refused.
     #[doc(alias = "processMemberEvent")]
     pub fn record_alive<'a>(
         &self,
@@ -45,7 +46,7 @@ impl Snapshotter {
         addr: impl Into<Address<'a>>,
     ) -> Result<Position, InvalidMember> {
         let (name, Address(addr)) = (name.as_ref(), addr.into());
-        let member = Member::new(name, &addr).inspect_err(|_| {
+        let member = self.member(name, &addr).inspect_err(|_| {
             self.rejoiners().member(name, Membership::Alive, self.callbacks());
         })?;
         Ok(self.record(Event::MemberJoin(member)))
@@ -67,7 +68,7 @@ impl Snapshotter {
     pub fn record_failed(&self, name: impl AsRef<[u8]>) -> Result<Position, InvalidMember> {
         let name = name.as_ref();
         self.rejoiners().member(name, Membership::Failed, self.callbacks());
-        Ok(self.fail(Member::new(name, IGNORED)?.name()))
+        Ok(self.fail(self.member(name, IGNORED)?.name()))
     }
 
     /// Records that a node left on purpose, or that the cluster has forgotten it.
@@ -77,7 +78,15 @@ impl Snapshotter {
     pub fn record_gone(&self, name: impl AsRef<[u8]>) -> Result<Position, InvalidMember> {
         let name = name.as_ref();
         self.rejoiners().member(name, Membership::Gone, self.callbacks());
-        Ok(self.record_only(Event::MemberLeave(Member::new(name, IGNORED)?)))
+        Ok(self.record_only(Event::MemberLeave(self.member(name, IGNORED)?)))
+    }
+
+    /// Creates a member, and logs the loss of its event if it is invalid.
+    #[inline]
+    fn member<'a>(&self, name: &'a [u8], addr: &'a [u8]) -> Result<Member<'a>, InvalidMember> {
+        Member::new(name, addr).inspect_err(|error| {
+            self.shared().lock().reports.push_loss(Loss::of_member(name, *error));
+        })
     }
 }
 

@@ -1,6 +1,7 @@
 //! The data that the handles share with the writer thread, and its lock.
 
 use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -8,7 +9,9 @@ use std::time::{Duration, Instant};
 use snapshot_engine::{Cause, Dropped, Engine, Health, Now, Position, Warning};
 
 use crate::disk::DiskWarnings;
+use crate::report::Loss;
 use crate::report::callbacks::Callbacks;
+use crate::report::queue::ReportQueue;
 use crate::sync::{Condvar, MutexGuard, YieldingMutex};
 use crate::time::Clocks;
 use crate::wait::{Durable, Ended, Failed, Until, Waiters};
@@ -35,6 +38,8 @@ pub(crate) struct Shared {
 pub(crate) struct Inner {
     pub(crate) engine: Engine,
     pub(crate) samples: Samples,
+    /// Under the lock, so that the reports have the order of the changes.
+    pub(crate) reports: ReportQueue,
     pub(crate) waiters: Waiters,
     /// Requests that wait until the files are closed.
     pub(crate) closers: Waiters,
@@ -70,13 +75,17 @@ pub(crate) enum Phase {
 impl Shared {
     pub(crate) fn new(
         mut engine: Engine,
+        path: PathBuf,
         clock: Arc<LamportClock>,
         disk_warnings: DiskWarnings,
     ) -> Self {
         static RUNS: AtomicU64 = AtomicU64::new(0);
         let first_position = engine.separate_positions(RUNS.fetch_add(1, Ordering::Relaxed));
         let (waiters, closers) = (Waiters::default(), Waiters::default());
+        let callbacks = Arc::<Callbacks>::default();
+        let health = disk_warnings.add_to(engine.health());
         let inner = Inner {
+            reports: ReportQueue::new(path, health, Arc::clone(&callbacks)),
             engine,
             samples: Samples::new(clock),
             waiters,
@@ -90,7 +99,7 @@ impl Shared {
             inner: YieldingMutex::new(inner),
             wake: Condvar::new(),
             files_closed: Condvar::new(),
-            callbacks: Arc::default(),
+            callbacks,
             first_position,
             clocks: Clocks::new(),
         }
@@ -117,8 +126,39 @@ impl Shared {
         self.clocks.instant(at)
     }
 
-    /// Returns the health that the writer reports.
-    pub(crate) fn health(&self, inner: &Inner) -> Health {
+    /// Tells the writer of recorded events, and the host if one of them was dropped or the writer has stalled.
+    #[inline]
+    pub(crate) fn announce(&self, inner: &mut Inner, now: Now, position: Position) {
+        if position.dropped().is_some() || inner.has_stalled(now) {
+            self.report_problem(inner, now, position);
+        }
+        self.wake_writer(inner);
+    }
+
+    #[cold]
+    fn report_problem(&self, inner: &mut Inner, now: Now, position: Position) {
+        if let Some(cause) = position.dropped() {
+            inner.reports.push_loss(Loss::Dropped(cause));
+        }
+        let health = self.health(inner);
+        let health = if inner.has_stalled(now) { health.with(Warning::Stalled) } else { health };
+        inner.reports.push_health(health, None);
+    }
+
+    /// Reports the health if it has changed, with the failure of the last effect. Returns the health.
+    pub(crate) fn report(&self, inner: &mut Inner, failure: Option<&NotDurable>) -> Health {
+        let health = self.health(inner);
+        inner.reports.push_health(health, failure);
+        health
+    }
+
+    /// Waits briefly until the host has all reports.
+    pub(crate) fn wait_for_reports(&self) {
+        let delivery = Arc::clone(&self.lock().reports.delivery);
+        delivery.wait();
+    }
+
+    fn health(&self, inner: &Inner) -> Health {
         self.callbacks.add_to(inner.health())
     }
 
@@ -126,21 +166,10 @@ impl Shared {
     pub(crate) fn observed_health(&self) -> Health {
         let inner = self.lock();
         let mut health = self.health(&inner);
-        match inner.phase {
-            Phase::Open => {}
-            Phase::Closing(_) => _ = health.stale.get_or_insert(Cause::Closed),
-            Phase::Closed(_) => {
-                health.stale.get_or_insert(Cause::Closed);
-                return health;
-            }
-            Phase::Stopped | Phase::InMemory => return health,
+        if inner.is_closed() {
+            health.stale.get_or_insert(Cause::Closed);
         }
-        match inner.sleep {
-            Sleep::Awake(since) if since + STALLED_AFTER <= self.now().instant => {
-                health.with(Warning::Stalled)
-            }
-            _ => health,
-        }
+        if inner.has_stalled(self.now()) { health.with(Warning::Stalled) } else { health }
     }
 
     /// Wakes the writer if something is due before its planned wake-up.
@@ -252,6 +281,9 @@ impl Shared {
         inner.phase = phase;
         let waiters = inner.settle(Failed::All(&error));
         let closers = inner.closers.settle(|_| is_complete, Failed::All(&error));
+        self.report(&mut inner, None);
+        // A host learns of the last report when the listeners are dropped. Their destructors are code of the host.
+        let _listeners = std::mem::take(&mut inner.reports.listeners);
         self.files_closed.notify_all();
         drop(inner);
         waiters.notify(&self.callbacks);
@@ -296,7 +328,15 @@ impl Inner {
             return None;
         }
         self.has_dropped_at_close = true;
+        self.reports.push_loss(Loss::Dropped(Dropped::Closed));
         Some(Dropped::Closed.into())
+    }
+
+    /// Returns whether one call has kept the writer busy for too long.
+    #[inline]
+    fn has_stalled(&self, now: Now) -> bool {
+        matches!(self.sleep, Sleep::Awake(since) if since + STALLED_AFTER <= now.instant)
+            && matches!(self.phase, Phase::Open | Phase::Closing(_))
     }
 
     /// Returns whether the snapshot is closed or being closed.
@@ -355,9 +395,15 @@ mod tests {
         let policy = Policy::default();
         let engine =
             Engine::new(policy.clone(), State::new(&policy, 1), LogStart::Sealed { bytes: 9 });
-        let mut shared = Shared::new(engine, Arc::default(), DiskWarnings::default());
+        let mut shared =
+            Shared::new(engine, PathBuf::new(), Arc::default(), DiskWarnings::default());
         shared.clocks.origin = shared.clocks.origin.checked_sub(STALLED_AFTER).unwrap();
-        assert_eq!(shared.observed_health(), Health::default().with(Warning::Stalled));
+        let stalled = Health::default().with(Warning::Stalled);
+        assert_eq!(shared.observed_health(), stalled);
+        let (report, reports) = std::sync::mpsc::channel();
+        shared.lock().reports.listeners.on_health = Some(Arc::new(move |it| _ = report.send(it)));
+        shared.announce(&mut shared.lock(), shared.now(), Position::default());
+        assert_eq!(reports.recv_timeout(test_support::TIMEOUT), Ok(stalled));
         shared.lock().sleep = Sleep::Forever;
         assert!(shared.observed_health().is_good(), "an idle writer has not stalled");
     }

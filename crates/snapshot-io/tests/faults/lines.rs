@@ -1,8 +1,10 @@
-//! Counts the log lines.
+//! Counts the log lines about the health.
 
+use std::fmt::Debug;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use tracing::field::Field;
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Metadata, Subscriber};
 
@@ -28,8 +30,11 @@ impl Subscriber for Lines {
 
     fn record_follows_from(&self, _: &Id, _: &Id) {}
 
-    fn event(&self, _: &Event<'_>) {
-        self.0.fetch_add(1, Ordering::SeqCst);
+    fn event(&self, event: &Event<'_>) {
+        event.record(&mut |_: &Field, text: &dyn Debug| {
+            let is_health = format!("{text:?}").contains(": health: ");
+            self.0.fetch_add(is_health.into(), Ordering::SeqCst);
+        });
     }
 
     fn enter(&self, _: &Id) {}

@@ -19,6 +19,7 @@ mod leases;
 mod life;
 mod load;
 mod locks;
+mod logging;
 #[cfg(target_os = "linux")]
 mod memory;
 mod missing;

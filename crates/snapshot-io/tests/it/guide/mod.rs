@@ -3,7 +3,7 @@
 #![expect(unreachable_pub, reason = "the page shows functions as a host's crate has them")]
 
 /// The program of the page. It is included, so that this module can call its private functions.
-#[expect(clippy::print_stdout, clippy::print_stderr, reason = "the page has a program, no library")]
+#[expect(clippy::print_stdout, reason = "the page has a program, no library")]
 #[expect(clippy::needless_pass_by_value, reason = "an engine passes its events by value")]
 #[expect(dead_code, reason = "its `main` reads the arguments of the process")]
 mod agent {
@@ -204,17 +204,18 @@ fn the_program_names_a_path_that_it_cannot_use() {
 fn the_program_prints_the_error_of_the_system() {
     const TEST: &str = "guide::the_program_prints_the_error_of_the_system";
     if let Some(path) = child::given() {
+        tracing_subscriber::fmt().with_writer(std::io::stderr).init();
         return drop(agent::main_with(&path).unwrap_err());
     }
     let (_dir, path) = temporary("serf.snapshot");
     fs::write(&path, "clock: 1\n").unwrap();
     let obstacle = path.with_extension("snapshot.rewrite");
     fs::create_dir(&obstacle).unwrap();
-    let expect = format!("snapshot: {}", fs::File::create_new(obstacle).unwrap_err());
+    let expect = format!("has failed: {}", fs::File::create_new(obstacle).unwrap_err());
     let output = child::command(TEST, path.to_str().unwrap()).output().unwrap();
     child::passed(&output);
     let said = String::from_utf8(output.stderr).unwrap();
-    assert!(said.lines().any(|line| line == expect), "{said}");
+    assert!(said.lines().any(|line| line.ends_with(&expect)), "{said}");
 }
 
 #[test]

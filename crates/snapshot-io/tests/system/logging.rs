@@ -1,0 +1,184 @@
+//! What a host with default options finds in its log. A process has only one logger, so each test runs in a child.
+
+use std::sync::Mutex;
+
+use log::{Level, LevelFilter, Log, Metadata, Record};
+use snapshot_io::sim::{Call, Fault, SimStorage, errno};
+use snapshot_io::{Event, Identity, OnForeignCluster, Options, Snapshotter, Warning};
+use test_support::wait_until;
+
+use crate::common::{ADDR, DEADLINE, alive, child, fail_next, join, read};
+
+const PATH: &str = "/snapshot";
+
+/// The lines with their levels. The logger blocks while a test holds this lock.
+static LINES: Mutex<Vec<(Level, String)>> = Mutex::new(Vec::new());
+
+struct Logger;
+
+impl Log for Logger {
+    fn enabled(&self, _: &Metadata<'_>) -> bool {
+        true
+    }
+
+    fn log(&self, record: &Record<'_>) {
+        assert_eq!(record.target(), "snapshot_io");
+        let text = record.args().to_string();
+        assert!(!text.contains("panic-now"));
+        LINES.lock().unwrap().push((record.level(), text));
+    }
+
+    fn flush(&self) {}
+}
+
+/// Runs `test` in a child that has a logger of the crate `log`.
+fn with_logger(name: &str, test: impl FnOnce(&SimStorage)) {
+    if child::given().is_none() {
+        return child::run(&format!("logging::{name}"), "");
+    }
+    test_support::watch();
+    log::set_logger(&Logger).unwrap();
+    log::set_max_level(LevelFilter::Trace);
+    test(&SimStorage::new());
+}
+
+fn open(disk: &SimStorage) -> Snapshotter {
+    Options::new().storage(disk.clone()).open(PATH).unwrap().0
+}
+
+/// Waits for the next lines, and returns them without the path.
+fn next_lines(count: usize) -> Vec<String> {
+    wait_until("the lines", || LINES.lock().unwrap().len() >= count);
+    let lines = std::mem::take(&mut *LINES.lock().unwrap()).into_iter();
+    lines
+        .map(|(level, text)| format!("{level}{}", text.replacen("snapshot /snapshot:", "", 1)))
+        .collect()
+}
+
+#[test]
+fn the_log_has_each_change_of_health_and_each_new_error_once() {
+    with_logger("the_log_has_each_change_of_health_and_each_new_error_once", |disk| {
+        // An ordinary life adds no line before those below.
+        open(disk).record(join("a"));
+        let log = open(disk);
+        log.sync().wait(DEADLINE).unwrap();
+        disk.limit_space(Some(0));
+        let error = log.written(log.record(join("b"))).wait(DEADLINE).unwrap_err().source;
+        log.compact().wait(DEADLINE).unwrap_err();
+        log.compact().wait(DEADLINE).unwrap_err();
+        disk.limit_space(None);
+        log.close().wait(DEADLINE).unwrap();
+        let expect = [
+            &format!("ERROR a file operation has failed: {error}"),
+            "WARN health: stale: a write failed",
+            "WARN health: stale: a write failed; no space for a new log",
+            "INFO health: good",
+        ];
+        assert_eq!(next_lines(4), expect);
+    });
+}
+
+#[test]
+fn the_log_has_the_findings_and_the_kept_file_as_bounded_text() {
+    with_logger("the_log_has_the_findings_and_the_kept_file_as_bounded_text", |disk| {
+        let hostile = format!("\x1b[2J\r{}\n", "\u{202e}".repeat(9000));
+        disk.plant(PATH, format!("alive: a {ADDR}\nclock: 4\n{}", hostile.repeat(500)));
+        drop(open(disk));
+        let lines = next_lines(13);
+        let summary = "WARN damaged; alive nodes: 1; member clock 4, event clock 0, query clock 0; \
+                       findings: 500; the old file is kept as /snapshot.kept";
+        assert_eq!(lines[0], summary);
+        assert!(
+            lines[1].starts_with("WARN line 3: unrecognized: `\\u{1b}[2J\\r\\u{202e}"),
+            "{lines:?}"
+        );
+        assert!(lines[11].contains("not shown: 490;"), "{lines:?}");
+        assert_eq!(lines[12..], ["INFO health: good"]);
+
+        let name = format!("/\n{}", "\x07".repeat(200));
+        let in_cluster = |id: &str| {
+            let options = Options::new().identity(Identity::default().in_cluster(id).unwrap());
+            options
+                .on_foreign_cluster(OnForeignCluster::SetAside)
+                .storage(disk.clone())
+                .open(&name)
+                .unwrap()
+        };
+        drop(in_cluster("blue"));
+        drop(in_cluster("green"));
+        for line in lines.iter().chain(&next_lines(3)) {
+            assert!(
+                line.len() < 1600 && line.bytes().all(|it| matches!(it, b' '..=b'~')),
+                "{line}"
+            );
+        }
+    });
+}
+
+#[test]
+fn the_log_has_a_torn_end_and_a_bad_health_at_the_start() {
+    with_logger("the_log_has_a_torn_end_and_a_bad_health_at_the_start", |disk| {
+        open(disk).record(join("a"));
+        disk.edit(PATH, |file| file.extend(b"alive: b"));
+        fail_next(disk, Call::Lock, Fault::error(errno::ENOLCK).lasting());
+        drop(open(disk));
+        let expect = [
+            "INFO torn; alive nodes: 1; member clock 0, event clock 0, query clock 0",
+            "WARN health at the start: stale: the file was not sealed to its last byte; the path cannot be locked",
+            "WARN health: impaired; the path cannot be locked",
+        ];
+        assert_eq!(next_lines(3), expect);
+    });
+}
+
+#[test]
+fn the_log_has_the_first_dropped_event_of_each_kind_and_few_others() {
+    with_logger("the_log_has_the_first_dropped_event_of_each_kind_and_few_others", |disk| {
+        let log = open(disk);
+        for _ in 0..99 {
+            log.record(Event::User(u64::MAX.into()));
+        }
+        log.record_alive("a\nleave", ADDR).unwrap_err();
+        drop(log.leave());
+        log.record_all(&[join("b")]);
+        log.clone().close().wait(DEADLINE).unwrap();
+        log.record(join("c"));
+        let too_high =
+            "WARN the event was dropped, because its Lamport time is higher than max_clock";
+        let expect = [
+            too_high,
+            "WARN health: impaired; a Lamport time above max_clock was dropped",
+            &format!("{too_high} (10 such events so far)"),
+            "WARN an event about `a\\nleave` was dropped: the member's name: byte 1 is a newline, which is not allowed here",
+            "INFO the event was dropped, because this node has left the cluster",
+            "WARN the event was dropped, because the snapshot is closed",
+        ];
+        assert_eq!(next_lines(6), expect);
+    });
+}
+
+#[test]
+fn a_logger_that_blocks_stops_neither_open_nor_a_write_nor_the_close() {
+    with_logger("a_logger_that_blocks_stops_neither_open_nor_a_write_nor_the_close", |disk| {
+        let blocked = LINES.lock().unwrap();
+        disk.plant(PATH, format!("alive: a {ADDR}\nnonsense\n"));
+        let log = open(disk);
+        log.record(Event::User(u64::MAX.into()));
+        log.written(log.record(join("b"))).wait(DEADLINE).unwrap();
+        log.record(join("c"));
+        log.close().wait(DEADLINE).unwrap();
+        assert_eq!(alive(&read(&disk.contents(PATH).unwrap())), ["a", "b", "c"]);
+        drop(blocked);
+        assert!(next_lines(1)[0].starts_with("WARN damaged"));
+    });
+}
+
+#[test]
+fn a_logger_that_panics_shows_in_the_health() {
+    with_logger("a_logger_that_panics_shows_in_the_health", |disk| {
+        let log = open(disk);
+        log.record_alive("panic-now", "no address").unwrap_err();
+        wait_until("the warning", || log.health().warnings().eq([Warning::CallbackPanicked]));
+        log.durable(log.record(join("a"))).wait(DEADLINE).unwrap();
+    });
+}
