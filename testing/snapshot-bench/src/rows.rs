@@ -4,7 +4,9 @@ mod doctor;
 mod file;
 mod fleet;
 mod guard;
+mod load;
 mod missing;
+mod open;
 mod record;
 mod replay;
 
@@ -34,7 +36,7 @@ pub(crate) enum Needs {
 }
 
 /// Rows that have a table of their own on a page. They are measured only on request.
-pub(crate) const APART: [&str; 4] = ["doctor", "doctor-fleet", "fleet", "guard"];
+pub(crate) const APART: [&str; 5] = ["load", "doctor", "doctor-fleet", "fleet", "guard"];
 
 /// Every row, in the order of the page.
 pub(crate) const ROWS: &[Row] = &[
@@ -43,8 +45,9 @@ pub(crate) const ROWS: &[Row] = &[
     Row { name: "replay-growth", needs: Needs::Serf, run: replay::growth },
     Row { name: "replay-memory", needs: Needs::Serf, run: replay::memory },
     Row { name: "inspect", needs: Needs::Serf, run: file::inspect },
-    Row { name: "open", needs: Needs::Serf, run: file::open },
+    Row { name: "open", needs: Needs::Serf, run: open::open },
     Row { name: "record", needs: Needs::Serf, run: record::burst },
+    Row { name: "joins", needs: Needs::Serf, run: record::joins },
     Row { name: "databases", needs: Needs::Databases, run: record::databases },
     Row { name: "record-memory", needs: Needs::Nothing, run: record::memory },
     Row { name: "record-latency", needs: Needs::Nothing, run: record::latency },
@@ -52,6 +55,7 @@ pub(crate) const ROWS: &[Row] = &[
     Row { name: "commits", needs: Needs::Nothing, run: record::commits },
     Row { name: "rewrite", needs: Needs::Nothing, run: file::rewrite },
     Row { name: "missing", needs: Needs::Nothing, run: missing::missing },
+    Row { name: "load", needs: Needs::Nothing, run: load::load },
     Row { name: "doctor", needs: Needs::Nothing, run: doctor::doctor },
     Row { name: "doctor-fleet", needs: Needs::Nothing, run: doctor::fleet },
     Row { name: "fleet", needs: Needs::Nothing, run: fleet::fleet },

@@ -67,6 +67,8 @@ pub(crate) fn handle(arguments: &[&str]) -> Outcome {
         ["open", log] => open(log),
         ["rewrite", log, plain] => rewrite(log, plain),
         ["record", events, log, at_a_time] => record::burst(events, log, at_a_time.parse()?),
+        ["joins", events, log] => record::joins(events, log),
+        ["load", rate, seconds, log] => record::load(rate.parse()?, seconds.parse()?, log),
         ["store", kind, events, path] => stores::store(kind, events, path),
         ["names", names, log] => record::names(names.parse()?, log),
         ["latency", nodes, log] => record::latency(nodes.parse()?, log),

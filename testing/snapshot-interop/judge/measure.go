@@ -19,10 +19,14 @@ import (
 // drainTime is much longer than the library needs for the few thousand events in its channels.
 const drainTime = time.Second
 
+// writeBuffer is the size of the library's buffer for its file, in bytes.
+const writeBuffer = 4096
+
 // measure prints measurements as lines of a name and a number. Each process makes one measurement:
 //
 //	judge measure replay FILE TIMES    mean time to open and read FILE, and the peak memory of the process
 //	judge measure burst EVENTS FILE    records the lines of EVENTS as events without a pause, and counts those in FILE
+//	judge measure joins EVENTS FILE    records the joins of EVENTS, 1,000 in each event, until all are synced
 func measure(arguments []string) error {
 	switch {
 	case len(arguments) == 3 && arguments[0] == "replay":
@@ -33,8 +37,10 @@ func measure(arguments []string) error {
 		return measureReplay(arguments[1], times)
 	case len(arguments) == 3 && arguments[0] == "burst":
 		return measureBurst(arguments[1], arguments[2])
+	case len(arguments) == 3 && arguments[0] == "joins":
+		return measureJoins(arguments[1], arguments[2])
 	}
-	return errors.New("usage: judge measure replay FILE TIMES, or judge measure burst EVENTS FILE")
+	return errors.New("usage: judge measure replay FILE TIMES, or judge measure burst|joins EVENTS FILE")
 }
 
 func measureReplay(path string, times int) error {
@@ -83,6 +89,55 @@ func measureBurst(source, path string) error {
 	// Matches `alive: ` and `not-alive: `. The other lines are clocks, which the library adds.
 	kept := bytes.Count(file, []byte("alive: "))
 	fmt.Printf("seconds %.9f\nevents %d\nkept %d\n", took.Seconds(), len(events), kept)
+	return nil
+}
+
+func measureJoins(source, path string) error {
+	single, err := readEvents(source)
+	if err != nil {
+		return err
+	}
+	var events []serf.MemberEvent
+	for i, event := range single {
+		if i%1000 == 0 {
+			events = append(events, serf.MemberEvent{Type: serf.EventMemberJoin})
+		}
+		last := &events[len(events)-1]
+		last.Members = append(last.Members, event.(serf.MemberEvent).Members...)
+	}
+	lines, err := os.Stat(source)
+	if err != nil {
+		return err
+	}
+	shutdown := make(chan struct{})
+	in, snapshotter, err := open(path, shutdown)
+	if err != nil {
+		return err
+	}
+	start := time.Now()
+	for _, event := range events {
+		in <- event
+	}
+	// A shutdown drops the events that take longer than 250 ms, so it begins when all but the write buffer is in the file.
+	for size := int64(0); size < lines.Size()-writeBuffer; {
+		time.Sleep(time.Millisecond)
+		written, err := os.Stat(path)
+		if err != nil {
+			return err
+		}
+		if time.Since(start) > time.Minute {
+			return errors.New("the joins do not reach the file")
+		}
+		size = written.Size()
+	}
+	close(shutdown)
+	snapshotter.Wait()
+	took := time.Since(start)
+	file, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	fmt.Printf("seconds %.9f\nkept %d\n", took.Seconds(), bytes.Count(file, []byte("alive: ")))
 	return nil
 }
 

@@ -1,6 +1,5 @@
 //! Opens, rewrites and inspects whole files.
 
-use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Instant;
@@ -12,7 +11,7 @@ use crate::Outcome;
 use crate::bench::{Bench, SEED};
 use crate::interleaved;
 use crate::score::{Curve, Goal, Plot, Results, Score, Unit};
-use crate::subprocess::{self, Figures};
+use crate::subprocess;
 
 /// Compares a run of `serfsnap inspect` with a process in which Serf only replays the file.
 pub(super) fn inspect(bench: &Bench) -> Outcome<Results> {
@@ -44,29 +43,6 @@ fn time_of(program: &mut Command) -> Outcome<[f64; 1]> {
     let status = program.stdout(Stdio::null()).status()?;
     let took = start.elapsed().as_secs_f64();
     if status.success() { Ok([took]) } else { Err(format!("{program:?}: {status}").into()) }
-}
-
-/// Opens the snapshot of an agent in a cluster of about 2,000 nodes.
-pub(super) fn open(bench: &Bench) -> Outcome<Results> {
-    /// A sealed snapshot of these nodes has 128 KiB.
-    const NODES: u64 = 2050;
-    let log = bench.log("log", &Names { bytes: 39 }.alive(NODES))?;
-    let what = format!("opening a snapshot of {} KiB", fs::metadata(&log)?.len() / 1024);
-    let [[ours], [serf]] = interleaved::measure(
-        bench.rounds(),
-        [&mut || Ok([subprocess::run("open", &[&log])?.value("seconds")?]), &mut || {
-            let figures = Figures::of(&mut bench.serf("replay", &[&log, &"1"])?)?;
-            Ok([figures.value("seconds")?])
-        }],
-    )?;
-    let score = Score {
-        what,
-        reached: Unit::Seconds.of(ours.clone()),
-        ours: Unit::Seconds.of(ours),
-        baseline: Some(("Serf", Unit::Seconds.of(serf))),
-        goal: Goal::AtMost(1e-3),
-    };
-    Ok(vec![score].into())
 }
 
 /// Compares a rewrite with a plain write and sync of the same bytes.

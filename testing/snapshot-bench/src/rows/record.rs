@@ -5,6 +5,7 @@ use std::fs;
 
 use snapshot_bench::Names;
 
+use super::replay::faster_than_serf;
 use crate::Outcome;
 use crate::bench::{Bench, SEED};
 use crate::interleaved::{self, Samples};
@@ -57,6 +58,28 @@ pub(super) fn burst(bench: &Bench) -> Outcome<Results> {
         },
     ];
     Ok(scores.into())
+}
+
+/// Stores a million joins, 1,000 in each event. Serf's queue has room for these events, so it loses none.
+pub(super) fn joins(bench: &Bench) -> Outcome<Results> {
+    let joins = bench.size(1_000_000);
+    let events = bench.input("events", &Names { bytes: 39 }.alive(joins))?;
+    let log = bench.path("log");
+    let stored = |figures: Figures| {
+        fs::remove_file(&log)?;
+        if figures.value("kept")? < joins as f64 {
+            return Err("some joins are not in the file".into());
+        }
+        Ok([figures.value("seconds")?])
+    };
+    let [[ours], [serf]] = interleaved::measure(
+        bench.rounds(),
+        [&mut || stored(subprocess::run("joins", &[&events, &log])?), &mut || {
+            stored(Figures::of(&mut bench.serf("joins", &[&events, &log])?)?)
+        }],
+    )?;
+    let what = "a million joins, 1,000 in each event, stored".to_owned();
+    Ok(vec![faster_than_serf(what, ours, serf, 6.0)].into())
 }
 
 /// Stores a million joins and leaves in a snapshot and in databases.

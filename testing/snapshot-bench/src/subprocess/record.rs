@@ -50,6 +50,52 @@ pub(super) fn burst(events: &str, log: &str, at_a_time: usize) -> Outcome {
     Ok(())
 }
 
+/// Records joins, 1,000 per call, until all are synced.
+pub(super) fn joins(events: &str, log: &str) -> Outcome {
+    let source = fs::read(events)?;
+    let lines: Vec<Record<'_>> =
+        Lines::new(&source).map(|line| line.record()).collect::<Result<_, _>>()?;
+    let (snapshotter, _) = Options::new().open(log)?;
+    let start = Instant::now();
+    for lines in lines.chunks(1000) {
+        let events: Option<Vec<_>> = lines.iter().map(member_event).collect();
+        snapshotter.record_all(&events.ok_or("the input has lines other than members")?);
+    }
+    snapshotter.close().wait(TIME_LIMIT)?;
+    println!("seconds {:.9}", start.elapsed().as_secs_f64());
+    println!("kept {}", lines.len() - wrong_nodes(&lines, log)?);
+    Ok(())
+}
+
+/// Records `rate` changes a second among 100 nodes, and prints the cost for the library's writer and for the disk.
+pub(super) fn load(rate: u32, seconds: u32, log: &str) -> Outcome {
+    let (snapshotter, _) = Options::new().open(log)?;
+    let (before, start) = (snapshotter.stats(), Instant::now());
+    let wait_until = |due: Duration| {
+        while let Some(left) = due.checked_sub(start.elapsed()) {
+            thread::park_timeout(left);
+        }
+    };
+    for number in 0..rate * seconds {
+        wait_until(Duration::from_secs(number.into()) / rate);
+        let addr = format!("10.0.0.1:{}", 1 + number % 60_001);
+        snapshotter.record_alive(format!("node-{}", number % 100), addr)?;
+    }
+    wait_until(Duration::from_secs(seconds.into()));
+    let mut nanoseconds = 0.0;
+    for task in fs::read_dir("/proc/self/task")? {
+        let task = task?.path();
+        if fs::read_to_string(task.join("comm"))?.starts_with("snapshot-writer") {
+            let times = fs::read_to_string(task.join("schedstat"))?;
+            nanoseconds = times.split(' ').next().unwrap_or_default().parse()?;
+        }
+    }
+    let after = snapshotter.stats();
+    println!("cpu_seconds {}\nwrites {}", nanoseconds / 1e9, after.writes - before.writes);
+    println!("syncs {}\nrewrites {}", after.syncs - before.syncs, after.rewrites - before.rewrites);
+    Ok(snapshotter.close().wait(TIME_LIMIT)?)
+}
+
 /// Returns the number of nodes whose state in the log differs from their last event.
 fn wrong_nodes(events: &[Record<'_>], log: &str) -> Outcome<usize> {
     let replay = Replay::new(Mode::Hardened, &Policy::default(), SEED);
