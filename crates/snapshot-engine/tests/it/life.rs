@@ -1,7 +1,10 @@
 //! Random histories of a log: events, calls with all results, and time. The driver compares each step with the oracle.
 
+mod requests;
+
 use std::time::Duration;
 
+use self::requests::{Request, Setup, request, setup};
 use crate::common::disk::{Call, Fault};
 use crate::common::driver::{Driver, member};
 use crate::common::{policy, sealed};
@@ -14,14 +17,15 @@ const MS: Duration = Duration::from_millis(1);
 enum Op {
     /// An event, a node and a number.
     Event(u8, u8, u64),
+    /// Events that are also given to a clone in one call.
+    Group(Vec<(u8, u8, u64)>),
     /// Many joins at once.
     Flood(u8),
     /// Begins the next call, or ends the current one.
     Half,
     Steps(u8),
     Advance(u32),
-    Sync,
-    Rewrite,
+    Request(Request),
     Break(Call, Fault),
     Heal,
     /// Kills the process and opens the log again.
@@ -29,14 +33,15 @@ enum Op {
 }
 
 fn op() -> impl Strategy<Value = Op> {
+    let event = || (0_u8..10, 0_u8..6, 0_u64..40);
     prop_oneof![
-        16 => (0_u8..10, 0_u8..6, 0_u64..40).prop_map(|(what, node, number)| Op::Event(what, node, number)),
+        16 => event().prop_map(|(what, node, number)| Op::Event(what, node, number)),
+        1 => prop::collection::vec(event(), 0..20).prop_map(Op::Group),
         1 => any::<u8>().prop_map(Op::Flood),
         10 => Just(Op::Half),
         5 => (1_u8..9).prop_map(Op::Steps),
         4 => prop_oneof![Just(1), Just(499), Just(500), Just(5000), Just(31_000), 0_u32..2000].prop_map(Op::Advance),
-        2 => Just(Op::Sync),
-        2 => Just(Op::Rewrite),
+        7 => request().prop_map(Op::Request),
         4 => fault().prop_map(|(call, fault)| Op::Break(call, fault)),
         2 => Just(Op::Heal),
         1 => Just(Op::Kill),
@@ -91,7 +96,8 @@ fn first() -> impl Strategy<Value = Option<Vec<u8>>> {
 
 fn apply(driver: &mut Driver, op: &Op) {
     match *op {
-        Op::Event(what, node, number) => happen(driver, what, node, number),
+        Op::Event(what, node, number) => _ = driver.record(event(what, node, number)),
+        Op::Group(ref events) => record_group(driver, events),
         Op::Flood(seed) => {
             for number in 0..40 {
                 let name = format!("n{}", 10 + seed.wrapping_add(number) % 60);
@@ -113,8 +119,7 @@ fn apply(driver: &mut Driver, op: &Op) {
             let written = driver.engine.progress().written;
             assert!(!healthy || ms < 500 || written >= accepted, "{accepted:?} after {ms} ms");
         }
-        Op::Sync => _ = driver.engine.request_sync(),
-        Op::Rewrite => _ = driver.engine.request_rewrite(),
+        Op::Request(request) => request.make(driver),
         Op::Break(call, fault) => driver.disk.fail(call, fault),
         Op::Heal => driver.disk.heal(),
         Op::Kill => {
@@ -125,10 +130,11 @@ fn apply(driver: &mut Driver, op: &Op) {
     }
 }
 
-fn happen(driver: &mut Driver, what: u8, node: u8, number: u64) {
-    let (name, addr) = (format!("n{node}"), format!("1.1.1.1:{}", 1 + number % 3));
-    let (member, time) = (member(&name, &addr), LamportTime(number));
-    driver.record(match what {
+fn event(what: u8, node: u8, number: u64) -> Event<'static> {
+    let name = ["n0", "n1", "n2", "n3", "n4", "n5"][usize::from(node)];
+    let addr = ["1.1.1.1:1", "1.1.1.1:2", "1.1.1.1:3"][usize::try_from(number % 3).unwrap()];
+    let (member, time) = (member(name, addr), LamportTime(number));
+    match what {
         0 | 1 => Event::MemberJoin(member),
         2 => Event::MemberUpdate(member),
         3 | 4 => Event::MemberFailed(member),
@@ -141,7 +147,29 @@ fn happen(driver: &mut Driver, what: u8, node: u8, number: u64) {
         }
         8 => Event::Query(time),
         _ => Event::Clock(time),
-    });
+    }
+}
+
+/// Records events one by one, and checks that one call for all of them has the same result.
+fn record_group(driver: &mut Driver, events: &[(u8, u8, u64)]) {
+    let events: Vec<_> = events.iter().map(|of| event(of.0, of.1, of.2)).collect();
+    let mut at_once = driver.engine.clone();
+    let position = at_once.handle_events(driver.now, &events);
+    let dropped = events.iter().filter_map(|event| driver.record(*event).dropped()).count();
+    assert_eq!(position.dropped().is_some(), dropped > 0);
+    assert!(dropped > 0 || position == at_once.progress().accepted);
+    assert_eq!(at_once.state(), driver.engine.state());
+    assert_eq!(at_once.stats().records, driver.engine.stats().records);
+}
+
+/// Returns a driver after this history.
+fn live(policy: &Policy, log: Option<&[u8]>, setup: Setup, ops: &[Op]) -> Driver {
+    let mut driver = start(policy, log);
+    setup.make(&mut driver);
+    for op in ops {
+        apply(&mut driver, op);
+    }
+    driver
 }
 
 fn start(policy: &Policy, log: Option<&[u8]>) -> Driver {
@@ -190,13 +218,10 @@ proptest! {
     fn the_log_is_always_a_prefix_of_the_accepted_records(
         policy in any_policy(),
         log in first(),
+        setup in setup(),
         ops in prop::collection::vec(op(), 1..80),
     ) {
-        let mut driver = start(&policy, log.as_deref());
-        for op in &ops {
-            apply(&mut driver, op);
-        }
-        heal(&mut driver);
+        heal(&mut live(&policy, log.as_deref(), setup, &ops));
     }
 }
 
@@ -214,7 +239,7 @@ fn no_sync_is_due_after_a_complete_rewrite() {
     let ops = [
         Op::Steps(6),
         Op::Event(0, 3, 0),
-        Op::Rewrite,
+        Op::Request(Request::Rewrite),
         Op::Steps(3),
         Op::Flood(0),
         half(),

@@ -3,10 +3,11 @@
 use std::fmt::Write;
 use std::time::Duration;
 
+use proptest::prelude::*;
 use snapshot_engine::{Identity, Mode, Next, Policy, Verdict};
 
 use crate::common::disk::Call;
-use crate::common::driver::{Driver, START, lines};
+use crate::common::driver::{Driver, START, lines, member};
 use crate::common::{decode, document, policy, sealed};
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -85,6 +86,21 @@ fn a_close_stores_the_order() {
     driver.engine.handle_close();
     driver.assert_settled();
     assert_eq!(contacts(&file_of(&driver), 1), ["node-123"]);
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 32, failure_persistence: None, ..ProptestConfig::default() })]
+
+    /// Numbers from 300 on are not in the file.
+    #[test]
+    fn a_node_that_was_only_seen_is_contacted_first(node in 0_usize..400) {
+        let mut driver = Driver::open(&named(), &file_with(300)).without_ledger();
+        let name = format!("node-{node}");
+        driver.engine.handle_seen(driver.now, member(&name, "h:1").name());
+        driver.advance(2 * MINUTE);
+        prop_assert_eq!(driver.engine.state().len(), 300);
+        prop_assert_eq!(contacts(&file_of(&driver), 1) == [name], node < 300);
+    }
 }
 
 #[test]

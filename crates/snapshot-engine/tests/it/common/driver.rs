@@ -92,7 +92,10 @@ impl Driver {
     pub(crate) fn record(&mut self, event: Event<'_>) -> Position {
         let Progress { accepted: before, written, .. } = self.engine.progress();
         let lines = self.ledger.as_ref().map(|ledger| ledger.lines_of(&event, self.now.wall));
-        let position = self.engine.handle_event(self.now, event);
+        // Like a host, every second event first tries to do without the time.
+        let deferred = self.recorded.is_multiple_of(2).then(|| self.engine.defer_event(&event));
+        let position =
+            deferred.flatten().unwrap_or_else(|| self.engine.handle_event(self.now, event));
         if let Some(ledger) = &self.ledger {
             assert_eq!(position.dropped(), ledger.dropped(&event), "{event:?}");
         }
