@@ -105,3 +105,16 @@ fn a_mistyped_cluster_name_changes_nothing() {
     assert!(code == Some(1) && words.iter().all(|word| message.contains(word)), "{message}");
     assert_eq!(fs::read(&file).unwrap(), before);
 }
+
+#[test]
+fn the_disk_of_another_node_is_refused_without_the_name_of_its_cluster() {
+    let (_dir, file) = temporary("snapshot");
+    let a = Agent::start("a", &[&"--snapshot", &file, &"--cluster", &"east"]);
+    a.post("/v1/sync", "");
+    a.kill();
+    let before = fs::read(&file).unwrap();
+    let (code, message) = refused(program().args(["--snapshot"]).arg(&file));
+    let words = ["node \"a\"", "\"east\"", "--cluster"];
+    assert!(code == Some(1) && words.iter().all(|word| message.contains(word)), "{message}");
+    assert_eq!(fs::read(&file).unwrap(), before);
+}

@@ -267,6 +267,12 @@ proptest! {
 }
 
 #[test]
+fn a_new_warning_follows_the_stored_ones() {
+    assert_eq!(postcard::from_bytes(&[7]), Ok(Warning::ClockTooHigh));
+    assert_eq!(serde_json::to_string(&Warning::ClockTooHigh).unwrap(), r#""clock-too-high""#);
+}
+
+#[test]
 fn warnings_that_the_last_release_has_stored_keep_their_meaning() {
     use Warning::{CallbackPanicked, CheckOff, NoSpace, RewriteFailed, Stalled, Unlocked};
     let found: Vec<Warning> = postcard::from_bytes(&[7, 0, 1, 2, 3, 4, 5, 6]).unwrap();

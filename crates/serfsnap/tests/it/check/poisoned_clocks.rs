@@ -32,7 +32,7 @@ fn set_clock_takes_any_number_of_poisoned_lines() {
     for lines in [1, MAX_FINDINGS, MAX_FINDINGS + 1, 10_000] {
         check(&POISON.repeat(lines), SET_CLOCK);
     }
-    check(&("query-clock: 9999999999999999\n".repeat(MAX_FINDINGS) + POISON), SET_CLOCK);
+    check(&("query-clock: 9999999999999999999\n".repeat(MAX_FINDINGS) + POISON), SET_CLOCK);
 }
 
 #[test]
@@ -40,4 +40,20 @@ fn findings_after_the_listed_ones_count() {
     check(&("odd\n".repeat(MAX_FINDINGS) + POISON), "repair");
     check(&(POISON.repeat(MAX_FINDINGS) + "odd\n"), "repair");
     check(&(POISON.repeat(MAX_FINDINGS) + "\0\0\0\0\0\0\0\0"), "repair");
+}
+
+#[test]
+fn check_and_repair_keep_times_up_to_2_to_the_63() {
+    let (_directory, path) = temporary("hybrid.snap");
+    let (time, most) = (1_800_000_000_000_000_000_u64, 1_u64 << 63);
+    let lines = "alive: a 10.0.0.1:1\nalive: b 10.0.0.2:1\n";
+    let lines = format!("{lines}event-clock: {time}\nquery-clock: {most}\n");
+    let run = |words: &[&str]| serfsnap().args(words).arg(&path).output().unwrap();
+    fs::write(&path, &lines).unwrap();
+    assert_code(&run(&["check"]), 0);
+    fs::write(&path, format!("{lines}event-clock: {}\n", most + 1)).unwrap();
+    assert_code(&run(&["check"]), 1);
+    assert_code(&run(&["repair", "--yes", "--assume-stopped"]), 0);
+    let found = inspect(&path, &[]).unwrap();
+    assert_eq!([&found["event_clock"], &found["query_clock"]], [time, most]);
 }

@@ -332,6 +332,21 @@ fn damaged_files_and_foreign_clusters_are_reported() {
 }
 
 #[test]
+fn the_file_of_another_node_needs_the_name_of_its_cluster() {
+    let (_directory, path) = temporary("copied.snap");
+    let run = |flags: &[&str]| run_with_input(&mut recorder(&path, flags), b"");
+    assert_code(&run(&["--node", "a", "--cluster", "blue"]), 0);
+    let before = fs::read(&path).unwrap();
+    let output = run(&["--node", "b"]);
+    assert_code(&output, 2);
+    let refusal = "belongs to the node \"a\" of cluster \"blue\"; correct --node, add --cluster";
+    assert!(stderr(&output).contains(refusal), "{}", stderr(&output));
+    assert_eq!(fs::read(&path).unwrap(), before);
+    assert_code(&run(&["--node", "b", "--cluster", "blue"]), 0);
+    assert_eq!(inspect(&path)["node"], "b");
+}
+
+#[test]
 fn a_file_size_limit_is_an_error_and_not_a_crash() {
     if program::lacks("ulimit") {
         return;

@@ -127,7 +127,7 @@ fn records_that_cannot_be_imported_are_findings_with_offsets() {
     check(&encoded(0, b"a\nalive: b 10.0.0.2:1", addr), "invalid-member", "newline");
     check(&encoded(0, &vec![b'n'; 17 * 1024], addr), "invalid-member", "nnn");
     check(&encoded(0, b"a", "10.0.0.1:0".parse().unwrap()), "invalid-member", "10.0.0.1:0");
-    check(b"\x02\0\0\0\0\0\0\0\x01", "clock-too-high", "72057594037927936");
+    check(b"\x02\x01\0\0\0\0\0\0\x80", "clock-too-high", "9223372036854775809");
     check(b"\x04\xff\xff\xff\xff\xff\xff\xff\xff", "clock-too-high", "above 9223372036854775808");
 }
 
