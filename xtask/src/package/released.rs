@@ -11,19 +11,31 @@ use crate::Outcome;
 use crate::process::{cargo, output, root, run_in};
 use crate::workspace::{self, Crate, GUIDE};
 
-/// The commit of the last release, 0.6.9.
-const RELEASE: &str = "71ca5e0422114b6aac6b1863355848d6eb253eb6";
+/// The commit of the last release, 0.7.0.
+const RELEASE: &str = "7c7b54bf872278eb2966ac428a05677f87307859";
 
 /// The upgrade steps of the changelog that its programs need: a file, its old text and the new one.
 const UPGRADES: &[(&str, &str, &str)] = &[
-    (
-        QUICKSTART,
-        "use snapshot_io::{Event, Mode, Options, Policy, Replay, Snapshotter, State};",
-        "use snapshot_io::tools::{Mode, Replay};\nuse snapshot_io::{Event, Options, Policy, Snapshotter, State};",
-    ),
-    (QUICKSTART, "snapshot_io::replay(", "snapshot_io::tools::replay("),
+    (GUIDE, OWN_CLOCK, ""),
+    (GUIDE, CLOCK_SOURCE, ""),
+    (GUIDE, "clock.witness(recovery.clocks.clock);", SHARED_CLOCK),
+    (GUIDE, "    let source = Arc::clone(current);\n", ""),
+    (GUIDE, ".coordinate_source(move || *source.lock().unwrap())", ""),
+    (EMBED, OWN_CLOCK, ""),
+    (EMBED, CLOCK_SOURCE, ""),
+    (EMBED, "clock.witness(recovery.clocks.clock);", SHARED_CLOCK),
+    (SNAPSHOTTER, OWN_CLOCK, ""),
+    (SNAPSHOTTER, CLOCK_SOURCE, ""),
+    (SNAPSHOTTER, "clock.witness(clocks.clock);", SHARED_CLOCK),
 ];
 
+const OWN_CLOCK: &str =
+    "let clock = Arc::new(LamportClock::default());\n    let source = Arc::clone(&clock);";
+const CLOCK_SOURCE: &str = ".clock_source(move || source.time())";
+const SHARED_CLOCK: &str = "let clock = log.member_clock();";
+
+const EMBED: &str = "crates/snapshot-io/examples/embed.rs";
+const SNAPSHOTTER: &str = "crates/snapshot-io/examples/snapshotter.rs";
 const QUICKSTART: &str = "examples/quickstart/src/main.rs";
 const EXAMPLES: &str = "crates/snapshot-io/examples/";
 
