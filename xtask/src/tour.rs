@@ -20,7 +20,7 @@ const NOMAD: &str = "corpus/nomad-servers";
 const MOVE: [&str; 5] = ["--map", "10.0.1.0/24=10.0.2.0/24", "s1", "s2", "s3"];
 /// Files of three Consul servers that were stopped one after another.
 const OUTAGE: &str = "crates/serfsnap/tests/operators/files/fleet/real-consul";
-/// Idle time before the recorder is killed: three flush intervals, so that it has written everything by itself.
+/// Idle time before the recorder is killed: three flush intervals of Serf. By then it has written everything by itself.
 const IDLE_TIME: Duration = Duration::from_millis(1500);
 /// Time limit for the recorder to create its file, even on a busy machine.
 const TIME_LIMIT: Duration = Duration::from_secs(60);

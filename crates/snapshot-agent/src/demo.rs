@@ -23,7 +23,7 @@ use crate::system::process::flag_signals;
 
 /// The names of the agents.
 const NAMES: [&str; 5] = ["a", "b", "c", "d", "e"];
-/// Twice the flush interval of Serf and of ours: by then, all events have reached the files.
+/// Twice the flush interval of Serf: by then, all events have reached the files.
 const SILENCE: Duration = Duration::from_secs(1);
 /// Number of user events that each agent sends per round.
 const EVENTS: usize = 4;

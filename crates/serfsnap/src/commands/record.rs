@@ -76,8 +76,8 @@ pub(crate) struct Args {
     #[arg(long, value_parser = units::duration, default_value = "5s", value_name = "TIME")]
     sync_interval: Duration,
 
-    /// How long events may stay in memory before they are written
-    #[arg(long, value_parser = units::duration, default_value = "500ms", value_name = "TIME")]
+    /// The pause between two writes; an event after it is written at once
+    #[arg(long, value_parser = units::duration, default_value = "10ms", value_name = "TIME")]
     flush_interval: Duration,
 
     /// Size below which FILE is never compacted

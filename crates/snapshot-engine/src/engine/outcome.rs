@@ -99,7 +99,7 @@ impl Recorder {
         match outcome {
             Outcome::Done => {}
             Outcome::Gone => {
-                self.handle_foreign_change(now, is_requested || self.has_open_request())
+                self.handle_foreign_change(now, is_requested || self.has_open_request());
             }
             // A failed comparison proves nothing. After a failed rename that is not enough.
             _ if in_doubt => {

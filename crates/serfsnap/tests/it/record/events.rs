@@ -73,8 +73,8 @@ fn signals_close_the_snapshot() {
     }
     for signal in [Signal::TERM, Signal::INT, Signal::HUP] {
         let (_directory, path) = temporary("signal.snap");
-        // With this flush interval, only the close can write the records.
-        let mut child = start(&mut recorder(&path, &["--flush-interval", "1h"]));
+        // This flush interval means never, so only the close can write the records.
+        let mut child = start(&mut recorder(&path, &["--flush-interval", "1000000h"]));
         let mut stdin = child.stdin.take().unwrap();
         wait_until("the recorder has opened the file", || path.exists());
         stdin.write_all(JOINS.as_bytes()).unwrap();

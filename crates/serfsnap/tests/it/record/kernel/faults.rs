@@ -129,7 +129,7 @@ fn acknowledgements_go_on_after_a_timeout_of_the_disk() {
     let workload = Workload::random(&base, ROUND * ROUNDS, &mut Rng::new(2));
     let fault = Fault { calls: "write", error: "ETIMEDOUT", when: "1", found };
     // Without a timer, only a wait for an acknowledgement causes a write, so that wait gets the error.
-    let mut recorder = Recorder::start(&mut fault.traced(&dirs, "os", "1h"));
+    let mut recorder = Recorder::start(&mut fault.traced(&dirs, "os", "1000000h"));
     for (round, number) in workload.input.chunks(ROUND).zip(1..) {
         recorder.send(round);
         recorder.wait_acked(number * ROUND);
