@@ -1,5 +1,5 @@
 //! Counts how often the program of the page calls `alone`. Its engine and its rejoiner are replaced for that.
-#![expect(clippy::print_stdout, clippy::print_stderr, reason = "the page has a program")]
+#![expect(clippy::print_stdout, reason = "the page has a program")]
 #![expect(dead_code, unused_imports, reason = "only the event loop of the program runs")]
 
 use std::cell::{Cell, RefCell};
