@@ -294,11 +294,12 @@ mod tests {
 
     /// The deterministic tests of the protocol: files below `crates`. A test of random histories may miss a mutant by
     /// chance.
-    const PROTOCOL_TESTS: [(&str, &str); 21] = [
+    const PROTOCOL_TESTS: [(&str, &str); 22] = [
         ("snapshot-engine/tests/it/damage.rs", "-p snapshot-engine --test it damage::"),
         ("snapshot-engine/tests/it/events.rs", "-p snapshot-engine --test it events::"),
         ("snapshot-engine/tests/it/failures.rs", "-p snapshot-engine --test it failures::"),
         ("snapshot-engine/tests/it/flush.rs", "-p snapshot-engine --test it flush::"),
+        ("snapshot-engine/tests/it/latency.rs", "-p snapshot-engine --test it latency::"),
         ("snapshot-engine/tests/it/rewrite.rs", "-p snapshot-engine --test it rewrite::"),
         (
             "snapshot-io/tests/it/explorer/mod.rs",
@@ -313,7 +314,7 @@ mod tests {
         ("snapshot-io/tests/system/dropped.rs", "-p snapshot-io --test system dropped::"),
         ("snapshot-io/tests/system/foreign.rs", "-p snapshot-io --test system foreign::"),
         ("snapshot-io/tests/system/read_only.rs", "-p snapshot-io --test system read_only::"),
-        ("snapshot-io/tests/system/slow_sources.rs", "-p snapshot-io --test system slow_sources::"),
+        ("snapshot-io/tests/system/clocks.rs", "-p snapshot-io --test system clocks::"),
         ("snapshot-io/tests/it/kept.rs", "-p snapshot-io --test it kept::"),
         ("snapshot-io/tests/it/returns.rs", "-p snapshot-io --test it returns::"),
         (
