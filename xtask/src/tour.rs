@@ -96,7 +96,8 @@ impl Tour {
         self.print("\n# serfsnap records the same joins, is idle for 1.5 s and is killed. Its file has all three:")?;
         self.record_and_kill("c.snap")?;
         self.print("")?;
-        self.serfsnap(&["inspect", "c.snap"])
+        // Not `inspect`, which shows the number of batches. That depends on when the writer wakes.
+        self.serfsnap(&["check", "c.snap"])
     }
 
     /// Runs `serfsnap` and prints its output; fails unless it exits with 0.

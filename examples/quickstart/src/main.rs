@@ -49,7 +49,7 @@ fn first_run(path: &Path) -> Outcome {
     for time in 39..=41 {
         log.record(Event::User(time.into()));
     }
-    // Recording never waits for the disk. Without this call, the lines would be written within half a second.
+    // Recording never waits for the disk. Without this call, the lines would be written a moment later.
     log.sync().wait(LIMIT)?;
     writeln!(stdout(), "   web-2, web-3 and web-4 join, web-4 leaves, and events 39 to 41 arrive")?;
 

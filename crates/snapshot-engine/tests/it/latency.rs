@@ -76,7 +76,7 @@ fn gap() -> impl Strategy<Value = u32> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(test_support::rounds(1000)))]
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(test_support::rounds(1000)) })]
 
     #[test]
     fn a_lone_line_is_never_later_than_in_serf_and_no_line_by_more_than_the_pause(

@@ -1,7 +1,7 @@
 //! Measurements of the members of a cluster in a snapshot and in databases.
 //!
 //! Each store gets the same joins and leaves. The databases get them in large transactions and do not wait for the disk
-//! before the end, which favours them: the snapshot writes every half second and syncs every five.
+//! before the end, which favours them: the snapshot writes every 10 ms and syncs every 5 s.
 
 use std::fs;
 use std::time::Instant;
