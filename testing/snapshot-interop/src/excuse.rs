@@ -103,6 +103,10 @@ impl Excuse {
             FindingKind::ByteOrderMark | FindingKind::CarriageReturn => {
                 self.keep(line.trimmed(kind));
             }
+            // Such a line is valid, so only the white space at its end is dropped, and not that before its name.
+            FindingKind::Interpreted if line.plain().starts_with(b"not-alive: ") => {
+                self.keep(line.plain().trim_ascii_end());
+            }
             FindingKind::Interpreted => match meant(line.plain()) {
                 Some(meant) => {
                     let without_port = meant.starts_with(b"alive: ") && meant.ends_with(b":0");
@@ -370,5 +374,7 @@ mod tests {
         check(glued, b"alive: a 1.1.1.1:1\n", &[Glued]);
         check(b"\xef\xbb\xbfclock: 1\n", b"clock: 1\n", &[ByteOrderMark]);
         check(b"leave\r\nclock: 2\n", b"leave\nclock: 2\n", &[CarriageReturn]);
+        let padded = b"alive:  a h:1\n#\r\r\nnot-alive:  a\r\r\n";
+        check(padded, b"alive:  a h:1\n#\r\r\nnot-alive:  a\n", &[Interpreted]);
     }
 }
