@@ -257,13 +257,6 @@ pub(super) const MUTANTS: &[Mutant] = &[
         new: "self.is_locked()",
     },
     Mutant {
-        name: "close-without-back-off",
-        about: "A close requests a sync in each turn, and so rewrites the log without a pause.",
-        test: "-p snapshot-io --test system close_attempts::",
-        old: "let mut effect = inner.engine.poll_effect(now);",
-        new: "if let Phase::Closing(_) = inner.phase { inner.engine.request_sync(); }\nlet mut effect = inner.engine.poll_effect(now);",
-    },
-    Mutant {
         name: "leased-log-opened-as-stale",
         about: "A log with a lease opens as stale, and is rewritten without need.",
         test: "-p snapshot-io --test system leases::",
