@@ -22,6 +22,8 @@ fn leftover(run: &mut Run) {
     run.kill();
     run.open();
     run.burst(0);
+    // The leftover has this node, and the next rewrite must not.
+    run.part(1);
     run.advance(600);
     run.ask_rewrite();
     run.drain();
