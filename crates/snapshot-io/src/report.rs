@@ -1,4 +1,4 @@
-//! Tells the host and its operator how the snapshot is doing.
+//! Reports the health and the errors to the host and its operator.
 //!
 //! Listeners and loggers are code of the host, which may block or panic. So a `Report` goes through the `queue` to a thread
 //! of its own, on which the `reporter` calls the listeners and writes the `log`.

@@ -204,7 +204,7 @@ impl Options {
     ///
     /// If it panics, recording continues, and the health gets
     /// [`Warning::CallbackPanicked`](crate::Warning::CallbackPanicked). It is not called for a close, and for a disk that
-    /// hangs only when an event is recorded. [`on_error`](Self::on_error) has the error behind a bad health.
+    /// hangs only when an event is recorded. [`on_error`](Self::on_error) has the cause of a bad health.
     #[must_use]
     #[doc(alias = "logger")]
     pub fn on_health(mut self, call: impl Fn(Health) + Send + Sync + 'static) -> Self {

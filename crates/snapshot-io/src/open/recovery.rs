@@ -1,4 +1,4 @@
-//! What `open` tells the host about its file.
+//! What `open` has found in the file.
 
 use std::fmt;
 use std::path::{Path, PathBuf};

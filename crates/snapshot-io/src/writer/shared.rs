@@ -126,7 +126,7 @@ impl Shared {
         self.clocks.instant(at)
     }
 
-    /// Tells the writer of recorded events, and the host if one of them was dropped or the writer has stalled.
+    /// Wakes the writer for recorded events. Reports it if one of them was dropped, or if the writer has stalled.
     #[inline]
     pub(crate) fn announce(&self, inner: &mut Inner, now: Now, position: Position) {
         if position.dropped().is_some() || inner.has_stalled(now) {
